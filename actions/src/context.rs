@@ -114,7 +114,11 @@ impl Context {
     /// # Errors
     /// [`StepError::Permanent`] if a route can not be led back.
     pub fn turned(&self) -> Result<Self, StepError> {
-        let pair = self.pair.turned().map_err(StepError::permanent)?;
+        let mut pair = self.pair.turned().map_err(StepError::permanent)?;
+        if self.order.kind.swaps_roles() {
+            // It names an address of this site, where Nexus is stopped by then.
+            pair.verify.http = None;
+        }
         Ok(Self { pair: Arc::new(pair), ..self.with_sites_swapped() })
     }
 

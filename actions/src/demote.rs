@@ -56,7 +56,7 @@ pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<DemoteOutco
 }
 
 /// The role that is read afterwards counts, even if the demotion failed or timed out.
-async fn demote(ctx: &Context, cli: &Cli<'_>, image: &ImageName) -> Result<(), StepError> {
+pub(crate) async fn demote(ctx: &Context, cli: &Cli<'_>, image: &ImageName) -> Result<(), StepError> {
     if !is_primary(cli, image).await? {
         return Ok(());
     }

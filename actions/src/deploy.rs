@@ -139,11 +139,8 @@ impl Wait<'_> {
         let Some(current) = seen.items.into_iter().next() else {
             return Ok((Look::NotYet(format!("{kind} {name} does not exist yet")), seen.version));
         };
-        let deploy = self.ctx.pair.deploy.as_ref();
-        let wanted = deploy.map_or(&[][..], |deploy| &deploy.conditions);
         let pods = pods::list(self.client, namespace).await?;
-        let current = json!(current);
-        let unmet = if self.resource.is_workload() { not_running(&current) } else { unmet(&current, wanted) };
+        let unmet = not_ready(self.ctx, self.resource, &json!(current));
         // With a damaged database or a full disk Nexus exits after each restart: waiting does not help.
         if unmet.is_some()
             && pods.iter().any(nexus_log::has_ended)
@@ -180,6 +177,12 @@ impl Wait<'_> {
             pods::summary(pods)
         ))
     }
+}
+
+/// What `resource`, as it is `current`ly, still lacks; none if it is ready.
+pub(crate) fn not_ready(ctx: &Context, resource: &CustomResource, current: &Value) -> Option<String> {
+    let wanted = ctx.pair.deploy.as_ref().map_or(&[][..], |deploy| &deploy.conditions);
+    if resource.is_workload() { not_running(current) } else { unmet(current, wanted) }
 }
 
 /// Whether the status belongs to an older version of the object.

@@ -59,6 +59,7 @@ mod run;
 mod sealed;
 pub mod state_file;
 pub mod storage;
+mod swap;
 mod switch;
 pub mod switches;
 mod template;

@@ -42,7 +42,7 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
 
 /// Adds the schedule to an image that is primary at this site. If the run was cancelled before the promote, no image
 /// is, and nothing is added.
-async fn schedule(
+pub(crate) async fn schedule(
     ctx: &Context,
     cli: &Cli<'_>,
     image: &ImageName,

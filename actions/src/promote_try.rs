@@ -215,6 +215,18 @@ impl<'a, S: Subject> Promote<'a, S> {
         Ok(None)
     }
 
+    /// Waits until no attempt of this run is at work, and none can still start, whatever became of them.
+    pub(crate) async fn come_to_rest(&self) -> Result<(), StepError> {
+        for folder in self.folders()? {
+            match self.state(&folder)? {
+                State::Untouched if self.close(&folder)? => {}
+                State::Untouched | State::Running(_) => drop(self.wait(&folder, None).await?),
+                State::Closed | State::Ended(_) | State::Died(_) => {}
+            }
+        }
+        self.is_alone()
+    }
+
     /// No promote of this subject from another run may still run: an abandoned run leaves its promote behind, and two
     /// at once were never tested (S10).
     fn is_alone(&self) -> Result<(), StepError> {
@@ -395,7 +407,7 @@ fn text(ended: Option<&Ended>) -> String {
 }
 
 /// A name as part of a path, with everything escaped that could lead elsewhere.
-fn as_file_name(name: &str) -> String {
+pub(crate) fn as_file_name(name: &str) -> String {
     let safe = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     name.bytes().map(|byte| if safe(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }

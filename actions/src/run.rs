@@ -4,11 +4,11 @@ use std::future::ready;
 
 use futures::future::BoxFuture;
 use understudy_config::RouteTarget;
-use understudy_core::{RunKind, Step, StepResult};
+use understudy_core::{Step, StepResult};
 
 use crate::{
     Context, StepDone, StepError, bound, deploy, dns_update, fence, on_clone, reprotect, restore, route_check,
-    route_switch, route_webhook, storage, verify,
+    route_switch, route_webhook, storage, swap, verify,
 };
 
 /// Runs one attempt of a step. Each step reads before it writes, so a completed step is not repeated.
@@ -45,6 +45,12 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Discard => Box::pin(on_clone::discard::run(ctx)),
         Step::LastPoint => Box::pin(on_clone::last::run(ctx)),
         Step::Flatten => Box::pin(on_clone::keep::run(ctx)),
+        Step::CatchUp => Box::pin(swap::catch_up(ctx)),
+        Step::Stop => Box::pin(swap::stop(ctx)),
+        Step::Demote => Box::pin(swap::demote(ctx)),
+        Step::CleanPromote => Box::pin(swap::promote(ctx)),
+        Step::RollBack => Box::pin(swap::roll_back(ctx)),
+        Step::Home if ctx.order.kind.swaps_roles() => Box::pin(swap::home(ctx)),
         Step::Home => Box::pin(on_clone::home::run(ctx)),
         Step::Carry => Box::pin(on_clone::carry::run(ctx)),
         Step::HandOver => Box::pin(on_clone::carry::hand_over(ctx)),
@@ -57,7 +63,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
 
 /// Leads users to the site that the run is for, once Nexus there is the right one.
 async fn lead(ctx: &Context) -> Result<StepDone, StepError> {
-    let turned = if ctx.order.kind == RunKind::Return { Some(ctx.turned()?) } else { None };
+    let turned = if ctx.order.kind.is_return() { Some(ctx.turned()?) } else { None };
     let ctx = turned.as_ref().unwrap_or(ctx);
     match ctx.order.step {
         Step::Route(number) => route(ctx, number).await,

@@ -391,7 +391,8 @@ impl<'a> Desk<'a> {
 
     async fn create(&self, volume: &Volume<'_>) -> Result<(), StepError> {
         let (name, what) = (volume.object, format!("failed to create VolumeReplication {}", volume.object));
-        let fault = match self.send(self.objects.create(&PostParams::default(), &self.made(volume)?)).await? {
+        let object = primary(self.ctx, self.settings, volume.claim, name)?;
+        let fault = match self.send(self.objects.create(&PostParams::default(), &object)).await? {
             Ok(_) => return Ok(()),
             Err(fault) if fault.is_conflict() => {
                 let what = format!("VolumeReplication {name} was just created by something else: check it, then retry");
@@ -400,25 +401,6 @@ impl<'a> Desk<'a> {
             Err(fault) => fault.of_write(what),
         };
         self.landed(volume, &json!({ "replicationState": "primary" }), fault).await
-    }
-
-    fn made(&self, volume: &Volume<'_>) -> Result<DynamicObject, StepError> {
-        let resource = resource();
-        let object = json!({
-            "apiVersion": resource.api_version,
-            "kind": resource.kind,
-            "metadata": { "name": volume.object, "namespace": self.namespace, "annotations": marks(self.ctx) },
-            "spec": {
-                "volumeReplicationClass": self.settings.class,
-                "replicationState": "primary",
-                "autoResync": false,
-                "dataSource": { "apiGroup": "", "kind": "PersistentVolumeClaim", "name": volume.claim },
-            },
-        });
-        serde_json::from_value(object).map_err(|error| StepError::Permanent {
-            what: format!("failed to put together VolumeReplication {}", volume.object),
-            source: Some(Box::new(error)),
-        })
     }
 
     /// Changes the spec, if the object is unchanged since it was last read.
@@ -610,6 +592,31 @@ impl Wait {
             }
         }
     }
+}
+
+/// A new object that asks for the volume of `claim` to be primary.
+pub(crate) fn primary(
+    ctx: &Context,
+    settings: &VolumeReplication,
+    claim: &str,
+    name: &str,
+) -> Result<DynamicObject, StepError> {
+    let resource = resource();
+    let object = json!({
+        "apiVersion": resource.api_version,
+        "kind": resource.kind,
+        "metadata": { "name": name, "namespace": ctx.pair.namespace, "annotations": marks(ctx) },
+        "spec": {
+            "volumeReplicationClass": settings.class,
+            "replicationState": "primary",
+            "autoResync": false,
+            "dataSource": { "apiGroup": "", "kind": "PersistentVolumeClaim", "name": claim },
+        },
+    });
+    serde_json::from_value(object).map_err(|error| StepError::Permanent {
+        what: format!("failed to put together VolumeReplication {name}"),
+        source: Some(Box::new(error)),
+    })
 }
 
 /// The run and epoch that have changed an object.

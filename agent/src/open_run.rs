@@ -100,6 +100,9 @@ fn setting_of(step: Step) -> Option<&'static str> {
         Step::RouteCheck => Some("route_check"),
         Step::Clone | Step::Start | Step::Check | Step::Release | Step::Discard | Step::Flatten => Some("takeover"),
         Step::Unfence | Step::Home | Step::Carry | Step::HandOver | Step::LastPoint => Some("takeover"),
+        Step::CatchUp | Step::Stop | Step::Demote | Step::CleanPromote | Step::RollBack => {
+            Some("storage, restore, deploy and the Ceph of the other site")
+        }
         Step::Survey | Step::Clear | Step::Copy => None,
         Step::Recheck
         | Step::Fence

@@ -407,6 +407,7 @@ pub fn policy() -> Policy {
         mirrored: true,
         aged: false,
         kubernetes: true,
+        demotes: false,
         undo_point: true,
         routes: vec!["webhook".into()],
         route_check: true,

@@ -120,10 +120,14 @@ pub fn says_words(says: WitnessSays, site: &str) -> String {
 /// What a run has done that succeeded.
 pub fn done_words(kind: RunKind, sites: &SiteNames) -> String {
     match kind {
-        RunKind::Failover | RunKind::Takeover | RunKind::Switchover | RunKind::Reroute => {
+        RunKind::Failover
+        | RunKind::Takeover
+        | RunKind::Switchover
+        | RunKind::SwitchoverByPromote
+        | RunKind::Reroute => {
             format!("{} is now active", to(sites))
         }
-        RunKind::Return => format!("the service is back at {}", from(sites)),
+        RunKind::Return | RunKind::ReturnByPromote => format!("the service is back at {}", from(sites)),
         RunKind::Drill => "a failover would work, and nothing of the drill is left".into(),
         RunKind::Stay => "the clone needs no other image any more".into(),
         RunKind::Reprotect => format!("{} stands by for {}", to(sites), from(sites)),

@@ -226,6 +226,10 @@ fn plan(pair: &Pair) -> core::PlanPolicy {
         mirrored: rbd.is_some(),
         aged: pair.storage.copy_age().is_some(),
         kubernetes: pair.restore.is_some() || pair.deploy.is_some(),
+        demotes: rbd.is_some()
+            && pair.restore.is_some()
+            && pair.deploy.is_some()
+            && pair.rbd_to_read_active().is_some(),
         undo_point: rbd.is_some_and(|rbd| rbd.undo_point),
         routes: pair.route.iter().map(RouteTarget::name).collect(),
         route_check: pair.route_check.is_some(),

@@ -64,7 +64,8 @@ rules:
   # If csi-addons promotes (`storage: { volume_replication: … }`). No right to delete here: that would disable the replication.
   - { apiGroups: [replication.storage.openshift.io], resources: [volumereplications], verbs: [get, list, watch, create, patch] }
 ---
-# Only for `takeover: clone`. What was made for a clone is deleted with it: each object bears the mark of its run, and no other is touched.
+# For `takeover: clone`, `understudy switchover` and `understudy reprotect`. What was made for a clone is deleted with it: each object bears
+# the mark of its run, and no other is touched.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: { name: understudy-clone, namespace: nexus-dr }

@@ -37,15 +37,7 @@ impl Ceph {
         if look.rbd.is_empty() {
             return Err(ProbeError::Setting { what: "ceph.rbd", why: "it is empty: write a program".into() });
         }
-        let mut command = look.rbd.clone();
-        command.extend(["--conf".to_owned(), look.config.display().to_string()]);
-        if let Some(user) = &look.user {
-            command.extend(["--name".to_owned(), user.clone()]);
-        }
-        if let Some(keyring) = &look.keyring {
-            command.extend(["--keyring".to_owned(), keyring.display().to_string()]);
-        }
-        Ok(Self { command, pool: look.pool.clone() })
+        Ok(Self { command: look.command(), pool: look.pool.clone() })
     }
 
     pub(crate) async fn look(&self, within: Duration) -> Sight {

@@ -9,10 +9,14 @@ home() {
   noted there_and_back
 }
 
-there_and_back() {
+second_daemon() {
   daemon_at a; write_settings 2>"$LAB/run/settings-a.log"; start_daemon
   soon 60 "a second daemon finds that its own site is active" is_role at_b
   daemon_at b
+}
+
+there_and_back() {
+  second_daemon
   begin_writing
   local all=$numbers moves
   lose a b

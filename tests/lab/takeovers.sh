@@ -42,12 +42,15 @@ one_full() {
   one_takeover full "strike KILL a" "restart a"
 }
 
-begin_writing() {
+start_writing() {
   soon 90 "peace" at_peace
   from_record=$(newest); only_new_pages
   writer=by-$from_record
   numbers=$LAB/users/$writer
   spawn users "$writer" "$here/numbers.py" write "http://$name:$port/repository/releases/$writer" "$numbers"
+}
+begin_writing() {
+  start_writing
   # Some are older than the recovery point that will count, some younger.
   soon 90 "a recovery point later than the first uploads" seen ".point > $(($(now_ms) + 10000))"
 }

@@ -57,6 +57,9 @@ scenarios! {
     #[ignore = "takes long: tests/run rehearse"]
     users_are_led_back_from_a_clone_with_all_that_they_uploaded "there-and-back"
     a_false_alarm_leaves_no_clone "false-alarm"
+    a_service_moves_by_promote_and_returns_with_every_upload "switchover"
+    a_switchover_that_fails_leads_back_by_itself "switchover-fails"
+    a_switchover_comes_to_the_same_end_wherever_the_daemon_is_killed "switchover-killed-everywhere"
     a_drill_leaves_nothing "drill"
     a_takeover_on_a_clone_comes_to_the_same_end_wherever_the_daemon_is_killed "clone-killed-everywhere"
     a_changed_secret_is_exported_by_the_daemon_and_restored "exports-follow"

@@ -106,6 +106,11 @@ fn needs_objects(step: Step) -> bool {
         | Step::HandOver
         | Step::Survey
         | Step::Clear
+        | Step::CatchUp
+        | Step::Stop
+        | Step::Demote
+        | Step::CleanPromote
+        | Step::RollBack
         | Step::Copy => true,
         Step::Recheck
         | Step::PromoteRecheck

@@ -63,7 +63,7 @@ pub(super) async fn start_again(ctx: &Context, there: &Context) -> Result<&'stat
 }
 
 /// The part of an object that somebody wrote, without what its API server added.
-fn written(mut object: Value) -> Value {
+pub(crate) fn written(mut object: Value) -> Value {
     if let Some(fields) = object.as_object_mut() {
         fields.remove("status");
     }

@@ -52,6 +52,7 @@ pub(super) fn in_words(survivors: &Survivors, ctx: &Context) -> String {
         return format!("no canary was replicated completely ({listed} listed)");
     };
     match measured(*newest, ctx) {
+        None if ctx.order.kind.swaps_roles() => format!("newest canary of {newest}{lost}"),
         None => format!("newest canary of {newest}{lost}; the reported loss is {}", named(ctx)),
         Some(loss) => {
             let over = if loss.exceeds(bound_after(named(ctx), period(ctx))) {

@@ -144,6 +144,11 @@ impl Replication {
         }
     }
 
+    /// Whether csi-addons has released the volume, as the current spec asks.
+    pub(crate) fn is_secondary(&self) -> bool {
+        !self.is_of_an_earlier_spec() && self.text("/status/state") == Some("Secondary")
+    }
+
     fn is_of_an_earlier_spec(&self) -> bool {
         let observed = |value: Option<&Value>| value.and_then(|value| value["observedGeneration"].as_i64());
         let observed = observed(self.0.get("status")).or_else(|| observed(self.condition("Completed")));

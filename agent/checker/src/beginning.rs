@@ -50,6 +50,9 @@ impl Pair {
             context
                 .rule(Invariant::S6, proven, || format!("{step} was begun without a word of what proves the fence"))?;
         }
+        if needs.contains(&Need::WholeCopies) {
+            self.check_copies(context, run)?;
+        }
         if needs.contains(&Need::Loss) {
             check_loss(context, run, step)?;
         }

@@ -157,7 +157,7 @@ impl RunSoFar {
 
     /// Whether it leads the service back.
     pub fn returns(&self) -> bool {
-        self.steps.contains_key(&Step::HandOver) || self.only_leads_users() && !self.steps.contains_key(&Step::Recheck)
+        self.steps.contains_key(&Step::Home) || self.only_leads_users() && !self.steps.contains_key(&Step::Recheck)
     }
 
     /// Whether it leads users to this site, and moves nothing else: it rests on the other site being down.
@@ -167,13 +167,18 @@ impl RunSoFar {
 
     /// Whether it changes the route, and nothing that users are led to.
     pub fn only_leads_users(&self) -> bool {
-        let moves = |step: &Step| rule(*step).moves_pair || *step == Step::HandOver;
+        let moves = |step: &Step| rule(*step).moves_pair || matches!(step, Step::HandOver | Step::CleanPromote);
         self.steps.contains_key(&Step::Route(0)) && !self.steps.keys().any(moves)
     }
 
     /// Whether it moves a service that is up, and expects signs of life.
     pub fn is_switchover(&self) -> bool {
-        self.steps.contains_key(&Step::LastPoint)
+        self.steps.contains_key(&Step::LastPoint) || self.swaps_roles()
+    }
+
+    /// Whether it demotes the images before it promotes their copies, which can be taken back until the route turns.
+    pub fn swaps_roles(&self) -> bool {
+        self.steps.contains_key(&Step::Demote)
     }
 
     /// What was begun and is not taken back yet, and the step that does it.
@@ -191,12 +196,12 @@ impl RunSoFar {
 
     /// Whether this is a run that makes another site the active one.
     pub fn moves_pair(&self) -> bool {
-        self.reroutes() || self.steps.keys().any(|step| rule(*step).moves_pair)
+        self.reroutes() || self.swaps_roles() && !self.returns() || self.steps.keys().any(|step| rule(*step).moves_pair)
     }
 
     /// Whether it has begun to: there is no way back.
     pub fn is_moving(&self) -> bool {
-        let by_route = self.returns() || self.reroutes();
+        let by_route = self.returns() || self.reroutes() || self.swaps_roles();
         let no_return = |step: Step| rule(step).moves_pair || by_route && matches!(step, Step::Route(_));
         self.steps.iter().any(|(step, progress)| progress.begun && no_return(*step))
     }

@@ -76,7 +76,8 @@ impl Pair {
         // A site that is up is moved from only behind its last recovery point, which loses nothing.
         let takes_over = steps::has(run, |step| step.moves_pair) && run.entry(Step::LastPoint).is_none();
         context.rule(Invariant::S2, !takes_over, || format!("run {id} takes over without anybody's yes"))?;
-        let from_elsewhere = run.entry(Step::Clone).or(run.entry(Step::Survey)).is_some();
+        let from_elsewhere = run.entry(Step::Clone).or(run.entry(Step::Survey)).is_some()
+            || RunSoFar::of(run, run.epoch, context.at).moves_pair();
         let role = if from_elsewhere { Role::AtRemote } else { Role::AtLocal };
         let (is, fits) = (role_name(&self.role), self.role == role);
         context.rule(Invariant::S12, fits, || format!("run {id} was started from {is}"))

@@ -21,6 +21,8 @@ pub enum Need {
     PointOfNoReturn,
     /// The old site has confirmed its fence, or was checked just now (S2, X4).
     Recheck,
+    /// No copy is in doubt (X5).
+    WholeCopies,
 }
 
 /// The row of a step.
@@ -120,8 +122,19 @@ pub fn rule(step: Step) -> Rule {
         },
         UndoPoint => Rule { after: &[Promote], ..SKIPPABLE },
         MirrorBack => Rule { after: &[Promote], after_or_without: &[UndoPoint], ..SKIPPABLE },
-        Deploy => Rule { after: &[Promote, Bound], after_or_without: &[UndoPoint], ..SKIPPABLE },
-        Home => PLAIN,
+        Deploy => Rule { after: &[Promote, CleanPromote, Bound], after_or_without: &[UndoPoint], ..SKIPPABLE },
+        CatchUp => Rule { after: &[Bound], ..PLAIN },
+        Stop => Rule { after: &[CatchUp], with: &[CleanPromote], changes_service: true, ..PLAIN },
+        Demote => Rule { after: &[Stop], with: &[CleanPromote], changes_service: true, ..PLAIN },
+        CleanPromote => Rule {
+            after: &[Stop, Demote],
+            with: &[CatchUp, Stop, Demote, Verify, RouteCheck],
+            needs: &[Need::WholeCopies],
+            changes_service: true,
+            ..PLAIN
+        },
+        RollBack => SKIPPABLE,
+        Home => Rule { after: &[CleanPromote], ..PLAIN },
         Survey => PREPARES,
         Carry => Rule { after: &[Home, Survey], ..PLAIN },
         Clear => Rule { after: &[Survey, Carry], with: &[Survey], ..PLAIN },
@@ -130,9 +143,12 @@ pub fn rule(step: Step) -> Rule {
         Flatten => PLAIN,
         Unfence => SKIPPABLE,
         Discard => Rule { after: &[Check, HandOver, Verify], after_or_without: &[RouteCheck], ..SKIPPABLE },
-        Verify => {
-            Rule { after: &[Promote, Release, HandOver], after_or_without: &[Deploy], may_be_renewed: true, ..PLAIN }
-        }
+        Verify => Rule {
+            after: &[Promote, CleanPromote, Release, Home, HandOver],
+            after_or_without: &[Deploy],
+            may_be_renewed: true,
+            ..PLAIN
+        },
         Route(_) => Rule {
             after: &[Promote, Release, HandOver, Verify],
             needs: &[Need::Verify],
@@ -154,6 +170,7 @@ pub fn rule(step: Step) -> Rule {
 pub fn undone_by(step: Step, cloned: bool) -> Option<Step> {
     match step {
         Step::Quiesce => Some(Step::MirrorBack),
+        Step::Stop => Some(Step::RollBack),
         Step::Clone => Some(Step::Discard),
         Step::HandOver => Some(Step::Unfence),
         Step::Fence if cloned => Some(Step::Unfence),
@@ -181,7 +198,8 @@ pub fn lacking(run: &Run, plan: Option<&PlanPolicy>) -> Option<Step> {
     let led: &[Step] = if reroutes { &[Step::Verify, Step::Route(0), Step::RouteCheck] } else { &[] };
     let with = with.chain(led.iter().copied());
     let fixed = with.filter(|step| is_asked_for(*step, plan)).find(missing);
-    let targets = plan.filter(|_| reroutes || has(run, |rule| rule.moves_pair)).map_or(0, |plan| plan.routes.len());
+    let moves = has(run, |rule| rule.moves_pair) || run.entry(Step::Demote).is_some();
+    let targets = plan.filter(|_| reroutes || moves).map_or(0, |plan| plan.routes.len());
     fixed.or_else(|| (0..targets).filter_map(|n| u8::try_from(n).ok()).map(Step::Route).find(missing))
 }
 
@@ -203,9 +221,18 @@ pub fn has(run: &Run, is: impl Fn(&Rule) -> bool) -> bool {
 pub fn limit(step: Step, plan: &PlanPolicy) -> Duration {
     match step {
         Step::Promote => plan.promote_overdue,
-        Step::Deploy | Step::Start | Step::Release | Step::Home => plan.ready_within.saturating_add(plan.step_overdue),
+        Step::Deploy | Step::Start | Step::Release | Step::Home | Step::Stop => {
+            plan.ready_within.saturating_add(plan.step_overdue)
+        }
         // As much as all that users have is copied within this.
-        Step::Carry | Step::HandOver | Step::Flatten | Step::LastPoint | Step::Copy => Duration::from_secs(24 * 3600),
+        Step::Carry
+        | Step::HandOver
+        | Step::Flatten
+        | Step::LastPoint
+        | Step::Copy
+        | Step::CatchUp
+        | Step::Demote
+        | Step::RollBack => Duration::from_secs(24 * 3600),
         _ => plan.step_overdue,
     }
 }

@@ -286,9 +286,18 @@ impl<'a> Cli<'a> {
     /// interrupted promote would stay incomplete.
     #[must_use]
     pub fn promote_words(&self, image: &ImageName) -> Vec<String> {
+        self.promote(&["--force", image.as_str()])
+    }
+
+    /// The same without force.
+    #[must_use]
+    pub fn clean_promote_words(&self, image: &ImageName) -> Vec<String> {
+        self.promote(&[image.as_str()])
+    }
+
+    fn promote(&self, arguments: &[&str]) -> Vec<String> {
         let connect = ["--client-mount-timeout".to_owned(), self.own_limit().to_string()];
-        let promote = ["mirror", "image", "promote", "--force", image.as_str()].map(String::from);
-        [self.rbd, &connect[..], &promote[..]].concat()
+        [self.rbd, &connect[..], &owned(&["mirror", "image", "promote"]), &owned(arguments)].concat()
     }
 
     async fn read(&self, arguments: &[&str]) -> Result<Answer, RbdError> {

@@ -113,7 +113,7 @@ fn verdict(run: &Run, sites: &SiteNames) -> Option<Exit> {
             (ending_words(run.kind, ending, sites), exit)
         }
         Phase::Forward | Phase::BringingBack { .. } => {
-            let stuck = run.stuck().next()?;
+            let stuck = run.stuck().find(|step| !run.is_cancelled_by(*step))?;
             if run.running().next().is_some() {
                 return None;
             }

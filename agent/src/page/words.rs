@@ -361,8 +361,8 @@ impl Language {
             RunKind::Failover | RunKind::Takeover => fill(self.run_failover(), &[to]),
             RunKind::Reroute => fill(self.run_reroute(), &[to]),
             RunKind::Drill => fill(self.run_drill(), &[to]),
-            RunKind::Return => fill(self.run_return(), &[from]),
-            RunKind::Switchover => fill(self.run_switchover(), &[to]),
+            RunKind::Return | RunKind::ReturnByPromote => fill(self.run_return(), &[from]),
+            RunKind::Switchover | RunKind::SwitchoverByPromote => fill(self.run_switchover(), &[to]),
             RunKind::Stay => fill(self.run_stay(), &[to]),
             RunKind::Reprotect => fill(self.run_reprotect(), &[to]),
         }
@@ -436,6 +436,11 @@ impl Language {
             Step::Survey => ("Compare the images of both sites", "比较两个站点的镜像"),
             Step::Clear => ("Remove the unused Nexus", "删除不再使用的 Nexus"),
             Step::Copy => ("Copy the image", "复制镜像"),
+            Step::CatchUp => ("Bring the copy up to date", "同步副本"),
+            Step::Stop => ("Stop Nexus", "停止 Nexus"),
+            Step::Demote => ("Demote the images and copy the rest", "降级镜像并复制剩余数据"),
+            Step::CleanPromote => ("Promote the copy without force", "正常提升副本"),
+            Step::RollBack => ("Start Nexus again where it was", "在原站点重新启动 Nexus"),
         };
         if self == Language::English { english } else { chinese }
     }

@@ -49,12 +49,14 @@ impl Report {
 
     /// Who decided, on what, and what may be lost: each fact with its name.
     pub(crate) fn facts(&self) -> Vec<(&'static str, String)> {
-        let mut facts = vec![
-            ("started", date_time(self.started_wall_ms)),
-            ("authority", authority_words(&self.authority)),
-            ("fencing", self.fence.as_ref().map_or("not done".into(), fence_words)),
-            ("loss accepted", accepted_words(self.loss.accepted)),
-        ];
+        let mut facts =
+            vec![("started", date_time(self.started_wall_ms)), ("authority", authority_words(&self.authority))];
+        if self.kind.swaps_roles() {
+            facts.push(("loss accepted", "none: Nexus is stopped before its last data is copied".into()));
+            return facts;
+        }
+        facts.push(("fencing", self.fence.as_ref().map_or("not done".into(), fence_words)));
+        facts.push(("loss accepted", accepted_words(self.loss.accepted)));
         if let Some(bound) = self.loss.bound {
             facts.push((
                 "possible loss",

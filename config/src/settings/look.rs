@@ -333,6 +333,18 @@ settings! {
     }
 }
 
+impl CephLook {
+    /// The program with the arguments that lead it to this cluster.
+    #[must_use]
+    pub fn command(&self) -> Vec<String> {
+        let mut words = self.rbd.clone();
+        words.extend(["--conf".to_owned(), self.config.display().to_string()]);
+        words.extend(self.user.iter().flat_map(|user| ["--name".to_owned(), user.clone()]));
+        words.extend(self.keyring.iter().flat_map(|keyring| ["--keyring".to_owned(), keyring.display().to_string()]));
+        words
+    }
+}
+
 settings! {
     /// An HTTP GET on a new connection.
     pub struct HttpLook {

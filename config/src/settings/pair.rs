@@ -139,6 +139,16 @@ impl Pair {
     pub fn rbd_of_active(&self) -> Option<&[String]> {
         self.clone.rbd.as_deref().or(self.fence.demote.as_deref())
     }
+
+    /// That `rbd`, or else the one of a probe: to read is enough where csi-addons demotes and promotes.
+    #[must_use]
+    pub fn rbd_to_read_active(&self) -> Option<Vec<String>> {
+        let of_probe = |probe: &Probe| match &probe.look {
+            Look::Ceph(look) => Some(look.command()),
+            _ => None,
+        };
+        self.rbd_of_active().map(<[String]>::to_vec).or_else(|| self.probes.iter().find_map(of_probe))
+    }
 }
 
 settings! {

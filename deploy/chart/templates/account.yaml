@@ -38,7 +38,8 @@ metadata: { name: understudy, namespace: {{ .namespace }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy }
 {{ include "understudy.subjects" $ }}
 ---
-# Only for `takeover: clone`. What was made for a clone is deleted with it: each object bears the mark of its run, and no other is touched.
+# For `takeover: clone`, `understudy switchover` and `understudy reprotect`. What was made for a clone is deleted with it: each object bears
+# the mark of its run, and no other is touched.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: { name: understudy-clone, namespace: {{ .namespace }} }

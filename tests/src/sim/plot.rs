@@ -307,6 +307,7 @@ fn policy(dice: &mut Dice, setting: &Setting) -> Policy {
                 mirrored: true,
                 aged: false,
                 kubernetes,
+                demotes: false,
                 undo_point: dice.chance(70),
                 routes: vec!["webhook".into(), "dns".into()],
                 route_check: dice.chance(70),

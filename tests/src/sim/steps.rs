@@ -479,9 +479,18 @@ impl Sim<'_> {
             | Step::Discard
             | Step::Unfence
             | Step::LastPoint => self.on_clone(task, input),
-            Step::Home | Step::Carry | Step::HandOver | Step::Flatten | Step::Survey | Step::Clear | Step::Copy => {
-                failed(Failure::Permanent, format!("{step} is not played here"))
-            }
+            Step::Home
+            | Step::Carry
+            | Step::HandOver
+            | Step::Flatten
+            | Step::Survey
+            | Step::Clear
+            | Step::Copy
+            | Step::CatchUp
+            | Step::Stop
+            | Step::Demote
+            | Step::CleanPromote
+            | Step::RollBack => failed(Failure::Permanent, format!("{step} is not played here")),
         }
     }
 

@@ -140,6 +140,7 @@ fn pair(name: &str, mode: Mode, mirrored: bool, kubernetes: bool) -> PairPolicy 
             purpose: Purpose::Failover,
             mirrored,
             kubernetes,
+            demotes: false,
             undo_point: false,
             routes: vec!["dns".into()],
             route_check: false,

@@ -18,9 +18,9 @@ use crate::kube_watch::Watched;
 use crate::pods;
 
 /// Where the workload runs at the active site.
-pub(super) struct Site {
-    pub(super) resources: Api<DynamicObject>,
-    pub(super) pods: Api<Pod>,
+pub(crate) struct Site {
+    pub(crate) resources: Api<DynamicObject>,
+    pub(crate) pods: Api<Pod>,
     client: kube::Client,
     resource: CustomResource,
     claims: BTreeSet<String>,
@@ -28,17 +28,17 @@ pub(super) struct Site {
     volumes: BTreeSet<String>,
 }
 
-pub(super) struct Look {
-    pub(super) resource: Option<DynamicObject>,
+pub(crate) struct Look {
+    pub(crate) resource: Option<DynamicObject>,
     /// Only those that mount a claim of the pair.
-    pub(super) pods: Vec<Pod>,
+    pub(crate) pods: Vec<Pod>,
     /// The nodes that a volume of the pair is attached to, or is being attached to.
-    pub(super) attached_to: BTreeSet<String>,
+    pub(crate) attached_to: BTreeSet<String>,
 }
 
 impl Look {
     /// What is left, as text; none if nothing is.
-    pub(super) fn left(&self, site: &Site) -> Option<String> {
+    pub(crate) fn left(&self, site: &Site) -> Option<String> {
         let mut left = Vec::new();
         if let Some(resource) = &self.resource {
             let state = if resource.metadata.deletion_timestamp.is_some() { "is being deleted" } else { "exists" };
@@ -56,7 +56,7 @@ impl Look {
 }
 
 impl Site {
-    pub(super) async fn new(
+    pub(crate) async fn new(
         client: kube::Client,
         resource: CustomResource,
         bundle: &Bundle,
@@ -69,12 +69,12 @@ impl Site {
     }
 
     /// `KIND NAMESPACE/NAME`.
-    pub(super) fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         format!("{} {}/{}", self.resource.kind, self.resource.namespace, self.resource.name)
     }
 
     /// The resource is read first: while it exists, pods are recreated, so only this order proves anything.
-    pub(super) async fn look(&self) -> Result<Look, StepError> {
+    pub(crate) async fn look(&self) -> Result<Look, StepError> {
         let CustomResource { kind, name, namespace, .. } = &self.resource;
         let resource = get(&self.resources, kind, name).await?;
         let volumes = self.all_volumes().await?;
@@ -99,7 +99,7 @@ impl Site {
     }
 
     /// Why these nodes prove nothing; none if all are Ready.
-    pub(super) async fn not_ready(&self, nodes: &BTreeSet<String>) -> Option<String> {
+    pub(crate) async fn not_ready(&self, nodes: &BTreeSet<String>) -> Option<String> {
         let api: Api<Node> = Api::all(self.client.clone());
         for name in nodes {
             let node = match get(&api, "Node", name).await {

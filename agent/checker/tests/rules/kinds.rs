@@ -54,3 +54,14 @@ fn its_steps_go_in_the_same_order_and_each_ends() {
 fn a_run_that_changes_the_service_and_moves_no_pair_breaks_s9() {
     breaks(&drill(&[Step::Fence]), S9, "changes the service and moves no pair");
 }
+
+#[test]
+fn a_copy_is_promoted_without_force_only_after_the_demotion_has_arrived() {
+    let mut world = World::healthy(swapping());
+    world.order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None }).expect("both sites are up");
+    world.play_until(None);
+    let story = world.journal.clone();
+
+    breaks(&without(&story, is_outcome(Step::Stop)), S9, "demote was begun before stop was done");
+    breaks(&without(&story, is_outcome(Step::Demote)), S9, "clean-promote was begun before demote was done");
+}

@@ -7,6 +7,7 @@ pub(super) fn way_on(rules: &PairPolicy, kind: RunKind) -> &'static str {
     match kind {
         RunKind::Reroute => "see where the route leads; `understudy failover --force` tries again",
         RunKind::Return => "see where the route leads; `understudy return` tries again",
+        RunKind::ReturnByPromote => "Nexus runs at the other site: lead the route there by hand",
         RunKind::Takeover | RunKind::Switchover => {
             "only `failover --force` continues from there. Delete Nexus and its claim at the standby site first: what \
              was uploaded there is kept on the clone"
@@ -22,7 +23,9 @@ pub(super) fn way_on(rules: &PairPolicy, kind: RunKind) -> &'static str {
 /// What can not be taken back in a run of this kind.
 pub(super) fn no_return(kind: RunKind) -> &'static str {
     match kind {
-        RunKind::Return | RunKind::Reroute => "the route began to turn",
+        RunKind::Return | RunKind::Reroute | RunKind::SwitchoverByPromote | RunKind::ReturnByPromote => {
+            "the route began to turn"
+        }
         RunKind::Takeover | RunKind::Switchover => "Nexus took uploads on the clone",
         _ => "the promotion",
     }

@@ -18,8 +18,12 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// It may begin so late: the daemon may have been restarted, or another run was under way.
 const LATE: Duration = Duration::from_secs(600);
 
-/// A drill, a switchover or a reprotect while the other site is active; a return or a stay while the service runs here on a
-/// clone.
+const CAN_NOT_DEMOTE: &str = "a planned move by promote needs RBD images, restore, deploy, clusters.primary, and the Ceph of the other \
+                              site (`ceph` under sites, or fence.demote). Without them `failover --force` moves the service, and loses \
+                              the last uploads";
+
+/// A drill, a switchover or a reprotect while the other site is active; a return or a stay after the service was moved
+/// here.
 ///
 /// - `set_aside`: the image of this site that a reprotect may take out of use.
 pub(super) fn order(
@@ -30,13 +34,14 @@ pub(super) fn order(
     set_aside: Option<ImageName>,
 ) -> Result<String, Refusal> {
     let refuse = |why: String| Err(Refusal::new(why));
+    let kind = way(pair, kind);
     let rerouted = pair.rules.plan.purpose == Purpose::Route && pair.durable.role == Role::AtLocal;
     let (local, cloned) = (pair.site(Site::Local).to_owned(), pair.durable.runs_on_a_clone() || rerouted);
-    if kind == RunKind::Switchover {
+    if kind.is_switchover() {
         refuse_switchover(pair)?;
     }
     match kind {
-        RunKind::Switchover if pair.watch.verdict != Verdict::Up => {
+        RunKind::Switchover | RunKind::SwitchoverByPromote if pair.watch.verdict != Verdict::Up => {
             let (remote, verdict) = (pair.site(Site::Remote), pair.watch.verdict);
             return refuse(format!("{remote} must be up for it, and the verdict is {verdict}: see `understudy why`"));
         }
@@ -55,6 +60,7 @@ pub(super) fn order(
             let remote = pair.site(Site::Remote);
             return refuse(format!("{local} is active: order it from the daemon at {remote}, which is to stand by"));
         }
+        RunKind::ReturnByPromote if !pair.rules.plan.demotes => return refuse(CAN_NOT_DEMOTE.into()),
         RunKind::Return | RunKind::Stay if !cloned => {
             return refuse(format!("the service does not run on a clone at {local}"));
         }
@@ -64,12 +70,22 @@ pub(super) fn order(
         return refuse(format!("run {} is open: wait until it has ended", run.id));
     }
     let mut gates: Vec<GateState> = vec![pair.mode_gate(false), pair.pause_gate(), pair.lease_gate()];
-    if kind == RunKind::Switchover {
+    if kind.is_switchover() {
         gates.push(pair.readiness_gate(false));
     }
     refuse_if_closed(&gates)?;
     begin(pair, kind, Authority::Ordered { by: by.into(), reason }, set_aside);
     Ok(format!("run {} begins", last_run(pair)))
+}
+
+/// A pair without clones moves by promote, and returns the way that it came.
+fn way(pair: &PairContext<'_>, ordered: RunKind) -> RunKind {
+    let swapped = pair.durable.run.as_ref().is_some_and(|run| run.kind.swaps_roles());
+    match ordered {
+        RunKind::Switchover if pair.rules.plan.clone.is_none() => RunKind::SwitchoverByPromote,
+        RunKind::Return if swapped && pair.durable.role == Role::AtLocal => RunKind::ReturnByPromote,
+        _ => ordered,
+    }
 }
 
 /// Has a switchover begin at a later time.
@@ -99,12 +115,19 @@ fn refuse_switchover(pair: &PairContext<'_>) -> Result<(), Refusal> {
     if pair.durable.role != Role::AtRemote {
         return Err(Refusal::new(format!("{} is active already", pair.site(Site::Local))));
     }
-    if pair.rules.plan.clone.is_none() {
-        return Err(Refusal::new(
-            "the pair takes over by a promote: `failover --force` moves it, and loses the last uploads",
-        ));
+    if pair.rules.plan.clone.is_some() {
+        return Ok(());
     }
-    Ok(())
+    if !pair.rules.plan.demotes {
+        return Err(Refusal::new(CAN_NOT_DEMOTE));
+    }
+    // Later snapshots do not bring an object that an interrupted copy has left out (X5).
+    match pair.durable.interrupted.marks().next() {
+        Some((image, _)) => Err(Refusal::new(format!(
+            "the copy of {image} was interrupted and may lack an object: see docs/on-call.md, \"A copy in doubt\""
+        ))),
+        None => Ok(()),
+    }
 }
 
 impl PairContext<'_> {

@@ -144,13 +144,13 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
     Run {
         id: RunId::from(format!("{}-{epoch}", rules.name)),
         kind,
-        destination: if kind == RunKind::Return { rules.sites.remote.clone() } else { rules.sites.local.clone() },
+        destination: if kind.is_return() { rules.sites.remote.clone() } else { rules.sites.local.clone() },
         epoch,
         authority,
         evidence: pair.evidence_since(since),
         started: now,
         life_since_ms: since.boot_ms,
-        accepted: LossBound::Infinite,
+        accepted: if kind.swaps_roles() { LossBound::AtMost(0) } else { LossBound::Infinite },
         // A recovery point was synced first.
         writeback_ms: if kind.is_failover() { millis(rules.writeback_window) } else { UNTOLD_MS },
         skew_max_ms: millis(rules.skew_max),

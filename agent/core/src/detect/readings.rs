@@ -7,8 +7,8 @@ use super::signal::fresh_ms;
 use super::third_site::NotThird;
 use super::witness::sees_up;
 use crate::model::{
-    Domain, MirrorFacts, Now, Observation, Phase, Reading, Reason, Record, Role, Run, RunKind, Site, Speaker,
-    UNKNOWN_MS, WitnessReport, WitnessSays, millis, signed,
+    Domain, MirrorFacts, Now, Observation, Phase, Reading, Reason, Record, Role, Run, Site, Speaker, UNKNOWN_MS,
+    WitnessReport, WitnessSays, millis, signed,
 };
 
 /// Wall and monotonic clock that part by less than this were not set: they are not read at the same moment.
@@ -110,7 +110,7 @@ impl PairContext<'_> {
         });
         let has_effect = |run: &Run| {
             // Who moves a service that is up expects it to live.
-            let stops = !run.authority.is_forced() && !run.is_beyond_return() && run.kind != RunKind::Switchover;
+            let stops = !run.authority.is_forced() && !run.is_beyond_return() && !run.kind.is_switchover();
             // What is promoted from now on, by force or by a retry, loses what the remote site takes meanwhile (S8).
             let grows = run.served_until_wall_ms.is_some() && !run.out_of_sight;
             run.phase == Phase::Forward && at_ms > run.life_since_ms && (stops || grows)

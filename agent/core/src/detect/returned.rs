@@ -16,7 +16,9 @@ impl PairContext<'_> {
         let Some(since_ms) = self.moved_since() else { return };
         let told = self.watch.alarms.returned;
         let still_told = told.serving && !self.is_silent();
-        let served = serving(&self.watch.seen, self.rules, since_ms);
+        // No Nexus runs on a demoted image: one that serves there was moved back, or shows as a second primary.
+        let demoted = self.durable.run.as_ref().is_some_and(|run| run.kind.swaps_roles());
+        let served = serving(&self.watch.seen, self.rules, since_ms).filter(|_| !demoted);
         let both = self.two_primaries(since_ms);
         self.watch.alarms.returned.serving = still_told;
         self.note_two_primaries(both.is_some());
@@ -54,7 +56,8 @@ impl PairContext<'_> {
     /// Since when writes may be taken here, as far as this process knows, in milliseconds of `Now::boot_ms`.
     fn moved_since(&self) -> Option<u64> {
         // Who has moved away from a site that is up expects it to be.
-        if self.durable.run.as_ref().is_some_and(|run| run.kind == RunKind::Switchover) {
+        let planned = |run: &Run| run.kind == RunKind::Switchover || run.kind.swaps_roles() && !run.has_ended();
+        if self.durable.run.as_ref().is_some_and(planned) {
             return None;
         }
         let writes_here = |run: &Run| run.entry(Step::Promote).or_else(|| run.entry(Step::Release))?.began;

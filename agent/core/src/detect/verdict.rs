@@ -2,7 +2,7 @@
 
 use super::context::PairContext;
 use super::quorum::{Assessment, DomainState};
-use crate::model::{Domain, Notice, PageKind, Record, Run, RunKind, Site, Verdict};
+use crate::model::{Domain, Notice, PageKind, Record, Run, Site, Verdict};
 
 /// What has changed while the signals were judged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -60,7 +60,7 @@ impl PairContext<'_> {
         let (pair, active) = (self.name(), self.durable.role.active_site());
         let site = self.site(active).to_owned();
         // What an operator moves is read-only for a while, and stops where it has moved away from.
-        let planned = |run: &Run| matches!(run.kind, RunKind::Switchover | RunKind::Return);
+        let planned = |run: &Run| run.kind.is_switchover() || run.kind.is_return();
         if to == Verdict::ServiceDown && self.durable.open_run().is_some_and(planned) {
             return;
         }

@@ -25,11 +25,15 @@ pub enum RunKind {
     Reprotect,
     /// Users are led to this site, which runs the same service already. Nothing else is moved.
     Reroute,
+    /// The service is moved here from a site that is up: the images of both sites swap their roles. Nothing is lost.
+    SwitchoverByPromote,
+    /// The same in the other direction, afterwards.
+    ReturnByPromote,
 }
 
 impl RunKind {
     /// Every kind.
-    pub const ALL: [RunKind; 8] = [
+    pub const ALL: [RunKind; 10] = [
         RunKind::Failover,
         RunKind::Takeover,
         RunKind::Drill,
@@ -38,6 +42,8 @@ impl RunKind {
         RunKind::Stay,
         RunKind::Reprotect,
         RunKind::Reroute,
+        RunKind::SwitchoverByPromote,
+        RunKind::ReturnByPromote,
     ];
 
     /// Whether it is a takeover by a promote.
@@ -49,7 +55,25 @@ impl RunKind {
     /// Whether it makes this site the active one.
     #[must_use]
     pub fn takes_over(self) -> bool {
-        matches!(self, RunKind::Failover | RunKind::Takeover | RunKind::Switchover | RunKind::Reroute)
+        matches!(self, RunKind::Failover | RunKind::Takeover | RunKind::Reroute) || self.is_switchover()
+    }
+
+    /// Whether it moves the service here from a site that is up.
+    #[must_use]
+    pub fn is_switchover(self) -> bool {
+        matches!(self, RunKind::Switchover | RunKind::SwitchoverByPromote)
+    }
+
+    /// Whether it makes the other site the active one again.
+    #[must_use]
+    pub fn is_return(self) -> bool {
+        matches!(self, RunKind::Return | RunKind::ReturnByPromote)
+    }
+
+    /// Whether the images of both sites swap their roles in it.
+    #[must_use]
+    pub fn swaps_roles(self) -> bool {
+        matches!(self, RunKind::SwitchoverByPromote | RunKind::ReturnByPromote)
     }
 
     /// How it ended if it was stopped before its point of no return.
@@ -66,6 +90,7 @@ impl RunKind {
             (RunKind::Failover, Step::Promote)
                 | (RunKind::Takeover | RunKind::Switchover, Step::Release)
                 | (RunKind::Return | RunKind::Reroute, Step::Route(_))
+                | (RunKind::SwitchoverByPromote | RunKind::ReturnByPromote, Step::Route(_))
         )
     }
 }

@@ -220,6 +220,9 @@ pub struct PlanPolicy {
     pub aged: bool,
     /// Whether there are Kubernetes objects to restore and deploy; without, those steps are left out.
     pub kubernetes: bool,
+    /// Whether Nexus at the other site can be stopped and its images demoted, as a switchover by promote needs it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub demotes: bool,
     /// Whether an undo point is taken on the promoted images.
     pub undo_point: bool,
     /// Names of the route targets, in order.

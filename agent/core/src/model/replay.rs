@@ -48,7 +48,7 @@ impl DurablePair {
                     self.role = Role::Moving { run: run.id.clone() };
                     (self.role_untold, self.route_skipped) = (true, false);
                 }
-                if run.kind == RunKind::Switchover {
+                if run.kind.is_switchover() {
                     self.planned = None;
                 }
                 (self.epoch, self.run) = (run.epoch, Some((**run).clone()));
@@ -179,10 +179,15 @@ impl DurablePair {
                 let ready_after_ms = run.ready_at().map_or(0, |ready| millis(ready.since(run.started.boot_ms)));
                 self.drill = Some(Drill { at_wall_ms: at.wall_ms, ready_after_ms });
             }
-            RunKind::Return => (self.role, self.role_untold) = (Role::AtRemote, true),
+            RunKind::Return | RunKind::ReturnByPromote => (self.role, self.role_untold) = (Role::AtRemote, true),
             // What was known of another image says nothing of this one.
             RunKind::Reprotect => self.point = None,
-            RunKind::Stay | RunKind::Failover | RunKind::Takeover | RunKind::Switchover | RunKind::Reroute => {}
+            RunKind::Stay
+            | RunKind::Failover
+            | RunKind::Takeover
+            | RunKind::Switchover
+            | RunKind::SwitchoverByPromote
+            | RunKind::Reroute => {}
         }
     }
 
@@ -347,6 +352,7 @@ impl DurablePair {
             // Once it has succeeded the clone is a volume like any other.
             RunKind::Stay => !matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. }),
             RunKind::Failover | RunKind::Drill | RunKind::Reprotect | RunKind::Reroute => false,
+            RunKind::SwitchoverByPromote | RunKind::ReturnByPromote => false,
         };
         self.role == Role::AtLocal && self.run.as_ref().is_some_and(on_clone)
     }

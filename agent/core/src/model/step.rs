@@ -65,6 +65,16 @@ pub enum Step {
     Clear,
     /// The image that the active site uses is mirrored to this one, until its copy is complete.
     Copy,
+    /// Mirroring works in both directions, and little is left to copy. Users are still served.
+    CatchUp,
+    /// Nexus stops gracefully at the site that the service leaves.
+    Stop,
+    /// The images there are demoted, and the destination has all of their data.
+    Demote,
+    /// The images at the destination become primary, without force.
+    CleanPromote,
+    /// The site that the service was to leave gets its images and its Nexus back.
+    RollBack,
 }
 
 impl Step {
@@ -81,40 +91,56 @@ impl Step {
     }
 }
 
-impl fmt::Display for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Step::Recheck => f.write_str("recheck"),
-            Step::Fence => f.write_str("fence"),
-            Step::ConsistencyPoint => f.write_str("consistency-point"),
-            Step::Quiesce => f.write_str("quiesce"),
-            Step::Restore => f.write_str("restore"),
-            Step::Bound => f.write_str("bound"),
-            Step::PromoteRecheck => f.write_str("promote-recheck"),
-            Step::Promote => f.write_str("promote"),
-            Step::UndoPoint => f.write_str("undo-point"),
-            Step::Deploy => f.write_str("deploy"),
-            Step::Verify => f.write_str("verify"),
-            Step::Route(n) => write!(f, "route-{n}"),
-            Step::RouteCheck => f.write_str("route-check"),
-            Step::MirrorBack => f.write_str("mirror-back"),
-            Step::Report => f.write_str("report"),
-            Step::Clone => f.write_str("clone"),
-            Step::Start => f.write_str("start"),
-            Step::Check => f.write_str("check"),
-            Step::Release => f.write_str("release"),
-            Step::Discard => f.write_str("discard"),
-            Step::Unfence => f.write_str("unfence"),
-            Step::Home => f.write_str("home"),
-            Step::Carry => f.write_str("carry"),
-            Step::HandOver => f.write_str("hand-over"),
-            Step::Flatten => f.write_str("flatten"),
-            Step::LastPoint => f.write_str("last-point"),
-            Step::Survey => f.write_str("survey"),
-            Step::Clear => f.write_str("clear"),
-            Step::Copy => f.write_str("copy"),
+/// One list for writing and for reading: a step without a name does not compile.
+macro_rules! named {
+    ($($step:ident $name:literal,)*) => {
+        const NAMED: &[(Step, &str)] = &[$((Step::$step, $name)),*];
+
+        impl fmt::Display for Step {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                match self {
+                    $(Step::$step => f.write_str($name),)*
+                    Step::Route(n) => write!(f, "route-{n}"),
+                }
+            }
         }
-    }
+    };
+}
+
+named! {
+    Recheck "recheck",
+    Fence "fence",
+    ConsistencyPoint "consistency-point",
+    Quiesce "quiesce",
+    Restore "restore",
+    Bound "bound",
+    PromoteRecheck "promote-recheck",
+    Promote "promote",
+    UndoPoint "undo-point",
+    Deploy "deploy",
+    Verify "verify",
+    RouteCheck "route-check",
+    MirrorBack "mirror-back",
+    Report "report",
+    Clone "clone",
+    Start "start",
+    Check "check",
+    Release "release",
+    Discard "discard",
+    Unfence "unfence",
+    Home "home",
+    Carry "carry",
+    HandOver "hand-over",
+    Flatten "flatten",
+    LastPoint "last-point",
+    Survey "survey",
+    Clear "clear",
+    Copy "copy",
+    CatchUp "catch-up",
+    Stop "stop",
+    Demote "demote",
+    CleanPromote "clean-promote",
+    RollBack "roll-back",
 }
 
 /// A text that names no step.
@@ -126,38 +152,8 @@ impl std::str::FromStr for Step {
     type Err = NoSuchStep;
 
     fn from_str(text: &str) -> Result<Self, NoSuchStep> {
-        const FIXED: [Step; 28] = [
-            Step::Recheck,
-            Step::Fence,
-            Step::ConsistencyPoint,
-            Step::Quiesce,
-            Step::Restore,
-            Step::Bound,
-            Step::PromoteRecheck,
-            Step::Promote,
-            Step::UndoPoint,
-            Step::Deploy,
-            Step::Verify,
-            Step::RouteCheck,
-            Step::MirrorBack,
-            Step::Report,
-            Step::Clone,
-            Step::Start,
-            Step::Check,
-            Step::Release,
-            Step::Discard,
-            Step::Unfence,
-            Step::Home,
-            Step::Carry,
-            Step::HandOver,
-            Step::Flatten,
-            Step::LastPoint,
-            Step::Survey,
-            Step::Clear,
-            Step::Copy,
-        ];
-        if let Some(step) = FIXED.into_iter().find(|step| step.to_string() == text) {
-            return Ok(step);
+        if let Some((step, _)) = NAMED.iter().find(|(_, name)| *name == text) {
+            return Ok(*step);
         }
         let number = text.strip_prefix("route-").and_then(|n| n.parse().ok());
         number.map(Step::Route).ok_or_else(|| NoSuchStep(text.to_owned()))

@@ -40,7 +40,7 @@ impl PairContext<'_> {
         if !run.is_moving() || run.kind == RunKind::Takeover && run.fence_confirmed().is_some() {
             return None;
         }
-        if run.kind == RunKind::Switchover {
+        if run.kind.is_switchover() {
             let Some(FenceOutcome::Unconfirmed { why }) = &run.fence else { return None };
             return Some(format!("{remote} still takes uploads: {why}"));
         }

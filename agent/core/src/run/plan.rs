@@ -7,11 +7,11 @@
 use self::Guard::{Fenced, Free, Rechecked, Seen, Verified};
 use self::Part::{Commit, Prepare, Settle, Undo};
 use crate::model::Step::{
-    Bound, Carry, Check, Clear, Clone, ConsistencyPoint, Copy, Deploy, Discard, Fence, Flatten, HandOver, Home,
-    LastPoint, MirrorBack, Promote, PromoteRecheck, Quiesce, Recheck, Release, Report, Restore, Route, RouteCheck,
-    Start, Survey, UndoPoint, Unfence, Verify,
+    Bound, Carry, CatchUp, Check, CleanPromote, Clear, Clone, ConsistencyPoint, Copy, Demote, Deploy, Discard, Fence,
+    Flatten, HandOver, Home, LastPoint, MirrorBack, Promote, PromoteRecheck, Quiesce, Recheck, Release, Report,
+    Restore, RollBack, Route, RouteCheck, Start, Stop, Survey, UndoPoint, Unfence, Verify,
 };
-use crate::model::{PlanPolicy, Purpose, Run, RunKind, Step};
+use crate::model::{PlanPolicy, Purpose, Run, RunKind, Step, StepStatus};
 
 /// Where a step stands in a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -151,6 +151,38 @@ const SWITCHOVER: &[Row] = &[
     row(Discard,          cloned,           &[],                                           (Undo, Free),         true,  None),
 ];
 
+/// Moves a service that is up, where no clone can be made. Users have no Nexus from `stop` to `route-0`.
+#[rustfmt::skip]
+const SWITCHOVER_BY_PROMOTE: &[Row] = &[
+    row(Restore,          |p| p.kubernetes, &[],                                           (Commit, Free),       false, None),
+    row(Bound,            |p| p.kubernetes, &[Restore],                                    (Commit, Free),       false, None),
+    row(CatchUp,          |p| p.demotes,    &[Bound],                                      (Commit, Free),       false, None),
+    row(Stop,             |p| p.demotes,    &[CatchUp],                                    (Commit, Free),       false, Some(RollBack)),
+    row(Demote,           |p| p.demotes,    &[Stop],                                       (Commit, Free),       false, None),
+    row(CleanPromote,     |p| p.demotes,    &[Demote],                                     (Commit, Free),       false, None),
+    row(Deploy,           |p| p.kubernetes, &[CleanPromote],                               (Commit, Free),       false, None),
+    row(Verify,           |_| true,         &[Deploy],                                     (Commit, Free),       false, None),
+    row(Route(0),         |_| true,         &[Verify],                                     (Commit, Verified),   true,  None),
+    row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
+    row(Report,           |_| true,         &[Verify, Route(0), RouteCheck],               (Settle, Free),       true,  None),
+    row(RollBack,         |p| p.demotes,    &[],                                           (Undo, Free),         true,  None),
+];
+
+/// The same in the other direction: the volumes and claims of that site are still there.
+#[rustfmt::skip]
+const RETURN_BY_PROMOTE: &[Row] = &[
+    row(CatchUp,          |p| p.demotes,    &[],                                           (Commit, Free),       false, None),
+    row(Stop,             |p| p.demotes,    &[CatchUp],                                    (Commit, Free),       false, Some(RollBack)),
+    row(Demote,           |p| p.demotes,    &[Stop],                                       (Commit, Free),       false, None),
+    row(CleanPromote,     |p| p.demotes,    &[Demote],                                     (Commit, Free),       false, None),
+    row(Home,             |_| true,         &[CleanPromote],                               (Commit, Free),       false, None),
+    row(Verify,           |_| true,         &[Home],                                       (Commit, Free),       false, None),
+    row(Route(0),         |_| true,         &[Verify],                                     (Commit, Verified),   true,  None),
+    row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
+    row(Report,           |_| true,         &[Verify, Route(0), RouteCheck],               (Settle, Free),       true,  None),
+    row(RollBack,         |p| p.demotes,    &[],                                           (Undo, Free),         true,  None),
+];
+
 /// Stays on the clone.
 #[rustfmt::skip]
 const STAY: &[Row] = &[
@@ -199,6 +231,8 @@ impl RunKind {
             RunKind::Stay => STAY,
             RunKind::Reprotect => REPROTECT,
             RunKind::Reroute => REROUTE,
+            RunKind::SwitchoverByPromote => SWITCHOVER_BY_PROMOTE,
+            RunKind::ReturnByPromote => RETURN_BY_PROMOTE,
         }
     }
 
@@ -228,6 +262,7 @@ pub fn possible_steps(pair: &PlanPolicy) -> Vec<Step> {
     let kinds = RunKind::ALL.into_iter().filter(|kind| match pair.purpose {
         Purpose::Watch => false,
         Purpose::Route => matches!(kind, RunKind::Reroute | RunKind::Return),
+        Purpose::Failover if kind.swaps_roles() => pair.demotes && pair.clone.is_none(),
         Purpose::Failover => *kind != RunKind::Reroute && (kind.is_failover() || pair.clone.is_some()),
     });
     for step in kinds.flat_map(|kind| kind.steps(pair)) {
@@ -272,8 +307,22 @@ impl Run {
         self.kind.plan().iter().any(|row| row.undone_by == Some(step))
     }
 
-    /// Whether a step of the preparation waits for an operator: without it nothing can follow.
-    pub(crate) fn is_spoilt(&self) -> bool {
-        self.stuck().any(Step::is_preparation)
+    /// Whether the run is cancelled by itself when `step` fails for good. Nothing can follow a failed preparation; and in a planned
+    /// move users would wait for an operator, although the old site can serve them.
+    #[must_use]
+    pub fn is_cancelled_by(&self, step: Step) -> bool {
+        let planned = self.kind.is_switchover() || self.kind.swaps_roles();
+        step.is_preparation() || planned && !self.is_beyond_return() && !self.undoes(step)
+    }
+
+    /// Why the run can not go on, if such a step has failed.
+    pub(crate) fn spoilt(&self) -> Option<String> {
+        self.steps.iter().find_map(|entry| match &entry.status {
+            StepStatus::Stuck { .. } if entry.step.is_preparation() => Some("it could not be prepared".into()),
+            StepStatus::Stuck { message, .. } if self.is_cancelled_by(entry.step) => {
+                Some(format!("{} failed: {message}", entry.step))
+            }
+            _ => None,
+        })
     }
 }

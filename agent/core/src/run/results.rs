@@ -3,8 +3,8 @@
 use super::fence::fence_always_ends;
 use crate::detect::PairContext;
 use crate::model::{
-    Ending, Failure, Finding, Notice, PageKind, Phase, Record, Role, Run, RunId, RunKind, Site, Step, StepResult,
-    StepStatus, backoff, millis,
+    Ending, Failure, Finding, Notice, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepResult, StepStatus,
+    backoff, millis,
 };
 
 impl PairContext<'_> {
@@ -78,6 +78,10 @@ impl PairContext<'_> {
         };
         self.journal(Record::Outcome { pair: self.name(), run: run.clone(), step, attempt, result, again_ms });
         if let Some(message) = failed {
+            if !step.is_preparation() && self.durable.open_run().is_some_and(|open| open.is_cancelled_by(step)) {
+                return self
+                    .page(PageKind::Stuck, format!("run {run}: {step} failed: {message}. The run is taken back"));
+            }
             let mut hint = match step.is_preparation() {
                 true => "What it made is taken away".to_owned(),
                 false => format!("`understudy retry {run} {step}` tries again; see `understudy status`"),
@@ -124,7 +128,7 @@ impl PairContext<'_> {
     pub(super) fn end_run(&mut self, ending: Ending) {
         let Some(run) = self.durable.open_run() else { return };
         let (id, moves, prepares) = (run.id.clone(), run.is_moving(), run.is_preparing());
-        let back = run.kind == RunKind::Return && ending == Ending::Succeeded;
+        let back = run.kind.is_return() && ending == Ending::Succeeded;
         self.journal(Record::RunEnded { pair: self.name(), run: id.clone(), ending: ending.clone() });
         if moves || back {
             self.report_role();

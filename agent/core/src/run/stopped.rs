@@ -12,8 +12,7 @@ impl RunState {
     pub(super) fn stop_if_refuted(&mut self, pair: &mut PairContext<'_>) {
         let forward = |run: &&Run| run.phase == Phase::Forward && !run.is_beyond_return();
         let Some(run) = pair.durable.open_run().filter(forward) else { return };
-        let spoilt = run.is_spoilt().then(|| "it could not be prepared".to_owned());
-        if let Some(why) = spoilt.or_else(|| pair.alive_against(run)).or_else(|| too_much(run, run.bound)) {
+        if let Some(why) = run.spoilt().or_else(|| pair.alive_against(run)).or_else(|| too_much(run, run.bound)) {
             self.stop(pair, &why);
         }
     }
@@ -53,7 +52,7 @@ impl RunState {
             return;
         }
         let ending = Ending::Stopped { why: why.clone() };
-        let asks_on = !run.is_moving() || run.is_spoilt();
+        let asks_on = !run.is_moving() || run.spoilt().is_some();
         pair.end_run(ending);
         if !asks_on {
             // The episode is over for people too: a new hold-down asks anew.

@@ -59,8 +59,10 @@ fn report_overdue(pair: &mut PairContext<'_>) {
     let (plan, now) = (&pair.rules.plan, pair.now);
     let limit = |step: Step| match step {
         Step::Promote => plan.promote_overdue,
-        Step::Deploy | Step::Start | Step::Release | Step::Home => plan.ready_within + plan.step_overdue,
+        Step::Deploy | Step::Start | Step::Release | Step::Home | Step::Stop => plan.ready_within + plan.step_overdue,
         Step::Carry | Step::HandOver | Step::Flatten | Step::LastPoint | Step::Copy => LONG_WORK,
+        // They end by themselves when the copy makes no progress.
+        Step::CatchUp | Step::Demote | Step::RollBack => LONG_WORK,
         _ => plan.step_overdue,
     };
     let is_late = |step: Step, since: u64| !step.is_recheck() && now.since(since) > limit(step);

@@ -19,6 +19,7 @@ mod returning;
 mod running;
 mod speaking;
 mod story;
+mod swapping;
 mod two_pairs;
 mod voided;
 mod watched;

@@ -333,3 +333,14 @@ fn a_recovery_point_with_a_damaged_database_gives_way_to_an_older_one() {
     world.play_until(None);
     assert_eq!(world.durable().role, Role::AtLocal);
 }
+
+#[test]
+fn a_last_recovery_point_that_fails_lets_the_old_site_take_uploads_again() {
+    let mut world = switching_over(true);
+
+    world.fail(Step::LastPoint, Failure::Permanent);
+    world.play_until(None);
+
+    assert_eq!(begun(&world), [Step::Fence, Step::LastPoint, Step::Unfence]);
+    assert_eq!(world.durable().role, Role::AtRemote);
+}

@@ -38,13 +38,13 @@ pub enum Order {
     /// Lead users back to the site that the service was taken over from.
     ///
     /// Nexus there must run again. What was uploaded here since the failover is copied to it first, while users go on working. The clone
-    /// is deleted at the end; what could not be copied is listed before that.
+    /// is deleted at the end; what could not be copied is listed before that. After a switchover by promote it is the same move backwards.
     #[command(after_help = "Example:\n  understudy return nexus-ddrs --reason \"gz is repaired\" --wait")]
     Return(Planned),
     /// Move the service here while the active site is up, without losing anything.
     ///
-    /// Nexus there is made read-only: users go on downloading, and can not upload for about a minute. Nexus starts here on a clone of all
-    /// that it has. If anything fails before users are led here, the old Nexus takes uploads again. The pair needs `takeover: clone`.
+    /// With `takeover: clone` users go on downloading, and can not upload for about a minute. With `takeover: promote` they have no Nexus
+    /// while it stops there and starts here. If Nexus can not be started here, the old one serves again.
     #[command(
         after_help = "Examples:\n  understudy switchover nexus-ddrs --reason \"maintenance at gz\" --wait\n  understudy switchover nexus-ddrs --at 22:00\n  understudy switchover nexus-ddrs --cancel"
     )]

@@ -38,18 +38,45 @@ const ONE_IN: &str = "REHEARSE_ONE_IN";
 const LAST_WORDS: Duration = Duration::from_secs(3);
 
 pub async fn killed_everywhere(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    everywhere(directory, show, "promote").await
+    everywhere(directory, show, Way::Promote).await
 }
 
 pub async fn clone_killed_everywhere(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    everywhere(directory, show, "clone").await
+    everywhere(directory, show, Way::Clone).await
 }
 
-async fn everywhere(directory: PathBuf, show: Show, takeover: &'static str) -> anyhow::Result<Table> {
+pub async fn switchover_killed_everywhere(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
+    everywhere(directory, show, Way::Switchover).await
+}
+
+/// How the service gets to B.
+#[derive(Clone, Copy, PartialEq)]
+enum Way {
+    Promote,
+    Clone,
+    Switchover,
+}
+
+impl Way {
+    fn wishes(self) -> Wishes {
+        Wishes { takeover: if self == Way::Clone { "clone" } else { "promote" }, ..Wishes::default() }
+    }
+
+    async fn begin(self, play: &mut Play) -> anyhow::Result<()> {
+        match self {
+            // The daemon may be killed before it answers.
+            Way::Switchover => drop(play.command(&["switchover", &play.stage.world.plan.name]).await?),
+            Way::Promote | Way::Clone => play.kill_a().await,
+        }
+        Ok(())
+    }
+}
+
+async fn everywhere(directory: PathBuf, show: Show, way: Way) -> anyhow::Result<Table> {
     let began = Instant::now();
-    let Undisturbed { moments, wanted, table } = undisturbed(&directory.join("undisturbed"), takeover, show).await?;
+    let Undisturbed { moments, wanted, table } = undisturbed(&directory.join("undisturbed"), way, show).await?;
     let moments = todays(moments, std::env::var(ONE_IN).ok().and_then(|n| n.parse().ok()).unwrap_or(1));
-    let mut account = Tried::of(takeover, moments.len(), show);
+    let mut account = Tried::of(way, moments.len(), show);
     show.say(&format!(
         "undisturbed: {} moments; the daemon is killed at each of them now, in a failover of its own, whose end and effects \
          must be the same in {} things",
@@ -60,7 +87,7 @@ async fn everywhere(directory: PathBuf, show: Show, takeover: &'static str) -> a
     let mut runs = JoinSet::new();
     for (n, moment) in (1..).zip(moments) {
         let turn = turns.clone().acquire_owned().await?;
-        runs.spawn(one(directory.join(format!("moment-{n:03}")), takeover, moment, wanted.clone(), turn));
+        runs.spawn(one(directory.join(format!("moment-{n:03}")), way, moment, wanted.clone(), turn));
         while let Some(run) = runs.try_join_next() {
             account.enter(run??);
         }
@@ -89,13 +116,13 @@ type Killed = (Moment, bool, Judged, Duration);
 
 async fn one(
     place: PathBuf,
-    takeover: &'static str,
+    way: Way,
     moment: Moment,
     wanted: End,
     _turn: OwnedSemaphorePermit,
 ) -> anyhow::Result<Killed> {
     let began = Instant::now();
-    let killed = tokio::time::timeout(LIMIT, killed_once(&place, takeover, &moment, &wanted)).await;
+    let killed = tokio::time::timeout(LIMIT, killed_once(&place, way, &moment, &wanted)).await;
     let killed = killed.context("not over in time").flatten();
     let (was_killed, judged) = killed.with_context(|| format!("killed at {moment}; see {}", place.display()))?;
     Ok((moment, was_killed, judged, began.elapsed()))
@@ -103,7 +130,7 @@ async fn one(
 
 /// What came of each moment.
 struct Tried {
-    takeover: &'static str,
+    way: Way,
     built: Built,
     show: Show,
     total: usize,
@@ -113,8 +140,8 @@ struct Tried {
 }
 
 impl Tried {
-    fn of(takeover: &'static str, total: usize, show: Show) -> Self {
-        Self { takeover, built: Built::now(), show, total, over: 0, missed: Vec::new(), judged: Judged::new() }
+    fn of(way: Way, total: usize, show: Show) -> Self {
+        Self { way, built: Built::now(), show, total, over: 0, missed: Vec::new(), judged: Judged::new() }
     }
 
     fn enter(&mut self, (moment, was_killed, judged, took): Killed) {
@@ -135,7 +162,11 @@ impl Tried {
         self.show.say(&what);
         let account = Account::now(self.built, what, self.judged, None);
         let name = if std::env::var_os(ONE_IN).is_some() { "killed-here-and-there" } else { "killed-everywhere" };
-        let name = if self.takeover == "clone" { format!("clone-{name}") } else { name.to_owned() };
+        let name = match self.way {
+            Way::Promote => name.to_owned(),
+            Way::Clone => format!("clone-{name}"),
+            Way::Switchover => format!("switchover-{name}"),
+        };
         proof::keep(&proof::place(), Source::CrashTest, &name, &account)
     }
 }
@@ -147,12 +178,12 @@ struct Undisturbed {
     table: Table,
 }
 
-async fn undisturbed(directory: &Path, takeover: &'static str, show: Show) -> anyhow::Result<Undisturbed> {
-    let mut play = Play::begin(directory, &Wishes { takeover, ..Wishes::default() }, show).await?;
-    ready(&mut play, takeover).await?;
+async fn undisturbed(directory: &Path, way: Way, show: Show) -> anyhow::Result<Undisturbed> {
+    let mut play = Play::begin(directory, &way.wishes(), show).await?;
+    ready(&mut play, way).await?;
     play.journal.look()?;
     let (records, effects) = (play.journal.story().len(), play.stage.world.ledger.all().len());
-    play.kill_a().await;
+    way.begin(&mut play).await?;
     to_the_end(&mut play).await?;
     b_serves(&mut play).await?;
     let wanted = end_of(&mut play).await?;
@@ -164,8 +195,8 @@ async fn undisturbed(directory: &Path, takeover: &'static str, show: Show) -> an
 }
 
 /// A clone needs a recovery point.
-async fn ready(play: &mut Play, takeover: &str) -> anyhow::Result<()> {
-    if takeover == "clone" {
+async fn ready(play: &mut Play, way: Way) -> anyhow::Result<()> {
+    if way == Way::Clone {
         play.until("a recovery point is complete at B", LIMIT, |r| matches!(r, Record::PointArrived { .. })).await?;
     }
     Ok(())
@@ -178,17 +209,12 @@ async fn end_of(play: &mut Play) -> anyhow::Result<End> {
 }
 
 /// Whether the moment came, and what was judged on the journal.
-async fn killed_once(
-    directory: &Path,
-    takeover: &'static str,
-    moment: &Moment,
-    wanted: &End,
-) -> anyhow::Result<(bool, Judged)> {
-    let wishes = Wishes { takeover, ..Wishes::default() };
+async fn killed_once(directory: &Path, way: Way, moment: &Moment, wanted: &End) -> anyhow::Result<(bool, Judged)> {
+    let wishes = way.wishes();
     let mut play = Play::begin_killed_at(directory, &wishes, moment.clone()).await?;
-    ready(&mut play, takeover).await?;
+    ready(&mut play, way).await?;
     play.arm()?;
-    play.kill_a().await;
+    way.begin(&mut play).await?;
     let mut was_killed = to_the_end(&mut play).await?;
     if !was_killed {
         was_killed = last_words(&mut play).await?;

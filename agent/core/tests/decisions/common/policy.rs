@@ -78,6 +78,7 @@ pub fn policy() -> Policy {
                 mirrored: true,
                 aged: false,
                 kubernetes: true,
+                demotes: false,
                 undo_point: true,
                 routes: vec!["webhook".into(), "dns".into()],
                 route_check: true,
@@ -99,4 +100,11 @@ pub fn auto() -> Policy {
     let mut auto = policy();
     auto.pairs[0].mode = Mode::Auto;
     auto
+}
+
+/// The images of both sites can swap their roles.
+pub fn swapping() -> Policy {
+    let mut policy = policy();
+    policy.pairs[0].plan.demotes = true;
+    policy
 }

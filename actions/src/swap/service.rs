@@ -1,0 +1,118 @@
+//! Stops Nexus at either site by deleting its resource, and starts it again from the copy that was kept. Start reading at [`keep`].
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use kube::Api;
+use kube::api::{DeleteParams, DynamicObject};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+use understudy_config::Span;
+
+use super::side::Side;
+use crate::custom_resource::CustomResource;
+use crate::fence::verdict::Verdict;
+use crate::fence::workload;
+use crate::fence::workload::site::Site;
+use crate::kube_apply::{apply, try_apply};
+use crate::kube_call::{get, judged};
+use crate::on_clone::home::written;
+use crate::promote_try::as_file_name;
+use crate::restore::{bundle, standby};
+use crate::state_file::{self, PRIVATE};
+use crate::{StepError, deploy};
+
+/// Saves the resource, once the API server has shown that we may apply it again.
+pub(super) async fn keep(side: &Side) -> Result<(), StepError> {
+    let (CustomResource { kind, name, .. }, api) = resource(side).await?;
+    let current = get(&api, &kind, &name).await?.filter(|current| current.metadata.deletion_timestamp.is_none());
+    let Some(current) = current else {
+        let site = side.name();
+        return Err(StepError::permanent(format!(
+            "{kind} {name} at {site} was deleted by something else: is another move under way?"
+        )));
+    };
+    let object = written(json!(current));
+    try_apply(&side.ctx, &api, &kind, &name, &object).await?;
+    let path = path(side);
+    std::fs::create_dir_all(path.parent().expect("a file in the state directory"))
+        .and_then(|()| state_file::replace(&path, object.to_string().as_bytes(), PRIVATE))
+        .map_err(|error| StepError::NotNoted(format!("a copy of the resource in {}: {error}", path.display())))
+}
+
+/// The resource as it was when Nexus was last stopped at this site.
+pub(super) fn kept(side: &Side) -> Result<Value, StepError> {
+    let path = path(side);
+    let read = std::fs::read(&path).and_then(|text| Ok(serde_json::from_slice(&text)?));
+    read.map_err(|error| {
+        StepError::permanent(format!(
+            "the resource of Nexus at {} can not be read from {}: {error}",
+            side.name(),
+            path.display()
+        ))
+    })
+}
+
+/// Refuses unless a move that fails could stop Nexus at this site again, and would stop only its own.
+pub(super) async fn is_absent(side: &Side) -> Result<(), StepError> {
+    let (resource, api) = resource(side).await?;
+    let (name, at) = (resource.name.clone(), side.name());
+    let delete = format!("kubectl -n {} delete {} {name}", resource.namespace, resource.kind);
+    let site = Site::new(standby(&side.ctx)?.clone(), resource, &bundle(&side.ctx)?).await?;
+    if let Some(left) = site.look().await?.left(&site) {
+        return Err(StepError::permanent(format!(
+            "{at} has a Nexus already: {left}. If nobody uses it, run `{delete}` there"
+        )));
+    }
+    match judged(api.delete(&name, &DeleteParams::default().dry_run())).await {
+        Err(fault) if fault.code() != Some(404) => {
+            Err(fault.of_read(format!("the way back needs the right to delete {} at {at}", site.title())))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Stops Nexus, and waits until its volumes are released.
+pub(super) async fn stop(side: &Side) -> Result<String, StepError> {
+    let (mut ctx, within) = (side.ctx.with_sites_swapped(), within(side));
+    // No pod is deleted by force: its last uploads may not be on the disk yet.
+    Arc::make_mut(&mut ctx.pair).fence.polite = Some(Span(2 * within));
+    match workload::stop(&ctx, Instant::now() + within).await? {
+        Verdict::Confirmed(how) => Ok(how),
+        Verdict::Shown(why) => Err(StepError::permanent(format!("Nexus did not stop within {within:?}: {why}"))),
+        Verdict::Said(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => Err(StepError::transient(why)),
+    }
+}
+
+/// Starts Nexus, and waits until it is ready. The account at the other site may read the resource, but not watch it.
+pub(super) async fn start(side: &Side) -> Result<String, StepError> {
+    let ((resource, api), kept) = (resource(side).await?, kept(side)?);
+    let CustomResource { kind, name, .. } = &resource;
+    let left = || async {
+        let why = match get(&api, kind, name).await? {
+            None => apply(&side.ctx, &api, kind, name, &kept).await.map(|_| Some("it was applied".into()))?,
+            Some(going) if going.metadata.deletion_timestamp.is_some() => Some("it is still being deleted".into()),
+            Some(current) => deploy::not_ready(&side.ctx, &resource, &json!(current)),
+        };
+        Ok(why.map(|why| format!("{kind} {name} at {} is not ready: {why}", side.name())))
+    };
+    side.until_within(within(side), left).await?;
+    Ok(format!("{kind} {name} at {} is ready", side.name()))
+}
+
+async fn resource(side: &Side) -> Result<(CustomResource, Api<DynamicObject>), StepError> {
+    let resource = deploy::load(&side.ctx, Some(&bundle(&side.ctx)?))?;
+    let api = resource.collection(standby(&side.ctx)?).await?;
+    Ok((resource, api))
+}
+
+fn within(side: &Side) -> Duration {
+    side.ctx.pair.deploy.as_ref().map_or(side.ctx.limits().step_overdue, |deploy| deploy.ready_within).0
+}
+
+/// Not in the folder of the run: a return needs it weeks later.
+fn path(side: &Side) -> PathBuf {
+    let site = if side.is_local { "local" } else { "remote" };
+    side.ctx.state.join("stopped").join(format!("{}.{site}.json", as_file_name(&side.ctx.pair.name)))
+}

@@ -1,0 +1,86 @@
+//! One site of a planned move: its API server, its Ceph, and how a step waits for it.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use understudy_clients::rbd::Cli;
+use understudy_core::Failure;
+
+use crate::{Context, StepError};
+
+/// Between two reads. Ceph has no watch for the state of a copy.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// rbd-mirror looks for work every 30 s, and its status is as old again.
+const STALLED: Duration = Duration::from_secs(120);
+
+pub(super) struct Side {
+    /// With this site as the standby site.
+    pub ctx: Context,
+    /// Whether the daemon runs here.
+    pub is_local: bool,
+    rbd: Vec<String>,
+    timeout: Duration,
+}
+
+impl Side {
+    /// The site that the service leaves, and its destination.
+    pub fn both(ctx: &Context) -> Result<(Side, Side), StepError> {
+        let (Some(own), Some(other), Some(_)) = (ctx.pair.storage.rbd(), ctx.pair.rbd_to_read_active(), &ctx.primary)
+        else {
+            let site = ctx.active_site();
+            return Err(StepError::permanent(format!(
+                "the settings lack the cluster or the Ceph of {site}: add clusters.primary and fence.demote"
+            )));
+        };
+        let timeout = own.timeout.0;
+        let local = Side { ctx: ctx.clone(), is_local: true, rbd: own.rbd.clone(), timeout };
+        let remote = Side { ctx: ctx.with_sites_swapped(), is_local: false, rbd: other, timeout };
+        Ok(if ctx.order.kind.is_return() { (local, remote) } else { (remote, local) })
+    }
+
+    pub fn name(&self) -> &str {
+        self.ctx.standby_site()
+    }
+
+    pub fn cli(&self) -> Cli<'_> {
+        Cli::of_rbd(&self.rbd, self.timeout)
+    }
+
+    /// Waits until `left` names nothing any more, as long as what it names keeps changing.
+    pub async fn until<F>(&self, left: impl Fn() -> F) -> Result<(), StepError>
+    where
+        F: Future<Output = Result<Option<String>, StepError>>,
+    {
+        self.until_within(STALLED.min(self.ctx.limits().step_overdue.0), left).await
+    }
+
+    /// The same, with the time after which no news is a failure.
+    pub async fn until_within<F>(&self, patience: Duration, left: impl Fn() -> F) -> Result<(), StepError>
+    where
+        F: Future<Output = Result<Option<String>, StepError>>,
+    {
+        let (mut seen, mut news) = (std::collections::BTreeSet::new(), Instant::now());
+        loop {
+            let text = match left().await {
+                Ok(None) => return Ok(()),
+                Ok(Some(text)) => {
+                    // What goes round in a circle makes no progress.
+                    if seen.insert(text.clone()) {
+                        news = Instant::now();
+                    }
+                    text
+                }
+                Err(error) if error.failure() == Failure::Transient => error.whole(),
+                Err(error) => return Err(error),
+            };
+            if news.elapsed() >= patience {
+                return Err(StepError::permanent(format!("no progress for {} s: {text}", patience.as_secs())));
+            }
+            self.ctx.gate.progress(text);
+            // A run that was cancelled gets none, so that its way back need not wait for the copy.
+            self.ctx.gate.permit().await?;
+            sleep(PAUSE).await;
+        }
+    }
+}

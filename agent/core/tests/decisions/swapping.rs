@@ -1,0 +1,95 @@
+//! A planned move by promote, there and back: until the route turns, every failure leads back by itself (S6, S7).
+
+use crate::common::*;
+use understudy_core::*;
+
+/// The run has just begun.
+fn ordered(kind: RunKind) -> World {
+    let mut world = World::healthy(swapping());
+    world.order(switchover()).expect("both sites are up");
+    if kind.is_return() {
+        world.play_until(None);
+        world.order(Order::Return { reason: "done".into() }).expect("it was moved here");
+    }
+    assert_eq!(world.run_state().kind, kind);
+    world
+}
+
+fn switchover() -> Order {
+    Order::Switchover { reason: "maintenance".into(), at_wall_ms: None }
+}
+
+/// Each step of both directions, with the roles before and after the run.
+fn every_step() -> impl Iterator<Item = (RunKind, Step, [Role; 2])> {
+    let ways = [
+        (RunKind::SwitchoverByPromote, [Role::AtRemote, Role::AtLocal]),
+        (RunKind::ReturnByPromote, [Role::AtLocal, Role::AtRemote]),
+    ];
+    ways.into_iter().flat_map(|(kind, roles)| {
+        kind.steps(&swapping().pairs[0].plan).into_iter().map(move |step| (kind, step, roles.clone()))
+    })
+}
+
+#[test]
+fn a_daemon_that_is_restarted_in_any_step_brings_the_move_to_its_end_and_pages_nobody() {
+    for (kind, step, [_, after]) in every_step() {
+        let mut world = ordered(kind);
+        world.play_until(Some(step));
+
+        world.restart();
+        world.run(3);
+        world.play_until(None);
+
+        assert_eq!((ending(&world), &world.durable().role), (Some(Ending::Succeeded), &after), "{kind:?} {step}");
+        assert_eq!((world.pages(), world.violation()), (vec![], None), "{kind:?} {step}");
+    }
+}
+
+#[test]
+fn a_failure_leads_back_by_itself_until_the_route_turns_and_waits_for_an_operator_afterwards() {
+    for (kind, step, [before, _]) in every_step() {
+        let mut world = ordered(kind);
+        world.play_until(Some(step));
+
+        world.fail(step, Failure::Permanent);
+
+        if matches!(step, Step::Route(_) | Step::RouteCheck | Step::Report) {
+            world.run(30);
+            assert!(is_stuck(&world, step) && world.run_state().phase == Phase::Forward, "{kind:?} {step}");
+            continue;
+        }
+        world.play_until(None);
+        let (run, why) = (world.run_state(), format!("{step} failed: it went wrong"));
+        assert_eq!((ending(&world), &world.durable().role), (Some(Ending::Stopped { why }), &before));
+        assert_eq!(run.is_done(Step::RollBack), run.was_begun(Step::Stop), "{kind:?} {step}");
+        assert_eq!(world.violation(), None);
+    }
+}
+
+#[test]
+fn a_site_that_is_lost_in_the_middle_is_failed_over_once_the_way_back_is_skipped() {
+    let mut world = ordered(RunKind::SwitchoverByPromote);
+    world.play_until(Some(Step::Demote));
+    world.sees = DEAD;
+    world.fail(Step::Demote, Failure::Permanent);
+    world.play_until(Some(Step::RollBack));
+    world.fail(Step::RollBack, Failure::Permanent);
+    world.run(30);
+    assert!(is_stuck(&world, Step::RollBack) && world.request().is_none());
+
+    let skip = Order::Skip { run: world.run_state().id, step: Step::RollBack, reason: "it burns".into() };
+    world.order(skip).expect("it is stuck");
+    world.run(30);
+
+    assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Failover));
+    assert_eq!(world.violation(), None);
+}
+
+#[test]
+fn settings_without_a_way_to_demote_are_named_when_it_is_ordered() {
+    let mut world = World::healthy(policy());
+
+    let refusal = world.order(switchover()).expect_err("nothing can be demoted");
+
+    assert!(refusal.why.contains("fence.demote"), "{refusal:?}");
+}

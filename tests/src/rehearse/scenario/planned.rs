@@ -1,0 +1,83 @@
+//! Planned moves by promote.
+
+use std::path::PathBuf;
+
+use anyhow::ensure;
+use understudy_core::{Record, Step};
+
+use super::{RUN, SOON, b_serves};
+use crate::rehearse::play::{PAYLOAD, Play};
+use crate::rehearse::show::Show;
+use crate::rehearse::stage::Wishes;
+use crate::rehearse::table::Table;
+use crate::standin::ceph::PromoteFault;
+use crate::standin::ceph::model::Image;
+use crate::standin::effects::Kind;
+use crate::standin::side::Side;
+
+/// What users upload right before each move: no snapshot holds it yet.
+const LAST: [&str; 2] = ["raw/rehearsal/last-at-a.bin", "raw/rehearsal/last-at-b.bin"];
+
+pub async fn there_and_back(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
+    let mut play = Play::begin(&directory, &Wishes::default(), show).await?;
+    let pair = play.stage.world.plan.name.clone();
+
+    play.upload(LAST[0], PAYLOAD).await?;
+    play.human(&["switchover", &pair, "--wait"]).await?;
+    b_serves(&mut play).await?;
+    play.upload(LAST[1], PAYLOAD).await?;
+    play.human(&["return", &pair, "--wait"]).await?;
+
+    a_serves_alone(&mut play, &LAST).await?;
+    ensure!(play.pages().is_empty(), "somebody was paged: {:?}", play.pages());
+    Ok(play.table())
+}
+
+pub async fn fails(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
+    let [stalled, refused, unstarted] = [Step::Demote, Step::CleanPromote, Step::Deploy]
+        .map(|step| fails_in(directory.join(step.to_string()), step, show));
+    Ok(tokio::try_join!(stalled, refused, unstarted)?.2)
+}
+
+async fn fails_in(directory: PathBuf, failing: Step, show: Show) -> anyhow::Result<Table> {
+    let mut play = Play::begin(&directory, &Wishes::default(), show).await?;
+    play.upload(LAST[0], PAYLOAD).await?;
+    let world = &play.stage.world;
+    let (pair, ceph) = (world.plan.name.clone(), world.ceph.clone());
+    match failing {
+        Step::Demote => world.ledger.watch(move |effect| {
+            if effect.kind == Kind::Delete {
+                ceph.hold_sync(Some(0));
+            }
+        }),
+        Step::CleanPromote => ceph.set_promote_fault(PromoteFault::Fail(16)),
+        _ => world.b.kill_nexus(&pair, true).await,
+    }
+
+    play.human(&["switchover", &pair]).await?;
+
+    let stops =
+        |r: &Record| matches!(r, Record::RunStopping { why, .. } if why.starts_with(&format!("{failing} failed")));
+    play.until("the run is taken back", RUN + SOON, stops).await?;
+    play.stage.world.ceph.set_promote_fault(PromoteFault::None);
+    play.until("the run has ended", RUN, |r| matches!(r, Record::RunEnded { .. })).await?;
+    a_serves_alone(&mut play, &LAST[..1]).await?;
+    Ok(play.table())
+}
+
+async fn a_serves_alone(play: &mut Play, uploads: &[&str]) -> anyhow::Result<()> {
+    play.route_is_at(Side::A).await?;
+    for upload in uploads {
+        ensure!(play.download(upload).await? == PAYLOAD, "{upload} did not come back whole");
+    }
+    play.upload("raw/rehearsal/afterwards.bin", PAYLOAD).await?;
+    let world = &play.stage.world;
+    let is_a_copy = |image: &Image| !image.primary() && !image.split_brain;
+    ensure!(world.ceph.inspect(Side::B, &world.plan.image(), is_a_copy) == Some(true), "B has no copy");
+    ensure!(!world.b.kube.objects().iter().any(|object| object["kind"] == "Nexus"), "a Nexus is left at B");
+    // The load balancer objects to every way back.
+    let mut at_the_sites = world.ledger.all().into_iter().filter(|effect| effect.place != "lb");
+    let wrong = at_the_sites.find(|effect| effect.kind == Kind::Objection || effect.detail == "force");
+    ensure!(wrong.is_none(), "{wrong:?}");
+    play.verify_journal().await
+}
