@@ -34,6 +34,12 @@ listen:
   metrics: true                        # whether /metrics is served here (default false)
   public_url: https://understudy.example.net # where people reach the page, here or at a proxy before it; notices then carry links to it (default: no links)
   answer_by_link: false                # whether the holder of a question's link may answer it without a log-in (default)
+  # login_proxy:                       # a reverse proxy that logs people in to the page; whoever it names may read
+  #   from: [10.2.0.5]                 # its addresses or networks; the headers of anybody else are ignored
+  #   user_header: X-Forwarded-User    # where it names the user
+  #   groups_header: X-Forwarded-Groups # where it names the user's groups, with commas between them (default: nowhere)
+  #   approvers: [maria@example.net]   # users who may answer questions
+  #   approver_groups: [on-call]       # groups whose members may
   # witness:                           # reports what this daemon observes to daemons that list it among their witnesses
   #   kind: third_site                 # where this daemon runs; part of each signed answer
   #   secret: file:/etc/understudy/secrets/witness # shared, signs the answers

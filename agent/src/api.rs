@@ -30,6 +30,7 @@ mod error;
 mod forms;
 mod listen;
 mod local;
+mod login_proxy;
 mod pages;
 mod places;
 mod questions;

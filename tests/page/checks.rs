@@ -2,11 +2,11 @@
 //! nothing is English but what is marked as such.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use understudy_tests::browser::{Browser, DESKTOP, PHONE, Screen};
+use understudy_tests::on_call::pictures;
 
 const CHECKS: &str = include_str!("checks.js");
 
@@ -31,11 +31,6 @@ pub async fn check(browser: &Browser, name: &str, address: &str) -> BTreeSet<Str
         }
     }
     faults
-}
-
-/// Where pictures are wanted, if they are.
-fn pictures() -> Option<PathBuf> {
-    std::env::var_os("UNDERSTUDY_PICTURES").map(PathBuf::from)
 }
 
 /// Puts the question on a phone beside the run on a desk, for the front page of the manual, if pictures are wanted.

@@ -16,7 +16,9 @@ use std::time::Duration;
 
 use checks::{check, show_both};
 use tempfile::TempDir;
-use understudy_tests::browser::{Browser, DESKTOP, ENTER, PHONE, SPACE, Screen};
+use understudy_core::Question;
+use understudy_tests::browser::{Browser, ENTER, PHONE, Screen};
+use understudy_tests::on_call::Person;
 use understudy_tests::rehearse::play::Play;
 use understudy_tests::rehearse::show::Show;
 use understudy_tests::rehearse::stage::{APPROVER, VIEWER, Wishes};
@@ -57,26 +59,25 @@ async fn an_outage_is_seen_answered_and_followed_on_a_phone() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a browser: tests/lab/parts.sh get browser"]
-async fn an_outage_is_answered_in_chinese_by_keyboard_alone() {
-    let mut outage = Outage::begin().await;
-    let desk = outage.visitor(DESKTOP, "zh-CN", APPROVER).await;
-    desk.reads("一切正常", NOW).await.unwrap();
+async fn the_link_in_a_notice_is_answered_on_a_phone() {
+    answered_by_link(Person::Phone).await;
+}
 
-    outage.play.kill_a().await;
-    desk.reads("是否启动到 sh 的故障切换？", SOON).await.unwrap();
-    enter(&desk, "a.main").await;
-    desk.reads("批准后", NOW).await.unwrap();
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a browser: tests/lab/parts.sh get browser"]
+async fn the_link_in_a_notice_is_answered_in_chinese_by_keyboard_alone() {
+    answered_by_link(Person::Keyboard).await;
+}
 
-    desk.tab_to("[name=unfenced]").await.unwrap();
-    desk.press(SPACE).await.unwrap();
-    desk.tab_to("[name=reason]").await.unwrap();
-    desk.press("已断电").await.unwrap();
-    enter(&desk, "[value=approve]").await;
-    desk.reads("进行中", NOW).await.unwrap();
-    desk.reads("最近一次运行", RUN).await.unwrap();
+async fn answered_by_link(person: Person) {
+    let Outage { mut play, _place } = Outage::begin().await;
+    play.kill_a().await;
+    let request = play.question(Question::Failover, SOON).await.unwrap();
+    let notice = play.notice_of(&request).await.unwrap();
 
-    enter(&desk, "#run a").await;
-    desk.reads("已断电", NOW).await.unwrap();
+    person.opens(notice["data"]["link"].as_str().expect("it has a link"), APPROVER).await.unwrap();
+
+    assert!(play.run_ends(NOW).await.unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -179,12 +180,6 @@ impl Outage {
         // The field has the focus.
         browser.press(&format!("{token}{ENTER}")).await.expect("a token can be typed");
     }
-}
-
-/// Goes to what `css` selects, and presses the enter key.
-async fn enter(browser: &Browser, css: &str) {
-    browser.tab_to(css).await.unwrap();
-    browser.press(ENTER).await.unwrap();
 }
 
 /// A page that is loaded anew has lost its mark.

@@ -10,6 +10,7 @@ pub mod browser;
 mod core_world;
 pub mod follow;
 pub mod lab;
+pub mod on_call;
 pub mod proof;
 pub mod rehearse;
 pub mod roles;

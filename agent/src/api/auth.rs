@@ -29,7 +29,7 @@ pub enum Peer {
 /// A caller who is known.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Caller {
-    /// The name in the journal: `uid N` or `token SUBJECT`.
+    /// The name in the journal: `uid N`, `token SUBJECT` or `user NAME`.
     pub name: String,
     /// What the caller may do.
     pub role: ApiRole,

@@ -15,7 +15,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Json, extract};
 use serde_json::json;
 use tokio::sync::{Mutex, Semaphore};
-use understudy_config::{ApiRole, Config, Testify, Token};
+use understudy_config::{ApiRole, Config, LoginProxy, Testify, Token};
 use understudy_core::{Order, PairId, PairName, PairView, Record, Speaker, Step, View};
 
 use super::auth::{Caller, Peer, Stranger, identify, role_for, role_name};
@@ -51,6 +51,7 @@ pub struct Settings {
     pub site: String,
     pub directory: PathBuf,
     pub tokens: Vec<Token>,
+    pub login_proxy: Option<LoginProxy>,
     /// Tells links of ours from others; none = the settings name no address for any.
     pub links: Option<Links>,
     /// Whether the holder of a link may answer its question without a log-in.
@@ -68,6 +69,7 @@ impl Settings {
             site: config.site.clone(),
             directory: config.state.file.clone(),
             tokens: listen.map(|listen| listen.tokens.clone()).unwrap_or_default(),
+            login_proxy: listen.and_then(|listen| listen.login_proxy.clone()),
             links: Links::of(config),
             answer_by_link: listen.is_some_and(|listen| listen.answer_by_link),
             metrics: listen.is_some_and(|listen| listen.metrics),

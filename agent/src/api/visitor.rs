@@ -1,7 +1,7 @@
 //! Who looks at a page, and in which language.
 //!
 //! On the local socket it is a user of this machine, as for the API. Over TLS a token names the visitor: that of the session, or one
-//! that a program sends. Everybody else is asked to log in. Start reading at [`Visitor`].
+//! that a program sends; or a [proxy](super::login_proxy) does. Everybody else is asked to log in. Start reading at [`Visitor`].
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -16,6 +16,7 @@ use understudy_config::ApiRole;
 
 use super::auth::{Caller, Peer, Stranger, holder, identify};
 use super::cookies::Cookies;
+use super::login_proxy;
 use super::state::{Answer, State, note_forged};
 use crate::page::{Language, Reader, log_in, note};
 
@@ -73,7 +74,10 @@ impl FromRequestParts<Arc<State>> for Guest {
 
     async fn from_request_parts(parts: &mut Parts, state: &Arc<State>) -> Result<Self, Infallible> {
         let Ok(mut browser) = Browser::from_request_parts(parts, state).await;
-        let caller = match known(&browser, &parts.headers, state) {
+        let named = login_proxy::user(state.settings.login_proxy.as_ref(), browser.peer, &parts.headers);
+        // Only the proxy can end its own log-in.
+        let may_leave = named.is_none() && matches!(browser.peer, Peer::Remote { .. });
+        let caller = match named.map_or_else(|| known(&browser, &parts.headers, state), Ok) {
             Ok(caller) => caller,
             Err(stranger) => {
                 if stranger == Stranger::WrongToken {
@@ -84,7 +88,7 @@ impl FromRequestParts<Arc<State>> for Guest {
         };
         browser.reader.name = Some(caller.name.clone());
         browser.reader.may_answer = caller.role >= ApiRole::Approver;
-        browser.reader.may_leave = matches!(browser.peer, Peer::Remote { .. });
+        browser.reader.may_leave = may_leave;
         Ok(Self { caller: Some(caller), browser })
     }
 }

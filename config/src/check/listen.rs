@@ -103,12 +103,13 @@ fn check_api(lint: &mut Lint<'_>) {
             "tokens are of no use without tls",
             "add tls, or remove them and use the socket in the state directory",
         ),
-        (Some(_), true) => {
+        (Some(_), true) if listen.login_proxy.is_none() => {
             lint.warn(&at.key("tls"), "without tokens only health and metrics are served", "add tokens, or remove tls");
         }
-        (None, true) | (Some(_), false) => {}
+        (None, true) | (Some(_), _) => {}
     }
     check_links(lint, listen, &at);
+    check_login_proxy(lint, listen, &at.key("login_proxy"));
     let subjects: Vec<_> = listen
         .tokens
         .iter()
@@ -116,6 +117,26 @@ fn check_api(lint: &mut Lint<'_>) {
         .map(|(n, token)| (token.subject.as_str(), at.key("tokens").item(n).key("subject")))
         .collect();
     lint.unique(subjects);
+}
+
+fn check_login_proxy(lint: &mut Lint<'_>, listen: &Listen, at: &Key) {
+    let Some(proxy) = &listen.login_proxy else { return };
+    if listen.tls.is_none() {
+        lint.error(at, "the page is only served over TLS", "add listen.tls, and let the proxy forward over https");
+    }
+    if proxy.from.is_empty() {
+        lint.error(&at.key("from"), "no proxy is named", "write the address that it connects from");
+    }
+    let is_name =
+        |name: &String| !name.is_empty() && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b));
+    for (key, header) in [("user_header", Some(&proxy.user_header)), ("groups_header", proxy.groups_header.as_ref())] {
+        if !header.is_none_or(is_name) {
+            lint.error(&at.key(key), "this is no name of a header", "write the name alone, like X-Forwarded-User");
+        }
+    }
+    if !proxy.approver_groups.is_empty() && proxy.groups_header.is_none() {
+        lint.error(&at.key("approver_groups"), "nothing names the groups of a user", "add groups_header");
+    }
 }
 
 /// The address in links must lead to the page, which is served over TLS alone, also to a proxy.
@@ -157,6 +178,26 @@ mod tests {
             .filter(|finding| finding.key.ends_with("url") || finding.key.ends_with("link"))
             .map(|f| f.message)
             .collect()
+    }
+
+    #[test]
+    fn a_login_proxy_is_named_by_its_address_and_each_of_its_mistakes_by_its_key() {
+        let with = |keys: &str| {
+            load(&changed(
+                "mode: confirm",
+                &format!("mode: confirm\nlisten: {{ address: '127.0.0.1:7070', login_proxy: {{ {keys} }} }}"),
+            ))
+        };
+
+        for (from, said) in [("0.0.0.0/0", "anybody could claim any name"), ("proxy.example.net", "is no address")] {
+            let error = with(&format!("from: ['{from}'], user_header: X-User")).unwrap_err().to_string();
+            assert!(error.contains(said), "{error}");
+        }
+        let found = check_settings(&with("from: [], user_header: 'X-User:', approver_groups: [sre]").unwrap());
+        let mut keys: Vec<_> =
+            found.iter().filter_map(|finding| finding.key.strip_prefix("listen.login_proxy")).collect();
+        keys.sort_unstable();
+        assert_eq!(keys, ["", ".approver_groups", ".from", ".user_header"]);
     }
 
     #[test]

@@ -22,6 +22,7 @@ macro_rules! settings {
 
 pub(crate) mod defaults;
 mod kind;
+mod login_proxy;
 mod look;
 mod names;
 mod notify;
@@ -31,6 +32,7 @@ mod sites;
 mod storage;
 
 pub use kind::*;
+pub use login_proxy::*;
 pub use look::*;
 pub use notify::*;
 pub use pair::*;
@@ -105,6 +107,9 @@ settings! {
         /// Who may do what.
         #[serde(default)]
         pub tokens: Vec<Token>,
+        /// A reverse proxy that logs people in to the page.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub login_proxy: Option<LoginProxy>,
         /// The address at which people reach the page, here or at a proxy before it. Notices then carry links to it.
         #[serde(default)]
         pub public_url: Option<url::Url>,

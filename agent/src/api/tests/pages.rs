@@ -157,6 +157,45 @@ async fn a_link_at_another_site_opens_the_page_by_way_of_our_own() {
     assert_eq!(annie.get("/pairs/nexus").await.0, 200);
 }
 
+#[tokio::test]
+async fn whoever_a_login_proxy_names_may_read_and_its_approvers_answer_in_their_own_name() {
+    let daemon = behind_a_proxy("127.0.0.0/8").await;
+
+    for (user, groups, status) in
+        [("maria", "", 303), ("李伟", "dev, on-call", 303), ("on-call", "maria,on-call-2", 403)]
+    {
+        let mut browser = Browser::new(&daemon);
+        browser.added =
+            vec![("x-user", user.into()), ("x-groups", groups.into()), ("authorization", "Basic eDp5".into())];
+
+        assert_eq!(browser.get("/pairs/nexus").await.0, 200, "{user}");
+        assert_eq!(browser.post("/pairs/nexus/answer", "request=nexus-1&answer=approve").await.0, status, "{user}");
+        assert_eq!(browser.send("POST", "/v1/orders", APPROVE, None).await.0, 401, "the API needs a token");
+    }
+    let authors: Vec<_> = daemon.orders().into_iter().map(|(_, by, _)| by).collect();
+    assert_eq!(authors, ["user maria", "user 李伟"]);
+}
+
+#[tokio::test]
+async fn a_name_counts_only_from_the_proxy_and_only_if_it_is_the_only_one() {
+    for (proxy, names) in [("127.0.0.2", &["maria"][..]), ("127.0.0.1", &["maria", "eve"]), ("127.0.0.1", &[""])] {
+        let daemon = behind_a_proxy(proxy).await;
+        let mut browser = Browser::new(&daemon);
+        browser.added = names.iter().map(|name| ("x-user", (*name).to_owned())).collect();
+
+        assert_eq!(browser.get("/").await.0, 401, "{names:?} behind {proxy}");
+        assert_eq!((browser.log_in("look").await, browser.get("/").await.0), (303, 200), "tokens work beside it");
+    }
+}
+
+/// With an open question.
+async fn behind_a_proxy(from: &str) -> Daemon {
+    let keys = "user_header: X-User, groups_header: X-Groups, approvers: [maria], approver_groups: [on-call]";
+    let daemon = Daemon::start(&format!("{}  login_proxy: {{ from: [{from}], {keys} }}\n", with_tls())).await;
+    daemon.heard.lock().unwrap().request = Some(samples::request());
+    daemon
+}
+
 async fn local(daemon: &Daemon, path: &str, host: &str) -> (u16, http::HeaderMap, String) {
     let stream = UnixStream::connect(daemon.socket()).await.unwrap();
     send(stream, "GET", path, &[("host", host.to_owned()), ("accept-language", "en".to_owned())], "").await
@@ -167,11 +206,13 @@ pub(super) struct Browser<'d> {
     daemon: &'d Daemon,
     cookies: BTreeMap<String, String>,
     field: String,
+    /// What a proxy adds to each request.
+    added: Vec<(&'static str, String)>,
 }
 
 impl<'d> Browser<'d> {
     pub(super) fn new(daemon: &'d Daemon) -> Self {
-        Self { daemon, cookies: BTreeMap::new(), field: String::new() }
+        Self { daemon, cookies: BTreeMap::new(), field: String::new(), added: Vec::new() }
     }
 
     pub(super) async fn get(&mut self, path: &str) -> (u16, String) {
@@ -191,6 +232,7 @@ impl<'d> Browser<'d> {
     pub(super) async fn send(&mut self, method: &str, path: &str, body: &str, from: Option<&str>) -> (u16, String) {
         let cookies: Vec<String> = self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
         let mut headers = vec![("host", "understudy".to_owned()), ("cookie", cookies.join("; "))];
+        headers.extend(self.added.clone());
         headers.extend(from.map(|site| ("sec-fetch-site", site.to_owned())));
         let (status, headers, page) = send(self.daemon.handshake().await, method, path, &headers, body).await;
         for set in headers.get_all("set-cookie") {

@@ -1,0 +1,31 @@
+//! Who a reverse proxy has logged in.
+//!
+//! For the page alone: the proxy adds the name to whatever a browser sends, and only the page's forms prove where a request began. The
+//! API asks for a token. Start reading at [`user`].
+
+use axum::http::HeaderMap;
+use understudy_config::{ApiRole, LoginProxy};
+
+use super::auth::{Caller, Peer};
+
+/// The longest e-mail address (RFC 5321).
+const LONGEST_NAME: usize = 254;
+
+/// The user that the request names, if it comes from the proxy.
+pub fn user(proxy: Option<&LoginProxy>, peer: Peer, headers: &HeaderMap) -> Option<Caller> {
+    let Peer::Remote { address } = peer else { return None };
+    let proxy = proxy.filter(|proxy| proxy.from.iter().any(|network| network.contains(address.ip())))?;
+    let name = only(headers, &proxy.user_header).filter(|name| (1..=LONGEST_NAME).contains(&name.len()))?;
+    let groups = proxy.groups_header.as_ref().and_then(|header| only(headers, header));
+    let mut groups = groups.into_iter().flat_map(|groups| groups.split(',')).map(str::trim);
+    let approves = proxy.approvers.iter().any(|approver| approver == name)
+        || groups.any(|group| proxy.approver_groups.iter().any(|approving| approving == group));
+    Some(Caller { name: format!("user {name}"), role: if approves { ApiRole::Approver } else { ApiRole::Viewer } })
+}
+
+/// Of two headers with one name the browser may have sent one.
+fn only<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+    let mut values = headers.get_all(name).iter();
+    let (Some(value), None) = (values.next(), values.next()) else { return None };
+    std::str::from_utf8(value.as_bytes()).ok().map(str::trim)
+}

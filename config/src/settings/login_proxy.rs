@@ -1,0 +1,60 @@
+//! A reverse proxy that logs people in, and names them in headers.
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+settings! {
+    /// A reverse proxy that logs people in to the page. Whoever it names may read.
+    pub struct LoginProxy {
+        /// Its addresses or networks. The headers of anybody else are ignored.
+        pub from: Vec<Network>,
+        /// The header in which it names the user.
+        pub user_header: String,
+        /// The header in which it names the user's groups, with commas between them.
+        #[serde(default)]
+        pub groups_header: Option<String>,
+        /// Users who may answer questions.
+        #[serde(default)]
+        pub approvers: Vec<String>,
+        /// Groups whose members may answer questions.
+        #[serde(default)]
+        pub approver_groups: Vec<String>,
+    }
+}
+
+/// An address, or a network such as `10.2.0.0/28`.
+#[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(with = "String")]
+pub struct Network(IpNet);
+
+impl Network {
+    /// Whether `address` is in it, also as a socket of IPv6 reports one of IPv4.
+    #[must_use]
+    pub fn contains(&self, address: IpAddr) -> bool {
+        self.0.contains(&address.to_canonical())
+    }
+}
+
+impl TryFrom<String> for Network {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        match text.parse::<IpNet>().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)) {
+            Ok(all) if all.prefix_len() == 0 => {
+                Err(format!("with {all} anybody could claim any name: write the address of the proxy"))
+            }
+            Ok(network) => Ok(Self(network)),
+            Err(_) => Err(format!("{text:?} is no address: write one like 10.2.0.5, or a network like 10.2.0.0/28")),
+        }
+    }
+}
+
+impl From<Network> for String {
+    fn from(network: Network) -> Self {
+        network.0.to_string()
+    }
+}

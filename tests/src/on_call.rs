@@ -1,0 +1,90 @@
+//! People who get the link to a question, in a real browser: the same between stand-in sites and in the lab.
+//!
+//! Start reading at [`Person::opens`].
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::ensure;
+
+use crate::browser::{Browser, DESKTOP, ENTER, PHONE, SPACE};
+
+/// What is there, or comes with the next answer.
+const NOW: Duration = Duration::from_secs(30);
+/// A real Nexus may still have to start.
+const RUN: Duration = Duration::from_secs(240);
+
+/// Who opens the link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Person {
+    /// Reads the question on a phone, and can not answer.
+    Viewer,
+    /// Says yes on a phone, watches the run to its end, and opens its report.
+    Phone,
+    /// The same at a desk, in Chinese, by keyboard alone.
+    Keyboard,
+}
+
+impl Person {
+    /// Opens `link`, logs in with `token`, and goes on from there.
+    ///
+    /// # Errors
+    /// What the page does not show, with what it shows instead.
+    pub async fn opens(self, link: &str, token: &str) -> anyhow::Result<()> {
+        let (screen, language, [log_in, reason, accepted, ended]) = match self {
+            Person::Keyboard => (DESKTOP, "zh-CN", ["请登录后答复", "已断电", "答复已被接受", "最近一次运行"]),
+            _ => (PHONE, "en-GB", ["Log in to answer", "the power is off", "Your answer was accepted", "Last run"]),
+        };
+        let browser = &Browser::open(screen, language).await?;
+        browser.go(link).await?;
+        browser.reads(log_in, NOW).await?;
+        self.types(browser, "[name=token]", &format!("{token}{ENTER}")).await?;
+        if self == Person::Viewer {
+            browser.reads("You may read, but not answer.", NOW).await?;
+            ensure!(browser.run(&has("[value=approve]")).await? == false, "a viewer is offered a button");
+            return self.looks(browser, "question").await;
+        }
+        browser.until(&has("[value=approve]"), NOW).await?;
+        if browser.run(&has("[name=unfenced]")).await? == true {
+            self.presses(browser, "[name=unfenced]", SPACE).await?;
+        }
+        self.types(browser, "[name=reason]", reason).await?;
+        self.looks(browser, "question").await?;
+        self.presses(browser, "[value=approve]", ENTER).await?;
+        browser.reads(accepted, NOW).await?;
+        self.presses(browser, "main a", ENTER).await?;
+        browser.reads(ended, RUN).await?;
+        self.looks(browser, "run").await?;
+        self.presses(browser, "#run a", ENTER).await?;
+        browser.reads(&format!("accepting an unconfirmed fence: {reason}"), NOW).await?;
+        self.looks(browser, "report").await
+    }
+
+    async fn presses(self, browser: &Browser, css: &str, key: &str) -> anyhow::Result<()> {
+        if self == Person::Keyboard { self.types(browser, css, key).await } else { browser.click(css).await }
+    }
+
+    async fn types(self, browser: &Browser, css: &str, text: &str) -> anyhow::Result<()> {
+        if self != Person::Keyboard {
+            return browser.fill(css, text).await;
+        }
+        browser.tab_to(css).await?;
+        browser.press(text).await
+    }
+
+    async fn looks(self, browser: &Browser, screen: &str) -> anyhow::Result<()> {
+        let Some(place) = pictures() else { return Ok(()) };
+        let name = format!("link-{self:?}-{screen}.png").to_lowercase();
+        Ok(std::fs::write(place.join(name), browser.picture(true).await?)?)
+    }
+}
+
+fn has(css: &str) -> String {
+    format!("return document.querySelector('{css}') !== null")
+}
+
+/// Where pictures of the screens are wanted, if they are.
+#[must_use]
+pub fn pictures() -> Option<PathBuf> {
+    std::env::var_os("UNDERSTUDY_PICTURES").map(PathBuf::from)
+}
