@@ -11,6 +11,7 @@ use understudy_checker::{Seen, check};
 use understudy_config::Document;
 use understudy_config::boundary::{Boundary, Read, example, parts, said};
 use understudy_core::{Command, Event, Now, PairId, Policy, Record, State, Ticket, resume, step};
+use understudy_scenario::{Story, file};
 
 use crate::api::auth::{bearer, role_for};
 use crate::bodies::{Ordered, Status};
@@ -21,7 +22,6 @@ use crate::journal::segment::{self, Segment};
 use crate::journal::{Entry, JournalError};
 use crate::recording;
 use crate::report::report;
-use crate::scenario::{self, Story};
 
 /// All of this crate.
 pub const ALL: &[Boundary] = &[
@@ -50,12 +50,11 @@ fn of_recording(bytes: &[u8]) -> Read {
 /// Not played: a story may be as long as its writer likes. One that names a configuration would open a file.
 fn of_scenario(bytes: &[u8]) -> Read {
     let text = std::str::from_utf8(bytes).map_err(|error| error.to_string())?;
-    let read: Document<scenario::file::File> =
-        Document::from_text("s.yaml", text).map_err(|error| error.to_string())?;
+    let read: Document<file::File> = Document::from_text("s.yaml", text).map_err(|error| error.to_string())?;
     if read.content.config.is_some() {
         return Err("names a configuration".into());
     }
-    said(Story::of(Path::new("s.yaml"), &read).map(|story| story.name))
+    said(Story::of(Path::new("s.yaml"), &read, crate::cli::typed::orders_in_words).map(|story| story.name))
 }
 
 /// Lines of records, each of which is sealed here: what a digest keeps out otherwise.

@@ -27,19 +27,19 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Context as _;
+use arguments::{Arguments, Command, Notify, Place};
 use clap::{CommandFactory, Parser};
+use outcome::{Exit, Failure, Outcome, print_json};
 use understudy_actions::{images_in_use, promote_keeper};
 use understudy_config::{Config, Loaded, Severity};
 use understudy_core::{Purpose, millis};
+use understudy_scenario::forecast::forecast;
+use understudy_words::sites;
+use understudy_words::text::{Page, duration, say};
 
 use crate::api::SOCKET;
 use crate::check::check;
-use crate::scenario::forecast::forecast;
-use crate::sites;
-use crate::text::{Page, duration, say};
 use crate::watcher::Watcher;
-use arguments::{Arguments, Command, Notify, Place};
-use outcome::{Exit, Failure, Outcome, print_json};
 
 /// The binary `understudy`.
 #[must_use]
@@ -76,7 +76,7 @@ fn ended(outcome: Outcome) -> ExitCode {
     match outcome {
         Ok(exit) => exit.into(),
         Err(Failure { exit, error }) => {
-            eprintln!("understudy: {}", crate::text::printable(&format!("{error:#}")));
+            eprintln!("understudy: {}", understudy_words::text::printable(&format!("{error:#}")));
             exit.into()
         }
     }
@@ -106,7 +106,7 @@ fn obey(arguments: Arguments, watcher: Watcher) -> Outcome {
             talk(preflight::preflight(&loaded, &wanted))
         }
         Command::Notify(Notify::Test { pair }) => talk(notify::test(&load(&place.config)?, pair.as_deref())),
-        Command::Schema(wanted) if wanted.scenario => print_json(&crate::scenario::schema()),
+        Command::Schema(wanted) if wanted.scenario => print_json(&understudy_scenario::schema()),
         Command::Schema(_) => print_json(&understudy_config::schema()),
         Command::Test(wanted) => test::test(&wanted),
         Command::Replay(wanted) => {

@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use understudy_actions::exports::{InUse, Trial, Version, in_use, versions};
 use understudy_config::Pair;
-
-use crate::text::date_time;
+use understudy_words::text::date_time;
 
 /// What a failover of `pair` would use now, in a line.
 #[must_use]

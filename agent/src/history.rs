@@ -4,9 +4,9 @@
 
 use serde::Serialize;
 use understudy_core::{Answer, Authority, Ending, PairName, Record};
+use understudy_words::text::{Page, between, date_time, duration};
 
 use crate::journal::Entry;
-use crate::text::{Page, between, date_time, duration};
 
 /// A run or a question, and its outcome.
 #[derive(Debug, Clone, PartialEq, Serialize)]

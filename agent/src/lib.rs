@@ -28,7 +28,6 @@ pub mod observe;
 mod open_run;
 pub mod page;
 pub mod points;
-mod question;
 pub mod readiness;
 pub mod recent;
 pub mod recording;
@@ -38,14 +37,11 @@ pub mod report;
 pub mod runner;
 #[cfg(test)]
 mod samples;
-pub mod scenario;
 pub mod settings;
 pub mod shutdown;
-pub mod sites;
 pub mod telemetry;
-pub mod tell;
-pub mod text;
 mod watcher;
 
+pub use cli::typed::orders_in_words;
 pub use cli::{main, main_with};
 pub use watcher::Watcher;

@@ -12,11 +12,11 @@ use tokio::task::{JoinHandle, JoinSet};
 use understudy_actions::{Words, notify};
 use understudy_config::{Loaded, Notify, Pair};
 use understudy_core::{Answer, Evidence, Notice, Now, PairName, Record, Request, RunKind, SiteNames};
+use understudy_words::question;
+use understudy_words::sites::{Sites, from};
 
 use crate::links::{Links, without_code};
 use crate::metrics::Metrics;
-use crate::question;
-use crate::sites::{Sites, from};
 
 /// How many notices may wait for one receiver; more are logged and dropped.
 const WAITING: usize = 256;

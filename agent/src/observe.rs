@@ -10,9 +10,9 @@ use std::sync::Arc;
 
 use tracing::{Span, info_span};
 use understudy_core::{Ending, Now, Record, RunId, Step, StepResult};
+use understudy_words::sites::Sites;
 
 use crate::metrics::Metrics;
-use crate::sites::Sites;
 
 /// Shows every record to the outside.
 #[derive(Debug)]

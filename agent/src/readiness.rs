@@ -13,10 +13,10 @@ use tokio::task::spawn_blocking;
 use understudy_actions::{StepError, storage};
 use understudy_config::{Key, Severity};
 use understudy_core::{Event, PairId};
+use understudy_words::sites;
 
 use crate::inbox::Inbox;
 use crate::means::Means;
-use crate::sites;
 
 /// Between two looks.
 const EVERY: Duration = Duration::from_secs(10);

@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use serde_json::{Value, json};
 use understudy_core::{Command, Event, Now, PairId, Policy, Record, State, step};
+use understudy_words::sites::Sites;
+use understudy_words::tell::sentence;
 
 use crate::journal::{Entry, JournalError, read_all};
 use crate::recording::{self, Recorded, RecordingError};
-use crate::sites::Sites;
-use crate::tell::sentence;
 
 /// Why nothing can be played.
 #[derive(Debug, thiserror::Error)]

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use understudy_agent::scenario::{load, picture, play};
+use understudy_agent::orders_in_words;
+use understudy_scenario::{load, picture, play};
 
 /// A platform engineer reads a scenario without scrolling.
 const LINES: usize = 30;
@@ -19,7 +20,7 @@ fn files() -> Vec<PathBuf> {
 fn every_scenario_is_as_expected() {
     let mut wrong = String::new();
     for path in files() {
-        let story = load(&path).unwrap_or_else(|error| panic!("{error}"));
+        let story = load(&path, orders_in_words).unwrap_or_else(|error| panic!("{error}"));
         let played = play(&story);
         if !played.failures.is_empty() {
             wrong += &format!("{}\n{}\n", story.name, picture(&story, &played));
@@ -43,7 +44,7 @@ fn there_are_at_least_sixty_each_short_and_with_its_story() {
 #[test]
 fn every_scenario_fails_when_what_it_expects_is_turned_round() {
     for path in files() {
-        let mut story = load(&path).unwrap_or_else(|error| panic!("{error}"));
+        let mut story = load(&path, orders_in_words).unwrap_or_else(|error| panic!("{error}"));
         // What is expected at each moment must never be, and what must never be is left out: at least one must be told.
         story.never = story.moments.iter_mut().filter_map(|moment| moment.expect.take()).collect();
         story.moments.iter_mut().for_each(|moment| moment.said.iter_mut().for_each(|said| said.refused = None));

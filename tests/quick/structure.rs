@@ -7,8 +7,18 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The product's crates.
-const CRATES: [&str; 8] =
-    ["agent/core", "agent/checker", "agent/clients", "agent/setup", "agent", "config", "probes", "actions"];
+const CRATES: [&str; 10] = [
+    "agent/core",
+    "agent/checker",
+    "agent/clients",
+    "agent/scenario",
+    "agent/setup",
+    "agent/words",
+    "agent",
+    "config",
+    "probes",
+    "actions",
+];
 
 /// The parts of the core, from below.
 const STOREYS: [&str; 7] = ["model", "detect", "run", "decide", "pair", "step", "view"];
@@ -22,7 +32,7 @@ type Module = Vec<String>;
 fn no_two_files_import_each_other() {
     for name in CRATES {
         let arrows = Crate::read(name).arrows();
-        assert!(arrows.len() > 5, "{name} was not read");
+        assert!(arrows.len() > 1, "{name} was not read");
         let circle = arrows.keys().find_map(|start| way_back(&arrows, start));
         assert_eq!(circle, None, "in {name}");
     }

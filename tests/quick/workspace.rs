@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 /// Each room, and the others that it imports.
-const ROOMS: [(&str, &[&str]); 9] = [
+const ROOMS: [(&str, &[&str]); 11] = [
     ("core", &[]),
     ("checker", &["core"]),
     ("config", &["core"]),
@@ -14,8 +14,10 @@ const ROOMS: [(&str, &[&str]); 9] = [
     ("probes", &["clients", "config", "core"]),
     ("actions", &["clients", "config", "core"]),
     ("setup", &["actions", "clients", "config"]),
-    ("agent", &["actions", "checker", "clients", "config", "core", "probes", "setup"]),
-    ("tests", &["actions", "agent", "checker", "clients", "config", "core", "probes"]),
+    ("words", &["core"]),
+    ("scenario", &["config", "core", "words"]),
+    ("agent", &["actions", "checker", "clients", "config", "core", "probes", "scenario", "setup", "words"]),
+    ("tests", &["actions", "agent", "checker", "clients", "config", "core", "probes", "scenario", "words"]),
 ];
 
 #[test]

@@ -213,7 +213,7 @@ async fn the_copy_is_never_told_younger_than_it_may_be() {
     let as_of = facts.images[0].source_time_ms.unwrap();
     assert!((before - 61_000..=jiff::Timestamp::now().as_millisecond() - 61_000).contains(&as_of), "{as_of}");
     assert_eq!(facts.images[0].newest_complete, u64::try_from(as_of).ok());
-    assert!(!facts.is_mirror());
+    assert_eq!(facts.images[0].image.as_str(), understudy_core::COPY);
 }
 
 #[tokio::test]

@@ -19,6 +19,7 @@ use axum::http::StatusCode;
 use axum::http::header::{LOCATION, SET_COOKIE};
 use axum::response::{IntoResponse, Response};
 use understudy_core::{LossBound, Order, PairName, PairView, Request};
+use understudy_words::question::{Consents, accepted_loss};
 
 use super::auth::{Caller, holder, seal};
 use super::cookies;
@@ -28,7 +29,6 @@ use super::state::{Shared, State, note_forged, pair_of};
 use super::visitor::{Browser, Visitor, html};
 use crate::links::QUESTIONS;
 use crate::page::{Language, log_in, note};
-use crate::question::{Consents, accepted_loss};
 
 /// What a reject without a word says in the journal.
 const NO_REASON: &str = "no reason given";

@@ -14,6 +14,7 @@ use understudy_actions::images_in_use;
 use understudy_actions::{Context, proofs};
 use understudy_config::{Loaded, Pair};
 use understudy_core::{Role, SiteNames, millis};
+use understudy_words::text::{Page, duration, say};
 
 use super::arguments::Capture;
 use super::client;
@@ -22,7 +23,6 @@ use super::preflight::chosen;
 use crate::bodies::Status;
 use crate::exported::{named, shown};
 use crate::guard::Clients;
-use crate::text::{Page, duration, say};
 
 /// Shows what has changed at the active site since the export, and stores it unless that is not wanted.
 pub async fn capture(mut loaded: Loaded, wanted: &Capture, socket: &Path) -> Outcome {

@@ -12,11 +12,11 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
+use understudy_words::text::one_line;
 
 use super::outcome::{Exit, Failure};
 use super::peer::{self, Stranger};
 use crate::bodies::Ordered;
-use crate::text::one_line;
 
 /// Longer than the daemon's own limits.
 const PATIENCE: Duration = Duration::from_secs(25);

@@ -8,11 +8,11 @@ use understudy_config::Config;
 use understudy_setup::account::Login;
 use understudy_setup::ask::Person;
 use understudy_setup::{Access, Wanted, set_up};
+use understudy_words::text::{Page, say};
 
 use super::arguments::{Init, Of, Preflight};
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::preflight;
-use crate::text::{Page, say};
 
 /// Reads both sites, writes the files, and tries them if nothing is missing.
 pub async fn init(wanted: Init) -> Outcome {

@@ -4,11 +4,11 @@ use futures::future::join_all;
 use serde_json::json;
 use understudy_actions::{Words, notify};
 use understudy_config::{Loaded, Notify};
+use understudy_words::text::{Page, say};
 
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::chosen;
 use crate::links::page_of;
-use crate::text::{Page, say};
 
 /// Sends the message to the receivers of `pair`, or of all, and prints what each answers.
 pub async fn test(loaded: &Loaded, pair: Option<&str>) -> Outcome {

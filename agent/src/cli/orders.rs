@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use understudy_core::PairName;
+use understudy_words::text::say;
 
 use super::arguments as words;
 use super::outcome::{Exit, Failure, Outcome};
 use super::typed::{Meant, meant};
 use super::{client, wait};
 use crate::bodies::{Ordered, Status};
-use crate::text::say;
 
 /// Gives the order, prints the answer, and follows the run if that was asked for.
 pub async fn give(socket: &Path, order: words::Order) -> Outcome {

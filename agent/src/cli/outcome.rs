@@ -3,8 +3,7 @@
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-
-use crate::text::say_json;
+use understudy_words::text::say_json;
 
 /// What the exit code says; also in `understudy --help`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,12 +7,12 @@ use understudy_actions::exports::{in_use, may_read};
 use understudy_actions::proofs::{self, Found, Proof};
 use understudy_config::{Config, Key, Loaded, Pair, Severity};
 use understudy_core::{Purpose, SiteNames};
+use understudy_words::text::{Page, say};
 
 use super::arguments::Preflight;
 use super::outcome::{Exit, Failure, Outcome, print_json};
 use crate::guard::Clients;
 use crate::readiness::files::flaws;
-use crate::text::{Page, say};
 
 /// Tries the pairs, prints what came of it, worst first, and fails if something is broken.
 pub async fn preflight(loaded: &Loaded, wanted: &Preflight) -> Outcome {

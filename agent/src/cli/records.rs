@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use understudy_checker::{Counts, Seen, Violation, check};
 use understudy_core::{Record, RunId};
+use understudy_words::sites::Sites;
+use understudy_words::tell::sentence;
+use understudy_words::text::{Page, date_time, say, say_json};
 
 use super::arguments::{History, Journal, Report, Show, Verify};
 use super::outcome::{Exit, Failure, Outcome, print_json};
 use crate::journal::{self, Entry, JournalError};
 use crate::recording::compare;
 use crate::report::Outcome as RunOutcome;
-use crate::sites::Sites;
-use crate::tell::sentence;
-use crate::text::{Page, date_time, say, say_json};
 
 /// How many records are shown that led to a broken rule.
 const LEAD: usize = 10;

@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use understudy_core::Policy;
+use understudy_words::text::{Page, date_time, say};
 
 use super::arguments::Replay;
 use super::outcome::{Exit, Failure, Outcome, print_json};
 use crate::replay::{ReplayError, Replayed, Side, replay as play};
-use crate::text::{Page, date_time, say};
 
 /// How many differences are listed; `--json` prints all of them.
 const SHOWN: usize = 200;

@@ -5,13 +5,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use understudy_core::{Gate, PairView, Role, StepStatus, Verdict, View};
+use understudy_words::text::{say, say_anew};
 
 use super::arguments::{Status as WantedStatus, Why};
 use super::client;
 use super::outcome::{Exit, Failure, Outcome, print_json};
 use super::text::{status_text, why_text};
 use crate::bodies::Status;
-use crate::text::{say, say_anew};
 
 /// Time between two updates of `--watch`.
 const LOOK: Duration = Duration::from_millis(500);

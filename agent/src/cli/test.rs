@@ -4,18 +4,18 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use serde_json::json;
+use understudy_scenario::{Played, Story, load, picture, play};
+use understudy_words::text::{Page, say};
 
 use super::arguments::Test;
 use super::outcome::{Exit, Failure, Outcome, print_json};
-use crate::scenario::{Played, Story, load, picture, play};
-use crate::text::{Page, say};
 
 /// `test`.
 pub fn test(wanted: &Test) -> Outcome {
     let mut stories = Vec::new();
     for path in files(&wanted.files)? {
         // Every file is read before any is played, so that a mistake shows at once.
-        stories.push(load(&path).map_err(|error| Failure::new(Exit::Usage, error))?);
+        stories.push(load(&path, super::typed::orders_in_words).map_err(|error| Failure::new(Exit::Usage, error))?);
     }
     let played: Vec<(Story, Played)> = stories.into_iter().map(|story| (story.clone(), play(&story))).collect();
     let failed = played.iter().filter(|(_, played)| !played.failures.is_empty()).count();

@@ -6,12 +6,12 @@ use understudy_core::{
     COPY, DomainState, GateState, ImageFacts, Mode, Now, PairName, PairView, Phase, Purpose, Role, Run, RunKind,
     SignalView, Site, Step, StepEntry, StepStatus, Verdict, WitnessKind, WitnessReport, WitnessView,
 };
+use understudy_words::question;
+use understudy_words::sites::{role, short};
+use understudy_words::tell::ending_words;
+use understudy_words::text::{Page, bar, between, copy_words, data_words, date_time, duration, time_of_day};
 
 use crate::bodies::Status;
-use crate::question;
-use crate::sites::{role, short};
-use crate::tell::ending_words;
-use crate::text::{Page, bar, between, copy_words, data_words, date_time, duration, time_of_day};
 
 /// Width of a progress bar.
 const BAR: usize = 20;

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use understudy_core::{Ending, Now, PairName, PairView, Phase, RequestId, Run, SiteNames, Step, StepStatus};
+use understudy_words::tell::ending_words;
+use understudy_words::text::{Page, duration, say};
 
 use super::client;
 use super::outcome::{Exit, Failure, Outcome};
 use super::text::question_page;
 use crate::bodies::Status;
-use crate::tell::ending_words;
-use crate::text::{Page, duration, say};
 
 /// Time between two questions to the daemon.
 const LOOK: Duration = Duration::from_millis(300);
@@ -91,7 +91,7 @@ fn news(run: &Run, told: &mut BTreeMap<Step, String>) -> Page {
             StepStatus::Running { attempt, .. } => format!("started, try {attempt}"),
             StepStatus::Waiting { message, .. } => format!("failed and will be tried again: {message}"),
             StepStatus::Done { at, detail } => {
-                let took = entry.began.map_or(0, |began| crate::text::between(began, *at));
+                let took = entry.began.map_or(0, |began| understudy_words::text::between(began, *at));
                 format!("done in {}: {detail}", duration(took))
             }
             StepStatus::Stuck { message, .. } => format!("STUCK: {message}"),

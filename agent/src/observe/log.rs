@@ -4,9 +4,8 @@
 
 use tracing::{debug, error, info, warn};
 use understudy_core::{Answer, Ending, Record, Role, SiteNames, StepResult, Verdict};
-
-use crate::sites::{from, role};
-use crate::tell::{proof_words, says_words};
+use understudy_words::sites::{from, role};
+use understudy_words::tell::{proof_words, says_words};
 
 /// Writes the line of `record`; its sites are called `sites`.
 #[allow(clippy::too_many_lines, reason = "one arm for each kind of record, each one statement")]

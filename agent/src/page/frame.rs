@@ -8,9 +8,9 @@ use std::sync::LazyLock;
 use data_encoding::BASE64;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
+use understudy_words::text::{date_time, one_line};
 
 use super::words::{Language, fill};
-use crate::text::{date_time, one_line};
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("live.js");

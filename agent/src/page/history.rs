@@ -1,13 +1,13 @@
 //! The history of a pair: its runs and questions, the newest first, each run with its report.
 
 use maud::{Markup, html};
+use understudy_words::text::{date_time, one_line};
 
 use super::frame::{Reader, Sheet};
 use super::phrases::told;
 use super::run::outcome_tone;
 use super::words::fill;
 use crate::history::Event;
-use crate::text::{date_time, one_line};
 
 /// The page with the history of `pair`.
 ///

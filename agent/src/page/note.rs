@@ -1,9 +1,9 @@
 //! A page with one thing to say: why there is nothing else to see, and the way on.
 
 use maud::html;
+use understudy_words::text::one_line;
 
 use super::frame::{Reader, Sheet};
-use crate::text::one_line;
 
 /// A page that says `what`, and `why` or what to do.
 #[must_use]

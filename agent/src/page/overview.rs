@@ -2,13 +2,13 @@
 
 use maud::{Markup, html};
 use understudy_core::PairView;
+use understudy_words::text::one_line;
 
 use super::frame::{Reader, Sheet};
 use super::question;
 use super::standing::{Standing, Tone};
 use super::words::{Language, fill};
 use crate::bodies::Status;
-use crate::text::one_line;
 
 /// The page with all pairs.
 #[must_use]

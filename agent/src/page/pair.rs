@@ -8,6 +8,7 @@ use understudy_core::{
     Domain, DomainState, Now, PairName, PairView, Purpose, Reading, Role, Run, SignalView, Site, WitnessKind,
     WitnessReport, WitnessView,
 };
+use understudy_words::text::{data_words, date_time, one_line};
 
 use super::chart::chart;
 use super::frame::{Reader, Sheet};
@@ -18,7 +19,6 @@ use super::words::{Language, fill};
 use super::{question, run};
 use crate::bodies::Status;
 use crate::recent::Trace;
-use crate::text::{data_words, date_time, one_line};
 
 /// The last minutes of probes, by their names.
 type Traces = BTreeMap<Arc<str>, Trace>;

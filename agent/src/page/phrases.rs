@@ -4,9 +4,9 @@
 //! English, if it is not known here. Start reading at [`said`].
 
 use maud::{Markup, html};
+use understudy_words::text::one_line;
 
 use super::words::{Language, fill};
-use crate::text::one_line;
 
 /// A text that the daemon has said, for this reader.
 pub fn said(text: &str, language: Language) -> Markup {

@@ -2,13 +2,13 @@
 
 use maud::{Markup, html};
 use understudy_core::{Now, PairView, Question, Request, Run, RunKind};
+use understudy_words::question::{Consents, accepted_loss};
+use understudy_words::text::{date_time, one_line};
 
 use super::entrance;
 use super::frame::{Reader, Sheet};
 use super::standing::{asked, from_and_to};
 use super::words::fill;
-use crate::question::{Consents, accepted_loss};
-use crate::text::{date_time, one_line};
 
 /// For the overview: the question, its price and the way to answer it.
 pub fn short(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> Markup {

@@ -1,13 +1,13 @@
 //! The report of a run as one page that can be printed or kept: what happened, how long each step took, what may be lost.
 
 use maud::{Markup, html};
+use understudy_words::text::time_of_day;
 
 use super::frame::{Reader, Sheet};
 use super::phrases::said;
 use super::run::outcome_tone;
 use super::words::{Language, fill};
 use crate::report::{Outcome, Report, StepReport};
-use crate::text::time_of_day;
 
 /// The page.
 #[must_use]

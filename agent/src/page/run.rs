@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use understudy_core::{Now, PairView, Run, Step, StepEntry, StepStatus};
+use understudy_words::text::{between, one_line};
 
 use super::frame::Reader;
 use super::phrases::said;
 use super::standing::{Tone, run_state, run_title};
 use super::words::{Language, fill};
-use crate::text::{between, one_line};
 
 /// The run under way with each step, or the last one with its end.
 pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, String>, reader: &Reader) -> Markup {

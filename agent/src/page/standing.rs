@@ -5,10 +5,10 @@
 use understudy_core::{
     Gate, Now, PairView, Phase, Purpose, Question, Reading, Request, Role, Run, RunKind, Site, Verdict, WitnessReport,
 };
+use understudy_words::text::between;
 
 use super::phrases::told;
 use super::words::{Language, fill};
-use crate::text::between;
 
 /// How urgent something is; the most urgent first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,8 +4,7 @@
 //! was said.
 
 use understudy_core::{DomainState, LossBound, Mode, RunKind, Step, Verdict};
-
-use crate::text::duration;
+use understudy_words::text::duration;
 
 /// A language of the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

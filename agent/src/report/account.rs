@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use understudy_core::{
     DurablePair, Ending, Now, PairName, Phase, Record, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
 };
+use understudy_words::sites::Sites;
+use understudy_words::tell::sentence;
+use understudy_words::text::between;
 
 use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
 use crate::journal::Entry;
-use crate::sites::Sites;
-use crate::tell::sentence;
-use crate::text::between;
 
 /// Where the story of a run stands in the journal.
 pub struct Story {

@@ -1,11 +1,11 @@
 //! A report as text.
 
 use understudy_core::{ANY_LOSS, Answer, Authority, FenceOutcome, LossBound};
+use understudy_words::question;
+use understudy_words::tell::done_words;
+use understudy_words::text::{Page, data_words, date_time, duration, time_of_day};
 
 use super::content::{Answered, Outcome, Report, StepReport};
-use crate::question;
-use crate::tell::done_words;
-use crate::text::{Page, data_words, date_time, duration, time_of_day};
 
 impl Report {
     /// The report as text; whatever others wrote stays on its line.

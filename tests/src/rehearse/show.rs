@@ -3,8 +3,8 @@
 use std::time::Instant;
 
 use understudy_agent::journal::Entry;
-use understudy_agent::tell::sentence;
 use understudy_core::SiteNames;
+use understudy_words::tell::sentence;
 
 /// Where lines go.
 #[derive(Debug, Clone, Copy)]

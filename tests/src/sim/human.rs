@@ -187,7 +187,7 @@ impl Sim<'_> {
 
     /// Gives an order. Whether it was answered.
     pub fn order(&mut self, order: Order) -> bool {
-        self.say(|| format!("a human orders {}", order_words(&order)));
+        self.say(|| format!("a human orders {order:?}"));
         self.daemon.tickets += 1;
         let ticket = Ticket(self.daemon.tickets);
         self.pager.obeyed = None;
@@ -214,30 +214,6 @@ fn approval(request: &Request, accepts_unfenced: bool, by_hooks: bool) -> Order 
     let accept_unfenced = accepts_unfenced.then(|| "power is cut".to_owned());
     let reason = (accept_loss_ms == Some(ANY_LOSS)).then(|| "the site is lost".to_owned());
     Order::Approve { request: request.id.clone(), accept_unfenced, accept_loss_ms, reason }
-}
-
-fn order_words(order: &Order) -> String {
-    match order {
-        Order::Approve { request, accept_unfenced, .. } if accept_unfenced.is_some() => {
-            format!("approve {request} --accept-unfenced")
-        }
-        Order::Approve { request, .. } => format!("approve {request}"),
-        Order::Deny { request, .. } => format!("deny {request}"),
-        Order::Failover { .. } => "failover --force".into(),
-        Order::Retry { run, .. } => format!("retry {run}"),
-        Order::Skip { run, step, .. } => format!("skip {run} {step}"),
-        Order::Abandon { run, .. } => format!("abandon {run}"),
-        Order::Pause { .. } => "pause".into(),
-        Order::Resume => "resume".into(),
-        Order::Unblock => "unblock".into(),
-        Order::TrustCopy { image, .. } => format!("trust-copy {image}"),
-        Order::Drill { .. } => "drill".into(),
-        Order::Return { .. } => "return".into(),
-        Order::Switchover { .. } => "switchover".into(),
-        Order::CancelSwitchover { .. } => "switchover --cancel".into(),
-        Order::Stay { .. } => "stay".into(),
-        Order::Reprotect { .. } => "reprotect".into(),
-    }
 }
 
 /// A notice in words.

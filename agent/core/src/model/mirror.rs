@@ -19,14 +19,6 @@ pub struct MirrorFacts {
     pub images: Vec<ImageFacts>,
 }
 
-impl MirrorFacts {
-    /// Whether they are of a mirror, and not of storage by hooks that tells an age.
-    #[must_use]
-    pub fn is_mirror(&self) -> bool {
-        self.images.iter().any(|image| image.image.as_str() != COPY)
-    }
-}
-
 /// One image as seen at this site in one reading.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImageFacts {

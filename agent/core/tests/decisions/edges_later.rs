@@ -1,7 +1,8 @@
 //! Edges of rules that came later, as `edges.rs`: found by cargo-mutants.
 
-use crate::common::*;
 use understudy_core::*;
+
+use crate::common::*;
 
 fn ms(bound: LossBound) -> u64 {
     let LossBound::AtMost(ms) = bound else { panic!("it is known") };
@@ -146,15 +147,6 @@ fn a_dead_site_is_not_told_to_have_an_old_copy() {
 
     assert!(!world.view().bound.within(secs(60)));
     assert!(!world.pages().contains(&PageKind::StaleCopy), "{:?}", world.pages());
-}
-
-#[test]
-fn the_copy_of_storage_by_hooks_is_no_mirror() {
-    let image = World::healthy(policy()).image();
-    let copy = ImageFacts { image: COPY.into(), ..image.clone() };
-
-    assert!(!MirrorFacts { images: vec![copy] }.is_mirror());
-    assert!(MirrorFacts { images: vec![image] }.is_mirror());
 }
 
 // The clocks.

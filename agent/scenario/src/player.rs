@@ -10,14 +10,14 @@ use understudy_core::{
     Command, Event, Notice, Now, Observation, Order, PageKind, PairId, PairView, Policy, Reading, Reason, Record,
     RecoveryPoint, Refusal, State, StepOrder, StepResult, Ticket, Verdict, WitnessReport, millis, resume, signed, step,
 };
+use understudy_words::sites::Sites;
+use understudy_words::tell::sentence;
 
-use super::chart::Chart;
-use super::expect::Sight;
-use super::story::{Change, Lease, Moment, Said, Story, Wanted};
-use super::words::Fate;
-use super::world::World;
-use crate::sites::Sites;
-use crate::tell::sentence;
+use crate::chart::Chart;
+use crate::expect::Sight;
+use crate::story::{Change, Lease, Moment, Said, Story, Wanted};
+use crate::words::Fate;
+use crate::world::World;
 
 const TICK_MS: u64 = 250;
 const READINESS_MS: u64 = 10_000;

@@ -1,14 +1,14 @@
-//! The format: what it refuses, and that a story can fail.
+//! The format of scenarios: what it refuses, and that a story can fail.
 
 use std::path::Path;
 
+use understudy_agent::orders_in_words;
 use understudy_config::Document;
-
-use super::*;
+use understudy_scenario::*;
 
 fn read(text: &str) -> Result<Story, String> {
     let read: Document<file::File> = Document::from_text("s.yaml", text).map_err(|error| error.to_string())?;
-    Story::of(Path::new("s.yaml"), &read).map_err(|problem| problem.to_string())
+    Story::of(Path::new("s.yaml"), &read, orders_in_words).map_err(|problem| problem.to_string())
 }
 
 fn refusal(text: &str) -> String {
@@ -183,7 +183,7 @@ fn the_rules_of_a_configuration_are_those_that_are_played() {
     )
     .unwrap();
 
-    let story = load(&path).unwrap();
+    let story = load(&path, orders_in_words).unwrap();
 
     assert_eq!(story.policy.pairs[0].name.as_str(), "nexus-ddrs");
     assert_eq!(play(&story).failures, []);

@@ -2,9 +2,10 @@
 
 use std::fmt::Write as _;
 
-use super::player::Played;
-use super::story::Story;
-use crate::text;
+use understudy_words::text;
+
+use crate::player::Played;
+use crate::story::Story;
 
 /// Nobody reads more lines.
 const LINES: usize = 80;

@@ -7,17 +7,20 @@ use std::path::Path;
 use std::time::Duration;
 
 use understudy_config::{Config, Document, Key, Problem};
-use understudy_core::{Domain, Order, PairId, Policy, Site, Step};
+use understudy_core::{Domain, Order, PairId, PairName, Policy, Site, Step};
 
-use super::expect::{self, Check};
-use super::file::{Entry, Expect, File, Mirror, Words};
-use super::rules::{self, Unfit};
-use super::words::{self, Fate, Going, Look, Testimony};
+use crate::expect::{self, Check};
+use crate::file::{Entry, Expect, File, Mirror, Words};
+use crate::rules::{self, Unfit};
+use crate::words::{self, Fate, Going, Look, Testimony};
 
 /// How long everything is healthy before 0s, at least, if the file does not say.
 const HEALTHY: Duration = Duration::from_secs(120);
 /// Longer scenarios are refused.
 const LONGEST: Duration = Duration::from_secs(7 * 24 * 3600);
+
+/// Reads an order as the command line does. One that names no pair is for each of those that are given.
+pub type ReadOrder = fn(&str, &[PairName]) -> Result<Vec<(PairName, Order)>, String>;
 
 /// A scenario that can be played.
 #[derive(Debug, Clone)]
@@ -168,13 +171,13 @@ impl Story {
     ///
     /// # Errors
     /// What is wrong, with its line and the fix.
-    pub fn of(path: &Path, read: &Document<File>) -> Result<Self, Problem> {
+    pub fn of(path: &Path, read: &Document<File>, orders: ReadOrder) -> Result<Self, Problem> {
         let base = policy_of(path, read)?;
         let policy = changed(read, &Key::root().key("policy"), base, &read.content.policy)?;
         if policy.pairs.is_empty() {
             return Err(read.problem(&Key::root().key("pairs"), "no pair: name at least one"));
         }
-        let mut reader = Reader { read, policy: policy.clone(), moments: vec![] };
+        let mut reader = Reader { read, orders, policy: policy.clone(), moments: vec![] };
         for (n, entry) in read.content.timeline.iter().enumerate() {
             reader.entry(&Key::root().key("timeline").item(n), entry)?;
         }
@@ -236,6 +239,7 @@ fn healthy_before(policy: &Policy, written: Option<Duration>) -> Duration {
 
 struct Reader<'a> {
     read: &'a Document<File>,
+    orders: ReadOrder,
     /// The rules as they are at the moment that is read.
     policy: Policy,
     moments: Vec<Moment>,
@@ -425,8 +429,7 @@ impl Reader<'_> {
         };
         let at = at.key("order");
         let all: Vec<_> = self.policy.pairs.iter().map(|pair| pair.name.clone()).collect();
-        let orders =
-            crate::cli::typed::orders_in_words(text, &all).map_err(|message| self.read.problem(&at, message))?;
+        let orders = (self.orders)(text, &all).map_err(|message| self.read.problem(&at, message))?;
         let line = self.read.place(&at).line;
         let by = entry.by.clone().unwrap_or_else(|| "somebody".into());
         let said = orders.into_iter().map(|(pair, order)| {

@@ -9,10 +9,10 @@ use understudy_core::{
     Authority, Ending, Gate, LossBound, PageKind, PairView, Phase, Question, Reading, Role, SiteNames, Step,
     StepStatus, Verdict, millis,
 };
+use understudy_words::text;
 
-use super::file::Expect;
-use super::words;
-use crate::text;
+use crate::file::Expect;
+use crate::words;
 
 /// How far a time may be off: the daemon's own grid, and rounding.
 const ABOUT: Duration = Duration::from_secs(1);

@@ -7,9 +7,9 @@ use std::fmt::Write as _;
 use understudy_core::{
     Ending, PairView, Phase, Question, Reading, SignalView, Verdict, View, WitnessReport, millis, signed,
 };
+use understudy_words::text;
 
-use super::story::Story;
-use crate::text;
+use crate::story::Story;
 
 const WIDTH: usize = 72;
 /// How much of the healthy time before 0s is shown, as a part of the whole.

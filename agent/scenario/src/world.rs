@@ -10,9 +10,9 @@ use understudy_core::{
     ProbePolicy, Reading, Reason, RecoveryPoint, Site, Step, StepResult, WitnessReport, millis, signed,
 };
 
-use super::file::Mirror;
-use super::story::{Change, Lease};
-use super::words::{Going, Look, Testimony};
+use crate::file::Mirror;
+use crate::story::{Change, Lease};
+use crate::words::{Going, Look, Testimony};
 
 /// Time between two snapshots, if the scenario does not say.
 const EVERY: Duration = Duration::from_secs(60);

@@ -9,8 +9,8 @@ use understudy_core::{
     ImageName, Mode, PairName, PairPolicy, PlanPolicy, Policy, ProbePolicy, SelfCheck, Site, WitnessKind, WitnessPolicy,
 };
 
-use super::file::{self, Rules};
-use super::words;
+use crate::file::{self, Rules};
+use crate::words;
 
 const PERIOD: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(3);

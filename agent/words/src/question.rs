@@ -106,39 +106,3 @@ pub fn loss(bound: LossBound, why_unknown: Option<&str>) -> String {
         (LossBound::Infinite, Some(why)) => format!("unknown, because {why}"),
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use understudy_core::{Order, PairName};
-
-    use super::*;
-    use crate::cli::typed::orders_in_words;
-    use crate::samples::request;
-
-    #[test]
-    fn the_command_that_says_yes_carries_every_consent_that_the_core_asks_for() {
-        let (known, unknown) = (LossBound::AtMost(960_001), LossBound::Infinite);
-        for (question, bound, over, unfenced, loss_ms) in [
-            (Question::Failover, known, false, None, None),
-            (Question::Failover, known, true, None, Some(961_000)),
-            (Question::Failover, unknown, true, None, Some(u64::MAX)),
-            (Question::Unfenced, known, false, Some("REASON"), None),
-            (Question::Unfenced, unknown, false, Some("REASON"), None),
-            (Question::Unfenced, known, true, Some("REASON"), Some(961_000)),
-        ] {
-            let request = Request { question, bound_at_expiry: bound, needs_loss_consent: over, ..request() };
-
-            let command = approve(&request);
-
-            let words = command.strip_prefix("understudy ").expect("it is a command of ours");
-            let order = Order::Approve {
-                request: "nexus-1".into(),
-                accept_unfenced: unfenced.map(str::to_owned),
-                accept_loss_ms: loss_ms,
-                reason: (loss_ms == Some(u64::MAX)).then(|| "REASON".to_owned()),
-            };
-            let orders = orders_in_words(words, &[]).expect("the command line takes it");
-            assert_eq!(orders, [(PairName::from("nexus"), order)], "{command}");
-        }
-    }
-}

@@ -11,26 +11,23 @@ mod picture;
 mod player;
 mod rules;
 pub mod story;
-#[cfg(test)]
-mod tests;
 mod words;
 mod world;
 
 use std::path::Path;
 
-use understudy_config::{Document, LoadError};
-
 pub use picture::picture;
 pub use player::{Failure, Judged, Played, play};
-pub use story::Story;
+pub use story::{ReadOrder, Story};
+use understudy_config::{Document, LoadError};
 
 /// Reads the scenario at `path`, and the configuration that it names.
 ///
 /// # Errors
 /// What is wrong with the file, with its line and the remedy.
-pub fn load(path: &Path) -> Result<Story, LoadError> {
+pub fn load(path: &Path, orders: ReadOrder) -> Result<Story, LoadError> {
     let read: Document<file::File> = Document::load(path)?;
-    Story::of(path, &read).map_err(LoadError::File)
+    Story::of(path, &read, orders).map_err(LoadError::File)
 }
 
 /// The JSON Schema of a scenario, for editors.

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use understudy_core::{Policy, Reason, Site, Verdict};
 
-use super::player::play;
-use super::story::{Change, Moment, Story};
-use super::words::{Look, Testimony};
+use crate::player::play;
+use crate::story::{Change, Moment, Story};
+use crate::words::{Look, Testimony};
 
 /// A way in which a site is lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn with_the_shortest_settings_the_question_comes_within_90_s() {
-        let short = concat!(env!("CARGO_MANIFEST_DIR"), "/../config/short.yaml");
+        let short = concat!(env!("CARGO_MANIFEST_DIR"), "/../../config/short.yaml");
         let policy = Config::load(short.as_ref()).unwrap().policy();
 
         let times = forecast(&policy, 0).map(|forecast| forecast.takes.expect("it is noticed"));
@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn a_loss_that_no_probe_can_tell_is_not_promised_to_be_noticed() {
-        let mut policy = crate::scenario::rules::sample(&["nexus".to_owned()]);
+        let mut policy = crate::rules::sample(&["nexus".to_owned()]);
         policy.pairs[0].at_least = 4;
 
         assert_eq!(forecast(&policy, 0).map(|forecast| forecast.takes), [None, None]);
