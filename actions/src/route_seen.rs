@@ -1,5 +1,6 @@
 //! To which site users are led now, as far as the route can be read. Start reading at [`leads`].
 
+use futures::future::join_all;
 use understudy_config::{Pair, RouteTarget};
 use understudy_core::Site;
 
@@ -8,25 +9,27 @@ use crate::{Context, dns_update, route_switch, route_webhook};
 /// Whether anything shows where the route of `pair` leads.
 #[must_use]
 pub fn is_readable(pair: &Pair) -> bool {
-    pair.route.iter().any(|target| !matches!(target, RouteTarget::Webhook(route) if route.read.is_none()))
+    pair.route.iter().any(can_be_read)
+}
+
+fn can_be_read(target: &RouteTarget) -> bool {
+    !matches!(target, RouteTarget::Webhook(route) if route.read.is_none())
 }
 
 /// The site to which every target leads that can be read; none = to neither, not to the same, or one does not answer.
 pub async fn leads(ctx: &Context) -> Option<Site> {
-    let mut seen = None;
-    for target in &ctx.pair.route {
-        let site = match target {
-            RouteTarget::DnsUpdate(update) => dns_update::leads_to(ctx, update).await.ok()?,
-            RouteTarget::Webhook(route) => match &route.read {
-                Some(read) => route_webhook::leads_to(ctx, &route.call, read).await.ok()??,
-                None => continue,
-            },
-            RouteTarget::Switch(switch) => route_switch::leads_to(ctx, switch).await.ok()?,
-        };
-        if seen.is_some_and(|seen| seen != site) {
-            return None;
-        }
-        seen = Some(site);
+    each(ctx).await.into_iter().reduce(|one, other| one.filter(|_| one == other))?
+}
+
+/// Where each of these targets leads.
+pub(crate) async fn each(ctx: &Context) -> Vec<Option<Site>> {
+    join_all(ctx.pair.route.iter().filter(|target| can_be_read(target)).map(|target| of(ctx, target))).await
+}
+
+async fn of(ctx: &Context, target: &RouteTarget) -> Option<Site> {
+    match target {
+        RouteTarget::DnsUpdate(update) => dns_update::leads_to(ctx, update).await.ok(),
+        RouteTarget::Webhook(route) => route_webhook::leads_to(ctx, &route.call, route.read.as_ref()?).await.ok()?,
+        RouteTarget::Switch(switch) => route_switch::leads_to(ctx, switch).await.ok(),
     }
-    seen
 }

@@ -9,10 +9,10 @@ mod roles;
 mod service;
 mod side;
 
-use understudy_core::Step;
+use understudy_core::{Site, Step};
 
 use self::side::Side;
-use crate::{Context, StepDone, StepError, mirror_back};
+use crate::{Context, StepDone, StepError, mirror_back, route_seen};
 
 /// The note that a step may have changed something, which [`roll_back`] then takes back.
 const BEGUN: &str = "begun";
@@ -82,6 +82,14 @@ pub(crate) async fn roll_back(ctx: &Context) -> Result<StepDone, StepError> {
     let (from, to) = Side::both(ctx)?;
     if !has_begun(ctx, Step::Stop) {
         return Ok(StepDone::saying(format!("Nexus at {} was not stopped by this run", from.name())));
+    }
+    // An operator, or the daemon of the other site, has completed the move meanwhile (X6).
+    if route_seen::each(ctx).await.contains(&Some(if to.is_local { Site::Local } else { Site::Remote })) {
+        let (run, from, to) = (&ctx.order.run, from.name(), to.name());
+        return Err(StepError::permanent(format!(
+            "somebody has led users to {to}, so nothing is stopped there: `understudy skip {run} roll-back` leaves the service at {to}; \
+             or lead the route back to {from}, then retry"
+        )));
     }
     if has_begun(ctx, Step::CleanPromote) {
         roles::until_followed(&to, &from).await?;

@@ -1,5 +1,6 @@
-# switchovers.sh - planned moves by promote, with a daemon at each site and somebody who uploads all the time: one that fails and leads
-# back, both directions with the daemon killed in each step, and then so many in a row. All that was acknowledged is there in the end.
+# switchovers.sh - planned moves by promote, with a daemon at each site and somebody who uploads all the time: one that is abandoned and one
+# that fails, both directions with the daemon killed in each step, so many in a row, and one that both daemons are asked for at once. All
+# that was acknowledged is there in the end.
 # shellcheck shell=bash
 
 switchovers() { # [TIMES] [rbd|volume_replication]
@@ -16,6 +17,7 @@ moved_by_promote() {
   if [ "$promoter" != rbd ]; then told_anew eval "settings $promoter | grep -v '^    clone:'"; fi
   second_daemon
   start_writing
+  is_abandoned
   leads_back
   moves_through_crashes switchover restore catch-up stop demote clean-promote deploy verify route-0 route-check
   moves_through_crashes return catch-up stop demote clean-promote home verify route-0 route-check
@@ -27,8 +29,9 @@ moved_by_promote() {
   daemon_at a
   soon 150 "it has followed the route" is_role at_a
   moves_to a switchover
+  both_at_once
   end_writing
-  expect "all $(grep -c . "$numbers") uploads are whole" test "$(lost_at a "$numbers")" = 0
+  expect "all $(grep -c . "$numbers") uploads are whole" test "$(lost_at b "$numbers")" = 0
   expect "the image at a was never copied anew" test "$(image_id)" = "$before"
   expect "its journal keeps every rule" understudy_ journal verify
   daemon_at b
@@ -65,4 +68,33 @@ leads_back() {
   since=$(now_ms)
   soon 60 "users upload to a" uploads_to a "$since"
   told_anew cat "$good"
+}
+
+# Both images are demoted then.
+is_abandoned() {
+  from_record=$(newest)
+  expect "a switchover is ordered" understudy_ switchover $pair
+  soon 120 "the demotion begins" recorded '.record == "noted" and .step == "demote" and .key == "begun"'
+  expect "it is paused" understudy_ pause $pair --reason "wait"
+  soon 60 "the demotion is complete" recorded '.record == "outcome" and .step == "demote"'
+  expect "it is abandoned" understudy_ abandon "$(seen .run.id | jq -r .)" --reason "not today"
+  expect "and resumed" understudy_ resume $pair
+  soon 300 "it has ended" recorded '.record == "run_ended"'
+  soon 60 "users upload to a" uploads_to a "$(now_ms)"
+}
+
+both_at_once() {
+  local since
+  daemon_at b
+  soon 180 "the daemon at b stands by" seen '.role.role == "at_a" and .verdict == "Up"'
+  since=$(now_ms)
+  expect "it is asked for a switchover" understudy_ switchover $pair
+  daemon_at a
+  expect "and that at a for a return" understudy_ return $pair
+  soon 300 "users upload to b" uploads_to b "$since"
+  soon 150 "the daemon at a knows it" is_role at_a
+  daemon_at b
+  soon 150 "that at b, too" is_role at_b
+  expect_not "the image at a is primary" primary_at a
+  daemon_at a
 }

@@ -2,7 +2,7 @@
 
 use crate::decide::{DecisionState, block};
 use crate::detect::{PairContext, WatchState};
-use crate::model::{Command, DurablePair, Event, Mode, Now, PageKind, PairPolicy, Record, millis};
+use crate::model::{Command, DurablePair, Event, Mode, Now, PageKind, PairPolicy, Record, Step, millis};
 use crate::run::RunState;
 
 /// What is known of one pair. Each part belongs to the folder of its name. A recording may begin with it.
@@ -163,7 +163,8 @@ fn end_pause(pair: &mut PairContext<'_>) {
 /// A crash between the record of a stuck step and its page must not keep it from people: paged once too often (L2).
 fn report_stuck_again(pair: &mut PairContext<'_>) {
     let Some(run) = pair.durable.open_run() else { return };
-    let stuck: Vec<String> = run.stuck().map(|step| step.to_string()).collect();
+    let is_taken_back = |step: &Step| run.kind.swaps_roles() && run.is_cancelled_by(*step);
+    let stuck: Vec<String> = run.stuck().filter(|step| !is_taken_back(step)).map(|step| step.to_string()).collect();
     if stuck.is_empty() {
         return;
     }

@@ -124,6 +124,11 @@ impl LoadBalancer {
         self.state.lock().active.clone()
     }
 
+    /// As its administrator would.
+    pub fn lead_by_hand(&self, site: &str) {
+        self.state.lock().active = site.to_owned();
+    }
+
     pub fn set_fault(&self, fault: Fault) {
         self.state.lock().fault = fault;
     }

@@ -72,7 +72,15 @@ impl PairContext<'_> {
         if moved {
             let (pair, here) = (&self.rules.name, self.this_site());
             let site = self.site(self.durable.role.active_site());
+            let copies =
+                self.watch.seen.mirror.as_ref().is_some_and(|(_, of)| of.images.iter().all(|image| !image.primary));
+            let swapped = copies && self.rules.plan.demotes && self.rules.plan.clone.is_none();
             let next = match self.durable.role {
+                Role::AtRemote if swapped => {
+                    format!(
+                        ". The images at {here} are demoted: once they are in sync, `understudy switchover {pair}` here moves it back"
+                    )
+                }
                 Role::AtRemote => format!(
                     ". What {here} has is old from now on: `understudy return {pair}` at {site} leads users back, or `understudy reprotect \
                      {pair}` here lets {here} stand by"

@@ -168,3 +168,14 @@ fn a_copy_is_waited_for_only_while_the_storage_of_the_other_site_answers() {
     assert!(quiesce(Sees { ceph: Reading::Up, ..DEAD }));
     assert!(!quiesce(DEAD));
 }
+
+#[test]
+fn no_switchover_promotes_a_copy_in_doubt() {
+    let mut world = interrupted();
+    world.reload(swapping());
+    world.run(10);
+
+    let refusal = world.order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None }).unwrap_err();
+
+    assert!(refusal.why.contains("A copy in doubt"), "{refusal:?}");
+}

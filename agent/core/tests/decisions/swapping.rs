@@ -58,7 +58,9 @@ fn a_failure_leads_back_by_itself_until_the_route_turns_and_waits_for_an_operato
             assert!(is_stuck(&world, step) && world.run_state().phase == Phase::Forward, "{kind:?} {step}");
             continue;
         }
+        world.restart();
         world.play_until(None);
+        assert_eq!(world.pages(), [PageKind::Stuck, PageKind::Stopped], "{kind:?} {step}");
         let (run, why) = (world.run_state(), format!("{step} failed: it went wrong"));
         assert_eq!((ending(&world), &world.durable().role), (Some(Ending::Stopped { why }), &before));
         assert_eq!(run.is_done(Step::RollBack), run.was_begun(Step::Stop), "{kind:?} {step}");
@@ -92,4 +94,19 @@ fn settings_without_a_way_to_demote_are_named_when_it_is_ordered() {
     let refusal = world.order(switchover()).expect_err("nothing can be demoted");
 
     assert!(refusal.why.contains("fence.demote"), "{refusal:?}");
+}
+
+#[test]
+fn a_site_whose_images_the_other_daemon_has_demoted_follows_the_route_and_is_not_sent_to_reprotect() {
+    let mut world = ordered(RunKind::SwitchoverByPromote);
+    world.play_until(None);
+
+    for _ in 0..5 {
+        world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote) });
+        world.run(20);
+    }
+
+    let told = format!("{:?}", world.sent);
+    assert!(told.contains("`understudy switchover") && !told.contains("reprotect"));
+    world.order(switchover()).expect("it stands by");
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::ensure;
-use understudy_core::{Record, Step};
+use understudy_core::{Record, Step, StepResult};
 
 use super::{RUN, SOON, b_serves};
 use crate::rehearse::play::{PAYLOAD, Play};
@@ -36,7 +36,23 @@ pub async fn there_and_back(directory: PathBuf, show: Show) -> anyhow::Result<Ta
 pub async fn fails(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
     let [stalled, refused, unstarted] = [Step::Demote, Step::CleanPromote, Step::Deploy]
         .map(|step| fails_in(directory.join(step.to_string()), step, show));
-    Ok(tokio::try_join!(stalled, refused, unstarted)?.2)
+    Ok(tokio::try_join!(stalled, refused, unstarted, led_by_hand(directory.join("led"), show))?.2)
+}
+
+/// Nexus at B takes too long for the daemon, and somebody leads users there by hand.
+async fn led_by_hand(directory: PathBuf, show: Show) -> anyhow::Result<()> {
+    let mut play = Play::begin(&directory, &Wishes::default(), show).await?;
+    let pair = play.stage.world.plan.name.clone();
+    play.stage.world.b.kill_nexus(&pair, true).await;
+    play.human(&["switchover", &pair]).await?;
+
+    play.stage.world.balancer.lead_by_hand(Side::B.name());
+
+    let refuses =
+        |r: &Record| matches!(r, Record::Outcome { step: Step::RollBack, result: StepResult::Failed { .. }, .. });
+    play.until("the way back is refused", RUN + SOON, refuses).await?;
+    ensure!(play.stage.world.b.kube.objects().iter().any(|object| object["kind"] == "Nexus"), "Nexus at B was deleted");
+    Ok(())
 }
 
 async fn fails_in(directory: PathBuf, failing: Step, show: Show) -> anyhow::Result<Table> {

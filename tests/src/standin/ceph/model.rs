@@ -459,7 +459,9 @@ impl Cluster {
     /// the blocklist, or has been silent for `watch`.
     pub fn daemon_watches(&self, image: &Image, watch: Duration) -> bool {
         let heard = self.heard_own.is_some_and(|heard| heard.elapsed() < watch);
-        heard && self.daemon.blocklisted.is_none() && image.mirrored && !image.primary()
+        // It closes an image whose demotion it has copied.
+        let done = image.newest().is_some_and(|(_, of)| of.complete && of.state == MirrorState::NonPrimaryDemoted);
+        heard && self.daemon.blocklisted.is_none() && image.mirrored && !image.primary() && !done
     }
 
     pub fn is_blocked(&self, address: &str) -> bool {
