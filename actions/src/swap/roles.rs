@@ -42,19 +42,20 @@ pub(super) async fn catch_up(from: &Side, to: &Side) -> Result<(), StepError> {
 }
 
 async fn behind(from: &Side, to: &Side, image: &ImageName, wanted: u64) -> Result<Option<String>, StepError> {
-    let (copy, (status, _)) = (newest(to, image).await?, to.cli().status(image).await?);
+    // Ceph shows no status to a user who may only read, so that of the other site is taken from ours.
+    let (status, _) = if to.is_local { to } else { from }.cli().status(image).await?;
+    let states = |side: &Side| if side.is_local { std::slice::from_ref(&status.state) } else { &status.peer_states };
+    for (side, needed) in [(to, "up+replaying"), (from, "up+stopped")] {
+        if !states(side).iter().any(|state| state == needed) {
+            let (site, is) = (side.name(), states(side).first().map_or("nothing", String::as_str));
+            return Ok(Some(format!(
+                "rbd-mirror must run at both sites: {site} reports {is} for {image}, not {needed}"
+            )));
+        }
+    }
+    let copy = newest(to, image).await?;
     let arrived = matches!(copy, Newest::Copy { of, partly, .. } if of > wanted || of == wanted && partly.is_none());
-    let (from, to) = (from.name(), to.name());
-    Ok(match () {
-        () if status.state != "up+replaying" => {
-            Some(format!("rbd-mirror at {to} reports {} for {image}", status.state))
-        }
-        () if !arrived => Some(format!("{image}: {to} {copy}, and needs snapshot {wanted}")),
-        () if !status.peer_primary => {
-            Some(format!("no rbd-mirror at {from} reports on {image}: the way back needs one"))
-        }
-        () => None,
-    })
+    Ok((!arrived).then(|| format!("{image}: {} {copy}, and needs snapshot {wanted}", to.name())))
 }
 
 /// Demotes the images of `side`.

@@ -187,6 +187,8 @@ pub struct ImageStatus {
     pub replay: Option<Replay>,
     /// The daemon of another site runs and reports that the image is primary there.
     pub peer_primary: bool,
+    /// The same as `state`, of each other site.
+    pub peer_states: Vec<String>,
 }
 
 /// The progress of an image's replay, from the description in its status. Up to 30 s old.
@@ -225,7 +227,8 @@ pub fn image_status(json: &[u8]) -> Result<ImageStatus, Unreadable> {
         None => None,
         Some(text) => Some(parse_object(WHAT, text.as_bytes())?),
     };
-    Ok(ImageStatus { state: raw.state, description: raw.description, replay, peer_primary })
+    let peer_states = raw.peer_sites.into_iter().map(|peer| peer.state).collect();
+    Ok(ImageStatus { state: raw.state, description: raw.description, replay, peer_primary, peer_states })
 }
 
 #[derive(Deserialize)]
