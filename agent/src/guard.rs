@@ -25,7 +25,7 @@ use crate::copy_age::CopyAge;
 use crate::inbox::Inbox;
 use crate::lease::{self, Lease};
 use crate::means::Means;
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, ProbeSeries};
 use crate::readiness;
 
 pub use self::prepared::{Clients, Prepared};
@@ -34,6 +34,8 @@ pub use self::prepared::{Clients, Prepared};
 const RELIEF: Duration = Duration::from_secs(3);
 /// Time between the first readiness checks of two pairs: each may read files, ask the API server and start programs.
 const READINESS_APART: Duration = Duration::from_millis(5);
+/// So many are checked together, and wake their threads once.
+const READINESS_TOGETHER: u32 = 20;
 /// From the start to the first trial of what a failover needs: a daemon that is started in an outage has better things to do.
 const FIRST_TRIAL: Duration = Duration::from_secs(60);
 
@@ -144,7 +146,7 @@ impl Guard {
                 continue;
             }
             let look = readiness::watch(id, of_pair.clone(), now.config.clusters.standby.is_some(), self.of_settings());
-            let first = READINESS_APART * id.0;
+            let first = READINESS_APART * (id.0 - id.0 % READINESS_TOGETHER);
             self.after(first, look);
             self.after(first, readiness::route::watch(id, of_pair.clone(), self.of_settings()));
             self.after(first + FIRST_TRIAL, readiness::trials::renew(id, of_pair.clone(), self.of_settings()));
@@ -316,12 +318,13 @@ fn place_of(pair: PairId, n: usize) -> usize {
 /// Counts the readings of a probe.
 fn counting(metrics: &Arc<Metrics>, pair: &str, probe: &str) -> impl Fn(&Look, u64) + Clone + Send + Sync + 'static {
     let (metrics, pair, probe): (_, Arc<str>, Arc<str>) = (metrics.clone(), pair.into(), probe.into());
+    let series = Arc::new(ProbeSeries::default());
     move |look, missed| {
         let seen = &look.observation;
         // A mirror probe that has read everything has its answer; what follows from it is judged by the core.
         let answer = if look.mirror.is_some() { Reading::Up } else { seen.reading };
         metrics.recent.take(&pair, &probe, seen, answer);
-        metrics.probe_read(&pair, &probe, Duration::from_millis(seen.latency_ms.into()), seen.reading);
+        metrics.probe_read(&series, &pair, &probe, Duration::from_millis(seen.latency_ms.into()), seen.reading);
         let late = missed + u64::from(seen.reading == Reading::Unknown(Reason::Late));
         if late > 0 {
             metrics.probe_late(&pair, &probe, late);

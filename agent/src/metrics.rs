@@ -42,7 +42,7 @@ mod view;
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use prometheus_client::encoding::text::{encode_eof, encode_registry};
@@ -87,6 +87,15 @@ pub struct Metrics {
     step_results: Family<Labels, Counter>,
     /// Not served as a metric: the page draws it.
     pub recent: Recent,
+}
+
+/// The series of one probe, each looked up by its labels only once.
+#[derive(Debug, Default)]
+pub struct ProbeSeries {
+    latency: OnceLock<Histogram>,
+    up: OnceLock<Counter>,
+    down: OnceLock<Counter>,
+    unknown: OnceLock<Counter>,
 }
 
 impl Default for Metrics {
@@ -136,12 +145,16 @@ impl Metrics {
     }
 
     /// A probe has read.
-    pub fn probe_read(&self, pair: &str, probe: &str, took: Duration, reading: Reading) {
+    pub fn probe_read(&self, series: &ProbeSeries, pair: &str, probe: &str, took: Duration, reading: Reading) {
         let place = || vec![("pair", pair.to_owned()), ("probe", probe.to_owned())];
-        self.probe_latency.get_or_create(&place()).observe(took.as_secs_f64());
-        let mut labels = place();
-        labels.push(("reading", state_of(reading).to_owned()));
-        self.probe_readings.get_or_create(&labels).inc();
+        series.latency.get_or_init(|| self.probe_latency.get_or_create_owned(&place())).observe(took.as_secs_f64());
+        let counter = match reading {
+            Reading::Up => &series.up,
+            Reading::Down(_) => &series.down,
+            Reading::Unknown(_) => &series.unknown,
+        };
+        let labels = || [place(), vec![("reading", state_of(reading).to_owned())]].concat();
+        counter.get_or_init(|| self.probe_readings.get_or_create_owned(&labels())).inc();
     }
 
     /// Rounds missed their places in the grid.
@@ -241,7 +254,6 @@ impl Metrics {
     }
 }
 
-/// `up`, `down` or `unknown`.
 #[cfg(test)]
 mod tests {
     use understudy_core::{Gate, GateState, Reason};
@@ -252,7 +264,13 @@ mod tests {
     #[test]
     fn what_was_counted_is_told_with_its_name_and_unit() {
         let metrics = Metrics::default();
-        metrics.probe_read("nexus", "web", Duration::from_millis(12), Reading::Down(Reason::Refused));
+        metrics.probe_read(
+            &ProbeSeries::default(),
+            "nexus",
+            "web",
+            Duration::from_millis(12),
+            Reading::Down(Reason::Refused),
+        );
         metrics.probe_late("nexus", "web", 1);
         metrics.journal_flushed(Duration::from_micros(300));
         metrics.notified("pager", Some("refused"));
@@ -307,7 +325,7 @@ mod tests {
     #[test]
     fn the_dashboard_shows_what_there_is() {
         let metrics = Metrics::default();
-        metrics.probe_read("nexus", "web", Duration::ZERO, Reading::Up);
+        metrics.probe_read(&ProbeSeries::default(), "nexus", "web", Duration::ZERO, Reading::Up);
         metrics.notified("pager", Some("refused"));
         every_kind().iter().for_each(|record| metrics.count(record));
         let mut view = view();
@@ -371,7 +389,7 @@ mod tests {
     #[test]
     fn every_name_in_the_table_is_served_and_every_name_served_is_in_the_table() {
         let metrics = Metrics::default();
-        metrics.probe_read("nexus", "web", Duration::ZERO, Reading::Up);
+        metrics.probe_read(&ProbeSeries::default(), "nexus", "web", Duration::ZERO, Reading::Up);
         metrics.probe_late("nexus", "web", 1);
         metrics.notified("pager", None);
         metrics.step_took("nexus", "deploy", Duration::ZERO);

@@ -21,6 +21,9 @@ use crate::clock;
 /// (0.3 to 0.5 s).
 const LATE: Duration = Duration::from_millis(300);
 
+/// Probes start together at multiples of this. To wake a thread costs more than a probe does, and 25 of them take about a millisecond.
+const BEAT: Duration = Duration::from_millis(25);
+
 /// The times at which a probe runs: `phase`, and then every `period`, counted from the machine's boot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Grid {
@@ -40,7 +43,7 @@ impl Grid {
     }
 
     /// A grid whose phase is the `n`th of a sequence that fills a period evenly for any number of probes: a thousand
-    /// probes with the same period do not run at the same time.
+    /// probes with the same period run in small groups, one in each beat.
     ///
     /// # Source
     /// Weyl's sequence with the golden ratio: any n + 1 of its first members have gaps of at most three lengths between
@@ -51,7 +54,8 @@ impl Grid {
         const GOLDEN: u64 = 0x9E37_79B9_7F4A_7C15;
         let part = u128::from(GOLDEN.wrapping_mul(n as u64));
         let phase = u64::try_from((period.as_nanos() * part) >> 64).unwrap_or(0);
-        Self::new(Duration::from_nanos(phase), period)
+        let phase = Duration::from_nanos(phase);
+        Self::new(phase - rest(phase, BEAT), period)
     }
 
     /// The first time of the grid at or after `now`, both since the machine's boot.

@@ -21,7 +21,7 @@ fn places_are_the_same_whoever_asks_when() {
 }
 
 #[test]
-fn probes_of_one_period_are_scattered_evenly() {
+fn probes_of_one_period_are_scattered_evenly_over_its_beats() {
     for of in [1, 2, 3, 10, 100, 1000] {
         let mut phases: Vec<Duration> = (0..of).map(|n| Grid::scattered(PERIOD, n).next(Duration::ZERO)).collect();
         phases.sort();
@@ -29,7 +29,10 @@ fn probes_of_one_period_are_scattered_evenly() {
         let widest = phases.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap();
 
         let even = PERIOD / u32::try_from(of).unwrap();
-        assert!(widest <= 2 * even, "{of}: {widest:?}");
+        assert!(widest <= 2 * even + BEAT, "{of}: {widest:?}");
+        assert!(phases.iter().all(|phase| rest(*phase, BEAT).is_zero()));
+        let largest = phases.chunk_by(PartialEq::eq).map(<[Duration]>::len).max().unwrap();
+        assert!(largest <= 2 + of / 40, "{of}: {largest} at once");
     }
 }
 

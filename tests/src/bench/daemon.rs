@@ -30,6 +30,12 @@ impl Target {
         Self { address, domain, grid: "period: 1s, timeout: 900ms, fall: 3, rise: 2" }
     }
 
+    /// A web server, looked at every other second.
+    #[must_use]
+    pub fn every_two_seconds(address: SocketAddr, domain: &'static str) -> Self {
+        Self { address, domain, grid: "period: 2s, timeout: 1800ms, fall: 3, rise: 2" }
+    }
+
     /// A web server, looked at as often as the defaults say.
     #[must_use]
     pub fn by_default(address: SocketAddr, domain: &'static str) -> Self {
@@ -102,8 +108,13 @@ impl Daemon {
         std::fs::write(&path, settings.text())?;
         let log = std::fs::File::create(directory.join("understudy.log"))?;
         let started_ms = clock::now().boot_ms;
-        let process = Command::new(std::env::current_exe()?)
-            .args(["understudy", "run", "--config"])
+        let (program, role) = match std::env::var_os("BENCH_DAEMON") {
+            Some(other) => (other.into(), None),
+            None => (std::env::current_exe()?, Some("understudy")),
+        };
+        let process = Command::new(program)
+            .args(role)
+            .args(["run", "--config"])
             .arg(path)
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
@@ -147,7 +158,12 @@ impl Daemon {
 
     /// Its resident memory in MiB.
     pub fn resident_mib(&self) -> anyhow::Result<f64> {
-        resident_mib(self.process.id().context("the daemon has ended")?)
+        resident_mib(self.id()?)
+    }
+
+    /// Its process.
+    pub fn id(&self) -> anyhow::Result<u32> {
+        self.process.id().context("the daemon has ended")
     }
 
     fn log(&self) -> String {

@@ -16,6 +16,7 @@ pub mod report;
 pub mod serve;
 pub mod simulate;
 pub mod step;
+pub mod whole;
 
 use std::fmt;
 

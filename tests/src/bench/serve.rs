@@ -3,6 +3,7 @@
 use std::io::Write as _;
 use std::net::SocketAddr;
 use std::process::Stdio;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use anyhow::Context as _;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -10,6 +11,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{Child, Command};
 
 const ANSWER: &[u8] = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\nconnection: close\r\n\r\nok";
+
+/// Asks how many requests the process has answered.
+const COUNT: &[u8] = b"COUNT\r\n\r\n";
+static ANSWERED: AtomicU32 = AtomicU32::new(0);
 
 /// A process with servers in it; killed when dropped.
 pub struct Servers {
@@ -34,6 +39,13 @@ impl Servers {
             addresses.push(line.parse()?);
         }
         Ok(Self { addresses, process })
+    }
+
+    /// How many requests they have answered so far.
+    pub async fn answered(&self) -> anyhow::Result<u32> {
+        let mut stream = TcpStream::connect(self.addresses[0]).await?;
+        stream.write_all(COUNT).await?;
+        Ok(stream.read_u32().await?)
     }
 
     /// SIGKILL; returns when the signal is sent.
@@ -66,5 +78,9 @@ async fn answer(mut stream: TcpStream) {
             Ok(more) => length += more,
         }
     }
-    let _ = stream.write_all(ANSWER).await;
+    if request.starts_with(COUNT) {
+        let _ = stream.write_u32(ANSWERED.load(Ordering::Relaxed)).await;
+    } else if stream.write_all(ANSWER).await.is_ok() {
+        ANSWERED.fetch_add(1, Ordering::Relaxed);
+    }
 }

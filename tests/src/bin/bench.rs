@@ -4,18 +4,30 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use understudy_tests::bench::{
-    Row, detection, doors, failover, growth, history, looks, memory, pages, report, serve, simulate, step,
+    Row, detection, doors, failover, growth, history, looks, memory, pages, report, serve, simulate, step, whole,
 };
 use understudy_tests::roles;
 
-const PARTS: [&str; 11] =
-    ["step", "growth", "simulate", "history", "report", "looks", "detection", "memory", "doors", "pages", "failover"];
+const PARTS: [&str; 12] = [
+    "step",
+    "growth",
+    "simulate",
+    "history",
+    "report",
+    "looks",
+    "whole",
+    "detection",
+    "memory",
+    "doors",
+    "pages",
+    "failover",
+];
 
 /// Measures, compares with the bars, and fails if one is missed.
 #[derive(Debug, Parser)]
 #[command(
     name = "bench",
-    after_help = "Parts: step, growth, simulate, history, report, looks, detection, memory, doors, pages, failover"
+    after_help = "Parts: step, growth, simulate, history, report, looks, whole, detection, memory, doors, pages, failover"
 )]
 struct Arguments {
     /// Only these parts.
@@ -99,6 +111,7 @@ async fn measure(arguments: &Arguments) -> Vec<Row> {
             "history" => history::rows(),
             "report" => report::rows(),
             "looks" => looks::rows().await,
+            "whole" => whole::rows().await,
             "detection" => detection::rows().await,
             "memory" => Ok(memory::rows().await),
             "doors" => Ok(doors::rows().await),
