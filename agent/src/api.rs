@@ -14,7 +14,7 @@
 //! | `GET /v1/runs/RUN/report` | everybody | viewer | - | [`Report`](crate::report::Report) |
 //! | `GET /v1/journal?after=N&limit=N` | everybody | viewer | - | journal entries |
 //! | `POST /v1/orders` | everybody | approver or operator | - | [`Ordered`](crate::bodies::Ordered) in, `{"answer"}` out |
-//! | `GET /`, `/pairs/PAIR`, `/pairs/PAIR/history`, `/runs/RUN` | everybody | viewer | what to set | the [page](crate::page) |
+//! | `GET /`, `/pairs/PAIR`, `/pairs/PAIR/history`, `/runs/RUN`, `/runs/RUN/file` | everybody | viewer | what to set | the [page](crate::page) |
 //! | `POST /pairs/PAIR/answer` | everybody | approver | - | the page's answer to a question |
 //! | `GET /questions/…` | - | whoever has the link | what to set | one question |
 //! | `POST /questions/…` | - | approver, or whoever has the link | - | answers that question |

@@ -11,6 +11,7 @@ pub mod cli;
 mod copy_age;
 pub mod daemon;
 mod descriptors;
+mod expected;
 mod exported;
 pub mod guard;
 pub mod handle;

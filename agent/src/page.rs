@@ -25,7 +25,7 @@ pub use note::note;
 pub use overview::overview;
 pub use pair::pair;
 pub use question::alone as question;
-pub use report::report;
+pub use report::{report, report_file};
 pub use words::{Language, fill};
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 const faults = [];
-const wide = document.documentElement.scrollWidth - innerWidth;
+// On a phone `innerWidth` grows with what is too wide.
+const wide = document.documentElement.scrollWidth - document.documentElement.clientWidth;
 if (wide > 0) faults.push(`${wide} pixels wider than the screen`);
 
 // WCAG 2.2, 1.4.3: contrast of text.

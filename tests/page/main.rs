@@ -75,7 +75,9 @@ async fn answered_by_link(person: Person) {
     let request = play.question(Question::Failover, SOON).await.unwrap();
     let notice = play.notice_of(&request).await.unwrap();
 
-    person.opens(notice["data"]["link"].as_str().expect("it has a link"), APPROVER).await.unwrap();
+    let link = notice["data"]["link"].as_str().expect("it has a link");
+    Person::Viewer.opens(link, VIEWER).await.unwrap();
+    person.opens(link, APPROVER).await.unwrap();
 
     assert!(play.run_ends(NOW).await.unwrap());
 }

@@ -56,7 +56,8 @@ impl Person {
         browser.reads(ended, RUN).await?;
         self.looks(browser, "run").await?;
         self.presses(browser, "#run a", ENTER).await?;
-        browser.reads(&format!("accepting an unconfirmed fence: {reason}"), NOW).await?;
+        browser.until(&has("#timeline"), NOW).await?;
+        browser.reads(reason, NOW).await?;
         self.looks(browser, "report").await
     }
 
@@ -73,6 +74,8 @@ impl Person {
     }
 
     async fn looks(self, browser: &Browser, screen: &str) -> anyhow::Result<()> {
+        let fits = "return document.documentElement.scrollWidth <= document.documentElement.clientWidth";
+        ensure!(browser.run(fits).await? == true, "the {screen} is wider than the screen");
         let Some(place) = pictures() else { return Ok(()) };
         let name = format!("link-{self:?}-{screen}.png").to_lowercase();
         Ok(std::fs::write(place.join(name), browser.picture(true).await?)?)

@@ -34,6 +34,7 @@ use crate::history::{history, tells};
 use crate::journal::read_some;
 use crate::links::QUESTIONS;
 use crate::page::{self, POLICY, STILL_POLICY};
+use crate::report::Report;
 
 /// The pages that `peer` may see.
 pub fn routes(peer: Peer) -> Router<Arc<State>> {
@@ -57,6 +58,7 @@ fn known() -> Router<Arc<State>> {
         .route("/pairs/{pair}/answer", post(forms::answer))
         .route("/pairs/{pair}/history", get(past))
         .route("/runs/{run}", get(report))
+        .route("/runs/{run}/file", get(report_file))
 }
 
 /// What holds for every page: it is shown to nobody but its reader, kept nowhere, and part of no other page.
@@ -130,9 +132,21 @@ async fn report(
     Visitor { browser, .. }: Visitor,
     Path(run): Path<String>,
 ) -> Result<Response, Response> {
+    Ok(html(StatusCode::OK, page::report(&report_of(&state, &browser, run).await?, &browser.reader)))
+}
+
+async fn report_file(
+    extract::State(state): Shared,
+    visitor: Visitor,
+    Path(run): Path<String>,
+) -> Result<Response, Response> {
+    let report = report_of(&state, &visitor.browser, run).await?;
+    Ok(html(StatusCode::OK, page::report_file(&report, visitor.browser.reader.language)))
+}
+
+async fn report_of(state: &State, browser: &Browser, run: String) -> Result<Report, Response> {
     let missing = page::fill(browser.reader.language.no_such_run(), &[&run]);
     let sorry = |answer| browser.sorry(answer, "/");
     let found = state.read(move |dir| crate::report::read(&dir, Some(&RunId::from(run)))).await.map_err(sorry)?;
-    let report = found.ok_or_else(|| sorry(Answer::error(StatusCode::NOT_FOUND, missing)))?;
-    Ok(html(StatusCode::OK, page::report(&report, &browser.reader)))
+    found.ok_or_else(|| sorry(Answer::error(StatusCode::NOT_FOUND, missing)))
 }

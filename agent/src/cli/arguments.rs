@@ -289,6 +289,10 @@ pub struct History {
 pub struct Report {
     /// The run, as shown by `history` [default: the last one].
     pub run: Option<String>,
+    /// Print one HTML file to forward or print, in English or with `--html=zh` in Chinese.
+    #[arg(long, value_name = "LANGUAGE", value_parser = ["en", "zh"], conflicts_with = "json")]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "en")]
+    pub html: Option<String>,
     /// Print JSON.
     #[arg(long)]
     pub json: bool,

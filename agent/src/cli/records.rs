@@ -13,6 +13,7 @@ use understudy_words::text::{Page, date_time, say, say_json};
 use super::arguments::{History, Journal, Report, Show, Verify};
 use super::outcome::{Exit, Failure, Outcome, print_json};
 use crate::journal::{self, Entry, JournalError};
+use crate::page::{Language, report_file};
 use crate::recording::compare;
 use crate::report::Outcome as RunOutcome;
 
@@ -40,6 +41,8 @@ pub fn report(directory: &Path, wanted: &Report) -> Outcome {
     let report = crate::report::read(directory, run.as_ref()).map_err(failed)?.ok_or_else(unknown)?;
     if wanted.json {
         print_json(&report)?;
+    } else if wanted.html.is_some() {
+        say(&report_file(&report, Language::of(wanted.html.as_deref(), None)));
     } else {
         say(&report.to_text());
     }

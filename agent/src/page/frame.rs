@@ -88,11 +88,7 @@ impl Sheet<'_> {
             (DOCTYPE)
             html lang=(language.tag()) {
                 head {
-                    meta charset="utf-8";
-                    meta name="viewport" content="width=device-width,initial-scale=1";
-                    title { (one_line(self.title)) " · understudy" }
-                    link rel="icon" href="data:,";
-                    style { (PreEscaped(STYLE)) }
+                    (head(self.title))
                     // A form that somebody fills in is not taken away.
                     @if self.news.is_some() && !is_asked {
                         noscript { meta http-equiv="refresh" content=(READ_AGAIN); }
@@ -118,6 +114,28 @@ impl Sheet<'_> {
             }
         };
         page.into_string()
+    }
+}
+
+/// Parts of a page that is read away from the daemon.
+pub fn file(title: &str, parts: &[(String, Markup)], language: Language) -> String {
+    let page = html! {
+        (DOCTYPE)
+        html lang=(language.tag()) {
+            head { (head(title)) }
+            body { main { @for (id, part) in parts { section id=(id) { (part) } } } }
+        }
+    };
+    page.into_string()
+}
+
+fn head(title: &str) -> Markup {
+    html! {
+        meta charset="utf-8";
+        meta name="viewport" content="width=device-width,initial-scale=1";
+        title { (one_line(title)) " · understudy" }
+        link rel="icon" href="data:,";
+        style { (PreEscaped(STYLE)) }
     }
 }
 

@@ -186,6 +186,7 @@ const PHRASES: &[(&str, &str)] = &[
     ("{0} accepted that fencing of {1} is not confirmed: {2}", "{0} 接受 {1} 的隔离未确认：{2}"),
     ("token {0}", "令牌 {0}"),
     ("at most {0}, by the last check before the promotion", "最多 {0}，按提升前的最后检查"),
+    ("none: Nexus is stopped before its last data is copied", "无：先停止 Nexus，再复制最后的数据"),
     ("at most {0}", "最多 {0}"),
     (
         "question {0}: Start the failover to {1}? Possible loss: {2}",

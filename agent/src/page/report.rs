@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use understudy_words::text::time_of_day;
 
-use super::frame::{Reader, Sheet};
+use super::frame::{Reader, Sheet, file};
 use super::phrases::said;
 use super::run::outcome_tone;
 use super::words::{Language, fill};
@@ -12,20 +12,32 @@ use crate::report::{Outcome, Report, StepReport};
 /// The page.
 #[must_use]
 pub fn report(report: &Report, reader: &Reader) -> String {
-    let language = reader.language;
-    let title = fill(language.report_of(), &[report.run.as_str()]);
-    let parts = vec![
-        ("head".to_owned(), head(report, &title, reader)),
-        ("facts".to_owned(), facts(report, language)),
-        ("steps".to_owned(), steps(report, language)),
-        ("timeline".to_owned(), timeline(report, language)),
-    ];
-    let path = format!("/runs/{}", report.run);
+    let (title, path) = (title(report, reader.language), format!("/runs/{}", report.run));
+    let parts = parts(report, reader.language, Some(reader));
     Sheet { of: None, title: &title, path: &path, news: None, parts }.render(reader)
 }
 
-fn head(report: &Report, title: &str, reader: &Reader) -> Markup {
-    let (language, pair) = (reader.language, &report.pair);
+/// The same as a file to forward: without links, and with nothing of whoever saved it.
+#[must_use]
+pub fn report_file(report: &Report, language: Language) -> String {
+    file(&title(report, language), &parts(report, language, None), language)
+}
+
+fn title(report: &Report, language: Language) -> String {
+    fill(language.report_of(), &[report.run.as_str()])
+}
+
+fn parts(report: &Report, language: Language, reader: Option<&Reader>) -> Vec<(String, Markup)> {
+    vec![
+        ("head".to_owned(), head(report, language, reader)),
+        ("facts".to_owned(), facts(report, language)),
+        ("steps".to_owned(), steps(report, language)),
+        ("timeline".to_owned(), timeline(report, language)),
+    ]
+}
+
+fn head(report: &Report, language: Language, reader: Option<&Reader>) -> Markup {
+    let (title, pair, run) = (title(report, language), &report.pair, &report.run);
     let word = match report.outcome {
         Outcome::UnderWay => "under way",
         Outcome::Stuck => "stuck",
@@ -35,10 +47,13 @@ fn head(report: &Report, title: &str, reader: &Reader) -> Markup {
     };
     html! {
         div.hero {
-            a.small.screen href=(reader.link(&format!("/pairs/{pair}"))) { "← " (pair) }
+            @if let Some(reader) = reader { a.small.screen href=(reader.link(&format!("/pairs/{pair}"))) { "← " (pair) } }
             div.line { h1 { (title) } span class={ "badge " (outcome_tone(word).class()) } { (language.outcome(word)) } }
             p { (said(&report.outcome_words(), language)) }
             p.soft.small.screen { (language.print()) }
+            @if let Some(reader) = reader {
+                a.small.screen href=(reader.link(&format!("/runs/{run}/file"))) download={ (run) ".html" } { (language.save()) }
+            }
         }
     }
 }
@@ -95,6 +110,7 @@ fn row(step: &StepReport, whole: u64, language: Language) -> Markup {
         tr.more {
             td colspan="3" {
                 @if let (Some(began), Some(took)) = (step.began_after_ms, step.took_ms) { (bar(began, took, whole)) }
+                @if let Some(ms) = step.expected_ms { div.soft.small { (fill(language.expected(), &[&language.length(ms)])) } }
                 @if !step.detail.is_empty() { div.soft.small { (said(&step.detail, language)) } }
             }
         }

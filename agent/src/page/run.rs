@@ -10,6 +10,7 @@ use super::frame::Reader;
 use super::phrases::said;
 use super::standing::{Tone, run_state, run_title};
 use super::words::{Language, fill};
+use crate::expected::left_ms;
 
 /// The run under way with each step, or the last one with its end.
 pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, String>, reader: &Reader) -> Markup {
@@ -25,9 +26,12 @@ pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, Strin
             p { (one_line(&run_state(run, now, language))) }
             @if !run.has_ended() {
                 progress max=(run.steps.len()) value=(over) aria-label=(run_title(pair, run, language)) {}
+                @if let Some(left) = left_ms(run, pair.drill, now) {
+                    p.soft.small { (fill(language.time_left(), &[&left.div_ceil(1000).max(1).to_string()])) }
+                }
                 ol.steps { @for entry in &run.steps { (step(entry, now, progress.get(&entry.step), language)) } }
             }
-            @if let Some(stuck) = run.stuck().next() {
+            @if let Some(stuck) = run.stuck().find(|step| !run.has_ended() && !run.is_cancelled_by(*step)) {
                 p { (language.to_try_again()) " " code { "understudy retry " (run.id) " " (stuck) } }
             }
         }

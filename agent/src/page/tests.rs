@@ -38,6 +38,7 @@ fn whatever_others_have_said_stays_text_on_every_page() {
             overview(&status, &reader),
             pair(&status, &status.view.pairs[0], &BTreeMap::new(), &reader),
             report(&told, &reader),
+            report_file(&told, language),
             note(FORGED, FORGED, None, &reader),
             log_in(FORGED, None, &reader),
         ];

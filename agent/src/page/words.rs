@@ -267,6 +267,9 @@ texts! {
     steps: "Steps", "步骤";
     step: "Step", "步骤";
     began: "Started", "开始";
+    time_left: "About {0} s left", "预计还需约 {0} 秒";
+    expected: "Expected: {0}", "预期：{0}";
+    save: "Save as a file", "保存为文件";
     took: "Took", "用时";
     tries: "Tries", "次数";
     timeline: "Timeline", "时间线";
@@ -398,6 +401,7 @@ impl Language {
             "loss accepted" => "接受的丢失量",
             "possible loss" => "可能的丢失量",
             "data" => "数据",
+            "evidence" => "证据",
             "answer" => "答复",
             other => other,
         }

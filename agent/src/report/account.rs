@@ -6,14 +6,17 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    DurablePair, Ending, Now, PairName, Phase, Record, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
+    Authority, Drill, DurablePair, Ending, Evidence, Now, PairName, Phase, Record, Run, RunId, SiteNames, Step,
+    StepEntry, StepStatus, Verdict,
 };
 use understudy_words::sites::Sites;
 use understudy_words::tell::sentence;
 use understudy_words::text::between;
 
 use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
+use crate::expected::step_ms;
 use crate::journal::Entry;
+use crate::notices::evidence_digest;
 
 /// Where the story of a run stands in the journal.
 pub struct Story {
@@ -90,6 +93,10 @@ pub struct Account {
     last: Option<(u64, Now)>,
     /// The verdict that led to the run.
     verdict: Option<Now>,
+    /// The last drill before the run.
+    drill: Option<Drill>,
+    /// What the last question before the run rested on.
+    evidence: Option<Evidence>,
     tries: BTreeMap<Step, u32>,
     answers: Vec<Answered>,
     timeline: Vec<Moment>,
@@ -113,6 +120,8 @@ impl Account {
             began: None,
             last: None,
             verdict: None,
+            drill: None,
+            evidence: None,
             tries: BTreeMap::new(),
             answers: vec![],
             timeline: vec![],
@@ -154,6 +163,10 @@ impl Account {
             Record::Verdict { to: Verdict::SiteDown, .. } if self.run().is_none_or(Run::is_preparing) => {
                 self.verdict = Some(entry.at)
             }
+            Record::Requested { request } if self.run().is_none_or(Run::is_preparing) => {
+                self.evidence = Some(request.evidence.clone())
+            }
+            Record::RunStarted { .. } => self.drill = self.pair.drill,
             Record::Intent { run, step, .. } if *run == self.story.run => *self.tries.entry(*step).or_default() += 1,
             Record::RunEnded { run, .. } if *run == self.story.run => self.end = End::Ended,
             Record::Answered { request, by, answer, .. } => self.answers.push(Answered {
@@ -184,6 +197,7 @@ impl Account {
     pub fn report(mut self) -> Option<Report> {
         let state = self.pair.run.take().filter(|run| run.id == self.story.run)?;
         let state = &state;
+        let approved = self.evidence.as_ref().filter(|_| matches!(state.authority, Authority::Approved { .. }));
         Some(Report {
             run: state.id.clone(),
             kind: state.kind,
@@ -193,9 +207,10 @@ impl Account {
             started_wall_ms: state.started.wall_ms,
             ended_wall_ms: ended(state).map(|at| at.wall_ms),
             stages: self.stages(state),
-            steps: state.steps.iter().map(|entry| self.step(entry, state.started)).collect(),
+            steps: state.steps.iter().map(|entry| self.step(entry, state)).collect(),
             loss: Loss { accepted: state.accepted, bound: state.bound, points: state.points.clone() },
             fence: state.fence.clone(),
+            evidence_sha256: evidence_digest(approved.unwrap_or(&state.evidence)),
             answers: self.answers,
             timeline: self.timeline,
             sites: self.story.sites,
@@ -214,7 +229,7 @@ impl Account {
         }
     }
 
-    fn step(&self, entry: &StepEntry, started: Now) -> StepReport {
+    fn step(&self, entry: &StepEntry, run: &Run) -> StepReport {
         let (state, done, detail) = match &entry.status {
             StepStatus::Pending => ("pending", None, String::new()),
             StepStatus::Running { .. } => ("running", None, String::new()),
@@ -226,8 +241,9 @@ impl Account {
         StepReport {
             step: entry.step,
             state,
-            began_after_ms: entry.began.map(|began| between(started, began)),
+            began_after_ms: entry.began.map(|began| between(run.started, began)),
             took_ms: entry.began.zip(done).map(|(began, done)| between(began, done)),
+            expected_ms: step_ms(entry.step, run, self.drill),
             tries: self.tries.get(&entry.step).copied().unwrap_or(0),
             detail,
         }

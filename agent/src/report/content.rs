@@ -35,6 +35,8 @@ pub struct Report {
     pub loss: Loss,
     /// How the fence ended.
     pub fence: Option<FenceOutcome>,
+    /// The digest of the evidence that it rests on, as the notice of its question had it.
+    pub evidence_sha256: String,
     /// Who answered what.
     pub answers: Vec<Answered>,
     /// Everything of the pair from the first sign to the end.
@@ -81,6 +83,8 @@ pub struct StepReport {
     pub began_after_ms: Option<u64>,
     /// From its first try to done, in milliseconds.
     pub took_ms: Option<u64>,
+    /// How long it was expected to take; none = that depends on the amount of data.
+    pub expected_ms: Option<u64>,
     /// How often it was tried.
     pub tries: u32,
     /// What it found, or why it is not done.

@@ -58,13 +58,12 @@ impl Report {
         facts.push(("fencing", self.fence.as_ref().map_or("not done".into(), fence_words)));
         facts.push(("loss accepted", accepted_words(self.loss.accepted)));
         if let Some(bound) = self.loss.bound {
-            facts.push((
-                "possible loss",
-                format!("{}, by the last check before the promotion", question::loss(bound, None)),
-            ));
+            let when = if self.kind.is_failover() { ", by the last check before the promotion" } else { "" };
+            facts.push(("possible loss", format!("{}{when}", question::loss(bound, None))));
         }
         facts.extend(self.loss.points.iter().map(|point| ("data", data_words(point))));
         facts.extend(self.answers.iter().map(|answer| ("answer", answer_words(answer))));
+        facts.push(("evidence", format!("sha256:{}", self.evidence_sha256)));
         facts
     }
 

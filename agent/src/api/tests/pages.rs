@@ -52,7 +52,7 @@ async fn over_tls_whoever_has_not_logged_in_sees_the_log_in_alone() {
     let daemon = Daemon::start(&with_tls()).await;
     let mut browser = Browser::new(&daemon);
 
-    for path in ["/", "/pairs/nexus", "/pairs/nexus/history", "/runs/nexus-1"] {
+    for path in ["/", "/pairs/nexus", "/pairs/nexus/history", "/runs/nexus-1", "/runs/nexus-1/file"] {
         let (status, page) = browser.get(path).await;
 
         assert!(status == 401 && page.contains("name=\"token\"") && !page.contains("gz"), "{path}: {status} {page}");
@@ -194,6 +194,20 @@ async fn behind_a_proxy(from: &str) -> Daemon {
     let daemon = Daemon::start(&format!("{}  login_proxy: {{ from: [{from}], {keys} }}\n", with_tls())).await;
     daemon.heard.lock().unwrap().request = Some(samples::request());
     daemon
+}
+
+#[tokio::test]
+async fn a_report_is_saved_with_its_evidence_and_with_nothing_of_the_session() {
+    let daemon = Daemon::start(&with_tls()).await;
+    let mut vera = Browser::new(&daemon);
+    vera.log_in("look").await;
+    assert!(vera.get("/runs/nexus-1").await.1.contains(r#"href="/runs/nexus-1/file" download="nexus-1.html""#));
+
+    let (_, file) = vera.get("/runs/nexus-1/file").await;
+
+    assert!(file.contains(&crate::notices::evidence_digest(&samples::request().evidence)), "{file}");
+    assert!(file.contains("Expected: "), "{file}");
+    assert!(!["token vera", "<form", "<a ", "<script"].iter().any(|part| file.contains(part)), "{file}");
 }
 
 async fn local(daemon: &Daemon, path: &str, host: &str) -> (u16, http::HeaderMap, String) {
