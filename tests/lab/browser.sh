@@ -4,7 +4,7 @@
 
 browser() {
   "$here/parts.sh" get browser
-  (cd "$root" && cargo build --workspace --quiet --locked --bin lab_browser)
+  (cd "$root" && cargo build --workspace --quiet --locked "${as[@]}" --bin lab_browser)
   if [ ! -e "$LAB/ready" ]; then LAB_TAKEOVER=clone up; fi
   takes_over_on_a_clone || die "the daemon of this lab promotes: lab down, then again"
   story=browser

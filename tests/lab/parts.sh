@@ -7,7 +7,7 @@
 #   parts.sh env               shell assignments that tell the tests where the parts are
 #
 # PART: ceph, routes, lab, browser, systemd, debootstrap (Debian packages, need root) | k8s, csi (Go modules) | nexus (Maven) | deny
-# (cargo-deny from crates.io) | helm (conda-forge if micromamba is there, otherwise a Go module).
+# (cargo-deny from crates.io) | helm, nextest (conda-forge if micromamba is there, otherwise from source).
 # UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, which is built beside the first.
 # Everything but Debian's packages goes into ${XDG_CACHE_HOME:-~/.cache}/understudy/PART-VERSION and stays there.
 set -euo pipefail
@@ -18,11 +18,12 @@ CSI_ADDONS=v0.12.0 PROVISIONER=v5.3.0 ROOK=v1.18.7
 NEXUS=3.71.0-06
 DENY=0.20.2
 HELM=4.2.0
+NEXTEST=0.9.132
 
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/understudy
 k8s_dir=$cache/k8s-$K8S csi_dir=$cache/csi-$CSI_ADDONS-$PROVISIONER nexus_dir=$cache/nexus-$NEXUS deny_dir=$cache/cargo-deny-$DENY
-helm_dir=$cache/helm-$HELM
+helm_dir=$cache/helm-$HELM nextest_dir=$cache/cargo-nextest-$NEXTEST
 packages=(ceph-mon ceph-mgr ceph-osd ceph-common rbd-mirror rbd-fuse python3-rbd jq openssl curl util-linux e2fsprogs)
 routes_packages=(bind9 bind9-dnsutils bind9-utils unbound pdns-server pdns-backend-sqlite3 haproxy nginx-light socat procps python3 curl faketime)
 routes_programs=(named nsupdate dig rndc unbound pdns_server pdnsutil haproxy nginx socat ps python3 curl faketime)
@@ -62,6 +63,7 @@ why_not() {
       elif p=$(not_found java); then echo "no java"
       elif [ ! -d "$nexus_dir-seed" ]; then echo "no empty data directory beside $nexus_dir"; fi ;;
     deny) [ -x "$deny_dir/bin/cargo-deny" ] || echo "not built in $deny_dir" ;;
+    nextest) [ -x "$nextest_dir/bin/cargo-nextest" ] || echo "not installed in $nextest_dir" ;;
     helm) [ -x "$helm_dir/bin/helm" ] || echo "not installed in $helm_dir" ;;
     browser) if p=$(not_found "${browser_programs[@]}"); then echo "no $p"; fi ;;
     systemd) if p=$(not_found systemd-analyze); then echo "no $p"; fi ;;
@@ -110,6 +112,10 @@ get() {
       CARGO_TARGET_DIR=$cache/cargo-deny-target timeout 1500 cargo install cargo-deny --version "=$DENY" --locked --debug \
         --root "$deny_dir" >"$cache/cargo-deny.log" 2>&1 || { tail -20 "$cache/cargo-deny.log" >&2; return 1; }
       rm -rf "$cache/cargo-deny-target" ;;
+    nextest)
+      { command -v micromamba && timeout 300 micromamba create -y -p "$nextest_dir" -c conda-forge "cargo-nextest=$NEXTEST" ||
+        timeout 1500 env -u CARGO_TARGET_DIR cargo install cargo-nextest --version "=$NEXTEST" --locked --debug --root "$nextest_dir"
+      } >"$cache/nextest.log" 2>&1 || { tail -20 "$cache/nextest.log" >&2; return 1; } ;;
     helm)
       if command -v micromamba >/dev/null; then
         timeout 300 micromamba create -y -p "$helm_dir" -c conda-forge "kubernetes-helm=$HELM" >"$cache/helm.log" 2>&1 || { tail -20 "$cache/helm.log" >&2; return 1; }
@@ -153,6 +159,6 @@ case $verb in
     bad=0; for part in "$@"; do why=$(why_not "$part"); [ -z "$why" ] || { echo "$part: $why"; bad=1; }; done; exit $bad ;;
   versions) versions ;;
   env)
-    echo "export UNDERSTUDY_LAB=$here KUBE_BIN=$k8s_dir UNDERSTUDY_CSI=$csi_dir UNDERSTUDY_NEXUS=$nexus_dir CARGO_DENY=$deny_dir/bin/cargo-deny HELM=$helm_dir/bin/helm CHROMEDRIVER=$(command -v chromedriver)" ;;
+    echo "export UNDERSTUDY_LAB=$here KUBE_BIN=$k8s_dir UNDERSTUDY_CSI=$csi_dir UNDERSTUDY_NEXUS=$nexus_dir CARGO_DENY=$deny_dir/bin/cargo-deny CARGO_NEXTEST=$nextest_dir/bin/cargo-nextest HELM=$helm_dir/bin/helm CHROMEDRIVER=$(command -v chromedriver)" ;;
   *) sed -n '2,12s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac

@@ -25,15 +25,16 @@ mutants() { # [PATTERN...]: default all
   for patch in "${order[@]}"; do
     grep -qE '^# (simulated: [A-Zp]|not simulated: .)' "$patch" || note_failure "mutant $(basename "$patch" .patch) does not say what the simulation must meet, nor why it can not"
   done
-  [ ${#failures[@]} -eq 0 ] || return
-  mkdir -p "$cache/mutants"; exec 8>"$cache/mutants/lock" 7>&1; flock 8
+  ! grep -q ^failed "$results" || return
+  mkdir -p "$cache/mutants"; exec 8>"$cache/mutants/lock"; flock 8
   printf '%s\n' "${order[@]}" >"$log/order"; : >"$table"
-  TESTS_LANES=2 side_by_side "try_each core $log/order $table" "try_each shell $log/order $table"
+  try_each core "$log/order" "$table" & try_each shell "$log/order" "$table" & wait
   title "mutants: the table"
   printf '%-50s %-14s %10s  %s\n' "mutant" "by its test" "seed" "violated in simulation, or why it is not simulated"; sort "$table"
 }
 try_each() { # core|shell ORDER TABLE: of the mutants in ORDER those of core and checker, or the others
   local patch lane order=() packages verdict seed invariant began about table=$3 verdicts=$cache/mutants/verdicts.tsv
+  local log=$log/$1; mkdir "$log"
   while read -r patch; do
     case $(sed -n 's/^# test: understudy-\([a-z]*\) .*/\1/p' "$patch") in core | checker) lane=core ;; *) lane=shell ;; esac
     [ "$lane" != "$1" ] || order+=("$patch")
@@ -51,7 +52,7 @@ try_each() { # core|shell ORDER TABLE: of the mutants in ORDER those of core and
   for patch in "${order[@]}"; do
     began=$SECONDS seed=- invariant=- about=$("$tree/tests/mutants/digest.sh" "$patch")
     judge "$patch" 8>&-
-    printf '%-50s %-14s %10s  %-40s %4s s\n' "$(basename "$patch" .patch)" "$verdict" "$seed" "$invariant" "$((SECONDS - began))" | tee -a "$table" >&7
+    printf '%-50s %-14s %10s  %-40s %4s s\n' "$(basename "$patch" .patch)" "$verdict" "$seed" "$invariant" "$((SECONDS - began))" | tee -a "$table"
     printf '%s\t%s\t%s\t%s\t%s\t%s\n' "$(basename "$patch" .patch)" "$verdict" "$(test_of "$patch")" "$seed" "$invariant" "$about" >>"$verdicts"
     restore "$patch"
   done
@@ -83,7 +84,7 @@ judge() { # PATCH -> verdict, seed, invariant
     verdict="DOES NOT APPLY"; note_failure "mutant $name does not apply: $(head -1 "$out")"; return; fi
   # shellcheck disable=SC2086
   (cd "$tree" && timeout 900 cargo test --locked -p "$package" $where -- --exact "$test") >"$out" 2>&1
-  if grep -qaF "test $test ... FAILED" "$out"; then verdict=caught; passed=$((passed + 1))
+  if grep -qaF "test $test ... FAILED" "$out"; then verdict=caught; note_success "mutant $name"
   elif grep -qaF "test $test ... ok" "$out"; then verdict=SURVIVED; note_failure "mutant $name survived $test"
   else verdict="NO VERDICT"; tail -15 "$out"; note_failure "mutant $name: $test did not run (does it compile? is it the whole name?)"; fi
   [ -z "${wanted:-}" ] || simulate_mutant "$name" "$wanted" "${stories:-3000}" "${how:-narrow}"
@@ -100,7 +101,8 @@ simulate_mutant() { # NAME INVARIANT STORIES narrow|wide -> seed, invariant
   first=$(grep -aE "^seed [0-9]+: ([a-z]+ )?$wanted\b" "$out" | head -1)
   if [ -n "$first" ]; then
     read -r _ seed invariant <<<"${first%%: *}: ${first#*: }"; seed=${seed%:}
-    invariant=$(sed -E 's/^(checker [^:]*|world [^:]*: [^:]*|panic|[A-Z][0-9]+).*/\1/' <<<"$invariant") passed=$((passed + 1))
+    invariant=$(sed -E 's/^(checker [^:]*|world [^:]*: [^:]*|panic|[A-Z][0-9]+).*/\1/' <<<"$invariant")
+    note_success "mutant $name, simulated"
   elif grep -qa "stories now" "$out"; then
     invariant="NOT MET"; grep -a '^seed [0-9]*: ' "$out"; note_failure "mutant $name: no violation of $wanted in $stories stories"
   else invariant="NO VERDICT"; tail -15 "$out"; note_failure "mutant $name: the simulation did not run"; fi

@@ -3,7 +3,7 @@
 use understudy_checker::Invariant;
 use understudy_tests::small::{Found, HEAD, Scope, search, table, tell, unjudged};
 
-const SAFETY: &str = include_str!("../../docs/safety.md");
+const PROOF: &str = include_str!("../../docs/proof.md");
 
 /// Searches a scope with one thing that goes wrong in each story, and tells the story if one breaks a rule.
 fn searched(name: &str, patience: u8, depth: u32) -> Found {
@@ -93,7 +93,7 @@ fn the_document_claims_each_search_that_is_made_and_no_other() {
     let made: Vec<Found> =
         Scope::searched().into_iter().map(|scope| Found { scope: scope.clone(), ..nothing(scope) }).collect();
 
-    assert_eq!(claimed(SAFETY), claimed(&table(&made)));
+    assert_eq!(claimed(PROOF), claimed(&table(&made)));
 }
 
 #[test]

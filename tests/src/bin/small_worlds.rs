@@ -1,5 +1,5 @@
 //! Searches every small world: `cargo run --release -p understudy-tests --bin small_worlds -- [--scope NAME] [--faults N]
-//! [--depth N] [--patience N] [--states N] [--account]`. The first table that it prints is the one of `docs/safety.md`. Ends with 1
+//! [--depth N] [--patience N] [--states N] [--account]`. The first table that it prints is the one of `docs/proof.md`. Ends with 1
 //! and the shortest story if one of them breaks an invariant; with 1 too if a search was cut off, or none judged an invariant.
 
 use std::process::ExitCode;

@@ -24,7 +24,7 @@ pub struct Scope {
 }
 
 /// Every search that is made and claimed: scope, things that go wrong, depth, seconds of waiting. `small_worlds` makes them,
-/// and the table of `docs/safety.md` has a row for each.
+/// and the table of `docs/proof.md` has a row for each.
 const SEARCHED: [(&str, u32, u32, u8); 16] = [
     ("observe", 2, 24, 2),
     ("confirm", 1, 24, 2),

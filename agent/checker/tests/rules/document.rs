@@ -1,21 +1,23 @@
-//! `docs/safety.md` and the code agree.
+//! `docs/safety.md`, `docs/guards.md` and the code agree.
 
 use std::fs;
 use std::path::Path;
 
 use understudy_checker::Invariant;
 
-const DOCUMENT: &str = include_str!("../../../../docs/safety.md");
+const PROMISES: &str = include_str!("../../../../docs/safety.md");
+const GUARDS: &str = include_str!("../../../../docs/guards.md");
+const PROOF: &str = include_str!("../../../../docs/proof.md");
 
 fn root() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
 }
 
 /// The section of `invariant`.
-fn section(invariant: Invariant) -> &'static str {
+fn section(page: &'static str, invariant: Invariant) -> &'static str {
     let heading = format!("{invariant}\n");
-    let found = DOCUMENT.split("\n## ").find(|section| section.starts_with(&heading));
-    found.unwrap_or_else(|| panic!("docs/safety.md has no section {invariant}"))
+    let found = page.split("\n## ").find(|section| section.starts_with(&heading));
+    found.unwrap_or_else(|| panic!("there is no section {invariant}"))
 }
 
 /// What stands in ticks in the paragraph `**label.**` of `section`.
@@ -29,7 +31,7 @@ fn ticked<'a>(section: &'a str, label: &str) -> Vec<&'a str> {
 #[test]
 fn every_invariant_has_its_section_with_the_promise_that_the_code_gives() {
     for invariant in Invariant::ALL {
-        let text = section(invariant);
+        let text = [PROMISES, GUARDS].map(|page| section(page, invariant)).concat();
         let mut promise = invariant.promise().to_owned();
         promise[..1].make_ascii_uppercase();
 
@@ -68,12 +70,12 @@ fn invariant_of(name: &str) -> String {
 fn every_mutant_stands_with_its_invariant_and_every_invariant_has_one() {
     let mutants = mutants();
     for invariant in Invariant::ALL {
-        let named = ticked(section(invariant), "Mutants");
+        let named = ticked(section(GUARDS, invariant), "Mutants");
 
         let its_own = mutants.iter().map(|(name, _)| name).filter(|name| invariant_of(name) == invariant.to_string());
         assert!(!named.is_empty(), "{invariant} has no mutant");
         for name in its_own {
-            assert!(named.contains(&name.as_str()), "{invariant}: docs/safety.md does not name {name}");
+            assert!(named.contains(&name.as_str()), "{invariant}: docs/guards.md does not name {name}");
         }
         for name in named {
             assert!(mutants.iter().any(|(of, _)| of == name), "{invariant}: there is no mutant {name}");
@@ -120,8 +122,9 @@ fn every_invariant_has_a_mutant_that_the_simulation_must_meet() {
 
 #[test]
 fn every_file_that_is_named_exists() {
-    let named = DOCUMENT.split('`').skip(1).step_by(2).filter(|word| word.contains('/') && !word.contains(' '));
+    let pages = [PROMISES, GUARDS, PROOF].concat();
+    let named = pages.split('`').skip(1).step_by(2).filter(|word| word.contains('/') && !word.contains(' '));
     for path in named {
-        assert!(root().join(path).exists(), "docs/safety.md names {path}, which is not there");
+        assert!(root().join(path).exists(), "the manual names {path}, which is not there");
     }
 }
