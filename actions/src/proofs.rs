@@ -78,8 +78,21 @@ async fn images(ctx: &Context) -> Vec<Proof> {
             Err(fault) => Found::Broken(fault),
         };
         proofs.push(Proof::new("csi-addons", found));
+    } else if pair.storage.rbd().is_some() && ctx.order.kind.is_failover() {
+        proofs.extend(rival(ctx).await);
     }
     proofs
+}
+
+/// An object that asks csi-addons for the opposite of what `rbd` would do. A switchover leaves one at the site that had one.
+async fn rival(ctx: &Context) -> Option<Proof> {
+    let objects = volume_replication::found::of_claims(ctx).await.ok()?;
+    let (name, site) = (objects.iter().find(|object| !object.asks_for_primary())?.name(), ctx.standby_site());
+    let fault = format!(
+        "VolumeReplication {name} at {site} asks for a copy, so csi-addons may demote the image after `rbd` has promoted it: write \
+         storage.volume_replication instead of storage.rbd (docs/by-hand.md)"
+    );
+    Some(Proof::new("csi-addons", Found::Broken(fault)))
 }
 
 async fn of_lease(ctx: &Context) -> Vec<Proof> {

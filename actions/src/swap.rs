@@ -12,6 +12,7 @@ mod side;
 use understudy_core::{Site, Step};
 
 use self::side::Side;
+use crate::volume_replication::found::of_claims;
 use crate::{Context, StepDone, StepError, mirror_back, route_seen};
 
 /// The note that a step may have changed something, which [`roll_back`] then takes back.
@@ -30,7 +31,8 @@ pub(crate) async fn catch_up(ctx: &Context) -> Result<StepDone, StepError> {
         service::kept(&to)?;
     }
     service::is_absent(&to).await?;
-    addons::objects(&to).await?;
+    // The promote will have to read them.
+    of_claims(&to.ctx).await?;
     roles::catch_up(&from, &to).await?;
     Ok(StepDone::saying(format!("{} is in sync, and rbd-mirror runs at both sites", to.name())))
 }

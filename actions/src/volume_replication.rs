@@ -43,6 +43,7 @@ use crate::promote_try::{by_what_was_begun, in_time};
 use crate::restore::standby;
 use crate::{Context, StepDone, StepError, blocklist, whole};
 
+pub(crate) mod found;
 mod life;
 pub(crate) mod object;
 pub(crate) mod readiness;

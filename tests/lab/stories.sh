@@ -5,9 +5,9 @@
 # Add one as a function story_NAME, and its name to `stories`; what it may use stands below them.
 # shellcheck shell=bash
 
-stories=(split blind service disk storage control stalled frozen rights standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged)
+stories=(split blind service disk storage control stalled frozen rights unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged)
 # After these B is active, or its rbd-mirror does not get over what its OSD did; the next story needs a new lab.
-spending=" standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged "
+spending=" unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged "
 
 # A loses the line to B, and no other. B must not take over from a site that serves its users.
 story_split() {
@@ -415,6 +415,20 @@ story_ordered() {
 image_id() { rbd_at a info "rbd/$image" --format json | jq -r .id; }
 moving_settings() {
   settings volume_replication | sed 's/fence: .*/fence: { workload: true, replication: true, within: 100s, polite: 30s }/'; }
+
+# csi-addons at A is down, so that nothing is demoted there. Users must not be left without a Nexus for that.
+story_unmoved() {
+  told_anew eval "settings rbd | sed 's/step_overdue: 2m/step_overdue: 30s/'"
+  expect "users upload to a" upload unmoved/1
+  tell "the manager of csi-addons at a dies"; strike KILL a/manager
+  expect_not "a switchover succeeds" understudy_ switchover $pair --wait
+  expect "it was taken back" recorded '.record == "run_ended" and (.ending.why | startswith("demote failed"))'
+  expect "users download from a" comes_from a unmoved/1
+  restart a/manager
+  soon 90 "csi-addons has seen that a stays primary" eval 'kubectl_at a -n $namespace get volumereplication $claim -o json |
+    jq -e ".status.observedGeneration == .metadata.generation and .status.state == \"Primary\""'
+  expect "users upload to a" upload unmoved/2
+}
 
 # The file of Nexus' database is damaged, and the damage is copied: nobody is led to what can not serve.
 story_damaged() {

@@ -240,3 +240,20 @@ async fn a_site_without_a_ready_node_is_broken_and_one_that_hides_its_nodes_is_u
     let [Proof { found: Found::Untried(why), .. }] = &*hidden else { panic!("{hidden:?}") };
     assert!(why.ends_with("allow it to list nodes at sh"), "{why}");
 }
+
+#[tokio::test]
+async fn an_object_of_csi_addons_that_would_undo_a_promote_by_rbd_is_named() {
+    let site = Site::new(None);
+    let claim = crate::restore::bundle(&site.ctx).unwrap().claims.remove(0).claim.name;
+
+    for (claim, state, is_named) in
+        [(&*claim, "secondary", true), (&*claim, "primary", false), ("other", "secondary", false)]
+    {
+        let spec =
+            json!({ "replicationState": state, "dataSource": { "kind": "PersistentVolumeClaim", "name": claim } });
+        let path = "/apis/replication.storage.openshift.io/v1alpha1/namespaces/nexus-dr/volumereplications/data";
+        site.shelf.put(path, json!({ "metadata": { "name": "data" }, "spec": spec }));
+
+        assert_eq!(rival(&site.ctx).await.is_some(), is_named, "{claim} {state}");
+    }
+}

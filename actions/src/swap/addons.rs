@@ -1,16 +1,15 @@
 //! Has csi-addons change the role of a site's volumes, where their claims have VolumeReplications. Start reading at [`ask`].
 
-use kube::Api;
-use kube::api::{DynamicObject, ListParams, PostParams};
+use kube::api::PostParams;
 use serde_json::json;
 use understudy_config::Storage;
 
 use super::side::Side;
 use crate::StepError;
-use crate::kube_apply::{amend, collection};
-use crate::kube_call::{judged, write};
-use crate::restore::{bundle, standby};
-use crate::volume_replication::object::{Replication, Word, resource};
+use crate::kube_apply::amend;
+use crate::kube_call::write;
+use crate::volume_replication::found::{api, of_claims};
+use crate::volume_replication::object::Word;
 use crate::volume_replication::{marks, primary};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,7 +23,7 @@ pub(super) async fn ask(side: &Side, wanted: Wanted) -> Result<bool, StepError> 
     if wanted == Wanted::Primary {
         create_missing(side).await?;
     }
-    if objects(side).await?.is_empty() {
+    if of_claims(&side.ctx).await?.is_empty() {
         return Ok(false);
     }
     side.until(|| turn(side, wanted)).await.map(|()| true)
@@ -36,12 +35,12 @@ async fn turn(side: &Side, wanted: Wanted) -> Result<Option<String>, StepError> 
     // With autoResync csi-addons deletes a healthy copy after a planned move.
     let spec = json!({ "replicationState": state, "autoResync": false });
     let mut left = None;
-    for object in objects(side).await? {
+    for object in of_claims(&side.ctx).await? {
         let name = format!("VolumeReplication {} at {}", object.name(), side.name());
         let word = match (wanted, object.word()) {
             _ if !object.has(&spec) => {
                 let change = json!({ "metadata": { "annotations": marks(&side.ctx) }, "spec": spec });
-                amend(&side.ctx, &api(side)?, &format!("change {name}"), &object.0, change).await?;
+                amend(&side.ctx, &api(&side.ctx)?, &format!("change {name}"), &object.0, change).await?;
                 "csi-addons was asked".into()
             }
             (Wanted::Primary, Word::Promoted) => continue,
@@ -56,30 +55,13 @@ async fn turn(side: &Side, wanted: Wanted) -> Result<Option<String>, StepError> 
 
 async fn create_missing(side: &Side) -> Result<(), StepError> {
     let (Storage::VolumeReplication(settings), true) = (&side.ctx.pair.storage, side.is_local) else { return Ok(()) };
-    let objects = objects(side).await?;
+    let objects = of_claims(&side.ctx).await?;
     for volume in &settings.volumes {
         if !objects.iter().any(|object| object.claim() == Some(&volume.claim)) {
             let object = primary(&side.ctx, settings, &volume.claim, volume.object())?;
             let what = format!("create VolumeReplication {} at {}", volume.object(), side.name());
-            write(&*side.ctx.gate, &what, api(side)?.create(&PostParams::default(), &object)).await?;
+            write(&*side.ctx.gate, &what, api(&side.ctx)?.create(&PostParams::default(), &object)).await?;
         }
     }
     Ok(())
-}
-
-/// The VolumeReplications of the pair's claims.
-pub(super) async fn objects(side: &Side) -> Result<Vec<Replication>, StepError> {
-    let all = match judged(api(side)?.list(&ListParams::default())).await {
-        Ok(all) => all.items,
-        // csi-addons is not installed.
-        Err(fault) if fault.code() == Some(404) => Vec::new(),
-        Err(fault) => return Err(fault.of_read(format!("failed to list the VolumeReplications at {}", side.name()))),
-    };
-    let claims = bundle(&side.ctx)?.claims;
-    let is_ours = |object: &Replication| claims.iter().any(|of| object.claim() == Some(&of.claim.name));
-    Ok(all.into_iter().map(Replication::from).filter(is_ours).collect())
-}
-
-fn api(side: &Side) -> Result<Api<DynamicObject>, StepError> {
-    Ok(collection(standby(&side.ctx)?, &resource(), Some(&bundle(&side.ctx)?.namespace)))
 }

@@ -5,8 +5,9 @@
 
 use std::time::Duration;
 
+use futures::future::try_join_all;
 use tokio::time::timeout;
-use understudy_core::ImageName;
+use understudy_core::{ImageName, Step};
 
 use super::addons::{self, Wanted};
 use super::newest::Newest;
@@ -16,6 +17,7 @@ use crate::looks::Looks;
 use crate::promote::Image;
 use crate::promote_try::{Promote, Subject};
 use crate::rbd::change_again;
+use crate::volume_replication::found::of_claims;
 use crate::{StepError, demote};
 
 /// rbd-mirror keeps an image locked for a second or two after it has copied a demotion, and Ceph refuses a promote meanwhile.
@@ -23,7 +25,7 @@ const LOCKED: Duration = Duration::from_secs(10);
 
 /// Takes a mirror snapshot, and waits until it is copied and the way back is open.
 pub(super) async fn catch_up(from: &Side, to: &Side) -> Result<(), StepError> {
-    let by_addons = !addons::objects(from).await?.is_empty();
+    let by_addons = !of_claims(&from.ctx).await?.is_empty();
     for image in &from.ctx.order.images {
         let taken = change_again(from.cli().mirror_snapshot(image), from.ctx.gate.permit().await?).await;
         let (source, copy) = both(from, to, image).await?;
@@ -111,7 +113,11 @@ pub(super) async fn promote(side: &Side) -> Result<(), StepError> {
     for image in images {
         until_unlocked(side, image).await?;
     }
-    let by_addons = addons::ask(side, Wanted::Primary).await?;
+    let by_addons = match addons::ask(side, Wanted::Primary).await {
+        // A csi-addons that is down has demoted nothing, and need not be back before Nexus is.
+        Err(StepError::Permanent { .. }) if side.ctx.order.step == Step::RollBack && stays_primary(side).await? => true,
+        asked => asked?,
+    };
     for image in images {
         let (promote, mut tries) = (promote_of(side, image), Looks::within(LOCKED));
         promote.come_to_rest().await?;
@@ -130,6 +136,13 @@ pub(super) async fn promote(side: &Side) -> Result<(), StepError> {
         }
     }
     Ok(())
+}
+
+/// Whether every image is primary, and no object asks for anything else.
+async fn stays_primary(side: &Side) -> Result<bool, StepError> {
+    let newest = try_join_all(side.ctx.order.images.iter().map(|image| newest(side, image))).await?;
+    let wanted = of_claims(&side.ctx).await?.iter().all(|object| object.asks_for_primary());
+    Ok(wanted && newest.iter().all(|newest| matches!(newest, Newest::Primary(_))))
 }
 
 /// csi-addons answers a refusal with force, so that it is not asked too early.

@@ -30,7 +30,7 @@ pub(super) async fn keep(side: &Side) -> Result<(), StepError> {
     let Some(current) = current else {
         let site = side.name();
         return Err(StepError::permanent(format!(
-            "{kind} {name} at {site} was deleted by something else: is another move under way?"
+            "{kind} {name} at {site} was deleted by something else, such as a move by the other daemon"
         )));
     };
     let object = written(json!(current));
