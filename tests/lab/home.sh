@@ -56,16 +56,21 @@ lose() { # SITE OTHER
   awk -v from=$((point - 1000)) -v lost="${address[$1]}" '$2 >= from && $3 == lost' "$numbers" >>"$numbers.late"
 }
 
-# What runs at SITE stays there, and OTHER gets a copy of it.
+# What runs at SITE stays there, and OTHER gets a copy of it. The daemon is killed in each step of both.
 stays_and_protects() { # SITE OTHER
   local old
-  daemon_at "$1"
-  expect "the service stays at $1" understudy_ stay $pair --wait
+  daemon_at "$1"; from_record=$(newest)
+  expect "the service stays at $1" understudy_ stay $pair
+  crash_in flatten
+  soon 120 "that has succeeded" ended_well
   daemon_at "$2"
   soon 150 "the daemon at $2 has followed the route" is_role at_a
   old=$(image_of "$2")
   expect_not "anything of $2 is set aside that nobody has named" understudy_ reprotect $pair --wait
-  expect "$2 stands by again" understudy_ reprotect $pair --set-aside "rbd/$old" --wait
+  from_record=$(newest)
+  expect "$2 is to stand by again" understudy_ reprotect $pair --set-aside "rbd/$old"
+  crash_in survey carry clear copy
+  soon 200 "it does" ended_well
   expect "what it had is kept" rbd_at "$2" info "rbd/$old"
   soon 120 "peace" at_peace
   soon 60 "there is a recovery point" seen '.point != null'

@@ -418,7 +418,6 @@ moving_settings() {
 
 # csi-addons at A is down, so that nothing is demoted there. Users must not be left without a Nexus for that.
 story_unmoved() {
-  told_anew eval "settings rbd | sed 's/step_overdue: 2m/step_overdue: 30s/'"
   expect "users upload to a" upload unmoved/1
   tell "the manager of csi-addons at a dies"; strike KILL a/manager
   expect_not "a switchover succeeds" understudy_ switchover $pair --wait

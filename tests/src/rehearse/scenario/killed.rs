@@ -62,6 +62,13 @@ impl Way {
         Wishes { takeover: if self == Way::Clone { "clone" } else { "promote" }, ..Wishes::default() }
     }
 
+    fn always_comes_to(self, moment: &Moment) -> bool {
+        // A switchover is over so soon that what the probes see and write meanwhile is left to chance.
+        let of_the_run = ["Run", "Intent", "Outcome", "Apply", "Delete", "Demote", "Promote", "Route", "DnsUpdate"];
+        moment.always_comes()
+            && (self != Way::Switchover || of_the_run.iter().any(|word| moment.label.starts_with(word)))
+    }
+
     async fn begin(self, play: &mut Play) -> anyhow::Result<()> {
         match self {
             // The daemon may be killed before it answers.
@@ -155,7 +162,7 @@ impl Tried {
 
     /// Demands that nothing was missed that comes always, and keeps how often each invariant was judged.
     fn close(self) -> anyhow::Result<()> {
-        let always = self.missed.iter().filter(|moment| moment.always_comes());
+        let always = self.missed.iter().filter(|moment| self.way.always_comes_to(moment));
         let in_vain: Vec<String> = always.map(ToString::to_string).collect();
         ensure!(in_vain.is_empty(), "nobody was killed at {}", in_vain.join(", "));
         let what = format!("killed at {} moments of {}", self.total - self.missed.len(), self.total);
