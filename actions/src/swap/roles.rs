@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use tokio::time::timeout;
-use understudy_core::{ImageName, Step};
+use understudy_core::{Failure, ImageName, Step};
 
 use super::addons::{self, Wanted};
 use super::newest::Newest;
@@ -35,6 +35,9 @@ pub(super) async fn catch_up(from: &Side, to: &Side) -> Result<(), StepError> {
         };
         // Where csi-addons demotes, our user of Ceph needs no right to write.
         if let (Err(error), false) = (taken, by_addons) {
+            if error.failure() == Failure::Transient {
+                return Err(error);
+            }
             let what = format!("no snapshot can be taken at {}: fence.demote needs a user who may write", from.name());
             return Err(StepError::Permanent { what, source: Some(Box::new(error)) });
         }
@@ -88,13 +91,21 @@ pub(super) async fn until_followed(side: &Side, follower: &Side) -> Result<(), S
     until(side, follower, follows).await
 }
 
-/// Refuses if something else than this run has promoted an image at `side`. A Ceph that does not answer there may be why the run has
-/// failed, and does not keep `origin` from serving again.
+/// Refuses if something else than this run has promoted an image at `side`, or may have.
 pub(super) async fn is_untouched(side: &Side, origin: &Side) -> Result<(), StepError> {
     for image in &side.ctx.order.images {
         let own = patiently(|| newest(origin, image)).await?;
         let untouched = match patiently(|| newest(side, image)).await {
             Ok(other) => own.has_all_of(other),
+            // A daemon at that site may have taken over on its complete copy: our lease only excludes those of our own site (S1).
+            Err(unread) if !side.is_local && matches!(own, Newest::Demoted(_)) => {
+                let (there, here) = (side.name(), origin.name());
+                let what = format!(
+                    "{there} may have taken over, and its Ceph does not answer. Retry when it does; or make sure that no Nexus runs at \
+                     {there}, run `rbd mirror image promote {image}` at {here}, then retry"
+                );
+                return Err(StepError::Permanent { what, source: Some(Box::new(unread)) });
+            }
             Err(_) => matches!(own, Newest::Primary(_) | Newest::Demoted(_)),
         };
         if !untouched {

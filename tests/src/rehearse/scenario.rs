@@ -54,7 +54,7 @@ scenarios! {
     "clone-killed-everywhere", killed::clone_killed_everywhere, "the daemon is killed after each record and each effect of a takeover on a clone: the same end each time";
     "drill", on_clone::drill, "a drill shows that B would serve, and leaves nothing";
     "switchover", planned::there_and_back, "both sites are up; the service moves by promote and returns, with every upload and without force";
-    "switchover-fails", planned::fails, "the last copy stalls, the promote is refused, Nexus at B does not start: each time A serves again by itself";
+    "switchover-fails", planned::fails, "the last copy stalls, the promote is refused, Nexus at B does not start: A serves again by itself, unless two sites could then write";
     "switchover-killed-everywhere", killed::switchover_killed_everywhere, "the daemon is killed after each record and each effect of a switchover by promote: the same end each time";
     "site-down", asked::site_down, "A dies whole; a human confirms; the artifact comes back through the same public name, from B";
     "exports-follow", exports::exports_follow, "a Secret changes at A; the daemon exports it by itself; A dies whole, and B gets the new value";

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::ensure;
+use tokio::process::Command;
 use understudy_core::{Record, Step, StepResult};
 
 use super::{RUN, SOON, b_serves};
@@ -29,6 +30,9 @@ pub async fn there_and_back(directory: PathBuf, show: Show) -> anyhow::Result<Ta
     play.human(&["return", &pair, "--wait"]).await?;
 
     a_serves_alone(&mut play, &LAST).await?;
+    play.journal.look()?;
+    let (code, report) = play.command(&["report", &play.run_id()?, "--html=zh"]).await?;
+    ensure!(code == 0 && report.contains("<html lang=\"zh") && report.ends_with("</html>"), "{report}");
     ensure!(play.pages().is_empty(), "somebody was paged: {:?}", play.pages());
     Ok(play.table())
 }
@@ -36,7 +40,46 @@ pub async fn there_and_back(directory: PathBuf, show: Show) -> anyhow::Result<Ta
 pub async fn fails(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
     let [stalled, refused, unstarted] = [Step::Demote, Step::CleanPromote, Step::Deploy]
         .map(|step| fails_in(directory.join(step.to_string()), step, show));
-    Ok(tokio::try_join!(stalled, refused, unstarted, led_by_hand(directory.join("led"), show))?.2)
+    let (led, cut) = (led_by_hand(directory.join("led"), show), cut_off(directory.join("cut"), show));
+    Ok(tokio::try_join!(stalled, refused, unstarted, led, cut)?.2)
+}
+
+/// The Ceph at A stops answering in the middle of a return. A daemon there could take over now, so that an operator must decide.
+async fn cut_off(directory: PathBuf, show: Show) -> anyhow::Result<()> {
+    let mut play = Play::begin(&directory, &Wishes::default(), show).await?;
+    let world = &play.stage.world;
+    let (pair, image, ceph) = (world.plan.name.clone(), world.plan.image(), world.ceph.clone());
+    play.human(&["switchover", &pair, "--wait"]).await?;
+    stall_once_nexus_is_stopped(&play);
+    play.human(&["return", &pair]).await?;
+    tokio::time::timeout(RUN, ceph.until(Side::B, &image, |image| !image.primary())).await?;
+
+    ceph.freeze(Side::A);
+    play.journal.look()?;
+    let run = play.run_id()?;
+    play.human(&["abandon", &run, "--reason", "A is lost"]).await?;
+
+    play.until("the way back was tried", RUN + SOON, |r| matches!(r, Record::Outcome { step: Step::RollBack, .. }))
+        .await?;
+    ensure!(ceph.inspect(Side::B, &image, Image::primary) == Some(false), "B was promoted without a look at A");
+
+    let mut promote = Command::new(ceph.programs().join("rbd"));
+    promote.arg("-c").arg(ceph.conf(Side::B)).args(["mirror", "image", "promote"]);
+    let promoted = promote.arg(format!("{}/{image}", play.stage.world.plan.pool)).output().await?;
+    ensure!(promoted.status.success(), "{promoted:?}");
+    play.human(&["retry", &run, "roll-back"]).await?;
+    play.until("the run has ended", RUN, |r| matches!(r, Record::RunEnded { run: ended, .. } if ended.as_str() == run))
+        .await?;
+    b_serves(&mut play).await
+}
+
+fn stall_once_nexus_is_stopped(play: &Play) {
+    let ceph = play.stage.world.ceph.clone();
+    play.stage.world.ledger.watch(move |effect| {
+        if effect.kind == Kind::Delete {
+            ceph.hold_sync(Some(0));
+        }
+    });
 }
 
 /// Nexus at B takes too long for the daemon, and somebody leads users there by hand.
@@ -61,11 +104,7 @@ async fn fails_in(directory: PathBuf, failing: Step, show: Show) -> anyhow::Resu
     let world = &play.stage.world;
     let (pair, ceph) = (world.plan.name.clone(), world.ceph.clone());
     match failing {
-        Step::Demote => world.ledger.watch(move |effect| {
-            if effect.kind == Kind::Delete {
-                ceph.hold_sync(Some(0));
-            }
-        }),
+        Step::Demote => stall_once_nexus_is_stopped(&play),
         Step::CleanPromote => ceph.set_promote_fault(PromoteFault::Fail(16)),
         _ => world.b.kill_nexus(&pair, true).await,
     }

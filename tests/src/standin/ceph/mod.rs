@@ -207,7 +207,7 @@ impl Ceph {
     /// and returns their directory.
     pub fn write_programs(&self, program: &Path) -> io::Result<PathBuf> {
         use std::os::unix::fs::PermissionsExt;
-        let directory = self.directory.join("bin");
+        let directory = self.programs();
         std::fs::create_dir_all(&directory)?;
         for tool in ["rbd", "ceph"] {
             // exec: the process that is killed is the one that waits.
@@ -286,6 +286,11 @@ impl Ceph {
         if state.model.at(side).daemon.process == Process::Dead {
             daemon::renew(&mut state.model, side);
         }
+    }
+
+    /// Where [`write_programs`](Self::write_programs) puts them.
+    pub fn programs(&self) -> PathBuf {
+        self.directory.join("bin")
     }
 
     /// The addresses that the cluster of `side` cuts off.
