@@ -136,6 +136,11 @@ impl Context {
         &self.pair.limits
     }
 
+    /// Where the files of `run` are kept.
+    pub(crate) fn folder_of(&self, run: &str) -> PathBuf {
+        self.state.join("runs").join(run)
+    }
+
     /// What an earlier attempt of this step has noted.
     #[must_use]
     pub fn noted(&self, key: &str) -> Option<&str> {

@@ -20,7 +20,7 @@ use understudy_core::{ImageName, RecoveryPoint};
 use crate::bundle::Bundle;
 use crate::pod_shell::Shell;
 use crate::rbd::change_again;
-use crate::state_file::{PRIVATE, replace};
+use crate::state_file::save;
 use crate::{Gatekeeper, StepError, pods};
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
@@ -137,12 +137,7 @@ impl Mould {
         if Self::read(state, pair).is_ok_and(|known| known == *self) {
             return Ok(());
         }
-        let path = Self::path(state, pair);
-        let write = || {
-            std::fs::create_dir_all(path.parent().expect("a file in a directory"))?;
-            replace(&path, json!(self).to_string().as_bytes(), PRIVATE)
-        };
-        write().map_err(|error| StepError::transient(format!("failed to write {}: {error}", path.display())))
+        save(&Self::path(state, pair), &json!(self).to_string())
     }
 
     /// As it was written down last.

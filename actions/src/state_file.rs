@@ -5,8 +5,25 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use crate::StepError;
+
 /// Only the daemon's user may read it: the values of a chart may be secrets.
 pub const PRIVATE: u32 = 0o600;
+
+/// Saves what a step must find again after any crash, in a folder that need not be there yet.
+pub(crate) fn save(path: &Path, content: &str) -> Result<(), StepError> {
+    let made = path.parent().map_or(Ok(()), make_folder);
+    let saved = made.and_then(|()| replace(path, content.as_bytes(), PRIVATE));
+    saved.map_err(|error| StepError::NotNoted(format!("{}: {error}", path.display())))
+}
+
+/// A new folder survives a power cut only when the one above it is flushed.
+pub(crate) fn make_folder(folder: &Path) -> io::Result<()> {
+    let Some(above) = folder.parent().filter(|_| !folder.is_dir()) else { return Ok(()) };
+    make_folder(above)?;
+    std::fs::create_dir_all(folder)?;
+    File::open(folder.join(".."))?.sync_all()
+}
 
 /// Writes `path` in a directory that is there. A reader sees the old file or the new one, after any crash.
 ///
@@ -19,4 +36,21 @@ pub fn replace(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     file.sync_all()?;
     std::fs::rename(&unnamed, path)?;
     path.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_folders_are_made_and_a_file_in_their_way_is_an_error() {
+        let state = tempfile::tempdir().unwrap();
+        let path = state.path().join("runs/nexus-1/resource.json");
+
+        save(&path, "{}").unwrap();
+        let refused = save(&path.join("below"), "{}").unwrap_err();
+
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), "{}");
+        assert!(refused.whole().contains("resource.json/below"), "{refused}");
+    }
 }

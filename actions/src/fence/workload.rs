@@ -24,7 +24,6 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use self::site::{Look, Site};
 use super::verdict::Verdict;
 use crate::kube_call::{is_refused, is_silence, only, try_write};
-use crate::state_file::PRIVATE;
 use crate::{Context, StepError, deploy, pods, restore, state_file};
 
 /// An active site that gives no answer for this long is not asked any more.
@@ -270,13 +269,7 @@ impl Stop<'_> {
 
     /// The original resource is needed to bring the active site back.
     fn keep_copy(&self, resource: &kube::api::DynamicObject) -> Result<(), StepError> {
-        let path = copy_path(self.ctx, self.ctx.order.run.as_str());
-        let failed = |error: std::io::Error| {
-            StepError::NotNoted(format!("a copy of the resource in {}: {error}", path.display()))
-        };
-        let directory = path.parent().expect("a file in the run's directory");
-        std::fs::create_dir_all(directory).map_err(failed)?;
-        state_file::replace(&path, json!(resource).to_string().as_bytes(), PRIVATE).map_err(failed)
+        state_file::save(&copy_path(self.ctx, self.ctx.order.run.as_str()), &json!(resource).to_string())
     }
 
     /// Deletes by force the pods that are terminating or have no controller; a pod with a controller would only be
@@ -310,5 +303,5 @@ impl Stop<'_> {
 
 /// Where the copy of the resource that `run` has deleted is kept.
 pub(crate) fn copy_path(ctx: &Context, run: &str) -> PathBuf {
-    ctx.state.join("runs").join(run).join("fenced-resource.json")
+    ctx.folder_of(run).join("fenced-resource.json")
 }

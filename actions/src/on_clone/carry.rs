@@ -19,7 +19,7 @@ use super::{Clone, blobs};
 use crate::looks::Looks;
 use crate::read_only::{freeze, release};
 use crate::reprotect::apart;
-use crate::state_file::{PRIVATE, replace};
+use crate::state_file::{make_folder, save};
 use crate::verify::api_of;
 use crate::{Context, StepDone, StepError, under_lease};
 
@@ -141,11 +141,7 @@ pub(super) async fn refuse_what_is_left(ctx: &Context) -> Result<(), StepError> 
 
 fn list_of(ctx: &Context) -> PathBuf {
     let name = if ctx.order.kind == RunKind::Reprotect { "only-at-the-old-site.txt" } else { "only-on-the-clone.txt" };
-    folder_of(ctx, ctx.order.run.as_str()).join(name)
-}
-
-fn folder_of(ctx: &Context, run: &str) -> PathBuf {
-    ctx.state.join("runs").join(run)
+    ctx.folder_of(ctx.order.run.as_str()).join(name)
 }
 
 /// When the data of the clone parted from that of the other site.
@@ -170,8 +166,7 @@ impl Sum {
     fn tell(&self, ctx: &Context) -> Result<StepDone, StepError> {
         let (path, site) = (list_of(ctx), ctx.active_site());
         let text: String = self.left.iter().map(|line| format!("{line}\n")).collect();
-        let written = replace(&path, text.as_bytes(), PRIVATE);
-        written.map_err(|error| StepError::NotNoted(format!("{}: {error}", path.display())))?;
+        save(&path, &text)?;
         let rest = match self.left.len() {
             0 => String::new(),
             left => format!("; {left} are at {} alone: {}", ctx.standby_site(), path.display()),
@@ -209,15 +204,11 @@ impl<'a> Carrier<'a> {
     async fn open(ctx: &'a Context, parted: Timestamp) -> Result<Self, StepError> {
         let nexus = nexus(ctx)?;
         let (here, there) = (api_of(&nexus.standby, nexus).await?, api_of(&nexus.primary, nexus).await?);
-        let own = folder_of(ctx, ctx.order.run.as_str());
         let of_clone = match ctx.order.kind {
-            RunKind::Reprotect => own.clone(),
-            _ => folder_of(ctx, &Clone::of(ctx)?.run),
+            RunKind::Reprotect => ctx.folder_of(ctx.order.run.as_str()),
+            _ => ctx.folder_of(&Clone::of(ctx)?.run),
         };
-        for folder in [&of_clone, &own] {
-            let made = std::fs::create_dir_all(folder);
-            made.map_err(|error| StepError::NotNoted(format!("{}: {error}", folder.display())))?;
-        }
+        make_folder(&of_clone).map_err(|error| StepError::NotNoted(format!("{}: {error}", of_clone.display())))?;
         let book = of_clone.join(CARRIED);
         // Without it each file is compared anew.
         let carried = std::fs::read_to_string(&book).unwrap_or_default();

@@ -22,7 +22,7 @@ use crate::kube_call::{get, only, try_write};
 use crate::looks::Looks;
 use crate::rbd::change;
 use crate::restore::{bundle, standby};
-use crate::state_file::{PRIVATE, replace};
+use crate::state_file::save;
 use crate::volume_replication::object::{OWNER, resource};
 use crate::{Context, StepDone, StepError};
 
@@ -116,14 +116,11 @@ async fn delete(ctx: &Context, all: &Api<DynamicObject>, kind: &str, object: &Dy
 
 /// Writes an object down that is about to be deleted: with it the old Nexus can be started again.
 fn keep(ctx: &Context, kind: &str, object: &DynamicObject) -> Result<(), StepError> {
-    let folder = ctx.state.join("runs").join(ctx.order.run.as_str());
-    let path = folder.join(format!("{kind}.json"));
+    let path = ctx.folder_of(ctx.order.run.as_str()).join(format!("{kind}.json"));
     if path.exists() {
         return Ok(());
     }
-    let written =
-        std::fs::create_dir_all(&folder).and_then(|()| replace(&path, json!(object).to_string().as_bytes(), PRIVATE));
-    written.map_err(|error| StepError::NotNoted(format!("{}: {error}", path.display())))
+    save(&path, &json!(object).to_string())
 }
 
 /// Has the image mirrored no more, and leaves its name to the new copy where that needs it. Returns how it is called now.

@@ -20,7 +20,7 @@ use crate::kube_call::{get, judged};
 use crate::on_clone::home::written;
 use crate::promote_try::as_file_name;
 use crate::restore::{bundle, standby};
-use crate::state_file::{self, PRIVATE};
+use crate::state_file::save;
 use crate::{StepError, deploy};
 
 /// Saves the resource, once the API server has shown that we may apply it again.
@@ -35,10 +35,7 @@ pub(super) async fn keep(side: &Side) -> Result<(), StepError> {
     };
     let object = written(json!(current));
     try_apply(&side.ctx, &api, &kind, &name, &object).await?;
-    let path = path(side);
-    std::fs::create_dir_all(path.parent().expect("a file in the state directory"))
-        .and_then(|()| state_file::replace(&path, object.to_string().as_bytes(), PRIVATE))
-        .map_err(|error| StepError::NotNoted(format!("a copy of the resource in {}: {error}", path.display())))
+    save(&path(side), &object.to_string())
 }
 
 /// The resource as it was when Nexus was last stopped at this site.
