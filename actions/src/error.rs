@@ -2,6 +2,7 @@
 
 use understudy_clients::dns::DnsError;
 use understudy_clients::http::HttpError;
+use understudy_clients::text::{chain, one_line};
 use understudy_core::{Failure, StepResult};
 
 /// Why a step failed. [`StepError::failure`] says what can be done about it.
@@ -78,14 +79,7 @@ impl StepError {
     /// of another program, and the journal is never shortened.
     #[must_use]
     pub fn whole(&self) -> String {
-        let mut message = self.to_string();
-        let mut source = std::error::Error::source(self);
-        while let Some(cause) = source {
-            message.push_str(": ");
-            message.push_str(&cause.to_string());
-            source = cause.source();
-        }
-        message.chars().take(LONGEST_WHOLE).map(|c| if c.is_control() { ' ' } else { c }).collect()
+        one_line(&chain(self), LONGEST_WHOLE)
     }
 
     /// The error with its causes, for the journal.

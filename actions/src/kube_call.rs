@@ -7,6 +7,7 @@
 use std::error::Error as StdError;
 use std::fmt::Debug;
 use std::future::Future;
+use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use kube::Api;
@@ -14,6 +15,7 @@ use kube::api::{DeleteParams, Preconditions};
 use kube::core::Status;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
+use understudy_clients::text::cause;
 
 use crate::{Gatekeeper, Permit, StepError};
 
@@ -207,41 +209,20 @@ async fn within<T>(limit: Duration, call: impl Future<Output = kube::Result<T>>)
 
 /// Whether the connection itself failed, so that nothing can have been sent.
 fn never_sent(error: &kube::Error) -> bool {
-    let mut cause: Option<&(dyn StdError + 'static)> = Some(error);
-    while let Some(one) = cause {
-        if let Some(client) = one.downcast_ref::<hyper_util::client::legacy::Error>() {
-            return client.is_connect();
-        }
-        cause = one.source();
-    }
-    false
+    cause(error).is_some_and(hyper_util::client::legacy::Error::is_connect)
 }
 
 /// Whether nothing answered at all, so that the server may be down. An invalid answer still comes from a running
 /// machine.
 pub(crate) fn is_silence(error: &(dyn StdError + 'static)) -> bool {
-    let mut cause = Some(error);
-    while let Some(one) = cause {
-        if let Some(fault) = one.downcast_ref::<CallFault>() {
-            return matches!(fault, CallFault::NotSent(_) | CallFault::TimedOut(_));
-        }
-        cause = one.source();
-    }
-    false
+    matches!(cause(error), Some(CallFault::NotSent(_) | CallFault::TimedOut(_)))
 }
 
 /// Whether the connection was refused: the machine answered, but no server listens. This proves nothing about other
 /// processes there.
 pub(crate) fn is_refused(error: &(dyn StdError + 'static)) -> bool {
-    let mut cause = Some(error);
-    while let Some(one) = cause {
-        let io = one.downcast_ref::<std::io::Error>();
-        if io.is_some_and(|io| io.kind() == std::io::ErrorKind::ConnectionRefused) {
-            return true;
-        }
-        cause = one.source();
-    }
-    false
+    cause::<io::Error>(error)
+        .is_some_and(|io| io.kind() == ErrorKind::ConnectionRefused || io.source().is_some_and(is_refused))
 }
 
 /// The beginning of a text from another program.

@@ -7,6 +7,7 @@ use std::io::{ErrorKind, Read};
 use std::path::Path;
 
 use serde_json::Value;
+use understudy_clients::text::one_line;
 use understudy_config::{SecretRef, decode, manifest_options};
 
 use crate::sealed::{self, SealError};
@@ -30,8 +31,7 @@ pub struct Fault {
 impl Fault {
     /// A fault, on one line of limited length.
     pub fn new(message: impl fmt::Display, remedy: impl fmt::Display) -> Self {
-        let printable = |c: char| if c.is_control() { ' ' } else { c };
-        let line = |text: &dyn fmt::Display| text.to_string().chars().take(MAX_CHARACTERS).map(printable).collect();
+        let line = |text: &dyn fmt::Display| one_line(&text.to_string(), MAX_CHARACTERS);
         Self { message: line(&message), remedy: line(&remedy) }
     }
 }

@@ -20,6 +20,7 @@ use std::error::Error;
 use std::io::{self, ErrorKind};
 
 use rustix::io::Errno;
+use understudy_clients::text::cause;
 use understudy_core::{Reading, Reason};
 
 use crate::sight::Sight;
@@ -75,7 +76,7 @@ impl Fault {
             Reading::Unknown(Reason::TooLarge)
         } else if error.is_parse() {
             Reading::Unknown(Reason::Unparsable)
-        } else if let Some(io) = io_source(error) {
+        } else if let Some(io) = cause::<io::Error>(error) {
             of_io_after_tls(io)
         } else if error.is_incomplete_message() || error.is_canceled() || error.is_closed() {
             Reading::Down(Reason::Reset)
@@ -133,17 +134,6 @@ fn of_io_after_tls(error: &io::Error) -> Reading {
         Some(inner) if inner.is::<rustls::Error>() => Reading::Unknown(Reason::Tls),
         _ => of_io(error),
     }
-}
-
-fn io_source(error: &hyper::Error) -> Option<&io::Error> {
-    let mut source = error.source();
-    while let Some(cause) = source {
-        if let Some(io) = cause.downcast_ref() {
-            return Some(io);
-        }
-        source = cause.source();
-    }
-    None
 }
 
 fn in_words(error: &hyper::Error) -> String {

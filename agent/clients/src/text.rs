@@ -1,4 +1,6 @@
-//! Shortens texts of other programs for our messages, on one line.
+//! Texts and errors of other programs, for our messages: short, and on one line.
+
+use std::error::Error;
 
 /// The longest text that is shown, in characters.
 const LONGEST: usize = 200;
@@ -6,7 +8,7 @@ const LONGEST: usize = 200;
 /// `text` on one line and not longer than `LONGEST`.
 #[must_use]
 pub fn brief(text: &str) -> String {
-    let mut brief: String = text.trim().chars().take(LONGEST).map(|c| if c.is_control() { ' ' } else { c }).collect();
+    let mut brief = one_line(text.trim(), LONGEST);
     if text.trim().chars().count() > LONGEST {
         brief.pop();
         brief.push('…');
@@ -14,10 +16,22 @@ pub fn brief(text: &str) -> String {
     brief
 }
 
+/// The first `longest` characters of `text`, with spaces in the place of control characters.
+#[must_use]
+pub fn one_line(text: &str, longest: usize) -> String {
+    text.chars().take(longest).map(|c| if c.is_control() { ' ' } else { c }).collect()
+}
+
+/// The first of `error` and its causes that is a `T`.
+#[must_use]
+pub fn cause<'a, T: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a T> {
+    std::iter::successors(Some(error), |&one| one.source()).find_map(|one| one.downcast_ref())
+}
+
 /// An error with all of its causes, on one line.
 #[must_use]
-pub fn chain(error: &dyn std::error::Error) -> String {
-    std::iter::successors(error.source(), |cause| cause.source())
+pub fn chain(error: &dyn Error) -> String {
+    std::iter::successors(error.source(), |&cause| cause.source())
         .fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }
 
