@@ -207,30 +207,14 @@ pub(crate) fn unknown(what: &str, written: &str, known: &[&str]) -> String {
     }
 }
 
-/// The known word that a typing error away from `written`, if there is one.
+/// The known word that is a typing error away from `written`, if there is one.
 fn nearest<'a>(written: &str, known: &[&'a str]) -> Option<&'a str> {
     known
         .iter()
-        .map(|word| (distance(written, word), *word))
+        .map(|word| (strsim::levenshtein(written, word), *word))
         .filter(|(distance, word)| *distance <= 1 + word.len() / 4)
         .min()
         .map(|(_, word)| word)
-}
-
-/// Insertions, deletions and changes between two words (Levenshtein).
-fn distance(left: &str, right: &str) -> usize {
-    let right: Vec<char> = right.chars().collect();
-    let mut row: Vec<usize> = (0..=right.len()).collect();
-    for (i, l) in left.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
-        for (j, r) in right.iter().enumerate() {
-            let changed = diagonal + usize::from(l != *r);
-            diagonal = row[j + 1];
-            row[j + 1] = changed.min(row[j] + 1).min(diagonal + 1);
-        }
-    }
-    row[right.len()]
 }
 
 /// The kind of what was written, without its value.
@@ -303,14 +287,6 @@ mod tests {
         assert_eq!(nearest("perod", &["period", "name"]), Some("period"));
         assert_eq!(nearest("hold-down", &["hold_down", "name"]), Some("hold_down"));
         assert_eq!(nearest("colour", &["period", "name"]), None);
-    }
-
-    #[test]
-    fn the_distance_counts_insertions_deletions_and_changes() {
-        assert_eq!(distance("period", "period"), 0);
-        assert_eq!(distance("perod", "period"), 1);
-        assert_eq!(distance("", "abc"), 3);
-        assert_eq!(distance("kitten", "sitting"), 3);
     }
 
     #[test]
