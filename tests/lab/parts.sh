@@ -86,7 +86,11 @@ install() { # PART MISSING-PROGRAM PACKAGE...
 }
 
 # Debian's own may be older than what fetches the version that a module needs.
-has_go() { command -v go >/dev/null || { say "no go, which builds it: install Go 1.21 or newer, https://go.dev/doc/install"; return 1; }; }
+has_go() {
+  command -v go >/dev/null || { say "no go, which builds it: install Go 1.21 or newer, https://go.dev/doc/install"; return 1; }
+  # The programs are stripped, so that compiling what a debugger needs would be lost time.
+  GOFLAGS="$(go env GOFLAGS) -gcflags=all=-dwarf=false"; export GOFLAGS
+}
 
 get() {
   local part=$1 began=$SECONDS p
@@ -109,7 +113,7 @@ get() {
       timeout 400 "$here/nexus-lab.sh" seed "$nexus_dir" >&2 ;;
     deny)
       # Unoptimised: it is built in half the time, and checks this tree in five seconds all the same.
-      CARGO_TARGET_DIR=$cache/cargo-deny-target timeout 1500 cargo install cargo-deny --version "=$DENY" --locked --debug \
+      CARGO_PROFILE_DEV_DEBUG=false CARGO_TARGET_DIR=$cache/cargo-deny-target timeout 1500 cargo install cargo-deny --version "=$DENY" --locked --debug \
         --root "$deny_dir" >"$cache/cargo-deny.log" 2>&1 || { tail -20 "$cache/cargo-deny.log" >&2; return 1; }
       rm -rf "$cache/cargo-deny-target" ;;
     nextest)

@@ -29,6 +29,7 @@ mutants() { # [PATTERN...]: default all
   mkdir -p "$cache/mutants"; exec 8>"$cache/mutants/lock"; flock 8
   printf '%s\n' "${order[@]}" >"$log/order"; : >"$table"
   try_each core "$log/order" "$table" & try_each shell "$log/order" "$table" & wait
+  [ "$(wc -l <"$table")" = ${#order[@]} ] || note_failure "mutants: $(wc -l <"$table") of ${#order[@]} were tried"
   title "mutants: the table"
   printf '%-50s %-14s %10s  %s\n' "mutant" "by its test" "seed" "violated in simulation, or why it is not simulated"; sort "$table"
 }

@@ -67,13 +67,13 @@ impl Checkout {
 #[test]
 fn ci_makes_every_check_before_the_tests_and_bounds_their_time() {
     let checkout = Checkout::new();
-    for (minutes, machine) in [(60, "fresh"), (25, "warm")] {
+    for (minutes, machine) in [(50, "fresh"), (20, "warm")] {
         let (well, called) = checkout.run("");
 
         let (tests, checks) = called.split_last().expect("it calls something");
         assert!(well && checks == CHECKS, "{machine}: {called:?}");
         let budget: u32 = tests.strip_prefix("tests true ").and_then(|budget| budget.parse().ok()).expect(tests);
-        assert!(budget < minutes * 60, "{machine}: {budget} s");
+        assert!(budget <= minutes * 60, "{machine}: {budget} s");
         fs::create_dir_all(checkout.place().join("target/debug")).expect("it can be made");
     }
 }

@@ -32,7 +32,8 @@ type Module = Vec<String>;
 fn no_two_files_import_each_other() {
     for name in CRATES {
         let arrows = Crate::read(name).arrows();
-        assert!(arrows.len() > 1, "{name} was not read");
+        let least = if name == "agent/words" { 4 } else { 6 };
+        assert!(arrows.len() >= least, "{name} was not read");
         let circle = arrows.keys().find_map(|start| way_back(&arrows, start));
         assert_eq!(circle, None, "in {name}");
     }
