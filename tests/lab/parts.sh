@@ -6,7 +6,7 @@
 #   parts.sh versions          one line for each part that is there
 #   parts.sh env               shell assignments that tell the tests where the parts are
 #
-# PART: ceph, routes, lab, browser, systemd, debootstrap (Debian packages, need root) | k8s, csi (Go modules) | nexus (Maven) | deny
+# PART: ceph, routes, lab, disk, browser, systemd, debootstrap (Debian packages, need root) | k8s, csi (Go modules) | nexus (Maven) | deny
 # (cargo-deny from crates.io) | helm, nextest (conda-forge if micromamba is there, otherwise from source).
 # UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, which is built beside the first.
 # Everything but Debian's packages goes into ${XDG_CACHE_HOME:-~/.cache}/understudy/PART-VERSION and stays there.
@@ -52,6 +52,9 @@ why_not() {
     lab)
       if p=$(not_found "${lab_programs[@]}"); then echo "no $p"
       elif [ "$(id -u)" = 0 ] && ! unshare -n nft add table bridge lab 2>/dev/null; then echo "the kernel has no nf_tables for bridges"; fi ;;
+    disk)
+      if p=$(not_found xfs_io mkfs.ext4); then echo "no $p"
+      elif [ ! -w /dev/loop-control ]; then echo "its mounts need root and /dev/loop-control"; fi ;;
     k8s) [ "$(cat "$k8s_dir/versions.txt" 2>/dev/null)" = "kubernetes $K8S etcd $ETCD kwok $KWOK" ] || echo "not built in $k8s_dir" ;;
     csi)
       if [ "$(cat "$csi_dir/versions.txt" 2>/dev/null)" != "csi-addons $CSI_ADDONS external-provisioner $PROVISIONER rook $ROOK driver $("$here/csi-parts.sh" driver)" ]
@@ -100,6 +103,7 @@ get() {
     ceph) p=$(not_found "${programs[@]}") || return 0; install "$part" "$p" "${packages[@]}" || return 1 ;;
     routes) p=$(not_found "${routes_programs[@]}") || return 0; install "$part" "$p" "${routes_packages[@]}" || return 1 ;;
     lab) p=$(not_found "${lab_programs[@]}") || return 0; install "$part" "$p" "${lab_packages[@]}" || return 1 ;;
+    disk) p=$(not_found xfs_io mkfs.ext4) || return 0; install "$part" "$p" xfsprogs e2fsprogs || return 1 ;;
     browser) p=$(not_found "${browser_programs[@]}") || return 0; install "$part" "$p" "${browser_packages[@]}" || return 1 ;;
     systemd) p=$(not_found systemd-analyze) || return 0; install "$part" "$p" systemd || return 1 ;;
     debootstrap) p=$(not_found debootstrap jq) || return 0; install "$part" "$p" debootstrap jq || return 1 ;;

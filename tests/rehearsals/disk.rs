@@ -1,11 +1,9 @@
 //! The real daemon on a disk that fails under its journal: full, read-only, dead, damaged. What it can not remember it does
 //! not do (S10): the stand-ins count what was done to the world, and nothing may be.
 //!
-//! Needs root, for its disks are mounted: small file systems in files. Without root each test is skipped by its name; with
-//! CI=true that is a failure.
+//! Needs root, for its disks are mounted: small file systems in files.
 
 use std::fs;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -34,26 +32,25 @@ enum Fault {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
 async fn a_full_disk_under_an_open_question_lets_nothing_happen() {
-    under_an_open_question("a_full_disk_under_an_open_question_lets_nothing_happen", Fault::Full).await;
+    under_an_open_question(Fault::Full).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
 async fn a_disk_that_became_read_only_under_an_open_question_lets_nothing_happen() {
-    let name = "a_disk_that_became_read_only_under_an_open_question_lets_nothing_happen";
-    under_an_open_question(name, Fault::ReadOnly).await;
+    under_an_open_question(Fault::ReadOnly).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
 async fn a_dead_disk_under_an_open_question_lets_nothing_happen() {
-    under_an_open_question("a_dead_disk_under_an_open_question_lets_nothing_happen", Fault::Dead).await;
+    under_an_open_question(Fault::Dead).await;
 }
 
 /// A is dead, a human is asked, the disk fails, the human says yes. Once the disk is repaired, a new daemon does the rest.
-async fn under_an_open_question(name: &str, fault: Fault) {
+async fn under_an_open_question(fault: Fault) {
     let place = tempfile::tempdir().unwrap();
-    let Some(disk) = Disk::mount(place.path(), name) else { return };
+    let disk = Disk::mount(place.path());
     let mut play = begin(place.path()).await;
     let request = asked(&mut play).await;
     let before = done_to_the_world(&play).len();
@@ -89,9 +86,7 @@ async fn under_an_open_question(name: &str, fault: Fault) {
 #[ignore = "takes long: tests/run rehearse"]
 async fn recordings_that_filled_the_disk_make_room_for_the_next_start() {
     let place = tempfile::tempdir().unwrap();
-    let Some(disk) = Disk::mount(place.path(), "recordings_that_filled_the_disk_make_room_for_the_next_start") else {
-        return;
-    };
+    let disk = Disk::mount(place.path());
     let mut play = begin(place.path()).await;
     asked(&mut play).await;
     play.kill_daemon().await.unwrap();
@@ -194,23 +189,13 @@ struct Disk {
 }
 
 impl Disk {
-    /// None where it can not be had, which is said by the name of the test.
-    fn mount(place: &Path, name: &str) -> Option<Disk> {
+    fn mount(place: &Path) -> Disk {
         let place = fs::canonicalize(place).unwrap();
         let disk = Disk { state: place.join("state"), image: place.join("disk"), filler: place.join("state/filler") };
         fs::create_dir(&disk.state).unwrap();
-        let made = sh(&format!(
-            "command -v xfs_io e2fsck >/dev/null && truncate -s 16M {0} && mkfs.ext4 -q -b 1024 {0}",
-            disk.image.display()
-        ));
-        if let Err(why) = made.and_then(|()| disk.attach()) {
-            assert!(std::env::var("CI").as_deref() != Ok("true"), "{name}: no disk can be mounted: {why}");
-            // Not by `eprintln!`: what a test prints that passes is not shown.
-            let told = writeln!(std::io::stderr(), "test {name} ... skipped: no disk can be mounted: {why}");
-            told.unwrap();
-            return None;
-        }
-        Some(disk)
+        sh(&format!("truncate -s 16M {0} && mkfs.ext4 -q -b 1024 {0}", disk.image.display())).unwrap();
+        disk.attach().unwrap();
+        disk
     }
 
     fn attach(&self) -> Result<(), String> {
