@@ -347,10 +347,13 @@ impl DurablePair {
     /// Whether users are served on a clone at this site, which may still be taken back.
     #[must_use]
     pub fn runs_on_a_clone(&self) -> bool {
+        let succeeded = |run: &Run| matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. });
         let on_clone = |run: &Run| match run.kind {
-            RunKind::Takeover | RunKind::Switchover | RunKind::Return => true,
+            // After one that was cancelled, somebody else has moved the service here.
+            RunKind::Takeover | RunKind::Switchover => succeeded(run),
+            RunKind::Return => !(succeeded(run) && run.is_done(Step::Discard)),
             // Once it has succeeded the clone is a volume like any other.
-            RunKind::Stay => !matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. }),
+            RunKind::Stay => !succeeded(run),
             RunKind::Failover | RunKind::Drill | RunKind::Reprotect | RunKind::Reroute => false,
             RunKind::SwitchoverByPromote | RunKind::ReturnByPromote => false,
         };

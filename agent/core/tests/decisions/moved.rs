@@ -87,3 +87,68 @@ fn what_users_have_uploaded_to_a_clone_is_not_forgotten() {
     assert_eq!(world.durable().role, Role::AtLocal);
     assert!(world.pages().contains(&PageKind::Warning), "`return` is recommended");
 }
+
+#[test]
+fn a_clone_that_was_deleted_does_not_keep_the_role_from_following_the_route() {
+    let mut false_alarm = World::with_a_point(cloning());
+    false_alarm.sees = DEAD;
+    false_alarm.run(4);
+    let mut returned = taking_over_on_a_clone();
+    returned.play_until(None);
+    returned.order(Order::Return { reason: "it is back".into() }).expect("it runs on a clone");
+
+    for mut world in [false_alarm, returned] {
+        world.sees = ALIVE;
+        world.run(5);
+        world.play_until(None);
+        route_leads(&mut world, Site::Local, 100);
+        assert_eq!(world.durable().role, Role::AtLocal);
+
+        route_leads(&mut world, Site::Remote, 100);
+
+        assert_eq!(world.durable().role, Role::AtRemote);
+    }
+}
+
+#[test]
+fn a_clone_that_a_return_has_kept_is_not_forgotten_when_users_are_led_to_it_again() {
+    let mut world = taking_over_on_a_clone();
+    world.sees = ALIVE;
+    world.run(5);
+    world.play_until(None);
+    world.order(Order::Return { reason: "it is back".into() }).expect("it runs on a clone");
+    world.play_until(Some(Step::Discard));
+    world.fail(Step::Discard, Failure::Permanent);
+    world
+        .order(Order::Skip { run: world.run_state().id, step: Step::Discard, reason: "keep it".into() })
+        .expect("it is stuck");
+    world.play_until(None);
+
+    route_leads(&mut world, Site::Local, 100);
+
+    assert!(world.durable().runs_on_a_clone());
+}
+
+#[test]
+fn a_nexus_that_serves_at_the_other_site_is_paged_only_if_the_service_was_moved_from_there() {
+    for (mut world, paged) in [(World::new(policy()), false), (World::healthy(policy()), true)] {
+        route_leads(&mut world, Site::Local, 100);
+
+        assert_eq!(world.pages().contains(&PageKind::OldPrimaryReturned), paged);
+    }
+}
+
+#[test]
+fn a_site_that_is_left_behind_without_a_swap_of_its_images_is_sent_to_reprotect() {
+    let mut both = cloning();
+    both.pairs[0].plan.demotes = true;
+    for (policy, primary) in [(policy(), false), (swapping(), true), (both, false)] {
+        let mut world = World::failing_over(policy);
+        world.play_until(None);
+        (world.sees, world.primary) = (ALIVE, primary);
+
+        route_leads(&mut world, Site::Remote, 100);
+
+        assert!(format!("{:?}", world.sent).contains("`understudy reprotect nexus`"));
+    }
+}
