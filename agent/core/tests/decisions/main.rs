@@ -1,5 +1,6 @@
 //! What the core decides, told as stories in a small world. One program: it links once.
 
+mod ahead;
 mod asking;
 mod common;
 mod copies;
@@ -13,6 +14,7 @@ mod half_way;
 mod loss;
 mod moved;
 mod on_clone;
+mod planned;
 mod rerouting;
 mod resuming;
 mod returning;

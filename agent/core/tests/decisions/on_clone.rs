@@ -317,9 +317,8 @@ fn a_site_stands_by_again_only_for_another_and_without_a_yes_nothing_of_it_is_to
 fn a_recovery_point_with_a_damaged_database_gives_way_to_an_older_one() {
     let mut world = asked();
     world.done(Step::Clone);
-    let (pair, run, point) = (PairId(0), world.run_state().id, "understudy-point-5");
-    let (key, value) = ("damaged".to_owned(), point.to_owned());
-    world.event(Event::StepNoted { pair, run, step: Step::Start, key, value, ticket: Ticket(99) });
+    let point = "understudy-point-5";
+    world.note(Step::Start, "damaged", point);
     world.fail(Step::Start, Failure::Permanent);
     world.run(10);
     world.play_until(Some(Step::Clone));

@@ -330,6 +330,11 @@ impl World {
         self.end(step, attempt, StepResult::Done { detail: "done".into(), finding });
     }
 
+    pub fn note(&mut self, step: Step, key: &str, value: &str) {
+        let (run, key, value) = (self.run_state().id, key.into(), value.into());
+        self.event(Event::StepNoted { pair: PAIR, run, step, key, value, ticket: Ticket(0) });
+    }
+
     pub fn fail(&mut self, step: Step, failure: Failure) {
         let attempt = self.status(step).attempt();
         self.end(step, attempt, StepResult::Failed { failure, message: "it went wrong".into() });

@@ -1,0 +1,223 @@
+//! What is done without a yes, and when it is not: recovery points, and a Nexus that is prepared on a clone (X3, X4).
+
+use crate::common::*;
+use understudy_core::*;
+
+type Change = fn(&mut World);
+
+#[test]
+fn a_recovery_point_is_taken_only_of_a_healthy_site_that_we_may_write_to() {
+    let cases: [(&str, Change, bool); 6] = [
+        ("all is well", |_| {}, true),
+        ("a drill", |world| drop(world.order(Order::Drill { reason: "friday".into() })), true),
+        ("a reprotect", |world| drop(world.order(Order::Reprotect { reason: "anew".into(), set_aside: None })), false),
+        ("a probe is down", |world| world.sees.api = DOWN, false),
+        ("no lease", |world| world.lease = false, false),
+        ("observe", observe, false),
+    ];
+    for (case, change, taken) in cases {
+        let mut world = World::with_a_point(cloning());
+        world.event(Event::PointTaken { pair: PAIR, problem: None });
+
+        change(&mut world);
+        world.run(55);
+
+        assert_eq!(points_taken(&world), usize::from(taken), "{case}");
+    }
+}
+
+#[test]
+fn recovery_points_neither_overlap_nor_come_early() {
+    let mut world = World::with_a_point(cloning());
+    world.run(70);
+    assert_eq!(points_taken(&world), 0, "the first one is still being taken");
+
+    for _ in 0..2 {
+        world.event(Event::PointTaken { pair: PAIR, problem: Some("no pod".into()) });
+        world.run(5);
+    }
+
+    assert_eq!((points_taken(&world), world.view().point_problem), (1, Some("no pod".into())));
+}
+
+#[test]
+fn only_our_own_snapshots_are_recovery_points() {
+    let point = RecoveryPoint { taken_ms: 17 };
+
+    assert_eq!(point.to_string(), "understudy-point-17");
+    assert_eq!(RecoveryPoint::named("understudy-point-17"), Some(point));
+    assert_eq!(["backup-17", "understudy-point--17", "understudy-point-"].map(RecoveryPoint::named), [None; 3]);
+}
+
+#[test]
+fn nothing_is_prepared_in_observe_or_if_the_settings_say_so() {
+    let unprepared: Change = |world| {
+        let mut policy = cloning();
+        policy.pairs[0].plan.clone.as_mut().expect("it clones").prepare = false;
+        world.reload(policy);
+    };
+    for change in [observe, unprepared] {
+        let mut world = World::with_a_point(cloning());
+        change(&mut world);
+
+        world.sees = DEAD;
+        world.run(20);
+
+        assert_eq!((world.verdict(), &world.durable().run), (Verdict::SiteDown, &None));
+    }
+}
+
+#[test]
+fn what_is_prepared_goes_when_its_reason_is_gone_and_does_not_come_back() {
+    let deny: Change = |world| {
+        let request = world.request().expect("it is open").id;
+        world.order(Order::Deny { request, reason: "no".into() }).expect("it is open");
+    };
+    let cases: [(Change, &str); 3] = [
+        (deny, "an operator declined the failover"),
+        (observe, "the settings no longer ask for it"),
+        (|world| world.sees = ALIVE, "nothing points to an outage any more"),
+    ];
+    for (change, why) in cases {
+        let mut world = prepared();
+
+        change(&mut world);
+        world.run(4);
+
+        assert_eq!(world.run_state().phase, Phase::BringingBack { why: why.into() });
+        world.play_until(None);
+        world.run(3);
+        assert_eq!(world.durable().open_run(), None, "{why}");
+    }
+}
+
+#[test]
+fn what_is_prepared_outlasts_a_broken_hold_down_for_as_long_as_one_takes() {
+    let mut world = prepared();
+
+    world.sees.api = Reading::Up;
+    world.run(8);
+    assert_eq!((world.view().hold, world.run_state().phase), (None, Phase::Forward));
+
+    world.run(6);
+    assert!(is_running(&world, Step::Discard));
+}
+
+#[test]
+fn auto_takes_over_on_a_clone_and_asks_before_it_promotes_instead() {
+    let [mut with, mut without] = [World::with_a_point, World::healthy].map(|world| world(with_mode(Mode::Auto)));
+
+    for world in [&mut with, &mut without] {
+        (world.sees, world.witness) = (DEAD, Says::Down);
+        world.run(20);
+    }
+
+    assert!(matches!(with.run_state(), Run { kind: RunKind::Takeover, authority: Authority::Automatic { .. }, .. }));
+    assert_eq!((without.request().map(|request| request.kind), without.writes()), (Some(RunKind::Failover), 0));
+}
+
+#[test]
+fn the_possible_loss_is_that_of_the_point_which_was_cloned() {
+    let mut world = World::with_a_point(cloning());
+    let taken = |world: &World| world.view().points.iter().map(|point| point.source_time_ms).collect::<Vec<_>>();
+    let known = world.point.expect("there is one").taken_ms;
+    world.sees = DEAD;
+    world.run(4);
+    assert_eq!(taken(&world), [Some(known)]);
+
+    // The step finds one that no probe has read yet.
+    world.point = Some(RecoveryPoint { taken_ms: known + 1000 });
+    world.done(Step::Clone);
+    assert_eq!(world.durable().point, world.point);
+
+    world.point = Some(RecoveryPoint { taken_ms: known + 2000 });
+    world.read_mirror();
+    assert_eq!(taken(&world), [Some(known + 1000)]);
+}
+
+#[test]
+fn a_clone_takes_no_writes_while_nobody_vouches_for_the_fence() {
+    let mut world = prepared();
+    world.order(approve(world.request().expect("it is open").id)).expect("it is good");
+    world.play_until(Some(Step::Fence));
+
+    world.done(Step::Fence);
+    world.run(5);
+
+    assert!(!world.run_state().was_begun(Step::Release));
+    assert_eq!(world.request().map(|request| request.question), Some(Question::Unfenced));
+    let rechecks = world.records(|record| matches!(record, Record::Intent { step: Step::Recheck, .. }));
+    assert_eq!(rechecks, 1, "nothing is checked again while an operator thinks");
+}
+
+#[test]
+fn a_release_must_begin_at_once_unless_the_fence_is_confirmed() {
+    let unconfirmed: Change = |world| world.done(Step::Fence);
+    for (fence, within_ms) in [(unconfirmed, Some(4000)), (World::confirm_fence, None)] {
+        let mut world = prepared();
+        world.approve().expect("the request is good");
+        world.play_until(Some(Step::Fence));
+
+        fence(&mut world);
+
+        let order = world.orders().pop().expect("it goes on");
+        assert_eq!((order.step, order.start_before_ms), (Step::Release, within_ms.map(|ms| world.now.boot_ms + ms)));
+    }
+}
+
+#[test]
+fn behind_a_confirmed_fence_a_site_that_is_back_does_not_cancel_the_takeover() {
+    let mut world = prepared();
+    world.approve().expect("the request is good");
+    world.play_until(Some(Step::Fence));
+    world.lease = false;
+    world.run(30);
+    world.confirm_fence();
+
+    world.sees = ALIVE;
+    world.run(5);
+    assert!(!world.run_state().was_begun(Step::Release));
+    world.lease = true;
+    world.play_until(None);
+
+    assert_eq!(ending(&world), Some(Ending::Succeeded));
+}
+
+#[test]
+fn the_route_of_somebody_else_ends_what_is_prepared_before_the_role_follows() {
+    let mut world = prepared();
+    let read = |world: &mut World| world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Local) });
+    read(&mut world);
+    world.run(61);
+
+    read(&mut world);
+    assert!(is_running(&world, Step::Discard) && world.durable().role == Role::AtRemote);
+    world.play_until(None);
+    read(&mut world);
+
+    assert_eq!((&world.durable().role, world.request()), (&Role::AtLocal, None));
+}
+
+/// The site is down, Nexus is ready on its clone, and an operator is asked.
+fn prepared() -> World {
+    let mut world = World::with_a_point(cloning());
+    world.sees = DEAD;
+    world.run(20);
+    world.play_until(Some(Step::Check));
+    world.done(Step::Check);
+    world
+}
+
+fn with_mode(mode: Mode) -> Policy {
+    let mut policy = cloning();
+    policy.pairs[0].mode = mode;
+    policy
+}
+
+fn observe(world: &mut World) {
+    world.reload(with_mode(Mode::Observe));
+}
+
+fn points_taken(world: &World) -> usize {
+    world.sent.iter().filter(|sent| matches!(sent, Command::TakePoint { .. })).count()
+}

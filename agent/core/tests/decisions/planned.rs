@@ -1,0 +1,251 @@
+//! Runs that are ordered or scheduled while both sites are up: when they begin, and why they are refused.
+
+use crate::common::*;
+use understudy_core::*;
+
+#[test]
+fn an_order_that_can_not_begin_names_its_cause_and_begins_nothing() {
+    let with_a_point = || World::with_a_point(cloning());
+    let after = |change: fn(&mut World)| {
+        let mut world = with_a_point();
+        change(&mut world);
+        world.run(4);
+        world
+    };
+    let mut can_not_demote = moved_here(swapping());
+    can_not_demote.reload(policy());
+
+    for (mut world, order, cause) in [
+        (moved_here(cloning()), drill(), "nothing to drill"),
+        (World::healthy(policy()), drill(), "set `takeover: clone`"),
+        (after(|world| world.sees = DEAD), drill(), "an outage is suspected"),
+        (after(|world| drop(world.order(drill()))), drill(), "run nexus-1 is open"),
+        (after(|world| world.sees.web = DOWN), switchover(None), "must be up"),
+        (after(|world| world.missing = vec!["no room".into()]), switchover(None), "gate readiness"),
+        (moved_here(cloning()), switchover(None), "is active already"),
+        (with_a_point(), Order::CancelSwitchover { reason: "no".into() }, "no switchover is planned"),
+        (with_a_point(), lead_back(), "does not run on a clone"),
+        (can_not_demote, lead_back(), "fence.demote"),
+    ] {
+        let before = runs(&world);
+
+        let refusal = world.order(order).expect_err(cause);
+
+        assert!(refusal.why.contains(cause), "{refusal:?} is not about {cause}");
+        assert_eq!(runs(&world), before, "{cause}");
+    }
+}
+
+#[test]
+fn a_service_that_has_returned_does_not_return_again() {
+    for policy in [cloning(), swapping()] {
+        let mut world = moved_here(policy);
+        assert_eq!(world.order(lead_back()), Ok("run nexus-3 begins".into()));
+        world.play_until(None);
+
+        world.order(lead_back()).expect_err("it is back");
+    }
+}
+
+#[test]
+fn a_service_that_stays_can_not_return_any_more() {
+    let mut world = moved_here(cloning());
+    world.order(Order::Stay { reason: "for good".into() }).expect("it runs on a clone");
+    assert!(world.durable().runs_on_a_clone(), "not all data is copied yet");
+
+    world.play_until(None);
+
+    world.order(lead_back()).expect_err("the clone is a volume like any other");
+}
+
+#[test]
+fn a_return_knows_what_clone_and_fence_have_noted_and_nothing_else() {
+    let mut world = World::with_a_point(cloning());
+    world.order(switchover(None)).expect("both sites are up");
+    world.note(Step::Fence, "it", "x");
+    world.confirm_fence();
+    for step in [Step::Clone, Step::Verify] {
+        world.play_until(Some(step));
+        world.note(step, "it", "x");
+    }
+    world.play_until(None);
+
+    world.order(lead_back()).expect("it runs on a clone");
+
+    assert_eq!(world.run_state().notes.into_keys().collect::<Vec<_>>(), ["clone/it", "fence/it"]);
+}
+
+#[test]
+fn who_plans_a_switchover_is_told_how_long_it_is_until_then() {
+    let answer = plan_in(&mut World::with_a_point(cloning()), 2 * 3600 + 5 * 60);
+
+    assert!(answer.contains("in 2 h 5 min"), "{answer}");
+}
+
+#[test]
+fn a_planned_switchover_waits_for_another_run_but_for_ten_minutes_at_most() {
+    for (late, last) in [(599, RunKind::Switchover), (601, RunKind::Drill)] {
+        let mut policy = cloning();
+        policy.pairs[0].plan.step_overdue = secs(3600);
+        let mut world = World::with_a_point(policy);
+        plan_in(&mut world, 1);
+        world.order(drill()).expect("all is well");
+
+        world.run(1 + late);
+        assert_eq!(world.pages().contains(&PageKind::Warning), last == RunKind::Drill, "{late}");
+        world.play_until(Some(Step::Fence));
+        world.second();
+
+        assert_eq!((world.run_state().kind, &world.durable().planned), (last, &None));
+    }
+}
+
+#[test]
+fn a_planned_switchover_outlasts_a_fault_of_less_than_a_minute() {
+    let mut world = World::with_a_point(cloning());
+    plan_in(&mut world, 5);
+    world.missing = vec!["no room".into()];
+    world.run(50);
+    assert_eq!(runs(&world), 0);
+
+    world.missing.clear();
+    world.run(2);
+
+    assert_eq!(world.run_state().kind, RunKind::Switchover);
+}
+
+#[test]
+fn drills_keep_their_schedule_whether_they_succeed_or_fail() {
+    let mut world = World::with_a_point(drilling());
+    world.play_until(None);
+    world.run(28);
+    assert_eq!(runs(&world), 1);
+
+    world.run(3);
+    world.fail(Step::Clone, Failure::Permanent);
+    world.play_until(None);
+    let left = 30 - (world.now.wall_ms - world.run_state().started.wall_ms).unsigned_abs() / 1000;
+    world.run(left - 2);
+    assert_eq!((runs(&world), world.pages().last()), (2, Some(&PageKind::Stopped)));
+
+    world.run(3);
+    assert_eq!(runs(&world), 3);
+}
+
+#[test]
+fn a_scheduled_drill_waits_for_a_recovery_point_and_a_healthy_site() {
+    let mut world = World::healthy(drilling());
+    world.sees.api = DOWN;
+    world.run(4);
+    world.point = Some(RecoveryPoint { taken_ms: world.now.wall_ms });
+    world.run(4);
+    assert_eq!(runs(&world), 0);
+
+    world.sees = ALIVE;
+    world.run(4);
+
+    assert_eq!(runs(&world), 1);
+}
+
+#[test]
+fn a_drill_measures_how_long_nexus_takes_until_it_is_checked() {
+    let mut world = World::with_a_point(cloning());
+    world.order(drill()).expect("all is well");
+    for step in [Step::Clone, Step::Start, Step::Check, Step::Discard] {
+        world.run(2);
+        world.done(step);
+    }
+    world.play_until(None);
+
+    assert_eq!(world.durable().drill, Some(Drill { at_wall_ms: world.now.wall_ms, ready_after_ms: 6000 }));
+}
+
+#[test]
+fn a_move_that_is_given_up_half_way_names_the_way_on() {
+    for (mut world, order, words) in [
+        (World::with_a_point(cloning()), switchover(None), ["took uploads on the clone", "Delete Nexus and its claim"]),
+        (moved_here(cloning()), lead_back(), ["the route began to turn", "`understudy return` tries again"]),
+        (moved_here(swapping()), lead_back(), ["the route began to turn", "lead the route there by hand"]),
+    ] {
+        begin(&mut world, order);
+        world.play_until(Some(Step::Route(0)));
+        world.fail(Step::Route(0), Failure::Permanent);
+        world.sent.clear();
+
+        world.order(Order::Abandon { run: world.run_state().id, reason: "no DNS".into() }).expect("it is stuck");
+
+        let told = format!("{:?}", world.sent);
+        assert!(words.iter().all(|words| told.contains(words)), "{told}");
+    }
+}
+
+#[test]
+fn what_a_trial_finds_during_a_run_or_right_after_it_is_not_believed() {
+    let mut world = World::with_a_point(cloning());
+    let believed = |world: &mut World| {
+        world.event(Event::Tried { pair: PAIR, broken: vec!["a claim is in the way".into()] });
+        !world.view().broken.is_empty()
+    };
+    world.order(drill()).expect("all is well");
+    assert!(!believed(&mut world));
+
+    world.play_until(None);
+    world.run(119);
+    assert!(!believed(&mut world));
+
+    world.second();
+    assert!(believed(&mut world));
+}
+
+#[test]
+fn a_pair_has_only_the_steps_of_the_moves_that_it_can_make() {
+    let has = |plan: PlanPolicy| {
+        let steps = possible_steps(&plan);
+        [Step::Promote, Step::Flatten, Step::Demote, Step::Home].map(|step| steps.contains(&step))
+    };
+    let plan = |mut policy: Policy| policy.pairs.remove(0).plan;
+
+    assert_eq!(has(plan(policy())), [true, false, false, false]);
+    assert_eq!(has(plan(swapping())), [true, false, true, true]);
+    assert_eq!(has(PlanPolicy { demotes: true, ..plan(cloning()) }), [true, true, false, true]);
+}
+
+fn drilling() -> Policy {
+    let mut policy = cloning();
+    policy.pairs[0].plan.clone.as_mut().expect("it clones").drill_every = Some(secs(30));
+    policy
+}
+
+fn moved_here(policy: Policy) -> World {
+    let mut world = World::with_a_point(policy);
+    begin(&mut world, switchover(None));
+    world.play_until(None);
+    world
+}
+
+fn begin(world: &mut World, order: Order) {
+    world.order(order).expect("both sites are up");
+    if world.run_state().kind == RunKind::Switchover {
+        world.confirm_fence();
+    }
+}
+
+fn plan_in(world: &mut World, seconds: i64) -> String {
+    world.order(switchover(Some(world.now.wall_ms + seconds * 1000))).expect("that time is to come")
+}
+
+fn runs(world: &World) -> usize {
+    world.records(|record| matches!(record, Record::RunStarted { .. }))
+}
+
+fn drill() -> Order {
+    Order::Drill { reason: "friday".into() }
+}
+
+fn switchover(at_wall_ms: Option<i64>) -> Order {
+    Order::Switchover { reason: "maintenance".into(), at_wall_ms }
+}
+
+fn lead_back() -> Order {
+    Order::Return { reason: "done".into() }
+}
