@@ -200,6 +200,7 @@ const PHRASES: &[(&str, &str)] = &[
     ("{0} started", "{0} 开始"),
     ("{0} done", "{0} 完成"),
     // Data.
+    ("{0}: snapshot {1}, taken at an unknown time", "{0}：快照 {1}，生成时间未知"),
     ("{0}: snapshot {1}, taken at {2}", "{0}：快照 {1}，生成于 {2}"),
     ("{0}: recovery point, taken at {1}", "{0}：恢复点，生成于 {1}"),
     ("{0}: no known snapshot", "{0}：没有已知的快照"),
@@ -216,10 +217,14 @@ const FRAMES: &[(&str, &str)] = &[
     ("{0} done: {1}", "{0} 完成：{1}"),
     ("the promotion may be forced: {0}", "可以强制提升：{0}"),
     ("succeeded, {0}", "成功，{0}"),
+    ("{0} (the last complete one: a newer one is being copied)", "{0}（最后一个完整的快照：更新的快照正在复制）"),
 ];
 
 #[cfg(test)]
 mod tests {
+    use understudy_core::ImagePoint;
+    use understudy_words::text::data_words;
+
     use super::*;
 
     #[test]
@@ -246,6 +251,18 @@ mod tests {
             "<span lang=\"en\">gz is active; &lt;pump&gt; 3 is off</span>"
         );
         assert_eq!(said("gz is active", Language::English).into_string(), "gz is active");
+    }
+
+    #[test]
+    fn a_snapshot_is_named_in_chinese_during_a_copy_and_without_a_time() {
+        for (source_time_ms, mid_sync) in [(Some(0), false), (Some(0), true), (None, false), (None, true)] {
+            let point =
+                ImagePoint { image: "1/2".into(), newest_complete: None, snapshot: Some(4), source_time_ms, mid_sync };
+
+            let shown = told(&data_words(&point), Language::Chinese);
+
+            assert!(!shown.contains(|letter: char| letter.is_ascii_lowercase()), "{shown}");
+        }
     }
 
     #[test]
