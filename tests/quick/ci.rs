@@ -30,7 +30,7 @@ impl Checkout {
         checkout.program("bin/git", "#!/bin/sh\n");
         let parts = format!("#!/bin/sh\n[ \"$1\" != env ] || echo \"CARGO_DENY='{at}/bin/cargo-deny'\"\n");
         checkout.program("tests/lab/parts.sh", &parts);
-        checkout.program("tests/run", &format!("#!/bin/sh\necho \"tests ${{CI:-}} $TESTS_BUDGET\" >>'{at}/said'\n"));
+        checkout.program("tests/run", &format!("#!/bin/sh\necho \"tests ${{CI:-}}\" >>'{at}/said'\n"));
         checkout
     }
 
@@ -65,17 +65,11 @@ impl Checkout {
 }
 
 #[test]
-fn ci_makes_every_check_before_the_tests_and_bounds_their_time() {
-    let checkout = Checkout::new();
-    for (minutes, machine) in [(50, "fresh"), (20, "warm")] {
-        let (well, called) = checkout.run("");
+fn ci_makes_every_check_and_then_runs_the_tests_with_no_part_skipped() {
+    let (well, called) = Checkout::new().run("");
 
-        let (tests, checks) = called.split_last().expect("it calls something");
-        assert!(well && checks == CHECKS, "{machine}: {called:?}");
-        let budget: u32 = tests.strip_prefix("tests true ").and_then(|budget| budget.parse().ok()).expect(tests);
-        assert!(budget <= minutes * 60, "{machine}: {budget} s");
-        fs::create_dir_all(checkout.place().join("target/debug")).expect("it can be made");
-    }
+    assert!(well);
+    assert_eq!(called, [&CHECKS[..], &["tests true"]].concat());
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The steps that switch and prove a route, against common name servers and proxies.
 //!
 //! Each test has its own servers, on free ports, in its own directory; it reads the results as a user would, by `dig`
-//! or `curl`. The settings are those of `docs/routes.md`. `tests/run steps` installs the servers. Start reading at
+//! or `curl`. The settings are those of `docs/routes.md`. `tests/run routes` installs the servers. Start reading at
 //! [`bind`].
 
 mod bind;
