@@ -168,7 +168,7 @@ pairs:                                 # the protected pairs; one daemon guards 
           deployment:                  # scaled to 0 and back
             namespace: rook-ceph       # its namespace
             name: rook-ceph-rbd-mirror-a # its name
-          # command:                   # or by programs; systemctl needs a rule of polkit: docs/by-hand.md
+          # command:                   # or by programs; systemctl needs a rule of polkit: docs/storage.md
           #   stop: [systemctl, stop, --no-block, ceph-rbd-mirror@b]   # exit 0: stopped, now or before, or sure to stop
           #   start: [systemctl, start, ceph-rbd-mirror@b] # exit 0: started
         undo_point: true               # keep a snapshot of the promoted image (default)

@@ -90,7 +90,7 @@ async fn rival(ctx: &Context) -> Option<Proof> {
     let (name, site) = (objects.iter().find(|object| !object.asks_for_primary())?.name(), ctx.standby_site());
     let fault = format!(
         "VolumeReplication {name} at {site} asks for a copy, so csi-addons may demote the image after `rbd` has promoted it: write \
-         storage.volume_replication instead of storage.rbd (docs/by-hand.md)"
+         storage.volume_replication instead of storage.rbd (docs/storage.md)"
     );
     Some(Proof::new("csi-addons", Found::Broken(fault)))
 }

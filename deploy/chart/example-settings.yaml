@@ -1,5 +1,5 @@
 # Settings for understudy in a pod at the standby site. They are those of config/short.yaml, which explains them, and `listen`.
-# Replace names, addresses and images with yours. Relative paths begin at /etc/understudy: docs/install.md has the commands that
+# Replace names, addresses and images with yours. Relative paths begin at /etc/understudy: docs/container.md has the commands that
 # create the Secrets with these files.
 here: sh
 mode: observe

@@ -25,7 +25,7 @@ image: understudy:0.1.0
 imagePullSecrets: []
 
 # Names of Secrets with the files that the settings name. The pod has them where a machine has them, below /etc/understudy, and waits
-# until they exist. docs/install.md has the commands that create them.
+# until they exist. docs/container.md has the commands that create them.
 secrets:
   files: understudy-ceph      # every file beside the settings: kubeconfigs, settings and keyrings of Ceph, nexus-ddrs.yaml
   own: understudy             # the directory secrets/: passwords, tokens, keys

@@ -207,8 +207,8 @@ write_takeovers() {
     "| seconds, median / maximum | A killed | with 100,000 files | A frozen | A cut off | false alarm | drill | switchover |",
     "|---|---|---|---|---|---|---|---|",
     row("runs"; length),
-    row("from the hurt until Nexus is ready at B"; cell(.ready)),
-    row("**from the yes until users upload to B**"; cell(select(.kind != "alarm") | .first)),
+    row("from the outage until Nexus is ready at B"; cell(.ready)),
+    row("**from the approval until users upload to B**"; cell(select(.kind != "alarm") | .first)),
     row("nobody can upload: on the way to B"; cell(.there)), row("on the way back"; cell(.back)),
     (("clone", "start", "check", "recheck", "fence", "release", "verify", "route-0", "route-check", "home", "carry", "hand-over", "discard") as $s
       | row($s; cell(.steps[$s]))),

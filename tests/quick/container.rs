@@ -15,7 +15,7 @@ use understudy_config::{Config, check_settings};
 const CONTAINERFILE: &str = include_str!("../../deploy/Containerfile");
 const MANIFESTS: &str = include_str!("../../deploy/kubernetes/understudy.yaml");
 const CONFIGURATION: &str = include_str!("../../deploy/kubernetes/configuration.yaml");
-const MANUAL: &str = include_str!("../../docs/install.md");
+const MANUAL: &str = include_str!("../../docs/container.md");
 const ENTRY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/container-entry");
 /// It is a keeper, too.
 const KEEPER: &str = env!("CARGO_BIN_EXE_rehearse");

@@ -1,6 +1,8 @@
 //! The documents agree with the code.
 
 use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
 
 use understudy_core::{ClonePolicy, PlanPolicy, RunKind, Step};
 
@@ -92,4 +94,34 @@ fn the_tables_of_steps_are_the_plans() {
             assert_eq!(row[2] == "yes", plan.skippable, "{heading}: {step}");
         }
     }
+}
+
+#[test]
+fn every_link_of_the_manual_leads_to_a_file_and_its_heading() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let folders = [".", "docs", "docs/decisions", "tests"].map(|folder| fs::read_dir(root.join(folder)).unwrap());
+    let files = folders.into_iter().flatten().map(|file| file.unwrap().path());
+    let mut followed = 0;
+
+    for page in files.filter(|file| file.extension().is_some_and(|extension| extension == "md")) {
+        let text = fs::read_to_string(&page).unwrap();
+        let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+        for link in links.filter(|link| !link.contains("://")) {
+            let (file, heading) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
+            let is_there = target.exists() && (heading.is_empty() || anchors(&target).contains(heading));
+            assert!(is_there, "{}: {link}", page.display());
+            followed += 1;
+        }
+    }
+
+    assert!(followed > 50, "only {followed} links were found");
+}
+
+/// The headings of a page, as links name them.
+fn anchors(page: &Path) -> BTreeSet<String> {
+    let text = fs::read_to_string(page).unwrap().to_lowercase();
+    let headings = text.lines().filter_map(|line| line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' '));
+    let kept = |heading: &str| heading.replace(|c: char| !c.is_alphanumeric() && !" -_".contains(c), "");
+    headings.map(|heading| kept(heading).replace(' ', "-")).collect()
 }

@@ -51,7 +51,7 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     ratios.sort_by(f64::total_cmp);
     let [least, median, most] = [0.0, 0.5, 1.0].map(|share| quantile(&ratios, share));
     let cpu = format!(
-        "median of {TURNS} pairs of turns, from {least:.2} to {most:.2}; {} looks each: probes {:.2} s of CPU, bare TcpStream loop {:.2} s",
+        "median of {TURNS} pairs of turns, from {least:.2} to {most:.2}; {} requests each: probes {:.2} s of CPU, bare TcpStream loop {:.2} s",
         TURNS * ROUNDS * TARGETS,
         ours.cpu_s.iter().sum::<f64>(),
         bare.cpu_s.iter().sum::<f64>(),
@@ -65,7 +65,7 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let without_answer = f64::from(u32::try_from(ours.without_answer + bare.without_answer).unwrap_or(u32::MAX));
     let lost = format!("{} of ours, {} of the bare loop's", ours.without_answer, bare.without_answer);
     Ok(vec![
-        Row::at_most("1,000 HTTP targets each second, looks without an answer", without_answer, 0.0, "looks", lost),
+        Row::at_most("1,000 HTTP targets each second, probes without an answer", without_answer, 0.0, "probes", lost),
         Row::at_most("1,000 HTTP targets each second, CPU", median, CPU_BAR, "× bare loop", cpu),
         Row::at_most("1,000 HTTP targets each second, lateness p99", p99, LATE_BAR_MS, "ms", late),
     ])

@@ -57,7 +57,7 @@ async fn idle(what: &'static str, pairs: usize, bar: f64) -> anyhow::Result<Vec<
     if pairs == MANY {
         let [started, all_up] = [told.first(), told.last()].map(|entry| entry.map_or(0, since_start));
         let seconds = |ms| Duration::from_millis(ms).as_secs_f64();
-        let note = format!("the last pair was Up after {:.1} s; by theory two looks 5 s apart", seconds(all_up));
+        let note = format!("the last pair was Up after {:.1} s; in theory two probes 5 s apart", seconds(all_up));
         rows.push(Row::at_most("start with 1,000 pairs, to its record", seconds(started), START_BAR_S, "s", note));
     }
     Ok(rows)

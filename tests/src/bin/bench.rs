@@ -65,7 +65,7 @@ fn main() -> ExitCode {
             Err(error) => eprintln!("bench: failed to print: {error}"),
         }
     } else {
-        println!("| what | figure | bar | | how |\n|---|---|---|---|---|");
+        println!("| what | figure | limit | | how |\n|---|---|---|---|---|");
         rows.iter().for_each(|row| println!("{row}"));
     }
     let missed = rows.iter().filter(|row| !row.is_met()).count();
