@@ -27,10 +27,10 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use arguments::{Arguments, Command, Notify, Place};
+use arguments::{Arguments, Command, Journal, Notify, Place};
 use clap::{CommandFactory, Parser};
 use outcome::{Exit, Failure, Outcome, print_json};
-use understudy_actions::{images_in_use, promote_keeper};
+use understudy_actions::promote_keeper;
 use understudy_config::{Config, Loaded, Severity};
 use understudy_core::{Purpose, millis};
 use understudy_scenario::forecast::forecast;
@@ -86,44 +86,53 @@ fn obey(arguments: Arguments, watcher: Watcher) -> Outcome {
     let place = arguments.place;
     place.here.iter().for_each(|site| understudy_config::run_at(site));
     match arguments.command {
-        Command::Run => run::daemon(&place.config, load(&place.config)?, watcher),
-        Command::Witness => run::witness(&place.config, load(&place.config)?, watcher),
+        Command::Run => run::start(&place.config, load(&place.config)?, watcher, run::As::Daemon),
+        Command::Witness => run::start(&place.config, load(&place.config)?, watcher, run::As::Witness),
         Command::Init(wanted) => talk(init::init(*wanted)),
-        Command::Capture(wanted) => {
+        Command::Capture { pair, dry_run, list } => {
             let loaded = load(&place.config)?;
-            let socket = place.socket.clone().unwrap_or_else(|| loaded.config.state.file.join(SOCKET));
-            talk(capture::capture(loaded, &wanted, &socket))
+            let socket = place.socket.unwrap_or_else(|| loaded.config.state.file.join(SOCKET));
+            talk(capture::capture(loaded, &socket, pair.as_deref(), dry_run, list))
         }
-        Command::Check(check) if check.explain => {
-            say(&load(check.file.as_deref().unwrap_or(&place.config))?.effective());
+        Command::Check { file, explain: true, .. } => {
+            say(&load(&file.unwrap_or(place.config))?.effective());
             Ok(Exit::Done)
         }
-        Command::Check(check) => lint(check.file.as_deref().unwrap_or(&place.config), check.json),
-        Command::Preflight(wanted) => {
+        Command::Check { file, json, explain: false } => lint(&file.unwrap_or(place.config), json),
+        Command::Preflight { pair, json } => {
             let mut loaded = load(&place.config)?;
-            let followed = images_in_use::follow(&mut loaded.config);
-            followed.context("failed to read which images the pairs use: run this as the daemon's user")?;
-            talk(preflight::preflight(&loaded, &wanted))
+            preflight::follow_images(&mut loaded)?;
+            talk(preflight::preflight(&loaded, pair.as_deref(), json))
         }
         Command::Notify(Notify::Test { pair }) => talk(notify::test(&load(&place.config)?, pair.as_deref())),
-        Command::Schema(wanted) if wanted.scenario => print_json(&understudy_scenario::schema()),
-        Command::Schema(_) => print_json(&understudy_config::schema()),
-        Command::Test(wanted) => test::test(&wanted),
-        Command::Replay(wanted) => {
-            let path = wanted.path.clone().map_or_else(|| state_directory(&place), Ok)?;
-            let rules = wanted.policy.as_deref().map(load).transpose()?.map(|loaded| loaded.policy());
-            replay::replay(&path, rules.as_ref(), &wanted)
+        Command::Schema { scenario: true } => print_json(&understudy_scenario::schema()),
+        Command::Schema { scenario: false } => print_json(&understudy_config::schema()),
+        Command::Test { files, json, show } => test::test(&files, json, show),
+        Command::Replay { path, policy, pair, json } => {
+            let path = directory(path, &place)?;
+            let rules = policy.as_deref().map(load).transpose()?.map(|loaded| loaded.policy());
+            replay::replay(&path, rules.as_ref(), pair.as_deref(), json)
         }
-        Command::Completions(wanted) => {
-            clap_complete::generate(wanted.shell, &mut Arguments::command(), "understudy", &mut std::io::stdout());
+        Command::Completions { shell } => {
+            clap_complete::generate(shell, &mut Arguments::command(), "understudy", &mut std::io::stdout());
             Ok(Exit::Done)
         }
-        Command::Status(wanted) => talk(status::status(&socket(&place)?, &wanted)),
-        Command::Why(wanted) => talk(status::why(&socket(&place)?, &wanted)),
+        Command::Status { pair, watch: true, .. } => talk(status::watch(&socket(&place)?, pair.as_deref())),
+        Command::Status { pair, json, exit_code, watch: false } => {
+            talk(status::status(&socket(&place)?, pair.as_deref(), json, exit_code))
+        }
+        Command::Why { pair, json } => talk(status::why(&socket(&place)?, &pair, json)),
         Command::Order(order) => talk(orders::give(&socket(&place)?, order)),
-        Command::History(wanted) => records::history(&state_directory(&place)?, &wanted),
-        Command::Report(wanted) => records::report(&state_directory(&place)?, &wanted),
-        Command::Journal(wanted) => records::journal(|| state_directory(&place), &wanted),
+        Command::History { pair, json } => records::history(&directory(None, &place)?, pair.as_deref(), json),
+        Command::Report { run, html, json } => {
+            records::report(&directory(None, &place)?, run.map(Into::into), html.as_deref(), json)
+        }
+        Command::Journal(Journal::Verify { directory: named, json }) => {
+            records::verify(&directory(named, &place)?, json)
+        }
+        Command::Journal(Journal::Show { directory: named, after, pair, json }) => {
+            records::show(&directory(named, &place)?, after, pair.as_deref(), json)
+        }
     }
 }
 
@@ -137,12 +146,13 @@ fn talk(conversation: impl Future<Output = Outcome>) -> Outcome {
 fn socket(place: &Place) -> Result<PathBuf, Failure> {
     match &place.socket {
         Some(socket) => Ok(socket.clone()),
-        None => Ok(state_directory(place)?.join(SOCKET)),
+        None => Ok(directory(None, place)?.join(SOCKET)),
     }
 }
 
-fn state_directory(place: &Place) -> Result<PathBuf, Failure> {
-    Ok(load(&place.config)?.config.state.file)
+/// The state directory: the one that the command names, or else the configured one.
+fn directory(named: Option<PathBuf>, place: &Place) -> Result<PathBuf, Failure> {
+    named.map_or_else(|| Ok(load(&place.config)?.config.state.file), Ok)
 }
 
 fn load(path: &Path) -> Result<Loaded, Failure> {

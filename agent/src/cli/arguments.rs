@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
-use understudy_core::{RequestId, RunId};
 
 mod init;
 mod orders;
@@ -88,12 +87,30 @@ pub enum Command {
     #[command(
         after_help = "Examples:\n  understudy capture nexus-ddrs\n  understudy capture nexus-ddrs --dry-run    only show what has changed; exit code 5 if something has\n  understudy capture nexus-ddrs --list       the stored versions, and which are proven"
     )]
-    Capture(Capture),
+    Capture {
+        /// Only this pair.
+        pair: Option<String>,
+        /// Write nothing.
+        #[arg(long)]
+        dry_run: bool,
+        /// List the stored versions with their age, whether they are proven, and what has changed.
+        #[arg(long, conflicts_with = "dry_run")]
+        list: bool,
+    },
     /// Check a configuration file, and show how to fix each mistake.
     #[command(
         after_help = "Examples:\n  understudy check understudy.yaml && systemctl reload understudy\n  understudy check understudy.yaml --explain --here gz\n\nExit code 2 if there is an error, 0 if there are only warnings."
     )]
-    Check(Check),
+    Check {
+        /// The file to check [default: that of --config].
+        file: Option<PathBuf>,
+        /// Print the findings as JSON.
+        #[arg(long)]
+        json: bool,
+        /// Print all settings that are in force instead, as YAML with the origin of each value.
+        #[arg(long, conflicts_with = "json")]
+        explain: bool,
+    },
     /// Try everything that a failover needs, and show how to fix what it would stop at.
     ///
     /// Nothing is changed: the API server judges each object without storing it, Nexus is only read, and the DNS server is told to
@@ -101,7 +118,13 @@ pub enum Command {
     #[command(
         after_help = "Example:\n  understudy preflight nexus-ddrs\n\nExit code 5 if something is broken. It also works while the daemon is down."
     )]
-    Preflight(Preflight),
+    Preflight {
+        /// Only this pair.
+        pair: Option<String>,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
     /// Test the receivers of pages and questions.
     #[command(subcommand)]
     Notify(Notify),
@@ -109,22 +132,57 @@ pub enum Command {
     #[command(
         after_help = "Examples:\n  understudy status --watch\n  understudy status nexus-ddrs --json\n  understudy status --exit-code || page-someone"
     )]
-    Status(Status),
+    Status {
+        /// Only this pair.
+        pair: Option<String>,
+        /// Update the display until Ctrl-C.
+        #[arg(long, short, conflicts_with_all = ["json", "exit_code"])]
+        watch: bool,
+        /// Print JSON, as the API returns it.
+        #[arg(long)]
+        json: bool,
+        /// Exit with 5 if an operator should look: a pair is not Up, a question is open, a step is stuck, a self-check fails.
+        #[arg(long)]
+        exit_code: bool,
+    },
     /// Show why there is no failover now, and what is still needed before one.
     #[command(after_help = "Example:\n  understudy why nexus-ddrs")]
-    Why(Why),
+    Why {
+        /// The pair.
+        pair: String,
+        /// Print JSON, as the API returns it.
+        #[arg(long)]
+        json: bool,
+    },
     #[command(flatten)]
     Order(Order),
     /// List all failovers and all questions with their answers.
     #[command(
         after_help = "Example:\n  understudy history --pair nexus-ddrs\n\nIt also works while the daemon is down."
     )]
-    History(History),
+    History {
+        /// Only this pair.
+        #[arg(long)]
+        pair: Option<String>,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
     /// Show the report of a failover: timeline, durations, possible loss, approvals.
     #[command(
         after_help = "Examples:\n  understudy report                 the last run\n  understudy report nexus-ddrs-7 --json\n\nExit code: 0 it succeeded, 1 it failed, 5 it is not over. It also works while the daemon is down."
     )]
-    Report(Report),
+    Report {
+        /// The run, as shown by `history` [default: the last one].
+        run: Option<String>,
+        /// Print one HTML file to forward or print, in English or with `--html=zh` in Chinese.
+        #[arg(long, value_name = "LANGUAGE", value_parser = ["en", "zh"], conflicts_with = "json")]
+        #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "en")]
+        html: Option<String>,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
     /// Verify or print the journal.
     #[command(subcommand)]
     Journal(Journal),
@@ -135,7 +193,17 @@ pub enum Command {
     /// A scenario file lists what probes and witnesses see over time, and what you expect: verdicts, questions, failovers,
     /// pages. Days are simulated in a moment, by the code that decides in the daemon. See docs/scenarios.md.
     #[command(after_help = SCENARIOS)]
-    Test(Test),
+    Test {
+        /// Scenario files, or directories of them.
+        #[arg(required = true, value_name = "SCENARIO")]
+        files: Vec<PathBuf>,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+        /// Show the chart of every scenario, not only of those that fail.
+        #[arg(long, conflicts_with = "json")]
+        show: bool,
+    },
     /// Replay recorded events with other settings or another version.
     ///
     /// The daemon records all readings and orders in its state directory. Replay weeks of them before an upgrade, or to see
@@ -143,15 +211,34 @@ pub enum Command {
     #[command(
         after_help = "Examples:\n  understudy replay                               with the recorded settings\n  understudy replay --policy other.yaml           with the settings in other.yaml\n  understudy replay /var/lib/understudy           recordings in another directory\n\nExit codes:\n  0  no difference\n  1  some decisions differ: - was decided then, + would be decided now\n  2  there is no recording, or it can not be read"
     )]
-    Replay(Replay),
+    Replay {
+        /// A state directory or one recording file [default: the configured state directory].
+        path: Option<PathBuf>,
+        /// A configuration file to try instead of the recorded settings.
+        #[arg(long, value_name = "FILE")]
+        policy: Option<PathBuf>,
+        /// Only this pair.
+        #[arg(long)]
+        pair: Option<String>,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
     /// Print the JSON Schema of the configuration, for your editor.
     #[command(
         after_help = "Examples:\n  understudy schema > understudy.schema.json\n  understudy schema --scenario > scenario.schema.json"
     )]
-    Schema(Schema),
+    Schema {
+        /// The schema of scenario files instead.
+        #[arg(long)]
+        scenario: bool,
+    },
     /// Print tab completions for your shell.
     #[command(after_help = "Example:\n  understudy completions bash > /etc/bash_completion.d/understudy")]
-    Completions(Completions),
+    Completions {
+        /// The shell.
+        shell: Shell,
+    },
 }
 
 const SCENARIOS: &str = "\
@@ -173,53 +260,6 @@ Exit codes:
   1  something is not: the chart shows when
   2  a mistake in a file: the message names the line and the fix";
 
-#[derive(Debug, Args)]
-pub struct Test {
-    /// Scenario files, or directories of them.
-    #[arg(required = true, value_name = "SCENARIO")]
-    pub files: Vec<PathBuf>,
-    /// Print JSON.
-    #[arg(long)]
-    pub json: bool,
-    /// Show the chart of every scenario, not only of those that fail.
-    #[arg(long, conflicts_with = "json")]
-    pub show: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct Replay {
-    /// A state directory or one recording file [default: the configured state directory].
-    pub path: Option<PathBuf>,
-    /// A configuration file to try instead of the recorded settings.
-    #[arg(long, value_name = "FILE")]
-    pub policy: Option<PathBuf>,
-    /// Only this pair.
-    #[arg(long)]
-    pub pair: Option<String>,
-    /// Print JSON.
-    #[arg(long)]
-    pub json: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct Schema {
-    /// The schema of scenario files instead.
-    #[arg(long)]
-    pub scenario: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct Check {
-    /// The file to check [default: that of --config].
-    pub file: Option<PathBuf>,
-    /// Print the findings as JSON.
-    #[arg(long)]
-    pub json: bool,
-    /// Print all settings that are in force instead, as YAML with the origin of each value.
-    #[arg(long, conflicts_with = "json")]
-    pub explain: bool,
-}
-
 #[derive(Debug, Subcommand)]
 pub enum Notify {
     /// Send a test message to every receiver, and show what each answers.
@@ -230,129 +270,34 @@ pub enum Notify {
     },
 }
 
-#[derive(Debug, Args)]
-pub struct Capture {
-    /// Only this pair.
-    pub pair: Option<String>,
-    /// Write nothing.
-    #[arg(long)]
-    pub dry_run: bool,
-    /// List the stored versions with their age, whether they are proven, and what has changed.
-    #[arg(long, conflicts_with = "dry_run")]
-    pub list: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct Preflight {
-    /// Only this pair.
-    pub pair: Option<String>,
-    /// Print JSON.
-    #[arg(long)]
-    pub json: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct Status {
-    /// Only this pair.
-    pub pair: Option<String>,
-    /// Update the display until Ctrl-C.
-    #[arg(long, short, conflicts_with_all = ["json", "exit_code"])]
-    pub watch: bool,
-    /// Print JSON, as the API returns it.
-    #[arg(long)]
-    pub json: bool,
-    /// Exit with 5 if an operator should look: a pair is not Up, a question is open, a step is stuck, a self-check fails.
-    #[arg(long)]
-    pub exit_code: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct Why {
-    /// The pair.
-    pub pair: String,
-    /// Print JSON, as the API returns it.
-    #[arg(long)]
-    pub json: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct History {
-    /// Only this pair.
-    #[arg(long)]
-    pub pair: Option<String>,
-    /// Print JSON.
-    #[arg(long)]
-    pub json: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct Report {
-    /// The run, as shown by `history` [default: the last one].
-    pub run: Option<String>,
-    /// Print one HTML file to forward or print, in English or with `--html=zh` in Chinese.
-    #[arg(long, value_name = "LANGUAGE", value_parser = ["en", "zh"], conflicts_with = "json")]
-    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "en")]
-    pub html: Option<String>,
-    /// Print JSON.
-    #[arg(long)]
-    pub json: bool,
-}
-
 #[derive(Debug, Subcommand)]
 pub enum Journal {
     /// Check that the journal is complete and unchanged, and that every decision in it followed the safety rules.
     #[command(
         after_help = "Examples:\n  understudy journal verify\n  understudy journal verify /var/lib/understudy --json\n\nExit code 1 if the journal is damaged or a rule was broken."
     )]
-    Verify(Verify),
+    Verify {
+        /// The state directory [default: the configured one].
+        directory: Option<PathBuf>,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
     /// Print the records of the journal.
     #[command(
         after_help = "Examples:\n  understudy journal show --pair nexus-ddrs\n  understudy journal show --after 1200 --json | jq .record"
     )]
-    Show(Show),
-}
-
-#[derive(Debug, Args)]
-pub struct Verify {
-    /// The state directory [default: the configured one].
-    pub directory: Option<PathBuf>,
-    /// Print JSON.
-    #[arg(long)]
-    pub json: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct Show {
-    /// The state directory [default: the configured one].
-    pub directory: Option<PathBuf>,
-    /// Only records after this number.
-    #[arg(long, default_value_t = 0)]
-    pub after: u64,
-    /// Only records of this pair.
-    #[arg(long)]
-    pub pair: Option<String>,
-    /// Print each record as one line of JSON, with all its fields.
-    #[arg(long)]
-    pub json: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct Completions {
-    /// The shell.
-    pub shell: Shell,
-}
-
-/// A run's name `PAIR-NUMBER`, and the pair in it.
-pub fn run_and_pair(run: &str) -> Option<(RunId, &str)> {
-    pair_in(run).map(|pair| (RunId::from(run), pair))
-}
-
-/// A question's name `PAIR-NUMBER`, and the pair in it.
-pub fn request_and_pair(request: &str) -> Option<(RequestId, &str)> {
-    pair_in(request).map(|pair| (RequestId::from(request), pair))
-}
-
-fn pair_in(name: &str) -> Option<&str> {
-    let (pair, number) = name.rsplit_once('-')?;
-    (!pair.is_empty() && !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit())).then_some(pair)
+    Show {
+        /// The state directory [default: the configured one].
+        directory: Option<PathBuf>,
+        /// Only records after this number.
+        #[arg(long, default_value_t = 0)]
+        after: u64,
+        /// Only records of this pair.
+        #[arg(long)]
+        pair: Option<String>,
+        /// Print each record as one line of JSON, with all its fields.
+        #[arg(long)]
+        json: bool,
+    },
 }

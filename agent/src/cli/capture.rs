@@ -6,36 +6,31 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::Context as _;
 use jiff::Timestamp;
 use understudy_actions::capture::{changes, renew};
 use understudy_actions::exports::{self, Account, Trial, Version, may_read, versions};
-use understudy_actions::images_in_use;
 use understudy_actions::{Context, proofs};
 use understudy_config::{Loaded, Pair};
 use understudy_core::{Role, SiteNames, millis};
 use understudy_words::text::{Page, duration, say};
 
-use super::arguments::Capture;
 use super::client;
 use super::outcome::{Exit, Failure, Outcome};
-use super::preflight::chosen;
-use crate::bodies::Status;
+use super::preflight::{chosen, follow_images};
 use crate::exported::{named, shown};
 use crate::guard::Clients;
 
 /// Shows what has changed at the active site since the export, and stores it unless that is not wanted.
-pub async fn capture(mut loaded: Loaded, wanted: &Capture, socket: &Path) -> Outcome {
+pub async fn capture(mut loaded: Loaded, socket: &Path, pair: Option<&str>, dry_run: bool, lists: bool) -> Outcome {
     let captures = |pair: &Pair| pair.restore.as_ref().is_some_and(|restore| restore.capture.is_some());
     if loaded.config.pairs.iter().any(captures) {
-        let followed = images_in_use::follow(&mut loaded.config);
-        followed.context("failed to read which images the pairs use: run this as the daemon's user")?;
+        follow_images(&mut loaded)?;
         may_read(&loaded.config.state.file).map_err(|fault| Failure::new(Exit::Failed, fault))?;
     }
     let (config, policy) = (&loaded.config, loaded.policy());
-    let pairs = chosen(config, wanted.pair.as_deref())?;
+    let pairs = chosen(config, pair)?;
     let mut page = Page::default();
-    if wanted.list {
+    if lists {
         pairs.iter().for_each(|(_, pair)| list(&mut page, pair, &config.state.file));
         say(&page);
         return Ok(Exit::Done);
@@ -49,9 +44,9 @@ pub async fn capture(mut loaded: Loaded, wanted: &Capture, socket: &Path) -> Out
         let ended = if captures(pair) {
             let ctx = context_of(pair, &policy.pairs[n].sites, &clients, &config.state.file);
             stands_by(socket, &pair.name).await?;
-            one_round(&mut page, &ctx, wanted.dry_run).await?
+            one_round(&mut page, &ctx, dry_run).await?
         } else {
-            of_files(&mut page, pair, active, wanted.dry_run).await?
+            of_files(&mut page, pair, active, dry_run).await?
         };
         exit = if exit == Exit::Done { ended } else { exit };
     }
@@ -81,7 +76,7 @@ fn context_of(pair: &Pair, sites: &SiteNames, clients: &Clients, state: &Path) -
 /// Refuses a round while the service is moved, or runs at this site: the other one is not the one to copy then. Without a daemon
 /// an operator knows that alone.
 async fn stands_by(socket: &Path, pair: &str) -> Result<(), Failure> {
-    let status: Status = match client::get(socket, "/v1/status").await {
+    let status = match client::status(socket).await {
         Ok(status) => status,
         Err(Failure { exit: Exit::Unreachable, .. }) => return Ok(()),
         Err(failure) => return Err(failure),

@@ -16,7 +16,7 @@ use understudy_words::text::one_line;
 
 use super::outcome::{Exit, Failure};
 use super::peer::{self, Stranger};
-use crate::bodies::Ordered;
+use crate::bodies::{Ordered, Status};
 
 /// Longer than the daemon's own limits.
 const PATIENCE: Duration = Duration::from_secs(25);
@@ -54,9 +54,9 @@ struct Answered {
     answer: String,
 }
 
-/// Gets `path`.
-pub async fn get<T: DeserializeOwned>(socket: &Path, path: &str) -> Result<T, Failure> {
-    ask(socket, "GET", path, Vec::new()).await
+/// The daemon's state.
+pub async fn status(socket: &Path) -> Result<Status, Failure> {
+    ask(socket, "GET", "/v1/status", Vec::new()).await
 }
 
 /// Gives an order and returns the answer.
@@ -143,7 +143,7 @@ mod tests {
             return;
         }
 
-        let refused = get::<serde_json::Value>(&socket, "/v1/status").await.unwrap_err();
+        let refused = status(&socket).await.unwrap_err();
 
         assert_eq!(refused.exit, Exit::Unreachable);
         let message = refused.error.to_string();

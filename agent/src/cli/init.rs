@@ -8,9 +8,9 @@ use understudy_config::Config;
 use understudy_setup::account::Login;
 use understudy_setup::ask::Person;
 use understudy_setup::{Access, Wanted, set_up};
-use understudy_words::text::{Page, say};
+use understudy_words::text::say_line;
 
-use super::arguments::{Init, Of, Preflight};
+use super::arguments::{Init, Of};
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::preflight;
 
@@ -28,7 +28,7 @@ pub async fn init(wanted: Init) -> Outcome {
         return Ok(Exit::NotWell);
     }
     let loaded = Config::load(&made.settings).map_err(|error| Failure::new(Exit::Usage, error))?;
-    let exit = preflight(&loaded, &Preflight { pair: None, json: false }).await?;
+    let exit = preflight(&loaded, None, false).await?;
     line(&format!(
         "\nNext, at {standby}: copy {}/{standby} to /etc/understudy, let the daemon's group read it, and start the daemon:\n  \
          sudo cp -a {0}/{standby}/. /etc/understudy && sudo chgrp -R understudy /etc/understudy && sudo systemctl enable --now understudy",
@@ -38,9 +38,7 @@ pub async fn init(wanted: Init) -> Outcome {
 }
 
 fn line(text: &str) {
-    let mut page = Page::default();
-    text.split('\n').for_each(|one| page.line(one));
-    say(&page);
+    text.split('\n').for_each(say_line);
 }
 
 /// What the arguments say, and what somebody answers where they are silent.

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use understudy_words::text::say_json;
+use understudy_words::text::{say, say_json};
 
 /// What the exit code says; also in `understudy --help`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,6 +52,15 @@ impl From<anyhow::Error> for Failure {
 }
 
 pub type Outcome = Result<Exit, Failure>;
+
+/// Prints `value` as JSON if that is wanted, or else as its `text`.
+pub fn print<T: serde::Serialize>(json: bool, value: &T, text: impl FnOnce(&T) -> String) -> Outcome {
+    if json {
+        return print_json(value);
+    }
+    say(&text(value));
+    Ok(Exit::Done)
+}
 
 /// Prints `value` for a program to read.
 pub fn print_json(value: &impl serde::Serialize) -> Outcome {

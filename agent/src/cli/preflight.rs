@@ -2,30 +2,30 @@
 
 use std::sync::Arc;
 
-use understudy_actions::Context;
+use anyhow::Context as _;
 use understudy_actions::exports::{in_use, may_read};
 use understudy_actions::proofs::{self, Found, Proof};
+use understudy_actions::{Context, images_in_use};
 use understudy_config::{Config, Key, Loaded, Pair, Severity};
 use understudy_core::{Purpose, SiteNames};
 use understudy_words::text::{Page, say};
 
-use super::arguments::Preflight;
 use super::outcome::{Exit, Failure, Outcome, print_json};
 use crate::guard::Clients;
 use crate::readiness::files::flaws;
 
 /// Tries the pairs, prints what came of it, worst first, and fails if something is broken.
-pub async fn preflight(loaded: &Loaded, wanted: &Preflight) -> Outcome {
+pub async fn preflight(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
     let (config, policy) = (&loaded.config, loaded.policy());
     may_read(&config.state.file).map_err(|fault| Failure::new(Exit::Failed, fault))?;
-    let pairs = chosen(config, wanted.pair.as_deref())?;
+    let pairs = chosen(config, pair)?;
     let (clients, unusable) = match Clients::of(&config.clusters).await {
         Ok(clients) => (clients, None),
         Err(error) => (Clients { primary: None, standby: None }, Some(format!("{error:#}"))),
     };
     let mut all = Vec::new();
     for (n, pair) in pairs {
-        if !wanted.json {
+        if !json {
             let what = if pair.purpose() == Purpose::Watch { "who is told" } else { "what a failover needs" };
             eprintln!("{}: trying {what}; nothing is changed", pair.name);
         }
@@ -34,13 +34,19 @@ pub async fn preflight(loaded: &Loaded, wanted: &Preflight) -> Outcome {
         all.push((pair, proofs));
     }
     let is_broken = all.iter().flat_map(|(_, proofs)| proofs).any(|proof| matches!(proof.found, Found::Broken(_)));
-    if wanted.json {
+    if json {
         let pairs = all.into_iter().map(|(pair, proofs)| serde_json::json!({ "pair": pair.name, "proofs": proofs }));
         print_json(&pairs.collect::<Vec<_>>())?;
     } else {
         all.iter().for_each(|(pair, proofs)| say(&page(&pair.name, proofs)));
     }
     Ok(if is_broken { Exit::NotWell } else { Exit::Done })
+}
+
+/// Gives the pairs the images that they have got by `understudy reprotect`.
+pub(super) fn follow_images(loaded: &mut Loaded) -> anyhow::Result<()> {
+    let followed = images_in_use::follow(&mut loaded.config);
+    followed.context("failed to read which images the pairs use: run this as the daemon's user")
 }
 
 /// The pair of this name, or all, with their places.

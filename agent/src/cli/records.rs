@@ -1,17 +1,16 @@
 //! `history`, `report` and `journal`: what the journal's files hold, also while the daemon is down.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use serde_json::json;
 use understudy_checker::{Counts, Seen, Violation, check};
-use understudy_core::{Record, RunId};
+use understudy_core::{PairName, Record, RunId};
 use understudy_words::sites::Sites;
 use understudy_words::tell::sentence;
-use understudy_words::text::{Page, date_time, say, say_json};
+use understudy_words::text::{Page, date_time, say, say_json, say_line};
 
-use super::arguments::{History, Journal, Report, Show, Verify};
-use super::outcome::{Exit, Failure, Outcome, print_json};
+use super::outcome::{Exit, Failure, Outcome, print, print_json};
 use crate::journal::{self, Entry, JournalError};
 use crate::page::{Language, report_file};
 use crate::recording::compare;
@@ -21,31 +20,22 @@ use crate::report::Outcome as RunOutcome;
 const LEAD: usize = 10;
 
 /// `history`.
-pub fn history(directory: &Path, wanted: &History) -> Outcome {
+pub fn history(directory: &Path, pair: Option<&str>, json: bool) -> Outcome {
     let decisions = read_some(directory, crate::history::tells)?;
-    let events = crate::history::history(&decisions, wanted.pair.as_deref());
-    if wanted.json {
-        return print_json(&events);
-    }
-    say(&crate::history::to_text(&events));
-    Ok(Exit::Done)
+    print(json, &crate::history::history(&decisions, pair), |events| crate::history::to_text(events))
 }
 
-/// `report`.
-pub fn report(directory: &Path, wanted: &Report) -> Outcome {
-    let run = wanted.run.as_deref().map(RunId::from);
+/// `report`; as a page if `html` names its language.
+pub fn report(directory: &Path, run: Option<RunId>, html: Option<&str>, json: bool) -> Outcome {
     let unknown = || match &run {
         Some(run) => Failure::usage(format!("the journal has no run {run}: `understudy history` lists all of them")),
         None => Failure::usage(format!("the journal in {} has no run yet", directory.display())),
     };
     let report = crate::report::read(directory, run.as_ref()).map_err(failed)?.ok_or_else(unknown)?;
-    if wanted.json {
-        print_json(&report)?;
-    } else if wanted.html.is_some() {
-        say(&report_file(&report, Language::of(wanted.html.as_deref(), None)));
-    } else {
-        say(&report.to_text());
-    }
+    print(json, &report, |report| match html {
+        Some(_) => report_file(report, Language::of(html, None)),
+        None => report.to_text(),
+    })?;
     Ok(match report.outcome {
         RunOutcome::Succeeded => Exit::Done,
         RunOutcome::UnderWay => Exit::NotWell,
@@ -53,20 +43,9 @@ pub fn report(directory: &Path, wanted: &Report) -> Outcome {
     })
 }
 
-/// `journal verify` and `journal show`. `default` names the directory where the command does not.
-pub fn journal(default: impl Fn() -> Result<PathBuf, Failure>, wanted: &Journal) -> Outcome {
-    let named = match wanted {
-        Journal::Verify(Verify { directory, .. }) | Journal::Show(Show { directory, .. }) => directory.clone(),
-    };
-    let directory = named.map_or_else(default, Ok)?;
-    match wanted {
-        Journal::Verify(wanted) => verified(&directory, wanted.json),
-        Journal::Show(wanted) => shown(&directory, wanted),
-    }
-}
-
-fn verified(directory: &Path, as_json: bool) -> Outcome {
-    let entries = match read(directory) {
+/// `journal verify`.
+pub fn verify(directory: &Path, as_json: bool) -> Outcome {
+    let entries = match read_some(directory, |_| true) {
         Err(Failure { exit: Exit::Failed, error }) if as_json => {
             print_json(&json!({ "sound": false, "chain": error.to_string() }))?;
             return Ok(Exit::Failed);
@@ -100,10 +79,8 @@ fn verified(directory: &Path, as_json: bool) -> Outcome {
             say(&format!("how often each rule of docs/safety.md was checked: {}\n", judged.join(", ")));
         }
         Err(violation) => {
-            let mut page = Page::default();
-            page.line(format!("NOT SOUND: {violation}"));
-            page.add(&lead);
-            say(&page);
+            say_line(&format!("NOT SOUND: {violation}"));
+            say(&lead);
         }
     }
     Ok(exit)
@@ -132,23 +109,19 @@ fn in_words(entry: &Entry, sites: &Sites) -> String {
     format!("{:>6}  {}  {pair}  {what}", entry.seq, date_time(entry.at.wall_ms))
 }
 
-fn shown(directory: &Path, wanted: &Show) -> Outcome {
-    let of_pair = |entry: &Entry| {
-        wanted.pair.as_ref().is_none_or(|pair| entry.record.pair().is_some_and(|named| named.as_str() == pair))
-    };
+/// `journal show`.
+pub fn show(directory: &Path, after: u64, pair: Option<&str>, json: bool) -> Outcome {
     let mut sites = Sites::default();
-    for entry in read(directory)? {
+    for entry in read_some(directory, |_| true)? {
         sites.learn(&entry.record);
-        if entry.seq <= wanted.after || !of_pair(&entry) {
+        if entry.seq <= after || pair.is_some() && entry.record.pair().map(PairName::as_str) != pair {
             continue;
         }
-        if wanted.json {
+        if json {
             say_json(&serde_json::to_string(&entry).map_err(anyhow::Error::from)?);
-            continue;
+        } else {
+            say_line(&in_words(&entry, &sites));
         }
-        let mut page = Page::default();
-        page.line(in_words(&entry, &sites));
-        say(&page);
     }
     Ok(Exit::Done)
 }
@@ -176,10 +149,6 @@ fn bookkeeping(record: &Record) -> String {
         Record::Recording { segment, .. } => format!("recording {segment} is complete"),
         other => format!("{other:?}"),
     }
-}
-
-fn read(directory: &Path) -> Result<Vec<Entry>, Failure> {
-    read_some(directory, |_| true)
 }
 
 /// The entries whose record `keep` accepts.

@@ -3,31 +3,23 @@
 use std::path::Path;
 
 use understudy_core::Policy;
-use understudy_words::text::{Page, date_time, say};
+use understudy_words::text::{Page, date_time};
 
-use super::arguments::Replay;
-use super::outcome::{Exit, Failure, Outcome, print_json};
-use crate::replay::{ReplayError, Replayed, Side, replay as play};
+use super::outcome::{Exit, Failure, Outcome, print};
+use crate::replay::{Replayed, Side, replay as play};
 
 /// How many differences are listed; `--json` prints all of them.
 const SHOWN: usize = 200;
 
 /// `replay` of what lies at `path`, under `rules` instead of those of then.
-pub fn replay(path: &Path, rules: Option<&Policy>, wanted: &Replay) -> Outcome {
-    let mut replayed = play(path, rules).map_err(failed)?;
-    if let Some(pair) = &wanted.pair {
-        replayed.differences.retain(|difference| difference.pair.as_deref() == Some(pair));
-    }
-    let same = replayed.differences.is_empty();
-    if wanted.json {
-        print_json(&replayed)?;
-    } else {
-        say(&in_words(&replayed));
-    }
-    Ok(if same { Exit::Done } else { Exit::Failed })
+pub fn replay(path: &Path, rules: Option<&Policy>, pair: Option<&str>, json: bool) -> Outcome {
+    let mut replayed = play(path, rules).map_err(|error| Failure::new(Exit::Usage, error))?;
+    replayed.differences.retain(|difference| pair.is_none() || difference.pair.as_deref() == pair);
+    print(json, &replayed, in_words)?;
+    Ok(if replayed.differences.is_empty() { Exit::Done } else { Exit::Failed })
 }
 
-fn in_words(replayed: &Replayed) -> Page {
+fn in_words(replayed: &Replayed) -> String {
     let Replayed { recordings, events, decisions, differences } = replayed;
     let mut page = Page::default();
     for difference in differences.iter().take(SHOWN) {
@@ -43,9 +35,5 @@ fn in_words(replayed: &Replayed) -> Page {
         n => format!("{n} differences (- decided then, + decided now)"),
     };
     page.line(format!("{recordings} recordings, {events} events, {decisions} recorded decisions: {found}"));
-    page
-}
-
-fn failed(error: ReplayError) -> Failure {
-    Failure::new(Exit::Usage, error)
+    page.into()
 }

@@ -1,6 +1,6 @@
 //! Puts the daemon together and runs it: settings, telemetry, loop, API, signals; then waits, and stops all of it.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,24 +22,15 @@ use crate::{check, notify_systemd, settings, telemetry};
 /// How long tasks are waited for that do not stop at once, such as a name that is being resolved.
 const LEFTOVERS: Duration = Duration::from_secs(1);
 
-/// `run`.
-pub fn daemon(path: &Path, written: Loaded, watcher: Watcher) -> Outcome {
-    start(path, written, watcher, As::Daemon)
-}
-
-/// `witness`.
-pub fn witness(path: &Path, written: Loaded, watcher: Watcher) -> Outcome {
-    start(path, written, watcher, As::Witness)
-}
-
+/// What the process runs as.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum As {
+pub enum As {
     Daemon,
     Witness,
 }
 
-/// `written` is checked only once logging works, so that warnings are seen.
-fn start(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outcome {
+/// `run` and `witness`. `written` is checked only once logging works, so that warnings are seen.
+pub fn start(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outcome {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("failed to start")?;
     let outcome = runtime.block_on(async {
         let config = &written.config;
@@ -66,7 +57,7 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outco
     let start = Start {
         loaded: loaded.clone(),
         path: path.to_owned(),
-        program: this_program()?,
+        program: std::env::current_exe().context("failed to find this program's own file")?,
         asks,
         metrics: metrics.clone(),
         watcher,
@@ -89,8 +80,7 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outco
 
     notify_systemd::stopping();
     stop.cancel();
-    let tasks = futures::future::join3(serving, waiting, telling).await;
-    for ended in [tasks.0, tasks.1, tasks.2] {
+    for ended in futures::future::join_all([serving, waiting, telling]).await {
         ended.context("a task of the daemon panicked")?;
     }
     Ok(match ended? {
@@ -137,9 +127,4 @@ fn make_witness(loaded: &mut Loaded) -> Result<(), Failure> {
         pair.restore.iter_mut().for_each(|restore| restore.capture = None);
     }
     Ok(())
-}
-
-/// The file of this program, for the keeper of a promote.
-fn this_program() -> anyhow::Result<PathBuf> {
-    std::env::current_exe().context("failed to find this program's own file")
 }

@@ -7,34 +7,24 @@ use std::time::Duration;
 use understudy_core::{Gate, PairView, Role, StepStatus, Verdict, View};
 use understudy_words::text::{say, say_anew};
 
-use super::arguments::{Status as WantedStatus, Why};
 use super::client;
-use super::outcome::{Exit, Failure, Outcome, print_json};
+use super::outcome::{Exit, Failure, Outcome, print};
 use super::text::{status_text, why_text};
 use crate::bodies::Status;
 
 /// Time between two updates of `--watch`.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// `status`, once or again and again.
-pub async fn status(socket: &Path, wanted: &WantedStatus) -> Outcome {
-    if wanted.watch {
-        return watch(socket, wanted.pair.as_deref()).await;
-    }
-    let status = look(socket, wanted.pair.as_deref()).await?;
-    if wanted.json {
-        print_json(&status)?;
-    } else {
-        say(&status_text(&status));
-    }
-    Ok(if wanted.exit_code && !(all_is_well(&status.view) && status.undelivered.is_empty()) {
-        Exit::NotWell
-    } else {
-        Exit::Done
-    })
+/// `status`.
+pub async fn status(socket: &Path, pair: Option<&str>, json: bool, exit_code: bool) -> Outcome {
+    let status = look(socket, pair).await?;
+    print(json, &status, status_text)?;
+    let is_well = all_is_well(&status.view) && status.undelivered.is_empty();
+    Ok(if exit_code && !is_well { Exit::NotWell } else { Exit::Done })
 }
 
-async fn watch(socket: &Path, pair: Option<&str>) -> Outcome {
+/// `status --watch`.
+pub async fn watch(socket: &Path, pair: Option<&str>) -> Outcome {
     let terminal = std::io::stdout().is_terminal();
     loop {
         // A restart of the daemon does not end the display.
@@ -53,7 +43,7 @@ async fn watch(socket: &Path, pair: Option<&str>) -> Outcome {
 }
 
 async fn look(socket: &Path, pair: Option<&str>) -> Result<Status, Failure> {
-    let mut status: Status = client::get(socket, "/v1/status").await?;
+    let mut status = client::status(socket).await?;
     let Some(wanted) = pair else { return Ok(status) };
     let known: Vec<String> = status.view.pairs.iter().map(|pair| pair.name.clone()).collect();
     status.view.pairs.retain(|pair| pair.name == wanted);
@@ -64,15 +54,8 @@ async fn look(socket: &Path, pair: Option<&str>) -> Result<Status, Failure> {
 }
 
 /// `why`.
-pub async fn why(socket: &Path, wanted: &Why) -> Outcome {
-    // The name is checked before it becomes part of a path.
-    let status = look(socket, Some(&wanted.pair)).await?;
-    let pair = &status.view.pairs[0];
-    if wanted.json {
-        return print_json(pair);
-    }
-    say(&why_text(pair));
-    Ok(Exit::Done)
+pub async fn why(socket: &Path, pair: &str, json: bool) -> Outcome {
+    print(json, &look(socket, Some(pair)).await?.view.pairs[0], why_text)
 }
 
 /// Whether there is nothing to do for an operator.

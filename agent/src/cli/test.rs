@@ -5,24 +5,23 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use serde_json::json;
 use understudy_scenario::{Played, Story, load, picture, play};
-use understudy_words::text::{Page, say};
+use understudy_words::text::{say, say_line};
 
-use super::arguments::Test;
 use super::outcome::{Exit, Failure, Outcome, print_json};
 
 /// `test`.
-pub fn test(wanted: &Test) -> Outcome {
+pub fn test(named: &[PathBuf], json: bool, always_show: bool) -> Outcome {
     let mut stories = Vec::new();
-    for path in files(&wanted.files)? {
+    for path in files(named)? {
         // Every file is read before any is played, so that a mistake shows at once.
         stories.push(load(&path, super::typed::orders_in_words).map_err(|error| Failure::new(Exit::Usage, error))?);
     }
     let played: Vec<(Story, Played)> = stories.into_iter().map(|story| (story.clone(), play(&story))).collect();
     let failed = played.iter().filter(|(_, played)| !played.failures.is_empty()).count();
-    if wanted.json {
+    if json {
         print_json(&played.iter().map(|(story, played)| told(story, played)).collect::<Vec<_>>())?;
     } else {
-        played.iter().for_each(|(story, played)| show(story, played, wanted.show));
+        played.iter().for_each(|(story, played)| show(story, played, always_show));
         say(&format!("{} scenarios, {failed} not as expected\n", played.len()));
     }
     Ok(if failed == 0 { Exit::Done } else { Exit::Failed })
@@ -30,9 +29,7 @@ pub fn test(wanted: &Test) -> Outcome {
 
 fn show(story: &Story, played: &Played, always: bool) {
     let good = played.failures.is_empty();
-    let mut page = Page::default();
-    page.line(format!("{}  {}", if good { "ok    " } else { "FAILED" }, story.name));
-    say(&page);
+    say_line(&format!("{}  {}", if good { "ok    " } else { "FAILED" }, story.name));
     if always || !good {
         say(&format!("{}\n", picture(story, played)));
     }

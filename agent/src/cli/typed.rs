@@ -3,72 +3,52 @@
 use clap::Parser as _;
 use understudy_core::{Order, PairName};
 
-use super::arguments::{self as words, request_and_pair, run_and_pair};
-use crate::bodies::Ordered;
+use super::arguments::{Accept, Arguments, Command, Order as Typed};
 
-/// The meaning of a command: an order for one pair, or for each that it concerns.
-pub enum Meant {
-    One(Ordered),
-    Each { order: Order, concerns: fn(&understudy_core::PairView) -> bool },
+/// The meaning of a command: the pair, and its order. Without a pair it is for each that it concerns.
+pub fn meant(typed: Typed) -> Result<(Option<String>, Order), String> {
+    let (pair, order) = match typed {
+        Typed::Approve { request, accept, reason, .. } => {
+            let Accept { accept_unfenced, accept_loss: accept_loss_ms } = accept;
+            let pair = pair_in(&request, "question")?;
+            (pair, Order::Approve { request: request.into(), accept_unfenced, accept_loss_ms, reason })
+        }
+        Typed::Deny { request, reason } => {
+            (pair_in(&request, "question")?, Order::Deny { request: request.into(), reason })
+        }
+        Typed::Failover { pair, force, reason, accept, .. } => {
+            let Accept { accept_unfenced, accept_loss: accept_loss_ms } = accept;
+            (pair, Order::Failover { force, reason, accept_unfenced, accept_loss_ms })
+        }
+        Typed::Drill(planned) => (planned.pair, Order::Drill { reason: planned.reason }),
+        Typed::Return(planned) => (planned.pair, Order::Return { reason: planned.reason }),
+        Typed::Stay(planned) => (planned.pair, Order::Stay { reason: planned.reason }),
+        Typed::Switchover { planned, cancel: true, .. } => {
+            (planned.pair, Order::CancelSwitchover { reason: planned.reason })
+        }
+        Typed::Switchover { planned, at_wall_ms, cancel: false } => {
+            (planned.pair, Order::Switchover { reason: planned.reason, at_wall_ms })
+        }
+        Typed::Reprotect { planned, set_aside } => {
+            (planned.pair, Order::Reprotect { reason: planned.reason, set_aside: set_aside.map(Into::into) })
+        }
+        Typed::Retry { run, step, .. } => (pair_in(&run, "run")?, Order::Retry { run: run.into(), step }),
+        Typed::Skip { run, step, reason, .. } => (pair_in(&run, "run")?, Order::Skip { run: run.into(), step, reason }),
+        Typed::Abandon { run, reason } => (pair_in(&run, "run")?, Order::Abandon { run: run.into(), reason }),
+        Typed::Unblock { pair } => (pair, Order::Unblock),
+        Typed::TrustCopy { pair, image, reason } => (pair, Order::TrustCopy { image: image.into(), reason }),
+        Typed::Pause { pair, for_ms, reason } => return Ok((pair, Order::Pause { for_ms, reason })),
+        Typed::Resume { pair } => return Ok((pair, Order::Resume)),
+    };
+    Ok((Some(pair), order))
 }
 
-pub fn meant(order: words::Order) -> Result<Meant, String> {
-    let one = |pair: &str, order| Ok(Meant::One(Ordered { pair: PairName::from(pair), order }));
-    let each = |named: Option<String>, order, concerns| match named {
-        Some(pair) => Ok(Meant::One(Ordered { pair: PairName::from(pair), order })),
-        None => Ok(Meant::Each { order, concerns }),
-    };
-    match order {
-        words::Order::Approve(said) => {
-            let (request, pair) = request_and_pair(&said.request).ok_or_else(|| no_request(&said.request))?;
-            let accept_loss_ms = said.accept.loss_ms();
-            let (accept_unfenced, reason) = (said.accept.accept_unfenced, said.reason);
-            one(pair, Order::Approve { request, accept_unfenced, accept_loss_ms, reason })
-        }
-        words::Order::Deny(said) => {
-            let (request, pair) = request_and_pair(&said.request).ok_or_else(|| no_request(&said.request))?;
-            one(pair, Order::Deny { request, reason: said.reason })
-        }
-        words::Order::Failover(said) => {
-            let accept_loss_ms = said.accept.loss_ms();
-            let (force, reason, accept_unfenced) = (said.force, said.reason, said.accept.accept_unfenced);
-            one(&said.pair, Order::Failover { force, reason, accept_unfenced, accept_loss_ms })
-        }
-        words::Order::Drill(said) => one(&said.pair, Order::Drill { reason: said.reason }),
-        words::Order::Return(said) => one(&said.pair, Order::Return { reason: said.reason }),
-        words::Order::Switchover(said) => {
-            let (reason, at_wall_ms) = (said.planned.reason, said.at_wall_ms);
-            let order = match said.cancel {
-                true => Order::CancelSwitchover { reason },
-                false => Order::Switchover { reason, at_wall_ms },
-            };
-            one(&said.planned.pair, order)
-        }
-        words::Order::Reprotect(said) => {
-            let set_aside = said.set_aside.as_deref().map(Into::into);
-            one(&said.planned.pair, Order::Reprotect { reason: said.planned.reason, set_aside })
-        }
-        words::Order::Stay(said) => one(&said.pair, Order::Stay { reason: said.reason }),
-        words::Order::Retry(said) => {
-            let (run, pair) = run_and_pair(&said.run).ok_or_else(|| no_run(&said.run))?;
-            one(pair, Order::Retry { run, step: said.step })
-        }
-        words::Order::Skip(said) => {
-            let (run, pair) = run_and_pair(&said.run).ok_or_else(|| no_run(&said.run))?;
-            one(pair, Order::Skip { run, step: said.step, reason: said.reason })
-        }
-        words::Order::Abandon(said) => {
-            let (run, pair) = run_and_pair(&said.run).ok_or_else(|| no_run(&said.run))?;
-            one(pair, Order::Abandon { run, reason: said.reason })
-        }
-        words::Order::Unblock(said) => one(&said.pair, Order::Unblock),
-        words::Order::TrustCopy(said) => {
-            one(&said.pair, Order::TrustCopy { image: said.image.as_str().into(), reason: said.reason })
-        }
-        words::Order::Pause(said) => {
-            each(said.pair, Order::Pause { for_ms: said.for_ms, reason: said.reason }, |_| true)
-        }
-        words::Order::Resume(said) => each(said.pair, Order::Resume, |pair| pair.pause.is_some()),
+/// The pair in the name of a run or a question.
+fn pair_in(name: &str, of: &str) -> Result<String, String> {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
+    match name.rsplit_once('-') {
+        Some((pair, number)) if !pair.is_empty() && is_number(number) => Ok(pair.to_owned()),
+        _ => Err(format!("{name:?} is not the name of a {of}: write PAIR-NUMBER, as `understudy status` shows it")),
     }
 }
 
@@ -78,15 +58,15 @@ pub fn meant(order: words::Order) -> Result<Meant, String> {
 /// What is wrong with the line.
 pub fn orders_in_words(line: &str, pairs: &[PairName]) -> Result<Vec<(PairName, Order)>, String> {
     let words = split(line)?;
-    let parsed = words::Arguments::try_parse_from(std::iter::once("understudy".to_owned()).chain(words));
-    let words::Command::Order(order) = parsed.map_err(|error| first_line(&error.to_string()))?.command else {
+    let parsed = Arguments::try_parse_from(std::iter::once("understudy".to_owned()).chain(words));
+    let Command::Order(order) = parsed.map_err(|error| first_line(&error.to_string()))?.command else {
         return Err(format!(
             "{line:?} is not an order: write approve, deny, failover, drill, return, switchover, stay, reprotect, retry, skip, abandon, unblock, trust-copy, pause or resume"
         ));
     };
     match meant(order)? {
-        Meant::One(Ordered { pair, order }) => Ok(vec![(pair, order)]),
-        Meant::Each { order, .. } => Ok(pairs.iter().map(|pair| (pair.clone(), order.clone())).collect()),
+        (Some(pair), order) => Ok(vec![(pair.into(), order)]),
+        (None, order) => Ok(pairs.iter().map(|pair| (pair.clone(), order.clone())).collect()),
     }
 }
 
@@ -115,14 +95,6 @@ fn split(line: &str) -> Result<Vec<String>, String> {
     }
     words.extend(word);
     Ok(words)
-}
-
-fn no_request(said: &str) -> String {
-    format!("{said:?} is not the name of a question: write PAIR-NUMBER, as `understudy status` shows it")
-}
-
-fn no_run(said: &str) -> String {
-    format!("{said:?} is not the name of a run: write PAIR-NUMBER, as `understudy status` shows it")
 }
 
 #[cfg(test)]

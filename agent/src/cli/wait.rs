@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use understudy_core::{Ending, Now, PairName, PairView, Phase, RequestId, Run, SiteNames, Step, StepStatus};
 use understudy_words::tell::ending_words;
-use understudy_words::text::{Page, duration, say};
+use understudy_words::text::{Page, duration, say, say_line};
 
 use super::client;
 use super::outcome::{Exit, Failure, Outcome};
@@ -24,7 +24,7 @@ const BACK_WITHIN: Duration = Duration::from_secs(300);
 pub async fn until_run_ends(socket: &Path, pair: &PairName) -> Outcome {
     let mut told = Told::default();
     loop {
-        match client::get::<Status>(socket, "/v1/status").await {
+        match client::status(socket).await {
             Ok(Status { view, .. }) => {
                 let seen = view.pairs.iter().find(|p| p.name == pair.as_str());
                 let Some((seen, run)) = seen.and_then(|pair| Some((pair, pair.run.as_ref()?))) else {
@@ -121,9 +121,7 @@ fn verdict(run: &Run, sites: &SiteNames) -> Option<Exit> {
             (format!("needs an operator: {stuck} is stuck; {hint}"), Exit::Failed)
         }
     };
-    let mut page = Page::default();
-    page.line(format!("run {} {text}", run.id));
-    say(&page);
+    say_line(&format!("run {} {text}", run.id));
     Some(exit)
 }
 

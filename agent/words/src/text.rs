@@ -168,6 +168,11 @@ pub fn say(text: &str) {
     print(&printable(text));
 }
 
+/// Prints one line, whatever `text` holds.
+pub fn say_line(text: &str) {
+    print(&format!("{}\n", one_line(text)));
+}
+
 /// Prints JSON on lines of its own, as it is: a program reads it.
 pub fn say_json(json: &str) {
     print(&format!("{json}\n"));

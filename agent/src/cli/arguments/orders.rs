@@ -15,12 +15,28 @@ pub enum Order {
     #[command(
         after_help = "Examples:\n  understudy approve nexus-ddrs-3\n  understudy approve nexus-ddrs-3 --accept-loss 20m\n  understudy approve nexus-ddrs-3 --accept-loss unknown --reason \"gz is lost for days\"\n  understudy approve nexus-ddrs-3 --accept-unfenced \"power of rack 4 is off, seen by Kim\" --wait"
     )]
-    Approve(Approve),
+    Approve {
+        /// The question, as shown by `status` and in the notification.
+        request: String,
+        #[command(flatten)]
+        accept: Accept,
+        /// Why, for the journal. Required with `--accept-loss unknown`.
+        #[arg(long)]
+        reason: Option<String>,
+        #[command(flatten)]
+        follow: Follow,
+    },
     /// Decline a failover that the daemon asks for.
     ///
     /// The daemon asks again only after the site has recovered and failed anew.
     #[command(after_help = "Example:\n  understudy deny nexus-ddrs-3 --reason \"gz is back in ten minutes\"")]
-    Deny(Deny),
+    Deny {
+        /// The question.
+        request: String,
+        /// Why.
+        #[arg(long, default_value = "no reason given")]
+        reason: String,
+    },
     /// Start a failover now, without waiting for the daemon to ask.
     ///
     /// Without --force this works only if the daemon considers the site down. With --force it also works while the site is
@@ -28,7 +44,20 @@ pub enum Order {
     #[command(
         after_help = "Examples:\n  understudy failover nexus-ddrs --reason \"ticket 4711\"\n  understudy failover nexus-ddrs --force --reason \"Ceph at gz is lost\" --wait"
     )]
-    Failover(Failover),
+    Failover {
+        /// The pair.
+        pair: String,
+        /// Also if the daemon does not consider the site down.
+        #[arg(long)]
+        force: bool,
+        /// Why, for the journal.
+        #[arg(long)]
+        reason: String,
+        #[command(flatten)]
+        accept: Accept,
+        #[command(flatten)]
+        follow: Follow,
+    },
     /// Start Nexus at the standby site on a clone of the newest data, check it, and take it away again.
     ///
     /// Users and the active site notice nothing of it. It shows that a failover would work, and how long it would take. The pair
@@ -48,7 +77,16 @@ pub enum Order {
     #[command(
         after_help = "Examples:\n  understudy switchover nexus-ddrs --reason \"maintenance at gz\" --wait\n  understudy switchover nexus-ddrs --at 22:00\n  understudy switchover nexus-ddrs --cancel"
     )]
-    Switchover(Switchover),
+    Switchover {
+        #[command(flatten)]
+        planned: Planned,
+        /// Begin later: 22:00, or "2027-01-31 22:00", by the clock of this machine.
+        #[arg(long = "at", value_name = "TIME", value_parser = moment, conflicts_with = "wait")]
+        at_wall_ms: Option<i64>,
+        /// Do not begin the one that is planned.
+        #[arg(long, conflicts_with_all = ["at_wall_ms", "wait"])]
+        cancel: bool,
+    },
     /// Keep the service at this site for good.
     ///
     /// After a failover on a clone this copies what the clone still shares with the mirrored image. Users are served meanwhile.
@@ -61,60 +99,99 @@ pub enum Order {
     #[command(
         after_help = "Example:\n  understudy reprotect nexus-ddrs --set-aside myblock/csi-vol-459e6f28-a158-4ae9-b5da-163448c35119 --wait"
     )]
-    Reprotect(Reprotect),
+    Reprotect {
+        #[command(flatten)]
+        planned: Planned,
+        /// The image that Nexus at this site has used until now. It is kept, and no longer used.
+        #[arg(long, value_name = "POOL/IMAGE")]
+        set_aside: Option<String>,
+    },
     /// Try stuck steps of a failover again.
     ///
     /// Each step checks first what was already done.
     #[command(
         after_help = "Examples:\n  understudy retry nexus-ddrs-7            every stuck step\n  understudy retry nexus-ddrs-7 deploy"
     )]
-    Retry(Retry),
+    Retry {
+        /// The failover, by the name of its run that `status` shows.
+        run: String,
+        /// The step [default: all stuck steps].
+        step: Option<Step>,
+        #[command(flatten)]
+        follow: Follow,
+    },
     /// Skip a stuck step that you have done by hand.
     #[command(
         after_help = "Example:\n  understudy skip nexus-ddrs-7 mirror-back --reason \"done by hand\"\n\nThese steps can not be skipped: recheck, fence, consistency-point, quiesce, bound, promote-recheck, promote, clone, start, check, release, last-point, flatten, verify."
     )]
-    Skip(Skip),
+    Skip {
+        /// The run.
+        run: String,
+        /// The step.
+        step: Step,
+        /// Why, for the journal.
+        #[arg(long)]
+        reason: String,
+        #[command(flatten)]
+        follow: Follow,
+    },
     /// Stop a failover.
     ///
     /// Before the promotion of the images, mirroring is restored and the active site stays active. After it there is no way
     /// back: the pair stays half-way until an operator finishes the move.
     #[command(after_help = "Example:\n  understudy abandon nexus-ddrs-7 --reason \"gz is up again\"")]
-    Abandon(Abandon),
+    Abandon {
+        /// The run.
+        run: String,
+        /// Why, for the journal.
+        #[arg(long)]
+        reason: String,
+    },
     /// Allow automatic failover again.
     ///
     /// After each failover it is blocked until an operator allows it.
     #[command(after_help = "Example:\n  understudy unblock nexus-ddrs")]
-    Unblock(Unblock),
+    Unblock {
+        /// The pair.
+        pair: String,
+    },
     /// Declare an interrupted copy of an image complete.
     ///
     /// Do this only after you have compared it with the other site or copied it again.
     #[command(
         after_help = "Example:\n  understudy trust-copy nexus-ddrs rbd/csi-vol-459e6f28 --reason \"object 57 is the same at both sites\""
     )]
-    TrustCopy(TrustCopy),
+    TrustCopy {
+        /// The pair.
+        pair: String,
+        /// The image, as POOL/IMAGE.
+        image: String,
+        /// How you know that it is complete, for the journal.
+        #[arg(long)]
+        reason: String,
+    },
     /// Pause failovers, for example during maintenance.
     ///
     /// No failover and no new step starts. Probes and pages continue.
     #[command(
         after_help = "Examples:\n  understudy pause nexus-ddrs --for 2h --reason \"network maintenance\"\n  understudy pause --reason \"all pairs, until resume\""
     )]
-    Pause(Pause),
+    Pause {
+        /// The pair [default: all pairs].
+        pair: Option<String>,
+        /// End the pause after this time, such as 2h.
+        #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds)]
+        for_ms: Option<u64>,
+        /// Why.
+        #[arg(long, default_value = "no reason given")]
+        reason: String,
+    },
     /// End a pause.
     #[command(after_help = "Example:\n  understudy resume nexus-ddrs")]
-    Resume(Resume),
-}
-
-#[derive(Debug, Args)]
-pub struct Approve {
-    /// The question, as shown by `status` and in the notification.
-    pub request: String,
-    #[command(flatten)]
-    pub accept: Accept,
-    /// Why, for the journal. Required with `--accept-loss unknown`.
-    #[arg(long)]
-    pub reason: Option<String>,
-    #[command(flatten)]
-    pub follow: Follow,
+    Resume {
+        /// The pair [default: all paused pairs].
+        pair: Option<String>,
+    },
 }
 
 /// What the operator accepts in addition.
@@ -136,31 +213,6 @@ pub struct Follow {
     pub wait: bool,
 }
 
-#[derive(Debug, Args)]
-pub struct Deny {
-    /// The question.
-    pub request: String,
-    /// Why.
-    #[arg(long, default_value = "no reason given")]
-    pub reason: String,
-}
-
-#[derive(Debug, Args)]
-pub struct Failover {
-    /// The pair.
-    pub pair: String,
-    /// Also if the daemon does not consider the site down.
-    #[arg(long)]
-    pub force: bool,
-    /// Why, for the journal.
-    #[arg(long)]
-    pub reason: String,
-    #[command(flatten)]
-    pub accept: Accept,
-    #[command(flatten)]
-    pub follow: Follow,
-}
-
 /// A run that takes nothing over.
 #[derive(Debug, Args)]
 pub struct Planned {
@@ -173,98 +225,17 @@ pub struct Planned {
     pub follow: Follow,
 }
 
-#[derive(Debug, Args)]
-pub struct Switchover {
-    #[command(flatten)]
-    pub planned: Planned,
-    /// Begin later: 22:00, or "2027-01-31 22:00", by the clock of this machine.
-    #[arg(long = "at", value_name = "TIME", value_parser = moment, conflicts_with = "wait")]
-    pub at_wall_ms: Option<i64>,
-    /// Do not begin the one that is planned.
-    #[arg(long, conflicts_with_all = ["at_wall_ms", "wait"])]
-    pub cancel: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct Reprotect {
-    #[command(flatten)]
-    pub planned: Planned,
-    /// The image that Nexus at this site has used until now. It is kept, and no longer used.
-    #[arg(long, value_name = "POOL/IMAGE")]
-    pub set_aside: Option<String>,
-}
-
-#[derive(Debug, Args)]
-pub struct Retry {
-    /// The failover, by the name of its run that `status` shows.
-    pub run: String,
-    /// The step [default: all stuck steps].
-    pub step: Option<Step>,
-    #[command(flatten)]
-    pub follow: Follow,
-}
-
-#[derive(Debug, Args)]
-pub struct Skip {
-    /// The run.
-    pub run: String,
-    /// The step.
-    pub step: Step,
-    /// Why, for the journal.
-    #[arg(long)]
-    pub reason: String,
-    #[command(flatten)]
-    pub follow: Follow,
-}
-
-#[derive(Debug, Args)]
-pub struct Abandon {
-    /// The run.
-    pub run: String,
-    /// Why, for the journal.
-    #[arg(long)]
-    pub reason: String,
-}
-
-#[derive(Debug, Args)]
-pub struct Unblock {
-    /// The pair.
-    pub pair: String,
-}
-
-#[derive(Debug, Args)]
-pub struct TrustCopy {
-    /// The pair.
-    pub pair: String,
-    /// The image, as POOL/IMAGE.
-    pub image: String,
-    /// How you know that it is complete, for the journal.
-    #[arg(long)]
-    pub reason: String,
-}
-
-#[derive(Debug, Args)]
-pub struct Pause {
-    /// The pair [default: all pairs].
-    pub pair: Option<String>,
-    /// End the pause after this time, such as 2h.
-    #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds)]
-    pub for_ms: Option<u64>,
-    /// Why.
-    #[arg(long, default_value = "no reason given")]
-    pub reason: String,
-}
-
-#[derive(Debug, Args)]
-pub struct Resume {
-    /// The pair [default: all paused pairs].
-    pub pair: Option<String>,
-}
-
-impl Accept {
-    /// The loss accepted, in milliseconds.
-    pub fn loss_ms(&self) -> Option<u64> {
-        self.accept_loss
+impl Order {
+    /// Whether the command waits for the run.
+    pub fn waits(&self) -> bool {
+        match self {
+            Order::Approve { follow, .. } | Order::Failover { follow, .. } => follow.wait,
+            Order::Retry { follow, .. } | Order::Skip { follow, .. } => follow.wait,
+            Order::Drill(planned) | Order::Return(planned) | Order::Stay(planned) => planned.follow.wait,
+            Order::Switchover { planned, .. } | Order::Reprotect { planned, .. } => planned.follow.wait,
+            Order::Deny { .. } | Order::Abandon { .. } | Order::Unblock { .. } | Order::TrustCopy { .. } => false,
+            Order::Pause { .. } | Order::Resume { .. } => false,
+        }
     }
 }
 
