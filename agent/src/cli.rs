@@ -182,16 +182,13 @@ fn expected_times(loaded: &Loaded) -> Page {
     let mut page = Page::default();
     for (n, rules) in policy.pairs.iter().enumerate().take(PAIRS) {
         let (name, site) = (&rules.name, sites::from(&rules.sites));
-        let [refuses, silent] = forecast(&policy, n);
-        page.line(match (refuses.takes, silent.takes) {
-            (Some(refuses), Some(silent)) => {
-                let times = [refuses, silent].map(|time| duration(millis(time)));
+        page.line(match forecast(&policy, n).map(|time| time.map(millis).map(duration)) {
+            [Some(refuses), Some(silent)] => {
                 let hold_down = duration(millis(rules.hold_down));
                 let what = if rules.plan.purpose == Purpose::Watch { "page" } else { "question" };
                 format!(
-                    "{name}: the {what} comes {} after the loss of {site} if it refuses connections, {} if it is silent. Of that \
-                     hold_down is {hold_down}",
-                    times[0], times[1]
+                    "{name}: the {what} comes {refuses} after the loss of {site} if it refuses connections, {silent} if it is silent. Of that \
+                     hold_down is {hold_down}"
                 )
             }
             _ => format!("{name}: with these settings the loss of {site} is never noticed: see `understudy test`"),

@@ -37,7 +37,6 @@
 //! | `paused`, `blocked` | `pair` | 1 while a pause, a recovery block is in force |
 //! | `steps_stuck` | `pair` | steps that wait for an operator now |
 
-mod labels;
 mod view;
 
 use std::collections::BTreeMap;
@@ -51,9 +50,10 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
-use understudy_core::{Answer, Ending, Reading, Record, StepResult, View};
+use understudy_core::{Answer, Reading, Record, StepResult, View};
+use understudy_words::tell::{ending_word, reading_word};
 
-use labels::{Labels, PREFIX, state_of};
+use view::{Labels, PREFIX};
 
 use crate::recent::Recent;
 
@@ -153,7 +153,7 @@ impl Metrics {
             Reading::Down(_) => &series.down,
             Reading::Unknown(_) => &series.unknown,
         };
-        let labels = || [place(), vec![("reading", state_of(reading).to_owned())]].concat();
+        let labels = || [place(), vec![("reading", reading_word(reading).to_owned())]].concat();
         counter.get_or_init(|| self.probe_readings.get_or_create_owned(&labels())).inc();
     }
 
@@ -228,9 +228,7 @@ impl Metrics {
             Record::Voided { .. } => request("void"),
             Record::Refused { .. } => self.refused.get_or_create(&vec![("pair", pair.to_string())]).inc(),
             Record::RunStarted { .. } => run("started"),
-            Record::RunEnded { ending: Ending::Succeeded, .. } => run("succeeded"),
-            Record::RunEnded { ending: Ending::Stopped { .. }, .. } => run("stopped"),
-            Record::RunEnded { ending: Ending::Abandoned { .. }, .. } => run("abandoned"),
+            Record::RunEnded { ending, .. } => run(ending_word(ending)),
             Record::Outcome { step: name, result: StepResult::Done { .. }, .. } => step(name, "done"),
             Record::Outcome { step: name, result: StepResult::Failed { .. }, again_ms: None, .. } => {
                 step(name, "failed");

@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tracing::{Span, info_span};
-use understudy_core::{Ending, Now, Record, RunId, Step, StepResult};
+use understudy_core::{Now, Record, RunId, Step, StepResult};
 use understudy_words::sites::Sites;
+use understudy_words::tell::ending_word;
 
 use crate::metrics::Metrics;
 
@@ -63,7 +64,11 @@ impl Observer {
             }
             Record::Intent { pair, run, step, attempt, .. } => self.begin(at, pair.as_str(), run, *step, *attempt),
             Record::Outcome { pair, run, step, result, .. } => self.end(at, pair.as_str(), run, *step, result),
-            Record::RunEnded { run, ending, .. } => self.close(run, ending),
+            Record::RunEnded { run, ending, .. } => {
+                if let Some(open) = self.runs.remove(run) {
+                    open.span.record("ending", ending_word(ending));
+                }
+            }
             _ => {}
         }
     }
@@ -98,22 +103,11 @@ impl Observer {
             self.metrics.step_took(pair, &step.to_string(), at.since(open.began.boot_ms));
         }
     }
-
-    fn close(&mut self, run: &RunId, ending: &Ending) {
-        let said = match ending {
-            Ending::Succeeded => "succeeded",
-            Ending::Stopped { .. } => "stopped",
-            Ending::Abandoned { .. } => "abandoned",
-        };
-        if let Some(open) = self.runs.remove(run) {
-            open.span.record("ending", said);
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
-    use understudy_core::Finding;
+    use understudy_core::{Ending, Finding};
 
     use super::*;
     use crate::samples::{at, done, every_kind, failed, intent, run_id, run_started};

@@ -4,9 +4,7 @@
 
 use std::fmt::Write as _;
 
-use understudy_core::{
-    Ending, PairView, Phase, Question, Reading, SignalView, Verdict, View, WitnessReport, millis, signed,
-};
+use understudy_core::{Ending, PairView, Phase, Reading, SignalView, Verdict, View, WitnessReport, millis, signed};
 use understudy_words::text;
 
 use crate::story::Story;
@@ -62,12 +60,8 @@ impl Chart {
     }
 
     fn sign(&mut self, at_ms: i64, label: &str, sign: char) {
-        let row = match self.rows.iter_mut().position(|row| row.label == label) {
-            Some(at) => &mut self.rows[at],
-            None => {
-                self.rows.push(Row { label: label.to_owned(), signs: vec![] });
-                self.rows.last_mut().expect("it was pushed just now")
-            }
+        let Some(row) = self.rows.iter_mut().find(|row| row.label == label) else {
+            return self.rows.push(Row { label: label.to_owned(), signs: vec![(at_ms, sign)] });
         };
         if row.signs.last().is_none_or(|(_, last)| *last != sign) {
             row.signs.push((at_ms, sign));
@@ -160,8 +154,7 @@ fn verdict_sign(verdict: Verdict) -> char {
 }
 
 fn run_sign(pair: &PairView) -> char {
-    if pair.request.as_ref().is_some_and(|request| matches!(request.question, Question::Failover | Question::Unfenced))
-    {
+    if pair.request.is_some() {
         return 'q';
     }
     match pair.run.as_ref().map(|run| (&run.phase, run.stuck().next().is_some())) {

@@ -6,13 +6,14 @@ use std::fmt;
 use std::time::Duration;
 
 use understudy_core::{
-    Authority, Ending, Gate, LossBound, PageKind, PairView, Phase, Question, Reading, Role, SiteNames, Step,
-    StepStatus, Verdict, millis,
+    Authority, Ending, Gate, LossBound, PageKind, PairPolicy, PairView, Phase, Question, Role, Step, StepStatus,
+    Verdict, millis,
 };
+use understudy_words::tell::{READING_WORDS, VERDICTS, ending_word, reading_word, step_word};
 use understudy_words::text;
 
 use crate::file::Expect;
-use crate::words;
+use crate::words::{self, Unfit, at};
 
 /// How far a time may be off: the daemon's own grid, and rounding.
 const ABOUT: Duration = Duration::from_secs(1);
@@ -38,15 +39,15 @@ pub enum Check {
     /// What `understudy why` shows.
     Why(String),
     /// The run.
-    Run(RunIs),
+    Run(&'static str),
     /// On whose authority it runs.
-    Authority(Word),
+    Authority(&'static str),
     /// A step.
-    Step(Step, StepIs),
+    Step(Step, &'static str),
     /// The active site.
-    Role(RoleIs),
+    Role(&'static str),
     /// A signal.
-    Signal(String, StateIs),
+    Signal(String, &'static str),
     /// A page.
     Paged(PageKind),
     /// What the journal or a notice has said so far.
@@ -66,128 +67,26 @@ pub enum Loss {
     Over(Duration),
 }
 
-/// Where the run stands.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RunIs {
-    /// There was none.
-    None,
-    /// It is under way, and nothing is stuck.
-    GoingOn,
-    /// It was stopped and restores the mirror.
-    Stopping,
-    /// An operator must act on a step.
-    Stuck,
-    /// The standby site is active.
-    Succeeded,
-    /// It stopped before the promotion.
-    Stopped,
-    /// It was abandoned after the promotion had begun.
-    Abandoned,
-}
-
-/// On whose authority.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Word {
-    /// The policy's.
-    Automatic,
-    /// An operator's, on the verdict.
-    Approved,
-    /// An operator's, without it.
-    Forced,
-    /// An operator's, or the schedule's, for a run that takes nothing over.
-    Ordered,
-    /// Nobody's yet: the run prepares.
-    Nobody,
-}
-
-/// Where a step stands.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StepIs {
-    /// Not begun.
-    Pending,
-    /// Under way.
-    Running,
-    /// To be tried again.
-    Waiting,
-    /// Done.
-    Done,
-    /// An operator must act.
-    Stuck,
-    /// Skipped.
-    Skipped,
-}
-
-/// The active site.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RoleIs {
-    /// The one from which a failover takes over.
-    A,
-    /// A failover is under way.
-    Moving,
-    /// The daemon's own.
-    B,
-}
-
-/// A signal's state, without its reason.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StateIs {
-    /// Up.
-    Up,
-    /// Down.
-    Down,
-    /// Unknown.
-    Unknown,
-}
-
-const VERDICTS: [(&str, Verdict); 6] = [
-    ("Up", Verdict::Up),
-    ("Suspect", Verdict::Suspect),
-    ("ServiceDown", Verdict::ServiceDown),
-    ("StorageDown", Verdict::StorageDown),
-    ("SiteDown", Verdict::SiteDown),
-    ("Blind", Verdict::Blind),
-];
 const QUESTIONS: [(&str, Option<Question>); 3] =
     [("failover", Some(Question::Failover)), ("unfenced", Some(Question::Unfenced)), ("nothing", None)];
-const GATES: [(&str, Gate); 11] = [
-    ("verdict", Gate::Verdict),
-    ("mode", Gate::Mode),
-    ("pause", Gate::Pause),
-    ("recovery block", Gate::Block),
-    ("witness", Gate::Witness),
-    ("blast radius", Gate::BlastRadius),
-    ("rpo", Gate::Rpo),
-    ("readiness", Gate::Readiness),
-    ("lease", Gate::Lease),
-    ("role", Gate::Role),
-    ("approval", Gate::Approval),
+const GATES: [Gate; 11] = [
+    Gate::Verdict,
+    Gate::Mode,
+    Gate::Pause,
+    Gate::Block,
+    Gate::Witness,
+    Gate::BlastRadius,
+    Gate::Rpo,
+    Gate::Readiness,
+    Gate::Lease,
+    Gate::Role,
+    Gate::Approval,
 ];
-const RUNS: [(&str, RunIs); 7] = [
-    ("none", RunIs::None),
-    ("going on", RunIs::GoingOn),
-    ("stopping", RunIs::Stopping),
-    ("stuck", RunIs::Stuck),
-    ("succeeded", RunIs::Succeeded),
-    ("stopped", RunIs::Stopped),
-    ("abandoned", RunIs::Abandoned),
-];
-const AUTHORITIES: [(&str, Word); 5] = [
-    ("automatic", Word::Automatic),
-    ("approved", Word::Approved),
-    ("forced", Word::Forced),
-    ("ordered", Word::Ordered),
-    ("nobody", Word::Nobody),
-];
-const STEPS: [(&str, StepIs); 6] = [
-    ("pending", StepIs::Pending),
-    ("running", StepIs::Running),
-    ("waiting", StepIs::Waiting),
-    ("done", StepIs::Done),
-    ("stuck", StepIs::Stuck),
-    ("skipped", StepIs::Skipped),
-];
-const ROLES: [(&str, RoleIs); 3] = [("A", RoleIs::A), ("moving", RoleIs::Moving), ("B", RoleIs::B)];
-const STATES: [(&str, StateIs); 3] = [("up", StateIs::Up), ("down", StateIs::Down), ("unknown", StateIs::Unknown)];
+const RUNS: [&str; 7] = ["none", "going on", "stopping", "stuck", "succeeded", "stopped", "abandoned"];
+const AUTHORITIES: [&str; 5] = ["automatic", "approved", "forced", "ordered", "nobody"];
+const STEPS: [&str; 6] = ["pending", "running", "waiting", "done", "stuck", "skipped"];
+/// `A` is the site from which a failover takes over, `B` the daemon's own.
+const ROLES: [&str; 3] = ["A", "moving", "B"];
 const PAGES: [(&str, PageKind); 10] = [
     ("service down", PageKind::ServiceDown),
     ("storage down", PageKind::StorageDown),
@@ -201,19 +100,14 @@ const PAGES: [(&str, PageKind); 10] = [
     ("warning", PageKind::Warning),
 ];
 
-/// Each thing that `written` expects of a pair whose sites are called `sites`.
+/// Each thing that `written` expects of a pair with these `rules`.
 ///
 /// # Errors
 /// The key that is wrong, and what to write instead.
-pub fn checks(
-    written: &Expect,
-    sites: &SiteNames,
-    is_probe: impl Fn(&str) -> bool,
-) -> Result<Vec<Check>, (&'static str, String)> {
+pub fn checks(written: &Expect, rules: &PairPolicy) -> Result<Vec<Check>, Unfit> {
     let mut all = Vec::new();
-    let at = |key: &'static str| move |message: String| (key, message);
     if let Some(text) = &written.verdict {
-        all.push(Check::Verdict(words::one_of(text, "verdict", &VERDICTS).map_err(at("verdict"))?));
+        all.push(Check::Verdict(words::named(text, "verdict", &VERDICTS).map_err(at("verdict"))?));
     }
     all.extend(written.since.map(|span| Check::Since(span.0)));
     if let Some(text) = &written.asked {
@@ -224,34 +118,34 @@ pub fn checks(
     }
     for (key, gates, open) in [("open", &written.open, true), ("closed", &written.closed, false)] {
         for text in gates {
-            let gate = words::one_of(text, "gate", &GATES).map_err(at(key))?;
+            let gate = words::named(text, "gate", &GATES).map_err(at(key))?;
             all.push(Check::Gate { gate, open });
         }
     }
     all.extend(written.why.clone().map(Check::Why));
     if let Some(text) = &written.run {
-        all.push(Check::Run(words::one_of(text, "state of a run", &RUNS).map_err(at("run"))?));
+        all.push(Check::Run(words::named(text, "state of a run", &RUNS).map_err(at("run"))?));
     }
     if let Some(text) = &written.authority {
-        all.push(Check::Authority(words::one_of(text, "authority", &AUTHORITIES).map_err(at("authority"))?));
+        all.push(Check::Authority(words::named(text, "authority", &AUTHORITIES).map_err(at("authority"))?));
     }
     for (name, text) in &written.steps {
         let step = name.parse().map_err(|_| ("steps", format!("no step is called {name:?}")))?;
-        all.push(Check::Step(step, words::one_of(text, "state of a step", &STEPS).map_err(at("steps"))?));
+        all.push(Check::Step(step, words::named(text, "state of a step", &STEPS).map_err(at("steps"))?));
     }
     if let Some(text) = &written.role {
         let role = match Some(text) {
-            name if name == sites.remote.as_ref() => RoleIs::A,
-            name if name == sites.local.as_ref() => RoleIs::B,
-            _ => words::one_of(text, "role", &ROLES).map_err(at("role"))?,
+            name if name == rules.sites.remote.as_ref() => "A",
+            name if name == rules.sites.local.as_ref() => "B",
+            _ => words::named(text, "role", &ROLES).map_err(at("role"))?,
         };
         all.push(Check::Role(role));
     }
     for (name, text) in &written.signals {
-        if !is_probe(name) {
+        if rules.probes.iter().all(|probe| probe.name != *name) {
             return Err(("signals", format!("no probe is called {name:?}")));
         }
-        let state = words::one_of(text, "state of a signal", &STATES).map_err(at("signals"))?;
+        let state = words::named(text, "state of a signal", &READING_WORDS).map_err(at("signals"))?;
         all.push(Check::Signal(name.clone(), state));
     }
     for text in &written.paged {
@@ -315,20 +209,20 @@ impl Check {
             }
             Check::Authority(wanted) => {
                 let is = pair.run.as_ref().map(|run| authority_is(&run.authority));
-                (is != Some(*wanted)).then(|| is.map_or("no run".into(), |is| name_in(&AUTHORITIES, is)))
+                (is != Some(*wanted)).then(|| is.unwrap_or("no run").into())
             }
-            Check::Step(step, wanted) => step_found(pair, *step, *wanted),
+            Check::Step(step, wanted) => step_found(pair, *step, wanted),
             Check::Role(wanted) => {
                 let is = match pair.role {
-                    Role::AtRemote => RoleIs::A,
-                    Role::Moving { .. } => RoleIs::Moving,
-                    Role::AtLocal => RoleIs::B,
+                    Role::AtRemote => "A",
+                    Role::Moving { .. } => "moving",
+                    Role::AtLocal => "B",
                 };
-                (is != *wanted).then(|| name_in(&ROLES, is))
+                (is != *wanted).then(|| is.into())
             }
             Check::Signal(name, wanted) => {
                 let signal = pair.signals.iter().find(|signal| signal.name == *name)?;
-                (state_is(signal.state) != *wanted).then(|| signal.state.to_string())
+                (reading_word(signal.state) != *wanted).then(|| signal.state.to_string())
             }
             Check::Paged(wanted) => (!seen.paged.contains(wanted)).then(|| {
                 let names: Vec<String> = seen.paged.iter().map(|kind| name_in(&PAGES, *kind)).collect();
@@ -348,18 +242,17 @@ impl fmt::Display for Check {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Check::Verdict(verdict) => write!(f, "verdict {verdict}"),
-            Check::Since(at) => write!(f, "verdict since {}", text::duration(millis(*at))),
+            Check::Since(time) => write!(f, "verdict since {}", text::duration(millis(*time))),
             Check::Asked(question) => write!(f, "asked: {}", name_in(&QUESTIONS, *question)),
             Check::Loss(Loss::Unknown) => f.write_str("loss unknown"),
             Check::Loss(Loss::Under(limit)) => write!(f, "loss under {}", text::duration(millis(*limit))),
             Check::Loss(Loss::Over(limit)) => write!(f, "loss over {}", text::duration(millis(*limit))),
             Check::Gate { gate, open } => write!(f, "gate {gate} {}", if *open { "open" } else { "closed" }),
             Check::Why(wanted) => write!(f, "why: {wanted:?}"),
-            Check::Run(run) => write!(f, "run {}", name_in(&RUNS, *run)),
-            Check::Authority(word) => write!(f, "run {}", name_in(&AUTHORITIES, *word)),
-            Check::Step(step, state) => write!(f, "step {step} {}", name_in(&STEPS, *state)),
-            Check::Role(role) => write!(f, "role {}", name_in(&ROLES, *role)),
-            Check::Signal(name, state) => write!(f, "signal {name} {}", name_in(&STATES, *state)),
+            Check::Run(word) | Check::Authority(word) => write!(f, "run {word}"),
+            Check::Step(step, state) => write!(f, "step {step} {state}"),
+            Check::Role(role) => write!(f, "role {role}"),
+            Check::Signal(name, state) => write!(f, "signal {name} {state}"),
             Check::Paged(kind) => write!(f, "page {}", name_in(&PAGES, *kind)),
             Check::Told(wanted) => write!(f, "told: {wanted:?}"),
             Check::Writes(true) => f.write_str("a write"),
@@ -378,7 +271,7 @@ fn since_ms(seen: &Sight<'_>) -> i64 {
 
 fn verdict_words(seen: &Sight<'_>) -> String {
     let since = u64::try_from(since_ms(seen)).map_or("before 0s".into(), |ms| format!("since {}", text::duration(ms)));
-    let signals = seen.pair.signals.iter().filter(|signal| signal.votes && !matches!(signal.state, Reading::Up));
+    let signals = seen.pair.signals.iter().filter(|signal| signal.votes && !signal.state.is_up());
     let named: Vec<String> = signals.map(|signal| format!("{} is {}", signal.name, signal.state)).collect();
     let held = seen.pair.hold.map(|hold| {
         format!(
@@ -410,19 +303,18 @@ fn why_words(pair: &PairView) -> String {
     gates.chain(pair.would_flip.iter().cloned()).collect::<Vec<_>>().join("; ")
 }
 
-fn run_is(pair: &PairView) -> RunIs {
-    let Some(run) = &pair.run else { return RunIs::None };
+/// Where the run stands: one of `RUNS`.
+fn run_is(pair: &PairView) -> &'static str {
+    let Some(run) = &pair.run else { return "none" };
     match &run.phase {
-        Phase::Forward | Phase::BringingBack { .. } if run.stuck().next().is_some() => RunIs::Stuck,
-        Phase::Forward => RunIs::GoingOn,
-        Phase::BringingBack { .. } => RunIs::Stopping,
-        Phase::Ended { ending: Ending::Succeeded, .. } => RunIs::Succeeded,
-        Phase::Ended { ending: Ending::Stopped { .. }, .. } => RunIs::Stopped,
-        Phase::Ended { ending: Ending::Abandoned { .. }, .. } => RunIs::Abandoned,
+        Phase::Forward | Phase::BringingBack { .. } if run.stuck().next().is_some() => "stuck",
+        Phase::Forward => "going on",
+        Phase::BringingBack { .. } => "stopping",
+        Phase::Ended { ending, .. } => ending_word(ending),
     }
 }
 
-fn run_words(pair: &PairView, is: RunIs) -> String {
+fn run_words(pair: &PairView, is: &str) -> String {
     let Some(run) = &pair.run else { return "none".into() };
     let why = match &run.phase {
         Phase::BringingBack { why } | Phase::Ended { ending: Ending::Stopped { why }, .. } => format!(": {why}"),
@@ -431,48 +323,29 @@ fn run_words(pair: &PairView, is: RunIs) -> String {
             open.map(|entry| format!("; {} {}", entry.step, step_words(&entry.status))).collect()
         }
     };
-    format!("{}{why}", name_in(&RUNS, is))
+    format!("{is}{why}")
 }
 
-fn authority_is(authority: &Authority) -> Word {
+fn authority_is(authority: &Authority) -> &'static str {
     match authority {
-        Authority::Automatic { .. } => Word::Automatic,
-        Authority::Approved { .. } => Word::Approved,
-        Authority::Forced { .. } => Word::Forced,
-        Authority::Ordered { .. } => Word::Ordered,
-        Authority::Nobody => Word::Nobody,
+        Authority::Automatic { .. } => "automatic",
+        Authority::Approved { .. } => "approved",
+        Authority::Forced { .. } => "forced",
+        Authority::Ordered { .. } => "ordered",
+        Authority::Nobody => "nobody",
     }
 }
 
-fn step_found(pair: &PairView, step: Step, wanted: StepIs) -> Option<String> {
+fn step_found(pair: &PairView, step: Step, wanted: &str) -> Option<String> {
     let Some(run) = &pair.run else { return Some("no run".into()) };
     let Some(entry) = run.entry(step) else { return Some("the run has no such step".into()) };
-    (step_is(&entry.status) != wanted).then(|| step_words(&entry.status))
-}
-
-fn step_is(status: &StepStatus) -> StepIs {
-    match status {
-        StepStatus::Pending => StepIs::Pending,
-        StepStatus::Running { .. } => StepIs::Running,
-        StepStatus::Waiting { .. } => StepIs::Waiting,
-        StepStatus::Done { .. } => StepIs::Done,
-        StepStatus::Stuck { .. } => StepIs::Stuck,
-        StepStatus::Skipped { .. } => StepIs::Skipped,
-    }
+    (step_word(&entry.status) != wanted).then(|| step_words(&entry.status))
 }
 
 fn step_words(status: &StepStatus) -> String {
-    let name = name_in(&STEPS, step_is(status));
+    let name = step_word(status);
     match status {
         StepStatus::Waiting { message, .. } | StepStatus::Stuck { message, .. } => format!("{name}: {message}"),
-        _ => name,
-    }
-}
-
-fn state_is(reading: Reading) -> StateIs {
-    match reading {
-        Reading::Up => StateIs::Up,
-        Reading::Down(_) => StateIs::Down,
-        Reading::Unknown(_) => StateIs::Unknown,
+        _ => name.into(),
     }
 }

@@ -90,175 +90,123 @@ pub struct Entry {
 
 /// What is expected: all of it must hold.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(default, deny_unknown_fields)]
 pub struct Expect {
     /// `Up`, `Suspect`, `ServiceDown`, `StorageDown`, `SiteDown` or `Blind`.
-    #[serde(default)]
     pub verdict: Option<String>,
     /// When the verdict became what it is, to within a second.
-    #[serde(default)]
     pub since: Option<Span>,
     /// The open question: `failover`, `unfenced` or `nothing`.
-    #[serde(default)]
     pub asked: Option<String>,
     /// The possible loss: `unknown`, `under 5m`, `over 5m`.
-    #[serde(default)]
     pub loss: Option<String>,
     /// Gates of an automatic failover that are open.
-    #[serde(default)]
     pub open: Vec<String>,
     /// Gates that are closed.
-    #[serde(default)]
     pub closed: Vec<String>,
     /// `understudy why` shows this text.
-    #[serde(default)]
     pub why: Option<String>,
     /// The run: `none`, `going on`, `stopping`, `stuck`, `succeeded`, `stopped`, `abandoned`.
-    #[serde(default)]
     pub run: Option<String>,
     /// On whose authority it runs: `automatic`, `approved`, `forced`.
-    #[serde(default)]
     pub authority: Option<String>,
     /// Steps of the run: `pending`, `running`, `waiting`, `done`, `stuck`, `skipped`.
-    #[serde(default)]
     pub steps: BTreeMap<String, String>,
     /// The active site, by its name; or `A` for the one that is active at first, `B` for the standby site, `moving` in between.
-    #[serde(default)]
     pub role: Option<String>,
     /// States of probes, after `fall` and `rise`: `up`, `down`, `unknown`.
-    #[serde(default)]
     pub signals: BTreeMap<String, String>,
     /// Kinds of pages that were sent so far.
-    #[serde(default)]
     pub paged: Vec<String>,
     /// A message so far contains this text.
-    #[serde(default)]
     pub told: Option<String>,
     /// Whether a step that writes has started so far.
-    #[serde(default)]
     pub writes: Option<bool>,
 }
 
 /// The mirrored images as seen at the standby site.
-#[derive(Debug, Clone, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
 pub struct Mirror {
     /// Only this image; all of them if left out.
-    #[serde(default)]
     pub image: Option<String>,
     /// The active site takes a snapshot each time, as long as its storage is up.
-    #[serde(default)]
     pub every: Option<Span>,
     /// The newest complete copy is this old now, and no newer one arrives.
-    #[serde(default)]
     pub age: Option<Span>,
     /// No newer copy arrives.
-    #[serde(default)]
     pub stopped: Option<bool>,
     /// A copy of one more snapshot is under way.
-    #[serde(default)]
     pub syncing: Option<bool>,
     /// Whether a complete copy has ever arrived.
-    #[serde(default)]
     pub complete: Option<bool>,
     /// Whether the time of a snapshot is known.
-    #[serde(default)]
     pub times: Option<bool>,
     /// A forced promotion did not finish.
-    #[serde(default)]
     pub orphan: Option<bool>,
 }
 
 /// Settings, by the keys of the configuration.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(default, deny_unknown_fields)]
 pub struct Rules {
     /// `observe`, `confirm` or `auto`.
-    #[serde(default)]
     pub mode: Option<String>,
     /// The probes, instead of web, api, ceph, peer and web-b.
-    #[serde(default)]
     pub probes: Option<Vec<Probe>>,
     /// The self-checks, instead of own-api, own-ceph, status-page and resolver.
-    #[serde(default)]
     pub self_checks: Option<Vec<SelfCheck>>,
     /// Witnesses: name and kind, `primary_site` or `third_site`.
-    #[serde(default)]
     pub witnesses: BTreeMap<String, String>,
     /// How many domains must be Down ...
-    #[serde(default)]
     pub at_least: Option<u8>,
     /// ... of these.
-    #[serde(default)]
     pub of: Option<Vec<String>>,
     /// Continuous witnessed time before `SiteDown`.
-    #[serde(default)]
     pub hold_down: Option<Span>,
     /// A sign of life younger than this blocks `SiteDown`.
-    #[serde(default)]
     pub veto_within: Option<Span>,
     /// This many changes of a signal ...
-    #[serde(default)]
     pub flap_changes: Option<u32>,
     /// ... within this time are flapping ...
-    #[serde(default)]
     pub flap_window: Option<Span>,
     /// ... until it kept its state for this long.
-    #[serde(default)]
     pub flap_quiet: Option<Span>,
     /// The greatest loss bound that is accepted without an override.
-    #[serde(default)]
     pub rpo_max: Option<Span>,
     /// How much of the latest changes a snapshot of a running Nexus lacks.
-    #[serde(default)]
     pub writeback_window: Option<Span>,
     /// How much the times of copies of several images may differ.
-    #[serde(default)]
     pub skew_max: Option<Span>,
     /// How long a question can be answered.
-    #[serde(default)]
     pub approval_ttl: Option<Span>,
     /// No automatic failover for this long after one.
-    #[serde(default)]
     pub recovery_block: Option<Span>,
     /// The mirrored images; `[]` for storage by hooks, without a mirror.
-    #[serde(default)]
     pub images: Option<Vec<String>>,
     /// Names of the route's targets.
-    #[serde(default)]
     pub routes: Option<Vec<String>>,
     /// Tries of one step.
-    #[serde(default)]
     pub attempts: Option<u32>,
     /// A step that runs longer than this is stuck.
-    #[serde(default)]
     pub step_overdue: Option<Span>,
     /// How long Nexus may take to start.
-    #[serde(default)]
     pub ready_within: Option<Span>,
     /// A promote that runs longer than this is stuck.
-    #[serde(default)]
     pub promote_overdue: Option<Span>,
     /// A route is switched only while `verify` is younger than this.
-    #[serde(default)]
     pub verify_valid: Option<Span>,
     /// A longer pause of the daemon itself is a stall.
-    #[serde(default)]
     pub stall: Option<Span>,
     /// A larger jump of the wall clock counts as a fault of this machine.
-    #[serde(default)]
     pub clock_jump: Option<Span>,
     /// How long failover stays suspended after the self-check has recovered.
-    #[serde(default)]
     pub blind_for: Option<Span>,
     /// An operator is paged when the self-check has failed for this long.
-    #[serde(default)]
     pub page_after: Option<Span>,
     /// At most this many automatic failovers over all pairs ...
-    #[serde(default)]
     pub automatic_max: Option<u32>,
     /// ... within this time.
-    #[serde(default)]
     pub automatic_window: Option<Span>,
 }
 

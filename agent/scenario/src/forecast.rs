@@ -10,26 +10,11 @@ use crate::player::play;
 use crate::story::{Change, Moment, Story};
 use crate::words::{Look, Testimony};
 
-/// A way in which a site is lost.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outage {
-    /// Its machines answer, and refuse every connection.
-    Refuses,
-    /// Nothing answers: no power, or no line.
-    Silent,
-}
-
-/// What the settings make of an outage.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Forecast {
-    pub outage: Outage,
-    /// From the loss to the verdict that the site is down; none = it does not come.
-    pub takes: Option<Duration>,
-}
-
-/// What comes of the loss of the active site of the pair at `place`.
+/// The time from the loss of the active site of the pair at `place` to the verdict that it is down; none = it does not come.
+///
+/// - Returns that of a site whose machines refuse every connection, and that of one where nothing answers.
 #[must_use]
-pub fn forecast(policy: &Policy, place: usize) -> [Forecast; 2] {
+pub fn forecast(policy: &Policy, place: usize) -> [Option<Duration>; 2] {
     let mut policy = policy.clone();
     policy.pairs = vec![policy.pairs.swap_remove(place)];
     let rules = &policy.pairs[0];
@@ -40,8 +25,7 @@ pub fn forecast(policy: &Policy, place: usize) -> [Forecast; 2] {
     let period = quorum.map(|probe| probe.period).max().unwrap_or_default();
     // Long enough for the slowest to be Down, flapping to be over and the hold-down to begin anew once.
     let until = 2 * rules.hold_down + rules.flap.quiet + 20 * period + Duration::from_secs(60);
-    [Outage::Refuses, Outage::Silent].map(|outage| {
-        let reason = if outage == Outage::Refuses { Reason::Refused } else { Reason::TimedOut };
+    [Reason::Refused, Reason::TimedOut].map(|reason| {
         let remote = rules.probes.iter().enumerate().filter(|(_, probe)| probe.site == Site::Remote);
         let probes = remote.map(|(probe, _)| Change::Probe { pair: 0, probe, looks: vec![Look::Down(reason)] });
         let down = || vec![Testimony::Down(rules.of.clone())];
@@ -58,8 +42,7 @@ pub fn forecast(policy: &Policy, place: usize) -> [Forecast; 2] {
             until,
         });
         let down = played.verdicts.iter().find(|judged| judged.verdict == Verdict::SiteDown);
-        let takes = down.and_then(|judged| u64::try_from(judged.at_ms).ok()).map(Duration::from_millis);
-        Forecast { outage, takes }
+        down.and_then(|judged| u64::try_from(judged.at_ms).ok()).map(Duration::from_millis)
     })
 }
 
@@ -74,7 +57,7 @@ mod tests {
         let short = concat!(env!("CARGO_MANIFEST_DIR"), "/../../config/short.yaml");
         let policy = Config::load(short.as_ref()).unwrap().policy();
 
-        let times = forecast(&policy, 0).map(|forecast| forecast.takes.expect("it is noticed"));
+        let times = forecast(&policy, 0).map(|takes| takes.expect("it is noticed"));
 
         assert!(times.iter().all(|time| (45..=90).contains(&time.as_secs())), "{times:?}");
         assert!(times[0] < times[1], "silence takes longer to notice: {times:?}");
@@ -85,6 +68,6 @@ mod tests {
         let mut policy = crate::rules::sample(&["nexus".to_owned()]);
         policy.pairs[0].at_least = 4;
 
-        assert_eq!(forecast(&policy, 0).map(|forecast| forecast.takes), [None, None]);
+        assert_eq!(forecast(&policy, 0), [None, None]);
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use understudy_core::{
-    Command, Event, Notice, Now, Observation, Order, PageKind, PairId, PairView, Policy, Reading, Reason, Record,
+    Command, Event, Notice, Now, Observation, PageKind, PairId, PairView, Policy, Reading, Reason, Record,
     RecoveryPoint, Refusal, State, StepOrder, StepResult, Ticket, Verdict, WitnessReport, millis, resume, signed, step,
 };
 use understudy_words::sites::Sites;
@@ -16,7 +16,7 @@ use understudy_words::tell::sentence;
 use crate::chart::Chart;
 use crate::expect::Sight;
 use crate::story::{Change, Lease, Moment, Said, Story, Wanted};
-use crate::words::Fate;
+use crate::words::{AT_ONCE, Fate};
 use crate::world::World;
 
 const TICK_MS: u64 = 250;
@@ -265,9 +265,11 @@ impl<'a> Player<'a> {
 
     /// The daemon starts: it reads its journal and goes on where it stopped.
     fn start(&mut self) {
-        let now = self.now();
-        let state = State::restore(&self.policy, self.journal.iter().map(|(at, record)| (*at, record)), now);
-        let (state, commands) = resume(&self.policy, state, now);
+        self.resume(State::restore(&self.policy, self.journal.iter().map(|(at, record)| (*at, record)), self.now()));
+    }
+
+    fn resume(&mut self, state: State) {
+        let (state, commands) = resume(&self.policy, state, self.now());
         self.state = Some(state);
         self.carry_out(commands);
     }
@@ -304,9 +306,7 @@ impl<'a> Player<'a> {
         self.post();
         self.held.fill(false);
         if let Some(state) = self.state.take() {
-            let (state, commands) = resume(&self.policy, state.reload(&before, &self.policy, now), now);
-            self.state = Some(state);
-            self.carry_out(commands);
+            self.resume(state.reload(&before, &self.policy, now));
         }
     }
 
@@ -314,8 +314,7 @@ impl<'a> Player<'a> {
         let answer = if self.runs() {
             self.tickets += 1;
             let ticket = Ticket(self.tickets);
-            let order: Order = said.order.clone();
-            self.take(Event::Ordered { pair: said.pair, by: said.by.clone(), order, ticket });
+            self.take(Event::Ordered { pair: said.pair, by: said.by.clone(), order: said.order.clone(), ticket });
             self.answers.remove(&ticket).unwrap_or_else(|| Err(Refusal::new("no answer")))
         } else {
             Err(Refusal::new("the daemon is not running"))
@@ -359,7 +358,6 @@ impl<'a> Player<'a> {
             latency_ms: u32::try_from(after.as_millis()).unwrap_or(u32::MAX),
             detail: None,
         };
-        let at_once = Duration::from_millis(5);
         match turn {
             Turn::Own(check) => {
                 let (reading, after) = self.world.look_at_ourselves(check, self.policy.self_checks[check].timeout)?;
@@ -381,14 +379,14 @@ impl<'a> Player<'a> {
             Turn::Witness(pair, witness) => {
                 let report = self.world.testimony(pair, witness);
                 let witness = number(witness);
-                Some((Event::WitnessRead { pair: pair_id(pair), witness, started_ms, report, speaker: None }, at_once))
+                Some((Event::WitnessRead { pair: pair_id(pair), witness, started_ms, report, speaker: None }, AT_ONCE))
             }
             Turn::Ready(pair) => {
-                Some((Event::Readiness { pair: pair_id(pair), missing: self.world.missing(pair) }, at_once))
+                Some((Event::Readiness { pair: pair_id(pair), missing: self.world.missing(pair) }, AT_ONCE))
             }
             Turn::Clock(pair) => {
                 let error_ms = self.world.clock_error_ms(pair, &self.policy.pairs[pair])?;
-                Some((Event::ClockCompared { pair: pair_id(pair), error_ms }, at_once))
+                Some((Event::ClockCompared { pair: pair_id(pair), error_ms }, AT_ONCE))
             }
             Turn::Lease(pair) => {
                 let (until_ms, holder) = match self.world.lease(pair) {
@@ -396,7 +394,7 @@ impl<'a> Player<'a> {
                     Lease::Lost => (None, None),
                     Lease::Of(holder) => (None, Some(holder.clone())),
                 };
-                Some((Event::Lease { pair: pair_id(pair), until_ms, holder, epoch: None }, at_once))
+                Some((Event::Lease { pair: pair_id(pair), until_ms, holder, epoch: None }, AT_ONCE))
             }
         }
     }

@@ -10,7 +10,7 @@ use understudy_core::{
 };
 
 use crate::file::{self, Rules};
-use crate::words;
+use crate::words::{self, Unfit, at};
 
 const PERIOD: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -56,14 +56,6 @@ pub fn sample(pairs: &[String]) -> Policy {
     Policy { config_digest: "scenario".into(), pairs: pairs.iter().map(named).collect(), ..policy }
 }
 
-/// A key of the rules that can not be taken, and why.
-pub struct Unfit {
-    /// The way to it below the rules.
-    pub key: &'static str,
-    /// What is wrong and what to write instead.
-    pub message: String,
-}
-
 /// `policy` with what `rules` changes.
 pub fn changed(mut policy: Policy, rules: &Rules) -> Result<Policy, Unfit> {
     set(&mut policy.stall, rules.stall);
@@ -89,17 +81,17 @@ fn self_check(check: &file::SelfCheck) -> SelfCheck {
 fn change_pair(pair: &mut PairPolicy, rules: &Rules) -> Result<(), Unfit> {
     if let Some(mode) = &rules.mode {
         let modes = [("observe", Mode::Observe), ("confirm", Mode::Confirm), ("auto", Mode::Auto)];
-        pair.mode = words::one_of(mode, "mode", &modes).map_err(unfit("mode"))?;
+        pair.mode = words::one_of(mode, "mode", &modes).map_err(at("mode"))?;
     }
     if let Some(probes) = &rules.probes {
-        pair.probes = probes.iter().map(own_probe).collect::<Result<_, _>>().map_err(unfit("probes"))?;
+        pair.probes = probes.iter().map(own_probe).collect::<Result<_, _>>().map_err(at("probes"))?;
     }
     if !rules.witnesses.is_empty() {
         let all = rules.witnesses.iter().map(|(name, kind)| witness(name, kind));
-        pair.witnesses = all.collect::<Result<_, _>>().map_err(unfit("witnesses"))?;
+        pair.witnesses = all.collect::<Result<_, _>>().map_err(at("witnesses"))?;
     }
     if let Some(of) = &rules.of {
-        pair.of = of.iter().map(|name| words::domain(name)).collect::<Result<_, _>>().map_err(unfit("of"))?;
+        pair.of = of.iter().map(|name| words::domain(name)).collect::<Result<_, _>>().map_err(at("of"))?;
     }
     pair.at_least = rules.at_least.unwrap_or(pair.at_least);
     set(&mut pair.hold_down, rules.hold_down);
@@ -161,8 +153,4 @@ fn set(rule: &mut Duration, written: Option<Span>) {
     if let Some(span) = written {
         *rule = span.0;
     }
-}
-
-fn unfit(key: &'static str) -> impl Fn(String) -> Unfit {
-    move |message| Unfit { key, message }
 }

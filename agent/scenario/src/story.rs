@@ -2,16 +2,15 @@
 //!
 //! In: a [`Document`] of a [`File`]. Out: a [`Story`], or what is wrong with the file, with its line and the fix.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
 use understudy_config::{Config, Document, Key, Problem};
-use understudy_core::{Domain, Order, PairId, PairName, Policy, Site, Step};
+use understudy_core::{ImageName, Order, PairId, PairName, Policy, Site, Step};
 
 use crate::expect::{self, Check};
 use crate::file::{Entry, Expect, File, Mirror, Words};
-use crate::rules::{self, Unfit};
+use crate::rules;
 use crate::words::{self, Fate, Going, Look, Testimony};
 
 /// How long everything is healthy before 0s, at least, if the file does not say.
@@ -172,10 +171,11 @@ impl Story {
     /// # Errors
     /// What is wrong, with its line and the fix.
     pub fn of(path: &Path, read: &Document<File>, orders: ReadOrder) -> Result<Self, Problem> {
+        let wrong = |key: &str, message: &str| Err(read.problem(&Key::root().key(key), message));
         let base = policy_of(path, read)?;
         let policy = changed(read, &Key::root().key("policy"), base, &read.content.policy)?;
         if policy.pairs.is_empty() {
-            return Err(read.problem(&Key::root().key("pairs"), "no pair: name at least one"));
+            return wrong("pairs", "no pair: name at least one");
         }
         let mut reader = Reader { read, orders, policy: policy.clone(), moments: vec![] };
         for (n, entry) in read.content.timeline.iter().enumerate() {
@@ -187,14 +187,10 @@ impl Story {
         let last = reader.moments.last().map_or(Duration::ZERO, |moment| moment.at);
         let until = read.content.until.map_or(last, |span| span.0);
         if until < last {
-            return Err(
-                read.problem(&Key::root().key("until"), "the scenario ends before its last entry: write a later time")
-            );
+            return wrong("until", "the scenario ends before its last entry: write a later time");
         }
         if until > LONGEST {
-            return Err(
-                read.problem(&Key::root().key("until"), "a scenario can have at most 7 days: write a shorter time")
-            );
+            return wrong("until", "a scenario can have at most 7 days: write a shorter time");
         }
         Ok(Self {
             name: path.file_stem().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default(),
@@ -228,7 +224,7 @@ fn policy_of(path: &Path, read: &Document<File>) -> Result<Policy, Problem> {
 }
 
 fn changed(read: &Document<File>, at: &Key, policy: Policy, by: &super::file::Rules) -> Result<Policy, Problem> {
-    rules::changed(policy, by).map_err(|Unfit { key, message }| read.problem(&at.key(key), message))
+    rules::changed(policy, by).map_err(|(key, message)| read.problem(&at.key(key), message))
 }
 
 /// Long enough for every probe to be Up and every snapshot to be known.
@@ -259,7 +255,11 @@ impl Reader<'_> {
             self.policy.config_digest = format!("scenario, reloaded at {}", entry.at);
             changes.push(Change::Reload(Box::new(self.policy.clone())));
         }
-        let (pairs, first) = self.meant(at, entry)?;
+        // All of these change, and of the first something may be expected.
+        let pairs = match &entry.pair {
+            None => (0..self.policy.pairs.len()).collect(),
+            Some(name) => vec![self.pair_named(&at.key("pair"), name)?],
+        };
         for (name, words) in &entry.see {
             self.see(&at.key("see").key(name), &pairs, name, words, &mut changes)?;
         }
@@ -274,10 +274,8 @@ impl Reader<'_> {
             changes.push(Change::Daemon(words::fate(fate).map_err(|m| say("daemon", m))?));
         }
         let said = self.said(at, entry)?;
-        let expect = match &entry.expect {
-            Some(expect) => Some(self.wanted(&at.key("expect"), first, expect)?),
-            None => None,
-        };
+        let expect =
+            entry.expect.as_ref().map(|expect| self.wanted(&at.key("expect"), pairs[0], expect)).transpose()?;
         if changes.is_empty() && said.is_empty() && expect.is_none() {
             return Err(say("at", "this entry is empty: write a change, an order or an expectation".into()));
         }
@@ -285,20 +283,14 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// The pairs that change, and the one of which something is expected.
-    fn meant(&self, at: &Key, entry: &Entry) -> Result<(Vec<usize>, usize), Problem> {
-        match &entry.pair {
-            None => Ok(((0..self.policy.pairs.len()).collect(), 0)),
-            Some(name) => self.pair_named(&at.key("pair"), name).map(|pair| (vec![pair], pair)),
-        }
+    fn pair_named(&self, at: &Key, name: &str) -> Result<usize, Problem> {
+        self.place_of(at, "pair", name, self.policy.pairs.iter().map(|pair| pair.name.as_str()).collect())
     }
 
-    fn pair_named(&self, at: &Key, name: &str) -> Result<usize, Problem> {
-        let found = self.policy.pairs.iter().position(|pair| pair.name.as_str() == name);
-        found.ok_or_else(|| {
-            let known: Vec<&str> = self.policy.pairs.iter().map(|pair| pair.name.as_str()).collect();
-            self.read.problem(at, format!("no pair is called {name:?}: write one of {}", known.join(", ")))
-        })
+    /// The place of `name` among the `known` names of a kind.
+    fn place_of(&self, at: &Key, kind: &str, name: &str, known: Vec<&str>) -> Result<usize, Problem> {
+        let none = || self.read.problem(at, format!("no {kind} is called {name:?}: write one of {}", known.join(", ")));
+        known.iter().position(|known| *known == name).ok_or_else(none)
     }
 
     fn see(
@@ -358,16 +350,8 @@ impl Reader<'_> {
     fn change_pair(&self, at: &Key, pair: usize, entry: &Entry, changes: &mut Vec<Change>) -> Result<(), Problem> {
         let rules = &self.policy.pairs[pair];
         if let Some(mirror) = &entry.mirror {
-            let at = at.key("mirror");
-            let image = match &mirror.image {
-                None => None,
-                Some(name) => {
-                    let found = rules.images.iter().position(|image| image.as_str() == name);
-                    let known: Vec<&str> = rules.images.iter().map(|image| image.as_str()).collect();
-                    let none = || format!("no image is called {name:?}: write one of {}", known.join(", "));
-                    Some(found.ok_or_else(|| self.read.problem(&at.key("image"), none()))?)
-                }
-            };
+            let (at, known) = (at.key("mirror").key("image"), || rules.images.iter().map(ImageName::as_str).collect());
+            let image = mirror.image.as_ref().map(|name| self.place_of(&at, "image", name, known())).transpose()?;
             changes.push(Change::Mirror { pair, image, mirror: mirror.clone() });
         }
         if let Some(text) = &entry.clock_error {
@@ -441,9 +425,7 @@ impl Reader<'_> {
     }
 
     fn wanted(&self, at: &Key, pair: usize, expect: &Expect) -> Result<Wanted, Problem> {
-        let probes: BTreeMap<&str, Domain> =
-            self.policy.pairs[pair].probes.iter().map(|probe| (probe.name.as_str(), probe.domain)).collect();
-        let checks = expect::checks(expect, &self.policy.pairs[pair].sites, |name| probes.contains_key(name))
+        let checks = expect::checks(expect, &self.policy.pairs[pair])
             .map_err(|(key, message)| self.read.problem(&at.key(key), message))?;
         if checks.is_empty() {
             return Err(self.read.problem(at, "no expectation here: write at least one, or remove the key"));

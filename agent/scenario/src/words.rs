@@ -61,9 +61,9 @@ pub enum Fate {
 }
 
 /// How long an ordinary answer takes.
-const AT_ONCE: Duration = Duration::from_millis(5);
+pub const AT_ONCE: Duration = Duration::from_millis(5);
 /// How long an ordinary step takes.
-const STEP: Duration = Duration::from_secs(1);
+pub const STEP: Duration = Duration::from_secs(1);
 /// A word can be repeated so often.
 const MOST_TIMES: usize = 10_000;
 
@@ -98,9 +98,12 @@ const UNKNOWN: [Reason; 14] = [
     Reason::Unmapped,
 ];
 
-struct Word<'a> {
-    name: &'a str,
-    argument: Option<&'a str>,
+/// A key that can not be taken, and what to write instead.
+pub type Unfit = (&'static str, String);
+
+/// Names the key that a message is about.
+pub fn at(key: &'static str) -> impl Fn(String) -> Unfit {
+    move |message| (key, message)
 }
 
 /// Reads `words` by `meaning`, each as often as it says.
@@ -126,12 +129,13 @@ fn times(text: &str) -> Result<(&str, usize), String> {
     Err(format!("{text:?} has a wrong number of repetitions: write one from 1 to {MOST_TIMES}"))
 }
 
-fn word(text: &str) -> Result<Word<'_>, String> {
+/// The name of a word, and what stands in its brackets.
+fn word(text: &str) -> Result<(&str, Option<&str>), String> {
     let text = text.trim();
     match text.split_once('(') {
-        None => Ok(Word { name: text, argument: None }),
+        None => Ok((text, None)),
         Some((name, rest)) => match rest.strip_suffix(')') {
-            Some(argument) => Ok(Word { name: name.trim(), argument: Some(argument.trim()) }),
+            Some(argument) => Ok((name.trim(), Some(argument.trim()))),
             None => Err(format!("{text:?} has no closing bracket")),
         },
     }
@@ -139,8 +143,7 @@ fn word(text: &str) -> Result<Word<'_>, String> {
 
 /// `up`, `up(2800ms)`, `down`, `down(timed out)`, `unknown(forbidden)`, `silent`.
 pub fn look(text: &str) -> Result<Look, String> {
-    let said = word(text)?;
-    match (said.name, said.argument) {
+    match word(text)? {
         ("up", None) => Ok(Look::Up(AT_ONCE)),
         ("up", Some(after)) => span(after).map(Look::Up),
         ("down", None) => Ok(Look::Down(Reason::Refused)),
@@ -171,8 +174,7 @@ fn key_of(reason: Reason) -> String {
 
 /// `up`, `down`, `down(service)`, `blind`, `silent`, `silent(bad signature)`, `unknown`.
 pub fn testimony(text: &str) -> Result<Testimony, String> {
-    let said = word(text)?;
-    match (said.name, said.argument) {
+    match word(text)? {
         ("up", argument) => domains(argument).map(Testimony::Up),
         ("down", argument) => domains(argument).map(Testimony::Down),
         ("unknown", None) => Ok(Testimony::Unknown),
@@ -200,17 +202,16 @@ pub fn domain(text: &str) -> Result<Domain, String> {
 
 /// `done`, `done(40s)`, `confirmed`, `not confirmed`, `hangs`, `fails(…)`, `breaks(…)`, `unclear(…)`.
 pub fn going(text: &str) -> Result<Going, String> {
-    let said = word(text)?;
-    let because = || said.argument.unwrap_or("it failed").to_owned();
-    match (said.name, said.argument) {
+    let fails = |failure, why: Option<&str>| Ok(Going::Fails(failure, why.unwrap_or("it failed").to_owned()));
+    match word(text)? {
         ("done", None) => Ok(Going::Done(STEP)),
         ("done", Some(after)) => span(after).map(Going::Done),
         ("confirmed", None) => Ok(Going::Fence { confirmed: true }),
         ("not confirmed", None) => Ok(Going::Fence { confirmed: false }),
         ("hangs", None) => Ok(Going::Hangs),
-        ("fails", _) => Ok(Going::Fails(Failure::Transient, because())),
-        ("breaks", _) => Ok(Going::Fails(Failure::Permanent, because())),
-        ("unclear", _) => Ok(Going::Fails(Failure::Unknown, because())),
+        ("fails", why) => fails(Failure::Transient, why),
+        ("breaks", why) => fails(Failure::Permanent, why),
+        ("unclear", why) => fails(Failure::Unknown, why),
         _ => Err(format!(
             "{text:?} is not a result of a step: write done, done(40s), hangs, fails(why) if another try may help, \
              breaks(why) if not, unclear(why) if it may have happened; for the fence confirmed or not confirmed"
@@ -220,8 +221,7 @@ pub fn going(text: &str) -> Result<Going, String> {
 
 /// `stalls(5s)`, `restarts`, `restarts(10s)`.
 pub fn fate(text: &str) -> Result<Fate, String> {
-    let said = word(text)?;
-    match (said.name, said.argument) {
+    match word(text)? {
         ("stalls", Some(time)) => span(time).map(Fate::Stalls),
         ("restarts", None) => Ok(Fate::Restarts(STEP)),
         ("restarts", Some(time)) => span(time).map(Fate::Restarts),
@@ -246,6 +246,12 @@ pub fn span(text: &str) -> Result<Duration, String> {
     let deserializer: StrDeserializer<'_, Error> = text.into_deserializer();
     let parsed = <Span as serde::Deserialize>::deserialize(deserializer);
     parsed.map(|span| span.0).map_err(|error| error.to_string())
+}
+
+/// One of `known`, by the name that it is shown with.
+pub fn named<T: Copy + ToString>(text: &str, what: &str, known: &[T]) -> Result<T, String> {
+    let names: Vec<String> = known.iter().map(T::to_string).collect();
+    one_of(text, what, &names.iter().map(String::as_str).zip(known.iter().copied()).collect::<Vec<_>>())
 }
 
 /// One of `known`, by name; spaces and underscores are the same.

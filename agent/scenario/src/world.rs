@@ -12,14 +12,12 @@ use understudy_core::{
 
 use crate::file::Mirror;
 use crate::story::{Change, Lease};
-use crate::words::{Going, Look, Testimony};
+use crate::words::{AT_ONCE, Going, Look, STEP, Testimony};
 
 /// Time between two snapshots, if the scenario does not say.
 const EVERY: Duration = Duration::from_secs(60);
 /// How much the clocks differ, if the scenario does not say, in milliseconds.
 const CLOCK_ERROR_MS: u64 = 500;
-/// How long an ordinary step takes.
-const STEP: Duration = Duration::from_secs(1);
 
 /// Answers that are given one after the other, and then from the beginning again.
 #[derive(Debug, Clone)]
@@ -59,9 +57,8 @@ struct Pair {
     clock_error_ms: Option<u64>,
     lease: Lease,
     missing: Vec<String>,
+    /// How the next tries of each step go; the last one stays.
     steps: BTreeMap<Step, Vec<Going>>,
-    /// How often each step was run.
-    runs: BTreeMap<Step, usize>,
     /// The scenario itself says what the probes of the standby site see.
     b_is_told: bool,
 }
@@ -86,7 +83,7 @@ struct Image {
 impl World {
     /// Two healthy sites, of which the remote one is active.
     pub fn healthy(policy: &Policy, now: Now) -> Self {
-        let up = Cycle::of(Look::Up(Duration::from_millis(5)));
+        let up = Cycle::of(Look::Up(AT_ONCE));
         Self {
             own: policy.self_checks.iter().map(|_| up.clone()).collect(),
             pairs: policy.pairs.iter().map(|rules| Pair::healthy(rules, now)).collect(),
@@ -128,10 +125,7 @@ impl World {
             Change::ClockError { pair, error_ms } => self.pairs[*pair].clock_error_ms = *error_ms,
             Change::Lease { pair, lease } => self.pairs[*pair].lease = lease.clone(),
             Change::Missing { pair, missing } => self.pairs[*pair].missing.clone_from(missing),
-            Change::Step { pair, step, goings } => {
-                self.pairs[*pair].steps.insert(*step, goings.clone());
-                self.pairs[*pair].runs.remove(step);
-            }
+            Change::Step { pair, step, goings } => drop(self.pairs[*pair].steps.insert(*step, goings.clone())),
             // These happen to the daemon, not to its world.
             Change::WallClock(_) | Change::Daemon(_) | Change::Reload(_) => {}
         }
@@ -212,8 +206,7 @@ impl World {
 
     /// Runs a step: how it ends, and after which time; none = it hangs.
     pub fn run(&mut self, pair: usize, rules: &PairPolicy, step: Step, now: Now) -> Option<(StepResult, Duration)> {
-        let going = self.going(pair, step);
-        let (after, finding) = match going {
+        let (after, finding) = match self.going(pair, step) {
             Going::Hangs => return None,
             Going::Fails(failure, message) => return Some((StepResult::Failed { failure, message }, STEP)),
             Going::Done(after) => (after, Finding::Nothing),
@@ -238,12 +231,9 @@ impl World {
     }
 
     fn going(&mut self, pair: usize, step: Step) -> Going {
-        let state = &mut self.pairs[pair];
-        let run = state.runs.entry(step).or_default();
-        let before = *run;
-        *run += 1;
-        match state.steps.get(&step) {
-            Some(goings) => goings[before.min(goings.len() - 1)].clone(),
+        match self.pairs[pair].steps.get_mut(&step) {
+            Some(goings) if goings.len() > 1 => goings.remove(0),
+            Some(last) => last[0].clone(),
             None if step == Step::Fence => Going::Fence { confirmed: false },
             None => Going::Done(STEP),
         }
@@ -258,7 +248,7 @@ impl World {
         }
         for (rule, cycle) in rules.probes.iter().zip(&mut state.probes) {
             if rule.site == Site::Local {
-                cycle.replace(vec![Look::Up(Duration::from_millis(5))]);
+                cycle.replace(vec![Look::Up(AT_ONCE)]);
             }
         }
     }
@@ -267,7 +257,7 @@ impl World {
 impl Pair {
     fn healthy(rules: &PairPolicy, now: Now) -> Self {
         let look = |probe: &ProbePolicy| match probe.site {
-            Site::Remote => Cycle::of(Look::Up(Duration::from_millis(5))),
+            Site::Remote => Cycle::of(Look::Up(AT_ONCE)),
             Site::Local => Cycle::of(Look::Down(Reason::Refused)),
         };
         Self {
@@ -282,7 +272,6 @@ impl Pair {
             lease: Lease::Ours,
             missing: vec![],
             steps: BTreeMap::new(),
-            runs: BTreeMap::new(),
             b_is_told: false,
         }
     }

@@ -5,16 +5,16 @@ use std::sync::atomic::AtomicU64;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
-use understudy_core::{LossBound, PairView, Purpose, Role, SignalView, Site, StepStatus, Verdict, View};
+use understudy_core::{LossBound, PairView, Purpose, Role, Run, SignalView, Site, View};
+use understudy_words::tell::{READING_WORDS, VERDICTS, reading_word};
 
-use super::labels::{Labels, PREFIX, state_of};
-
+/// The labels of any metric.
+pub type Labels = Vec<(&'static str, String)>;
 type Gauges = Family<Labels, Gauge<f64, AtomicU64>>;
 
-const STATES: [&str; 3] = ["up", "down", "unknown"];
+/// Before the name of every metric.
+pub const PREFIX: &str = "understudy";
 const ROLES: [&str; 3] = ["at_a", "moving", "at_b"];
-const VERDICTS: [Verdict; 6] =
-    [Verdict::Up, Verdict::Suspect, Verdict::ServiceDown, Verdict::StorageDown, Verdict::SiteDown, Verdict::Blind];
 
 /// A registry that holds the gauges of `view` and nothing else.
 pub fn registry(view: &View) -> Registry {
@@ -47,8 +47,8 @@ impl Moment {
             [(vec![], flag(view.doubt.is_some()))],
         );
         let checks = view.self_checks.iter().flat_map(|check| {
-            let one_of = move |state| flag(state_of(check.state) == state);
-            STATES.map(|state| (vec![("check", check.name.clone()), ("state", state.to_owned())], one_of(state)))
+            let one_of = move |state| flag(reading_word(check.state) == state);
+            READING_WORDS.map(|state| (vec![("check", check.name.clone()), ("state", state.to_owned())], one_of(state)))
         });
         self.gauge("self_check_state", "State of each self-check", checks);
     }
@@ -56,11 +56,11 @@ impl Moment {
     fn signals(&mut self, view: &View) {
         let all = || view.pairs.iter().flat_map(|pair| pair.signals.iter().map(move |signal| (pair, signal)));
         let states = all().flat_map(|(pair, signal)| {
-            STATES.map(|state| {
+            READING_WORDS.map(|state| {
                 let mut labels = probe_labels(pair, signal);
                 labels.extend(place_labels(signal));
                 labels.push(("state", state.to_owned()));
-                (labels, flag(state_of(signal.state) == state))
+                (labels, flag(reading_word(signal.state) == state))
             })
         });
         self.gauge("signal_state", "State of each probe after fall/rise counting", states);
@@ -136,9 +136,7 @@ fn place_labels(signal: &SignalView) -> Labels {
 }
 
 fn stuck_steps(pair: &PairView) -> f64 {
-    let open = pair.run.iter().filter(|run| !run.has_ended());
-    let steps = open.flat_map(|run| &run.steps);
-    steps.filter(|entry| matches!(entry.status, StepStatus::Stuck { .. })).count() as f64
+    pair.run.iter().filter(|run| !run.has_ended()).flat_map(Run::stuck).count() as f64
 }
 
 fn role_of(role: &Role) -> &'static str {

@@ -10,7 +10,7 @@ use understudy_core::{
     StepEntry, StepStatus, Verdict,
 };
 use understudy_words::sites::Sites;
-use understudy_words::tell::sentence;
+use understudy_words::tell::{sentence, step_word};
 use understudy_words::text::between;
 
 use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
@@ -230,17 +230,15 @@ impl Account {
     }
 
     fn step(&self, entry: &StepEntry, run: &Run) -> StepReport {
-        let (state, done, detail) = match &entry.status {
-            StepStatus::Pending => ("pending", None, String::new()),
-            StepStatus::Running { .. } => ("running", None, String::new()),
-            StepStatus::Waiting { message, .. } => ("waiting", None, message.clone()),
-            StepStatus::Done { at, detail } => ("done", Some(*at), detail.clone()),
-            StepStatus::Stuck { message, .. } => ("stuck", None, message.clone()),
-            StepStatus::Skipped { by, reason } => ("skipped", None, format!("by {by}: {reason}")),
+        let (done, detail) = match &entry.status {
+            StepStatus::Pending | StepStatus::Running { .. } => (None, String::new()),
+            StepStatus::Waiting { message, .. } | StepStatus::Stuck { message, .. } => (None, message.clone()),
+            StepStatus::Done { at, detail } => (Some(*at), detail.clone()),
+            StepStatus::Skipped { by, reason } => (None, format!("by {by}: {reason}")),
         };
         StepReport {
             step: entry.step,
-            state,
+            state: step_word(&entry.status),
             began_after_ms: entry.began.map(|began| between(run.started, began)),
             took_ms: entry.began.zip(done).map(|(began, done)| between(began, done)),
             expected_ms: step_ms(entry.step, run, self.drill),

@@ -1,6 +1,8 @@
 //! Says in one line what a record means: in `history`, in reports, in scenarios.
 
-use understudy_core::{Answer, Ending, FenceProof, Record, RunKind, SiteNames, StepResult, WitnessSays};
+use understudy_core::{
+    Answer, Ending, FenceProof, Reading, Record, RunKind, SiteNames, StepResult, StepStatus, Verdict, WitnessSays,
+};
 
 use crate::question;
 use crate::sites::{from, role, to};
@@ -142,6 +144,43 @@ pub fn ending_words(kind: RunKind, ending: &Ending, sites: &SiteNames) -> String
         Ending::Abandoned { by, reason } => format!("abandoned by {by}: {reason}"),
     }
 }
+
+/// How a run ended, in one word.
+pub fn ending_word(ending: &Ending) -> &'static str {
+    match ending {
+        Ending::Succeeded => "succeeded",
+        Ending::Stopped { .. } => "stopped",
+        Ending::Abandoned { .. } => "abandoned",
+    }
+}
+
+/// Where a step stands, in one word.
+pub fn step_word(status: &StepStatus) -> &'static str {
+    match status {
+        StepStatus::Pending => "pending",
+        StepStatus::Running { .. } => "running",
+        StepStatus::Waiting { .. } => "waiting",
+        StepStatus::Done { .. } => "done",
+        StepStatus::Stuck { .. } => "stuck",
+        StepStatus::Skipped { .. } => "skipped",
+    }
+}
+
+/// A reading without its reason.
+pub fn reading_word(reading: Reading) -> &'static str {
+    match reading {
+        Reading::Up => "up",
+        Reading::Down(_) => "down",
+        Reading::Unknown(_) => "unknown",
+    }
+}
+
+/// Every word of [`reading_word`].
+pub const READING_WORDS: [&str; 3] = ["up", "down", "unknown"];
+
+/// Every verdict.
+pub const VERDICTS: [Verdict; 6] =
+    [Verdict::Up, Verdict::Suspect, Verdict::ServiceDown, Verdict::StorageDown, Verdict::SiteDown, Verdict::Blind];
 
 /// What allowed a forced promote.
 pub fn proof_words(proof: &FenceProof) -> String {
