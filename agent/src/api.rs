@@ -26,7 +26,6 @@
 
 pub(crate) mod auth;
 mod cookies;
-mod error;
 mod forms;
 mod listen;
 mod local;
@@ -46,11 +45,11 @@ mod witness;
 
 use std::time::Duration;
 
+use anyhow::Context as _;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use understudy_config::Config;
 
-pub use error::ApiError;
 use listen::Door;
 pub use listen::SOCKET;
 pub use state::{Means, Progress};
@@ -71,17 +70,14 @@ impl Api {
     /// directory is then of a daemon that is gone.
     ///
     /// # Errors
-    /// [`ApiError`], which names the address, the file or the secret.
-    pub async fn bind(config: &Config) -> Result<Self, ApiError> {
+    /// Names the address, the file or the secret. The daemon does not start then, since nobody could answer its questions.
+    pub async fn bind(config: &Config) -> anyhow::Result<Self> {
         let local = Door::local(&config.state.file)?;
         let Some(listen) = &config.listen else {
             return Ok(Self { local, remote: None, settings: state::Settings::of(config) });
         };
-        for token in &listen.tokens {
-            token.token.read()?;
-        }
-        if let Some(witness) = &listen.witness {
-            witness.secret.read()?;
+        for secret in listen.tokens.iter().map(|token| &token.token).chain(listen.witness.iter().map(|w| &w.secret)) {
+            secret.read().context("listen")?;
         }
         let certificates = listen.tls.as_ref().map(Certificates::load).transpose()?;
         let remote = Door::remote(listen.address, certificates).await?;

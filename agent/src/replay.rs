@@ -4,30 +4,17 @@
 //! side has. Start reading at [`replay`].
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use anyhow::bail;
 use serde::Serialize;
 use serde_json::{Value, json};
 use understudy_core::{Command, Event, Now, PairId, Policy, Record, State, step};
 use understudy_words::sites::Sites;
 use understudy_words::tell::sentence;
 
-use crate::journal::{Entry, JournalError, read_all};
+use crate::journal::{Entry, read_all};
 use crate::recording::{self, Recorded, RecordingError};
-
-/// Why nothing can be played.
-#[derive(Debug, thiserror::Error)]
-pub enum ReplayError {
-    /// A recording can not be read.
-    #[error(transparent)]
-    Recording(#[from] RecordingError),
-    /// The journal can not be read.
-    #[error(transparent)]
-    Journal(#[from] JournalError),
-    /// Nothing was recorded here.
-    #[error("no recording in {}: name a daemon's state directory, or one of its recording-*.jsonl files", .0.display())]
-    Nothing(PathBuf),
-}
 
 /// The side that has a decision alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -70,8 +57,8 @@ pub struct Replayed {
 /// - `rules`: other rules than those of then. Without, the core of today is tried on the rules of then.
 ///
 /// # Errors
-/// [`ReplayError`].
-pub fn replay(path: &Path, rules: Option<&Policy>) -> Result<Replayed, ReplayError> {
+/// If nothing was recorded here, or a recording or the journal can not be read.
+pub fn replay(path: &Path, rules: Option<&Policy>) -> anyhow::Result<Replayed> {
     let (directory, files) = if path.is_dir() {
         (path.to_owned(), recording::paths(path)?)
     } else {
@@ -89,7 +76,10 @@ pub fn replay(path: &Path, rules: Option<&Policy>) -> Result<Replayed, ReplayErr
         before = Some((segment, last));
     }
     if out.recordings == 0 {
-        return Err(ReplayError::Nothing(path.to_owned()));
+        bail!(
+            "no recording in {}: name a daemon's state directory, or one of its recording-*.jsonl files",
+            path.display()
+        );
     }
     out.differences.sort_by_key(|difference| (difference.wall_ms, difference.side));
     Ok(out)
@@ -432,6 +422,6 @@ mod tests {
     fn a_directory_without_a_recording_is_told() {
         let dir = tempfile::tempdir().unwrap();
 
-        assert!(matches!(replay(dir.path(), None), Err(ReplayError::Nothing(_))));
+        assert!(replay(dir.path(), None).unwrap_err().to_string().starts_with("no recording in "));
     }
 }

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
+use anyhow::ensure;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
@@ -24,7 +24,6 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::auth::Peer;
-use super::error::{ApiError, MAX_PATH};
 use super::places::{Origin, Place, Places};
 use super::routes;
 use super::state::State;
@@ -34,6 +33,8 @@ use super::tls::Certificates;
 pub const SOCKET: &str = "understudy.sock";
 /// The permissions of the state directory apply first; of those users the owner and the group may connect.
 const SOCKET_MODE: u32 = 0o660;
+/// `sun_path` of Linux without the zero at its end.
+const MAX_PATH: usize = 107;
 /// A handshake takes two round trips.
 const HANDSHAKE: Duration = Duration::from_secs(5);
 /// From then until the head of the request is complete. A browser connects in advance and may never ask.
@@ -53,33 +54,33 @@ pub struct Door {
 
 enum Way {
     Unix(UnixListener),
-    Plain(TcpListener),
-    Tls(TcpListener, Arc<Certificates>),
+    Tcp(TcpListener, Option<Arc<Certificates>>),
 }
 
 enum Guest {
     Unix(UnixStream),
-    Plain(TcpStream, SocketAddr),
-    Tls(TcpStream, SocketAddr, Arc<Certificates>),
+    Tcp(TcpStream, SocketAddr, Option<Arc<Certificates>>),
 }
 
 impl Guest {
     fn origin(&self) -> Origin {
         match self {
             Guest::Unix(stream) => Origin::Process(stream.peer_cred().ok().and_then(|peer| peer.pid())),
-            Guest::Plain(_, address) | Guest::Tls(_, address, _) => Origin::Address(address.ip()),
+            Guest::Tcp(_, address, _) => Origin::Address(address.ip()),
         }
     }
 }
 
 impl Door {
     /// The socket in the state directory.
-    pub fn local(directory: &Path) -> Result<Self, ApiError> {
+    pub fn local(directory: &Path) -> anyhow::Result<Self> {
         let path = directory.join(SOCKET);
-        if path.as_os_str().len() > MAX_PATH {
-            return Err(ApiError::PathTooLong { path });
-        }
-        let failed = |source| ApiError::Bind { address: path.display().to_string(), source };
+        let (shown, bytes) = (path.display(), path.as_os_str().len());
+        ensure!(
+            bytes <= MAX_PATH,
+            "the path of socket {shown} is too long for a Unix socket ({bytes} bytes, at most {MAX_PATH}): choose a state directory with a shorter path"
+        );
+        let failed = |error| not_bound(&shown, error);
         remove_stale(&path).map_err(failed)?;
         let listener = UnixListener::bind(&path).map_err(failed)?;
         std::fs::set_permissions(&path, PermissionsExt::from_mode(SOCKET_MODE)).map_err(failed)?;
@@ -87,13 +88,9 @@ impl Door {
     }
 
     /// A TCP port, with TLS if there are certificates.
-    pub async fn remote(address: SocketAddr, certificates: Option<Certificates>) -> Result<Self, ApiError> {
-        let bound = TcpListener::bind(address).await;
-        let listener = bound.map_err(|source| ApiError::Bind { address: address.to_string(), source })?;
-        Ok(Self::of(match certificates {
-            Some(certificates) => Way::Tls(listener, Arc::new(certificates)),
-            None => Way::Plain(listener),
-        }))
+    pub async fn remote(address: SocketAddr, certificates: Option<Certificates>) -> anyhow::Result<Self> {
+        let listener = TcpListener::bind(address).await.map_err(|error| not_bound(&address, error))?;
+        Ok(Self::of(Way::Tcp(listener, certificates.map(Arc::new))))
     }
 
     fn of(way: Way) -> Self {
@@ -104,7 +101,7 @@ impl Door {
     pub fn address(&self) -> Option<SocketAddr> {
         match &self.way {
             Way::Unix(_) => None,
-            Way::Plain(listener) | Way::Tls(listener, _) => listener.local_addr().ok(),
+            Way::Tcp(listener, _) => listener.local_addr().ok(),
         }
     }
 
@@ -134,16 +131,25 @@ impl Door {
     async fn accept(&self) -> io::Result<Guest> {
         Ok(match &self.way {
             Way::Unix(listener) => Guest::Unix(listener.accept().await?.0),
-            Way::Plain(listener) => {
+            Way::Tcp(listener, certificates) => {
                 let (stream, address) = listener.accept().await?;
-                Guest::Plain(stream, address)
-            }
-            Way::Tls(listener, certificates) => {
-                let (stream, address) = listener.accept().await?;
-                Guest::Tls(stream, address, certificates.clone())
+                Guest::Tcp(stream, address, certificates.clone())
             }
         })
     }
+}
+
+/// The error, with what to do about it.
+fn not_bound(address: &dyn std::fmt::Display, error: io::Error) -> anyhow::Error {
+    let advice = match error.kind() {
+        io::ErrorKind::AddrInUse => ": another program uses this address. Stop it, or change listen.address",
+        io::ErrorKind::AddrNotAvailable => ": this machine does not have this address. Change listen.address",
+        io::ErrorKind::PermissionDenied => {
+            ": the daemon's user has no permission. Choose a port above 1023, or correct the permissions of the directory"
+        }
+        _ => "",
+    };
+    anyhow::Error::from(error).context(format!("failed to listen on {address}{advice}"))
 }
 
 /// This daemon holds the lock of the state directory, so that a socket in it is left from an earlier one. Other files stay.
@@ -161,17 +167,13 @@ async fn attend(guest: Guest, place: Place, state: Arc<State>, stop: Cancellatio
     let talk = async {
         match guest {
             Guest::Unix(stream) => match stream.peer_cred() {
-                Ok(peer) => {
-                    converse(stream, routes::router(state, Peer::Local { uid: peer.uid() }), &place, stop).await
-                }
+                Ok(peer) => converse(stream, Peer::Local { uid: peer.uid() }, state, &place, stop).await,
                 Err(error) => tracing::warn!("failed to tell who is asking: {error}"),
             },
-            Guest::Plain(stream, _) => converse(stream, routes::router(state, Peer::Plain), &place, stop).await,
-            Guest::Tls(stream, address, certificates) => {
+            Guest::Tcp(stream, _, None) => converse(stream, Peer::Plain, state, &place, stop).await,
+            Guest::Tcp(stream, address, Some(certificates)) => {
                 match timeout(HANDSHAKE, certificates.acceptor().accept(stream)).await {
-                    Ok(Ok(stream)) => {
-                        converse(stream, routes::router(state, Peer::Remote { address }), &place, stop).await
-                    }
+                    Ok(Ok(stream)) => converse(stream, Peer::Remote { address }, state, &place, stop).await,
                     Ok(Err(error)) => tracing::debug!(%address, "TLS handshake failed: {error}"),
                     Err(_) => tracing::debug!(%address, "TLS handshake took too long"),
                 }
@@ -183,11 +185,12 @@ async fn attend(guest: Guest, place: Place, state: Arc<State>, stop: Cancellatio
 
 async fn converse(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send,
-    router: Router,
+    peer: Peer,
+    state: Arc<State>,
     place: &Arc<Place>,
     stop: CancellationToken,
 ) {
-    let router = TowerToHyperService::new(router);
+    let router = TowerToHyperService::new(routes::router(state, peer));
     let service = service_fn(|mut request: Request<Incoming>| {
         let (place, router) = (place.clone(), router.clone());
         async move {
@@ -205,19 +208,14 @@ async fn converse(
     let mut builder = http1::Builder::new();
     builder.timer(TokioTimer::new()).keep_alive(false).half_close(true).max_buf_size(MAX_HEAD_BYTES);
     builder.header_read_timeout(HEAD);
-    let connection = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
-    let (mut connection, mut told) = (connection, false);
+    let mut connection = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
     let served = timeout(CONNECTION, async {
-        loop {
-            tokio::select! {
-                result = connection.as_mut() => return result,
-                () = stop.cancelled(), if !told => {
-                    // What was asked is still answered; what was not yet asked is not waited for.
-                    connection.as_mut().graceful_shutdown();
-                    told = true;
-                }
-            }
+        tokio::select! {
+            result = connection.as_mut() => return result,
+            // What was asked is still answered; what was not yet asked is not waited for.
+            () = stop.cancelled() => connection.as_mut().graceful_shutdown(),
         }
+        connection.await
     });
     match served.await {
         Ok(Ok(())) => {}

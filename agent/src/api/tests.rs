@@ -241,7 +241,7 @@ async fn a_socket_of_a_daemon_that_is_gone_is_replaced_but_a_file_is_not() {
     std::fs::write(&path, "precious").unwrap();
     let error = Api::bind(&config(dir.path(), "")).await.err().unwrap();
 
-    assert!(matches!(error, ApiError::Bind { .. }), "{error}");
+    assert_eq!(error.to_string(), format!("failed to listen on {}", path.display()));
     assert_eq!(std::fs::read(&path).unwrap(), b"precious");
 }
 
@@ -262,12 +262,12 @@ async fn missing_or_foreign_files_of_tls_and_tokens_are_named() {
     let listen = with_tls().replace("DIR", &dir.path().display().to_string());
 
     let no_token = Api::bind(&config(dir.path(), &listen)).await.err().unwrap();
-    assert!(no_token.to_string().contains(&format!("{}/look", dir.path().display())), "{no_token}");
+    assert_eq!(format!("{no_token:#}").matches(&format!("{}/look", dir.path().display())).count(), 1, "{no_token:#}");
 
     secrets(dir.path());
     std::fs::write(dir.path().join("tls.crt"), "no certificate").unwrap();
     let no_certificate = Api::bind(&config(dir.path(), &listen)).await.err().unwrap();
-    assert!(matches!(&no_certificate, ApiError::Tls { path, .. } if path.ends_with("tls.crt")), "{no_certificate}");
+    assert!(no_certificate.to_string().contains("tls.crt of listen.tls"), "{no_certificate}");
 }
 
 #[tokio::test]

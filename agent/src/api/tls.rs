@@ -1,7 +1,7 @@
 //! The server's certificate, read again when its file changes: it is renewed far more often than the daemon restarts.
 
 use std::fmt::Display;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
@@ -10,8 +10,6 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::TlsAcceptor;
 use understudy_config::Tls;
-
-use super::error::ApiError;
 
 /// Certificate and key as last read.
 #[derive(Debug)]
@@ -28,7 +26,7 @@ struct Loaded {
 
 impl Certificates {
     /// Reads certificate and key.
-    pub fn load(paths: &Tls) -> Result<Self, ApiError> {
+    pub fn load(paths: &Tls) -> anyhow::Result<Self> {
         let changed = changed(paths);
         let config = read(paths)?;
         Ok(Self { paths: paths.clone(), loaded: Mutex::new(Loaded { changed, config }) })
@@ -54,11 +52,10 @@ fn changed(paths: &Tls) -> Option<(SystemTime, SystemTime)> {
     time(&paths.certificate).zip(time(&paths.key))
 }
 
-fn read(paths: &Tls) -> Result<Arc<ServerConfig>, ApiError> {
+fn read(paths: &Tls) -> anyhow::Result<Arc<ServerConfig>> {
     let certificate = &paths.certificate;
-    let chain: Result<Vec<_>, _> =
-        CertificateDer::pem_file_iter(certificate).map_err(|e| wrong(certificate, e))?.collect();
-    let chain = chain.map_err(|e| wrong(certificate, e))?;
+    let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect);
+    let chain: Vec<_> = chain.map_err(|e| wrong(certificate, e))?;
     if chain.is_empty() {
         return Err(wrong(certificate, "it contains no certificate"));
     }
@@ -70,6 +67,6 @@ fn read(paths: &Tls) -> Result<Arc<ServerConfig>, ApiError> {
     Ok(Arc::new(config))
 }
 
-fn wrong(path: &Path, why: impl Display) -> ApiError {
-    ApiError::Tls { path: PathBuf::from(path), why: why.to_string() }
+fn wrong(path: &Path, why: impl Display) -> anyhow::Error {
+    anyhow::anyhow!("failed to read {} of listen.tls: {why}", path.display())
 }

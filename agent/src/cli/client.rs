@@ -1,9 +1,10 @@
 //! Talks HTTP to the daemon over its Unix socket.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
+use anyhow::{Context as _, anyhow};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::Request;
 use hyper::body::Bytes;
@@ -15,34 +16,13 @@ use tokio::time::timeout;
 use understudy_words::text::one_line;
 
 use super::outcome::{Exit, Failure};
-use super::peer::{self, Stranger};
+use super::peer;
 use crate::bodies::{Ordered, Status};
 
 /// Longer than the daemon's own limits.
 const PATIENCE: Duration = Duration::from_secs(25);
 /// The status of thousands of pairs.
 const MAX_ANSWER_BYTES: usize = 64 * 1024 * 1024;
-
-/// Why the daemon gave no answer.
-#[derive(Debug, thiserror::Error)]
-enum ClientError {
-    #[error("no daemon answers on {}: the socket does not exist. Check that the daemon is running (systemctl status understudy) and that --config names its file", .0.display())]
-    NotThere(PathBuf),
-    #[error("no daemon answers on {}: it has ended. Its log says why (journalctl -u understudy)", .0.display())]
-    Gone(PathBuf),
-    #[error("no permission to use {}: run this command as the daemon's user or as a member of its group", .0.display())]
-    NotAllowed(PathBuf),
-    #[error("failed to reach the daemon on {}", path.display())]
-    Connect { path: PathBuf, source: io::Error },
-    #[error(transparent)]
-    Stranger(#[from] Stranger),
-    #[error("the daemon on {} did not answer within {} s", .0.display(), PATIENCE.as_secs())]
-    Silent(PathBuf),
-    #[error("the daemon's answer was incomplete")]
-    Broken(#[source] Box<dyn std::error::Error + Send + Sync>),
-    #[error("the daemon's answer has an unknown format: use the same version of understudy as the daemon")]
-    Unreadable(#[source] serde_json::Error),
-}
 
 #[derive(Deserialize)]
 struct Said {
@@ -72,11 +52,12 @@ async fn ask<T: DeserializeOwned>(
     path: &str,
     body: Vec<u8>,
 ) -> Result<T, Failure> {
-    let talk = timeout(PATIENCE, send(socket, method, path, body)).await;
-    let silent = |_| unreachable(ClientError::Silent(socket.to_owned()));
-    let (status, body) = talk.map_err(silent)?.map_err(unreachable)?;
+    let silent = |_| anyhow!("the daemon on {} did not answer within {} s", socket.display(), PATIENCE.as_secs());
+    let talk = timeout(PATIENCE, send(socket, method, path, body)).await.map_err(silent).flatten();
+    let (status, body) = talk.map_err(|error| Failure::new(Exit::Unreachable, error))?;
     if (200..300).contains(&status) {
-        return serde_json::from_slice(&body).map_err(|e| Failure::new(Exit::Failed, ClientError::Unreadable(e)));
+        let unknown = "the daemon's answer has an unknown format: use the same version of understudy as the daemon";
+        return Ok(serde_json::from_slice(&body).context(unknown)?);
     }
     let said = match serde_json::from_slice::<Said>(&body) {
         Ok(Said { error }) => one_line(&error).into_owned(),
@@ -88,41 +69,39 @@ async fn ask<T: DeserializeOwned>(
         503 => Exit::Unreachable,
         _ => Exit::Failed,
     };
-    Err(Failure::new(exit, anyhow::anyhow!(said)))
+    Err(Failure::new(exit, anyhow!(said)))
 }
 
-fn unreachable(error: ClientError) -> Failure {
-    Failure::new(Exit::Unreachable, error)
-}
-
-async fn send(socket: &Path, method: &str, path: &str, body: Vec<u8>) -> Result<(u16, Bytes), ClientError> {
-    let stream = connect(socket).await?;
-    let broken = |error: hyper::Error| ClientError::Broken(error.into());
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
+async fn send(socket: &Path, method: &str, path: &str, body: Vec<u8>) -> anyhow::Result<(u16, Bytes)> {
+    const BROKEN: &str = "the daemon's answer was incomplete";
+    let failed = |error| not_connected(socket, error);
+    let stream = UnixStream::connect(socket).await.map_err(failed)?;
+    peer::check(socket, stream.peer_cred().map_err(failed)?)?;
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.context(BROKEN)?;
     let connection = tokio::spawn(connection);
     let request = Request::builder().method(method).uri(path).header("host", "understudy");
-    let request = request.body(Full::new(Bytes::from(body))).map_err(|e| ClientError::Broken(e.into()))?;
-    let answer = sender.send_request(request).await.map_err(broken)?;
+    let request = request.body(Full::new(Bytes::from(body))).context(BROKEN)?;
+    let answer = sender.send_request(request).await.context(BROKEN)?;
     let status = answer.status().as_u16();
-    let body = Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect().await.map_err(ClientError::Broken)?;
+    let body = Limited::new(answer.into_body(), MAX_ANSWER_BYTES).collect().await;
+    let body = body.map_err(anyhow::Error::from_boxed).context(BROKEN)?;
     connection.abort();
     Ok((status, body.to_bytes()))
 }
 
-async fn connect(socket: &Path) -> Result<UnixStream, ClientError> {
-    let failed = |source| not_connected(socket, source);
-    let stream = UnixStream::connect(socket).await.map_err(failed)?;
-    peer::check(socket, stream.peer_cred().map_err(failed)?)?;
-    Ok(stream)
-}
-
-fn not_connected(socket: &Path, source: io::Error) -> ClientError {
-    let path = socket.to_owned();
-    match source.kind() {
-        io::ErrorKind::NotFound => ClientError::NotThere(path),
-        io::ErrorKind::ConnectionRefused => ClientError::Gone(path),
-        io::ErrorKind::PermissionDenied => ClientError::NotAllowed(path),
-        _ => ClientError::Connect { path, source },
+fn not_connected(socket: &Path, error: io::Error) -> anyhow::Error {
+    let socket = socket.display();
+    match error.kind() {
+        io::ErrorKind::NotFound => anyhow!(
+            "no daemon answers on {socket}: the socket does not exist. Check that the daemon is running (systemctl status understudy) and that --config names its file"
+        ),
+        io::ErrorKind::ConnectionRefused => {
+            anyhow!("no daemon answers on {socket}: it has ended. Its log says why (journalctl -u understudy)")
+        }
+        io::ErrorKind::PermissionDenied => {
+            anyhow!("no permission to use {socket}: run this command as the daemon's user or as a member of its group")
+        }
+        _ => anyhow::Error::from(error).context(format!("failed to reach the daemon on {socket}")),
     }
 }
 

@@ -5,32 +5,17 @@
 //! are accepted. Start reading at [`check`].
 
 use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use rustix::process::geteuid;
 use tokio::net::unix::UCred;
 use understudy_config::{Hand, Who, hands_on};
 
-/// The socket belongs to a user who is not known to run the daemon.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "nothing was sent to the socket {}, because it belongs to {owner}, who is neither root, nor you, nor the owner of the state \
-     directory{place}. If the daemon there is yours, let its user own the state directory, below directories that only root can \
-     change, and restart it; if not, end {process}", .socket.display()
-)]
-pub struct Stranger {
-    socket: PathBuf,
-    owner: Who,
-    process: String,
-    /// Where others can put a socket.
-    place: String,
-}
-
 /// Refuses a `socket` that belongs to an unknown user, or on which one listens.
 ///
 /// # Errors
-/// [`Stranger`], with the user's name and the fix.
-pub fn check(socket: &Path, listener: UCred) -> Result<(), Stranger> {
+/// With the user's name and the fix.
+pub fn check(socket: &Path, listener: UCred) -> anyhow::Result<()> {
     let us = geteuid().as_raw();
     let file = std::fs::metadata(socket).ok().map(|file| (file.uid(), file.gid()));
     let owners = [Some((listener.uid(), listener.gid())), file];
@@ -45,12 +30,14 @@ pub fn check(socket: &Path, listener: UCred) -> Result<(), Stranger> {
         return Ok(());
     };
     let open = hands.iter().find(|hand| hand.who == Who::Everybody).or(hands.first());
-    Err(Stranger {
-        socket: socket.to_owned(),
-        owner: Who::User(stranger),
-        process: listener.pid().map_or("that process".into(), |id| format!("process {id}")),
-        place: open.map_or(String::new(), |Hand { at, who }| format!(" ({} can be changed by {who})", at.display())),
-    })
+    let place = open.map_or(String::new(), |Hand { at, who }| format!(" ({} can be changed by {who})", at.display()));
+    let (socket, owner) = (socket.display(), Who::User(stranger));
+    let process = listener.pid().map_or("that process".into(), |id| format!("process {id}"));
+    anyhow::bail!(
+        "nothing was sent to the socket {socket}, because it belongs to {owner}, who is neither root, nor you, nor the owner of the state \
+         directory{place}. If the daemon there is yours, let its user own the state directory, below directories that only root can \
+         change, and restart it; if not, end {process}"
+    )
 }
 
 /// Whether root or the caller gave the directory to this user: the first directory of the path that others can change belongs to the

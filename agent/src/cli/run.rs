@@ -66,7 +66,7 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outco
     };
     // The journal's lock comes first: no other daemon uses the state directory then.
     let daemon = Daemon::open(start).await?;
-    let api = Api::bind(&loaded.config).await.map_err(anyhow::Error::from)?;
+    let api = Api::bind(&loaded.config).await?;
     if let Some(address) = api.address() {
         tracing::info!(%address, "the API listens");
     }

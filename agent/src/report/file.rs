@@ -3,57 +3,40 @@
 //! In: the journal, when the step `report` runs, as the last of a plan. Out: both files, each whole or not there at all.
 
 use std::fs::DirBuilder;
-use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
+use anyhow::anyhow;
 use understudy_actions::state_file::replace;
 use understudy_core::{Ending, Finding, Now, PairName, Record, RunId, Step, StepResult, StepStatus};
 
 use super::account;
 use super::account::Account;
-use crate::journal::{DIRECTORY_MODE, Entry, JournalError};
+use crate::journal::{DIRECTORY_MODE, Entry};
 
 const FILE_MODE: u32 = 0o640;
-
-/// Why the account could not be written. Trying again is safe.
-#[derive(Debug, thiserror::Error)]
-pub enum FileError {
-    /// The journal can not be read.
-    #[error("failed to read the journal for the report: {0}")]
-    Journal(#[from] JournalError),
-    /// The journal does not know the run.
-    #[error("the journal knows no run {0}")]
-    NoSuchRun(RunId),
-    /// A file can not be written.
-    #[error("failed to write {}: {source}", path.display())]
-    Io {
-        /// Which.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
-}
 
 /// Writes the account of `run`, whose last step is this one, into `state`.
 ///
 /// - Returns the text's path.
 ///
 /// # Errors
-/// [`FileError`].
-pub fn write(state: &Path, pair: &PairName, run: &RunId, now: Now) -> Result<PathBuf, FileError> {
-    let missing = || FileError::NoSuchRun(run.clone());
-    let mut account = account(state, Some(run))?.ok_or_else(missing)?;
+/// With its cause in the message. Trying again is safe.
+pub fn write(state: &Path, pair: &PairName, run: &RunId, now: Now) -> anyhow::Result<PathBuf> {
+    let missing = || anyhow!("the journal knows no run {run}");
+    let unwritten = |path: &Path, error| anyhow!("failed to write {}: {error}", path.display());
+    let unread = |error| anyhow!("failed to read the journal for the report: {error}");
+    let mut account = account(state, Some(run)).map_err(unread)?.ok_or_else(missing)?;
     // The report is the plan's last step: with it written the run has succeeded, and that is what it tells.
     ending(&account, pair, run, now).iter().for_each(|entry| account.see(entry));
     let report = account.report().ok_or_else(missing)?;
     let directory = state.join("runs").join(run.as_str());
     let made = DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(&directory);
-    made.map_err(|source| FileError::Io { path: directory.clone(), source })?;
+    made.map_err(|error| unwritten(&directory, error))?;
     let json = serde_json::to_vec_pretty(&report).expect("a report has text keys only and no failing serializer");
     let text = directory.join("report.txt");
     for (path, content) in [(directory.join("report.json"), json), (text.clone(), report.to_text().into_bytes())] {
-        replace(&path, &content, FILE_MODE).map_err(|source| FileError::Io { path, source })?;
+        replace(&path, &content, FILE_MODE).map_err(|error| unwritten(&path, error))?;
     }
     Ok(text)
 }
