@@ -51,13 +51,9 @@ pub fn identify(peer: Peer, headers: &HeaderMap, tokens: &[Token]) -> Result<Cal
     match peer {
         // The permissions of the state directory decide who gets here.
         Peer::Local { uid } => Ok(Caller { name: format!("uid {uid}"), role: ApiRole::Operator }),
-        Peer::Remote { .. } => by_token(headers, tokens),
+        Peer::Remote { .. } => holder(&seal(bearer(headers)?), tokens),
         Peer::Plain => Err(Stranger::NotHere),
     }
-}
-
-fn by_token(headers: &HeaderMap, tokens: &[Token]) -> Result<Caller, Stranger> {
-    holder(&seal(bearer(headers)?), tokens)
 }
 
 /// What is kept and compared of a token: its digest.

@@ -9,12 +9,9 @@
 //! Each form carries a field that only our own pages can have given it. Start reading at [`answer`].
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use axum::Extension;
-use axum::body::Bytes;
-use axum::extract::{self, Path};
+use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::http::header::{LOCATION, SET_COOKIE};
 use axum::response::{IntoResponse, Response};
@@ -23,7 +20,7 @@ use understudy_words::question::{Consents, accepted_loss};
 
 use super::auth::{Caller, holder, seal};
 use super::cookies;
-use super::places::Place;
+use super::places::Whole;
 use super::sessions::LASTS;
 use super::state::{Shared, State, note_forged, pair_of};
 use super::visitor::{Browser, Visitor, html};
@@ -48,13 +45,11 @@ impl Fields {
 
 /// Answers the open question of a pair in the visitor's name.
 pub async fn answer(
-    extract::State(state): Shared,
+    state: Shared,
     Visitor { caller, browser }: Visitor,
-    Extension(place): Extension<Arc<Place>>,
     Path(name): Path<String>,
-    body: Bytes,
+    Whole(body): Whole,
 ) -> Result<Response, Response> {
-    place.serve().await;
     let sorry = |answer| browser.sorry(answer, "/");
     let view = state.view().await.map_err(sorry)?;
     let pair = pair_of(&view, &name).map_err(sorry)?;
@@ -118,13 +113,7 @@ fn order_of(fields: &Fields, request: &Request, language: Language) -> Result<Or
 }
 
 /// Begins a session for the holder of a token.
-pub async fn enter(
-    extract::State(state): Shared,
-    browser: Browser,
-    Extension(place): Extension<Arc<Place>>,
-    body: Bytes,
-) -> Response {
-    place.serve().await;
+pub async fn enter(state: Shared, browser: Browser, Whole(body): Whole) -> Response {
     let (fields, reader) = (Fields::read(&body), &browser.reader);
     let next = own_path(fields.get("next"));
     let again = |status, why| html(status, log_in(next, Some(why), reader));
@@ -143,13 +132,7 @@ pub async fn enter(
 }
 
 /// Ends the visitor's session.
-pub async fn leave(
-    extract::State(state): Shared,
-    browser: Browser,
-    Extension(place): Extension<Arc<Place>>,
-    body: Bytes,
-) -> Response {
-    place.serve().await;
+pub async fn leave(state: Shared, browser: Browser, Whole(body): Whole) -> Response {
     let mut answer = see(&browser.reader.link("/"));
     if let Some(id) =
         browser.cookies.session.as_deref().filter(|_| browser.cookies.fits(Fields::read(&body).get("form")))

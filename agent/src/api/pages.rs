@@ -12,7 +12,7 @@
 
 use std::sync::Arc;
 
-use axum::extract::{self, Path, Request};
+use axum::extract::{Path, Request};
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, REFERRER_POLICY, SET_COOKIE, X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
 };
@@ -21,7 +21,6 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
-use understudy_core::RunId;
 
 use super::auth::Peer;
 use super::cookies::{self, Cookies};
@@ -30,8 +29,6 @@ use super::questions;
 use super::sessions::{LASTS, random};
 use super::state::{Answer, Shared, State, pair_of};
 use super::visitor::{Browser, Visitor, html};
-use crate::history::{history, tells};
-use crate::journal::read_some;
 use crate::links::QUESTIONS;
 use crate::page::{self, POLICY, STILL_POLICY};
 use crate::report::Report;
@@ -97,16 +94,12 @@ async fn only_tls(browser: Browser) -> Response {
     html(StatusCode::NOT_FOUND, page::note(language.only_tls(), language.only_tls_how(), None, &browser.reader))
 }
 
-async fn overview(extract::State(state): Shared, Visitor { browser, .. }: Visitor) -> Result<Response, Response> {
+async fn overview(state: Shared, Visitor { browser, .. }: Visitor) -> Result<Response, Response> {
     let status = state.shown().await.map_err(|answer| browser.sorry(answer, "/"))?;
     Ok(html(StatusCode::OK, page::overview(&status, &browser.reader)))
 }
 
-async fn pair(
-    extract::State(state): Shared,
-    Visitor { browser, .. }: Visitor,
-    Path(name): Path<String>,
-) -> Result<Response, Response> {
+async fn pair(state: Shared, Visitor { browser, .. }: Visitor, Path(name): Path<String>) -> Result<Response, Response> {
     let sorry = |answer| browser.sorry(answer, "/");
     let status = state.shown().await.map_err(sorry)?;
     let pair = pair_of(&status.view, &name).map_err(sorry)?;
@@ -114,32 +107,23 @@ async fn pair(
     Ok(html(StatusCode::OK, page::pair(&status, pair, &traces, &browser.reader)))
 }
 
-async fn past(
-    extract::State(state): Shared,
-    Visitor { browser, .. }: Visitor,
-    Path(name): Path<String>,
-) -> Result<Response, Response> {
+async fn past(state: Shared, Visitor { browser, .. }: Visitor, Path(name): Path<String>) -> Result<Response, Response> {
     let sorry = |answer| browser.sorry(answer, "/");
     let view = state.view().await.map_err(sorry)?;
     let pair = pair_of(&view, &name).map_err(sorry)?.name.clone();
-    let decisions = state.read(|dir| read_some(&dir, |entry| tells(&entry.record))).await.map_err(sorry)?;
-    let events = history(&decisions, Some(&pair));
+    let events = state.history(Some(pair.clone())).await.map_err(sorry)?;
     Ok(html(StatusCode::OK, page::past(&pair, &events, &browser.reader)))
 }
 
 async fn report(
-    extract::State(state): Shared,
+    state: Shared,
     Visitor { browser, .. }: Visitor,
     Path(run): Path<String>,
 ) -> Result<Response, Response> {
     Ok(html(StatusCode::OK, page::report(&report_of(&state, &browser, run).await?, &browser.reader)))
 }
 
-async fn report_file(
-    extract::State(state): Shared,
-    visitor: Visitor,
-    Path(run): Path<String>,
-) -> Result<Response, Response> {
+async fn report_file(state: Shared, visitor: Visitor, Path(run): Path<String>) -> Result<Response, Response> {
     let report = report_of(&state, &visitor.browser, run).await?;
     Ok(html(StatusCode::OK, page::report_file(&report, visitor.browser.reader.language)))
 }
@@ -147,6 +131,6 @@ async fn report_file(
 async fn report_of(state: &State, browser: &Browser, run: String) -> Result<Report, Response> {
     let missing = page::fill(browser.reader.language.no_such_run(), &[&run]);
     let sorry = |answer| browser.sorry(answer, "/");
-    let found = state.read(move |dir| crate::report::read(&dir, Some(&RunId::from(run)))).await.map_err(sorry)?;
+    let found = state.report(run).await.map_err(sorry)?;
     found.ok_or_else(|| sorry(Answer::error(StatusCode::NOT_FOUND, missing)))
 }

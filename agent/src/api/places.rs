@@ -10,6 +10,10 @@ use std::future::pending;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use axum::body::Bytes;
+use axum::extract::{FromRequest, Request};
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, RequestExt as _};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
@@ -152,6 +156,20 @@ impl Place {
         let Some(client) = clients.present.get_mut(&self.number) else { return false };
         client.stage = stage;
         true
+    }
+}
+
+/// The body of a request. Only once it is complete does its connection keep its place.
+pub struct Whole(pub Bytes);
+
+impl<S: Send + Sync> FromRequest<S> for Whole {
+    type Rejection = Response;
+
+    async fn from_request(mut request: Request, state: &S) -> Result<Self, Response> {
+        let place = request.extract_parts::<Extension<Arc<Place>>>().await.map_err(IntoResponse::into_response)?;
+        let body = Bytes::from_request(request, state).await.map_err(IntoResponse::into_response)?;
+        place.serve().await;
+        Ok(Self(body))
     }
 }
 

@@ -10,18 +10,17 @@
 
 use std::sync::Arc;
 
-use axum::body::Bytes;
-use axum::extract::{self, Path};
+use axum::Router;
+use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
-use axum::{Extension, Router};
 use understudy_config::ApiRole;
 use understudy_core::{PairView, Request, View};
 
 use super::auth::{Caller, Peer};
 use super::forms::{Fields, give};
-use super::places::Place;
+use super::places::Whole;
 use super::state::{FORGED_LINK, Shared, State, note_bad_link};
 use super::visitor::{Browser, Guest, html};
 use crate::links::{Asked, QUESTIONS};
@@ -38,11 +37,7 @@ pub fn routes() -> Router<Arc<State>> {
 type Parts = Path<[String; 4]>;
 
 /// Shows the question.
-async fn show(
-    extract::State(state): Shared,
-    Guest { caller, mut browser }: Guest,
-    Path(parts): Parts,
-) -> Result<Response, Response> {
+async fn show(state: Shared, Guest { caller, mut browser }: Guest, Path(parts): Parts) -> Result<Response, Response> {
     let view = state.view().await.map_err(|answer| browser.sorry(answer, "/"))?;
     let open = Open::find(&state, &browser, &view, &parts).await?;
     let answers = in_whose_name(&state, browser.peer, caller);
@@ -53,13 +48,11 @@ async fn show(
 
 /// Answers the question.
 async fn answer(
-    extract::State(state): Shared,
+    state: Shared,
     Guest { caller, browser }: Guest,
-    Extension(place): Extension<Arc<Place>>,
     Path(parts): Parts,
-    body: Bytes,
+    Whole(body): Whole,
 ) -> Result<Response, Response> {
-    place.serve().await;
     let (fields, language) = (Fields::read(&body), browser.reader.language);
     let view = state.view().await.map_err(|answer| browser.sorry(answer, "/"))?;
     let open = Open::find(&state, &browser, &view, &parts).await?;

@@ -2,26 +2,26 @@
 
 use std::sync::Arc;
 
-use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Extension, Path, Query};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderValue, StatusCode};
 use axum::middleware::from_fn;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
-use axum::{Json, Router, extract};
+use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use understudy_core::{PairView, RunId};
+use understudy_core::PairView;
 
 use super::auth::Peer;
-use super::places::Place;
+use super::places::Whole;
 use super::state::{Answer, Known, Shared, State, pair_of};
 use super::witness;
 use super::{local, pages};
 use crate::bodies::{Ordered, Status};
-use crate::history::history;
-use crate::journal::{Entry, read_after, read_some};
+use crate::history::Event;
+use crate::journal::{Entry, read_after};
+use crate::report::Report;
 
 /// Where orders are given.
 pub const ORDERS: &str = "/v1/orders";
@@ -55,30 +55,30 @@ pub fn router(state: Arc<State>, peer: Peer) -> Router {
     router.layer(Extension(peer)).layer(DefaultBodyLimit::max(MAX_BODY_BYTES)).with_state(state)
 }
 
-async fn live(extract::State(state): Shared) -> StatusCode {
+async fn live(state: Shared) -> StatusCode {
     match state.means.handle.alive().await {
         Ok(()) => StatusCode::NO_CONTENT,
         Err(_) => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 
-async fn ready(extract::State(state): Shared) -> StatusCode {
+async fn ready(state: Shared) -> StatusCode {
     match state.means.handle.is_ready() {
-        true => live(extract::State(state)).await,
+        true => live(state).await,
         false => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 
-async fn metrics(extract::State(state): Shared) -> Result<impl IntoResponse, Answer> {
+async fn metrics(state: Shared) -> Result<impl IntoResponse, Answer> {
     let view = state.view().await?;
     Ok(([(CONTENT_TYPE, OPENMETRICS)], state.means.metrics.encode(&view)))
 }
 
-async fn status(extract::State(state): Shared, _: Known) -> Result<Json<Status>, Answer> {
+async fn status(state: Shared, _: Known) -> Result<Json<Status>, Answer> {
     Ok(Json(state.status().await?))
 }
 
-async fn why(extract::State(state): Shared, _: Known, Path(name): Path<String>) -> Result<Json<PairView>, Answer> {
+async fn why(state: Shared, _: Known, Path(name): Path<String>) -> Result<Json<PairView>, Answer> {
     let view = state.view().await?;
     Ok(Json(pair_of(&view, &name)?.clone()))
 }
@@ -89,28 +89,13 @@ struct Runs {
     pair: Option<String>,
 }
 
-async fn runs(
-    extract::State(state): Shared,
-    _: Known,
-    Query(asked): Query<Runs>,
-) -> Result<Json<Vec<crate::history::Event>>, Answer> {
-    let events = state
-        .read(move |dir| {
-            let decisions = read_some(&dir, |entry| crate::history::tells(&entry.record))?;
-            Ok(history(&decisions, asked.pair.as_deref()))
-        })
-        .await?;
-    Ok(Json(events))
+async fn runs(state: Shared, _: Known, Query(asked): Query<Runs>) -> Result<Json<Vec<Event>>, Answer> {
+    Ok(Json(state.history(asked.pair).await?))
 }
 
-async fn report_of(
-    extract::State(state): Shared,
-    _: Known,
-    Path(run): Path<String>,
-) -> Result<Json<crate::report::Report>, Answer> {
+async fn report_of(state: Shared, _: Known, Path(run): Path<String>) -> Result<Json<Report>, Answer> {
     let missing = format!("the journal has no run {run:?}: GET /v1/runs lists all of them");
-    let found = state.read(move |dir| crate::report::read(&dir, Some(&RunId::from(run)))).await?;
-    found.map(Json).ok_or_else(|| Answer::error(StatusCode::NOT_FOUND, missing))
+    state.report(run).await?.map(Json).ok_or_else(|| Answer::error(StatusCode::NOT_FOUND, missing))
 }
 
 #[derive(Deserialize)]
@@ -118,12 +103,7 @@ async fn report_of(
 struct After {
     #[serde(default)]
     after: u64,
-    #[serde(default = "all_that_may")]
-    limit: usize,
-}
-
-fn all_that_may() -> usize {
-    MAX_ENTRIES
+    limit: Option<usize>,
 }
 
 #[derive(Serialize)]
@@ -131,19 +111,13 @@ struct Entries {
     entries: Vec<Entry>,
 }
 
-async fn journal(extract::State(state): Shared, _: Known, Query(asked): Query<After>) -> Result<Json<Entries>, Answer> {
-    let limit = asked.limit.min(MAX_ENTRIES);
+async fn journal(state: Shared, _: Known, Query(asked): Query<After>) -> Result<Json<Entries>, Answer> {
+    let limit = asked.limit.unwrap_or(MAX_ENTRIES).min(MAX_ENTRIES);
     let entries = state.read(move |dir| read_after(&dir, asked.after, limit)).await?;
     Ok(Json(Entries { entries }))
 }
 
-async fn order(
-    extract::State(state): Shared,
-    Known(caller): Known,
-    Extension(place): Extension<Arc<Place>>,
-    body: Bytes,
-) -> Result<Json<serde_json::Value>, Answer> {
-    place.serve().await;
+async fn order(state: Shared, Known(caller): Known, Whole(body): Whole) -> Result<Json<serde_json::Value>, Answer> {
     let unreadable = |why| Answer::error(StatusCode::BAD_REQUEST, format!("failed to read the order: {why}"));
     let Ordered { pair, order } = Ordered::read(&body).map_err(unreadable)?;
     let answer = state.order(caller, pair, order).await?;
@@ -156,7 +130,7 @@ struct Asked {
 }
 
 async fn testify(
-    extract::State(state): Shared,
+    state: Shared,
     Path(name): Path<String>,
     Query(Asked { nonce }): Query<Asked>,
 ) -> Result<impl IntoResponse, Answer> {

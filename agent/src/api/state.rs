@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::extract::FromRequestParts;
+use axum::http::StatusCode;
 use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, extract};
 use serde_json::json;
@@ -24,9 +24,11 @@ use super::sessions::Sessions;
 use super::witness;
 use crate::bodies::Status;
 use crate::handle::{Handle, Unheard};
-use crate::journal::JournalError;
+use crate::history::{Event, history, tells};
+use crate::journal::{JournalError, read_some};
 use crate::links::Links;
 use crate::metrics::Metrics;
+use crate::report::{self, Report};
 
 /// For so long all pages show one and the same state: many viewers cost the event loop no more than one.
 const SHARED: Duration = Duration::from_secs(1);
@@ -141,6 +143,16 @@ impl State {
         answer?.map_err(|refusal| Answer::error(StatusCode::CONFLICT, refusal.why))
     }
 
+    /// Runs and questions of one pair, or of all.
+    pub async fn history(&self, pair: Option<String>) -> Result<Vec<Event>, Answer> {
+        self.read(move |dir| Ok(history(&read_some(&dir, |entry| tells(&entry.record))?, pair.as_deref()))).await
+    }
+
+    /// The report of a run, if there is such a run.
+    pub async fn report(&self, run: String) -> Result<Option<Report>, Answer> {
+        self.read(move |dir| report::read(&dir, Some(&run.into()))).await
+    }
+
     /// Reads the journal without blocking the runtime.
     pub async fn read<T: Send + 'static>(
         &self,
@@ -163,26 +175,21 @@ impl State {
 pub type Shared = extract::State<Arc<State>>;
 
 /// An answer other than the one that was asked for.
-pub enum Answer {
-    Error(StatusCode, String),
-    Unauthorized(&'static str),
+pub struct Answer {
+    pub status: StatusCode,
+    pub why: String,
 }
 
 impl Answer {
     pub fn error(status: StatusCode, why: impl Into<String>) -> Self {
-        Answer::Error(status, why.into())
+        Self { status, why: why.into() }
     }
 }
 
 impl IntoResponse for Answer {
     fn into_response(self) -> Response {
-        match self {
-            Answer::Error(status, why) => (status, Json(json!({ "error": why }))).into_response(),
-            Answer::Unauthorized(why) => {
-                let challenge = [(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))];
-                (StatusCode::UNAUTHORIZED, challenge, Json(json!({ "error": why }))).into_response()
-            }
-        }
+        let challenge = (self.status == StatusCode::UNAUTHORIZED).then_some([(WWW_AUTHENTICATE, "Bearer")]);
+        (self.status, challenge, Json(json!({ "error": self.why }))).into_response()
     }
 }
 
@@ -202,10 +209,12 @@ impl FromRequestParts<Arc<State>> for Known {
         let peer = parts.extensions.get::<Peer>().copied().unwrap_or(Peer::Plain);
         match identify(peer, &parts.headers, &state.settings.tokens) {
             Ok(caller) => Ok(Self(caller)),
-            Err(Stranger::NoToken) => Err(Answer::Unauthorized("send a token: Authorization: Bearer TOKEN")),
+            Err(Stranger::NoToken) => {
+                Err(Answer::error(StatusCode::UNAUTHORIZED, "send a token: Authorization: Bearer TOKEN"))
+            }
             Err(Stranger::WrongToken) => {
                 note_forged(state, peer, parts.uri.path()).await;
-                Err(Answer::Unauthorized("unknown token"))
+                Err(Answer::error(StatusCode::UNAUTHORIZED, "unknown token"))
             }
             Err(Stranger::NotHere) => Err(Answer::error(StatusCode::NOT_FOUND, "only served over TLS")),
         }
@@ -230,10 +239,8 @@ pub async fn note_bad_link(state: &State, peer: Peer, path: &str, why: &str) {
 }
 
 async fn note_stranger(state: &State, peer: Peer, path: &str, why: &str, ration: &Rationed) {
-    let by = match peer {
-        Peer::Remote { address } => format!("{why} from {}", address.ip()),
-        Peer::Local { .. } | Peer::Plain => return,
-    };
+    let Peer::Remote { address } = peer else { return };
+    let by = format!("{why} from {}", address.ip());
     let path: String = path.chars().take(SHOWN_ORDER).collect();
     tracing::warn!(by, path, "{why}");
     let Some(more) = ration.next(Instant::now()) else { return };

@@ -122,11 +122,7 @@ fn known(browser: &Browser, headers: &HeaderMap, state: &State) -> Result<Caller
 
 impl Browser {
     /// The page that says why there is no other.
-    pub fn sorry(&self, answer: Answer, back: &str) -> Response {
-        let (status, why) = match answer {
-            Answer::Error(status, why) => (status, why),
-            Answer::Unauthorized(why) => (StatusCode::UNAUTHORIZED, why.to_owned()),
-        };
+    pub fn sorry(&self, Answer { status, why }: Answer, back: &str) -> Response {
         let language = self.reader.language;
         let what = match status {
             StatusCode::NOT_FOUND => language.nothing_here(),
