@@ -52,7 +52,7 @@ use understudy_config::Config;
 
 use listen::Door;
 pub use listen::SOCKET;
-pub use state::{Means, Progress};
+pub use state::Means;
 use tls::Certificates;
 
 /// How long requests that are under way may take when the daemon stops.

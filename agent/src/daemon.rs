@@ -20,6 +20,7 @@ use understudy_core::{
     resume, step,
 };
 use understudy_probes::clock;
+use understudy_words::text::no_such_pair;
 
 use crate::descriptors;
 use crate::guard::{Guard, Prepared, Rules};
@@ -31,11 +32,11 @@ use crate::means::Means;
 use crate::metrics::Metrics;
 use crate::notices::Notices;
 use crate::observe::Observer;
+use crate::open_run;
 use crate::recording::Recorder;
-use crate::reload::{Fresh, Reload};
+use crate::reload::{self, Fresh};
 use crate::runner::{Progress, Runner};
 use crate::watcher::Watcher;
-use crate::{open_run, points};
 
 /// Time between two ticks. The policy's `stall`, after which a pause of the daemon is noticed, is far longer.
 const TICK: Duration = Duration::from_millis(250);
@@ -132,8 +133,7 @@ impl Daemon {
                 Ok(damage) = &mut self.damage, if !self.damage.is_terminated() => self.core.halt(&damage.into()),
                 Some(message) = self.messages.recv() => self.core.take(message),
                 () = self.start.reload.notified(), if self.reading.is_empty() => {
-                    let reload = self.core.reload_of(&self.start.path);
-                    self.reading.spawn_blocking(|| reload.read());
+                    self.reading.spawn_blocking(self.core.reload_of(&self.start.path));
                 }
                 Some(read) = self.reading.join_next() => {
                     self.core.reload(read);
@@ -221,6 +221,10 @@ impl Core {
         Ok((core, damage))
     }
 
+    fn state(&self) -> &State {
+        self.state.as_ref().expect("the state is put back after each step")
+    }
+
     /// Journals the start and takes up what was under way.
     fn begin(&mut self) -> anyhow::Result<()> {
         let now = clock::now();
@@ -274,26 +278,20 @@ impl Core {
             }
         }
         if !looks.is_empty() {
-            let state = self.state.as_ref().expect("the state is put back after each step");
-            let view = Arc::new(state.view(&self.policy, clock::now()));
+            let view = Arc::new(self.state().view(&self.policy, clock::now()));
             looks.into_iter().for_each(|reply| give(reply, view.clone()));
         }
     }
 
     fn order(&mut self, pair: &PairName, by: String, order: Order, reply: oneshot::Sender<Result<String, Refusal>>) {
-        match self.pair_named(pair.as_str()) {
-            Some(pair) => {
-                let ticket = self.ticket(Waiter::Answer(reply));
-                self.step(Event::Ordered { pair, by, order, ticket });
-            }
-            None => self.refuse(by, &order, self.no_such_pair(pair.as_str()), reply),
-        }
-    }
-
-    /// Refuses an order for an unknown pair. Its record needs a known pair: the first one stands for the daemon.
-    fn refuse(&mut self, by: String, order: &Order, refusal: Refusal, reply: oneshot::Sender<Result<String, Refusal>>) {
         let ticket = self.ticket(Waiter::Answer(reply));
-        let order = serde_json::to_string(order).unwrap_or_default();
+        if let Some(pair) = self.pair_named(pair.as_str()) {
+            return self.step(Event::Ordered { pair, by, order, ticket });
+        }
+        let refusal =
+            Refusal::new(no_such_pair(pair.as_str(), self.policy.pairs.iter().map(|pair| pair.name.as_str())));
+        // A record needs a known pair: the first one stands for the daemon.
+        let order = serde_json::to_string(&order).unwrap_or_default();
         let record = self.policy.pairs.first().map(|first| {
             Command::Journal(Record::Refused { pair: first.name.clone(), by, order, why: refusal.why.clone() })
         });
@@ -304,11 +302,6 @@ impl Core {
     fn pair_named(&self, name: &str) -> Option<PairId> {
         let at = self.policy.pairs.iter().position(|pair| pair.name.as_str() == name)?;
         u32::try_from(at).ok().map(PairId)
-    }
-
-    fn no_such_pair(&self, name: &str) -> Refusal {
-        let known: Vec<&str> = self.policy.pairs.iter().map(|pair| pair.name.as_str()).collect();
-        Refusal::new(format!("no pair is called {name:?}: choose one of {}", known.join(", ")))
     }
 
     fn ticket(&mut self, waiter: Waiter) -> Ticket {
@@ -350,21 +343,19 @@ impl Core {
         }
         let sync = commands.iter().any(has_effect) || records.iter().any(must_last);
         let last = records.len() - 1;
-        for (n, record) in records.into_iter().enumerate() {
-            let (journal, flush) = (&mut self.journal, sync && n == last);
+        for (n, record) in records.iter().enumerate() {
+            let (one, flush) = (std::slice::from_ref(record), sync && n == last);
             // The flush blocks this thread; probes and steps go on on the others.
-            let one = std::slice::from_ref(&record);
-            let flushed = tokio::task::block_in_place(|| journal.append(now, one, flush))?;
+            let flushed = tokio::task::block_in_place(|| self.journal.append(now, one, flush))?;
             if let Some(took) = flushed {
                 self.metrics.journal_flushed(took);
             }
-            self.watcher.see(&record);
-            self.observer.observe(now, &record);
+            self.watcher.see(record);
+            self.observer.observe(now, record);
         }
         if self.journal.is_full() {
-            let snapshot = self.state.as_ref().expect("the state is put back after each step").snapshot(&self.policy);
-            let journal = &mut self.journal;
-            tokio::task::block_in_place(|| journal.rotate(now, &snapshot))?;
+            let snapshot = self.state().snapshot(&self.policy);
+            tokio::task::block_in_place(|| self.journal.rotate(now, &snapshot))?;
         }
         Ok(())
     }
@@ -389,7 +380,7 @@ impl Core {
             Command::HoldLease { pair } => self.guard.hold_lease(pair),
             Command::TakePoint { pair, point, epoch } => {
                 if let Some(means) = self.means.get(pair.at()) {
-                    self.runner.take_point(points::Order { pair, point, epoch }, means);
+                    self.runner.take_point(pair, point, epoch, means);
                 }
             }
             Command::RunStep { pair, order } => {
@@ -415,29 +406,27 @@ impl Core {
 
     /// When the open run of a pair began.
     fn run_began(&self, pair: PairId) -> Timestamp {
-        let state = self.state.as_ref().expect("the state is put back after each step");
-        let run = state.durable(pair).and_then(|durable| durable.open_run());
+        let run = self.state().durable(pair).and_then(|durable| durable.open_run());
         run.and_then(|run| Timestamp::from_millisecond(run.started.wall_ms).ok()).unwrap_or(Timestamp::MAX)
     }
 
     /// Whether the other site is the active one, and nothing is being moved or tried.
     fn stands_by(&self, pair: PairId) -> bool {
-        let state = self.state.as_ref().expect("the state is put back after each step");
-        state.durable(pair).is_some_and(|durable| durable.role == Role::AtRemote && durable.open_run().is_none())
+        self.state().durable(pair).is_some_and(|durable| durable.role == Role::AtRemote && durable.open_run().is_none())
     }
 
     /// Whether a pair uses another image from now on.
     fn has_another_image(&self, record: &Record) -> bool {
         let Record::RunEnded { pair, ending: Ending::Succeeded, .. } = record else { return false };
-        let state = self.state.as_ref().expect("the state is put back after each step");
-        let durable = self.pair_named(pair.as_str()).and_then(|pair| state.durable(pair));
+        let durable = self.pair_named(pair.as_str()).and_then(|pair| self.state().durable(pair));
         durable.and_then(|durable| durable.run.as_ref()).is_some_and(|run| run.kind == RunKind::Reprotect)
     }
 
-    /// What a reload needs, which goes on beside the loop.
-    fn reload_of(&self, path: &Path) -> Reload {
-        let (before, leases, metrics) = (self.loaded.clone(), self.guard.leases(), self.metrics.clone());
-        Reload { path: path.to_owned(), before, leases, metrics }
+    /// The part of a reload that goes on beside the loop.
+    fn reload_of(&self, path: &Path) -> impl FnOnce() -> anyhow::Result<Fresh> + use<> {
+        let (path, before) = (path.to_owned(), self.loaded.clone());
+        let (leases, metrics) = (self.guard.leases(), self.metrics.clone());
+        move || reload::read(&path, &before, &leases, metrics)
     }
 
     /// Takes a new configuration, whole or not at all. Running steps keep what they were started with.
@@ -450,8 +439,7 @@ impl Core {
 
     fn follow(&mut self, fresh: Fresh) -> anyhow::Result<()> {
         let Fresh { loaded, policy, prepared, notices } = fresh;
-        let state = self.state.as_ref().expect("the state is put back after each step");
-        open_run::fits(state, &self.loaded.config, &loaded.config)?;
+        open_run::fits(self.state(), &self.loaded.config, &loaded.config)?;
         let before = Rules::of(&self.loaded, &self.policy);
         self.means = self.guard.follow(prepared, Some(before), Rules::of(&loaded, &policy));
         let now = clock::now();

@@ -7,6 +7,11 @@ use understudy_actions::exports::{InUse, Trial, Version, in_use, versions};
 use understudy_config::Pair;
 use understudy_words::text::date_time;
 
+/// Whether the daemon exports the objects by itself.
+pub fn captures(pair: &Pair) -> bool {
+    pair.restore.as_ref().is_some_and(|restore| restore.capture.is_some())
+}
+
 /// What a failover of `pair` would use now, in a line.
 #[must_use]
 pub fn shown(pair: &Arc<Pair>, state: &Path) -> String {

@@ -14,13 +14,13 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use understudy_config::{Config, Loaded};
-use understudy_core::{Event, PairId, Policy, Purpose, Reading, Reason, Site};
+use understudy_core::{Event, PairId, PairPolicy, Policy, Purpose, Reading, Reason, Site};
 use understudy_probes::{
     BootClock, Grid, Look, Looks, Probe, Round, Witness, WitnessLook, look_now, watch as watch_grid,
 };
 
 use self::post::Post;
-use self::prepared::{PairProbes, PreparedPair};
+use self::prepared::PreparedPair;
 use crate::copy_age::CopyAge;
 use crate::inbox::Inbox;
 use crate::lease::{self, Lease};
@@ -56,9 +56,9 @@ pub struct Guard {
 /// The probes of one pair, or the self-checks. Their readings carry their position, which is valid for one configuration.
 struct Watch {
     relieved: CancellationToken,
-    probes: Vec<Post<Probe>>,
-    witnesses: Vec<Post<Witness>>,
-    age: Option<Post<CopyAge>>,
+    probes: Vec<Arc<Post<Probe>>>,
+    witnesses: Vec<Arc<Post<Witness>>>,
+    age: Option<Arc<Post<CopyAge>>>,
 }
 
 /// Settings, and the rules that follow from them.
@@ -130,14 +130,15 @@ impl Guard {
             self.self_checks = self.watch_ourselves(self_checks);
         }
         let mut means = Vec::new();
-        for (n, PreparedPair { probes, means: of_pair }) in pairs.into_iter().enumerate() {
+        for (n, pair) in pairs.into_iter().enumerate() {
             let id = PairId(u32::try_from(n).unwrap_or(u32::MAX));
+            let of_pair = pair.means.clone();
             match self.pairs.get(n) {
                 Some(watch) if before.is_some_and(|before| before.watch_alike(&now, n)) => {
-                    watch.give_to(probes.probes, probes.witnesses);
+                    watch.give_to(pair.probes, pair.witnesses);
                 }
-                Some(_) => self.pairs[n] = self.watch_pair(id, probes, now.policy),
-                None => self.pairs.push(self.watch_pair(id, probes, now.policy)),
+                Some(_) => self.pairs[n] = self.watch_pair(id, pair, now.policy),
+                None => self.pairs.push(self.watch_pair(id, pair, now.policy)),
             }
             self.keep_lease(id, &of_pair, standby.as_ref());
             if of_pair.pair.purpose() == Purpose::Watch {
@@ -145,7 +146,7 @@ impl Guard {
                 means.push(of_pair);
                 continue;
             }
-            let look = readiness::watch(id, of_pair.clone(), now.config.clusters.standby.is_some(), self.of_settings());
+            let look = readiness::watch(id, of_pair.clone(), self.of_settings());
             let first = READINESS_APART * (id.0 - id.0 % READINESS_TOGETHER);
             self.after(first, look);
             self.after(first, readiness::route::watch(id, of_pair.clone(), self.of_settings()));
@@ -186,72 +187,66 @@ impl Guard {
         let mut watch = Watch::new(&self.stop);
         for (n, probe) in probes.into_iter().enumerate() {
             let (check, grid) = (position(n), Grid::scattered(probe.period(), n));
-            let events = move |look: Look| [Some(Event::SelfRead { check, observation: look.observation }), None, None];
-            watch.probes.push(self.post(probe, grid, &watch.relieved, |_, _| {}, events));
+            let events =
+                move |look: Look, _| [Some(Event::SelfRead { check, observation: look.observation }), None, None];
+            watch.probes.push(self.post(probe, grid, &watch.relieved, events));
         }
         watch
     }
 
-    fn watch_pair(&self, id: PairId, looks: PairProbes, policy: &Policy) -> Watch {
-        let PairProbes { probes, witnesses, age } = looks;
+    fn watch_pair(&self, id: PairId, pair: PreparedPair, policy: &Policy) -> Watch {
+        let PreparedPair { probes, witnesses, age, .. } = pair;
         let (rules, first_witness) = (&policy.pairs[id.at()], probes.len());
         let mut watch = Watch::new(&self.stop);
         for (n, probe) in probes.into_iter().enumerate() {
-            let (at, site) = (position(n), rules.probes[n].site);
             let grid = Grid::scattered(probe.period(), place_of(id, n));
-            let count = counting(&self.metrics, rules.name.as_str(), &rules.probes[n].name);
-            let events = move |look| events_of(id, at, site, look);
-            watch.probes.push(self.post(probe, grid, &watch.relieved, count, events));
+            let events = counted(&self.metrics, id, rules, n, rules.probes[n].site);
+            watch.probes.push(self.post(probe, grid, &watch.relieved, events));
         }
         for (n, witness) in witnesses.into_iter().enumerate() {
             let at = position(n);
             let grid = Grid::scattered(witness.period(), place_of(id, first_witness + n));
-            let events = move |WitnessLook { started_ms, report, speaker }| {
+            let events = move |WitnessLook { started_ms, report, speaker }, _| {
                 [Some(Event::WitnessRead { pair: id, witness: at, started_ms, report, speaker }), None, None]
             };
-            watch.witnesses.push(self.post(witness, grid, &watch.relieved, |_, _| {}, events));
+            watch.witnesses.push(self.post(witness, grid, &watch.relieved, events));
         }
         if let Some(age) = age {
             // Its position is after those of the configured probes.
-            let (at, turn) = (position(first_witness), place_of(id, first_witness + watch.witnesses.len()));
+            let turn = place_of(id, first_witness + watch.witnesses.len());
             let grid = Grid::scattered(rules.probes[first_witness].period, turn);
-            let count = counting(&self.metrics, rules.name.as_str(), &rules.probes[first_witness].name);
-            let events = move |look| events_of(id, at, Site::Local, look);
-            watch.age = Some(self.post(age, grid, &watch.relieved, count, events));
+            let events = counted(&self.metrics, id, rules, first_witness, Site::Local);
+            watch.age = Some(self.post(age, grid, &watch.relieved, events));
         }
         watch
     }
 
     /// Reads on the grid, and in addition whenever asked; neither delays the other.
     ///
-    /// - `count`: gets each reading, and how many rounds were missed before it.
+    /// - `events`: makes them of each reading, and of how many rounds were missed before it.
     fn post<L: Looks + 'static>(
         &self,
         who: Arc<L>,
         grid: Grid,
         relieved: &CancellationToken,
-        count: impl Fn(&L::Seen, u64) + Clone + Send + Sync + 'static,
-        events: impl Fn(L::Seen) -> [Option<Event>; 3] + Clone + Send + Sync + 'static,
-    ) -> Post<L> {
+        events: impl Fn(L::Seen, u64) -> [Option<Event>; 3] + Send + Sync + 'static,
+    ) -> Arc<Post<L>> {
         let (post, inbox) = (Post::of(who), self.inbox.of_guard(relieved.clone()));
-        let (on_grid, told, tells, counts) = (post.holder(), inbox.clone(), events.clone(), count.clone());
+        let report = Arc::new(move |look, missed| tell(&inbox, events(look, missed)));
+        let (on_grid, asked, report_round) = (post.clone(), post.clone(), report.clone());
         self.tasks.spawn(relieved.clone().run_until_cancelled_owned(async move {
             watch_grid(&*on_grid, grid, &BootClock, move |round: Round<L::Seen>| {
-                counts(&round.look, round.missed);
-                tell(&told, tells(round.look));
+                report_round(round.look, round.missed);
                 ControlFlow::Continue(())
             })
             .await;
         }));
-        let (now, holder) = (post.now(), post.holder());
         self.tasks.spawn(relieved.clone().run_until_cancelled_owned(async move {
             loop {
-                now.notified().await;
+                asked.now.notified().await;
                 // Readings that begin in the millisecond in which they were asked for do not count.
                 tokio::time::sleep(Duration::from_millis(2)).await;
-                let look = look_now(&*holder).await;
-                count(&look, 0);
-                tell(&inbox, events(look));
+                report(look_now(&*asked).await, 0);
             }
         }));
         post
@@ -292,9 +287,9 @@ impl Watch {
     }
 
     fn look_now(&self) {
-        self.probes.iter().for_each(Post::look_now);
-        self.witnesses.iter().for_each(Post::look_now);
-        self.age.iter().for_each(Post::look_now);
+        self.probes.iter().for_each(|post| post.now.notify_one());
+        self.witnesses.iter().for_each(|post| post.now.notify_one());
+        self.age.iter().for_each(|post| post.now.notify_one());
     }
 }
 
@@ -315,10 +310,16 @@ fn place_of(pair: PairId, n: usize) -> usize {
     (pair.at() + 1) * LOOKS + n
 }
 
-/// Counts the readings of a probe.
-fn counting(metrics: &Arc<Metrics>, pair: &str, probe: &str) -> impl Fn(&Look, u64) + Clone + Send + Sync + 'static {
-    let (metrics, pair, probe): (_, Arc<str>, Arc<str>) = (metrics.clone(), pair.into(), probe.into());
-    let series = Arc::new(ProbeSeries::default());
+/// Counts each reading of the `n`th probe of a pair, and makes its events.
+fn counted(
+    metrics: &Arc<Metrics>,
+    id: PairId,
+    rules: &PairPolicy,
+    n: usize,
+    site: Site,
+) -> impl Fn(Look, u64) -> [Option<Event>; 3] + use<> {
+    let (pair, probe): (Arc<str>, Arc<str>) = (rules.name.as_str().into(), rules.probes[n].name.as_str().into());
+    let (metrics, series) = (metrics.clone(), ProbeSeries::default());
     move |look, missed| {
         let seen = &look.observation;
         // A mirror probe that has read everything has its answer; what follows from it is judged by the core.
@@ -329,6 +330,7 @@ fn counting(metrics: &Arc<Metrics>, pair: &str, probe: &str) -> impl Fn(&Look, u
         if late > 0 {
             metrics.probe_late(&pair, &probe, late);
         }
+        events_of(id, position(n), site, look)
     }
 }
 

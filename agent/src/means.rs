@@ -4,10 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
-use understudy_actions::exports;
+use understudy_actions::{Context, exports, proofs};
 use understudy_config::Pair;
 use understudy_core::SiteNames;
 
+use crate::exported::captures;
 use crate::lease::Lease;
 
 /// What the steps of one pair have in common.
@@ -28,15 +29,15 @@ pub struct Means {
 }
 
 impl Means {
-    /// Whether the daemon exports the objects by itself.
-    #[must_use]
-    pub fn captures(&self) -> bool {
-        self.pair.restore.as_ref().is_some_and(|restore| restore.capture.is_some())
+    /// What proofs and exports work with.
+    pub fn context(&self) -> Context {
+        let Self { pair, sites, primary, standby, state, .. } = self.clone();
+        Context { state: state.to_path_buf(), ..proofs::context(pair, sites, primary, standby) }
     }
 
     /// The same with the exported objects that a failover would use now.
     pub async fn with_exports(&self) -> Self {
-        if !self.captures() {
+        if !captures(&self.pair) {
             return self.clone();
         }
         let (pair, state) = (self.pair.clone(), self.state.clone());

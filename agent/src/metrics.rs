@@ -39,9 +39,7 @@
 
 mod view;
 
-use std::collections::BTreeMap;
-use std::ops::Deref;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use prometheus_client::encoding::text::{encode_eof, encode_registry};
@@ -49,12 +47,13 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
-use prometheus_client::registry::{Registry, Unit};
+use prometheus_client::registry::{Metric, Registry, Unit};
 use understudy_core::{Answer, Reading, Record, StepResult, View};
 use understudy_words::tell::{ending_word, reading_word};
 
 use view::{Labels, PREFIX};
 
+use crate::board::Board;
 use crate::recent::Recent;
 
 type Histograms = Family<Labels, Histogram, fn() -> Histogram>;
@@ -76,10 +75,10 @@ pub struct Metrics {
     journal_records: Counter,
     journal_flush: Histogram,
     notices: Family<Labels, Counter>,
-    /// By receiver, and why.
-    undelivered: Mutex<BTreeMap<String, String>>,
-    /// By pair: which exported objects a failover would use.
-    exports: Mutex<BTreeMap<String, String>>,
+    /// The receivers that did not take the last message, and why.
+    pub undelivered: Board<String>,
+    /// By pair: which exported objects a failover would use, where the daemon exports them.
+    pub exports: Board<String>,
     requests: Family<Labels, Counter>,
     refused: Family<Labels, Counter>,
     runs: Family<Labels, Counter>,
@@ -100,24 +99,28 @@ pub struct ProbeSeries {
 
 impl Default for Metrics {
     fn default() -> Self {
-        let mut metrics = Self {
-            registry: Registry::with_prefix(PREFIX),
-            probe_latency: Family::new_with_constructor(|| Histogram::new(LATENCY_BUCKETS)),
-            probe_readings: Family::default(),
-            probe_late: Family::default(),
-            journal_records: Counter::default(),
-            journal_flush: Histogram::new(FLUSH_BUCKETS),
-            notices: Family::default(),
-            undelivered: Mutex::default(),
-            exports: Mutex::default(),
-            requests: Family::default(),
-            refused: Family::default(),
-            runs: Family::default(),
-            step_duration: Family::new_with_constructor(|| Histogram::new(STEP_BUCKETS)),
-            step_results: Family::default(),
+        let mut registry = Registry::with_prefix(PREFIX);
+        let r = &mut registry;
+        r.register("build", "Version of the daemon", Info::new(vec![("version", env!("CARGO_PKG_VERSION"))]));
+        let latencies: Histograms = Family::new_with_constructor(|| Histogram::new(LATENCY_BUCKETS));
+        let steps: Histograms = Family::new_with_constructor(|| Histogram::new(STEP_BUCKETS));
+        let metrics = Self {
+            probe_latency: seconds(r, "probe_latency", "Duration of readings", latencies),
+            probe_readings: counted(r, "probe_readings", "Readings by result"),
+            probe_late: counted(r, "probe_late", "Readings that were too late for their round"),
+            journal_records: counted(r, "journal_records", "Records appended to the journal"),
+            journal_flush: seconds(r, "journal_flush", "Duration of flushes", Histogram::new(FLUSH_BUCKETS)),
+            notices: counted(r, "notices", "Notices sent to operators"),
+            requests: counted(r, "requests", "Questions to operators"),
+            refused: counted(r, "orders_refused", "Orders and answers that were refused"),
+            runs: counted(r, "runs", "Runs by result"),
+            step_duration: seconds(r, "step_duration", "From the first try of a step until it was done", steps),
+            step_results: counted(r, "step_results", "Tries of steps by result"),
+            undelivered: Board::new(),
+            exports: Board::new(),
             recent: Recent::default(),
+            registry,
         };
-        metrics.register();
         // Counted from 0: of a series that begins with its first failure nobody sees an increase.
         for sent in [true, false] {
             drop(metrics.notices_that(sent));
@@ -126,24 +129,18 @@ impl Default for Metrics {
     }
 }
 
-impl Metrics {
-    fn register(&mut self) {
-        let r = &mut self.registry;
-        r.register("build", "Version of the daemon", Info::new(vec![("version", env!("CARGO_PKG_VERSION"))]));
-        r.register_with_unit("probe_latency", "Duration of readings", Unit::Seconds, self.probe_latency.clone());
-        r.register("probe_readings", "Readings by result", self.probe_readings.clone());
-        r.register("probe_late", "Readings that were too late for their round", self.probe_late.clone());
-        r.register("journal_records", "Records appended to the journal", self.journal_records.clone());
-        r.register_with_unit("journal_flush", "Duration of flushes", Unit::Seconds, self.journal_flush.clone());
-        r.register("notices", "Notices sent to operators", self.notices.clone());
-        r.register("requests", "Questions to operators", self.requests.clone());
-        r.register("orders_refused", "Orders and answers that were refused", self.refused.clone());
-        r.register("runs", "Runs by result", self.runs.clone());
-        let took = "From the first try of a step until it was done";
-        r.register_with_unit("step_duration", took, Unit::Seconds, self.step_duration.clone());
-        r.register("step_results", "Tries of steps by result", self.step_results.clone());
-    }
+fn counted<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> M {
+    let metric = M::default();
+    registry.register(name, help, metric.clone());
+    metric
+}
 
+fn seconds<M: Metric + Clone>(registry: &mut Registry, name: &str, help: &str, metric: M) -> M {
+    registry.register_with_unit(name, help, Unit::Seconds, metric.clone());
+    metric
+}
+
+impl Metrics {
     /// A probe has read.
     pub fn probe_read(&self, series: &ProbeSeries, pair: &str, probe: &str, took: Duration, reading: Reading) {
         let place = || vec![("pair", pair.to_owned()), ("probe", probe.to_owned())];
@@ -170,37 +167,12 @@ impl Metrics {
     /// A notice was sent to `receiver`, or could not be.
     pub fn notified(&self, receiver: &str, failed: Option<&str>) {
         self.notices_that(failed.is_none()).inc();
-        let mut undelivered = self.undelivered.lock().unwrap_or_else(PoisonError::into_inner);
-        match failed {
-            Some(why) => undelivered.insert(receiver.to_owned(), why.to_owned()),
-            None => undelivered.remove(receiver),
-        };
+        self.undelivered.set(receiver.to_owned(), failed.map(str::to_owned));
     }
 
-    /// The receivers that did not take the last message, and why.
-    #[must_use]
-    pub fn undelivered(&self) -> BTreeMap<String, String> {
-        self.undelivered.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// Which exported objects a failover of `pair` would use; none if the daemon does not export them.
-    pub fn exported(&self, pair: &str, shown: Option<String>) {
-        let mut exports = self.exports.lock().unwrap_or_else(PoisonError::into_inner);
-        match shown {
-            Some(shown) => exports.insert(pair.to_owned(), shown),
-            None => exports.remove(pair),
-        };
-    }
-
-    /// The same of every pair whose objects the daemon exports.
-    #[must_use]
-    pub fn exports(&self) -> BTreeMap<String, String> {
-        self.exports.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    fn notices_that(&self, were_sent: bool) -> impl Deref<Target = Counter> {
+    fn notices_that(&self, were_sent: bool) -> Counter {
         let result = if were_sent { "sent" } else { "failed" };
-        self.notices.get_or_create(&vec![("result", result.to_owned())])
+        self.notices.get_or_create_owned(&vec![("result", result.to_owned())])
     }
 
     /// A step is done.

@@ -30,11 +30,8 @@ const ANSWERED: &str = "request-answered";
 
 #[derive(Clone)]
 struct Letter {
-    event: &'static str,
-    pair: String,
-    message: String,
+    words: Words,
     body: Value,
-    id: String,
 }
 
 struct Sender {
@@ -44,26 +41,17 @@ struct Sender {
 }
 
 /// Sends one notice to one receiver. A repeat is harmless: the id stays the same.
-async fn deliver(letter: Letter, sender: Arc<Sender>) {
-    let words = Words {
-        pair: letter.pair,
-        site: sender.loaded.config.site.clone(),
-        key: letter.id,
-        event: letter.event.to_owned(),
-        message: letter.message,
-        link: letter.body["link"].as_str().unwrap_or_default().to_owned(),
-        ..Words::default()
-    };
-    let told = notify::send(&sender.to, &words, &letter.body).await;
+async fn deliver(Letter { words, body }: Letter, sender: Arc<Sender>) {
+    let told = notify::send(&sender.to, &words, &body).await;
     let why = told.err().map(|why| without_code(&format!("{:#}", anyhow::Error::from(why)), &words.link));
     sender.metrics.notified(&notify::name(&sender.to), why.as_deref());
     let Some(why) = why else { return };
-    tracing::error!(event = letter.event, "failed to deliver a notice: {why}");
-    if matches!(letter.event, "page" | "request") {
+    tracing::error!(event = words.event, "failed to deliver a notice: {why}");
+    if matches!(words.event.as_str(), "page" | "request") {
         let words = Words { message: format!("{} ({why})", words.message), ..words };
         for other in instead_of(&sender.to, &sender.loaded, &words.pair) {
             // Whoever is asked in another's place is told once.
-            if notify::try_out(other, &words, &letter.body).await.is_ok() {
+            if notify::try_out(other, &words, &body).await.is_ok() {
                 return;
             }
         }
@@ -185,9 +173,7 @@ impl Notices {
 
     /// - `to`: whose receivers; none = all.
     fn post(&self, to: Option<&Pair>, event: &'static str, pair: &str, body: Value) {
-        let message = body["message"].as_str().unwrap_or_default().to_owned();
-        let id = format!("evt_{}", uuid::Uuid::now_v7());
-        let letter = Letter { event, pair: pair.to_owned(), message, body, id };
+        let letter = Letter { words: words_of(event, pair, &body), body };
         let told = |receiver: &&Receiver| to.is_none_or(|pair| pair.notify.contains(&receiver.notify));
         let takes = |receiver: &&Receiver| event != ANSWERED || !matches!(receiver.notify, Notify::Webhook(_));
         for receiver in self.receivers.iter().filter(told).filter(takes) {
@@ -204,6 +190,20 @@ impl Notices {
         if tokio::time::timeout(DRAIN, futures::future::join_all(sending)).await.is_err() {
             tracing::warn!("notices were still unsent when the daemon stopped");
         }
+    }
+}
+
+/// What templates may use of a new notice. Its key is made here, and stays the same for each receiver and each try.
+pub fn words_of(event: &str, pair: &str, body: &Value) -> Words {
+    let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
+    Words {
+        pair: pair.to_owned(),
+        site: text("site"),
+        key: format!("evt_{}", uuid::Uuid::now_v7()),
+        event: event.to_owned(),
+        message: text("message"),
+        link: text("link"),
+        ..Words::default()
     }
 }
 

@@ -1,30 +1,17 @@
 //! Takes recovery points at the active site, beside the event loop, and reports each.
 
-use std::path::PathBuf;
-
 use understudy_actions::{Gatekeeper, Later, Permit, StepError, recovery_point};
 use understudy_core::{Event, PairId, RecoveryPoint, Site};
 
 use crate::access::Access;
 use crate::means::Means;
 
-/// A recovery point that the core has ordered.
-pub struct Order {
-    /// Of which pair.
-    pub pair: PairId,
-    /// Which.
-    pub point: RecoveryPoint,
-    /// The epoch that its writes carry.
-    pub epoch: u64,
-}
-
-/// Takes it, and reports by [`Event::PointTaken`].
-pub async fn take(order: Order, means: Means, state: PathBuf, access: Access) {
-    let Order { pair, point, epoch } = order;
+/// Takes a recovery point, whose writes carry `epoch`, and reports by [`Event::PointTaken`].
+pub async fn take(pair: PairId, point: RecoveryPoint, epoch: u64, means: Means, access: Access) {
     let (gate, means) = (Gate { access, epoch }, means.with_exports().await);
     let site = means.sites.name(Site::Remote, Site::Remote);
     let taken = match &means.primary {
-        Some(active) => recovery_point::take(&means.pair, site, active, &state, point, &gate).await,
+        Some(active) => recovery_point::take(&means.pair, site, active, &means.state, point, &gate).await,
         None => Err(StepError::permanent("there is no clusters.primary in the settings")),
     };
     let problem = taken.err().map(|error| error.whole());

@@ -30,7 +30,7 @@ const CALL: Duration = Duration::from_secs(5);
 static READERS: Semaphore = Semaphore::const_new(2);
 
 /// Looks again and again, and tells the loop what is missing.
-pub async fn watch(pair: PairId, means: Means, has_standby: bool, inbox: Inbox) {
+pub async fn watch(pair: PairId, means: Means, inbox: Inbox) {
     let mut turns = tokio::time::interval(EVERY);
     turns.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut storage = OwnStorage::default();
@@ -38,7 +38,7 @@ pub async fn watch(pair: PairId, means: Means, has_standby: bool, inbox: Inbox) 
         turns.tick().await;
         let means = means.with_exports().await;
         // On the heap while they last, so that the waiting tasks of a thousand pairs stay small.
-        let mut missing = Box::pin(missing(&means, has_standby)).await;
+        let mut missing = Box::pin(missing(&means)).await;
         if storage.is_due() {
             let looked = Box::pin(storage::fitness(&means.pair, sites::to(&means.sites), means.standby.as_ref())).await;
             let path = std::env::var_os("PATH");
@@ -90,14 +90,10 @@ impl OwnStorage {
 }
 
 /// What the standby site lacks, each with its remedy; empty = ready. The active site is not asked.
-///
-/// - `has_standby`: whether the settings name an API server of the standby site.
-pub async fn missing(means: &Means, has_standby: bool) -> Vec<String> {
+pub async fn missing(means: &Means) -> Vec<String> {
     let mut missing = read_files(means.clone()).await;
     if let Some(client) = &means.standby {
         missing.extend(api_silent(client).await);
-    } else if has_standby {
-        missing.push("the API server of the standby site can not be reached: see clusters.standby".into());
     }
     missing
 }
@@ -182,7 +178,7 @@ mod tests {
             went_on
         });
 
-        futures::future::join(missing(&means, false), async { goes_on.send(()).unwrap_or_default() }).await;
+        futures::future::join(missing(&means), async { goes_on.send(()).unwrap_or_default() }).await;
 
         assert!(writer.join().unwrap(), "everybody on this thread waited for the file");
     }

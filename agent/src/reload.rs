@@ -1,9 +1,9 @@
 //! Reads changed settings without stopping the event loop: for thousands of pairs, or large bundles, that takes seconds.
 //!
 //! In: the file, and the settings in force. Out: [`Fresh`] settings with everything that is made of them, or why the old ones stay.
-//! The loop then applies them. Start reading at [`Reload::read`].
+//! The loop then applies them. Start reading at [`read()`].
 
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::bail;
@@ -18,18 +18,6 @@ use crate::metrics::Metrics;
 use crate::notices::Notices;
 use crate::{check, settings};
 
-/// What a reload begins with.
-pub struct Reload {
-    /// The file.
-    pub path: PathBuf,
-    /// The settings that are in force.
-    pub before: Arc<Loaded>,
-    /// The leases of the pairs, which are kept.
-    pub leases: Vec<Lease>,
-    /// What is counted.
-    pub metrics: Arc<Metrics>,
-}
-
 /// New settings, ready to use.
 pub struct Fresh {
     /// As they were read.
@@ -42,22 +30,22 @@ pub struct Fresh {
     pub notices: Notices,
 }
 
-impl Reload {
-    /// Reads, checks and prepares. Blocks its thread, which must be one of the runtime's for that.
-    ///
-    /// # Errors
-    /// Whatever keeps the settings from being used, with its fix.
-    pub fn read(self) -> anyhow::Result<Fresh> {
-        let loaded = Arc::new(settings::load_checked(&self.path)?);
-        check::accept_files(&loaded, Some(&self.before))?;
-        let mut before = self.before.config.clone();
-        images_in_use::allow(&mut before, &loaded.config)?;
-        if let Err(needs_restart) = reload_allowed(&before, &loaded.config) {
-            bail!("restart the daemon to change these settings: {}", needs_restart.join(", "));
-        }
-        let policy = loaded.policy();
-        let prepared = Handle::current().block_on(Prepared::of(&loaded.config, &policy, &self.leases))?;
-        let notices = Notices::new(&loaded, self.metrics);
-        Ok(Fresh { loaded, policy, prepared, notices })
+/// Reads, checks and prepares. Blocks its thread, which must be one of the runtime's for that.
+///
+/// - `before`, `leases`: the settings that are in force, and the leases of their pairs, which are kept.
+///
+/// # Errors
+/// Whatever keeps the settings from being used, with its fix.
+pub fn read(path: &Path, before: &Loaded, leases: &[Lease], metrics: Arc<Metrics>) -> anyhow::Result<Fresh> {
+    let loaded = Arc::new(settings::load_checked(path)?);
+    check::accept_files(&loaded, Some(before))?;
+    let mut before = before.config.clone();
+    images_in_use::allow(&mut before, &loaded.config)?;
+    if let Err(needs_restart) = reload_allowed(&before, &loaded.config) {
+        bail!("restart the daemon to change these settings: {}", needs_restart.join(", "));
     }
+    let policy = loaded.policy();
+    let prepared = Handle::current().block_on(Prepared::of(&loaded.config, &policy, leases))?;
+    let notices = Notices::new(&loaded, metrics);
+    Ok(Fresh { loaded, policy, prepared, notices })
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -12,10 +12,13 @@ use jiff::Timestamp;
 use tokio::task::AbortHandle;
 use tracing::Instrument;
 use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError, exports};
-use understudy_core::{Event, Failure, Finding, PairId, PairName, Record, RunId, Step, StepOrder, StepResult};
+use understudy_core::{
+    Event, Failure, Finding, PairId, PairName, Record, RecoveryPoint, RunId, Step, StepOrder, StepResult,
+};
 use understudy_probes::clock;
 
 use crate::access::Access;
+use crate::board::Board;
 use crate::inbox::Inbox;
 use crate::journal::earlier::Sound;
 use crate::means::Means;
@@ -24,26 +27,8 @@ use crate::{points, report};
 /// A promote begins within milliseconds after its permit. If it takes longer it asks again, since the active site may be back (S2).
 const PROMPTLY: Duration = Duration::from_secs(2);
 
-/// The progress of each running step as text. It is shown and not stored.
-#[derive(Debug, Clone, Default)]
-pub struct Progress(Arc<Mutex<BTreeMap<(PairId, Step), String>>>);
-
-impl Progress {
-    fn set(&self, pair: PairId, step: Step, text: String) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert((pair, step), text);
-    }
-
-    fn clear(&self, pair: PairId, step: Step) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&(pair, step));
-    }
-
-    /// The progress of the running steps of `pair`.
-    #[must_use]
-    pub fn of(&self, pair: PairId) -> BTreeMap<Step, String> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.iter().filter(|((p, _), _)| *p == pair).map(|((_, step), text)| (*step, text.clone())).collect()
-    }
-}
+/// How far each running step is, in its own words.
+pub type Progress = Arc<Board<(PairId, Step)>>;
 
 /// Starts steps. A new try of a step ends the old one, which at most still waits for an answer.
 pub struct Runner {
@@ -71,7 +56,7 @@ impl Runner {
     /// - `sound`: no step writes before the whole journal has been checked.
     #[must_use]
     pub fn new(state: PathBuf, program: PathBuf, inbox: Inbox, halted: Arc<AtomicBool>, sound: Sound) -> Self {
-        let (progress, tasks, leaves) = (Progress::default(), BTreeMap::new(), BTreeMap::new());
+        let (progress, tasks, leaves) = (Arc::new(Board::new()), BTreeMap::new(), BTreeMap::new());
         Self { state, program, inbox, halted, sound, progress, tasks, leaves }
     }
 
@@ -121,7 +106,7 @@ impl Runner {
                     }
                 }
             };
-            progress.clear(pair, order.step);
+            progress.set(key, None);
             let (run, step, attempt) = (order.run.clone(), order.step, order.attempt);
             inbox.event(Event::StepEnded { pair, run, step, attempt, result }).await;
         };
@@ -129,8 +114,8 @@ impl Runner {
     }
 
     /// Takes a recovery point. It is no step: nothing waits for it.
-    pub fn take_point(&self, order: points::Order, means: &Means) {
-        tokio::spawn(points::take(order, means.clone(), self.state.clone(), self.access(means)));
+    pub fn take_point(&self, pair: PairId, point: RecoveryPoint, epoch: u64, means: &Means) {
+        tokio::spawn(points::take(pair, point, epoch, means.clone(), self.access(means)));
     }
 
     fn access(&self, means: &Means) -> Access {
@@ -255,7 +240,7 @@ impl Gatekeeper for StepGate {
 
     fn progress(&self, text: String) {
         tracing::debug!(step = %self.order.step, "{text}");
-        self.progress.set(self.pair, self.order.step, text);
+        self.progress.set((self.pair, self.order.step), Some(text));
     }
 }
 

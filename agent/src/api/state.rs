@@ -16,7 +16,8 @@ use axum::{Json, extract};
 use serde_json::json;
 use tokio::sync::{Mutex, Semaphore};
 use understudy_config::{ApiRole, Config, LoginProxy, Testify, Token};
-use understudy_core::{Order, PairId, PairName, PairView, Record, Speaker, Step, View};
+use understudy_core::{Order, PairName, PairView, Record, Speaker, View};
+use understudy_words::text::no_such_pair;
 
 use super::auth::{Caller, Peer, Stranger, identify, role_for, role_name};
 use super::ration::Rationed;
@@ -29,14 +30,12 @@ use crate::journal::{JournalError, read_some};
 use crate::links::Links;
 use crate::metrics::Metrics;
 use crate::report::{self, Report};
+use crate::runner::Progress;
 
 /// For so long all pages show one and the same state: many viewers cost the event loop no more than one.
 const SHARED: Duration = Duration::from_secs(1);
 /// How much of a refused order is journaled, in characters.
 const SHOWN_ORDER: usize = 500;
-
-/// How far the running steps of every pair are; the place in the list is the pair's in the configuration.
-pub type Progress = Arc<dyn Fn(PairId) -> BTreeMap<Step, String> + Send + Sync>;
 
 /// What the API needs of the daemon.
 pub struct Means {
@@ -110,13 +109,13 @@ impl State {
     /// What `status` says.
     pub async fn status(&self) -> Result<Status, Answer> {
         let view = self.view().await?;
-        let said = (0..).zip(&view.pairs).map(|(at, pair)| {
-            let said = (self.means.progress)(PairId(at));
-            (PairName::from(pair.name.as_str()), said)
-        });
-        let progress = said.filter(|(_, said)| !said.is_empty()).collect();
+        let mut progress = BTreeMap::<PairName, BTreeMap<_, _>>::new();
+        for ((pair, step), text) in self.means.progress.all() {
+            let Some(pair) = view.pairs.get(pair.at()) else { continue };
+            progress.entry(pair.name.as_str().into()).or_default().insert(step, text);
+        }
         let (site, version) = (self.settings.site.clone(), env!("CARGO_PKG_VERSION").to_owned());
-        let (undelivered, exports) = (self.means.metrics.undelivered(), self.means.metrics.exports());
+        let (undelivered, exports) = (self.means.metrics.undelivered.all(), self.means.metrics.exports.all());
         Ok(Status { site, version, view: Arc::unwrap_or_clone(view), progress, undelivered, exports })
     }
 
@@ -254,11 +253,8 @@ async fn note_stranger(state: &State, peer: Peer, path: &str, why: &str, ration:
 
 /// The pair of this name.
 pub fn pair_of<'a>(view: &'a View, name: &str) -> Result<&'a PairView, Answer> {
-    let known = || view.pairs.iter().map(|pair| pair.name.as_str()).collect::<Vec<_>>().join(", ");
-    let found = view.pairs.iter().find(|pair| pair.name == name);
-    found.ok_or_else(|| {
-        Answer::error(StatusCode::NOT_FOUND, format!("no pair is called {name:?}: choose one of {}", known()))
-    })
+    let unknown = || no_such_pair(name, view.pairs.iter().map(|pair| pair.name.as_str()));
+    view.pairs.iter().find(|pair| pair.name == name).ok_or_else(|| Answer::error(StatusCode::NOT_FOUND, unknown()))
 }
 
 async fn forbid(state: &State, caller: Caller, pair: PairName, order: &Order, needed: ApiRole) -> Answer {

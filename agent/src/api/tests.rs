@@ -1,4 +1,3 @@
-use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -12,9 +11,10 @@ use tempfile::TempDir;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::{mpsc, oneshot};
-use understudy_core::{Order, PairName, Record, Refusal, RequestId, Step, View};
+use understudy_core::{Order, PairId, PairName, Record, Refusal, RequestId, Step, View};
 
 use super::*;
+use crate::board::Board;
 use crate::bodies::Status;
 use crate::handle::{Ask, channel};
 use crate::journal::Journal;
@@ -380,7 +380,8 @@ impl Daemon {
         }
         let heard = Arc::<Mutex<Heard>>::default();
         tokio::spawn(answer(asks, heard.clone()));
-        let progress = Arc::new(|_| BTreeMap::from([(Step::Deploy, "2 of 3 pods".to_owned())]));
+        let progress = Arc::new(Board::new());
+        progress.set((PairId(0), Step::Deploy), Some("2 of 3 pods".to_owned()));
         let stop = CancellationToken::new();
         let means = Means { handle, metrics: Arc::default(), progress };
         let serving = tokio::spawn(api.serve(means, stop.clone()));

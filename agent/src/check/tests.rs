@@ -427,7 +427,7 @@ impl Site {
         let lease = Lease::Directory { lasts: Duration::ZERO };
         let (pair, state) = (self.pair(), Arc::from(self.files.path()));
         let means = Means { pair, sites: SiteNames::default(), primary: None, standby: None, lease, state };
-        readiness::missing(&means, false).await
+        readiness::missing(&means).await
     }
 
     async fn readiness(&self) -> String {

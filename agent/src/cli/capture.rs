@@ -7,22 +7,21 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use understudy_actions::Context;
 use understudy_actions::capture::{changes, renew};
 use understudy_actions::exports::{self, Account, Trial, Version, may_read, versions};
-use understudy_actions::{Context, proofs};
 use understudy_config::{Loaded, Pair};
-use understudy_core::{Role, SiteNames, millis};
+use understudy_core::{Role, millis};
 use understudy_words::text::{Page, duration, say};
 
 use super::client;
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::{chosen, follow_images};
-use crate::exported::{named, shown};
+use crate::exported::{captures, named, shown};
 use crate::guard::Clients;
 
 /// Shows what has changed at the active site since the export, and stores it unless that is not wanted.
 pub async fn capture(mut loaded: Loaded, socket: &Path, pair: Option<&str>, dry_run: bool, lists: bool) -> Outcome {
-    let captures = |pair: &Pair| pair.restore.as_ref().is_some_and(|restore| restore.capture.is_some());
     if loaded.config.pairs.iter().any(captures) {
         follow_images(&mut loaded)?;
         may_read(&loaded.config.state.file).map_err(|fault| Failure::new(Exit::Failed, fault))?;
@@ -42,7 +41,7 @@ pub async fn capture(mut loaded: Loaded, socket: &Path, pair: Option<&str>, dry_
     let mut exit = Exit::Done;
     for (n, pair) in pairs {
         let ended = if captures(pair) {
-            let ctx = context_of(pair, &policy.pairs[n].sites, &clients, &config.state.file);
+            let ctx = clients.context(Arc::new(pair.clone()), &policy.pairs[n].sites, &config.state.file);
             stands_by(socket, &pair.name).await?;
             one_round(&mut page, &ctx, dry_run).await?
         } else {
@@ -66,11 +65,6 @@ async fn of_files(page: &mut Page, pair: &Pair, active: &kube::Client, dry_run: 
         page.line(format!("{}: {verb}: {}: {}", pair.name, change.object, change.what.join(", ")));
     }
     Ok(if !found.is_empty() && dry_run { Exit::NotWell } else { Exit::Done })
-}
-
-fn context_of(pair: &Pair, sites: &SiteNames, clients: &Clients, state: &Path) -> Context {
-    let (active, standby) = (clients.primary.clone(), clients.standby.clone());
-    Context { state: state.to_owned(), ..proofs::context(Arc::new(pair.clone()), sites.clone(), active, standby) }
 }
 
 /// Refuses a round while the service is moved, or runs at this site: the other one is not the one to copy then. Without a daemon

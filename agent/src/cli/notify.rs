@@ -9,6 +9,7 @@ use understudy_words::text::{Page, say};
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::chosen;
 use crate::links::page_of;
+use crate::notices::words_of;
 
 /// Sends the message to the receivers of `pair`, or of all, and prints what each answers.
 pub async fn test(loaded: &Loaded, pair: Option<&str>) -> Outcome {
@@ -41,16 +42,8 @@ pub async fn test(loaded: &Loaded, pair: Option<&str>) -> Outcome {
 async fn tell(site: &str, pair: &str, link: String, to: &Notify) -> (Vec<String>, bool) {
     let message =
         format!("{pair}: this is a test of understudy at {site}. Nothing has happened, and nothing is to be done");
-    let words = Words {
-        pair: pair.to_owned(),
-        site: site.to_owned(),
-        key: format!("evt_{}", uuid::Uuid::now_v7()),
-        event: "test".into(),
-        message: message.clone(),
-        link,
-        ..Words::default()
-    };
     let body = json!({ "site": site, "pair": pair, "message": message });
+    let words = Words { link, ..words_of("test", pair, &body) };
     let target = notify::name(to);
     match notify::try_out(to, &words, &body).await {
         Ok(answer) => (vec!["ok".into(), target, answer], true),

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use understudy_actions::exports::{in_use, may_read};
+use understudy_actions::images_in_use;
 use understudy_actions::proofs::{self, Found, Proof};
-use understudy_actions::{Context, images_in_use};
 use understudy_config::{Config, Key, Loaded, Pair, Severity};
 use understudy_core::{Purpose, SiteNames};
-use understudy_words::text::{Page, say};
+use understudy_words::text::{Page, no_such_pair, say};
 
 use super::outcome::{Exit, Failure, Outcome, print_json};
 use crate::guard::Clients;
@@ -54,9 +54,8 @@ pub(super) fn chosen<'c>(config: &'c Config, name: Option<&str>) -> Result<Vec<(
     let all = config.pairs.iter().enumerate();
     let chosen: Vec<(usize, &Pair)> = all.filter(|(_, pair)| name.is_none_or(|name| name == pair.name)).collect();
     if chosen.is_empty() {
-        let known: Vec<&str> = config.pairs.iter().map(|pair| pair.name.as_str()).collect();
-        let name = name.unwrap_or_default();
-        return Err(Failure::usage(format!("no pair is called {name:?}: choose one of {}", known.join(", "))));
+        let known = config.pairs.iter().map(|pair| pair.name.as_str());
+        return Err(Failure::usage(no_such_pair(name.unwrap_or_default(), known)));
     }
     Ok(chosen)
 }
@@ -76,9 +75,7 @@ async fn of_pair(config: &Config, pair: &Pair, sites: &SiteNames, clients: &Clie
         let why = "the settings name no API server of the standby site: add it".into();
         proofs.push(Proof { name: "clusters.standby".into(), found: Found::Broken(why) });
     }
-    let (primary, standby) = (clients.primary.clone(), clients.standby.clone());
-    let ctx = proofs::context(pair, sites.clone(), primary, standby);
-    let ctx = Context { state: config.state.file.clone(), ..ctx };
+    let ctx = clients.context(pair, sites, &config.state.file);
     proofs.extend(Box::pin(proofs::all(&ctx)).await);
     proofs
 }

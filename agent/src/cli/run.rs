@@ -70,8 +70,7 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outco
     if let Some(address) = api.address() {
         tracing::info!(%address, "the API listens");
     }
-    let progress = daemon.progress();
-    let means = Means { handle: handle.clone(), metrics, progress: Arc::new(move |pair| progress.of(pair)) };
+    let means = Means { handle: handle.clone(), metrics, progress: daemon.progress() };
     let serving = tokio::spawn(api.serve(means, stop.clone()));
     let waiting = tokio::spawn(signals.wait(stop.clone(), move || reload_on(role, &reload)));
     let telling = tokio::spawn(tell_systemd(handle, stop.clone()));

@@ -4,8 +4,8 @@ use std::io::IsTerminal;
 use std::path::Path;
 use std::time::Duration;
 
-use understudy_core::{Gate, PairView, Role, StepStatus, Verdict, View};
-use understudy_words::text::{say, say_anew};
+use understudy_core::{Gate, PairView, Role, Verdict, View};
+use understudy_words::text::{no_such_pair, say, say_anew};
 
 use super::client;
 use super::outcome::{Exit, Failure, Outcome, print};
@@ -45,11 +45,11 @@ pub async fn watch(socket: &Path, pair: Option<&str>) -> Outcome {
 async fn look(socket: &Path, pair: Option<&str>) -> Result<Status, Failure> {
     let mut status = client::status(socket).await?;
     let Some(wanted) = pair else { return Ok(status) };
-    let known: Vec<String> = status.view.pairs.iter().map(|pair| pair.name.clone()).collect();
-    status.view.pairs.retain(|pair| pair.name == wanted);
-    if status.view.pairs.is_empty() {
-        return Err(Failure::usage(format!("no pair is called {wanted:?}: choose one of {}", known.join(", "))));
+    let pairs = &mut status.view.pairs;
+    if pairs.iter().all(|pair| pair.name != wanted) {
+        return Err(Failure::usage(no_such_pair(wanted, pairs.iter().map(|pair| pair.name.as_str()))));
     }
+    pairs.retain(|pair| pair.name == wanted);
     Ok(status)
 }
 
@@ -65,7 +65,7 @@ fn all_is_well(view: &View) -> bool {
 
 fn is_well(pair: &PairView) -> bool {
     let open = pair.run.as_ref().filter(|run| !run.has_ended());
-    let stuck = open.is_some_and(|run| run.steps.iter().any(|e| matches!(e.status, StepStatus::Stuck { .. })));
+    let stuck = open.is_some_and(|run| run.stuck().next().is_some());
     let half_way = open.is_none() && matches!(pair.role, Role::Moving { .. });
     let ready = pair.broken.is_empty() && pair.gates.iter().all(|gate| gate.gate != Gate::Readiness || gate.open);
     let standing_by = pair.role == Role::AtRemote;
@@ -75,7 +75,7 @@ fn is_well(pair: &PairView) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use understudy_core::GateState;
+    use understudy_core::{GateState, StepStatus};
 
     use super::*;
     use crate::samples::{request, run, view};

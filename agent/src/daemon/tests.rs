@@ -272,7 +272,7 @@ async fn every_look_is_counted() {
 }
 
 fn reload(daemon: &mut Daemon, path: &Path) -> anyhow::Result<()> {
-    let fresh = block_in_place(|| daemon.core.reload_of(path).read())?;
+    let fresh = block_in_place(daemon.core.reload_of(path))?;
     daemon.core.follow(fresh)
 }
 

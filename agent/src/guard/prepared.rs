@@ -8,9 +8,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use understudy_actions::{Context, proofs};
 use understudy_clients::kubernetes::{self, Patience};
 use understudy_config::{Cluster, Clusters, Config, Pair};
-use understudy_core::{PairPolicy, Policy};
+use understudy_core::{PairPolicy, Policy, SiteNames};
 use understudy_probes::{Probe, Shared, Witness};
 
 use crate::copy_age::CopyAge;
@@ -26,15 +27,10 @@ pub struct Prepared {
 
 /// What it works with for one pair.
 pub(super) struct PreparedPair {
-    pub(super) probes: PairProbes,
-    pub(super) means: Means,
-}
-
-/// All probes and witnesses of a pair.
-pub(super) struct PairProbes {
     pub(super) probes: Vec<Arc<Probe>>,
     pub(super) witnesses: Vec<Arc<Witness>>,
     pub(super) age: Option<Arc<CopyAge>>,
+    pub(super) means: Means,
 }
 
 impl Prepared {
@@ -53,7 +49,6 @@ impl Prepared {
         }
         let (mut pairs, state) = (Vec::new(), Arc::<Path>::from(config.state.file.as_path()));
         for (n, (pair, rules)) in config.pairs.iter().zip(&policy.pairs).enumerate() {
-            let probes = PairProbes::of(pair, rules, config, &mut shared).await?;
             let lease = match leases.get(n) {
                 Some(lease) => lease.kept(pair),
                 None => Lease::of(pair, clients.standby.as_ref(), &holder),
@@ -61,14 +56,15 @@ impl Prepared {
             let (primary, standby) = (clients.primary.clone(), clients.standby.clone());
             let (pair, sites) = (Arc::new(pair.clone()), rules.sites.clone());
             let means = Means { pair, sites, primary, standby, lease, state: state.clone() };
-            pairs.push(PreparedPair { probes, means });
+            pairs.push(PreparedPair::of(means, rules, config, &mut shared).await?);
         }
         Ok(Self { standby: clients.standby, self_checks, pairs })
     }
 }
 
-impl PairProbes {
-    async fn of(pair: &Pair, rules: &PairPolicy, config: &Config, shared: &mut Shared) -> anyhow::Result<Self> {
+impl PreparedPair {
+    async fn of(means: Means, rules: &PairPolicy, config: &Config, shared: &mut Shared) -> anyhow::Result<Self> {
+        let pair = &means.pair;
         let mut probes = Vec::new();
         for (setting, rules) in pair.probes.iter().chain(&pair.standby_probes).zip(&rules.probes) {
             let probe = Probe::of_pair(setting, pair, rules.site, config, shared).await;
@@ -81,7 +77,7 @@ impl PairProbes {
             let witness = witness.with_context(|| format!("witness {} of pair {}", setting.name, pair.name))?;
             witnesses.push(Arc::new(witness));
         }
-        Ok(Self { probes, witnesses, age: CopyAge::of(pair, &config.site).map(Arc::new) })
+        Ok(Self { probes, witnesses, age: CopyAge::of(pair, &config.site).map(Arc::new), means })
     }
 }
 
@@ -110,5 +106,11 @@ impl Clients {
             primary: one("primary", clusters.primary.as_ref()).await?,
             standby: one("standby", clusters.standby.as_ref()).await?,
         })
+    }
+
+    /// What proofs and exports of `pair` work with, where there is no daemon.
+    pub fn context(&self, pair: Arc<Pair>, sites: &SiteNames, state: &Path) -> Context {
+        let context = proofs::context(pair, sites.clone(), self.primary.clone(), self.standby.clone());
+        Context { state: state.to_owned(), ..context }
     }
 }

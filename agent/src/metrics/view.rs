@@ -18,90 +18,80 @@ const ROLES: [&str; 3] = ["at_a", "moving", "at_b"];
 
 /// A registry that holds the gauges of `view` and nothing else.
 pub fn registry(view: &View) -> Registry {
-    let mut gauges = Moment { registry: Registry::with_prefix(PREFIX) };
-    gauges.daemon(view);
-    gauges.signals(view);
-    gauges.pairs(view);
-    gauges.registry
+    let mut registry = Registry::with_prefix(PREFIX);
+    daemon(&mut registry, view);
+    signals(&mut registry, view);
+    pairs(&mut registry, view);
+    registry
 }
 
-struct Moment {
-    registry: Registry,
+fn daemon(r: &mut Registry, view: &View) {
+    let blind = [(vec![], flag(view.doubt.is_some()))];
+    gauge(r, "blind", "Whether the self-check fails, so that failover is suspended", blind);
+    let checks = view.self_checks.iter().flat_map(|check| {
+        let one_of = move |state| flag(reading_word(check.state) == state);
+        READING_WORDS.map(|state| (vec![("check", check.name.clone()), ("state", state.to_owned())], one_of(state)))
+    });
+    gauge(r, "self_check_state", "State of each self-check", checks);
 }
 
-impl Moment {
-    fn gauge(&mut self, name: &str, help: &str, values: impl IntoIterator<Item = (Labels, f64)>) {
-        let family = filled(values);
-        self.registry.register(name, help, family);
-    }
+fn signals(r: &mut Registry, view: &View) {
+    let all = || view.pairs.iter().flat_map(|pair| pair.signals.iter().map(move |signal| (pair, signal)));
+    let states = all().flat_map(|(pair, signal)| {
+        READING_WORDS.map(|state| {
+            let mut labels = probe_labels(pair, signal);
+            labels.extend(place_labels(signal));
+            labels.push(("state", state.to_owned()));
+            (labels, flag(reading_word(signal.state) == state))
+        })
+    });
+    gauge(r, "signal_state", "State of each probe after fall/rise counting", states);
+    let ages = all().filter_map(|(pair, s)| s.age_ms.map(|age| (probe_labels(pair, s), in_seconds(age))));
+    seconds(r, "last_reading_age", "Age of the last reading", ages);
+}
 
-    fn seconds(&mut self, name: &str, help: &str, values: impl IntoIterator<Item = (Labels, f64)>) {
-        let family = filled(values);
-        self.registry.register_with_unit(name, help, Unit::Seconds, family);
-    }
+fn pairs(r: &mut Registry, view: &View) {
+    let pairs = || view.pairs.iter();
+    let each = |value: fn(&PairView) -> f64| pairs().map(move |pair| (pair_labels(pair), value(pair)));
+    let known = |value: fn(&PairView) -> Option<u64>| {
+        pairs().filter_map(move |pair| value(pair).map(|ms| (pair_labels(pair), in_seconds(ms))))
+    };
+    let verdicts = pairs().flat_map(|pair| VERDICTS.map(|v| with(pair, "verdict", v, pair.verdict == v)));
+    gauge(r, "verdict", "Verdict about the active site", verdicts);
+    seconds(r, "verdict_age", "Since the verdict changed", each(|pair| in_seconds(pair.verdict_for_ms)));
+    let roles = pairs().flat_map(|pair| ROLES.map(|role| with(pair, "role", role, role_of(&pair.role) == role)));
+    gauge(r, "role", "Which site is active: at_a the one that a failover leaves, at_b the standby site", roles);
+    let held = each(|pair| pair.hold.map_or(0.0, |hold| in_seconds(hold.held_ms)));
+    seconds(r, "hold_down", "Hold-down so far", held);
+    seconds(r, "hold_down_needed", "Hold-down needed", known(|pair| pair.hold.map(|hold| hold.needed_ms)));
+    seconds(r, "loss_bound", "Possible loss of a failover now", known(|pair| bound_ms(pair.bound)));
+    let can_lose = pairs().filter(|pair| pair.purpose == Purpose::Failover);
+    let bounded = can_lose.map(|pair| (pair_labels(pair), flag(bound_ms(pair.bound).is_some())));
+    gauge(r, "loss_bound_known", "Whether the possible loss is known", bounded);
+    seconds(
+        r,
+        "clock_error",
+        "Greatest difference between the clocks of the two sites",
+        known(|pair| pair.clock_error_ms),
+    );
+    let gates = pairs().flat_map(|pair| pair.gates.iter().map(move |g| with(pair, "gate", g.gate, g.open)));
+    gauge(r, "gate_open", "Gates of a failover that an operator approves", gates);
+    #[expect(clippy::cast_precision_loss, reason = "they are few")]
+    let faults = each(|pair| pair.broken.len() as f64);
+    gauge(r, "readiness_faults", "What a failover would stop at, as it was tried last", faults);
+    gauge(r, "request_open", "Whether a question waits for an answer", each(|pair| flag(pair.request.is_some())));
+    gauge(r, "paused", "Whether a pause is in force", each(|pair| flag(pair.pause.is_some())));
+    let blocked = each(|pair| flag(pair.blocked_until_wall_ms.is_some()));
+    gauge(r, "blocked", "Whether a recovery block is in force", blocked);
+    gauge(r, "steps_stuck", "Steps that wait for an operator", each(stuck_steps));
+}
 
-    fn daemon(&mut self, view: &View) {
-        self.gauge(
-            "blind",
-            "Whether the self-check fails, so that failover is suspended",
-            [(vec![], flag(view.doubt.is_some()))],
-        );
-        let checks = view.self_checks.iter().flat_map(|check| {
-            let one_of = move |state| flag(reading_word(check.state) == state);
-            READING_WORDS.map(|state| (vec![("check", check.name.clone()), ("state", state.to_owned())], one_of(state)))
-        });
-        self.gauge("self_check_state", "State of each self-check", checks);
-    }
+fn gauge(registry: &mut Registry, name: &str, help: &str, values: impl IntoIterator<Item = (Labels, f64)>) {
+    registry.register(name, help, filled(values));
+}
 
-    fn signals(&mut self, view: &View) {
-        let all = || view.pairs.iter().flat_map(|pair| pair.signals.iter().map(move |signal| (pair, signal)));
-        let states = all().flat_map(|(pair, signal)| {
-            READING_WORDS.map(|state| {
-                let mut labels = probe_labels(pair, signal);
-                labels.extend(place_labels(signal));
-                labels.push(("state", state.to_owned()));
-                (labels, flag(reading_word(signal.state) == state))
-            })
-        });
-        self.gauge("signal_state", "State of each probe after fall/rise counting", states);
-        let ages = all().filter_map(|(pair, s)| s.age_ms.map(|age| (probe_labels(pair, s), in_seconds(age))));
-        self.seconds("last_reading_age", "Age of the last reading", ages);
-    }
-
-    fn pairs(&mut self, view: &View) {
-        let pairs = || view.pairs.iter();
-        let each = |value: fn(&PairView) -> f64| pairs().map(move |pair| (pair_labels(pair), value(pair)));
-        let known = |value: fn(&PairView) -> Option<u64>| {
-            pairs().filter_map(move |pair| value(pair).map(|ms| (pair_labels(pair), in_seconds(ms))))
-        };
-        let verdicts = pairs().flat_map(|pair| VERDICTS.map(|v| with(pair, "verdict", v, pair.verdict == v)));
-        self.gauge("verdict", "Verdict about the active site", verdicts);
-        self.seconds("verdict_age", "Since the verdict changed", each(|pair| in_seconds(pair.verdict_for_ms)));
-        let roles = pairs().flat_map(|pair| ROLES.map(|role| with(pair, "role", role, role_of(&pair.role) == role)));
-        self.gauge("role", "Which site is active: at_a the one that a failover leaves, at_b the standby site", roles);
-        let held = each(|pair| pair.hold.map_or(0.0, |hold| in_seconds(hold.held_ms)));
-        self.seconds("hold_down", "Hold-down so far", held);
-        self.seconds("hold_down_needed", "Hold-down needed", known(|pair| pair.hold.map(|hold| hold.needed_ms)));
-        self.seconds("loss_bound", "Possible loss of a failover now", known(|pair| bound_ms(pair.bound)));
-        let can_lose = pairs().filter(|pair| pair.purpose == Purpose::Failover);
-        let bounded = can_lose.map(|pair| (pair_labels(pair), flag(bound_ms(pair.bound).is_some())));
-        self.gauge("loss_bound_known", "Whether the possible loss is known", bounded);
-        self.seconds(
-            "clock_error",
-            "Greatest difference between the clocks of the two sites",
-            known(|pair| pair.clock_error_ms),
-        );
-        let gates = pairs().flat_map(|pair| pair.gates.iter().map(move |g| with(pair, "gate", g.gate, g.open)));
-        self.gauge("gate_open", "Gates of a failover that an operator approves", gates);
-        #[expect(clippy::cast_precision_loss, reason = "they are few")]
-        let faults = each(|pair| pair.broken.len() as f64);
-        self.gauge("readiness_faults", "What a failover would stop at, as it was tried last", faults);
-        self.gauge("request_open", "Whether a question waits for an answer", each(|pair| flag(pair.request.is_some())));
-        self.gauge("paused", "Whether a pause is in force", each(|pair| flag(pair.pause.is_some())));
-        let blocked = each(|pair| flag(pair.blocked_until_wall_ms.is_some()));
-        self.gauge("blocked", "Whether a recovery block is in force", blocked);
-        self.gauge("steps_stuck", "Steps that wait for an operator", each(stuck_steps));
-    }
+fn seconds(registry: &mut Registry, name: &str, help: &str, values: impl IntoIterator<Item = (Labels, f64)>) {
+    registry.register_with_unit(name, help, Unit::Seconds, filled(values));
 }
 
 fn filled(values: impl IntoIterator<Item = (Labels, f64)>) -> Gauges {

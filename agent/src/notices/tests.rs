@@ -114,7 +114,11 @@ async fn what_the_only_receiver_of_a_pair_does_not_take_goes_to_that_of_another_
 
     let heard = tokio::time::timeout(Duration::from_secs(20), hears.recv()).await.unwrap().unwrap();
     assert!(heard.contains("act"), "{heard}");
-    assert!(metrics.undelivered()[&format!("http://{}", addresses[0])].contains("410"), "{:?}", metrics.undelivered());
+    assert!(
+        metrics.undelivered.all()[&format!("http://{}", addresses[0])].contains("410"),
+        "{:?}",
+        metrics.undelivered.all()
+    );
 }
 
 #[tokio::test]

@@ -9,7 +9,6 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 use understudy_actions::exports::{Account, Trial, round};
-use understudy_actions::{Context, proofs};
 use understudy_core::PairId;
 
 use crate::exported::{named, shown};
@@ -29,7 +28,7 @@ static TURN: Semaphore = Semaphore::const_new(1);
 /// Keeps the exported objects of a pair fresh, and tells `metrics` which a failover would use.
 pub async fn renew(pair: PairId, means: Means, inbox: Inbox, metrics: Arc<Metrics>) {
     let Some(capture) = means.pair.restore.as_ref().and_then(|restore| restore.capture.clone()) else {
-        return metrics.exported(&means.pair.name, None);
+        return metrics.exports.set(means.pair.name.clone(), None);
     };
     let (mut next, mut last) = (Instant::now() + FIRST.min(capture.every.0), Last::default());
     loop {
@@ -42,7 +41,7 @@ pub async fn renew(pair: PairId, means: Means, inbox: Inbox, metrics: Arc<Metric
         let (settings, state) = (means.pair.clone(), means.state.clone());
         let shown = spawn_blocking(move || shown(&settings, &state)).await.unwrap_or_default();
         let shown = [Some(shown), last.trouble.clone()].into_iter().flatten().collect::<Vec<_>>().join("; ");
-        metrics.exported(&means.pair.name, Some(shown));
+        metrics.exports.set(means.pair.name.clone(), Some(shown));
         tokio::time::sleep_until(next.min(Instant::now() + LOOK)).await;
     }
 }
@@ -58,12 +57,10 @@ struct Last {
 
 async fn one(means: &Means, last: &mut Last) {
     let _turn = TURN.acquire().await.expect("the semaphore is never closed");
-    let Means { pair, sites, primary, standby, state, .. } = means.clone();
-    let name = pair.name.clone();
-    let ctx = Context { state: state.to_path_buf(), ..proofs::context(pair, sites, primary, standby) };
+    let (name, ctx) = (&means.pair.name, means.context());
     let trouble = match tokio::time::timeout(WITHIN, Box::pin(round(&ctx))).await {
         Ok(Ok(account)) => {
-            tell(&name, &account, last);
+            tell(name, &account, last);
             None
         }
         Ok(Err(fault)) => Some(format!("not compared: {fault}")),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use understudy_actions::{proofs, route_seen};
+use understudy_actions::route_seen;
 use understudy_core::{Event, PairId};
 
 use crate::inbox::Inbox;
@@ -13,11 +13,10 @@ const EVERY: Duration = Duration::from_secs(20);
 
 /// Reads the route of a pair, and tells the loop where it leads.
 pub async fn watch(pair: PairId, means: Means, inbox: Inbox) {
-    let Means { pair: settings, sites, primary, standby, .. } = means;
-    if !route_seen::is_readable(&settings) {
+    if !route_seen::is_readable(&means.pair) {
         return;
     }
-    let ctx = proofs::context(settings, sites, primary, standby);
+    let ctx = means.context();
     loop {
         let leads = Box::pin(route_seen::leads(&ctx)).await;
         inbox.event(Event::RouteRead { pair, leads }).await;

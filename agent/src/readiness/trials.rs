@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
-use understudy_actions::Context;
 use understudy_actions::proofs::{self, Found, Proof};
 use understudy_core::{Event, PairId};
 
@@ -29,8 +28,7 @@ pub async fn renew(pair: PairId, means: Means, inbox: Inbox) {
 
 async fn tried(means: &Means) -> Vec<Proof> {
     let _turn = AT_ONCE.acquire().await.expect("the semaphore is never closed");
-    let Means { pair, sites, primary, standby, state, .. } = means.with_exports().await;
-    let ctx = Context { state: state.to_path_buf(), ..proofs::context(pair, sites, primary, standby) };
+    let ctx = means.with_exports().await.context();
     Box::pin(proofs::all(&ctx)).await
 }
 

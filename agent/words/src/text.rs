@@ -39,6 +39,11 @@ pub fn copy_words(as_of_ms: Option<i64>) -> String {
     as_of_ms.map_or("copy of an unknown time".into(), |ms| format!("copy as of {}", date_time(ms)))
 }
 
+/// That none of the `known` pairs has this name.
+pub fn no_such_pair<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> String {
+    format!("no pair is called {name:?}: choose one of {}", known.collect::<Vec<_>>().join(", "))
+}
+
 fn format_time(wall_ms: i64, format: &str) -> String {
     match jiff::Timestamp::from_millisecond(wall_ms) {
         Ok(time) => time.strftime(format).to_string(),
