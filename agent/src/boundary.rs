@@ -62,9 +62,9 @@ fn of_records(bytes: &[u8]) -> Read {
     let mut end = Link::start();
     let mut content = Vec::new();
     for record in bytes.split(|byte| *byte == b'\n').filter(|record| !record.is_empty()) {
-        let line = line::sealed(&end, record);
-        end = Link { seq: end.seq + 1, hash: line::hash_of(&line) };
+        let (line, next) = line::sealed(&end, record);
         content.extend(line);
+        end = next;
     }
     let entries = entries(&content).map_err(|error| error.to_string())?;
     let told = format!("{:?}", history(&entries, None));
@@ -125,7 +125,6 @@ fn of_token(bytes: &[u8]) -> Read {
 }
 
 fn of_status(bytes: &[u8]) -> Read {
-    let status: Status =
-        serde_json::from_slice(bytes).map_err(|error| error.to_string().chars().take(200).collect::<String>())?;
+    let status: Status = serde_json::from_slice(bytes).map_err(|error| line::brief(&error))?;
     Ok(status_text(&status))
 }

@@ -30,7 +30,7 @@ pub use error::JournalError;
 pub use line::Entry;
 use line::Link;
 use lock::{FILE_MODE, Lock};
-use segment::Segment;
+use segment::{Held, Segment, Sizes};
 pub use segment::{read_after, read_all, read_back, read_some, read_some_from};
 
 /// Mode of the state directory: only the owner can change it, the group can read it.
@@ -43,9 +43,7 @@ pub struct Journal {
     segment_bytes: u64,
     segment: Segment,
     file: File,
-    bytes: u64,
-    /// Length of the segment's first line: the snapshot.
-    first_bytes: u64,
+    sizes: Sizes,
     end: Link,
     broken: Option<String>,
     cut_bytes: u64,
@@ -64,26 +62,25 @@ impl Journal {
     pub fn open(directory: &Path, segment_bytes: u64) -> Result<(Self, Vec<(Now, Record)>), JournalError> {
         make_directory(directory)?;
         let lock = Lock::take(directory)?;
-        let held = segment::read_needed(directory)?;
-        if held.bytes > 0 {
-            write_anew(&held.segment.path, held.bytes)?;
+        let (segment, Held { entries, end, sizes }) = segment::read_needed(directory)?;
+        if sizes.bytes > 0 {
+            write_anew(&segment.path, sizes.bytes)?;
         }
-        let file = open_for_append(&held.segment.path)?;
+        let file = open_for_append(&segment.path)?;
         flush_directory(directory)?;
         let journal = Self {
             directory: directory.to_owned(),
             segment_bytes,
-            segment: held.segment,
+            segment,
             file,
-            bytes: held.bytes,
-            first_bytes: held.first_bytes,
-            end: held.end,
+            cut_bytes: sizes.torn_bytes,
+            sizes,
+            end,
             broken: None,
-            cut_bytes: held.torn_bytes,
             _lock: lock,
         };
         journal.cut_torn_line()?;
-        Ok((journal, held.entries.into_iter().map(|entry| (entry.at, entry.record)).collect()))
+        Ok((journal, entries.into_iter().map(|entry| (entry.at, entry.record)).collect()))
     }
 
     fn cut_torn_line(&self) -> Result<(), JournalError> {
@@ -94,7 +91,7 @@ impl Journal {
             file = %self.segment.path.display(), bytes = self.cut_bytes,
             "cut off a torn last record: the daemon ended in the middle of a write"
         );
-        let cut = self.file.set_len(self.bytes).and_then(|()| self.file.sync_all());
+        let cut = self.file.set_len(self.sizes.bytes).and_then(|()| self.file.sync_all());
         cut.map_err(|source| JournalError::io("cut a torn record off", &self.segment.path, source))
     }
 
@@ -128,7 +125,7 @@ impl Journal {
         for record in records {
             let (line, end) = line::encode(&self.end, now, record);
             self.file.write_all(&line).map_err(|e| JournalError::io("append to", &self.segment.path, e))?;
-            self.bytes += line.len() as u64;
+            self.sizes.bytes += line.len() as u64;
             self.end = end;
         }
         Ok(())
@@ -138,7 +135,7 @@ impl Journal {
     #[must_use]
     pub fn is_full(&self) -> bool {
         // A snapshot longer than a segment may be must not make every record rotate.
-        self.bytes > self.segment_bytes.max(2 * self.first_bytes)
+        self.sizes.bytes > self.segment_bytes.max(2 * self.sizes.first_bytes)
     }
 
     /// Closes the segment and opens the next, which begins with `snapshot`.
@@ -165,8 +162,7 @@ impl Journal {
         flush_directory(&self.directory)?;
         self.file = open_for_append(&next.path)?;
         self.segment = next;
-        self.bytes = line.len() as u64;
-        self.first_bytes = self.bytes;
+        self.sizes = Sizes { bytes: line.len() as u64, first_bytes: line.len() as u64, torn_bytes: 0 };
         self.end = end;
         Ok(())
     }
@@ -175,12 +171,6 @@ impl Journal {
     #[must_use]
     pub fn last_seq(&self) -> u64 {
         self.end.seq
-    }
-
-    /// Where the journal lies.
-    #[must_use]
-    pub fn directory(&self) -> &Path {
-        &self.directory
     }
 
     fn refuse_if_broken(&self) -> Result<(), JournalError> {

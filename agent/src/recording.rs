@@ -160,12 +160,13 @@ impl Recorder {
             return None;
         }
         match self.append(at, event, journal_seq, state) {
-            Ok(full) if full => self.finish(),
-            Ok(_) => None,
+            Ok(true) => self.finish(),
+            Ok(false) => None,
             Err(error) => self.rest(&error),
         }
     }
 
+    /// Returns whether the segment is full now.
     fn append(&mut self, at: Now, event: &Event, journal_seq: u64, state: &State) -> io::Result<bool> {
         let segment = match &mut self.open {
             Some(segment) => segment,

@@ -233,27 +233,25 @@ fn is_decision(record: &Record) -> bool {
 
 /// Adds the decisions that only one side has.
 fn compare(then: &[(Now, &Record)], now: &[(Now, &Record)], sites: &Sites, out: &mut Replayed) {
-    let mut open: BTreeMap<(u64, String), Vec<&Record>> = BTreeMap::new();
+    // How often each decision of then has no match yet.
+    let mut open: BTreeMap<(u64, String), usize> = BTreeMap::new();
     for (at, record) in then {
-        open.entry((at.boot_ms, essence(record))).or_default().push(record);
+        *open.entry((at.boot_ms, essence(record))).or_default() += 1;
     }
-    let mut tell = |at: Now, record: &Record, side| {
+    let mut take = |at: &Now, record| open.get_mut(&(at.boot_ms, essence(record))).filter(|n| **n > 0).map(|n| *n -= 1);
+    let mut tell = |at: &Now, record: &Record, side| {
         let decision = sentence(record, sites.of_pair(record.pair())).unwrap_or_else(|| essence(record));
         let pair = record.pair().map(ToString::to_string);
         out.differences.push(Difference { wall_ms: at.wall_ms, pair, side, decision });
     };
     for (at, record) in now {
-        let same = open.get_mut(&(at.boot_ms, essence(record)));
-        if same.and_then(Vec::pop).is_none() {
-            tell(*at, record, Side::Now);
+        if take(at, record).is_none() {
+            tell(at, record, Side::Now);
         }
     }
     for (at, record) in then {
-        let left = open.get_mut(&(at.boot_ms, essence(record)));
-        if left.is_some_and(|left| {
-            left.iter().position(|other| std::ptr::eq(*other, *record)).map(|n| left.remove(n)).is_some()
-        }) {
-            tell(*at, record, Side::Then);
+        if take(at, record).is_some() {
+            tell(at, record, Side::Then);
         }
     }
 }

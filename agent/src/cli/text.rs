@@ -9,7 +9,7 @@ use understudy_core::{
 use understudy_words::question;
 use understudy_words::sites::{role, short};
 use understudy_words::tell::ending_words;
-use understudy_words::text::{Page, bar, between, copy_words, data_words, date_time, duration, time_of_day};
+use understudy_words::text::{Page, bar, between, copy_words, data_words, date_time, duration, ended_at, time_of_day};
 
 use crate::bodies::Status;
 
@@ -226,7 +226,7 @@ fn add_run(page: &mut Page, pair: &PairView, run: &Run, now: Now, progress: &BTr
     let over = run.steps.iter().filter(|entry| entry.status.is_over()).count();
     let all = run.steps.len();
     let bar = bar(over as u64, all as u64, BAR);
-    let since = duration(between(run.started, ended(run).unwrap_or(now)));
+    let since = duration(between(run.started, ended_at(run).unwrap_or(now)));
     page.line(format!("  run {}: {} {bar} {over} of {all} steps, {since}", run.id, phase_words(pair, run)));
     if run.has_ended() {
         page.line(format!("    details: understudy report {}", run.id));
@@ -318,13 +318,6 @@ fn phase_words(pair: &PairView, run: &Run) -> String {
     }
 }
 
-fn ended(run: &Run) -> Option<Now> {
-    match run.phase {
-        Phase::Ended { at, .. } => Some(at),
-        Phase::Forward | Phase::BringingBack { .. } => None,
-    }
-}
-
 fn image_words(image: &ImageFacts) -> String {
     if image.image.as_str() == COPY {
         return copy_words(image.source_time_ms);
@@ -353,16 +346,12 @@ fn witness_words(pair: &PairView, witness: &WitnessView) -> String {
         WitnessReport::Blind => "its own self-check fails".into(),
         WitnessReport::Sees { domains } => {
             let seen: Vec<String> = domains.iter().map(|(domain, reading)| format!("{domain} {reading}")).collect();
-            or_none(&seen.join(", ")).to_owned()
+            if seen.is_empty() { "none".into() } else { seen.join(", ") }
         }
     };
     let age = witness.age_ms.map_or(String::new(), |ms| format!(", {} ago", duration(ms)));
     let remark = witness.remark.as_ref().map_or(String::new(), |remark| format!("; {remark}"));
     format!("{} ({kind}): {report}{age}{remark}", witness.name)
-}
-
-fn or_none(text: &str) -> &str {
-    if text.is_empty() { "none" } else { text }
 }
 
 #[cfg(test)]

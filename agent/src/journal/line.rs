@@ -91,11 +91,14 @@ pub fn encode(end: &Link, at: Now, record: &Record) -> (Vec<u8>, Link) {
     let unsealed = Unsealed { v: VERSION, seq: end.seq + 1, at, prev: &end.hash, record };
     let mut line = serde_json::to_string(&unsealed).expect("a record has text keys only and no failing serializer");
     line.pop();
-    let hash = sha256(line.as_bytes());
-    line.push_str(HASH_KEY);
-    line.push_str(&hash);
-    line.push_str(END);
-    (line.into_bytes(), Link { seq: end.seq + 1, hash })
+    seal(end, line.into_bytes())
+}
+
+/// Ends a line with the digest of all that it has so far.
+fn seal(end: &Link, mut line: Vec<u8>) -> (Vec<u8>, Link) {
+    let hash = sha256(&line);
+    line.extend([HASH_KEY, &hash, END].concat().into_bytes());
+    (line, Link { seq: end.seq + 1, hash })
 }
 
 /// Reads a line, with its line feed, whatever it continues.
@@ -148,22 +151,13 @@ fn check_hash(line: &[u8]) -> Result<String, BadLine> {
 }
 
 /// A line around `record`, whatever it is, with the digest that makes it whole; for [`crate::boundary`].
-pub(crate) fn sealed(end: &Link, record: &[u8]) -> Vec<u8> {
+pub(crate) fn sealed(end: &Link, record: &[u8]) -> (Vec<u8>, Link) {
     let head = format!(
         r#"{{"v":{VERSION},"seq":{},"at":{{"boot_ms":1,"wall_ms":1,"boot_id":1}},"prev":"{}","record":"#,
         end.seq + 1,
         end.hash
     );
-    let mut line = [head.as_bytes(), record].concat();
-    let hash = sha256(&line);
-    line.extend([HASH_KEY, &hash, END].concat().into_bytes());
-    line
-}
-
-/// The digest that stands in a line of [`sealed`].
-pub(crate) fn hash_of(sealed: &[u8]) -> String {
-    let digest = sealed.len().checked_sub(HEX_LEN + END.len()).and_then(|start| sealed.get(start..start + HEX_LEN));
-    String::from_utf8_lossy(digest.unwrap_or_default()).into_owned()
+    seal(end, [head.as_bytes(), record].concat())
 }
 
 fn sha256(bytes: &[u8]) -> String {

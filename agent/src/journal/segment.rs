@@ -30,52 +30,42 @@ impl Segment {
     }
 }
 
-/// What [`super::Journal::open`] needs to go on where the last daemon stopped.
+/// What was read of the chain.
 #[derive(Debug)]
 pub struct Held {
-    /// The last segment; not yet a file if there is none.
-    pub segment: Segment,
-    /// Its records and those of the segments before it that are needed, oldest first.
+    /// The records that were kept, oldest first.
     pub entries: Vec<Entry>,
     /// Where the chain ends.
     pub end: Link,
-    /// Whole lines in the last segment, in bytes.
+    /// Of the last segment.
+    pub sizes: Sizes,
+}
+
+/// How much stands in a segment.
+#[derive(Debug, Default)]
+pub struct Sizes {
+    /// Whole lines, in bytes.
     pub bytes: u64,
-    /// The first of them.
+    /// The first of them: the snapshot.
     pub first_bytes: u64,
     /// What follows them.
     pub torn_bytes: u64,
 }
 
-/// How much stands in a segment.
-#[derive(Default)]
-struct Sizes {
-    /// Whole lines, in bytes.
-    bytes: u64,
-    /// The first of them.
-    first_bytes: u64,
-    /// What follows them.
-    torn_bytes: u64,
-}
-
 /// Reads the last segment, which begins with a snapshot of all before, and checks that it continues the one before it.
-pub fn read_needed(directory: &Path) -> Result<Held, JournalError> {
+///
+/// - Returns that segment, which is not yet a file if there is none, and what it holds.
+pub fn read_needed(directory: &Path) -> Result<(Segment, Held), JournalError> {
     let segments = list(directory)?;
-    let Some(last) = segments.last() else {
-        let segment = Segment::numbered(directory, 1);
-        return Ok(Held { segment, entries: vec![], end: Link::start(), bytes: 0, first_bytes: 0, torn_bytes: 0 });
-    };
-    let before = match segments.iter().nth_back(1) {
-        Some(segment) => Some(last_link(segment)?),
-        None => None,
-    };
-    let held = read_chain(&segments[segments.len() - 1..], before, |_| true)?;
+    let before = segments.iter().nth_back(1).map(last_link).transpose()?;
+    let held = read_chain(&segments[segments.len().saturating_sub(1)..], before, |_| true)?;
+    let last = segments.last().cloned().unwrap_or_else(|| Segment::numbered(directory, 1));
     match held.entries.first().map(|entry| &entry.record) {
-        Some(Record::Snapshot { .. }) => Ok(held),
-        _ if last.number == 1 => Ok(held),
+        Some(Record::Snapshot { .. }) => Ok((last, held)),
+        _ if last.number == 1 => Ok((last, held)),
         // Rotation names a segment only when its first line is on disk.
-        Some(_) => Err(damaged(last, 1, "the file does not begin with a snapshot".into())),
-        None => Err(damaged(last, 1, "the file has no complete line".into())),
+        Some(_) => Err(damaged(&last, 1, "the file does not begin with a snapshot".into())),
+        None => Err(damaged(&last, 1, "the file has no complete line".into())),
     }
 }
 
@@ -92,7 +82,7 @@ pub fn read_all(directory: &Path) -> Result<Vec<Entry>, JournalError> {
 /// # Errors
 /// [`JournalError`], with file and line.
 pub fn read_some(directory: &Path, keep: impl FnMut(&mut Entry) -> bool) -> Result<Vec<Entry>, JournalError> {
-    kept_of(&list(directory)?, keep)
+    Ok(read_chain(&list(directory)?, None, keep)?.entries)
 }
 
 /// The same, from the segment on that holds record `seq`; it begins with the state that the records before it left.
@@ -105,14 +95,7 @@ pub fn read_some_from(
     keep: impl FnMut(&mut Entry) -> bool,
 ) -> Result<Vec<Entry>, JournalError> {
     let segments = list(directory)?;
-    kept_of(&segments[holding(&segments, seq)?..], keep)
-}
-
-fn kept_of(segments: &[Segment], keep: impl FnMut(&mut Entry) -> bool) -> Result<Vec<Entry>, JournalError> {
-    if segments.is_empty() {
-        return Ok(vec![]);
-    }
-    Ok(read_chain(segments, None, keep)?.entries)
+    Ok(read_chain(&segments[holding(&segments, seq)?..], None, keep)?.entries)
 }
 
 /// What `find` makes of the newest record that it knows, from the last segment back.
@@ -172,8 +155,7 @@ fn list(directory: &Path) -> Result<Vec<Segment>, JournalError> {
     for pair in segments.windows(2) {
         let missing = pair[0].number + 1;
         if pair[1].number != missing {
-            let path = Segment::numbered(directory, missing).path;
-            return Err(JournalError::Damaged { path, line: 1, what: "the file is missing".into() });
+            return Err(damaged(&Segment::numbered(directory, missing), 1, "the file is missing".into()));
         }
     }
     Ok(segments)
@@ -196,7 +178,7 @@ fn first_entry(segment: &Segment) -> Result<Option<Entry>, JournalError> {
     line::decode(&line).map(Some).map_err(|bad| refuse(segment, 1, bad))
 }
 
-/// Reads `segments`, at least one, the last of which is the journal's last, and returns the entries that `keep` accepts.
+/// Reads `segments`, the last of which is the journal's last, and returns the entries that `keep` accepts.
 fn read_chain(
     segments: &[Segment],
     before: Option<Link>,
@@ -204,9 +186,9 @@ fn read_chain(
 ) -> Result<Held, JournalError> {
     let mut end = before;
     let mut entries = vec![];
-    let mut last = Sizes::default();
+    let mut sizes = Sizes::default();
     for (at, segment) in segments.iter().enumerate() {
-        last = each_line(segment, BufReader::new(open(segment)?), at + 1 == segments.len(), |number, mut entry| {
+        sizes = each_line(segment, BufReader::new(open(segment)?), at + 1 == segments.len(), |number, mut entry| {
             // The oldest segment at hand has nothing to continue, unless it is the very first.
             let known = end.get_or_insert_with(|| match segment.number {
                 1 => Link::start(),
@@ -220,9 +202,7 @@ fn read_chain(
             Ok(())
         })?;
     }
-    let segment = segments.last().expect("the caller has at least one segment").clone();
-    let Sizes { bytes, first_bytes, torn_bytes } = last;
-    Ok(Held { segment, entries, end: end.unwrap_or_else(Link::start), bytes, first_bytes, torn_bytes })
+    Ok(Held { entries, end: end.unwrap_or_else(Link::start), sizes })
 }
 
 /// The records of the first and only segment of a journal, whose file holds `content`; for [`crate::boundary`].
@@ -285,9 +265,7 @@ fn each_line(
 /// A write that was cut short leaves less than a line. A whole line with something else than its line feed was changed.
 fn ends_in_garbage(unended: &[u8]) -> bool {
     let Some((_, body)) = unended.split_last() else { return false };
-    let mut ended = body.to_vec();
-    ended.push(b'\n');
-    !matches!(line::decode(&ended), Err(BadLine::Damaged(_)))
+    !matches!(line::decode(&[body, b"\n"].concat()), Err(BadLine::Damaged(_)))
 }
 
 /// Where the chain ends in a segment that is not needed otherwise.

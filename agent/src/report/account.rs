@@ -11,7 +11,7 @@ use understudy_core::{
 };
 use understudy_words::sites::Sites;
 use understudy_words::tell::{sentence, step_word};
-use understudy_words::text::between;
+use understudy_words::text::{between, ended_at};
 
 use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
 use crate::expected::step_ms;
@@ -58,10 +58,7 @@ impl<'a> Search<'a> {
     pub fn see(&mut self, entry: &Entry) {
         self.sites.learn(&entry.record);
         let Some(pair) = entry.record.pair() else { return };
-        if !self.leads.contains_key(pair) {
-            self.leads.insert(pair.clone(), Lead { at: entry.at, instant: entry.seq, sign: None });
-        }
-        let lead = self.leads.get_mut(pair).expect("it was put in right before");
+        let lead = self.leads.entry(pair.clone()).or_insert(Lead { at: entry.at, instant: entry.seq, sign: None });
         if lead.at != entry.at {
             (lead.at, lead.instant) = (entry.at, entry.seq);
         }
@@ -205,7 +202,7 @@ impl Account {
             why: why_of(state),
             authority: state.authority.clone(),
             started_wall_ms: state.started.wall_ms,
-            ended_wall_ms: ended(state).map(|at| at.wall_ms),
+            ended_wall_ms: ended_at(state).map(|at| at.wall_ms),
             stages: self.stages(state),
             steps: state.steps.iter().map(|entry| self.step(entry, state)).collect(),
             loss: Loss { accepted: state.accepted, bound: state.bound, points: state.points.clone() },
@@ -219,7 +216,7 @@ impl Account {
     }
 
     fn stages(&self, run: &Run) -> Stages {
-        let end = ended(run).or(self.last.map(|(_, at)| at)).unwrap_or(run.started);
+        let end = ended_at(run).or(self.last.map(|(_, at)| at)).unwrap_or(run.started);
         let first = self.began.unwrap_or(run.started);
         Stages {
             detection_ms: self.verdict.map(|at| between(first, at)),
@@ -263,12 +260,5 @@ fn why_of(run: &Run) -> Option<String> {
         Phase::Ended { ending: Ending::Stopped { why }, .. } | Phase::BringingBack { why } => Some(why.clone()),
         Phase::Ended { ending: Ending::Abandoned { by, reason }, .. } => Some(format!("{by}: {reason}")),
         Phase::Ended { ending: Ending::Succeeded, .. } | Phase::Forward => None,
-    }
-}
-
-fn ended(run: &Run) -> Option<Now> {
-    match run.phase {
-        Phase::Ended { at, .. } => Some(at),
-        Phase::Forward | Phase::BringingBack { .. } => None,
     }
 }

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::io::Write as _;
 
-use understudy_core::{COPY, ImagePoint, Now};
+use understudy_core::{COPY, ImagePoint, Now, Phase, Run};
 
 /// Milliseconds since the Unix epoch, as date and time in UTC.
 pub fn date_time(wall_ms: i64) -> String {
@@ -69,6 +69,14 @@ pub fn between(from: Now, to: Now) -> u64 {
         to.boot_ms.saturating_sub(from.boot_ms)
     } else {
         u64::try_from(to.wall_ms.saturating_sub(from.wall_ms)).unwrap_or(0)
+    }
+}
+
+/// When a run has ended, if it has.
+pub fn ended_at(run: &Run) -> Option<Now> {
+    match run.phase {
+        Phase::Ended { at, .. } => Some(at),
+        Phase::Forward | Phase::BringingBack { .. } => None,
     }
 }
 
