@@ -62,7 +62,9 @@ pub fn replay(path: &Path, rules: Option<&Policy>) -> anyhow::Result<Replayed> {
     let (directory, files) = if path.is_dir() {
         (path.to_owned(), recording::paths(path)?)
     } else {
-        (path.parent().unwrap_or(Path::new(".")).to_owned(), vec![path.to_owned()])
+        // The parent of a bare name is the empty path, which can not be listed.
+        let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+        (parent.unwrap_or(Path::new(".")).to_owned(), vec![path.to_owned()])
     };
     // The newest recording first, then the journal: a daemon that is running meanwhile has journaled what it recorded before.
     let newest = files.last().map(|file| read_written(file)).transpose()?;

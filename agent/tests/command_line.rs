@@ -153,6 +153,17 @@ fn a_daemon_tells_systemd_answers_and_ends_in_order() {
 }
 
 #[test]
+fn a_recording_in_the_working_directory_is_replayed_by_its_name() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_understudy"));
+    command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/format-1/ended"));
+
+    let replayed = command.args(["replay", "recording-000001.jsonl"]).output().unwrap();
+
+    assert_eq!(code(&replayed), DONE, "{}", errors(&replayed));
+    assert!(text(&replayed).ends_with("no difference\n"), "{}", text(&replayed));
+}
+
+#[test]
 fn a_scenario_tells_by_its_exit_code_whether_all_is_as_expected() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("site-lost.yaml");
