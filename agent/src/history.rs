@@ -68,9 +68,8 @@ fn begun(entry: &Entry) -> Option<Event> {
 fn word_of(authority: &Authority) -> String {
     match authority {
         Authority::Automatic { witness } => format!("automatic, witness {witness}"),
-        Authority::Approved { by, .. } => by.clone(),
+        Authority::Approved { by, .. } | Authority::Ordered { by, .. } => by.clone(),
         Authority::Forced { by, .. } => format!("{by}, forced"),
-        Authority::Ordered { by, .. } => by.clone(),
         Authority::Nobody => "nobody yet".into(),
     }
 }

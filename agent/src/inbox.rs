@@ -118,15 +118,12 @@ impl Inbox {
         key: String,
         value: String,
     ) -> Result<bool, Stopping> {
-        let (reply, answer) = oneshot::channel();
-        self.sender.send(Incoming::Note { pair, run, step, key, value, reply }).await.map_err(|_| Stopping)?;
-        answer.await.map_err(|_| Stopping)
+        self.ask(|reply| Incoming::Note { pair, run, step, key, value, reply }).await
     }
 
     /// Whether the other site is the active one, and nothing is being moved or tried; no if the loop has ended.
     pub async fn stands_by(&self, pair: PairId) -> bool {
-        let (reply, answer) = oneshot::channel();
-        self.sender.send(Incoming::StandsBy { pair, reply }).await.is_ok() && answer.await.unwrap_or(false)
+        self.ask(|reply| Incoming::StandsBy { pair, reply }).await.unwrap_or(false)
     }
 
     /// Waits until everything that came in so far was judged, and what follows from it done.
@@ -134,8 +131,12 @@ impl Inbox {
     /// # Errors
     /// [`Stopping`] if the loop ended first: nothing may be sent then.
     pub async fn judged(&self) -> Result<(), Stopping> {
+        self.ask(|reply| Incoming::Judge { reply }).await
+    }
+
+    async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> Incoming) -> Result<T, Stopping> {
         let (reply, answer) = oneshot::channel();
-        self.sender.send(Incoming::Judge { reply }).await.map_err(|_| Stopping)?;
+        self.sender.send(ask(reply)).await.map_err(|_| Stopping)?;
         answer.await.map_err(|_| Stopping)
     }
 }

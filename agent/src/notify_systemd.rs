@@ -8,17 +8,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::handle::Handle;
 
-/// The daemon has read its journal, serves its socket and watches.
-pub fn ready() {
-    tell(NotifyState::Ready);
-}
-
-/// The daemon is about to end.
-pub fn stopping() {
-    tell(NotifyState::Stopping);
-}
-
-fn tell(state: NotifyState<'_>) {
+/// Tells systemd how the daemon is.
+pub fn tell(state: NotifyState<'_>) {
     if let Err(error) = sd_notify::notify(&[state]) {
         tracing::warn!("failed to notify systemd: {error}");
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use sd_notify::NotifyState;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use understudy_config::{Config, Loaded};
@@ -77,7 +78,7 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outco
 
     let ended = daemon.run().await;
 
-    notify_systemd::stopping();
+    notify_systemd::tell(NotifyState::Stopping);
     stop.cancel();
     for ended in futures::future::join_all([serving, waiting, telling]).await {
         ended.context("a task of the daemon panicked")?;
@@ -106,7 +107,7 @@ async fn tell_systemd(handle: Handle, stop: CancellationToken) {
     };
     if begun {
         handle.set_ready();
-        notify_systemd::ready();
+        notify_systemd::tell(NotifyState::Ready);
     }
     notify_systemd::keep_watchdog_quiet(&handle, &stop).await;
 }

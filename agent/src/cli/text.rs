@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    COPY, DomainState, GateState, ImageFacts, Mode, Now, PairName, PairView, Phase, Purpose, Role, Run, RunKind,
-    SignalView, Site, Step, StepEntry, StepStatus, Verdict, WitnessKind, WitnessReport, WitnessView,
+    COPY, DomainState, GateState, HoldView, ImageFacts, Mode, Now, PairName, PairView, Phase, Purpose, Role, Run,
+    RunKind, SignalView, Site, Step, StepEntry, StepStatus, Verdict, WitnessKind, WitnessReport, WitnessView,
 };
 use understudy_words::question;
 use understudy_words::sites::{role, short};
@@ -47,7 +47,7 @@ fn add_pair(page: &mut Page, pair: &PairView, now: Now, progress: &BTreeMap<Step
     if pair.purpose == Purpose::Watch {
         page.line(format!("{}  {verdict} for {age}", pair.name));
         page.table("  ", &signals(pair));
-        return page.table("  ", &watched_facts(pair));
+        return page.table("  ", &facts(pair, now, None));
     }
     page.line(format!(
         "{}  {verdict} for {age}  mode {}  {}  epoch {}",
@@ -87,33 +87,20 @@ fn signal_row(pair: &PairView, signal: &SignalView) -> Vec<String> {
     ]
 }
 
-/// What is known of a service beside its probes.
-fn watched_facts(pair: &PairView) -> Vec<Vec<String>> {
+/// What is known beside the probes.
+fn facts(pair: &PairView, now: Now, exports: Option<&String>) -> Vec<Vec<String>> {
     let mut facts = vec![];
     let mut fact = |name: &str, value: String| facts.push(vec![name.to_owned(), value]);
-    if let Some(hold) = pair.hold {
-        fact(
-            "hold-down",
-            format!(
-                "{} {} of {}, {} of {} rounds witnessed",
-                bar(hold.held_ms, hold.needed_ms, BAR),
-                duration(hold.held_ms.min(hold.needed_ms)),
-                duration(hold.needed_ms),
-                hold.rounds.min(hold.rounds_needed),
-                hold.rounds_needed
-            ),
-        );
+    if let Some(HoldView { held_ms, needed_ms, rounds, rounds_needed }) = pair.hold {
+        let (bar, rounds) = (bar(held_ms, needed_ms, BAR), rounds.min(rounds_needed));
+        let (held, needed) = (duration(held_ms.min(needed_ms)), duration(needed_ms));
+        fact("hold-down", format!("{bar} {held} of {needed}, {rounds} of {rounds_needed} rounds witnessed"));
     }
-    fact(
-        "last sign of life",
-        pair.life.as_ref().map_or("never seen".into(), |(what, ms)| format!("{what}, {} ago", duration(*ms))),
-    );
-    facts
-}
-
-fn facts(pair: &PairView, now: Now, exports: Option<&String>) -> Vec<Vec<String>> {
-    let mut facts = watched_facts(pair);
-    let mut fact = |name: &str, value: String| facts.push(vec![name.to_owned(), value]);
+    let life = pair.life.as_ref().map_or("never seen".into(), |(what, ms)| format!("{what}, {} ago", duration(*ms)));
+    fact("last sign of life", life);
+    if pair.purpose == Purpose::Watch {
+        return facts;
+    }
     if pair.purpose.is_failover() {
         fact("possible loss", question::loss(pair.bound, None));
     }

@@ -23,12 +23,8 @@ pub fn overview(status: &Status, reader: &Reader) -> String {
     let news = summary(language, view.pairs.len(), asked.len() + troubled.len());
     let mut parts = vec![("summary".to_owned(), html! { div.hero { h1 { (news) } } })];
     parts.extend(notes(status, language));
-    for (_, pair) in &asked {
-        parts.extend(
-            pair.request
-                .as_ref()
-                .map(|request| (format!("question-{}", request.id), question::short(pair, request, view.now, reader))),
-        );
+    for (pair, request) in asked.iter().filter_map(|(_, pair)| Some((pair, pair.request.as_ref()?))) {
+        parts.push((format!("question-{}", request.id), question::short(pair, request, view.now, reader)));
     }
     let lists = [("troubled", language.needs_attention(), troubled), ("calm", language.well(), calm)];
     for (id, title, list) in lists.into_iter().filter(|(.., list)| !list.is_empty()) {

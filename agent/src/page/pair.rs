@@ -33,7 +33,8 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, reader: &Reader) 
     let mut parts = vec![("head".to_owned(), head(pair, &standing, reader))];
     parts.extend(notes(status, language));
     if let Some(request) = &pair.request {
-        parts.push((format!("question-{}", request.id), question::whole(pair, request, now, reader)));
+        let action = format!("/pairs/{}/answer", pair.name);
+        parts.push((format!("question-{}", request.id), question::card(pair, request, now, &action, reader)));
     }
     let none = BTreeMap::new();
     let progress = status.progress.get(&PairName::from(pair.name.as_str())).unwrap_or(&none);
@@ -108,11 +109,10 @@ fn hold(pair: &PairView, language: Language) -> Markup {
 
 fn sites(pair: &PairView, now: Now, language: Language) -> Markup {
     let active = pair.role.active_site();
-    let other = if active == Site::Remote { Site::Local } else { Site::Remote };
     html! {
         div.two.sites {
             h2.hidden { (language.sites()) }
-            @for one in [active, other] {
+            @for one in [active, active.other()] {
                 div.card {
                     div.line.between {
                         h3 { (one_line(&fill("{0}", &[site(pair, one, language)]))) }
@@ -149,11 +149,9 @@ fn domains(pair: &PairView, language: Language) -> Markup {
         DomainState::Partly | DomainState::Unknown => "badge warn",
         DomainState::NoVoter => "badge",
     };
-    let ago = |ms: u64| fill(language.ago(), &[&language.length(ms)]);
-    let life = pair
-        .life
-        .as_ref()
-        .map_or(language.never().to_owned(), |(what, ms)| format!("{}, {}", told(what, language), ago(*ms)));
+    let life = pair.life.as_ref().map_or(language.never().to_owned(), |(what, ms)| {
+        format!("{}, {}", told(what, language), language.time_ago(*ms))
+    });
     html! {
         ul.rows {
             @for (domain, state) in &pair.domains {
@@ -172,7 +170,7 @@ fn standby(pair: &PairView, one: Site, now: Now, language: Language) -> Markup {
             ul.rows { @for signal in all { li.line.between { (signal.name) (reading(signal.state, language)) } } }
         };
     }
-    let ago = |ms: i64| fill(language.ago(), &[&language.length(u64::try_from(now.wall_ms - ms).unwrap_or(0))]);
+    let ago = |ms: i64| language.time_ago(u64::try_from(now.wall_ms - ms).unwrap_or(0));
     let blocked = faults(pair, language).iter().any(|fault| fault.tone == Tone::Bad);
     html! {
         p { @if blocked { span.badge.bad { (language.not_ready()) } } @else { span.badge.good { (language.ready()) } } }
@@ -269,10 +267,7 @@ fn probes(pair: &PairView, traces: &Traces, language: Language) -> Markup {
 fn probe(pair: &PairView, signal: &SignalView, trace: Option<&Trace>, language: Language) -> Markup {
     let read = match signal.age_ms {
         None => language.not_probed().to_owned(),
-        Some(ms) => {
-            let ago = fill(language.ago(), &[&language.length(ms)]);
-            fill(language.read(), &[&ago, &signal.latency_ms.to_string()])
-        }
+        Some(ms) => fill(language.read(), &[&language.time_ago(ms), &signal.latency_ms.to_string()]),
     };
     // Nexus at the standby site does not run before it takes over.
     let rests = signal.site == Some(Site::Local) && pair.role == Role::AtRemote && signal.state.is_down();

@@ -38,13 +38,10 @@ pub fn alone(site: &str, pair: &PairView, request: &Request, now: Now, path: &st
     Sheet { of: Some((site, now.wall_ms)), title: &title, path, news: None, parts }.render(reader)
 }
 
-/// For the page of the pair: everything that an answer needs.
-pub fn whole(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> Markup {
-    card(pair, request, now, &format!("/pairs/{}/answer", pair.name), reader)
-}
-
+/// Everything that an answer needs.
+///
 /// - `action`: what takes the answer.
-fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: &Reader) -> Markup {
+pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: &Reader) -> Markup {
     let language = reader.language;
     let (yes, no) = consequences(pair, request, reader);
     html! {

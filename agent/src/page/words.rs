@@ -67,6 +67,11 @@ impl Language {
         english.split(' ').map(unit).collect::<Vec<_>>().join(" ")
     }
 
+    /// A moment that is so long ago.
+    pub fn time_ago(self, ms: u64) -> String {
+        fill(self.ago(), &[&self.length(ms)])
+    }
+
     /// What may be lost.
     #[must_use]
     pub fn loss(self, bound: LossBound) -> String {
