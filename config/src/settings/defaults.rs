@@ -2,6 +2,11 @@
 
 use crate::Span;
 
+/// For a time that only one setting has, and that is written beside it.
+pub(super) fn secs<const SECONDS: u64>() -> Span {
+    Span::secs(SECONDS)
+}
+
 pub(super) fn segment_bytes() -> u64 {
     16 * 1024 * 1024
 }
@@ -14,10 +19,6 @@ pub(super) fn timeout() -> Span {
     Span::secs(3)
 }
 
-pub(super) fn heartbeat() -> Span {
-    Span::secs(30)
-}
-
 pub(crate) fn hold_down() -> Span {
     Span::secs(90)
 }
@@ -27,16 +28,8 @@ pub(crate) fn writeback() -> Span {
     Span::secs(35)
 }
 
-pub(super) fn skew() -> Span {
-    Span::secs(60)
-}
-
 pub(crate) fn approval() -> Span {
     Span::secs(900)
-}
-
-pub(super) fn block() -> Span {
-    Span::secs(12 * 3600)
 }
 
 pub(super) fn checks() -> Vec<String> {
@@ -86,40 +79,16 @@ pub(super) fn yes() -> bool {
     true
 }
 
-pub(super) fn bound() -> Span {
-    Span::secs(60)
-}
-
 pub(super) fn conditions() -> Vec<String> {
     ["Initialized", "Deployed", "Running"].map(String::from).to_vec()
-}
-
-pub(super) fn ready() -> Span {
-    Span::secs(1800)
-}
-
-pub(super) fn verify() -> Span {
-    Span::secs(120)
-}
-
-pub(super) fn verify_valid() -> Span {
-    Span::secs(600)
 }
 
 pub(super) fn method() -> String {
     "POST".into()
 }
 
-pub(super) fn ttl() -> Span {
-    Span::secs(60)
-}
-
 pub(super) fn algorithm() -> String {
     "hmac-sha256".into()
-}
-
-pub(super) fn route_check() -> Span {
-    Span::secs(120)
 }
 
 /// The service regions of the US; those of the EU have an address of their own.

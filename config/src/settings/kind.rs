@@ -68,25 +68,18 @@ struct More {
     ca: Option<PathBuf>,
 }
 
-/// A name that is none of the kinds.
-#[derive(Debug, thiserror::Error)]
-#[error("{name:?} is no kind of probe: write one of {}", known.join(", "))]
-struct Unknown {
-    name: String,
-    known: Vec<&'static str>,
-}
-
 impl TryFrom<Written> for KindLook {
-    type Error = Unknown;
+    type Error = String;
 
-    fn try_from(written: Written) -> Result<Self, Unknown> {
+    fn try_from(written: Written) -> Result<Self, String> {
         let More { name, url, connect_to, ca } = match written {
             Written::Name(name) => More { name, url: None, connect_to: None, ca: None },
             Written::More(more) => more,
         };
         match KINDS.get() {
             Some(kinds) if !kinds.iter().any(|kind| kind.name == name) => {
-                Err(Unknown { name, known: kinds.iter().map(|kind| kind.name).collect() })
+                let known: Vec<&str> = kinds.iter().map(|kind| kind.name).collect();
+                Err(format!("{name:?} is no kind of probe: write one of {}", known.join(", ")))
             }
             _ => Ok(Self { name, url, connect_to, ca }),
         }

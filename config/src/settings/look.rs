@@ -164,8 +164,8 @@ macro_rules! with_look {
         }
 
         impl $name {
-            fn look(&mut self) -> Result<Look, NotOneLook> {
-                let mut found: Vec<Look> = [
+            fn look(&mut self) -> Result<Look, String> {
+                let found = [
                     self.nexus.take().map(Look::Nexus),
                     self.kubernetes.take().map(Look::Kubernetes),
                     self.rbd_mirror.take().map(Look::RbdMirror),
@@ -176,18 +176,8 @@ macro_rules! with_look {
                     self.dns.take().map(Look::Dns),
                     self.exec.take().map(Look::Exec),
                     self.kind.take().map(Look::Kind),
-                ]
-                .into_iter()
-                .flatten()
-                .collect();
-                match (found.pop(), found.is_empty()) {
-                    (Some(look), true) => Ok(look),
-                    (None, _) => Err(NotOneLook::None { name: self.name.clone() }),
-                    (Some(last), false) => {
-                        let kinds = found.iter().chain([&last]).map(Look::kind).collect();
-                        Err(NotOneLook::Many { name: self.name.clone(), kinds })
-                    }
-                }
+                ];
+                only_look(&self.name, found.into_iter().flatten().collect())
             }
         }
     };
@@ -196,14 +186,14 @@ macro_rules! with_look {
 const KINDS: [&str; 10] = ["nexus", "kubernetes", "rbd_mirror", "rook", "ceph", "http", "tcp", "dns", "exec", "kind"];
 
 /// A probe has exactly one kind.
-#[derive(Debug, thiserror::Error)]
-enum NotOneLook {
-    /// Write one.
-    #[error("{name:?} has no kind: write one key of {}", KINDS.join(", "))]
-    None { name: String },
-    /// Keep one.
-    #[error("{name:?} has {} kinds ({}): keep one, and write a probe of its own for each other", kinds.len(), kinds.join(", "))]
-    Many { name: String, kinds: Vec<&'static str> },
+fn only_look(name: &str, mut found: Vec<Look>) -> Result<Look, String> {
+    if found.len() > 1 {
+        let (count, kinds) = (found.len(), found.iter().map(Look::kind).collect::<Vec<_>>().join(", "));
+        return Err(format!(
+            "{name:?} has {count} kinds ({kinds}): keep one, and write a probe of its own for each other"
+        ));
+    }
+    found.pop().ok_or_else(|| format!("{name:?} has no kind: write one key of {}", KINDS.join(", ")))
 }
 
 with_look! {
@@ -225,9 +215,9 @@ with_look! {
 }
 
 impl TryFrom<WrittenSelfCheck> for SelfCheck {
-    type Error = NotOneLook;
+    type Error = String;
 
-    fn try_from(mut written: WrittenSelfCheck) -> Result<Self, NotOneLook> {
+    fn try_from(mut written: WrittenSelfCheck) -> Result<Self, String> {
         let look = written.look()?;
         let WrittenSelfCheck { name, group, period, timeout, .. } = written;
         Ok(Self { name, look, group, period, timeout })
@@ -262,9 +252,9 @@ with_look! {
 }
 
 impl TryFrom<WrittenProbe> for Probe {
-    type Error = NotOneLook;
+    type Error = String;
 
-    fn try_from(mut written: WrittenProbe) -> Result<Self, NotOneLook> {
+    fn try_from(mut written: WrittenProbe) -> Result<Self, String> {
         let look = written.look()?;
         let WrittenProbe { name, domain, period, timeout, connect_timeout, fall, rise, .. } = written;
         Ok(Self { name, domain, look, period, timeout, connect_timeout, fall, rise })
@@ -293,6 +283,16 @@ pub enum Which {
     Primary,
     /// That of the standby site.
     Standby,
+}
+
+impl Which {
+    /// The key that it is written as.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Which::Primary => "primary",
+            Which::Standby => "standby",
+        }
+    }
 }
 
 settings! {

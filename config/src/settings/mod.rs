@@ -58,8 +58,7 @@ settings! {
         #[serde(default)]
         pub other_site: Option<String>,
         /// What may be done without an operator; a pair may allow less.
-        #[serde(with = "names::mode")]
-        #[schemars(with = "names::mode::Name")]
+        #[schemars(with = "names::ModeName")]
         pub mode: Mode,
         /// Where journal and recordings are.
         pub state: State,
@@ -129,8 +128,7 @@ settings! {
     /// How this daemon is a witness.
     pub struct Testify {
         /// Where it runs. It is part of each signed answer, so that no daemon can take it for another kind.
-        #[serde(with = "names::witness_kind")]
-        #[schemars(with = "names::witness_kind::Name")]
+        #[schemars(with = "names::WitnessKindName")]
         pub kind: understudy_core::WitnessKind,
         /// Signs what this daemon reports.
         pub secret: SecretRef,
@@ -236,7 +234,7 @@ settings! {
         /// Where it goes.
         pub url: url::Url,
         /// How often.
-        #[serde(default = "defaults::heartbeat")]
+        #[serde(default = "defaults::secs::<30>")]
         pub every: Span,
     }
 }

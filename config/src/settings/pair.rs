@@ -18,8 +18,8 @@ settings! {
         /// Its name.
         pub name: String,
         /// Allows less than the global `mode`.
-        #[serde(default, with = "names::optional_mode")]
-        #[schemars(with = "Option<names::mode::Name>")]
+        #[serde(default)]
+        #[schemars(with = "Option<names::ModeName>")]
         pub mode: Option<Mode>,
         /// The namespace at both sites.
         #[serde(default)]
@@ -55,7 +55,7 @@ settings! {
         #[serde(default = "defaults::writeback")]
         pub writeback_window: Span,
         /// The consistency points of several images may lie this far apart.
-        #[serde(default = "defaults::skew")]
+        #[serde(default = "defaults::secs::<60>")]
         pub skew_max: Span,
         /// The volumes.
         pub storage: Storage,
@@ -88,7 +88,7 @@ settings! {
         #[serde(default = "defaults::approval")]
         pub approval_ttl: Span,
         /// After a failover no automatic one for this long, and then only after `unblock`.
-        #[serde(default = "defaults::block")]
+        #[serde(default = "defaults::secs::<{ 12 * 3600 }>")]
         pub recovery_block: Span,
         /// Limits of the plan's steps.
         #[serde(default)]
@@ -251,8 +251,7 @@ settings! {
         /// Its name.
         pub name: String,
         /// Where it runs.
-        #[serde(with = "names::witness_kind")]
-        #[schemars(with = "names::witness_kind::Name")]
+        #[schemars(with = "names::WitnessKindName")]
         pub kind: WitnessKind,
         /// Its address.
         pub url: url::Url,

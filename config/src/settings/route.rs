@@ -23,10 +23,10 @@ settings! {
         #[serde(default)]
         pub http: Option<HttpLook>,
         /// Time for the whole step.
-        #[serde(default = "defaults::verify")]
+        #[serde(default = "defaults::secs::<120>")]
         pub within: Span,
         /// The route may be switched for this long after `verify`.
-        #[serde(default = "defaults::verify_valid")]
+        #[serde(default = "defaults::secs::<600>")]
         pub valid: Span,
     }
 }
@@ -185,36 +185,21 @@ with_webhook! {
 
 impl From<WrittenRouteWebhook> for RouteWebhook {
     fn from(written: WrittenRouteWebhook) -> Self {
-        let WrittenRouteWebhook {
-            url,
-            method,
-            headers,
-            secret_headers,
-            body,
-            secrets,
-            secret,
-            expect,
-            expect_json,
-            timeout,
-            ca,
-            proxy,
-            read,
-        } = written;
         let call = Webhook {
-            url,
-            method,
-            headers,
-            secret_headers,
-            body,
-            secrets,
-            secret,
-            expect,
-            expect_json,
-            timeout,
-            ca,
-            proxy,
+            url: written.url,
+            method: written.method,
+            headers: written.headers,
+            secret_headers: written.secret_headers,
+            body: written.body,
+            secrets: written.secrets,
+            secret: written.secret,
+            expect: written.expect,
+            expect_json: written.expect_json,
+            timeout: written.timeout,
+            ca: written.ca,
+            proxy: written.proxy,
         };
-        Self { call, read }
+        Self { call, read: written.read }
     }
 }
 
@@ -243,7 +228,7 @@ settings! {
         /// The addresses of the active site; any other value stops the step.
         pub from: Vec<IpAddr>,
         /// Time to live of the new record.
-        #[serde(default = "defaults::ttl")]
+        #[serde(default = "defaults::secs::<60>")]
         pub ttl: Span,
         /// Name of the TSIG key.
         pub key_name: String,
@@ -277,7 +262,7 @@ settings! {
         #[serde(default = "defaults::yes")]
         pub nonce_through_public: bool,
         /// Time for the whole step.
-        #[serde(default = "defaults::route_check")]
+        #[serde(default = "defaults::secs::<120>")]
         pub within: Span,
     }
 }

@@ -285,7 +285,7 @@ settings! {
         #[serde(default)]
         pub pool_id: Option<u64>,
         /// Every PVC must be Bound within this time.
-        #[serde(default = "defaults::bound")]
+        #[serde(default = "defaults::secs::<60>")]
         pub bound_within: Span,
         /// How the daemon exports the objects by itself; without it, it only says when the files are out of date.
         #[serde(default)]
@@ -338,7 +338,7 @@ settings! {
         #[serde(default = "defaults::conditions")]
         pub conditions: Vec<String>,
         /// It must be ready within this time.
-        #[serde(default = "defaults::ready")]
+        #[serde(default = "defaults::secs::<1800>")]
         pub ready_within: Span,
     }
 }
