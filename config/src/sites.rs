@@ -3,14 +3,13 @@
 //! In: settings as they were written. Out: the same with keys of the full form added, each where nothing is written. The other
 //! site than `here` is the active one, `primary` in the full form. Start reading at [`complete`].
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
 
 use serde_json::{Value, json};
 
 use crate::Span;
-use crate::settings::{CephAccess, OnClone, Probe, SiteParts, Sites, defaults};
+use crate::settings::{CephAccess, OnClone, SiteParts, Sites, defaults};
 use crate::switched::{self, Place};
 use crate::tree::{Key, Node, Tree};
 use crate::watched;
@@ -63,12 +62,10 @@ pub(crate) fn complete(written: &mut Written, path: &Path) -> Result<(), Wrong> 
             let places = [remote.place(), local.place()];
             switched::complete(written, pair, &places)?;
             switched::self_checks(written, pair, &places[1]);
-        }
-        if !is_switched && written.get(&pair.key("url")).is_some() {
+        } else if written.get(&pair.key("url")).is_some() {
             let message = "url is for a service of which only a route is switched: write nexus: { url: … } where its data moves, too";
             return Err(written.wrong(&pair.key("url"), message));
-        }
-        if !is_switched {
+        } else {
             objects(written, pair, &directory, &local);
         }
         places(written, pair, [&remote, &local]);
@@ -173,17 +170,18 @@ fn objects(written: &mut Written, pair: &Key, directory: &Path, local: &Site) {
 /// Each site's own way to Nexus: the public URL at the site's address.
 fn places(written: &mut Written, pair: &Key, sites: [&Site; 2]) {
     let nexus = pair.key("nexus");
+    if written.get(&nexus).is_none() {
+        return;
+    }
     for site in sites {
         let place = nexus.key(site.called);
-        if written.get(&nexus).is_some() && written.get(&place.key("url")).is_none() {
+        if written.get(&place.key("url")).is_none() {
             written.copy(&place.key("url"), &nexus.key("public").key("url"));
             written.copy(&place.key("ca"), &nexus.key("public").key("ca"));
             written.copy(&place.key("connect_to"), &site.key.key("nexus"));
         }
     }
-    if written.get(&nexus).is_some() {
-        written.add(&pair.key("verify"), json!({}), Origin::Default);
-    }
+    written.add(&pair.key("verify"), json!({}), Origin::Default);
 }
 
 fn storage(written: &mut Written, pair: &Key, remote: &Site, local: &Site) -> Result<(), Wrong> {
@@ -231,8 +229,7 @@ fn probes(written: &mut Written, pair: &Key, [remote, local]: [&Site; 2]) -> Res
         Some(first.split_once('/')?.0.to_owned())
     });
     let has_nexus = written.get(&pair.key("nexus")).is_some();
-    let list = pair.key("probes");
-    for (site, list) in [(remote, &list), (local, &pair.key("standby_probes"))] {
+    for (site, list) in [(remote, &pair.key("probes")), (local, &pair.key("standby_probes"))] {
         if written.get(list).is_some() {
             continue;
         }
@@ -250,12 +247,7 @@ fn probes(written: &mut Written, pair: &Key, [remote, local]: [&Site; 2]) -> Res
             written.attribute(&list.item(n), Origin::Follows(site.key.key(part)));
         }
     }
-    let probes: Vec<Probe> = written.read(&list)?;
-    let voters = probes.iter().filter(|probe| probe.votes()).map(|probe| probe.speaks_about().to_string());
-    let domains: BTreeSet<String> = voters.collect();
-    let all = json!({ "at_least": domains.len(), "of": domains });
-    written.add(&pair.key("site_down_when"), all, Origin::Follows(list));
-    Ok(())
+    watched::all_must_agree(written, pair).map(drop)
 }
 
 /// The probes of a site, each with the part of the site that it follows from.
@@ -295,20 +287,15 @@ fn patience(written: &mut Written, pair: &Key) {
 fn loss(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
     let rpo_max = pair.key("rpo_max");
     written.add(&rpo_max, json!("30m"), Origin::Default);
-    let span = |key: &str, default: Span| match written.get(&pair.key(key)) {
-        Some(_) => written.read::<Span>(&pair.key(key)),
-        None => Ok(default),
-    };
-    let mut lacking = span("hold_down", defaults::hold_down())?.0 + span("writeback_window", defaults::writeback())?.0;
+    let time =
+        |key: Key, default: Span| written.get(&key).map_or(Ok(default), |_| written.read(&key)).map(|span| span.0);
+    let mut lacking = time(pair.key("hold_down"), defaults::hold_down())?;
+    lacking += time(pair.key("writeback_window"), defaults::writeback())?;
     if written.text(&pair.key("takeover")) == Some("clone") {
         // The newest recovery point may be as old as that when the site is lost.
-        let every = pair.key("clone").key("every");
-        lacking += match written.get(&every) {
-            Some(_) => written.read::<Span>(&every)?.0,
-            None => OnClone::default().every.0,
-        };
+        lacking += time(pair.key("clone").key("every"), OnClone::default().every)?;
     }
-    let most = Span(span("rpo_max", Span::secs(0))?.0.saturating_sub(lacking));
+    let most = Span(time(rpo_max.clone(), Span::secs(0))?.saturating_sub(lacking));
     if most < defaults::approval() && !most.0.is_zero() {
         written.add(&pair.key("approval_ttl"), json!(most), Origin::Follows(rpo_max));
     }
@@ -319,9 +306,8 @@ fn loss(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
 ///
 /// - `is_switched`: whether nothing else is moved. A load balancer is read back, and needs no further proof then.
 fn route(written: &mut Written, pair: &Key, remote: &Site, local: &Site, is_switched: bool) {
-    let (list, urls) = (pair.key("route"), [pair.key("url"), pair.key("nexus").key("public").key("url")]);
-    let [other, of_nexus] = urls;
-    let url = if written.get(&other).is_some() { other } else { of_nexus };
+    let (list, other) = (pair.key("route"), pair.key("url"));
+    let url = if written.get(&other).is_some() { other } else { pair.key("nexus").key("public").key("url") };
     let host = written.text(&url).and_then(|url| url::Url::parse(url).ok()?.domain().map(str::to_owned));
     let mut servers = Vec::new();
     for n in 0..written.get(&list).map_or(0, Tree::len) {

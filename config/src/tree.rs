@@ -113,33 +113,28 @@ impl Tree {
 
     /// Where `key` stands: the key itself where there is one, else the nearest thing around it.
     pub(crate) fn place(&self, key: &Key) -> Position {
-        let mut tree = self;
-        let mut at = self.at;
+        let (mut at, mut tree) = (self.at, self);
         for segment in &key.0 {
-            match (segment, &tree.node) {
-                (Segment::Name(name), Node::Map(entries)) => {
-                    let Some(entry) = entries.iter().find(|entry| &entry.key == name) else { return at };
-                    (at, tree) = (entry.at, &entry.value);
-                }
-                (Segment::Number(number), Node::List(items)) => {
-                    let Some(item) = items.get(*number) else { return at };
-                    (at, tree) = (item.at, item);
-                }
-                _ => return at,
-            }
+            let Some(below) = tree.below(segment) else { break };
+            (at, tree) = below;
         }
         at
     }
 
     /// What stands at `key`.
     pub(crate) fn get(&self, key: &Key) -> Option<&Tree> {
-        key.0.iter().try_fold(self, |tree, segment| match (segment, &tree.node) {
+        key.0.iter().try_fold(self, |tree, segment| Some(tree.below(segment)?.1))
+    }
+
+    /// Where `segment` stands in this map or list, and its value.
+    fn below(&self, segment: &Segment) -> Option<(Position, &Tree)> {
+        match (segment, &self.node) {
             (Segment::Name(name), Node::Map(entries)) => {
-                entries.iter().find(|entry| &entry.key == name).map(|entry| &entry.value)
+                entries.iter().find(|entry| &entry.key == name).map(|entry| (entry.at, &entry.value))
             }
-            (Segment::Number(number), Node::List(items)) => items.get(*number),
+            (Segment::Number(number), Node::List(items)) => items.get(*number).map(|item| (item.at, item)),
             _ => None,
-        })
+        }
     }
 
     /// Puts `value` at `key`, which then counts as written at `at`. Maps on the way are made; items of lists must be there.
@@ -295,6 +290,11 @@ impl Key {
     #[must_use]
     pub fn item(&self, number: usize) -> Self {
         self.with(Segment::Number(number))
+    }
+
+    /// Each of the `items` of this list, with its key.
+    pub(crate) fn each<T>(self, items: &[T]) -> impl Iterator<Item = (&T, Key)> {
+        items.iter().enumerate().map(move |(number, item)| (item, self.item(number)))
     }
 
     /// The key that this one stands in; none for the whole file.

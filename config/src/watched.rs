@@ -14,7 +14,7 @@ use url::Url;
 use crate::settings::Probe;
 use crate::tree::Key;
 use crate::written::{Origin, Written, Wrong};
-use crate::{Config, Pair, Span};
+use crate::{Config, Span};
 
 /// So long a service is down before anybody is paged, or three rounds of its slowest probe: a false alarm costs a look.
 pub(crate) const SOON: Duration = Duration::from_secs(30);
@@ -42,21 +42,22 @@ pub(crate) const OF_A_MOVE: [&str; 16] = [
 /// The keys that have no effect where nothing is moved, or only a route, so that nobody needs to see them.
 pub(crate) fn unused_keys(config: &Config) -> BTreeSet<Key> {
     let (root, mut unused) = (Key::root(), BTreeSet::new());
-    let is_watched = |pair: &&Pair| pair.purpose() == Purpose::Watch;
-    for (n, _) in config.pairs.iter().enumerate().filter(|(_, pair)| pair.purpose() == Purpose::Route) {
-        let at = root.key("pairs").item(n);
-        unused.extend(["clone", "fence", "rpo_max", "skew_max", "takeover", "writeback_window"].map(|key| at.key(key)));
-        unused.extend(["canary_repository", "checks"].map(|key| at.key("nexus").key(key)));
-        unused.extend(["promote_overdue", "lease_namespace"].map(|key| at.key("limits").key(key)));
-    }
-    if config.pairs.iter().all(|pair| is_watched(&pair)) {
+    if config.pairs.iter().all(|pair| pair.purpose() == Purpose::Watch) {
         let doubt = root.key("doubt");
         unused.extend([root.key("mode"), doubt.key("automatic_max"), doubt.key("automatic_window")]);
     }
-    for (n, _) in config.pairs.iter().enumerate().filter(|(_, pair)| is_watched(pair)) {
-        let (at, nexus) = (root.key("pairs").item(n), root.key("pairs").item(n).key("nexus"));
-        unused.extend(OF_A_MOVE.map(|key| at.key(key)));
-        unused.extend(["primary", "standby", "canary_repository", "checks"].map(|key| nexus.key(key)));
+    for (pair, at) in root.key("pairs").each(&config.pairs) {
+        let (nexus, limits) = (at.key("nexus"), at.key("limits"));
+        if pair.purpose() == Purpose::Route {
+            unused.extend(
+                ["clone", "fence", "rpo_max", "skew_max", "takeover", "writeback_window"].map(|key| at.key(key)),
+            );
+            unused.extend(["canary_repository", "checks"].map(|key| nexus.key(key)));
+            unused.extend(["promote_overdue", "lease_namespace"].map(|key| limits.key(key)));
+        } else if pair.purpose() == Purpose::Watch {
+            unused.extend(OF_A_MOVE.map(|key| at.key(key)));
+            unused.extend(["primary", "standby", "canary_repository", "checks"].map(|key| nexus.key(key)));
+        }
     }
     unused
 }
@@ -176,15 +177,7 @@ fn complete_pair(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
     for site in ["primary", "standby"] {
         written.copy(&nexus.key(site), &nexus.key("public"));
     }
-    let probes: Vec<Probe> = written.read(&list)?;
-    let domains: BTreeSet<String> =
-        probes.iter().filter(|probe| probe.votes()).map(|probe| probe.speaks_about().to_string()).collect();
-    written.add(
-        &pair.key("site_down_when"),
-        json!({ "at_least": domains.len(), "of": domains }),
-        Origin::Follows(list),
-    );
-    let slowest = probes.iter().filter(|probe| probe.votes()).map(|probe| probe.period.0).max().unwrap_or_default();
+    let slowest = all_must_agree(written, pair)?.iter().map(|probe| probe.period.0).max().unwrap_or_default();
     written.add(&pair.key("hold_down"), json!(Span(SOON.max(3 * slowest))), Origin::Default);
     for (key, nothing) in
         [("storage", json!("none")), ("rpo_max", json!("0s")), ("verify", json!({})), ("route", json!([]))]
@@ -192,4 +185,15 @@ fn complete_pair(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
         written.add(&pair.key(key), nothing, Origin::Default);
     }
     Ok(())
+}
+
+/// Has the active site count as down when all domains are that a probe can report Down. Returns those probes.
+pub(crate) fn all_must_agree(written: &mut Written, pair: &Key) -> Result<Vec<Probe>, Wrong> {
+    let list = pair.key("probes");
+    let mut voters: Vec<Probe> = written.read(&list)?;
+    voters.retain(Probe::votes);
+    let domains: BTreeSet<String> = voters.iter().map(|probe| probe.speaks_about().to_string()).collect();
+    let all = json!({ "at_least": domains.len(), "of": domains });
+    written.add(&pair.key("site_down_when"), all, Origin::Follows(list));
+    Ok(voters)
 }

@@ -4,7 +4,7 @@
 //! ([`Written::read`]), and for each key the place that it comes from.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
+use std::fmt::{Arguments, Write};
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
@@ -179,12 +179,9 @@ impl Written {
     pub(crate) fn read<T: DeserializeOwned>(&self, key: &Key) -> Result<T, Wrong> {
         let Some(tree) = self.get(key) else { return Err(self.wrong(key, format!("{key} is missing: add it"))) };
         // The parser's errors name a line; with one value in each line it is that of a key.
-        let mut text = String::new();
-        in_lines(tree, "", &mut text);
-        serde_saphyr::from_str_with_options(&text, options()).map_err(|error| {
+        serde_saphyr::from_str_with_options(&in_lines(tree), options()).map_err(|error| {
             let explain::Fault { at, message, shown } = explain::Fault::of(&error);
-            let mut line = at.map_or(1, |at| at.line);
-            let (key, at) = at_line(tree, key, &mut line).unwrap_or_else(|| (key.clone(), tree.at));
+            let (key, at) = at_line(tree, key, at.map_or(1, |at| at.line));
             Wrong { key, at, message, shown }
         })
     }
@@ -216,65 +213,47 @@ fn resolve(tree: &mut Tree, key: &str, directory: &Path) {
 }
 
 /// `tree` as JSON with each key and each value in a line of its own.
-fn in_lines(tree: &Tree, before: &str, text: &mut String) {
-    let mut line = |line: std::fmt::Arguments<'_>| writeln!(text, "{line}").expect("a text takes everything");
-    match &tree.node {
-        Node::Scalar(scalar) => line(format_args!("{before}{scalar}")),
-        Node::List(items) => {
-            line(format_args!("{before}["));
-            items.iter().enumerate().for_each(|(n, item)| in_lines(item, if n == 0 { "" } else { "," }, text));
-            text.push_str("]\n");
-        }
-        Node::Map(entries) => {
-            line(format_args!("{before}{{"));
-            for (n, entry) in entries.iter().enumerate() {
-                let comma = if n == 0 { "" } else { "," };
-                writeln!(text, "{comma}{}:", Scalar::Text(entry.key.clone())).expect("as above");
-                in_lines(&entry.value, "", text);
-            }
-            text.push_str("}\n");
-        }
-    }
+fn in_lines(tree: &Tree) -> String {
+    let mut text = String::new();
+    lines(tree, &Key::root(), "", &mut |line, _, _| writeln!(text, "{line}").expect("a text takes everything"));
+    text
 }
 
 /// `tree` as it may stand behind a key.
 pub(crate) fn one_line(tree: &Tree) -> String {
-    let mut text = String::new();
-    in_lines(tree, "", &mut text);
-    text.replace(":\n", ": ").replace('\n', "")
+    in_lines(tree).replace(":\n", ": ").replace('\n', "")
 }
 
-/// What [`in_lines`] wrote into `line`, counted from 1: its key, and where that stands in the file.
-fn at_line(tree: &Tree, key: &Key, line: &mut u64) -> Option<(Key, Position)> {
-    let mut is_here = || {
-        *line -= 1;
-        *line == 0
-    };
-    if is_here() {
-        return Some((key.clone(), tree.at));
-    }
+/// What [`in_lines`] wrote into line `wanted`, counted from 1: its key, and where that stands in the file.
+fn at_line(tree: &Tree, key: &Key, wanted: u64) -> (Key, Position) {
+    let (mut number, mut found) = (0, (key.clone(), tree.at));
+    lines(tree, key, "", &mut |_, key, at| {
+        number += 1;
+        if number == wanted {
+            found = (key.clone(), at);
+        }
+    });
+    found
+}
+
+/// Gives each line of [`in_lines`] to `line`, with its key and the place of that.
+fn lines(tree: &Tree, key: &Key, before: &str, line: &mut impl FnMut(Arguments<'_>, &Key, Position)) {
+    let comma = |n| if n == 0 { "" } else { "," };
     match &tree.node {
-        Node::Scalar(_) => return None,
+        Node::Scalar(scalar) => line(format_args!("{before}{scalar}"), key, tree.at),
         Node::List(items) => {
-            for (n, item) in items.iter().enumerate() {
-                if let Some(found) = at_line(item, &key.item(n), line) {
-                    return Some(found);
-                }
-            }
+            line(format_args!("{before}["), key, tree.at);
+            items.iter().enumerate().for_each(|(n, item)| lines(item, &key.item(n), comma(n), line));
+            line(format_args!("]"), key, tree.at);
         }
         Node::Map(entries) => {
-            for entry in entries {
+            line(format_args!("{before}{{"), key, tree.at);
+            for (n, entry) in entries.iter().enumerate() {
                 let key = key.key(&entry.key);
-                *line -= 1;
-                if *line == 0 {
-                    return Some((key, entry.at));
-                }
-                if let Some(found) = at_line(&entry.value, &key, line) {
-                    return Some(found);
-                }
+                line(format_args!("{}{}:", comma(n), Scalar::Text(entry.key.clone())), &key, entry.at);
+                lines(&entry.value, &key, "", line);
             }
+            line(format_args!("}}"), key, tree.at);
         }
     }
-    *line -= 1;
-    (*line == 0).then(|| (key.clone(), tree.at))
 }
