@@ -1,9 +1,10 @@
 //! Addresses that can be compared: do two settings lead to the same machine?
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use crate::{ConnectTo, Place};
+use crate::{ConnectTo, Key, Look, Place};
 
 /// Where a connection would go.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,6 +24,22 @@ enum Host {
 pub(super) struct Machine {
     host: Host,
     port: Option<u16>,
+}
+
+/// The machines of a site, each with its address and the first setting that has it.
+#[derive(Default)]
+pub(super) struct Machines(BTreeMap<Machine, (Address, Key)>);
+
+impl Machines {
+    pub(super) fn add(&mut self, address: Option<Address>, said_by: Key) {
+        if let Some(address) = address {
+            self.0.entry(address.machine()).or_insert((address, said_by));
+        }
+    }
+
+    pub(super) fn find(&self, address: &Address) -> Option<&(Address, Key)> {
+        self.0.get(&address.machine())
+    }
 }
 
 impl Address {
@@ -50,6 +67,17 @@ impl Address {
 
     pub(super) fn of_place(place: &Place) -> Option<Self> {
         Self::of_target(&place.url, place.connect_to)
+    }
+
+    /// Where a probe connects to, if its own settings say so.
+    pub(super) fn of_look(look: &Look) -> Option<Self> {
+        match look {
+            Look::Http(http) => Self::of_target(&http.url, http.connect_to),
+            Look::Tcp(tcp) => Self::of_text(&tcp.address),
+            Look::Dns(dns) => dns.server.map(Self::from),
+            Look::Nexus(_) | Look::Kubernetes(_) | Look::Kind(_) => None,
+            Look::RbdMirror(_) | Look::Rook(_) | Look::Ceph(_) | Look::Exec(_) => None,
+        }
     }
 
     /// `HOST:PORT`, `[IPV6]:PORT`.

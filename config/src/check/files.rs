@@ -10,11 +10,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use secrecy::{ExposeSecret, SecretString};
 
-use super::lint::Lint;
+use super::lint::{Lint, probes, storage_hooks, targets};
 use crate::kubeconfig::Kubeconfig;
 use crate::{
-    Cluster, CommandHook, Config, Hook, Key, Look, Notify, Pair, Place, Program, Quiesce, Room, RouteTarget,
-    SecretError, SecretRef, Storage, Webhook,
+    Cluster, CommandHook, Config, Hook, Key, Look, Notify, Pair, Program, Quiesce, Room, RouteTarget, SecretError,
+    SecretRef, Webhook,
 };
 
 /// A chain of certificates is far smaller.
@@ -92,17 +92,16 @@ fn check_all(files: &mut Files, config: &Config) {
             pem(files, &tls.key, "PRIVATE KEY", &at.key("tls").key("key"));
             private(files, &tls.key, &at.key("tls").key("key"));
         }
-        for (n, token) in listen.tokens.iter().enumerate() {
-            secret(files, &token.token, &at.key("tokens").item(n).key("token"));
+        for (token, at) in at.key("tokens").each(&listen.tokens) {
+            secret(files, &token.token, &at.key("token"));
         }
-        let witness = at.key("witness");
-        listen.witness.iter().for_each(|testify| secret(files, &testify.secret, &witness.key("secret")));
+        listen.witness.iter().for_each(|testify| secret(files, &testify.secret, &at.key("witness").key("secret")));
     }
-    for (n, check) in config.self_checks.iter().enumerate() {
-        look(files, &check.look, &root.key("self_checks").item(n));
+    for (check, at) in root.key("self_checks").each(&config.self_checks) {
+        look(files, &check.look, &at);
     }
-    for (n, pair) in config.pairs.iter().enumerate() {
-        check_pair(files, pair, &root.key("pairs").item(n));
+    for (pair, at) in root.key("pairs").each(&config.pairs) {
+        check_pair(files, pair, &at);
     }
 }
 
@@ -111,24 +110,22 @@ const FILE: &str = "file ";
 
 fn check_pair(files: &mut Files, pair: &Pair, at: &Key) {
     if let Some(nexus) = &pair.nexus {
-        certificates(files, &nexus.primary, &at.key("nexus").key("primary"));
+        certificates(files, &nexus.primary.ca, &at.key("nexus").key("primary"));
     }
     check_failover(files, pair, at);
-    for (list, probes) in [("probes", &pair.probes), ("standby_probes", &pair.standby_probes)] {
-        for (n, probe) in probes.iter().enumerate() {
-            look(files, &probe.look, &at.key(list).item(n));
-        }
+    for (probe, at, _) in probes(pair, at) {
+        look(files, &probe.look, &at);
     }
-    for (n, witness) in pair.witnesses.iter().enumerate() {
-        secret(files, &witness.secret, &at.key("witnesses").item(n).key("secret"));
+    for (witness, at) in at.key("witnesses").each(&pair.witnesses) {
+        secret(files, &witness.secret, &at.key("secret"));
     }
     let fence = at.key("fence");
     pair.fence.demote.iter().for_each(|command| program(files, command, &fence.key("demote")));
-    for (n, of_fence) in pair.fence.hooks.iter().enumerate() {
-        hook(files, of_fence, &fence.key("hooks").item(n));
+    for (of_fence, at) in fence.key("hooks").each(&pair.fence.hooks) {
+        hook(files, of_fence, &at);
     }
-    for (n, notify) in pair.notify.iter().enumerate() {
-        receiver(files, notify, &at.key("notify").item(n));
+    for (notify, at) in at.key("notify").each(&pair.notify) {
+        receiver(files, notify, &at);
     }
 }
 
@@ -144,7 +141,7 @@ fn receiver(files: &mut Files, notify: &Notify, at: &Key) {
         Notify::Pagerduty(service) => {
             let at = at.key("pagerduty");
             secret(files, &service.key, &at.key("key"));
-            service.ca.iter().for_each(|ca| pem(files, ca, "CERTIFICATE", &at.key("ca")));
+            certificates(files, &service.ca, &at);
         }
         Notify::Command(Program(hook)) => program(files, &hook.command, &at.key("command")),
     }
@@ -159,37 +156,21 @@ fn room(files: &mut Files, room: &Room, at: &Key) {
         files.error(&url, format!("{SECRET}{} is no address of a chat room", room.url), remedy);
     }
     room.secret.iter().for_each(|reference| secret(files, reference, &at.key("secret")));
-    room.ca.iter().for_each(|ca| pem(files, ca, "CERTIFICATE", &at.key("ca")));
+    certificates(files, &room.ca, at);
 }
 
 /// What no failover can do without.
 fn check_failover(files: &mut Files, pair: &Pair, at: &Key) {
     if let Some(nexus) = &pair.nexus {
         let key = at.key("nexus");
-        certificates(files, &nexus.standby, &key.key("standby"));
-        certificates(files, &nexus.public, &key.key("public"));
+        certificates(files, &nexus.standby.ca, &key.key("standby"));
+        certificates(files, &nexus.public.ca, &key.key("public"));
         if let Some(credentials) = &nexus.credentials {
             secret(files, &credentials.password, &key.key("credentials").key("password"));
         }
     }
-    check_storage(files, &pair.storage, &at.key("storage"));
-    if let Some(http) = &pair.verify.http {
-        http.ca.iter().for_each(|ca| pem(files, ca, "CERTIFICATE", &at.key("verify").key("http").key("ca")));
-    }
-    for (n, target) in pair.route.iter().enumerate() {
-        let at = at.key("route").item(n);
-        match target {
-            RouteTarget::Webhook(target) => webhook(files, &target.call, &at.key("webhook")),
-            RouteTarget::DnsUpdate(update) => tsig(files, &update.tsig, &at.key("dns_update").key("tsig")),
-            // Its kind judges what it needs.
-            RouteTarget::Switch(_) => {}
-        }
-    }
-}
-
-fn check_storage(files: &mut Files, storage: &Storage, at: &Key) {
-    if let Some(rbd) = storage.rbd() {
-        let at = storage.key_of_rbd(at);
+    if let Some(rbd) = pair.storage.rbd() {
+        let at = pair.storage.key_of_rbd(&at.key("storage"));
         program(files, &rbd.rbd, &at.key("rbd"));
         program(files, &rbd.ceph, &at.key("ceph"));
         if let Quiesce::Command(command) = &rbd.quiesce {
@@ -197,22 +178,27 @@ fn check_storage(files: &mut Files, storage: &Storage, at: &Key) {
             program(files, &command.start, &at.key("quiesce").key("command").key("start"));
         }
     }
-    if let Storage::Hooks(hooks) = storage {
-        let at = at.key("hooks");
-        hook(files, &hooks.status, &at.key("status"));
-        hook(files, &hooks.promote, &at.key("promote"));
-        hooks.age.iter().for_each(|age| hook(files, age, &at.key("age")));
+    storage_hooks(pair, at).iter().for_each(|(of_storage, at)| hook(files, of_storage, at));
+    pair.verify.http.iter().for_each(|http| certificates(files, &http.ca, &at.key("verify").key("http")));
+    for (target, at) in targets(pair, at) {
+        match target {
+            RouteTarget::Webhook(target) => webhook(files, &target.call, &at),
+            RouteTarget::DnsUpdate(update) => tsig(files, &update.tsig, &at.key("tsig")),
+            // Its kind judges what it needs.
+            RouteTarget::Switch(_) => {}
+        }
     }
 }
 
-fn certificates(files: &mut Files, place: &Place, at: &Key) {
-    place.ca.iter().for_each(|ca| pem(files, ca, "CERTIFICATE", &at.key("ca")));
+/// The roots that the settings at `at` trust.
+fn certificates(files: &mut Files, ca: &Option<PathBuf>, at: &Key) {
+    ca.iter().for_each(|ca| pem(files, ca, "CERTIFICATE", &at.key("ca")));
 }
 
 fn look(files: &mut Files, look: &Look, at: &Key) {
     let at = at.key(look.kind());
     match look {
-        Look::Http(http) => http.ca.iter().for_each(|ca| pem(files, ca, "CERTIFICATE", &at.key("ca"))),
+        Look::Http(http) => certificates(files, &http.ca, &at),
         Look::Ceph(ceph) => {
             readable(files, &ceph.config, &at.key("config"));
             if let Some(keyring) = &ceph.keyring {
@@ -222,7 +208,7 @@ fn look(files: &mut Files, look: &Look, at: &Key) {
             program(files, &ceph.rbd, &at.key("rbd"));
         }
         Look::Exec(exec) => program(files, &exec.command, &at.key("command")),
-        Look::Kind(kind) => kind.ca.iter().for_each(|ca| pem(files, ca, "CERTIFICATE", &at.key("ca"))),
+        Look::Kind(kind) => certificates(files, &kind.ca, &at),
         Look::Nexus(_) | Look::Kubernetes(_) | Look::RbdMirror(_) | Look::Rook(_) | Look::Tcp(_) | Look::Dns(_) => {}
     }
 }
@@ -235,7 +221,7 @@ fn hook(files: &mut Files, hook: &Hook, at: &Key) {
 }
 
 fn webhook(files: &mut Files, call: &Webhook, at: &Key) {
-    call.ca.iter().for_each(|ca| pem(files, ca, "CERTIFICATE", &at.key("ca")));
+    certificates(files, &call.ca, at);
     call.secret.iter().for_each(|reference| signing_secret(files, reference, &at.key("secret")));
     for (name, reference) in &call.secret_headers {
         secret(files, reference, &at.key("secret_headers").key(name));

@@ -8,7 +8,7 @@ use understudy_core::Purpose;
 use super::address::Address;
 use crate::explain::bounded;
 use crate::kubeconfig::Kubeconfig;
-use crate::{Cluster, Config, Key, Loaded, Pair, Position, Span, Which};
+use crate::{Cluster, Config, DnsUpdate, Hook, Key, Loaded, Pair, Position, Probe, RouteTarget, Span, Storage, Which};
 
 /// How bad it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
@@ -68,7 +68,7 @@ pub(super) struct Lint<'a> {
     pub(super) loaded: &'a Loaded,
     primary: Option<Kubeconfig>,
     standby: Option<Kubeconfig>,
-    /// The first place of each image.
+    /// The first place of each image so far.
     pub(super) images: BTreeMap<&'a str, Key>,
     pub(super) found: Vec<(Position, Finding)>,
 }
@@ -81,8 +81,7 @@ impl<'a> Lint<'a> {
             Some(Cluster::InCluster(_)) | None => None,
         };
         let (primary, standby) = (server(&clusters.primary), server(&clusters.standby));
-        let images = first_places(&loaded.config.pairs);
-        Self { loaded, primary, standby, images, found: Vec::new() }
+        Self { loaded, primary, standby, images: BTreeMap::new(), found: Vec::new() }
     }
 
     pub(super) fn config(&self) -> &'a Config {
@@ -97,6 +96,11 @@ impl<'a> Lint<'a> {
     /// What the site is called that the daemon runs at.
     pub(super) fn standby(&self) -> &'a str {
         Some(self.config().site.as_str()).filter(|name| !name.is_empty()).unwrap_or("the standby site")
+    }
+
+    /// What the site of a cluster is called.
+    pub(super) fn site(&self, which: Which) -> &'a str {
+        if which == Which::Primary { self.active() } else { self.standby() }
     }
 
     /// Where a cluster's API server is, if a kubeconfig says so.
@@ -117,7 +121,7 @@ impl<'a> Lint<'a> {
     }
 
     pub(super) fn pairs(&self) -> impl Iterator<Item = (&'a Pair, Key)> + use<'a> {
-        keyed(&self.config().pairs)
+        Key::root().key("pairs").each(&self.config().pairs)
     }
 
     /// Those of which something can be moved from one site to another.
@@ -145,6 +149,16 @@ impl<'a> Lint<'a> {
         }
     }
 
+    /// What stands at `key` is of no use without that cluster.
+    pub(super) fn needs_cluster(&mut self, key: &Key, which: Which) {
+        let clusters = &self.config().clusters;
+        let cluster = if which == Which::Primary { &clusters.primary } else { &clusters.standby };
+        if cluster.is_none() {
+            let message = format!("nothing says how to reach the cluster of {}", self.site(which));
+            self.error(key, message, format!("add clusters: {{ {}: {{ kubeconfig: PATH }} }}", which.name()));
+        }
+    }
+
     /// Names that stand twice, among things that are told apart by their names.
     pub(super) fn unique<'n>(&mut self, names: impl IntoIterator<Item = (&'n str, Key)>) {
         let mut seen = BTreeMap::new();
@@ -161,23 +175,33 @@ impl<'a> Lint<'a> {
     }
 }
 
-/// Each pair with its place.
-pub(super) fn keyed(pairs: &[Pair]) -> impl Iterator<Item = (&Pair, Key)> + use<'_> {
-    let list = Key::root().key("pairs");
-    pairs.iter().enumerate().map(move |(at, pair)| (pair, list.item(at)))
+/// The probes of the pair at `at`, each with its key and the site that it probes.
+pub(super) fn probes<'a>(pair: &'a Pair, at: &Key) -> impl Iterator<Item = (&'a Probe, Key, Which)> {
+    let of_active = at.key("probes").each(&pair.probes).map(|(probe, key)| (probe, key, Which::Primary));
+    let of_standby = at.key("standby_probes").each(&pair.standby_probes);
+    of_active.chain(of_standby.map(|(probe, key)| (probe, key, Which::Standby)))
 }
 
-/// Where each image of all pairs stands first.
-fn first_places(pairs: &[Pair]) -> BTreeMap<&str, Key> {
-    let mut first = BTreeMap::new();
-    for (image, key) in keyed(pairs).flat_map(|(pair, at)| images(pair, &at)) {
-        first.entry(image).or_insert(key);
-    }
-    first
+/// The targets of its route, each with the key of its kind.
+pub(super) fn targets<'a>(pair: &'a Pair, at: &Key) -> impl Iterator<Item = (&'a RouteTarget, Key)> {
+    at.key("route").each(&pair.route).map(|(target, at)| match target {
+        RouteTarget::Webhook(_) => (target, at.key("webhook")),
+        RouteTarget::DnsUpdate(_) => (target, at.key("dns_update")),
+        RouteTarget::Switch(_) => (target, at.key("switch")),
+    })
 }
 
-pub(super) fn images<'a>(pair: &'a Pair, at: &Key) -> impl Iterator<Item = (&'a str, Key)> + use<'a> {
-    let list = pair.storage.key_of_rbd(&at.key("storage")).key("images");
-    let images = pair.storage.rbd().map_or(&[][..], |rbd| &rbd.images);
-    images.iter().enumerate().map(move |(n, image)| (image.as_str(), list.item(n)))
+/// Those of them that are updates of the DNS.
+pub(super) fn dns_updates<'a>(pair: &'a Pair, at: &Key) -> impl Iterator<Item = (&'a DnsUpdate, Key)> {
+    targets(pair, at).filter_map(|(target, at)| match target {
+        RouteTarget::DnsUpdate(update) => Some((update, at)),
+        RouteTarget::Webhook(_) | RouteTarget::Switch(_) => None,
+    })
+}
+
+/// The hooks of its storage, each with its key.
+pub(super) fn storage_hooks<'a>(pair: &'a Pair, at: &Key) -> Vec<(&'a Hook, Key)> {
+    let Storage::Hooks(hooks) = &pair.storage else { return Vec::new() };
+    let all = [("status", Some(&hooks.status)), ("promote", Some(&hooks.promote)), ("age", hooks.age.as_ref())];
+    all.into_iter().filter_map(|(name, hook)| Some((hook?, at.key("storage").key("hooks").key(name)))).collect()
 }

@@ -68,8 +68,7 @@ fn check_pairs(lint: &mut Lint<'_>) {
     if lint.config().pairs.is_empty() {
         lint.error(&list, "there is no pair to protect", "add a pair; config/example.yaml shows one");
     }
-    let names: Vec<_> = lint.pairs().map(|(pair, at)| (pair.name.as_str(), at.key("name"))).collect();
-    lint.unique(names);
+    lint.unique(lint.pairs().map(|(pair, at)| (pair.name.as_str(), at.key("name"))));
     for (pair, at) in lint.pairs() {
         if !is_label(&pair.name) {
             let message = format!("{:?} can not be part of the name of a run, a Lease or a metric", pair.name);
@@ -110,13 +109,7 @@ fn check_api(lint: &mut Lint<'_>) {
     }
     check_links(lint, listen, &at);
     check_login_proxy(lint, listen, &at.key("login_proxy"));
-    let subjects: Vec<_> = listen
-        .tokens
-        .iter()
-        .enumerate()
-        .map(|(n, token)| (token.subject.as_str(), at.key("tokens").item(n).key("subject")))
-        .collect();
-    lint.unique(subjects);
+    lint.unique(at.key("tokens").each(&listen.tokens).map(|(token, at)| (token.subject.as_str(), at.key("subject"))));
 }
 
 fn check_login_proxy(lint: &mut Lint<'_>, listen: &Listen, at: &Key) {

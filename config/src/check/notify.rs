@@ -14,8 +14,8 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     } else if pair.notify.is_empty() && mode != Mode::Observe {
         lint.warn(&list, "nobody is notified or asked", "add notify: [{ webhook: { url: … } }]");
     }
-    for (n, notify) in pair.notify.iter().enumerate() {
-        check_receiver(lint, notify, &list.item(n));
+    for (notify, at) in list.each(&pair.notify) {
+        check_receiver(lint, notify, &at);
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use understudy_core::WitnessKind;
 
-use super::lint::Lint;
+use super::lint::{Lint, targets};
 use crate::{Hook, Key, Look, Nexus, NexusLook, NodeId, Pair, RouteTarget, Span, Verify};
 
 /// When the time of a step is over, it may still have a call under way. None to an API server lasts longer.
@@ -123,17 +123,17 @@ fn check_calls(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     if let Some(rbd) = pair.storage.rbd() {
         calls.push((pair.storage.key_of_rbd(&at.key("storage")).key("timeout"), rbd.timeout));
     }
-    for (n, target) in pair.route.iter().enumerate() {
-        let at = at.key("route").item(n);
-        calls.push(match target {
-            RouteTarget::Webhook(webhook) => (at.key("webhook").key("timeout"), webhook.call.timeout),
-            RouteTarget::DnsUpdate(update) => (at.key("dns_update").key("timeout"), update.timeout),
-            RouteTarget::Switch(switch) => (at.key("switch").key("timeout"), switch.timeout),
-        });
+    for (target, at) in targets(pair, at) {
+        let timeout = match target {
+            RouteTarget::Webhook(webhook) => webhook.call.timeout,
+            RouteTarget::DnsUpdate(update) => update.timeout,
+            RouteTarget::Switch(switch) => switch.timeout,
+        };
+        calls.push((at.key("timeout"), timeout));
     }
-    for (n, hook) in pair.fence.hooks.iter().enumerate() {
+    for (hook, at) in at.key("fence").key("hooks").each(&pair.fence.hooks) {
         if let Hook::Webhook(webhook) = hook {
-            calls.push((at.key("fence").key("hooks").item(n).key("webhook").key("timeout"), webhook.timeout));
+            calls.push((at.key("webhook").key("timeout"), webhook.timeout));
         }
     }
     let margin = pair.limits.lease_margin;
@@ -149,8 +149,7 @@ fn check_verify(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let Verify { repositories, artifacts, http, valid, .. } = &pair.verify;
     let verify = at.key("verify");
     lint.more_than_zero(&verify.key("valid"), *valid);
-    for (n, artifact) in artifacts.iter().enumerate() {
-        let at = verify.key("artifacts").item(n);
+    for (artifact, at) in verify.key("artifacts").each(artifacts) {
         let whole = |(repository, path): (&str, &str)| !repository.is_empty() && !path.is_empty();
         if !artifact.path.split_once('/').is_some_and(whole) {
             lint.error(

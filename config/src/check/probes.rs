@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::address::Address;
-use super::lint::Lint;
+use super::lint::{Lint, probes};
 use crate::{COPY_AGE, Key, Look, NexusLook, Pair, Probe, Span, Which};
 
 /// The first SYN is sent again only after this (RFC 6298, section 2.1), so that a shorter time-out makes one lost packet a failure.
@@ -21,8 +21,7 @@ pub(super) fn check_self_checks(lint: &mut Lint<'_>) {
     let list = Key::root().key("self_checks");
     let checks = &lint.config().self_checks;
     lint.unique(checks.iter().enumerate().map(|(n, check)| (check.name.as_str(), list.item(n).key("name"))));
-    for (n, check) in checks.iter().enumerate() {
-        let at = list.item(n);
+    for (check, at) in list.clone().each(checks) {
         let grid = Grid { name: &check.name, period: check.period, timeout: check.timeout, connect_timeout: None };
         check_grid(lint, &grid, &at);
         check_lost_syn(lint, &grid, far_address(lint, None, &check.look), &at);
@@ -56,24 +55,14 @@ fn check_clock(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
 }
 
 pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
-    let of =
-        |list: &str, probes: &'_ [Probe]| -> Vec<Key> { (0..probes.len()).map(|n| at.key(list).item(n)).collect() };
-    let at_a = of("probes", &pair.probes);
-    let at_b = of("standby_probes", &pair.standby_probes);
-    let all = || pair.probes.iter().zip(&at_a).chain(pair.standby_probes.iter().zip(&at_b));
     let own = pair.storage.copy_age().map(|_| (COPY_AGE, at.key("storage").key("hooks").key("age")));
-    lint.unique(own.into_iter().chain(all().map(|(probe, at)| (probe.name.as_str(), at.key("name")))));
-    for (probe, at) in all() {
-        check_probe(lint, pair, probe, at);
+    lint.unique(own.into_iter().chain(probes(pair, at).map(|(probe, at, _)| (probe.name.as_str(), at.key("name")))));
+    for (probe, at, _) in probes(pair, at) {
+        check_probe(lint, pair, probe, &at);
     }
     check_clock(lint, pair, at);
-    for (probe, at) in pair.probes.iter().zip(&at_a) {
-        wrong_site(lint, probe, Which::Standby, "primary", at);
-        check_rook(lint, probe, lint.config().clusters.primary.is_none(), "primary", at);
-    }
-    for (probe, at) in pair.standby_probes.iter().zip(&at_b) {
-        wrong_site(lint, probe, Which::Primary, "standby", at);
-        check_rook(lint, probe, lint.config().clusters.standby.is_none(), "standby", at);
+    for (probe, at, site) in probes(pair, at) {
+        check_site(lint, probe, site, &at);
     }
     check_witnesses(lint, pair, at);
     check_depth(lint, pair, &at.key("probes"));
@@ -82,8 +71,7 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
 fn check_witnesses(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let list = at.key("witnesses");
     lint.unique(pair.witnesses.iter().enumerate().map(|(n, w)| (w.name.as_str(), list.item(n).key("name"))));
-    for (n, witness) in pair.witnesses.iter().enumerate() {
-        let at = list.item(n);
+    for (witness, at) in list.each(&pair.witnesses) {
         let grid =
             Grid { name: &witness.name, period: witness.period, timeout: witness.timeout, connect_timeout: None };
         check_grid(lint, &grid, &at);
@@ -150,10 +138,7 @@ fn far_address(lint: &Lint<'_>, pair: Option<&Pair>, look: &Look) -> Option<Addr
     match look {
         Look::Nexus(_) => Address::of_place(&pair?.nexus.as_ref()?.primary),
         Look::Kubernetes(which) => lint.api_server(*which),
-        Look::Http(http) => Address::of_target(&http.url, http.connect_to),
-        Look::Tcp(tcp) => Address::of_text(&tcp.address),
-        Look::Dns(dns) => dns.server.map(Address::from),
-        Look::RbdMirror(_) | Look::Rook(_) | Look::Ceph(_) | Look::Exec(_) | Look::Kind(_) => None,
+        look => Address::of_look(look),
     }
 }
 
@@ -161,12 +146,7 @@ fn far_address(lint: &Lint<'_>, pair: Option<&Pair>, look: &Look) -> Option<Addr
 fn check_look(lint: &mut Lint<'_>, look: &Look, at: &Key) {
     let at = at.key(look.kind());
     match look {
-        Look::Kubernetes(Which::Primary) if lint.config().clusters.primary.is_none() => {
-            needs_cluster(lint, &at, "primary");
-        }
-        Look::Kubernetes(Which::Standby) if lint.config().clusters.standby.is_none() => {
-            needs_cluster(lint, &at, "standby");
-        }
+        Look::Kubernetes(which) => lint.needs_cluster(&at, *which),
         Look::Tcp(tcp) if Address::of_text(&tcp.address).is_none() => {
             let message = format!("{:?} is not an address", tcp.address);
             lint.error(&at.key("address"), message, "write HOST:PORT, an IPv6 address in brackets");
@@ -179,7 +159,6 @@ fn check_look(lint: &mut Lint<'_>, look: &Look, at: &Key) {
             lint.error(&at.key("rbd"), "there is no program", "write [rbd], or remove the key");
         }
         Look::Nexus(_)
-        | Look::Kubernetes(_)
         | Look::RbdMirror(_)
         | Look::Rook(_)
         | Look::Ceph(_)
@@ -190,23 +169,14 @@ fn check_look(lint: &mut Lint<'_>, look: &Look, at: &Key) {
     }
 }
 
-fn needs_cluster(lint: &mut Lint<'_>, at: &Key, which: &str) {
-    let site = if which == "primary" { lint.active() } else { lint.standby() };
-    let message = format!("nothing says how to reach the cluster of {site}");
-    lint.error(at, message, format!("add clusters: {{ {which}: {{ kubeconfig: PATH }} }}"));
-}
-
-fn wrong_site(lint: &mut Lint<'_>, probe: &Probe, other: Which, here: &str, at: &Key) {
-    if probe.look == Look::Kubernetes(other) {
+/// A probe asks the cluster of the `site` that it watches.
+fn check_site(lint: &mut Lint<'_>, probe: &Probe, site: Which, at: &Key) {
+    if matches!(probe.look, Look::Kubernetes(which) if which != site) {
         let message = format!("{:?} probes the other site", probe.name);
-        lint.error(&at.key("kubernetes"), message, format!("write kubernetes: {here}"));
+        lint.error(&at.key("kubernetes"), message, format!("write kubernetes: {}", site.name()));
     }
-}
-
-/// It is asked in the cluster of the site that it watches.
-fn check_rook(lint: &mut Lint<'_>, probe: &Probe, no_cluster: bool, here: &str, at: &Key) {
-    if no_cluster && matches!(probe.look, Look::Rook(_)) {
-        needs_cluster(lint, &at.key("rook"), here);
+    if matches!(probe.look, Look::Rook(_)) {
+        lint.needs_cluster(&at.key("rook"), site);
     }
 }
 
@@ -241,13 +211,9 @@ fn check_mirror(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
 
 /// `status` and `writable` stay 200 on a full, hung or read-only disk (measured on Nexus 3.71).
 fn check_depth(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
-    let mut looks = pair.probes.iter().filter_map(|probe| match probe.look {
-        Look::Nexus(look) => Some(look),
-        _ => None,
-    });
-    let deep = |look| matches!(look, NexusLook::Checks | NexusLook::Canary);
-    let some = looks.clone().next().is_some();
-    if some && pair.purpose().is_failover() && !looks.any(deep) {
+    let asks = |look| pair.probes.iter().any(|probe| probe.look == Look::Nexus(look));
+    let is_deep = asks(NexusLook::Checks) || asks(NexusLook::Canary);
+    if (asks(NexusLook::Status) || asks(NexusLook::Writable)) && !is_deep && pair.purpose().is_failover() {
         let message = "status and writable stay Up on a full, hung or read-only disk";
         lint.warn(at, message, "add a probe with nexus: canary");
     }

@@ -1,30 +1,20 @@
 //! What is at which site: nothing that a failover needs may be at the active one, and each site is probed at its own address.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::Path;
 
 use understudy_core::WitnessKind;
 
-use super::address::{Address, Machine};
-use super::lint::{Lint, Severity};
-use super::route;
-use crate::{ConnectTo, Hook, Key, Look, Notify, Pair, Probe, RouteTarget, Storage, Which};
-
-/// An address of the active site, and the setting that has it.
-struct OfActive {
-    address: Address,
-    said_by: String,
-}
-
-/// The machines of the active site. Where several settings name one, the first counts.
-type MachinesOfActive = BTreeMap<Machine, OfActive>;
+use super::address::{Address, Machine, Machines};
+use super::lint::{Lint, Severity, dns_updates, probes, storage_hooks, targets};
+use crate::{Hook, Key, Look, Notify, Pair, Probe, RouteTarget, Which};
 
 /// What users know, and what routes switch: no site's own address.
 type Public = BTreeSet<Machine>;
 
 pub(super) fn check(lint: &mut Lint<'_>) {
-    let public: Public = lint.moved().flat_map(|(pair, _)| public_addresses(pair)).map(|a| a.machine()).collect();
+    let public: Public = lint.moved().flat_map(|(pair, at)| public_addresses(pair, &at)).map(|a| a.machine()).collect();
     let of_active = everything_of_active(lint, &public);
     check_self_checks(lint, &of_active);
     check_clusters(lint, &of_active);
@@ -42,81 +32,57 @@ pub(super) fn check(lint: &mut Lint<'_>) {
         check_places(lint, pair, &at);
         check_own_addresses(lint, &public, pair, &at);
         check_needed(lint, &of_active, pair, &at);
+        check_proof(lint, &of_active, pair, &at);
     }
 }
 
-fn public_addresses(pair: &Pair) -> Vec<Address> {
+fn public_addresses(pair: &Pair, at: &Key) -> Vec<Address> {
     let known = pair.nexus.as_ref().and_then(|nexus| Address::of_url(&nexus.public.url));
     let proven = pair.route_check.as_ref().and_then(|check| check.name.as_deref()).map(Address::of_name);
-    let switched = pair.route.iter().filter_map(|target| match target {
-        RouteTarget::DnsUpdate(update) => Some(Address::of_name(&update.absolute_name())),
-        RouteTarget::Webhook(_) | RouteTarget::Switch(_) => None,
-    });
+    let switched = dns_updates(pair, at).map(|(update, _)| Address::of_name(&update.absolute_name()));
     known.into_iter().chain(proven).chain(switched).collect()
 }
 
-fn everything_of_active(lint: &Lint<'_>, public: &Public) -> MachinesOfActive {
-    let mut found = MachinesOfActive::new();
-    let mut add = |address: Option<Address>, said_by: Key| {
-        if let Some(address) = address {
-            found.entry(address.machine()).or_insert_with(|| OfActive { address, said_by: said_by.to_string() });
-        }
-    };
-    add(lint.api_server(Which::Primary), Key::root().key("clusters").key("primary"));
+fn everything_of_active(lint: &Lint<'_>, public: &Public) -> Machines {
+    let mut found = Machines::default();
+    found.add(lint.api_server(Which::Primary), Key::root().key("clusters").key("primary"));
     let own = |address: &Address| !public.contains(&address.machine());
+    // Beside its address a machine has a name, for whoever asks the DNS.
+    let name_in = |url: &url::Url| Address::of_url(url).filter(Address::is_name).filter(own);
     for (pair, at) in lint.moved() {
         if let Some(nexus) = &pair.nexus {
-            let addresses = address_and_name(&nexus.primary.url, nexus.primary.connect_to);
-            addresses.for_each(|address| add(address.filter(own), at.key("nexus").key("primary")));
+            found.add(Address::of_place(&nexus.primary).filter(own), at.key("nexus").key("primary"));
+            found.add(name_in(&nexus.primary.url), at.key("nexus").key("primary"));
         }
-        for (n, probe) in pair.probes.iter().enumerate() {
-            let key = at.key("probes").item(n);
-            match &probe.look {
-                Look::Http(http) => address_and_name(&http.url, http.connect_to)
-                    .for_each(|address| add(address.filter(own), key.clone())),
-                Look::Tcp(tcp) => add(Address::of_text(&tcp.address).filter(own), key),
-                Look::Dns(dns) => add(dns.server.map(Address::from).filter(own), key),
-                Look::Nexus(_)
-                | Look::Kubernetes(_)
-                | Look::RbdMirror(_)
-                | Look::Rook(_)
-                | Look::Ceph(_)
-                | Look::Exec(_)
-                | Look::Kind(_) => {}
+        for (probe, at) in at.key("probes").each(&pair.probes) {
+            found.add(Address::of_look(&probe.look).filter(own), at.clone());
+            if let Look::Http(http) = &probe.look {
+                found.add(name_in(&http.url), at);
             }
         }
     }
     found
 }
 
-/// Where `url` leads, and the name that the same machine has for whoever asks the DNS.
-fn address_and_name(url: &url::Url, connect_to: Option<ConnectTo>) -> impl Iterator<Item = Option<Address>> {
-    [Address::of_target(url, connect_to), Address::of_url(url).filter(Address::is_name)].into_iter()
-}
-
-fn at_active<'a>(of_active: &'a MachinesOfActive, address: Option<&Address>) -> Option<&'a OfActive> {
-    of_active.get(&address?.machine())
-}
-
 /// An error if `what` is at the active site: it fails together with that.
-fn needed(lint: &mut Lint<'_>, of_active: &MachinesOfActive, address: Option<Address>, key: &Key, what: &str) {
+fn needed(lint: &mut Lint<'_>, of_active: &Machines, address: Option<Address>, key: &Key, what: &str) {
     fails_with_it(lint, Severity::Error, of_active, address, key, what);
 }
 
 /// A warning if `what` is at the active site.
-fn lost(lint: &mut Lint<'_>, of_active: &MachinesOfActive, address: Option<Address>, key: &Key, what: &str) {
+fn lost(lint: &mut Lint<'_>, of_active: &Machines, address: Option<Address>, key: &Key, what: &str) {
     fails_with_it(lint, Severity::Warning, of_active, address, key, what);
 }
 
 fn fails_with_it(
     lint: &mut Lint<'_>,
     severity: Severity,
-    of_active: &MachinesOfActive,
+    of_active: &Machines,
     address: Option<Address>,
     key: &Key,
     what: &str,
 ) {
-    if let Some(OfActive { address, said_by }) = at_active(of_active, address.as_ref()) {
+    if let Some((address, said_by)) = address.and_then(|address| of_active.find(&address)) {
         let active = lint.active();
         let message = format!("{what} is at {active} ({address}, see {said_by}) and fails together with it");
         lint.add(severity, key, message, format!("write an address that works without {active}"));
@@ -126,7 +92,7 @@ fn fails_with_it(
 /// What a self-check depends on at the active site.
 fn self_check_at_active(
     lint: &Lint<'_>,
-    of_active: &MachinesOfActive,
+    of_active: &Machines,
     watched: &BTreeSet<&Path>,
     look: &Look,
 ) -> Option<String> {
@@ -135,16 +101,13 @@ fn self_check_at_active(
         Look::Ceph(ceph) => {
             return watched.contains(ceph.config.as_path()).then(|| ceph.config.display().to_string());
         }
-        Look::Http(http) => Address::of_target(&http.url, http.connect_to),
-        Look::Tcp(tcp) => Address::of_text(&tcp.address),
-        Look::Dns(dns) => dns.server.map(Address::from),
         Look::Kubernetes(Which::Standby) => lint.api_server(Which::Standby),
-        Look::Nexus(_) | Look::RbdMirror(_) | Look::Rook(_) | Look::Exec(_) | Look::Kind(_) => None,
+        look => Address::of_look(look),
     };
-    at_active(of_active, address.as_ref()).map(|known| known.said_by.clone())
+    of_active.find(&address?).map(|(_, said_by)| said_by.to_string())
 }
 
-fn check_self_checks(lint: &mut Lint<'_>, of_active: &MachinesOfActive) {
+fn check_self_checks(lint: &mut Lint<'_>, of_active: &Machines) {
     let list = Key::root().key("self_checks");
     let checks = &lint.config().self_checks;
     let watched = lint.moved().flat_map(|(pair, _)| &pair.probes).filter_map(|probe| match &probe.look {
@@ -171,7 +134,7 @@ fn check_self_checks(lint: &mut Lint<'_>, of_active: &MachinesOfActive) {
     }
 }
 
-fn check_clusters(lint: &mut Lint<'_>, of_active: &MachinesOfActive) {
+fn check_clusters(lint: &mut Lint<'_>, of_active: &Machines) {
     let server = format!("the API server of {}", lint.standby());
     let key = Key::root().key("clusters").key("standby");
     needed(lint, of_active, lint.api_server(Which::Standby), &key, &server);
@@ -207,12 +170,10 @@ fn check_own_addresses(lint: &mut Lint<'_>, public: &Public, pair: &Pair, at: &K
             by_public_name(lint, &at.key("nexus").key(name), &format!("Nexus at {site}"), remedy);
         }
     }
-    for (list, site, probes) in [("probes", active, &pair.probes), ("standby_probes", standby, &pair.standby_probes)] {
-        for (n, probe) in probes.iter().enumerate() {
-            if let Some((_, remedy)) = written_address(lint, probe).filter(|(address, _)| moves(address)) {
-                let remedy = format!("{remedy} {site} itself");
-                by_public_name(lint, &at.key(list).item(n), &format!("probe {:?}", probe.name), remedy);
-            }
+    for (probe, at, site) in probes(pair, at) {
+        if let Some((_, remedy)) = written_address(lint, probe).filter(|(address, _)| moves(address)) {
+            let remedy = format!("{remedy} {} itself", lint.site(site));
+            by_public_name(lint, &at, &format!("probe {:?}", probe.name), remedy);
         }
     }
 }
@@ -240,96 +201,73 @@ fn by_public_name(lint: &mut Lint<'_>, key: &Key, what: &str, remedy: String) {
     lint.error(key, format!("{what} uses the public name, which a failover moves"), remedy);
 }
 
-fn check_needed(lint: &mut Lint<'_>, of_active: &MachinesOfActive, pair: &Pair, at: &Key) {
-    for (n, target) in pair.route.iter().enumerate() {
-        let at = at.key("route").item(n);
+/// Whoever is called in a failover.
+fn check_needed(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key) {
+    let mut need = |address, key: Key, what| needed(lint, of_active, address, &key, what);
+    let proxy = |proxy: &Option<url::Url>| proxy.as_ref().and_then(Address::of_url);
+    for (target, at) in targets(pair, at) {
         match target {
-            RouteTarget::Webhook(call) => {
-                let url = at.key("webhook").key("url");
-                needed(lint, of_active, Address::of_url(&call.call.url), &url, "the receiver of the route webhook");
-                let proxy = call.call.proxy.as_ref().and_then(Address::of_url);
-                needed(lint, of_active, proxy, &at.key("webhook").key("proxy"), "the proxy to the route webhook");
-                if let Some(read) = &call.read {
-                    let url = at.key("webhook").key("read").key("url");
-                    needed(lint, of_active, Address::of_url(&read.url), &url, "the URL that reads the route back");
-                }
+            RouteTarget::Webhook(webhook) => {
+                need(Address::of_url(&webhook.call.url), at.key("url"), "the receiver of the route webhook");
+                need(proxy(&webhook.call.proxy), at.key("proxy"), "the proxy to the route webhook");
+                let read = webhook.read.as_ref().and_then(|read| Address::of_url(&read.url));
+                need(read, at.key("read").key("url"), "the URL that reads the route back");
             }
-            RouteTarget::DnsUpdate(update) => {
-                needed(
-                    lint,
-                    of_active,
-                    Some(update.server.into()),
-                    &at.key("dns_update").key("server"),
-                    "the DNS server",
-                );
-            }
+            RouteTarget::DnsUpdate(update) => need(Some(update.server.into()), at.key("server"), "the DNS server"),
             RouteTarget::Switch(_) => {}
         }
     }
-    for (n, notify) in pair.notify.iter().enumerate() {
-        check_receiver(lint, of_active, notify, &at.key("notify").item(n));
+    let (receiver, to_receiver) = ("the receiver of notices", "the proxy to that receiver");
+    for (notify, at) in at.key("notify").each(&pair.notify) {
+        match notify {
+            Notify::Webhook(call) => {
+                need(Address::of_url(&call.url), at.key("webhook").key("url"), receiver);
+                need(proxy(&call.proxy), at.key("webhook").key("proxy"), to_receiver);
+            }
+            Notify::Alertmanager(url) => need(Address::of_url(url), at.key("alertmanager"), receiver),
+            // The address of a chat room is a secret, and its server is rarely at a site.
+            Notify::Slack(room)
+            | Notify::Teams(room)
+            | Notify::Feishu(room)
+            | Notify::Dingtalk(room)
+            | Notify::Wecom(room) => need(proxy(&room.proxy), at, to_receiver),
+            Notify::Pagerduty(service) => need(proxy(&service.proxy), at, to_receiver),
+            Notify::Command(_) => {}
+        }
     }
-    for (n, witness) in pair.witnesses.iter().enumerate() {
+    for (witness, at) in at.key("witnesses").each(&pair.witnesses) {
         if witness.kind == WitnessKind::ThirdSite {
-            let url = at.key("witnesses").item(n).key("url");
-            needed(lint, of_active, Address::of_url(&witness.url), &url, "the third-site witness");
+            need(Address::of_url(&witness.url), at.key("url"), "the third-site witness");
         }
     }
-    check_storage(lint, of_active, pair, at);
-    check_proof(lint, of_active, pair, at);
-    for (key, address) in route::addresses_of_standby(pair, at) {
-        let known = (!address.is_loopback()).then(|| Address::from(SocketAddr::new(address, 0)));
-        if let Some(OfActive { said_by, .. }) = at_active(of_active, known.as_ref()) {
-            let message = format!("{address} is an address of {} (see {said_by})", lint.active());
-            lint.error(&key, message, format!("write the addresses of {}", lint.standby()));
+    for (hook, at) in storage_hooks(pair, at) {
+        if let Hook::Webhook(call) = hook {
+            need(Address::of_url(&call.url), at.key("webhook").key("url"), "the receiver of the storage hook");
         }
     }
+    let verified = pair.verify.http.as_ref().and_then(|http| Address::of_target(&http.url, http.connect_to));
+    need(verified, at.key("verify").key("http").key("url"), "the URL that verify checks");
 }
 
-fn check_receiver(lint: &mut Lint<'_>, of_active: &MachinesOfActive, notify: &Notify, at: &Key) {
-    // The address of a chat room is a secret, and its server is rarely at a site.
-    let (url, url_at, proxy, proxy_at) = match notify {
-        Notify::Webhook(call) => {
-            let at = at.key("webhook");
-            (Some(&call.url), at.key("url"), call.proxy.as_ref(), at.key("proxy"))
+/// Who is asked where the public name leads, and where it must lead.
+fn check_proof(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key) {
+    let mut of_standby: Vec<_> = dns_updates(pair, at).map(|(update, at)| (&update.to, at.key("to"))).collect();
+    if let Some(check) = &pair.route_check {
+        let at = at.key("route_check");
+        for (server, at) in at.key("authoritative").each(&check.authoritative) {
+            needed(lint, of_active, Some((*server).into()), &at, "this authoritative server");
         }
-        Notify::Alertmanager(url) => (Some(url), at.key("alertmanager"), None, at.clone()),
-        Notify::Slack(room)
-        | Notify::Teams(room)
-        | Notify::Feishu(room)
-        | Notify::Dingtalk(room)
-        | Notify::Wecom(room) => (None, at.clone(), room.proxy.as_ref(), at.clone()),
-        Notify::Pagerduty(service) => (None, at.clone(), service.proxy.as_ref(), at.clone()),
-        Notify::Command(_) => return,
-    };
-    needed(lint, of_active, url.and_then(Address::of_url), &url_at, "the receiver of notices");
-    needed(lint, of_active, proxy.and_then(Address::of_url), &proxy_at, "the proxy to that receiver");
-}
-
-fn check_storage(lint: &mut Lint<'_>, of_active: &MachinesOfActive, pair: &Pair, at: &Key) {
-    let Storage::Hooks(hooks) = &pair.storage else { return };
-    let at = at.key("storage").key("hooks");
-    for (name, hook) in
-        [("status", Some(&hooks.status)), ("promote", Some(&hooks.promote)), ("age", hooks.age.as_ref())]
-    {
-        if let Some(Hook::Webhook(call)) = hook {
-            let url = at.key(name).key("webhook").key("url");
-            needed(lint, of_active, Address::of_url(&call.url), &url, "the receiver of the storage hook");
+        for (server, at) in at.key("resolvers").each(&check.resolvers) {
+            lost(lint, of_active, Some((*server).into()), &at, "this resolver");
         }
+        of_standby.push((&check.expect, at.key("expect")));
     }
-}
-
-fn check_proof(lint: &mut Lint<'_>, of_active: &MachinesOfActive, pair: &Pair, at: &Key) {
-    if let Some(http) = &pair.verify.http {
-        let key = at.key("verify").key("http").key("url");
-        needed(lint, of_active, Address::of_target(&http.url, http.connect_to), &key, "the URL that verify checks");
-    }
-    let Some(check) = &pair.route_check else { return };
-    let at = at.key("route_check");
-    for (n, server) in check.authoritative.iter().enumerate() {
-        needed(lint, of_active, Some((*server).into()), &at.key("authoritative").item(n), "this authoritative server");
-    }
-    for (n, server) in check.resolvers.iter().enumerate() {
-        lost(lint, of_active, Some((*server).into()), &at.key("resolvers").item(n), "this resolver");
+    for (addresses, key) in of_standby {
+        for address in addresses.iter().filter(|address| !address.is_loopback()) {
+            if let Some((_, said_by)) = of_active.find(&SocketAddr::new(*address, 0).into()) {
+                let message = format!("{address} is an address of {} (see {said_by})", lint.active());
+                lint.error(&key, message, format!("write the addresses of {}", lint.standby()));
+            }
+        }
     }
 }

@@ -1,9 +1,8 @@
 //! Do users reach the standby site: the targets of the route, and the proof from outside.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
-use super::lint::Lint;
+use super::lint::{Lint, dns_updates, targets};
 use super::plan::LAST_CALL;
 use super::webhook;
 use crate::{DnsUpdate, Key, Pair, RouteCheck, RouteTarget, RouteWebhook, Span};
@@ -14,31 +13,26 @@ const LONG_TTL: Duration = Duration::from_secs(300);
 const ALGORITHMS: [&str; 3] = ["hmac-sha256", "hmac-sha384", "hmac-sha512"];
 
 pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
-    let list = at.key("route");
     if pair.route.is_empty() {
         lint.warn(
-            &list,
+            &at.key("route"),
             format!("nothing sends users to {}", lint.standby()),
             "add a webhook, a dns_update or a switch",
         );
     }
-    for (n, target) in pair.route.iter().enumerate() {
+    for (target, at) in targets(pair, at) {
         match target {
-            RouteTarget::Webhook(call) => check_webhook(lint, call, &list.item(n).key("webhook")),
-            RouteTarget::DnsUpdate(update) => check_update(lint, update, &list.item(n).key("dns_update")),
+            RouteTarget::Webhook(call) => check_webhook(lint, call, &at),
+            RouteTarget::DnsUpdate(update) => check_update(lint, update, &at),
             RouteTarget::Switch(switch) if switch.from == switch.to => {
                 let message = format!("from and to are both {:?}", switch.to);
-                lint.error(
-                    &list.item(n).key("switch").key("to"),
-                    message,
-                    "write the value that means the standby site",
-                );
+                lint.error(&at.key("to"), message, "write the value that means the standby site");
             }
             RouteTarget::Switch(_) => {}
         }
     }
     match &pair.route_check {
-        Some(check) => check_proof(lint, pair, check, &at.key("route_check")),
+        Some(check) => check_proof(lint, pair, check, at),
         // What is switched is read back.
         None if !pair.purpose().is_failover() => {}
         None => lint.warn(
@@ -103,6 +97,8 @@ fn check_update(lint: &mut Lint<'_>, update: &DnsUpdate, at: &Key) {
 }
 
 fn check_proof(lint: &mut Lint<'_>, pair: &Pair, check: &RouteCheck, at: &Key) {
+    let longest_ttl = dns_updates(pair, at).map(|(update, _)| update.ttl).max();
+    let at = &at.key("route_check");
     let nonce = check.nonce_through_public && pair.nexus.is_some();
     if check.authoritative.is_empty() && !nonce {
         let remedy = match pair.nexus {
@@ -121,15 +117,11 @@ fn check_proof(lint: &mut Lint<'_>, pair: &Pair, check: &RouteCheck, at: &Key) {
             "add name, or a nexus whose public URL has a host name",
         );
     }
-    if check.expect.is_empty() && !pair.route.iter().any(|target| matches!(target, RouteTarget::DnsUpdate(_))) {
+    if check.expect.is_empty() && longest_ttl.is_none() {
         let message = format!("there is no address of {} to compare with", lint.standby());
         lint.error(&at.key("expect"), message, "write the addresses that the name must lead to");
     }
-    let longest = pair.route.iter().filter_map(|target| match target {
-        RouteTarget::DnsUpdate(update) => Some(update.ttl),
-        RouteTarget::Webhook(_) | RouteTarget::Switch(_) => None,
-    });
-    if let Some(ttl) = longest.max().filter(|ttl| *ttl >= check.within && !check.resolvers.is_empty()) {
+    if let Some(ttl) = longest_ttl.filter(|ttl| *ttl >= check.within && !check.resolvers.is_empty()) {
         let message =
             format!("resolvers may keep the old address for {ttl}, and the check ends after {}", check.within);
         let remedy = match pair.limits.step_overdue {
@@ -138,19 +130,4 @@ fn check_proof(lint: &mut Lint<'_>, pair: &Pair, check: &RouteCheck, at: &Key) {
         };
         lint.warn(&at.key("within"), message, remedy);
     }
-}
-
-/// The addresses of the standby site, with their keys.
-pub(super) fn addresses_of_standby(pair: &Pair, at: &Key) -> Vec<(Key, IpAddr)> {
-    let mut found = Vec::new();
-    for (n, target) in pair.route.iter().enumerate() {
-        if let RouteTarget::DnsUpdate(update) = target {
-            let key = at.key("route").item(n).key("dns_update").key("to");
-            found.extend(update.to.iter().map(|to| (key.clone(), *to)));
-        }
-    }
-    if let Some(check) = &pair.route_check {
-        found.extend(check.expect.iter().map(|to| (at.key("route_check").key("expect"), *to)));
-    }
-    found
 }

@@ -3,34 +3,27 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::lint::{Lint, images};
+use super::lint::{Lint, storage_hooks};
 use super::webhook;
-use crate::{CommandHook, Hook, Key, Pair, Quiesce, Rbd, Span, Storage, VolumeReplication};
+use crate::{CommandHook, Hook, Key, Pair, Quiesce, Rbd, Span, Storage, VolumeReplication, Which};
 
-pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
+pub(super) fn check<'a>(lint: &mut Lint<'a>, pair: &'a Pair, at: &Key) {
     let storage = at.key("storage");
-    match &pair.storage {
-        Storage::Rbd(rbd) => check_rbd(lint, rbd, &storage.key("rbd")),
-        Storage::VolumeReplication(replication) => {
-            check_rbd(lint, &replication.rbd, &pair.storage.key_of_rbd(&storage));
+    if let Some(rbd) = pair.storage.rbd() {
+        check_rbd(lint, rbd, &pair.storage.key_of_rbd(&storage));
+        if let Storage::VolumeReplication(replication) = &pair.storage {
             check_replication(lint, pair, replication, at);
         }
-        Storage::None => {}
-        Storage::Hooks(hooks) => {
-            let storage = storage.key("hooks");
-            check_hook(lint, &hooks.status, &storage.key("status"));
-            check_hook(lint, &hooks.promote, &storage.key("promote"));
-            match &hooks.age {
-                Some(age) => check_hook(lint, age, &storage.key("age")),
-                None => lint.warn(
-                    &storage.key("age"),
-                    "the age of the copy is unknown, so that the possible loss is too and every failover needs an override",
-                    "add a hook that prints the age in whole seconds",
-                ),
-            }
-        }
+        check_images_once(lint, rbd, &pair.storage.key_of_rbd(&storage));
     }
-    check_images_once(lint, pair, at);
+    storage_hooks(pair, at).iter().for_each(|(hook, at)| check_hook(lint, hook, at));
+    if matches!(&pair.storage, Storage::Hooks(hooks) if hooks.age.is_none()) {
+        lint.warn(
+            &storage.key("hooks").key("age"),
+            "the age of the copy is unknown, so that the possible loss is too and every failover needs an override",
+            "add a hook that prints the age in whole seconds",
+        );
+    }
     check_fence(lint, pair, at);
     check_objects(lint, pair, at);
 }
@@ -58,11 +51,7 @@ fn check_rbd(lint: &mut Lint<'_>, rbd: &Rbd, at: &Key) {
     let quiesce = at.key("quiesce");
     match &rbd.quiesce {
         Quiesce::None => {}
-        Quiesce::Deployment(_) => {
-            if lint.config().clusters.standby.is_none() {
-                needs_standby(lint, &quiesce.key("deployment"));
-            }
-        }
+        Quiesce::Deployment(_) => needs_standby(lint, &quiesce.key("deployment")),
         Quiesce::Command(command) => {
             for (key, command) in [("stop", &command.stop), ("start", &command.start)] {
                 check_command(lint, command, &quiesce.key("command").key(key));
@@ -140,9 +129,10 @@ fn is_interval(text: &str) -> bool {
 }
 
 /// Over all pairs: two plans that promote one image would be two writers.
-fn check_images_once(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
-    for (image, here) in images(pair, at) {
-        if let Some(first) = lint.images.get(image).filter(|first| **first != here) {
+fn check_images_once<'a>(lint: &mut Lint<'a>, rbd: &'a Rbd, at: &Key) {
+    for (image, here) in at.key("images").each(&rbd.images) {
+        let first = lint.images.entry(image).or_insert_with(|| here.clone());
+        if *first != here {
             let message = format!("image {image} is already in {first}");
             lint.error(&here, message, "guard an image by one pair, once");
         }
@@ -162,13 +152,7 @@ fn check_fence(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     }
     if fence.workload {
         let key = at.key("workload");
-        if lint.config().clusters.primary.is_none() {
-            lint.error(
-                &key,
-                format!("nothing says how to reach the cluster of {}", lint.active()),
-                "add clusters: { primary: { kubeconfig: PATH } }",
-            );
-        }
+        lint.needs_cluster(&key, Which::Primary);
         if pair.deploy.is_none() {
             let message = format!("deploy names the custom resource to delete at {}, and it is missing", lint.active());
             lint.error(&key, message, "add deploy");
@@ -183,8 +167,8 @@ fn check_fence(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
             lint.error(&at.key("demote"), "only the images of storage: rbd can be demoted", "write a hook instead");
         }
     }
-    for (n, hook) in fence.hooks.iter().enumerate() {
-        check_hook(lint, hook, &at.key("hooks").item(n));
+    for (hook, at) in at.key("hooks").each(&fence.hooks) {
+        check_hook(lint, hook, &at);
     }
     if let (Some(polite), Some(within)) = (fence.polite, fence.within)
         && polite >= within
@@ -217,15 +201,12 @@ fn check_fence_by_replication(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
 }
 
 fn check_objects(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
-    let standby = lint.config().clusters.standby.is_some();
     for (key, written) in [("restore", pair.restore.is_some()), ("deploy", pair.deploy.is_some())] {
-        if written && !standby {
+        if written {
             needs_standby(lint, &at.key(key));
         }
     }
-    if let Storage::VolumeReplication(_) = &pair.storage
-        && !standby
-    {
+    if let Storage::VolumeReplication(_) = &pair.storage {
         needs_standby(lint, &at.key("storage").key("volume_replication"));
     }
     let objects = pair.restore.is_some() || pair.deploy.is_some();
@@ -235,10 +216,9 @@ fn check_objects(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     }
     check_capture(lint, pair, &at.key("restore").key("capture"));
     let Some(deploy) = &pair.deploy else { return };
-    let patches = at.key("deploy").key("patch");
-    for (n, patch) in deploy.patch.iter().enumerate() {
+    for (patch, at) in at.key("deploy").key("patch").each(&deploy.patch) {
         if !patch.is_object() {
-            lint.error(&patches.item(n), "a merge patch is a map", "write it as the part of the manifest that changes");
+            lint.error(&at, "a merge patch is a map", "write it as the part of the manifest that changes");
         }
     }
 }
@@ -256,11 +236,13 @@ fn check_capture(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
 }
 
 fn needs_standby(lint: &mut Lint<'_>, at: &Key) {
-    let message = format!("nothing says how to reach the cluster of {}", lint.standby());
-    lint.error(at, message, "add clusters: { standby: { kubeconfig: PATH } } or { in_cluster: true }");
+    if lint.config().clusters.standby.is_none() {
+        let message = format!("nothing says how to reach the cluster of {}", lint.standby());
+        lint.error(at, message, "add clusters: { standby: { kubeconfig: PATH } } or { in_cluster: true }");
+    }
 }
 
-pub(super) fn check_hook(lint: &mut Lint<'_>, hook: &Hook, at: &Key) {
+fn check_hook(lint: &mut Lint<'_>, hook: &Hook, at: &Key) {
     match hook {
         Hook::Command(CommandHook { command, timeout }) => {
             let at = at.key("command");

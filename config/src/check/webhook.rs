@@ -57,8 +57,8 @@ fn check_call(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key, variables: &[&st
             lint.error(&at.key("body"), message, remedy);
         }
     }
-    for (n, status) in webhook.expect.iter().enumerate() {
-        check_status(lint, *status, &at.key("expect").item(n));
+    for (status, at) in at.key("expect").each(&webhook.expect).filter(|(status, _)| !(100..600).contains(*status)) {
+        lint.error(&at, format!("{status} is not a status of HTTP"), "write a number from 100 to 599");
     }
     if let Some(expect) = &webhook.expect_json {
         check_pointer(lint, &expect.pointer, &at.key("expect_json").key("pointer"));
@@ -116,12 +116,6 @@ pub(super) fn check_url(lint: &mut Lint<'_>, url: &url::Url, at: &Key) {
             "a login stands here in clear text",
             "write it below secret_headers or credentials, by reference",
         );
-    }
-}
-
-pub(super) fn check_status(lint: &mut Lint<'_>, status: u16, at: &Key) {
-    if !(100..600).contains(&status) {
-        lint.error(at, format!("{status} is not a status of HTTP"), "write a number from 100 to 599");
     }
 }
 

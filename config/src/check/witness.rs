@@ -2,18 +2,14 @@
 //!
 //! A wrong witness at a third site lets `mode: auto` act on the observations of the standby site alone. Start reading at [`check`].
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use understudy_core::WitnessKind;
 use url::{Host, Url};
 
-use super::address::{Address, Machine};
-use super::lint::Lint;
-use crate::{Key, Look, Pair, Probe, RouteTarget, Which, Witness};
-
-/// The machines of the standby site, each with the first setting that says so.
-type MachinesOfB = BTreeMap<Machine, Key>;
+use super::address::{Address, Machines};
+use super::lint::{Lint, dns_updates};
+use crate::{Key, Look, Pair, Probe, Which, Witness};
 
 pub(super) fn check(lint: &mut Lint<'_>) {
     let of_b = everything_of_b(lint);
@@ -41,7 +37,7 @@ pub(super) fn check(lint: &mut Lint<'_>) {
 }
 
 /// Why `witness` is not at another site than this daemon. One at the primary site can only veto, so that its place is its own affair.
-fn not_elsewhere(lint: &Lint<'_>, of_b: &MachinesOfB, witness: &Witness) -> Option<String> {
+fn not_elsewhere(lint: &Lint<'_>, of_b: &Machines, witness: &Witness) -> Option<String> {
     let (name, address) = (&witness.name, address(&witness.url)?);
     if let Some(listen) = lint.config().listen.as_ref().filter(|listen| leads_to(&address, listen.address)) {
         return Some(format!("witness {name:?} is this daemon itself ({}, see listen.address)", listen.address));
@@ -49,7 +45,7 @@ fn not_elsewhere(lint: &Lint<'_>, of_b: &MachinesOfB, witness: &Witness) -> Opti
     if witness.kind != WitnessKind::ThirdSite {
         return None;
     }
-    let said_by = of_b.get(&address.machine())?;
+    let (_, said_by) = of_b.find(&address)?;
     Some(format!("witness {name:?} is at {} ({address}, see {said_by}), not at a third site", lint.standby()))
 }
 
@@ -63,50 +59,31 @@ fn leads_to(address: &Address, listen: SocketAddr) -> bool {
 }
 
 /// What the settings name of the standby site. Where a name moves with the route it is no site's own.
-fn everything_of_b(lint: &Lint<'_>) -> MachinesOfB {
-    let mut found = MachinesOfB::new();
-    let mut add = |address: Option<Address>, said_by: Key| {
-        if let Some(address) = address {
-            found.entry(address.machine()).or_insert(said_by);
-        }
-    };
+fn everything_of_b(lint: &Lint<'_>) -> Machines {
+    let mut found = Machines::default();
     let root = Key::root();
-    add(lint.api_server(Which::Standby), root.key("clusters").key("standby"));
+    found.add(lint.api_server(Which::Standby), root.key("clusters").key("standby"));
     let listen = lint.config().listen.as_ref().map(|listen| listen.address);
-    add(listen.filter(|at| !at.ip().is_unspecified()).map(Address::from), root.key("listen").key("address"));
+    found.add(listen.filter(|at| !at.ip().is_unspecified()).map(Address::from), root.key("listen").key("address"));
     for (pair, at) in lint.pairs() {
         if let Some(nexus) = &pair.nexus {
             let public = Address::of_place(&nexus.public);
             let standby = Address::of_place(&nexus.standby);
-            add(standby.filter(|own| Some(own) != public.as_ref()), at.key("nexus").key("standby"));
+            found.add(standby.filter(|own| Some(own) != public.as_ref()), at.key("nexus").key("standby"));
         }
-        for (n, probe) in pair.standby_probes.iter().enumerate() {
-            add(target(probe), at.key("standby_probes").item(n));
+        for (probe, at) in at.key("standby_probes").each(&pair.standby_probes) {
+            found.add(target(probe), at);
         }
-        for (n, target) in pair.route.iter().enumerate() {
-            if let RouteTarget::DnsUpdate(update) = target {
-                let to = at.key("route").item(n).key("dns_update").key("to");
-                update.to.iter().for_each(|ip| add(Some(SocketAddr::new(*ip, 0).into()), to.clone()));
-            }
+        for (update, at) in dns_updates(pair, &at) {
+            update.to.iter().for_each(|ip| found.add(Some(SocketAddr::new(*ip, 0).into()), at.key("to")));
         }
     }
     found
 }
 
-/// Where a probe looks, if its own settings say so.
+/// Where a probe looks, if its own settings say so. A name server that it asks may be anywhere.
 fn target(probe: &Probe) -> Option<Address> {
-    match &probe.look {
-        Look::Http(http) => Address::of_target(&http.url, http.connect_to),
-        Look::Tcp(tcp) => Address::of_text(&tcp.address),
-        Look::Nexus(_)
-        | Look::Kubernetes(_)
-        | Look::Dns(_)
-        | Look::RbdMirror(_)
-        | Look::Rook(_)
-        | Look::Ceph(_)
-        | Look::Exec(_)
-        | Look::Kind(_) => None,
-    }
+    Address::of_look(&probe.look).filter(|_| !matches!(probe.look, Look::Dns(_)))
 }
 
 /// Where `url` leads, however its address is spelled.
