@@ -221,14 +221,16 @@ impl Endpoint {
         let secrets = Secrets::of(&request);
         let mut answer = self.head(request, deadline).await?;
         let (status, headers) = (answer.status(), std::mem::take(answer.headers_mut()));
-        let (mut whole, mut received) = (true, 0);
-        while let Some(chunk) = self.chunk(&mut answer, received, deadline).await? {
-            received += chunk.len() as u64;
-            if !take(&chunk) {
-                whole = false;
-                break;
+        let mut received = 0;
+        let whole = loop {
+            let cut = |source| HttpError::Cut { target: self.target.clone(), received, source };
+            match timeout_at(deadline, answer.chunk()).await {
+                Ok(Ok(Some(chunk))) if take(&chunk) => received += chunk.len() as u64,
+                Ok(Ok(unwanted)) => break unwanted.is_none(),
+                Ok(Err(source)) => return Err(cut(bare(source))),
+                Err(_elapsed) => return Err(cut(Box::new(TimedOut(self.within)))),
             }
-        }
+        };
         Ok(Streamed { status, headers, whole, secrets })
     }
 
@@ -243,7 +245,7 @@ impl Endpoint {
     }
 
     fn unusable(&self, source: reqwest::Error) -> HttpError {
-        HttpError::Unusable { target: self.target.clone(), why: "the request".into(), source: bare(source) }
+        HttpError::Unusable { target: self.target.clone(), why: "the request".into(), source: Some(bare(source)) }
     }
 
     async fn head(&self, request: reqwest::Request, deadline: Instant) -> Result<reqwest::Response, HttpError> {
@@ -252,26 +254,10 @@ impl Endpoint {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(source)) if source.is_builder() => Err(self.unusable(source)),
             Ok(Err(source)) if source.is_connect() => {
-                Err(HttpError::NotSent { target: target(), source: source.without_url().into() })
+                Err(HttpError::NotSent { target: target(), source: bare(source) })
             }
-            Ok(Err(source)) => Err(HttpError::Lost { target: target(), source: source.without_url().into() }),
+            Ok(Err(source)) => Err(HttpError::Lost { target: target(), source: bare(source) }),
             Err(_elapsed) => Err(HttpError::Lost { target: target(), source: Box::new(TimedOut(self.within)) }),
-        }
-    }
-
-    async fn chunk(
-        &self,
-        answer: &mut reqwest::Response,
-        received: u64,
-        deadline: Instant,
-    ) -> Result<Option<bytes::Bytes>, HttpError> {
-        let target = || self.target.clone();
-        match timeout_at(deadline, answer.chunk()).await {
-            Ok(Ok(chunk)) => Ok(chunk),
-            Ok(Err(source)) => Err(HttpError::Cut { target: target(), received, source: source.without_url().into() }),
-            Err(_elapsed) => {
-                Err(HttpError::Cut { target: target(), received, source: Box::new(TimedOut(self.within)) })
-            }
         }
     }
 
@@ -314,8 +300,8 @@ impl Streamed {
     }
 }
 
-fn bare(error: reqwest::Error) -> Option<Box<dyn std::error::Error + Send + Sync>> {
-    Some(error.without_url().into())
+fn bare(error: reqwest::Error) -> Box<dyn std::error::Error + Send + Sync> {
+    error.without_url().into()
 }
 
 /// Scheme, host and port of `url`.
@@ -336,23 +322,15 @@ fn base_of(url: &Url, connect_to: Option<ConnectTo>) -> Result<(Url, Option<Head
     let Some(to) = connect_to else { return Ok((url.clone(), None)) };
     let mut base = url.clone();
     if !matches!(host, Host::Domain(_)) {
-        if url.scheme() == "https" && host_ip(&host) != Some(to.ip) {
+        base.set_ip_host(to.ip).map_err(|()| "connect_to does not fit its host")?;
+        if url.scheme() == "https" && base.host() != url.host() {
             return Err("with connect_to, an https URL needs a host name, which the certificate must name");
         }
-        base.set_ip_host(to.ip).map_err(|()| "connect_to does not fit its host")?;
     }
     base.set_port(to.port.or(url.port())).map_err(|()| "connect_to does not fit its port")?;
     let name = url.port().map_or_else(|| host.to_string(), |port| format!("{host}:{port}"));
     let header = HeaderValue::from_str(&name).map_err(|_| "its host is not a valid header value")?;
     Ok((base, Some(header)))
-}
-
-fn host_ip(host: &Host<&str>) -> Option<std::net::IpAddr> {
-    match host {
-        Host::Ipv4(ip) => Some((*ip).into()),
-        Host::Ipv6(ip) => Some((*ip).into()),
-        Host::Domain(_) => None,
-    }
 }
 
 #[cfg(test)]

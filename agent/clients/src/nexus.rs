@@ -13,6 +13,7 @@ use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use http::header::{CONTENT_TYPE, DATE, ETAG, LAST_MODIFIED, SERVER};
 use http::{HeaderMap, Method, StatusCode};
+use reqwest::RequestBuilder;
 use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -278,14 +279,9 @@ impl NexusApi {
     }
 
     pub async fn writable(&self) -> Result<Writable, NexusError> {
-        match self.bodiless("status/writable", WRITABLE).await {
-            Ok(_) => Ok(Writable::Yes),
-            Err(NexusError::Said { status: StatusCode::SERVICE_UNAVAILABLE, .. }) => self.why_not_writable().await,
-            Err(error) => Err(error),
+        if unless(StatusCode::SERVICE_UNAVAILABLE, self.bodiless("status/writable", WRITABLE).await)?.is_some() {
+            return Ok(Writable::Yes);
         }
-    }
-
-    async fn why_not_writable(&self) -> Result<Writable, NexusError> {
         let state: ReadOnly = self.list("read-only", "service/rest/v1/read-only", &[]).await?;
         if !state.frozen || state.system_initiated {
             return Ok(Writable::NotNow);
@@ -295,30 +291,20 @@ impl NexusApi {
 
     /// The node's id; none if the login may not read it. A wrong password is an error.
     pub async fn node(&self) -> Result<Option<String>, NexusError> {
-        match self.list::<Node>("login", NODE, &[]).await {
-            Ok(node) => Ok(Some(node.node_id)),
-            Err(NexusError::Said { status: StatusCode::FORBIDDEN, .. }) => Ok(None),
-            Err(error) => Err(error),
-        }
+        let node: Option<Node> = unless(StatusCode::FORBIDDEN, self.list("login", NODE, &[]).await)?;
+        Ok(node.map(|node| node.node_id))
     }
 
     /// The system checks by name; none if the login may not read them.
     pub async fn checks(&self) -> Result<Option<std::collections::BTreeMap<String, SystemCheck>>, NexusError> {
-        match self.list("status/check", CHECKS, &[]).await {
-            Ok(checks) => Ok(Some(checks)),
-            Err(NexusError::Said { status: StatusCode::FORBIDDEN, .. }) => Ok(None),
-            Err(error) => Err(error),
-        }
+        unless(StatusCode::FORBIDDEN, self.list("status/check", CHECKS, &[]).await)
     }
 
     /// Whether the login may write to the raw `repository`, told by the deletion of a file that it does not have.
     pub async fn may_write(&self, repository: &str) -> Result<bool, NexusError> {
-        let path = format!("repository/{repository}/understudy/no-such-file");
-        match self.call("a deletion", Method::DELETE, &path, &[], true, LONGEST_ANSWER).await {
-            Ok(_) | Err(NexusError::Said { status: StatusCode::NOT_FOUND, .. }) => Ok(true),
-            Err(NexusError::Said { status: StatusCode::FORBIDDEN, .. }) => Ok(false),
-            Err(error) => Err(error),
-        }
+        let request = self.of_artifact(Method::DELETE, &format!("{repository}/understudy/no-such-file"));
+        let deleted = unless(StatusCode::NOT_FOUND, self.call("a deletion", request, LONGEST_ANSWER).await);
+        Ok(unless(StatusCode::FORBIDDEN, deleted)?.is_some())
     }
 
     pub async fn repositories(&self) -> Result<Vec<Repository>, NexusError> {
@@ -353,17 +339,15 @@ impl NexusApi {
         let mut query = vec![("repository", repository)];
         query.extend(token.map(|token| ("continuationToken", token)));
         let page: Page = self.list(&format!("files of {repository}"), "service/rest/v1/assets", &query).await?;
-        let assets = page.items.into_iter().map(|asset| Asset { path: bare(&asset.path).to_owned(), ..asset });
-        Ok((assets.collect(), page.continuation_token))
+        // Raw repositories list their paths with or without a leading slash, depending on the version.
+        let bare = |asset: Asset| Asset { path: asset.path.trim_start_matches('/').to_owned(), ..asset };
+        Ok((page.items.into_iter().map(bare).collect(), page.continuation_token))
     }
 
     /// What it has at `REPOSITORY/PATH`, if anything.
     pub async fn known(&self, artifact: &str) -> Result<Option<Known>, NexusError> {
-        let path = format!("repository/{artifact}");
-        let answer = match self.call(artifact, Method::HEAD, &path, &[], true, LONGEST_ANSWER).await {
-            Err(NexusError::Said { status: StatusCode::NOT_FOUND, .. }) => return Ok(None),
-            answer => answer?,
-        };
+        let answer = self.call(artifact, self.of_artifact(Method::HEAD, artifact), LONGEST_ANSWER).await;
+        let Some(answer) = unless(StatusCode::NOT_FOUND, answer)? else { return Ok(None) };
         let tag = answer.headers.get(ETAG).and_then(|value| value.to_str().ok());
         let sha1 = tag.map(|tag| tag.trim_matches('"').to_owned()).filter(|tag| is_sha1(tag));
         Ok(Some(Known { sha1, last_modified: time_in(&answer.headers, LAST_MODIFIED) }))
@@ -371,29 +355,23 @@ impl NexusApi {
 
     /// Copies `REPOSITORY/PATH` from here to the same path of `other`, within `within`. It is in no memory as a whole.
     pub async fn copy_to(&self, other: &NexusApi, artifact: &str, within: Duration) -> Result<(), NexusError> {
-        let path = format!("repository/{artifact}");
         let source = self.downloads.clone().within(within);
-        let request = self.with_login(source.request_below(Method::GET, &path, &[]));
-        let (status, headers, body) = source.pass_on(request).await?;
-        self.judge(artifact, status, &headers, &[], true)?;
-        let target = other.endpoint.clone().within(within);
-        let request = other.dressed(Method::PUT, &path, &[], true).header(CONTENT_TYPE, "application/octet-stream");
-        let answer = target.call(request.body(body), LONGEST_ANSWER).await?;
-        other.judge(artifact, answer.status, &answer.headers, &answer.body, true)
+        let (status, headers, body) = source.pass_on(self.of_artifact(Method::GET, artifact)).await?;
+        self.judge(artifact, status, &headers, &[])?;
+        other.put(other.endpoint.clone().within(within), artifact, body).await
     }
 
     /// Downloads `REPOSITORY/PATH` completely, at most `limit` bytes, and computes its digest.
     pub async fn download(&self, artifact: &str, limit: u64) -> Result<Downloaded, NexusError> {
         let (mut digest, mut bytes) = (Sha256::new(), 0);
-        let path = format!("repository/{artifact}");
-        let request = self.with_login(self.downloads.request_below(Method::GET, &path, &[]));
+        let request = self.of_artifact(Method::GET, artifact);
         let take = |chunk: &[u8]| {
             digest.update(chunk);
             bytes += chunk.len() as u64;
             bytes <= limit
         };
         let head = self.downloads.stream(request, take).await.map_err(|error| broken(error, artifact))?;
-        self.judge(artifact, head.status, &head.headers, &[], true)?;
+        self.judge(artifact, head.status, &head.headers, &[])?;
         if !head.whole {
             return Err(NexusError::Garbled { what: artifact.into(), why: format!("it is longer than {limit} bytes") });
         }
@@ -402,21 +380,21 @@ impl NexusApi {
 
     /// The content of the small file `REPOSITORY/PATH`.
     pub async fn content(&self, artifact: &str) -> Result<Bytes, NexusError> {
-        let request = self.dressed(Method::GET, &format!("repository/{artifact}"), &[], true);
+        let request = self.of_artifact(Method::GET, artifact);
         let answer = self.endpoint.call(request, LONGEST_ANSWER).await.map_err(|error| broken(error, artifact))?;
-        self.judge(artifact, answer.status, &answer.headers, &answer.body, true)?;
-        Ok(answer.body)
+        Ok(self.judged(artifact, answer)?.body)
     }
 
     /// Uploads a file to `REPOSITORY/PATH`, within `left`.
     pub async fn upload(&self, artifact: &str, content: String, left: Duration) -> Result<(), NexusError> {
+        self.put(self.endpoint.clone().at_most(left), artifact, content.into()).await
+    }
+
+    /// - `endpoint`: our own, with the time that this may take.
+    async fn put(&self, endpoint: Endpoint, artifact: &str, body: reqwest::Body) -> Result<(), NexusError> {
         // As a form, anything over 200,000 bytes fails with 500.
-        let request = self
-            .dressed(Method::PUT, &format!("repository/{artifact}"), &[], true)
-            .header(CONTENT_TYPE, "application/octet-stream")
-            .body(content);
-        let answer = self.endpoint.clone().at_most(left).call(request, LONGEST_ANSWER).await?;
-        self.judge(artifact, answer.status, &answer.headers, &answer.body, true)
+        let request = self.of_artifact(Method::PUT, artifact).header(CONTENT_TYPE, "application/octet-stream");
+        self.judged(artifact, endpoint.call(request.body(body), LONGEST_ANSWER).await?).map(drop)
     }
 
     /// Makes it read-only: it serves downloads, and refuses uploads also after a restart. Safe to repeat.
@@ -431,18 +409,18 @@ impl NexusApi {
 
     /// An order that it answers with 404 if there is nothing to do.
     async fn order(&self, what: &str, left: Duration) -> Result<(), NexusError> {
-        let request = self.dressed(Method::POST, &format!("service/rest/v1/{what}"), &[], true);
+        let request = self.request(Method::POST, &format!("service/rest/v1/{what}"), &[]);
         let answer = self.endpoint.clone().at_most(left).call(request, LONGEST_ANSWER).await?;
-        match self.judge(what, answer.status, &answer.headers, &answer.body, true) {
-            Err(NexusError::Said { status: StatusCode::NOT_FOUND, .. }) => Ok(()),
-            judged => judged,
-        }
+        unless(StatusCode::NOT_FOUND, self.judged(what, answer)).map(drop)
     }
 
     /// A request that Nexus answers with a status and no body. An answer with a page comes from another service.
     async fn bodiless(&self, what: &str, path: &str) -> Result<Answer, NexusError> {
         // Without the login: a wrong password is refused even here, and must not look like an outage of Nexus.
-        let answer = self.call(what, Method::GET, path, &[], false, LONGEST_ANSWER).await?;
+        let answer = match self.call(what, self.endpoint.request_below(Method::GET, path, &[]), LONGEST_ANSWER).await {
+            Err(NexusError::WrongPassword { what, .. }) => return Err(NexusError::WantsLogin { what }),
+            answer => answer?,
+        };
         match names_nexus(&answer.headers) || answer.body.is_empty() {
             true => Ok(answer),
             false => Err(self.not_nexus(what, answer.status, &answer.headers)),
@@ -450,47 +428,36 @@ impl NexusApi {
     }
 
     async fn list<T: DeserializeOwned>(&self, what: &str, path: &str, query: &[(&str, &str)]) -> Result<T, NexusError> {
-        let answer = self.call(what, Method::GET, path, query, true, LONGEST_LIST).await?;
+        let answer = self.call(what, self.request(Method::GET, path, query), LONGEST_LIST).await?;
         understood(what, &answer.body).map_err(|error| match names_nexus(&answer.headers) {
             true => error,
             false => self.not_nexus(what, answer.status, &answer.headers),
         })
     }
 
-    async fn call(
-        &self,
-        what: &str,
-        method: Method,
-        path: &str,
-        query: &[(&str, &str)],
-        with_login: bool,
-        limit: usize,
-    ) -> Result<Answer, NexusError> {
-        let answer = self.endpoint.call(self.dressed(method, path, query, with_login), limit).await?;
-        self.judge(what, answer.status, &answer.headers, &answer.body, with_login)?;
-        Ok(answer)
+    async fn call(&self, what: &str, request: RequestBuilder, limit: usize) -> Result<Answer, NexusError> {
+        self.judged(what, self.endpoint.call(request, limit).await?)
     }
 
-    fn dressed(&self, method: Method, path: &str, query: &[(&str, &str)], with_login: bool) -> reqwest::RequestBuilder {
+    /// A request of `REPOSITORY/PATH`.
+    fn of_artifact(&self, method: Method, artifact: &str) -> RequestBuilder {
+        self.request(method, &format!("repository/{artifact}"), &[])
+    }
+
+    /// A request with the login.
+    fn request(&self, method: Method, path: &str, query: &[(&str, &str)]) -> RequestBuilder {
         let request = self.endpoint.request_below(method, path, query);
-        if with_login { self.with_login(request) } else { request }
-    }
-
-    fn with_login(&self, request: reqwest::RequestBuilder) -> reqwest::RequestBuilder {
         match &self.login {
             Some((user, password)) => request.basic_auth(user, Some(password.expose_secret())),
             None => request,
         }
     }
 
-    fn judge(
-        &self,
-        what: &str,
-        status: StatusCode,
-        headers: &HeaderMap,
-        body: &[u8],
-        with_login: bool,
-    ) -> Result<(), NexusError> {
+    fn judged(&self, what: &str, answer: Answer) -> Result<Answer, NexusError> {
+        self.judge(what, answer.status, &answer.headers, &answer.body).map(|()| answer)
+    }
+
+    fn judge(&self, what: &str, status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Result<(), NexusError> {
         if status.is_success() {
             return Ok(());
         }
@@ -499,10 +466,8 @@ impl NexusApi {
         }
         let what = self.located(what);
         Err(match (status, &self.login) {
-            (StatusCode::UNAUTHORIZED, Some((user, _))) if with_login => {
-                NexusError::WrongPassword { what, user: user.clone() }
-            }
-            (StatusCode::UNAUTHORIZED, _) => NexusError::WantsLogin { what },
+            (StatusCode::UNAUTHORIZED, Some((user, _))) => NexusError::WrongPassword { what, user: user.clone() },
+            (StatusCode::UNAUTHORIZED, None) => NexusError::WantsLogin { what },
             (status, _) if is_at_limit(status, body) => NexusError::AtLimit { what },
             (status, _) => NexusError::Said { what, status, said: plain(body) },
         })
@@ -518,6 +483,14 @@ impl NexusApi {
 
     fn located(&self, what: &str) -> String {
         format!("{what} at {}", self.endpoint.target())
+    }
+}
+
+/// None if Nexus itself answered with `expected`, which is no error then.
+fn unless<T>(expected: StatusCode, result: Result<T, NexusError>) -> Result<Option<T>, NexusError> {
+    match result {
+        Err(NexusError::Said { status, .. }) if status == expected => Ok(None),
+        result => result.map(Some),
     }
 }
 
@@ -569,11 +542,6 @@ fn names_nexus(headers: &HeaderMap) -> bool {
 
 fn server(headers: &HeaderMap) -> &str {
     headers.get(SERVER).and_then(|value| value.to_str().ok()).unwrap_or_default()
-}
-
-/// Raw repositories list their paths with or without a leading slash, depending on the version.
-fn bare(path: &str) -> &str {
-    path.trim_start_matches('/')
 }
 
 /// A plain text message; HTML pages are left out of logs.

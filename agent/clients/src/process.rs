@@ -129,14 +129,10 @@ impl CallError {
 pub async fn run(call: Call) -> Result<Answer, CallError> {
     let mut child = spawn(&call)?;
     let group = Group::led_by(&child);
-    match time::timeout(call.within, listen(&call, &mut child)).await {
-        Ok(Ok(answer)) => {
-            group.let_live();
-            Ok(answer)
-        }
-        Ok(Err(error)) => Err(error),
-        Err(_elapsed) => Err(CallError::Silent { name: call.name, within: call.within }),
-    }
+    let answer = time::timeout(call.within, listen(&call, &mut child)).await;
+    let answer = answer.map_err(|_elapsed| CallError::Silent { name: call.name, within: call.within })??;
+    group.let_live();
+    Ok(answer)
 }
 
 fn spawn(call: &Call) -> Result<Child, CallError> {

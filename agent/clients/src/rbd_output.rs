@@ -221,43 +221,19 @@ pub fn image_status(json: &[u8]) -> Result<ImageStatus, Unreadable> {
         #[serde(default)]
         peer_sites: Vec<RawPeer>,
     }
+    #[derive(Deserialize)]
+    struct RawPeer {
+        state: String,
+        description: String,
+    }
     let raw: Raw = parse_object(WHAT, json)?;
-    let peer_primary = raw.peer_sites.iter().any(RawPeer::is_primary);
-    let replay = match raw.description.strip_prefix("replaying, ") {
-        None => None,
-        Some(text) => Some(parse_object(WHAT, text.as_bytes())?),
-    };
+    // `down+…` is the last known state of a daemon that is silent now.
+    let is_primary = |peer: &RawPeer| peer.state.starts_with("up+") && peer.description == "local image is primary";
+    let peer_primary = raw.peer_sites.iter().any(is_primary);
+    let replay =
+        raw.description.strip_prefix("replaying, ").map(|text| parse_object(WHAT, text.as_bytes())).transpose()?;
     let peer_states = raw.peer_sites.into_iter().map(|peer| peer.state).collect();
     Ok(ImageStatus { state: raw.state, description: raw.description, replay, peer_primary, peer_states })
-}
-
-#[derive(Deserialize)]
-struct RawPeer {
-    state: String,
-    description: String,
-}
-
-impl RawPeer {
-    /// `down+…` is the last known state of a daemon that is silent now.
-    fn is_primary(&self) -> bool {
-        self.state.starts_with("up+") && self.description == "local image is primary"
-    }
-}
-
-#[derive(Deserialize)]
-struct RawService {
-    instance_id: String,
-}
-
-impl RawService {
-    /// None: the daemon is listed but has not reported its number yet, as right after its start.
-    fn instance(&self, what: &'static str) -> Result<Option<u64>, Unreadable> {
-        if self.instance_id.is_empty() {
-            return Ok(None);
-        }
-        let why = || format!("instance_id {:?} is no number", brief(&self.instance_id));
-        self.instance_id.parse().map(Some).map_err(|_| Unreadable { what, why: why() })
-    }
 }
 
 /// A pool, by `rbd mirror pool status --verbose`.
@@ -292,10 +268,16 @@ pub fn pool_status(json: &[u8]) -> Result<PoolStatus, Unreadable> {
     struct Image {
         daemon_service: Option<RawService>,
     }
+    #[derive(Deserialize)]
+    struct RawService {
+        instance_id: String,
+    }
     let raw: Raw = parse_object(WHAT, json)?;
     let daemons = raw.daemons.iter().chain(raw.images.iter().filter_map(|image| image.daemon_service.as_ref()));
-    let told = daemons.filter_map(|daemon| daemon.instance(WHAT).transpose());
-    let instance_ids = told.collect::<Result<_, _>>()?;
+    // Right after its start a daemon is listed, and has not reported its number yet.
+    let told = daemons.map(|daemon| daemon.instance_id.as_str()).filter(|id| !id.is_empty());
+    let no_number = |id| Unreadable { what: WHAT, why: format!("instance_id {:?} is no number", brief(id)) };
+    let instance_ids = told.map(|id| id.parse().map_err(|_| no_number(id))).collect::<Result<_, _>>()?;
     Ok(PoolStatus { daemon_health: raw.summary.daemon_health, instance_ids })
 }
 

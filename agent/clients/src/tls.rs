@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{VerifierBuilderError, WebPkiServerVerifier, verify_server_name};
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -34,7 +34,10 @@ pub enum TlsError {
 pub fn trust(ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
     let mut config = match ca {
-        Some(path) => config.dangerous().with_custom_certificate_verifier(Arc::new(Known::of(path)?)),
+        Some(path) => {
+            let known = Known::of(path).map_err(|why| TlsError::Roots { path: path.into(), why: why.to_string() })?;
+            config.dangerous().with_custom_certificate_verifier(Arc::new(known))
+        }
         None => config.with_platform_verifier()?,
     }
     .with_no_client_auth();
@@ -63,11 +66,24 @@ struct Known {
 }
 
 impl Known {
-    fn of(path: &Path) -> Result<Self, TlsError> {
-        let (roots, themselves) = roots(path)?;
-        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
-        let unusable = |error: VerifierBuilderError| TlsError::Roots { path: path.to_owned(), why: error.to_string() };
-        Ok(Self { by_roots: verifier.map_err(unusable)?, themselves })
+    fn of(path: &Path) -> Result<Self, Box<dyn std::error::Error>> {
+        let mut pem = Vec::new();
+        if std::fs::File::open(path)?.take(LONGEST_FILE + 1).read_to_end(&mut pem)? as u64 > LONGEST_FILE {
+            return Err(format!("it is longer than {LONGEST_FILE} bytes").into());
+        }
+        let (mut roots, mut themselves) = (RootCertStore::empty(), Vec::new());
+        for certificate in CertificateDer::pem_slice_iter(&pem) {
+            let certificate = certificate?;
+            themselves.push(certificate.clone());
+            roots.add(certificate)?;
+        }
+        if roots.is_empty() {
+            return Err("it holds no certificate".into());
+        }
+        Ok(Self {
+            by_roots: WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build()?,
+            themselves,
+        })
     }
 }
 
@@ -113,27 +129,6 @@ impl ServerCertVerifier for Known {
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.by_roots.supported_verify_schemes()
     }
-}
-
-/// The certificates of a file, as roots and as they are.
-fn roots(path: &Path) -> Result<(RootCertStore, Vec<CertificateDer<'static>>), TlsError> {
-    let unusable = |why: String| TlsError::Roots { path: path.to_owned(), why };
-    let mut pem = Vec::new();
-    let file = std::fs::File::open(path).map_err(|error| unusable(error.to_string()))?;
-    let length = file.take(LONGEST_FILE + 1).read_to_end(&mut pem).map_err(|error| unusable(error.to_string()))?;
-    if length as u64 > LONGEST_FILE {
-        return Err(unusable(format!("it is longer than {LONGEST_FILE} bytes")));
-    }
-    let (mut roots, mut all) = (RootCertStore::empty(), Vec::new());
-    for certificate in CertificateDer::pem_slice_iter(&pem) {
-        let certificate = certificate.map_err(|error| unusable(error.to_string()))?;
-        all.push(certificate.clone());
-        roots.add(certificate).map_err(|error| unusable(error.to_string()))?;
-    }
-    if roots.is_empty() {
-        return Err(unusable("it holds no certificate".into()));
-    }
-    Ok((roots, all))
 }
 
 #[cfg(test)]

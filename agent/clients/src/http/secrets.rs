@@ -39,10 +39,7 @@ impl Secrets {
 
     /// `answer` without them.
     pub(super) fn hide(&self, answer: Bytes) -> Bytes {
-        self.0.iter().fold(answer, |answer, secret| match find(&answer, secret) {
-            Some(first) => without(&answer, secret, first).into(),
-            None => answer,
-        })
+        self.0.iter().fold(answer, |answer, secret| without(answer, secret))
     }
 }
 
@@ -69,20 +66,14 @@ fn forms_of(value: &[u8]) -> Vec<Vec<u8>> {
     forms
 }
 
-fn find(text: &[u8], part: &[u8]) -> Option<usize> {
-    text.windows(part.len()).position(|window| window == part)
-}
-
-fn without(text: &[u8], secret: &[u8], first: usize) -> Vec<u8> {
-    let (mut clean, mut rest, mut next) = (Vec::with_capacity(text.len()), text, Some(first));
-    while let Some(at) = next {
+fn without(text: Bytes, secret: &[u8]) -> Bytes {
+    let (mut clean, mut rest) = (Vec::new(), &text[..]);
+    while let Some(at) = rest.windows(secret.len()).position(|window| window == secret) {
         clean.extend_from_slice(&rest[..at]);
         clean.extend_from_slice(HIDDEN);
         rest = &rest[at + secret.len()..];
-        next = find(rest, secret);
     }
-    clean.extend_from_slice(rest);
-    clean
+    if clean.is_empty() { text } else { [&clean, rest].concat().into() }
 }
 
 #[cfg(test)]
