@@ -75,10 +75,7 @@ fn answer(bytes: &[u8]) -> Read {
 }
 
 fn nexus(bytes: &[u8], judge: impl Fn(&Answer) -> Result<(), Sight>) -> Read {
-    match judge(&whole(bytes)?) {
-        Ok(()) => Ok("success".into()),
-        Err(sight) => of_sight(sight),
-    }
+    judge(&whole(bytes)?).map_or_else(of_sight, |()| Ok("success".into()))
 }
 
 fn checks(answer: &Answer) -> Result<(), Sight> {
@@ -88,10 +85,8 @@ fn checks(answer: &Answer) -> Result<(), Sight> {
 }
 
 fn canary_get(bytes: &[u8]) -> Read {
-    match judge_get(hear(bytes, Keep::Beginning), &Bytes::from_static(b"what was written")) {
-        Ok(()) => Ok("success".into()),
-        Err(sight) => of_sight(sight),
-    }
+    let judged = judge_get(hear(bytes, Keep::Beginning), &Bytes::from_static(b"what was written"));
+    judged.map_or_else(of_sight, |()| Ok("success".into()))
 }
 
 fn witness_over_http(bytes: &[u8]) -> Read {

@@ -92,13 +92,12 @@ impl Dns {
     }
 
     fn of_error(&self, error: &NetError) -> Sight {
-        match (reading(error), self.server) {
-            (Reading::Down(Reason::WrongAnswer), _) => Sight::down(Reason::WrongAnswer, error.to_string()),
+        match reading(error) {
             // Our own servers: a failure says nothing about the target.
-            (_, None) => Sight::unknown(Reason::LocalDns, error.to_string()),
-            (Reading::Down(reason), Some(_)) => Sight::down(reason, error.to_string()),
-            (Reading::Unknown(reason), Some(_)) => Sight::unknown(reason, error.to_string()),
-            (Reading::Up, Some(_)) => Sight::up(),
+            reading if self.server.is_none() && reading != Reading::Down(Reason::WrongAnswer) => {
+                Sight::unknown(Reason::LocalDns, error.to_string())
+            }
+            reading => Sight::of(reading, error.to_string()),
         }
     }
 }

@@ -65,9 +65,7 @@ impl Fault {
 
     /// Of a TLS handshake, where an error of the socket may be wrapped or the other way round.
     pub(crate) fn tls(error: &io::Error) -> Self {
-        let is_tls = error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>());
-        let reading = if is_tls { Reading::Unknown(Reason::Tls) } else { of_io(error) };
-        Self::new(Stage::Tls, reading, format!("TLS handshake: {error}"))
+        Self::new(Stage::Tls, of_io_after_tls(error), format!("TLS handshake: {error}"))
     }
 
     /// Of HTTP.
@@ -89,18 +87,19 @@ impl Fault {
 
 impl From<Fault> for Sight {
     fn from(fault: Fault) -> Sight {
-        match fault.reading {
-            Reading::Down(reason) => Sight::down(reason, fault.detail),
-            Reading::Unknown(reason) => Sight::unknown(reason, fault.detail),
-            Reading::Up => Sight::up(),
-        }
+        Sight::of(fault.reading, fault.detail)
     }
 }
 
 /// What an error of a socket means.
 pub(crate) fn of_io(error: &io::Error) -> Reading {
-    if let Some(reason) = error.raw_os_error().and_then(of_errno) {
-        return reason;
+    // Errors that only have a number.
+    match error.raw_os_error().map(Errno::from_raw_os_error) {
+        Some(Errno::MFILE | Errno::NFILE | Errno::NOBUFS | Errno::NOMEM | Errno::AGAIN | Errno::ADDRNOTAVAIL) => {
+            return Reading::Unknown(Reason::LocalFault);
+        }
+        Some(Errno::HOSTDOWN | Errno::ACCESS | Errno::PERM) => return Reading::Unknown(Reason::Unreachable),
+        _ => {}
     }
     match error.kind() {
         ErrorKind::ConnectionRefused => Reading::Down(Reason::Refused),
@@ -117,18 +116,7 @@ pub(crate) fn of_io(error: &io::Error) -> Reading {
     }
 }
 
-/// Errors that only have a number.
-fn of_errno(raw: i32) -> Option<Reading> {
-    match Errno::from_raw_os_error(raw) {
-        Errno::MFILE | Errno::NFILE | Errno::NOBUFS | Errno::NOMEM | Errno::AGAIN | Errno::ADDRNOTAVAIL => {
-            Some(Reading::Unknown(Reason::LocalFault))
-        }
-        Errno::HOSTDOWN | Errno::ACCESS | Errno::PERM => Some(Reading::Unknown(Reason::Unreachable)),
-        _ => None,
-    }
-}
-
-/// After the handshake rustls reports broken records through the stream.
+/// rustls reports its errors through the stream: those of the handshake, and broken records after it.
 fn of_io_after_tls(error: &io::Error) -> Reading {
     match error.get_ref() {
         Some(inner) if inner.is::<rustls::Error>() => Reading::Unknown(Reason::Tls),

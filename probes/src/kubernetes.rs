@@ -29,7 +29,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{Either, select};
+use futures::future::select;
 use http::StatusCode;
 use serde::Deserialize;
 use tokio::time::{self, Instant};
@@ -72,18 +72,8 @@ impl Kubernetes {
             Err(sight) => return sight,
         };
         let (ready, read) = (today.on(&self.ready), today.on(&self.read));
-        let ready = async {
-            match self.target.send(&ready).await {
-                Ok(answer) => judge_ready(&answer),
-                Err(fault) => fault.into(),
-            }
-        };
-        let read = async {
-            match self.target.send(&read).await {
-                Ok(answer) => judge_read(&answer),
-                Err(fault) => fault.into(),
-            }
-        };
+        let ready = async { self.target.send(&ready).await.map_or_else(Sight::from, |answer| judge_ready(&answer)) };
+        let read = async { self.target.send(&read).await.map_or_else(Sight::from, |answer| judge_read(&answer)) };
         let sight = both(ready, read, end, within).await;
         match sight.reading {
             Reading::Down(Reason::Refused | Reason::Reset | Reason::TimedOut) if self.access.proxy.is_some() => {
@@ -103,10 +93,7 @@ async fn both(
 ) -> Sight {
     let (ready, read) = (pin!(ready), pin!(read));
     let Ok(first) = time::timeout_at(end, select(ready, read)).await else { return no_answer(within) };
-    let (first, second) = match first {
-        Either::Left((first, rest)) => (first, Either::Left(rest)),
-        Either::Right((first, rest)) => (first, Either::Right(rest)),
-    };
+    let (first, second) = first.factor_first();
     if matches!(first.reading, Reading::Unknown(_)) {
         return first;
     }

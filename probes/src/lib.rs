@@ -21,7 +21,6 @@ mod kinds;
 mod kubernetes;
 mod line;
 mod look;
-mod names;
 mod net;
 mod nexus;
 mod place;

@@ -4,14 +4,15 @@
 //! addresses are tried one after the other, each with its share of the time.
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
+use hickory_resolver::TokioResolver;
 use tokio::net::TcpStream;
 use tokio::time::{self, Instant};
 use understudy_core::{Reading, Reason};
 
 use crate::fault::{Fault, Stage};
-use crate::names::Names;
 
 /// Further addresses of a name are not tried.
 const MOST_ADDRESSES: usize = 4;
@@ -22,7 +23,7 @@ pub(crate) enum Destination {
     /// By address.
     Socket(SocketAddr),
     /// By name.
-    Name { host: Box<str>, port: u16, names: Names },
+    Name { host: Box<str>, port: u16, names: Arc<TokioResolver> },
 }
 
 impl Destination {
@@ -33,12 +34,22 @@ impl Destination {
             Destination::Name { host, port, names } => {
                 // On the heap, because it is much larger than what a probe by address needs.
                 Box::pin(async {
-                    let addresses = names.addresses(host, patience / 2).await?;
+                    let addresses = resolve(names, host, patience / 2).await?;
                     connect_any(host, &addresses, *port, patience).await
                 })
                 .await
             }
         }
+    }
+}
+
+/// The addresses of `name`. A failure or a time-out says nothing about the target.
+async fn resolve(names: &TokioResolver, name: &str, within: Duration) -> Result<Vec<IpAddr>, Fault> {
+    let local = |why: String| Fault::new(Stage::Resolve, Reading::Unknown(Reason::LocalDns), why);
+    match time::timeout(within, names.lookup_ip(name)).await {
+        Ok(Ok(found)) => Ok(found.iter().collect()),
+        Ok(Err(error)) => Err(local(format!("{name}: {error}"))),
+        Err(_elapsed) => Err(local(format!("{name}: no answer from the resolver within {within:?}"))),
     }
 }
 

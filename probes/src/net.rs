@@ -6,19 +6,19 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use hickory_resolver::TokioResolver;
 use rustls::ClientConfig;
 use rustls::client::Resumption;
 use understudy_clients::tls;
 
 use crate::ProbeError;
-use crate::names::Names;
 
 /// What connections share. Use one for all.
 #[derive(Default)]
 pub(crate) struct Net {
     /// By the file of roots; none = the system's.
     trusted: BTreeMap<Option<PathBuf>, Arc<ClientConfig>>,
-    names: Option<Names>,
+    names: Option<Arc<TokioResolver>>,
 }
 
 impl Net {
@@ -33,12 +33,14 @@ impl Net {
         Ok(read)
     }
 
-    /// The resolver of names.
-    pub(crate) fn names(&mut self) -> Result<Names, ProbeError> {
+    /// Resolves names by the system's configuration. Asynchronous, so that a name server that is down delays nothing else.
+    pub(crate) fn names(&mut self) -> Result<Arc<TokioResolver>, ProbeError> {
         if let Some(known) = &self.names {
             return Ok(known.clone());
         }
-        Ok(self.names.insert(Names::of_the_system()?).clone())
+        let resolver = TokioResolver::builder_tokio().and_then(|builder| builder.build());
+        let resolver = resolver.map_err(|error| ProbeError::Resolver(error.to_string()))?;
+        Ok(self.names.insert(Arc::new(resolver)).clone())
     }
 }
 

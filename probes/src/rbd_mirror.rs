@@ -42,14 +42,6 @@ pub(crate) struct RbdMirror {
     images: Vec<ImageName>,
 }
 
-/// Why an image could not be read.
-enum Blind {
-    /// A call failed, or its output can not be used.
-    Failed(RbdError),
-    /// It worked, but the user may not see the daemons.
-    LacksRights,
-}
-
 impl RbdMirror {
     pub(crate) fn new(look: &RbdMirrorLook, storage: &Storage) -> Result<Self, ProbeError> {
         let wrong = |why: String| Err(ProbeError::Setting { what: "rbd_mirror", why });
@@ -70,45 +62,28 @@ impl RbdMirror {
         let end = Instant::now() + within;
         let looks: Vec<_> = self.images.iter().map(|image| self.look_at(image, end)).collect();
         let found: Vec<_> = futures::stream::iter(looks).buffered(AT_ONCE).collect().await;
-        let named = self.images.iter().zip(found);
-        match named.map(|(image, found)| found.map_err(|blind| (image, blind))).collect() {
+        match found.into_iter().collect() {
             Ok(images) => Sight::of_mirror(MirrorFacts { images }),
-            Err((image, blind)) => blind.sight(image),
+            Err(sight) => sight,
         }
     }
 
-    async fn look_at(&self, image: &ImageName, end: Instant) -> Result<ImageFacts, Blind> {
-        let cli = || Cli::of_rbd(&self.command, end.saturating_duration_since(Instant::now()));
-        let (status, sees_daemons) = cli().status(image).await?;
-        if !sees_daemons {
-            return Err(Blind::LacksRights);
-        }
-        let info = cli().info(image).await?;
-        let snapshots = cli().snapshots(image).await?;
-        Ok(facts(image, Some(&status), &info, &snapshots).map_err(RbdError::from)?)
-    }
-}
-
-impl From<RbdError> for Blind {
-    fn from(error: RbdError) -> Self {
-        Blind::Failed(error)
-    }
-}
-
-impl Blind {
-    fn sight(self, image: &ImageName) -> Sight {
-        let (reason, words) = match self {
-            Blind::LacksRights => {
-                let remedy = "the user may not see the mirror daemons: give it mon 'profile rbd, allow r'";
-                (Reason::Forbidden, remedy.to_owned())
-            }
-            Blind::Failed(error) => match reason(&error) {
-                // Our own cluster: its silence says nothing about the other site.
-                Reason::StorageSilent => (Reason::TimedOut, error.to_string()),
-                reason => (reason, error.to_string()),
-            },
+    async fn look_at(&self, image: &ImageName, end: Instant) -> Result<ImageFacts, Sight> {
+        let unknown = |reason, words: &str| Sight::unknown(reason, format!("{image}: {words}"));
+        let failed = |error: RbdError| match reason(&error) {
+            // Our own cluster: its silence says nothing about the other site.
+            Reason::StorageSilent => unknown(Reason::TimedOut, &error.to_string()),
+            reason => unknown(reason, &error.to_string()),
         };
-        Sight::unknown(reason, format!("{image}: {words}"))
+        let cli = || Cli::of_rbd(&self.command, end.saturating_duration_since(Instant::now()));
+        let (status, sees_daemons) = cli().status(image).await.map_err(failed)?;
+        if !sees_daemons {
+            let remedy = "the user may not see the mirror daemons: give it mon 'profile rbd, allow r'";
+            return Err(unknown(Reason::Forbidden, remedy));
+        }
+        let info = cli().info(image).await.map_err(failed)?;
+        let snapshots = cli().snapshots(image).await.map_err(failed)?;
+        facts(image, Some(&status), &info, &snapshots).map_err(|error| failed(error.into()))
     }
 }
 

@@ -26,9 +26,8 @@ use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use understudy_clients::text::brief;
 use understudy_config::{RookLook, Storage, Which};
-use understudy_core::{Reason, Site};
+use understudy_core::{Reading, Reason, Site};
 
 use crate::ProbeError;
 use crate::cluster::{Access, refused};
@@ -88,8 +87,8 @@ impl Rook {
             Err(fault) => return fault.into(),
         };
         let daemons = daemons.ok().and_then(|answer| daemons_in(&answer));
-        let more: Vec<String> = daemons.into_iter().chain(synced.into_iter().flatten()).collect();
-        with(sight, &more)
+        let said = [sight.detail.map(String::from), daemons].into_iter().chain(synced).flatten();
+        Sight::of(sight.reading, said.collect::<Vec<_>>().join("; "))
     }
 }
 
@@ -114,7 +113,7 @@ pub(crate) fn judge_pool(answer: &Answer) -> Sight {
     }
     let words = summary.words();
     match summary.health.as_str() {
-        "OK" => Sight { detail: Some(brief(&words).into()), ..Sight::up() },
+        "OK" => Sight::of(Reading::Up, words),
         _ => Sight::unknown(Reason::Unmapped, words),
     }
 }
@@ -129,11 +128,6 @@ fn age(looked: &str, date: &str) -> Option<Duration> {
 /// The object in an answer, if there is one.
 fn read<T: DeserializeOwned>(answer: &Answer) -> Option<T> {
     serde_json::from_slice(&answer.body).ok().filter(|_| answer.status == StatusCode::OK)
-}
-
-fn with(sight: Sight, more: &[String]) -> Sight {
-    let said = sight.detail.as_deref().into_iter().chain(more.iter().map(String::as_str));
-    Sight { detail: Some(brief(&said.collect::<Vec<_>>().join("; ")).into()), ..sight }
 }
 
 #[derive(Deserialize)]
@@ -199,14 +193,6 @@ struct DaemonStatus {
     phase: String,
 }
 
-impl Daemons {
-    fn words(&self) -> String {
-        let each =
-            self.items.iter().map(|daemon| format!("CephRBDMirror {} {}", daemon.metadata.name, daemon.status.phase));
-        if self.items.is_empty() { "no CephRBDMirror".into() } else { each.collect::<Vec<_>>().join(", ") }
-    }
-}
-
 #[derive(Deserialize)]
 struct Replication {
     #[serde(default)]
@@ -230,17 +216,16 @@ struct ReplicationStatus {
 
 /// The summary of a list of `CephRBDMirror`, if it is one.
 pub(crate) fn daemons_in(answer: &Answer) -> Option<String> {
-    read::<Daemons>(answer).map(|daemons| daemons.words())
+    let Daemons { items } = read(answer)?;
+    let each = items.iter().map(|daemon| format!("CephRBDMirror {} {}", daemon.metadata.name, daemon.status.phase));
+    Some(if items.is_empty() { "no CephRBDMirror".into() } else { each.collect::<Vec<_>>().join(", ") })
 }
 
 /// The summary of a `VolumeReplication`, if it is one.
 pub(crate) fn synced_in(name: &str, answer: &Answer) -> Option<String> {
-    read::<Replication>(answer).map(|replication| synced(name, &replication))
-}
-
-/// Only a primary's object shows when its peer was in sync, and only with a newer csi-addons.
-fn synced(name: &str, Replication { spec, status }: &Replication) -> String {
+    let Replication { spec, status } = read(answer)?;
     let mut words = format!("{name} {}", status.state);
+    // Only a primary's object shows when its peer was in sync, and only with a newer csi-addons.
     if let Some(at) = &status.last_sync_time {
         words.push_str(&format!(", synced {at}"));
     }
@@ -248,7 +233,7 @@ fn synced(name: &str, Replication { spec, status }: &Replication) -> String {
         // `understudy check` and the manual describe the damage; there is no room here.
         words.push_str(", autoResync: true (set it to false)");
     }
-    words
+    Some(words)
 }
 
 #[cfg(test)]

@@ -29,13 +29,18 @@ impl Sight {
         Self { reading: Reading::Up, detail: None, mirror: None, clock_error_ms: None, warning: None }
     }
 
+    /// A reading with a word for the operator.
+    pub(crate) fn of(reading: Reading, detail: impl AsRef<str>) -> Self {
+        Self { reading, detail: Some(brief(detail.as_ref()).into()), ..Self::up() }
+    }
+
     /// For a mapped cause that proves a fault of the target.
     pub(crate) fn down(reason: Reason, detail: impl AsRef<str>) -> Self {
-        Self { reading: Reading::Down(reason), detail: Some(brief(detail.as_ref()).into()), ..Self::up() }
+        Self::of(Reading::Down(reason), detail)
     }
 
     pub(crate) fn unknown(reason: Reason, detail: impl AsRef<str>) -> Self {
-        Self { reading: Reading::Unknown(reason), detail: Some(brief(detail.as_ref()).into()), ..Self::up() }
+        Self::of(Reading::Unknown(reason), detail)
     }
 
     /// The images were read. The core knows the previous ones, and determines whether the primary is up.
@@ -47,10 +52,7 @@ impl Sight {
 /// A target that does not answer within the total time-out is down. The answer is checked before the time, so that it
 /// is not lost if both arrive together.
 pub(crate) async fn answered(within: Duration, look: impl Future<Output = Sight>) -> Sight {
-    match time::timeout(within, look).await {
-        Ok(sight) => sight,
-        Err(_elapsed) => no_answer(within),
-    }
+    time::timeout(within, look).await.unwrap_or_else(|_elapsed| no_answer(within))
 }
 
 pub(crate) fn no_answer(within: Duration) -> Sight {
