@@ -10,6 +10,7 @@ use http::{Method, StatusCode};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::{Value, json};
 use understudy_clients::http::{Endpoint, LONGEST_ANSWER, Reach};
+use understudy_clients::nexus::NODE;
 use understudy_config::Place;
 
 /// For one call.
@@ -43,7 +44,7 @@ pub async fn find_login(place: &Place, given: Option<Login>, secrets: &[Value]) 
         None => secrets.iter().flat_map(logins_in).take(MOST_TRIES).collect(),
     };
     for login in candidates {
-        match call(place, &login, Method::GET, "service/rest/v1/system/node", None).await?.0 {
+        match call(place, &login, Method::GET, NODE, None).await?.0 {
             status if status.is_success() => return Ok(Some(login)),
             status if is_given => {
                 bail!("Nexus refuses {} with {status}: it takes the password of an administrator", login.user)
@@ -86,7 +87,7 @@ pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Resu
     });
     let known = call(place, admin, Method::GET, &format!("service/rest/v1/repositories/{CANARIES}"), None).await?.0;
     if known == StatusCode::NOT_FOUND {
-        order(place, admin, Method::POST, "service/rest/v1/repositories/raw/hosted", repository).await?;
+        order(place, admin, "service/rest/v1/repositories/raw/hosted", repository).await?;
     }
     let users =
         call(place, admin, Method::GET, &format!("service/rest/v1/security/users?userId={USER}"), None).await?.1;
@@ -102,7 +103,7 @@ pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Resu
         // Only an administrator can start and end the read-only mode, by which the old site is fenced.
         "status": "active", "roles": ["nx-admin"], "password": password.expose_secret(),
     });
-    order(place, admin, Method::POST, "service/rest/v1/security/users", user).await
+    order(place, admin, "service/rest/v1/security/users", user).await
 }
 
 /// Whether Nexus takes this password for the daemon's user.
@@ -111,11 +112,11 @@ pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Resu
 /// If Nexus does not answer.
 pub async fn takes(place: &Place, password: &SecretString) -> Result<bool> {
     let login = Login { user: USER.into(), password: password.clone(), secret: None };
-    Ok(call(place, &login, Method::GET, "service/rest/v1/system/node", None).await?.0.is_success())
+    Ok(call(place, &login, Method::GET, NODE, None).await?.0.is_success())
 }
 
-async fn order(place: &Place, admin: &Login, method: Method, path: &str, body: Value) -> Result<()> {
-    let (status, said) = call(place, admin, method, path, Some(body)).await?;
+async fn order(place: &Place, admin: &Login, path: &str, body: Value) -> Result<()> {
+    let (status, said) = call(place, admin, Method::POST, path, Some(body)).await?;
     if !status.is_success() {
         bail!("Nexus refuses {path} with {status}: {said}");
     }
@@ -131,21 +132,13 @@ async fn call(
 ) -> Result<(StatusCode, Value)> {
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
     let query: Vec<(&str, &str)> = query.split_once('=').into_iter().collect();
-    let request = endpoint(place)?.request_below(method, path, &query);
-    let request = match &body {
-        Some(body) => request.json(body),
-        None => request,
-    };
-    send(place, login, request).await
-}
-
-fn endpoint(place: &Place) -> Result<Endpoint> {
-    Endpoint::open(Reach::from(place), WITHIN).context("Nexus can not be called")
-}
-
-async fn send(place: &Place, login: &Login, request: reqwest::RequestBuilder) -> Result<(StatusCode, Value)> {
+    let endpoint = Endpoint::open(Reach::from(place), WITHIN).context("Nexus can not be called")?;
+    let mut request = endpoint.request_below(method, path, &query);
+    if let Some(body) = &body {
+        request = request.json(body);
+    }
     let request = request.basic_auth(&login.user, Some(login.password.expose_secret()));
-    let answer = endpoint(place)?.call(request, LONGEST_ANSWER).await?;
+    let answer = endpoint.call(request, LONGEST_ANSWER).await?;
     let text = || String::from_utf8_lossy(&answer.body).chars().take(200).collect::<String>();
     let said = serde_json::from_slice(&answer.body).unwrap_or_else(|_| text().into());
     Ok((answer.status, said))

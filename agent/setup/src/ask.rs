@@ -4,7 +4,7 @@
 
 use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail};
 
 /// Somebody who can answer, if there is one.
 pub struct Person {
@@ -52,9 +52,6 @@ impl Person {
             bail!("{what}: {list}. Choose one by {flag}");
         };
         let found = choices.iter().position(|choice| *choice == answer || choice.ends_with(&format!("/{answer}")));
-        match found {
-            Some(found) => Ok(found),
-            None => bail!("{answer} is none of {list}"),
-        }
+        found.with_context(|| format!("{answer} is none of {list}"))
     }
 }

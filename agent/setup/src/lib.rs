@@ -70,6 +70,33 @@ pub struct Wanted {
     pub apply: bool,
 }
 
+impl Wanted {
+    /// The settings at the standby site, without what only the sites can tell.
+    fn settings(&self, resource: String, url: Url, route: Option<DnsUpdate>) -> Settings {
+        let site = |access: &Access| settings::Site { name: access.name.clone(), address: access.address };
+        Settings {
+            here: self.standby.name.clone(),
+            sites: [site(&self.active), site(&self.standby)],
+            resource,
+            url,
+            has_ca: self.ca.is_some(),
+            images: Vec::new(),
+            restore: settings::Restore::default(),
+            artifact: None,
+            route,
+            notify: self.notify.clone(),
+            rpo_max: self.rpo_max.clone(),
+        }
+    }
+
+    /// Makes the directories of the active and of the standby site.
+    fn folders(&self) -> Result<[Folder; 2]> {
+        let folder = |access: &Access| Folder::make(self.directory.join(&access.name));
+        let (of_active, of_standby) = (folder(&self.active), folder(&self.standby));
+        Ok([of_active?, of_standby?])
+    }
+}
+
 /// What was written.
 pub struct Made {
     /// The settings at the standby site.
@@ -114,14 +141,12 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
     }
     let (route, tsig) = ask(&mut wanted, &host, person, &mut missing, say).await?;
     let sites: Vec<&Site> = [Some(&active), standby.as_ref()].into_iter().flatten().collect();
-    let accounts = orders::Accounts::of(&sites, &workload).await?;
+    let accounts = orders::Accounts::of(&sites, &workload)?;
     wanted.apply = wanted.apply || {
         accounts.lines().iter().for_each(|line| say(line));
         person.agrees("Make these accounts and rights now?")?
     };
-    let folders = [&wanted.active, &wanted.standby].map(|access| Folder::make(wanted.directory.join(&access.name)));
-    let [of_active, of_standby] = folders;
-    let folders = [of_active?, of_standby?];
+    let folders = wanted.folders()?;
     if wanted.apply {
         accounts.make(say).await?;
     }
@@ -130,26 +155,14 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
     admin.iter().filter_map(|admin| admin.secret.as_deref()).for_each(|name| parts.keep_secret(name));
     nexus_password(&folders, &place, admin.filter(|_| wanted.apply), &mut missing, say).await?;
     exports_key(&folders)?;
-    let settings = Settings {
-        here: wanted.standby.name.clone(),
-        sites: [&wanted.active, &wanted.standby]
-            .map(|access| settings::Site { name: access.name.clone(), address: access.address }),
-        resource,
-        url: place.url.clone(),
-        has_ca: place.ca.is_some(),
-        images: parts.volumes.iter().map(|volume| format!("{}/{}", volume.pool, volume.image)).collect(),
-        restore: match &standby {
-            Some(standby) => standby.restore(&parts.volumes[0], &mut missing).await?,
-            None => settings::Restore::default(),
-        },
-        artifact: artifact(&place, &folders[1]).await,
-        route,
-        notify: wanted.notify.clone(),
-        rpo_max: wanted.rpo_max.clone(),
-    };
-    for (n, folder) in folders.iter().enumerate() {
+    let mut settings = wanted.settings(resource, place.url.clone(), route);
+    settings.images = parts.volumes.iter().map(|volume| format!("{}/{}", volume.pool, volume.image)).collect();
+    if let Some(standby) = &standby {
+        settings.restore = standby.restore(&parts.volumes[0], &mut missing).await?;
+    }
+    settings.artifact = artifact(&place, &folders[1]).await;
+    for (folder, here) in folders.iter().zip([&wanted.active.name, &wanted.standby.name]) {
         objects(folder, &workload, &parts)?;
-        let here = if n == 0 { &wanted.active.name } else { &wanted.standby.name };
         for site in &sites {
             missing.extend(accounts.write(site, here, folder, wanted.apply).await?);
         }

@@ -27,7 +27,7 @@ pub struct Accounts<'s>(Vec<OfSite<'s>>);
 impl<'s> Accounts<'s> {
     /// # Errors
     /// If the shipped manifests can not be read.
-    pub async fn of(sites: &[&'s Site], workload: &Workload) -> Result<Self> {
+    pub fn of(sites: &[&'s Site], workload: &Workload) -> Result<Self> {
         let of_site = |site: &&'s Site| {
             let (own, other) = (rights::own(workload, &site.namespaces)?, rights::other(workload, &site.namespaces)?);
             Ok(OfSite { site, own, other })

@@ -5,8 +5,7 @@
 use anyhow::{Result, bail};
 
 use crate::ask::Person;
-use crate::folder::Folder;
-use crate::settings::{Restore, Settings, Site};
+use crate::settings::Settings;
 use crate::{Made, Wanted, ask, exports_key, write};
 
 /// Writes settings without a volume, which `understudy check` then asks for.
@@ -42,24 +41,10 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, why: &anyhow::Error, sa
     )];
     let host = url.host_str().unwrap_or_default().to_owned();
     let (route, tsig) = ask(&mut wanted, &host, person, &mut missing, say).await?;
-    let sites = [&wanted.active, &wanted.standby];
-    let settings = Settings {
-        here: wanted.standby.name.clone(),
-        sites: sites.map(|access| Site { name: access.name.clone(), address: access.address }),
-        resource,
-        url,
-        has_ca: wanted.ca.is_some(),
-        images: Vec::new(),
-        restore: Restore::default(),
-        artifact: None,
-        route,
-        notify: wanted.notify.clone(),
-        rpo_max: wanted.rpo_max.clone(),
-    };
-    let [of_active, of_standby] = sites.map(|access| Folder::make(wanted.directory.join(&access.name)));
-    let folders = [of_active?, of_standby?];
+    let settings = wanted.settings(resource, url, route);
+    let folders = wanted.folders()?;
     exports_key(&folders)?;
-    for (folder, access) in folders.iter().zip(sites) {
+    for (folder, access) in folders.iter().zip([&wanted.active, &wanted.standby]) {
         write(folder, &Settings { here: access.name.clone(), ..settings.clone() }, &wanted, tsig.as_ref(), say)?;
     }
     Ok(Made { settings: folders[1].path.join("understudy.yaml"), missing })

@@ -27,7 +27,6 @@ pub struct Workload {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Volume {
     pub claim: String,
-    pub driver: String,
     pub pool: String,
     pub image: String,
     /// The number of the pool at the active site, if the volume's handle has it.
@@ -201,8 +200,8 @@ fn address_of_service(service: &Value) -> Option<Url> {
 
 fn volume_of(claim: &Value, volume: &Value) -> Result<Volume> {
     let csi = &volume["spec"]["csi"];
-    let of_ceph = text(csi, "/driver").filter(|driver| driver.contains("rbd"));
-    let (Some(driver), Some(image)) = (of_ceph, ceph_csi::image_of(volume)) else {
+    let is_of_ceph = text(csi, "/driver").is_some_and(|driver| driver.contains("rbd"));
+    let Some(image) = ceph_csi::image_of(volume).filter(|_| is_of_ceph) else {
         let why = "is no volume of ceph-csi: describe its storage by `hooks`, as config/example.yaml has it";
         bail!("{} {why}", name_of(volume));
     };
@@ -210,7 +209,6 @@ fn volume_of(claim: &Value, volume: &Value) -> Result<Volume> {
     let Some(pool) = attribute("pool") else { bail!("{} does not name its pool", name_of(volume)) };
     Ok(Volume {
         claim: text(claim, "/metadata/name").unwrap_or_default().to_owned(),
-        driver: driver.to_owned(),
         pool: attribute("radosNamespace")
             .filter(|name| !name.is_empty())
             .map_or(pool.clone(), |space| format!("{pool}/{space}")),
