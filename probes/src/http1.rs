@@ -53,8 +53,8 @@ pub(crate) struct Target {
     pub(crate) tls: Option<Tls>,
     /// From the URL, even if another address is connected to.
     host: HeaderValue,
-    /// Path of the URL without a slash at its end.
-    base: String,
+    /// As the URL has it.
+    path: String,
     query: Option<String>,
     pub(crate) connect_within: Duration,
 }
@@ -145,7 +145,7 @@ impl Target {
             proxy,
             tls,
             host: host_header(url)?,
-            base: url.path().trim_end_matches('/').to_owned(),
+            path: url.path().to_owned(),
             query: url.query().map(str::to_owned),
             connect_within,
         })
@@ -162,14 +162,14 @@ impl Target {
 
     /// A call of the URL itself.
     pub(crate) fn call(&self, keep: Keep) -> Result<Call, ProbeError> {
-        let path = if self.base.is_empty() { "/" } else { &self.base };
+        let path = &self.path;
         let path = self.query.as_ref().map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
         self.make(Method::GET, &path, keep)
     }
 
     /// A call of `path` (with its query) below the URL.
     pub(crate) fn call_below(&self, method: Method, path: &str, keep: Keep) -> Result<Call, ProbeError> {
-        self.make(method, &format!("{}/{path}", self.base), keep)
+        self.make(method, &format!("{}/{path}", self.path.trim_end_matches('/')), keep)
     }
 
     fn make(&self, method: Method, path: &str, keep: Keep) -> Result<Call, ProbeError> {

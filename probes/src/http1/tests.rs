@@ -26,6 +26,14 @@ async fn an_answer_comes_back_whole() {
     assert_eq!(server.asked()[0].header("host"), Some(server.address.to_string().as_str()));
 }
 
+#[test]
+fn a_slash_at_the_end_of_a_path_is_kept_and_not_doubled() {
+    let target = target(&"http://127.0.0.1/app/?a=b".parse().unwrap(), None, None).unwrap();
+
+    assert_eq!(target.call(Keep::Whole).unwrap().uri, "/app/?a=b");
+    assert_eq!(target.call_below(Method::GET, "status", Keep::Whole).unwrap().uri, "/app/status");
+}
+
 #[tokio::test]
 async fn each_request_has_a_connection_of_its_own_and_no_redirect_is_followed() {
     let server = Server::saying(Reply::of(302, &[("location", "/elsewhere")], "")).await;
