@@ -81,10 +81,12 @@ impl Settings {
         line("sites:".into());
         for site in &self.sites {
             let name = quoted(&site.name);
+            let [kubeconfig, conf, keyring] =
+                ["kubeconfig", "conf", "keyring"].map(|end| quoted(&format!("{}.{end}", site.name)));
             // An address that nobody knows yet is left out: `check` asks for it.
             let nexus = site.address.map_or(String::new(), |address| format!("nexus: '{address}', "));
             line(format!(
-                "  {name}: {{ cluster: {{ kubeconfig: {name}.kubeconfig }}, {nexus}ceph: {{ config: {name}.conf, user: client.understudy, keyring: {name}.keyring }} }}"
+                "  {name}: {{ cluster: {{ kubeconfig: {kubeconfig} }}, {nexus}ceph: {{ config: {conf}, user: client.understudy, keyring: {keyring} }} }}"
             ));
         }
         line("pairs:".into());
@@ -190,6 +192,17 @@ mod tests {
         assert_eq!(pair.notify.len(), 2);
         let capture = pair.restore.as_ref().unwrap().capture.as_ref().unwrap();
         assert!(capture.encryption_key.as_ref().unwrap().to_string().ends_with("/secrets/exports"));
+    }
+
+    #[test]
+    fn a_site_whose_name_needs_quotes_finds_its_files() {
+        let mut settings = settings();
+        settings.sites[0].name = "广州".into();
+
+        let cluster = read(&settings).unwrap().config.clusters.primary;
+
+        let Some(understudy_config::Cluster::Kubeconfig(path)) = cluster else { panic!("{cluster:?}") };
+        assert!(path.ends_with("广州.kubeconfig"), "{path:?}");
     }
 
     #[test]
