@@ -46,6 +46,11 @@ impl Permit {
         if self.to_begin().is_zero() { Duration::ZERO } else { self.deadline.saturating_duration_since(Instant::now()) }
     }
 
+    /// Spends it on a write, and returns the time left for that. If there is none, the error says `why`.
+    pub(crate) fn time_or(self, why: impl Into<String>) -> Result<Duration, StepError> {
+        Some(self.remaining()).filter(|left| !left.is_zero()).ok_or_else(|| StepError::NoLease(why.into()))
+    }
+
     /// The time left to start the write.
     #[must_use]
     pub fn to_begin(&self) -> Duration {

@@ -101,8 +101,8 @@ pub(crate) async fn try_out(ctx: &Context, update: &DnsUpdate) -> Result<String,
         let (name, standby, active) = (&plan.name, ctx.standby_site(), ctx.active_site());
         return Err(StepError::permanent(format!("{name} leads to {standby} already, and not to {active}")));
     };
-    let what = || format!("{} may not be changed", plan.name);
-    send(update, &plan, plan.harmless_message(), update.timeout.0, what).await?;
+    let what = format!("{} may not be changed", plan.name);
+    send(update, &plan, plan.harmless_message(), update.timeout.0, &what).await?;
     Ok(format!("{} leads to {before}, and the key may change it", plan.name))
 }
 
@@ -146,13 +146,9 @@ async fn check(ctx: &Context, update: &DnsUpdate, plan: &Plan) -> Result<Where, 
 }
 
 async fn apply(ctx: &Context, update: &DnsUpdate, plan: &Plan) -> Result<(), StepError> {
-    let what = || format!("failed to update {}", plan.name);
-    let permit = ctx.gate.permit().await?;
-    let left = permit.remaining();
-    if left.is_zero() {
-        return Err(StepError::NoLease("no time is left for the update: the lease ends, or verify is too old".into()));
-    }
-    send(update, plan, plan.message(), left, what).await
+    let left =
+        ctx.gate.permit().await?.time_or("no time is left for the update: the lease ends, or verify is too old")?;
+    send(update, plan, plan.message(), left, &format!("failed to update {}", plan.name)).await
 }
 
 /// Signs and sends `message`.
@@ -161,48 +157,40 @@ async fn send(
     plan: &Plan,
     mut message: Message,
     left: Duration,
-    what: impl Fn() -> String,
+    what: &str,
 ) -> Result<(), StepError> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let signed = message.finalize(&plan.signer, now);
-    let verifier = signed.map_err(|source| StepError::Permanent { what: what(), source: Some(Box::new(source)) })?;
-    let bytes = dns::encode(update.server, &message).map_err(|error| error.of_read(what()))?;
-    let answer = match dns::exchange(update.server, &bytes, update.timeout.0.min(left)).await {
-        Ok(answer) => answer,
-        Err(error) => return Err(error.of_write(what())),
-    };
-    accept(update, verifier, &answer, what)
+    let verifier = signed.map_err(|source| StepError::permanent(what).because(source))?;
+    let bytes = dns::encode(update.server, &message).map_err(|error| error.of_read(what))?;
+    let answer = dns::exchange(update.server, &bytes, update.timeout.0.min(left)).await;
+    accept(update, verifier, &answer.map_err(|error| error.of_write(what))?, what)
 }
 
 /// Whether `answer` is an acceptance signed with the key.
-fn accept(
-    update: &DnsUpdate,
-    verifier: Option<TSigVerifier>,
-    answer: &[u8],
-    what: impl Fn() -> String,
-) -> Result<(), StepError> {
-    let heard = dns::decode(update.server, answer).map_err(|error| unknown(what(), error))?;
+fn accept(update: &DnsUpdate, verifier: Option<TSigVerifier>, answer: &[u8], what: &str) -> Result<(), StepError> {
+    let heard = dns::decode(update.server, answer).map_err(|error| StepError::unknown(what).because(error))?;
     judge(&heard, update).map_err(|refused| match refused {
-        Refused::Changed(_) => StepError::Transient { what: what(), source: Some(Box::new(refused)) },
+        Refused::Changed(_) => StepError::transient(what).because(refused),
         // The server had an error, and does not say whether before or after the change.
-        Refused::Said(_) => StepError::Unknown { what: what(), source: Some(Box::new(refused)) },
-        _ => StepError::Permanent { what: what(), source: Some(Box::new(refused)) },
+        Refused::Said(_) => StepError::unknown(what).because(refused),
+        _ => StepError::permanent(what).because(refused),
     })?;
     // An acceptance counts only if it is signed with the key.
     let verified = verifier.map(|mut verifier| verifier.verify(answer)).transpose();
-    verified.map(|_| ()).map_err(|source| unknown(what(), source))
+    verified.map(|_| ()).map_err(|source| StepError::unknown(what).because(source))
 }
 
 /// Reads `answer` as the answer to an update that was signed with `key`; for [`crate::boundary`].
 pub(crate) fn read_whole(update: &DnsUpdate, key: &[u8], answer: &[u8]) -> Result<(), StepError> {
     const SIGNED_AT: u64 = 1_700_000_000;
-    let what = || format!("failed to update {}", update.name);
+    let what = &format!("failed to update {}", update.name);
     let name = absolute(&update.key_name)?;
     let signer = TSigner::new(key.to_vec(), TsigAlgorithm::HmacSha256, name, FUDGE_SECONDS);
-    let signer = signer.map_err(|source| unknown(what(), source))?;
+    let signer = signer.map_err(|source| StepError::unknown(what).because(source))?;
     let mut message = Message::query();
     message.metadata.op_code = OpCode::Update;
-    let verifier = message.finalize(&signer, SIGNED_AT).map_err(|source| unknown(what(), source))?;
+    let verifier = message.finalize(&signer, SIGNED_AT).map_err(|source| StepError::unknown(what).because(source))?;
     accept(update, verifier, answer, what)
 }
 
@@ -228,10 +216,6 @@ fn judge(heard: &Message, update: &DnsUpdate) -> Result<(), Refused> {
         }
         code => Err(Refused::Said(code)),
     }
-}
-
-fn unknown(what: String, source: impl std::error::Error + Send + Sync + 'static) -> StepError {
-    StepError::Unknown { what, source: Some(Box::new(source)) }
 }
 
 /// Reads until the server answers with the standby site, for as long as the update itself may take.
@@ -272,10 +256,8 @@ pub(crate) fn leads(update: &DnsUpdate, name: &Name) -> bool {
 
 /// `text` as an absolute name, with or without a dot at its end.
 pub(crate) fn absolute(text: &str) -> Result<Name, StepError> {
-    let mut name = Name::from_ascii(text).map_err(|source| StepError::Permanent {
-        what: format!("{text:?} is not a DNS name"),
-        source: Some(Box::new(source)),
-    })?;
+    let mut name = Name::from_ascii(text)
+        .map_err(|source| StepError::permanent(format!("{text:?} is not a DNS name")).because(source))?;
     name.set_fqdn(true);
     Ok(name)
 }
@@ -292,9 +274,8 @@ fn name_in(zone: &Name, text: &str) -> Result<Name, StepError> {
     if text.ends_with('.') {
         return Err(StepError::permanent(format!("{name} does not lie in the zone {zone}")));
     }
-    name.append_domain(zone).map_err(|source| StepError::Permanent {
-        what: format!("{text:?} is not a DNS name of the zone {zone}"),
-        source: Some(Box::new(source)),
+    name.append_domain(zone).map_err(|source| {
+        StepError::permanent(format!("{text:?} is not a DNS name of the zone {zone}")).because(source)
     })
 }
 
@@ -309,15 +290,14 @@ fn signer(update: &DnsUpdate) -> Result<TSigner, StepError> {
             )));
         }
     };
-    let what = || format!("failed to make the TSIG key {}", update.key_name);
-    let secret =
-        update.tsig.read().map_err(|source| StepError::Permanent { what: what(), source: Some(Box::new(source)) })?;
+    let what = &format!("failed to make the TSIG key {}", update.key_name);
+    let secret = update.tsig.read().map_err(|source| StepError::permanent(what).because(source))?;
     let key = STANDARD
         .decode(secret.expose_secret())
         // The decoder's own message would show a part of the key.
-        .map_err(|_| StepError::permanent(format!("{}: {} is not base64", what(), update.tsig)))?;
+        .map_err(|_| StepError::permanent(format!("{what}: {} is not base64", update.tsig)))?;
     TSigner::new(key, algorithm, absolute(&update.key_name)?, FUDGE_SECONDS)
-        .map_err(|source| StepError::Permanent { what: what(), source: Some(Box::new(source)) })
+        .map_err(|source| StepError::permanent(what).because(source))
 }
 
 impl Plan {

@@ -63,6 +63,17 @@ impl StepError {
         StepError::Permanent { what: what.into(), source: None }
     }
 
+    /// The same with its cause. For the three kinds above: the others are a text alone.
+    #[must_use]
+    pub(crate) fn because(mut self, cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
+        if let Self::Transient { source, .. } | Self::Unknown { source, .. } | Self::Permanent { source, .. } =
+            &mut self
+        {
+            *source = Some(cause.into());
+        }
+        self
+    }
+
     /// What may be done about it.
     #[must_use]
     pub fn failure(&self) -> Failure {
@@ -100,17 +111,16 @@ pub trait Failed: Sized {
 
 impl Failed for HttpError {
     fn of_read(self, what: impl Into<String>) -> StepError {
-        let what = what.into();
         match self {
-            HttpError::Unusable { .. } => StepError::Permanent { what, source: Some(Box::new(self)) },
-            _ => StepError::Transient { what, source: Some(Box::new(self)) },
+            HttpError::Unusable { .. } => StepError::permanent(what).because(self),
+            _ => StepError::transient(what).because(self),
         }
     }
 
     fn of_write(self, what: impl Into<String>) -> StepError {
         match self {
             HttpError::Lost { .. } | HttpError::Cut { .. } | HttpError::TooLong { .. } => {
-                StepError::Unknown { what: what.into(), source: Some(Box::new(self)) }
+                StepError::unknown(what).because(self)
             }
             HttpError::Unusable { .. } | HttpError::NotSent { .. } => self.of_read(what),
         }
@@ -119,13 +129,13 @@ impl Failed for HttpError {
 
 impl Failed for DnsError {
     fn of_read(self, what: impl Into<String>) -> StepError {
-        StepError::Transient { what: what.into(), source: Some(Box::new(self)) }
+        StepError::transient(what).because(self)
     }
 
     fn of_write(self, what: impl Into<String>) -> StepError {
         match self {
             DnsError::NotSent { .. } => self.of_read(what),
-            _ => StepError::Unknown { what: what.into(), source: Some(Box::new(self)) },
+            _ => StepError::unknown(what).because(self),
         }
     }
 }

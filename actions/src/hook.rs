@@ -12,17 +12,16 @@ use understudy_config::{CommandHook, Hook, Webhook};
 use crate::webhook::{self, WebhookError};
 use crate::{Gatekeeper, Permit, StepError, Words, under_lease};
 
+/// Why a hook that changes something is not run if the lease expires too soon.
+pub(crate) const NO_TIME: &str = "the lease leaves no time for the hook";
+
 /// Runs a hook that only reads. It is always safe to retry.
 ///
 /// # Errors
 /// [`StepError::Transient`] or [`StepError::Permanent`].
 pub async fn read(hook: &Hook, words: &Words) -> Result<String, StepError> {
     match hook {
-        Hook::Command(command) => {
-            let call = program(command, words);
-            let name = call.name.clone();
-            said(name, process::run(call).await).map_err(ProgramError::of_read)
-        }
+        Hook::Command(command) => deliver(command, words, Vec::new(), Vec::new()).await.map_err(ProgramError::of_read),
         Hook::Webhook(call) => {
             webhook(call, words, call.timeout.0).await.map_err(|e| e.of_read(words.message.as_str()))
         }
@@ -41,13 +40,13 @@ pub async fn write(hook: &Hook, words: &Words, permit: Permit, gate: &dyn Gateke
             said(name, under_lease::run(gate, permit, call).await?).map_err(ProgramError::of_write)
         }
         Hook::Webhook(call) => {
-            let left = time_left(permit)?;
+            let left = permit.time_or(NO_TIME)?;
             webhook(call, words, left).await.map_err(|e| e.of_write(words.message.as_str()))
         }
     }
 }
 
-/// Runs a program that delivers a notice.
+/// Runs a program that needs no lease, such as one that delivers a notice.
 ///
 /// - `env`: variables beside those of every hook.
 /// - `stdin`: what it reads.
@@ -64,16 +63,6 @@ pub(crate) async fn deliver(
     call.env.extend(env);
     let name = call.name.clone();
     said(name, process::run(call).await)
-}
-
-/// How long a hook that changes something may run.
-///
-/// # Errors
-/// [`StepError::NoLease`] if the lease expires too soon.
-pub(crate) fn time_left(permit: Permit) -> Result<Duration, StepError> {
-    Some(permit.remaining())
-        .filter(|left| !left.is_zero())
-        .ok_or_else(|| StepError::NoLease("the lease leaves no time for the hook".into()))
 }
 
 /// Calls a webhook, and returns its answer.
@@ -96,19 +85,14 @@ pub enum ProgramError {
 
 impl ProgramError {
     fn of_read(self) -> StepError {
-        let what = "failed to run a hook".into();
-        if self.nothing_was_run() {
-            return StepError::Permanent { what, source: Some(Box::new(self)) };
-        }
-        StepError::Transient { what, source: Some(Box::new(self)) }
+        let kind = if self.nothing_was_run() { StepError::permanent } else { StepError::transient };
+        kind("failed to run a hook").because(self)
     }
 
     /// A program that failed may have done a part of its work.
     fn of_write(self) -> StepError {
-        if self.nothing_was_run() {
-            return self.of_read();
-        }
-        StepError::Unknown { what: "failed to run a hook".into(), source: Some(Box::new(self)) }
+        let kind = if self.nothing_was_run() { StepError::permanent } else { StepError::unknown };
+        kind("failed to run a hook").because(self)
     }
 
     /// Whether it is certain that the program did nothing.

@@ -111,7 +111,7 @@ enum NotDone {
 async fn call(ctx: &Context, promote: &Webhook, words: &Words) -> Result<(), NotDone> {
     let permit = ctx.gate.permit().await.map_err(NotDone::NotCalled)?;
     in_time(ctx).map_err(NotDone::NotCalled)?;
-    let left = hook::time_left(permit).map_err(NotDone::NotCalled)?;
+    let left = permit.time_or(hook::NO_TIME).map_err(NotDone::NotCalled)?;
     hook::webhook(promote, words, left).await.map(drop).map_err(|error| match error.nothing_was_sent() {
         true => NotDone::NotCalled(error.of_write(words.message.as_str())),
         false => NotDone::Unclear(error.of_write(words.message.as_str())),

@@ -94,9 +94,8 @@ pub(crate) fn noted(ctx: &Context) -> Result<BTreeMap<ImageName, InterruptedCopy
     let mut copies = BTreeMap::new();
     for image in &ctx.order.images {
         let Some(note) = ctx.order.notes.get(&format!("{}/{}", Step::Quiesce, CopyNote::key(image))) else { continue };
-        let note = note.parse().map_err(|error| StepError::Permanent {
-            what: format!("failed to read what was noted of the copy of {image}"),
-            source: Some(Box::new(error)),
+        let note = note.parse().map_err(|error| {
+            StepError::permanent(format!("failed to read what was noted of the copy of {image}")).because(error)
         })?;
         if let CopyNote::Interrupted(copy) = note {
             copies.insert(image.clone(), copy);

@@ -48,7 +48,7 @@ pub(crate) async fn apply(
     match try_write(&*ctx.gate, api.patch(name, &params, &Patch::Apply(&marked))).await? {
         Ok(kept) => Ok(json!(kept)),
         // Another owner wants a different value; the server's message names field and owner.
-        Err(fault) if fault.is_conflict() => Err(StepError::Permanent { what, source: Some(Box::new(fault)) }),
+        Err(fault) if fault.is_conflict() => Err(StepError::permanent(what).because(fault)),
         Err(fault) => {
             let fault = if kind == "Secret" { fault.without_content() } else { fault };
             lost(ctx, api, kind, name, fault.of_write(what)).await

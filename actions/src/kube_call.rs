@@ -93,34 +93,21 @@ impl CallFault {
 
     /// As the failure of a read.
     pub(crate) fn of_read(self, what: String) -> StepError {
-        let source = Some(Box::from(self));
-        StepError::Transient { what, source }
+        StepError::transient(what).because(self)
     }
 
     /// As the failure of a write.
     pub(crate) fn of_write(self, what: String) -> StepError {
-        let kind = match &self {
-            CallFault::NotSent(_) => Kind::Nothing,
+        let error = match &self {
+            CallFault::NotSent(_) => StepError::transient(what),
             // These may pass: rights are granted, tokens renewed, limits lifted; a starting server answers 403 until
             // its rules are loaded.
-            CallFault::Refused { code: 401 | 403 | 409 | 429, .. } => Kind::Nothing,
-            CallFault::Refused { code: 400..=499, .. } => Kind::Never,
-            CallFault::Refused { .. } | CallFault::Lost(_) | CallFault::TimedOut(_) => Kind::Unknown,
+            CallFault::Refused { code: 401 | 403 | 409 | 429, .. } => StepError::transient(what),
+            CallFault::Refused { code: 400..=499, .. } => StepError::permanent(what),
+            CallFault::Refused { .. } | CallFault::Lost(_) | CallFault::TimedOut(_) => StepError::unknown(what),
         };
-        let source: Option<Box<dyn StdError + Send + Sync>> = Some(Box::new(self));
-        match kind {
-            Kind::Nothing => StepError::Transient { what, source },
-            Kind::Never => StepError::Permanent { what, source },
-            Kind::Unknown => StepError::Unknown { what, source },
-        }
+        error.because(self)
     }
-}
-
-/// The effect of a failed write.
-enum Kind {
-    Nothing,
-    Never,
-    Unknown,
 }
 
 /// Reads something; `what` completes "failed to".
@@ -145,7 +132,7 @@ where
         Ok(Err(kube::Error::Api(status))) if status.code == 404 => {
             let fault = CallFault::of(kube::Error::Api(status));
             let what = format!("{what}: the server does not know this kind of resource");
-            Err(StepError::Permanent { what, source: Some(Box::new(fault)) })
+            Err(StepError::permanent(what).because(fault))
         }
         Ok(Err(error)) => Err(CallFault::of(error).of_read(what)),
         Err(_elapsed) => Err(CallFault::TimedOut(READ_WITHIN).of_read(what)),
@@ -192,10 +179,7 @@ pub(crate) async fn send<T>(
     permit: Permit,
     call: impl Future<Output = kube::Result<T>>,
 ) -> Result<Result<T, CallFault>, StepError> {
-    let left = permit.remaining();
-    if left.is_zero() {
-        return Err(StepError::NoLease("the lease leaves no time for a write".into()));
-    }
+    let left = permit.time_or("the lease leaves no time for a write")?;
     // A future of `kube` sends nothing before it is polled, so the permit comes first.
     Ok(within(left.min(WRITE_WITHIN), call).await)
 }

@@ -42,18 +42,15 @@ impl Nonce {
     /// [`StepError::Permanent`] if the note can not be parsed.
     pub(crate) fn noted(order: &StepOrder) -> Result<Option<Self>, StepError> {
         let Some(note) = order.notes.get(&format!("{}/{NOTE}", Step::Verify)) else { return Ok(None) };
-        serde_json::from_str(note).map(Some).map_err(|source| StepError::Permanent {
-            what: "the journal's note of the nonce artifact can not be read".into(),
-            source: Some(Box::new(source)),
+        serde_json::from_str(note).map(Some).map_err(|source| {
+            StepError::permanent("the journal's note of the nonce artifact can not be read").because(source)
         })
     }
 
     /// As a note.
     pub(crate) fn note(&self) -> Result<String, StepError> {
-        serde_json::to_string(self).map_err(|source| StepError::Permanent {
-            what: "the nonce artifact can not be written down".into(),
-            source: Some(Box::new(source)),
-        })
+        serde_json::to_string(self)
+            .map_err(|source| StepError::permanent("the nonce artifact can not be written down").because(source))
     }
 
     /// Whether `path` may belong to such an artifact.

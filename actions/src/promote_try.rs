@@ -102,10 +102,7 @@ pub(crate) fn none_is_at_work(ctx: &Context) -> Result<(), StepError> {
             pid_of(process),
             folder.display()
         ))),
-        Err(source) => Err(StepError::Permanent {
-            what: "failed to find out whether a promote is at work".into(),
-            source: Some(Box::new(source)),
-        }),
+        Err(source) => Err(StepError::permanent("failed to find out whether a promote is at work").because(source)),
     }
 }
 
@@ -124,20 +121,15 @@ fn pid_of(process: Option<Process>) -> String {
 /// An attempt without a promote allows the run to be cancelled only if no attempt of the run has started one. Then the
 /// core probes the active site again, or an operator first checks what prevents the promote (S2, S7).
 pub(crate) fn by_what_was_begun(begun: bool, error: StepError) -> StepError {
-    const NOTHING: &str = "nothing was promoted: ";
+    let whole = error.whole();
+    let why = whole.strip_prefix("nothing was promoted: ").unwrap_or(&whole).to_owned();
     match (error.failure(), begun) {
         (Failure::NotBegun | Failure::Refused, true) => StepError::permanent(
             "nothing more was promoted: the checks before the promotion failed or expired; a retry probes the active site first",
         ),
         (_, true) => error,
-        (Failure::Permanent | Failure::Refused, false) => {
-            let why = error.whole();
-            StepError::Refused(why.strip_prefix(NOTHING).unwrap_or(&why).into())
-        }
-        (Failure::Transient | Failure::Unknown | Failure::NotBegun, false) => {
-            let why = error.whole();
-            StepError::NotBegun(why.strip_prefix(NOTHING).unwrap_or(&why).into())
-        }
+        (Failure::Permanent | Failure::Refused, false) => StepError::Refused(why),
+        (Failure::Transient | Failure::Unknown | Failure::NotBegun, false) => StepError::NotBegun(why),
     }
 }
 
@@ -177,9 +169,9 @@ impl<'a, S: Subject> Ready<'a, S> {
             .stdout(Stdio::null())
             .stderr(said)
             .spawn()
-            .map_err(|source| StepError::Permanent {
-                what: format!("nothing was promoted: failed to start {}", ctx.program.display()),
-                source: Some(Box::new(source)),
+            .map_err(|source| {
+                StepError::permanent(format!("nothing was promoted: failed to start {}", ctx.program.display()))
+                    .because(source)
             })?;
         Ok(Started { promote: self.promote, folder: self.folder, keeper })
     }
@@ -276,9 +268,9 @@ impl<'a, S: Subject> Promote<'a, S> {
     /// Prepares the start of a keeper; this does not start a promote.
     pub(crate) async fn prepare(&'a self) -> Result<Ready<'a, S>, StepError> {
         let folder = self.next_folder()?;
-        folder.create().map_err(|source| StepError::Transient {
-            what: format!("nothing was promoted: failed to make {}", folder.path().display()),
-            source: Some(Box::new(source)),
+        folder.create().map_err(|source| {
+            StepError::transient(format!("nothing was promoted: failed to make {}", folder.path().display()))
+                .because(source)
         })?;
         let left = self.ctx.gate.permit().await?.to_begin();
         let leave_ends = boot_ms() + u64::try_from(left.as_millis()).unwrap_or(u64::MAX / 2);
@@ -398,7 +390,7 @@ impl<'a, S: Subject> Promote<'a, S> {
     fn unreadable(&self, folder: &Path, source: io::Error) -> StepError {
         let what =
             format!("failed to read {}, which shows whether a promote of {} runs", folder.display(), self.name());
-        StepError::Permanent { what, source: Some(Box::new(source)) }
+        StepError::permanent(what).because(source)
     }
 }
 

@@ -184,9 +184,9 @@ async fn run_command(ctx: &Context, name: &str, words: &[String]) -> Result<(), 
             Err(StepError::unknown(format!("{name} failed with {}: {}", answer.exit, last_words(&answer.stderr))))
         }
         Err(error) if error.nothing_was_run() => {
-            Err(StepError::Permanent { what: format!("failed to run {name}"), source: Some(Box::new(error)) })
+            Err(StepError::permanent(format!("failed to run {name}")).because(error))
         }
-        Err(error) => Err(StepError::Unknown { what: format!("failed to run {name}"), source: Some(Box::new(error)) }),
+        Err(error) => Err(StepError::unknown(format!("failed to run {name}")).because(error)),
     }
 }
 

@@ -6,9 +6,10 @@
 
 use understudy_clients::process::{Call, CallError};
 use understudy_clients::rbd::{self, EACCES, EBUSY, EEXIST, EINVAL, ENOENT, EROFS, RbdError};
-use understudy_core::Failure;
 
 use crate::{Permit, StepError};
+
+const NOT_CHANGED: &str = "failed to change the storage";
 
 /// For a call that only reads: faults that need a fix are permanent.
 impl From<RbdError> for StepError {
@@ -20,8 +21,8 @@ impl From<RbdError> for StepError {
             RbdError::Call(_) | RbdError::NoConfig { .. } => false,
             RbdError::Failed { .. } => matches!(error.code(), Some(ENOENT | EACCES | EINVAL)),
         };
-        let (what, source) = ("failed to read the images".to_owned(), Some(Box::new(error) as _));
-        if permanent { StepError::Permanent { what, source } } else { StepError::Transient { what, source } }
+        let what = "failed to read the images";
+        if permanent { StepError::permanent(what) } else { StepError::transient(what) }.because(error)
     }
 }
 
@@ -33,35 +34,27 @@ pub(crate) async fn change(call: Call, permit: Permit) -> Result<(), StepError> 
 /// Makes a change that is safe to repeat: if the cluster does not answer, the outcome does not matter.
 pub(crate) async fn change_again(call: Call, permit: Permit) -> Result<(), StepError> {
     send(call, permit).await?.map_err(|error| match error.is_silence() {
-        true => StepError::Transient { what: "failed to change the storage".into(), source: Some(Box::new(error)) },
+        true => StepError::transient(NOT_CHANGED).because(error),
         false => of_write(error),
     })
 }
 
 async fn send(call: Call, permit: Permit) -> Result<Result<(), RbdError>, StepError> {
-    let left = permit.remaining();
-    if left.is_zero() {
-        return Err(StepError::NoLease(format!("the lease leaves no time for {}", call.name)));
-    }
+    let left = permit.time_or(format!("the lease leaves no time for {}", call.name))?;
     let within = call.within.min(left);
     Ok(rbd::answer(Call { within, ..call }).await.map(drop))
 }
 
 fn of_write(error: RbdError) -> StepError {
-    let failure = match &error {
-        RbdError::Call(CallError::Missing { .. }) | RbdError::TooOld { .. } => Failure::Permanent,
-        RbdError::Call(CallError::NotStarted { .. }) | RbdError::NoConfig { .. } => Failure::Transient,
-        RbdError::Call(_) | RbdError::Unreadable(_) => Failure::Unknown,
+    let kind = match &error {
+        RbdError::Call(CallError::Missing { .. }) | RbdError::TooOld { .. } => StepError::permanent,
+        RbdError::Call(CallError::NotStarted { .. }) | RbdError::NoConfig { .. } => StepError::transient,
+        RbdError::Call(_) | RbdError::Unreadable(_) => StepError::unknown,
         RbdError::Failed { .. } => match error.code() {
-            Some(ENOENT | EACCES | EINVAL) => Failure::Permanent,
-            Some(EBUSY | EROFS | EEXIST) => Failure::Transient,
-            _ => Failure::Unknown,
+            Some(ENOENT | EACCES | EINVAL) => StepError::permanent,
+            Some(EBUSY | EROFS | EEXIST) => StepError::transient,
+            _ => StepError::unknown,
         },
     };
-    let (what, source) = ("failed to change the storage".to_owned(), Some(Box::new(error) as _));
-    match failure {
-        Failure::Permanent => StepError::Permanent { what, source },
-        Failure::Transient => StepError::Transient { what, source },
-        _ => StepError::Unknown { what, source },
-    }
+    kind(NOT_CHANGED).because(error)
 }

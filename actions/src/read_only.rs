@@ -41,8 +41,8 @@ fn of_order(what: &str, error: NexusError) -> StepError {
         NexusError::Http(error) => error.of_write(what),
         error if error.again() == Again::Never => {
             let what = format!("{what}: the login needs the role nx-admin");
-            StepError::Permanent { what, source: Some(Box::new(error)) }
+            StepError::permanent(what).because(error)
         }
-        error => StepError::Transient { what: what.into(), source: Some(Box::new(error)) },
+        error => StepError::transient(what).because(error),
     }
 }

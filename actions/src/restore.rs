@@ -188,24 +188,16 @@ fn account(outcomes: Vec<Result<Outcome, StepError>>) -> Result<StepDone, StepEr
         let what = format!("{}; nothing was changed: correct the bundle or the object, then retry", differ.join("; "));
         return Err(StepError::permanent(what));
     }
-    match worst(failed) {
+    // Errors that no retry can fix come first, then unknown outcomes.
+    let worst = failed.into_iter().min_by_key(|error| match error {
+        StepError::Permanent { .. } => 0,
+        StepError::Unknown { .. } => 1,
+        _ => 2,
+    });
+    match worst {
         Some(error) => Err(error),
         None => Ok(StepDone::saying(format!("{created} created, {kept} already correct, {corrected} corrected"))),
     }
-}
-
-/// Errors that no retry can fix come first, then unknown outcomes.
-fn worst(mut failed: Vec<StepError>) -> Option<StepError> {
-    failed.sort_by_key(|error| match error {
-        StepError::Permanent { .. } => 0,
-        StepError::Unknown { .. } => 1,
-        StepError::NoLease(_)
-        | StepError::NotNoted(_)
-        | StepError::NotBegun(_)
-        | StepError::Refused(_)
-        | StepError::Transient { .. } => 2,
-    });
-    failed.into_iter().next()
 }
 
 #[cfg(test)]

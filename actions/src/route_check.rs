@@ -275,7 +275,7 @@ impl<'a> Sought<'a> {
         let opening = ways.iter().map(|way| NexusApi::open(way, nexus.credentials.as_ref()));
         let ways = try_join_all(opening).await.map_err(|error| match error {
             OpenError::Http(error) => error.of_read(what()),
-            OpenError::Secret(error) => StepError::Permanent { what: what(), source: Some(Box::new(error)) },
+            OpenError::Secret(error) => StepError::permanent(what()).because(error),
         })?;
         Ok(Self { nexus, ways, nonce, seen: None })
     }

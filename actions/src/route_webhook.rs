@@ -95,7 +95,7 @@ fn unread(ctx: &Context, call: &Webhook, why: Box<dyn std::error::Error + Send +
         name(call),
         ctx.standby_site()
     );
-    StepError::Permanent { what, source: Some(why) }
+    StepError::permanent(what).because(why)
 }
 
 async fn check(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<Where, StepError> {
@@ -133,18 +133,13 @@ async fn apply(ctx: &Context, call: &Webhook, change: Option<(&str, &str)>) -> R
     let data = json!({
         "run": words.run, "step": words.step, "epoch": ctx.order.epoch, "message": words.message, "before": before, "to": to,
     });
-    let permit = ctx.gate.permit().await?;
-    let left = permit.remaining();
-    if left.is_zero() {
-        return Err(StepError::NoLease("no time is left for the switch: the lease ends, or verify is too old".into()));
-    }
+    let left =
+        ctx.gate.permit().await?.time_or("no time is left for the switch: the lease ends, or verify is too old")?;
     let answer = webhook::call(call, &words, data, left).await.map_err(|error| {
         let what = format!("failed to switch the route by {}", name(call));
         match error {
             // Nothing was changed, and the next attempt starts with a read.
-            WebhookError::Conflict { .. } if change.is_some() => {
-                StepError::Transient { what, source: Some(Box::new(error)) }
-            }
+            WebhookError::Conflict { .. } if change.is_some() => StepError::transient(what).because(error),
             error => error.of_write(what),
         }
     })?;
@@ -194,8 +189,7 @@ async fn value_of(call: &Webhook, read: &ReadBack) -> Result<String, StepError> 
 
 /// The value in the body of an answer.
 pub(crate) fn value_in(body: &[u8], read: &ReadBack, what: impl Fn() -> String) -> Result<String, StepError> {
-    let answer: Value = serde_json::from_slice(body)
-        .map_err(|source| StepError::Transient { what: what(), source: Some(Box::new(source)) })?;
+    let answer: Value = serde_json::from_slice(body).map_err(|source| StepError::transient(what()).because(source))?;
     match answer.pointer(&read.pointer) {
         Some(Value::String(value)) => Ok(value.clone()),
         Some(value) => Ok(value.to_string()),

@@ -38,10 +38,7 @@ pub(crate) async fn hold<T>(
     what: &str,
     work: impl Future<Output = T>,
 ) -> Result<Result<T, String>, StepError> {
-    let left = permit.remaining();
-    if left.is_zero() {
-        return Err(StepError::NoLease(format!("the lease leaves no time for {what}")));
-    }
+    let left = permit.time_or(format!("the lease leaves no time for {what}"))?;
     let ends = lease_ends(gate, Instant::now() + left);
     Ok(tokio::select! {
         biased;

@@ -75,7 +75,7 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         Err(_elapsed) => StepError::transient(format!("verify did not end within {within:?}")),
     };
     match timeout_at(deadline + LAST_LOOK, trouble(ctx, nexus_log::Nexus::Fails)).await.ok().flatten() {
-        Some(what) => Err(StepError::Permanent { what, source: Some(Box::new(error)) }),
+        Some(what) => Err(StepError::permanent(what).because(error)),
         None => Err(error),
     }
 }
@@ -186,7 +186,7 @@ pub(crate) async fn api_of(place: &Place, nexus: &Nexus) -> Result<NexusApi, Ste
     let what = || format!("failed to prepare calls of Nexus at {}", place.url);
     NexusApi::open(place, nexus.credentials.as_ref()).await.map_err(|error| match error {
         OpenError::Http(error) => error.of_read(what()),
-        OpenError::Secret(error) => StepError::Permanent { what: what(), source: Some(Box::new(error)) },
+        OpenError::Secret(error) => StepError::permanent(what()).because(error),
     })
 }
 
@@ -386,11 +386,7 @@ async fn is_there(api: &NexusApi, nonce: &Nonce) -> bool {
 
 /// Returns whether the licence of Nexus allowed it.
 async fn upload(ctx: &Context, nexus: &Nexus, api: &NexusApi, nonce: &Nonce) -> Result<bool, StepError> {
-    let permit = ctx.gate.permit().await?;
-    let left = permit.remaining();
-    if left.is_zero() {
-        return Err(StepError::NoLease("the lease leaves no time for the upload".into()));
-    }
+    let left = ctx.gate.permit().await?.time_or("the lease leaves no time for the upload")?;
     let what = format!("failed to upload {}", nonce.path);
     let Err(error) = api.upload(&nonce.path, nonce.content.clone(), left).await else { return Ok(true) };
     Err(match error {
@@ -402,8 +398,8 @@ async fn upload(ctx: &Context, nexus: &Nexus, api: &NexusApi, nonce: &Nonce) -> 
             ctx.standby_site(),
             ctx.active_site()
         )),
-        error if error.again() == Again::Never => StepError::Permanent { what, source: Some(Box::new(error)) },
-        error => StepError::Unknown { what, source: Some(Box::new(error)) },
+        error if error.again() == Again::Never => StepError::permanent(what).because(error),
+        error => StepError::unknown(what).because(error),
     })
 }
 
@@ -430,11 +426,11 @@ impl Patience<'_> {
             few -= u32::from(error.again() == Again::FewTimes);
             let what = format!("the check of Nexus at {} failed", self.ctx.standby_site());
             if error.again() == Again::Never || few == 0 {
-                return Err(StepError::Permanent { what, source: Some(Box::new(error)) });
+                return Err(StepError::permanent(what).because(error));
             }
             self.ctx.gate.progress(chain(&error));
             if !looks.next().await {
-                return Err(StepError::Transient { what, source: Some(Box::new(error)) });
+                return Err(StepError::transient(what).because(error));
             }
         }
     }

@@ -614,9 +614,8 @@ pub(crate) fn primary(
             "dataSource": { "apiGroup": "", "kind": "PersistentVolumeClaim", "name": claim },
         },
     });
-    serde_json::from_value(object).map_err(|error| StepError::Permanent {
-        what: format!("failed to put together VolumeReplication {name}"),
-        source: Some(Box::new(error)),
+    serde_json::from_value(object).map_err(|error| {
+        StepError::permanent(format!("failed to put together VolumeReplication {name}")).because(error)
     })
 }
 

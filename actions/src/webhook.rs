@@ -61,16 +61,10 @@ impl WebhookError {
     /// As the error of a call that changes nothing.
     #[must_use]
     pub fn of_read(self, what: impl Into<String>) -> StepError {
-        let what = what.into();
         match self {
             WebhookError::Http(error) => error.of_read(what),
-            WebhookError::Unusable { .. }
-            | WebhookError::Refused { .. }
-            | WebhookError::Conflict { .. }
-            | WebhookError::Unexpected { .. } => StepError::Permanent { what, source: Some(Box::new(self)) },
-            WebhookError::NotNow { .. } | WebhookError::Unclear { .. } => {
-                StepError::Transient { what, source: Some(Box::new(self)) }
-            }
+            error if error.may_pass() => StepError::transient(what).because(error),
+            error => StepError::permanent(what).because(error),
         }
     }
 
@@ -79,9 +73,7 @@ impl WebhookError {
     pub fn of_write(self, what: impl Into<String>) -> StepError {
         match self {
             WebhookError::Http(error) => error.of_write(what),
-            WebhookError::Unclear { .. } | WebhookError::Unexpected { .. } => {
-                StepError::Unknown { what: what.into(), source: Some(Box::new(self)) }
-            }
+            WebhookError::Unclear { .. } | WebhookError::Unexpected { .. } => StepError::unknown(what).because(self),
             _ => self.of_read(what),
         }
     }

@@ -119,14 +119,11 @@ impl Call {
 /// [`WebhookError::Unusable`], which names the place of the secret and never the secret.
 pub fn address(name: &str, room: &Room) -> Result<Url, WebhookError> {
     let text = room.url.read().map_err(|source| unusable(name, source))?;
-    text.expose_secret().parse().map_err(|_| unusable(name, NoAddress(room.url.to_string())))
+    let no_url = || format!("secret {} is no URL: put the whole address there that the chat service shows", room.url);
+    text.expose_secret().parse().map_err(|_| unusable(name, no_url()))
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("secret {0} is no URL: put the whole address there that the chat service shows")]
-struct NoAddress(String);
-
-fn unusable(name: &str, source: impl std::error::Error + Send + Sync + 'static) -> WebhookError {
+fn unusable(name: &str, source: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> WebhookError {
     WebhookError::Unusable { target: name.to_owned(), source: source.into() }
 }
 

@@ -85,7 +85,7 @@ async fn until_it_answers(ctx: &Context) -> Result<(), StepError> {
             let what = format!(
                 "Nexus at {site} does not answer. To do without the uploads that only it has, stop it, then retry"
             );
-            return Err(StepError::Permanent { what, source: Some(Box::new(error)) });
+            return Err(StepError::permanent(what).because(error));
         }
     }
     Ok(())
@@ -327,7 +327,7 @@ impl<'a> Carrier<'a> {
 }
 
 fn failed(what: &str, error: NexusError) -> StepError {
-    StepError::Transient { what: format!("failed to {what}"), source: Some(Box::new(error)) }
+    StepError::transient(format!("failed to {what}")).because(error)
 }
 
 #[cfg(test)]

@@ -21,10 +21,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         ctx.gate.progress(format!("copying the rest of the data into {}", clone.image));
         let call = cli.flatten(&clone.image, WITHIN);
         let ended = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, call).await?;
-        ended.map_err(|error| StepError::Unknown {
-            what: "failed to copy the data".into(),
-            source: Some(Box::new(error)),
-        })?;
+        ended.map_err(|error| StepError::unknown("failed to copy the data").because(error))?;
         if cli.info(&clone.image).await?.is_clone {
             return Err(StepError::transient(format!("{} still needs the image that it was cloned from", clone.image)));
         }

@@ -119,16 +119,15 @@ pub(super) async fn scale_back(
 /// The desired number of replicas; none if the Deployment does not exist.
 async fn replicas(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> Result<Option<i32>, StepError> {
     let what = format!("failed to read the Deployment {}", full_name(deployment));
-    let transient = |what, source| StepError::Transient { what, source: Some(source) };
     match time::timeout(settings.timeout.0, deployments(ctx, deployment)?.get_scale(&deployment.name)).await {
         Ok(Ok(scale)) => Ok(Some(scale.spec.and_then(|spec| spec.replicas).unwrap_or(0))),
         Ok(Err(kube::Error::Api(status))) if status.code == 404 => Ok(None),
-        Ok(Err(kube::Error::Api(status))) if matches!(status.code, 401 | 403) => Err(StepError::Permanent {
-            what: format!("{what}: the right to get and patch deployments/scale is missing"),
-            source: Some(Box::new(kube::Error::Api(status))),
-        }),
-        Ok(Err(error)) => Err(transient(what, Box::new(error))),
-        Err(elapsed) => Err(transient(what, Box::new(elapsed))),
+        Ok(Err(kube::Error::Api(status))) if matches!(status.code, 401 | 403) => {
+            Err(StepError::permanent(format!("{what}: the right to get and patch deployments/scale is missing"))
+                .because(kube::Error::Api(status)))
+        }
+        Ok(Err(error)) => Err(StepError::transient(what).because(error)),
+        Err(elapsed) => Err(StepError::transient(what).because(elapsed)),
     }
 }
 
@@ -145,20 +144,17 @@ async fn scale(
     let api = deployments(ctx, deployment)?;
     let params = PatchParams::default();
     let call = api.patch_scale(&deployment.name, &params, &patch);
-    let left = permit.remaining();
-    if left.is_zero() {
-        return Err(StepError::NoLease(format!("{what}: the lease leaves no time for it")));
-    }
+    let left = permit.time_or(format!("{what}: the lease leaves no time for it"))?;
     match time::timeout(settings.timeout.0.min(left), call).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(kube::Error::Api(status))) if matches!(status.code, 401 | 403 | 404 | 422) => {
-            Err(StepError::Permanent { what, source: Some(Box::new(kube::Error::Api(status))) })
+            Err(StepError::permanent(what).because(kube::Error::Api(status)))
         }
         Ok(Err(kube::Error::Api(status))) if status.code < 500 => {
-            Err(StepError::Transient { what, source: Some(Box::new(kube::Error::Api(status))) })
+            Err(StepError::transient(what).because(kube::Error::Api(status)))
         }
-        Ok(Err(error)) => Err(StepError::Unknown { what, source: Some(Box::new(error)) }),
-        Err(elapsed) => Err(StepError::Unknown { what, source: Some(Box::new(elapsed)) }),
+        Ok(Err(error)) => Err(StepError::unknown(what).because(error)),
+        Err(elapsed) => Err(StepError::unknown(what).because(elapsed)),
     }
 }
 
@@ -234,8 +230,8 @@ async fn labels(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> Re
         Ok(Ok(found)) => Ok(Labels::Read(found.metadata.labels.unwrap_or_default())),
         Ok(Err(kube::Error::Api(status))) if status.code == 404 => Ok(Labels::Read(BTreeMap::new())),
         Ok(Err(kube::Error::Api(status))) if status.code == 403 => Ok(Labels::Forbidden),
-        Ok(Err(error)) => Err(StepError::Transient { what: what(), source: Some(Box::new(error)) }),
-        Err(elapsed) => Err(StepError::Transient { what: what(), source: Some(Box::new(elapsed)) }),
+        Ok(Err(error)) => Err(StepError::transient(what()).because(error)),
+        Err(elapsed) => Err(StepError::transient(what()).because(elapsed)),
     }
 }
 

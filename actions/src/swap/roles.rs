@@ -39,7 +39,7 @@ pub(super) async fn catch_up(from: &Side, to: &Side) -> Result<(), StepError> {
                 return Err(error);
             }
             let what = format!("no snapshot can be taken at {}: fence.demote needs a user who may write", from.name());
-            return Err(StepError::Permanent { what, source: Some(Box::new(error)) });
+            return Err(StepError::permanent(what).because(error));
         }
         to.until(|| behind(from, to, image, wanted)).await?;
     }
@@ -104,7 +104,7 @@ pub(super) async fn is_untouched(side: &Side, origin: &Side) -> Result<(), StepE
                     "{there} may have taken over, and its Ceph does not answer. Retry when it does; or make sure that no Nexus runs at \
                      {there}, run `rbd mirror image promote {image}` at {here}, then retry"
                 );
-                return Err(StepError::Permanent { what, source: Some(Box::new(unread)) });
+                return Err(StepError::permanent(what).because(unread));
             }
             Err(_) => matches!(own, Newest::Primary(_) | Newest::Demoted(_)),
         };
@@ -182,11 +182,8 @@ async fn both(one: &Side, other: &Side, image: &ImageName) -> Result<(Newest, Ne
 }
 
 async fn newest(side: &Side, image: &ImageName) -> Result<Newest, StepError> {
-    let snapshots = side.cli().snapshots(image).await.map_err(|error| StepError::Transient {
-        what: format!("failed to read {image} at {}", side.name()),
-        source: Some(Box::new(error)),
-    })?;
-    Ok(Newest::of(&snapshots))
+    let unread = |error| StepError::transient(format!("failed to read {image} at {}", side.name())).because(error);
+    Ok(Newest::of(&side.cli().snapshots(image).await.map_err(unread)?))
 }
 
 fn words(image: &ImageName, (one, is): (&Side, Newest), (other, has): (&Side, Newest)) -> String {
