@@ -150,7 +150,7 @@ pub(crate) async fn lift(ctx: &Context, cli: &Cli<'_>) -> Result<usize, StepErro
 
 /// The addresses that the step `quiesce` of this run has blocked, or was about to.
 pub(crate) fn noted(ctx: &Context) -> Result<Vec<String>, StepError> {
-    let Some(note) = ctx.order.notes.get(&format!("{}/{NOTE}", Step::Quiesce)) else { return Ok(Vec::new()) };
+    let Some(note) = ctx.noted_by(Step::Quiesce, NOTE) else { return Ok(Vec::new()) };
     serde_json::from_str(note).map_err(|error| {
         StepError::permanent(format!("failed to understand the note {note:?} of what was blocklisted")).because(error)
     })

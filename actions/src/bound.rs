@@ -15,7 +15,7 @@ use crate::bundle::{Bundle, Claim};
 use crate::kube_apply::{collection, core_resource};
 use crate::kube_call::{FIELD_MANAGER, OURS, get, read, shortened, write};
 use crate::kube_watch::{LAST_LOOK, Watched};
-use crate::restore::{bundle, differences, standby};
+use crate::restore::differences;
 use crate::{Context, StepDone, StepError};
 
 /// A claim that binds without a nudge has done so by then: 0.05 to 0.1 s, measured on 1.36.
@@ -32,12 +32,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if ctx.pair.restore.is_none() {
         return Ok(StepDone::saying("the pair has no restore.bundle: nothing to wait for"));
     }
-    wait(ctx, &bundle(ctx)?).await
+    wait(ctx, &ctx.bundle()?).await
 }
 
 /// Waits for the claims of `bundle`.
 pub(crate) async fn wait(ctx: &Context, bundle: &Bundle) -> Result<StepDone, StepError> {
-    let client = standby(ctx)?;
+    let client = ctx.standby()?;
     let within = ctx.pair.restore.as_ref().map_or(Duration::ZERO, |restore| restore.bound_within.0);
     let deadline = Instant::now() + within;
     let claims = claims_of(client, &bundle.namespace);

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use understudy_config::{Limits, Pair};
-use understudy_core::{Site, SiteNames, StepOrder, millis};
+use understudy_config::{Limits, Nexus, Pair};
+use understudy_core::{Site, SiteNames, Step, StepOrder, millis};
 
 use crate::StepError;
-use crate::promote_keeper::boot_ms;
+use crate::bundle::Bundle;
+use crate::clock::boot_ms;
 
 /// Proof that the lease at the standby site was just read, is ours, and lasts long enough for one write (S1).
 ///
@@ -141,6 +142,27 @@ impl Context {
         &self.pair.limits
     }
 
+    /// The API server of the standby site, for a step that needs it.
+    pub(crate) fn standby(&self) -> Result<&kube::Client, StepError> {
+        self.standby.as_ref().ok_or_else(|| StepError::permanent("there is no clusters.standby in the settings"))
+    }
+
+    /// The same of the active site.
+    pub(crate) fn primary(&self) -> Result<&kube::Client, StepError> {
+        let site = self.active_site();
+        let missing = || format!("there is no API server of {site} in the settings: add clusters.primary");
+        self.primary.as_ref().ok_or_else(|| StepError::permanent(missing()))
+    }
+
+    pub(crate) fn nexus(&self) -> Result<&Nexus, StepError> {
+        self.pair.nexus.as_ref().ok_or_else(|| StepError::permanent("the pair has no nexus: add it to the settings"))
+    }
+
+    /// The pair's bundle, read now.
+    pub(crate) fn bundle(&self) -> Result<Bundle, StepError> {
+        Bundle::of(&self.pair).map_err(|fault| fault.of_setting("restore.bundle"))
+    }
+
     /// Where the files of `run` are kept.
     pub(crate) fn folder_of(&self, run: &str) -> PathBuf {
         self.state.join("runs").join(run)
@@ -149,6 +171,11 @@ impl Context {
     /// What an earlier attempt of this step has noted.
     #[must_use]
     pub fn noted(&self, key: &str) -> Option<&str> {
-        self.order.notes.get(&format!("{}/{key}", self.order.step)).map(String::as_str)
+        self.noted_by(self.order.step, key)
+    }
+
+    /// What `step` has noted.
+    pub(crate) fn noted_by(&self, step: Step, key: &str) -> Option<&str> {
+        self.order.notes.get(&format!("{step}/{key}")).map(String::as_str)
     }
 }

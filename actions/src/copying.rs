@@ -81,8 +81,8 @@ pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, patience: Patience) -> Re
 
 /// Whether the previous step saw the same state. An operator who retries may have changed something.
 fn stood_still(ctx: &Context, text: &str) -> bool {
-    let noted = ctx.order.notes.get(&format!("{}/{STALLED}", Step::ConsistencyPoint));
-    ctx.order.step != Step::ConsistencyPoint && !ctx.order.resumed && noted.is_some_and(|noted| noted == text)
+    let noted = ctx.noted_by(Step::ConsistencyPoint, STALLED);
+    ctx.order.step != Step::ConsistencyPoint && !ctx.order.resumed && noted == Some(text)
 }
 
 /// The copies in progress, except those that a quiesce has `left` interrupted: rbd-mirror is stopped.

@@ -22,7 +22,6 @@ use crate::kube_watch::{LAST_LOOK, Watched};
 use crate::looks::Looks;
 use crate::nexus_log;
 use crate::pods;
-use crate::restore::{bundle, standby, unusable};
 use crate::{Context, StepDone, StepError};
 
 /// The operator may report success a moment before the pod shows its volume.
@@ -36,8 +35,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if ctx.pair.deploy.is_none() {
         return Ok(StepDone::saying("the pair has no deploy.manifest: nothing to deploy"));
     }
-    let client = standby(ctx)?;
-    let bundle = ctx.pair.restore.as_ref().map(|_| bundle(ctx)).transpose()?;
+    let client = ctx.standby()?;
+    let bundle = ctx.pair.restore.as_ref().map(|_| ctx.bundle()).transpose()?;
     until_ready(ctx, client, &load(ctx, bundle.as_ref())?, bundle.as_ref()).await
 }
 
@@ -57,7 +56,7 @@ pub(crate) async fn until_ready(
 }
 
 pub(crate) fn load(ctx: &Context, bundle: Option<&Bundle>) -> Result<CustomResource, StepError> {
-    CustomResource::of(&ctx.pair, bundle).map_err(|fault| unusable("deploy.manifest", &fault))
+    CustomResource::of(&ctx.pair, bundle).map_err(|fault| fault.of_setting("deploy.manifest"))
 }
 
 async fn put(ctx: &Context, api: &Api<DynamicObject>, resource: &CustomResource) -> Result<(), StepError> {

@@ -10,7 +10,7 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -23,6 +23,7 @@ use understudy_clients::dns::{self, Carried, DnsError, Found};
 use understudy_config::DnsUpdate;
 use understudy_core::Site;
 
+use crate::clock::since_1970;
 use crate::looks::Looks;
 use crate::{Context, Failed, StepDone, StepError};
 
@@ -159,8 +160,7 @@ async fn send(
     left: Duration,
     what: &str,
 ) -> Result<(), StepError> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-    let signed = message.finalize(&plan.signer, now);
+    let signed = message.finalize(&plan.signer, since_1970().as_secs());
     let verifier = signed.map_err(|source| StepError::permanent(what).because(source))?;
     let bytes = dns::encode(update.server, &message).map_err(|error| error.of_read(what))?;
     let answer = dns::exchange(update.server, &bytes, update.timeout.0.min(left)).await;

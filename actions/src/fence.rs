@@ -9,13 +9,14 @@ mod replication;
 pub(crate) mod verdict;
 pub(crate) mod workload;
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 use understudy_config::{Fence, Hook, Nexus, Pair, Storage, VolumeReplication};
 use understudy_core::{FenceOutcome, Finding, RunKind};
 
 use self::verdict::Verdict;
+use crate::clock::wall_ms;
 use crate::demote::{DemoteOutcome, demote_primary};
 use crate::{Context, StepDone, StepError, Words, hook};
 
@@ -213,11 +214,6 @@ impl Tally {
             None => FenceOutcome::Unconfirmed { why: open },
         }
     }
-}
-
-pub(crate) fn wall_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use serde_json::json;
 use understudy_config::{Config, Pair, Storage};
 use understudy_core::ImageName;
 
-use crate::state_file::{PRIVATE, replace};
+use crate::state_file::{PRIVATE, load, replace};
 
 /// Of one pair.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,10 +29,9 @@ fn path(state: &Path) -> PathBuf {
 }
 
 fn read(state: &Path) -> io::Result<All> {
-    match std::fs::read(path(state)) {
-        Ok(text) => Ok(serde_json::from_slice(&text)?),
+    match load(&path(state)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(All::new()),
-        Err(error) => Err(error),
+        all => all,
     }
 }
 

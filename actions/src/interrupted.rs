@@ -93,7 +93,7 @@ pub(crate) fn under_way(facts: &ImageFacts) -> Option<InterruptedCopy> {
 pub(crate) fn noted(ctx: &Context) -> Result<BTreeMap<ImageName, InterruptedCopy>, StepError> {
     let mut copies = BTreeMap::new();
     for image in &ctx.order.images {
-        let Some(note) = ctx.order.notes.get(&format!("{}/{}", Step::Quiesce, CopyNote::key(image))) else { continue };
+        let Some(note) = ctx.noted_by(Step::Quiesce, &CopyNote::key(image)) else { continue };
         let note = note.parse().map_err(|error| {
             StepError::permanent(format!("failed to read what was noted of the copy of {image}")).because(error)
         })?;

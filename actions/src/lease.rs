@@ -16,6 +16,7 @@ use kube::Api;
 use kube::api::{ObjectMeta, PostParams};
 use tokio::time::{Instant, timeout};
 
+use crate::clock::since_boot;
 use crate::kube_call::{get, judged};
 use crate::{Permit, StepError};
 
@@ -317,13 +318,6 @@ fn holder_of(lease: &Lease) -> &str {
 fn epoch_of(lease: &Lease) -> Result<u64, String> {
     let Some(text) = lease.metadata.annotations.as_ref().and_then(|all| all.get(EPOCH)) else { return Ok(0) };
     text.parse().map_err(|_| format!("the lease's annotation {EPOCH} is no number: {text:?}"))
-}
-
-/// Time since the machine started, including suspended time.
-fn since_boot() -> Duration {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    let (seconds, nanos) = (u64::try_from(now.tv_sec), u32::try_from(now.tv_nsec));
-    Duration::new(seconds.unwrap_or_default(), nanos.unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ pub mod bundle;
 pub mod capture;
 pub mod ceph_csi;
 mod clean;
+mod clock;
 mod consistency;
 mod context;
 mod copying;

@@ -10,6 +10,7 @@ use serde_json::Value;
 use understudy_clients::text::one_line;
 use understudy_config::{SecretRef, decode, manifest_options};
 
+use crate::StepError;
 use crate::sealed::{self, SealError};
 
 /// etcd stores no object larger than 1.5 MiB, and a file may hold several.
@@ -33,6 +34,11 @@ impl Fault {
     pub fn new(message: impl fmt::Display, remedy: impl fmt::Display) -> Self {
         let line = |text: &dyn fmt::Display| one_line(&text.to_string(), MAX_CHARACTERS);
         Self { message: line(&message), remedy: line(&remedy) }
+    }
+
+    /// As the failure of a step: a retry does not fix a file of the settings.
+    pub(crate) fn of_setting(self, setting: &str) -> StepError {
+        StepError::permanent(format!("{setting}: {self}"))
     }
 }
 

@@ -35,7 +35,6 @@ use understudy_config::Rbd;
 use understudy_core::{ImageName, Step};
 
 use crate::bundle::Bundle;
-use crate::restore::{bundle, unusable};
 use crate::{Context, StepError};
 
 /// The names of our clones begin with it, and the name of the run follows.
@@ -62,14 +61,13 @@ impl Clone {
     }
 
     fn noted(ctx: &Context) -> Option<Self> {
-        let noted = |key| ctx.order.notes.get(&format!("{}/{key}", Step::Clone));
-        let image = noted(IMAGE)?;
-        let run = match noted(RUN) {
-            Some(run) => run.as_str(),
+        let image = ctx.noted_by(Step::Clone, IMAGE)?;
+        let run = match ctx.noted_by(Step::Clone, RUN) {
+            Some(run) => run,
             // Earlier versions noted the name alone.
             None => image.rsplit('/').next()?.strip_prefix(PREFIX)?,
         };
-        Some(Self { image: image.as_str().into(), run: run.to_owned() })
+        Some(Self { image: image.into(), run: run.to_owned() })
     }
 
     /// The one that this run makes, in the pool of `source`. The daemon of another site numbers its runs alike, and its clone may lie
@@ -86,9 +84,9 @@ impl Clone {
 
     /// The objects of the pair with the clone in the place of the mirrored image.
     fn bundle(&self, ctx: &Context) -> Result<Bundle, StepError> {
-        let mut bundle = bundle(ctx)?;
+        let mut bundle = ctx.bundle()?;
         for claim in &mut bundle.claims {
-            claim.lead_to(self.name()).map_err(|fault| unusable("restore.bundle", &fault))?;
+            claim.lead_to(self.name()).map_err(|fault| fault.of_setting("restore.bundle"))?;
         }
         Ok(bundle)
     }

@@ -19,10 +19,11 @@ use rustix::io::FdFlags;
 
 mod folder;
 
-pub(crate) use folder::boot_ms;
 pub use folder::{Ended, Ending, Folder, Process, State};
 
 use understudy_clients::process::last_words;
+
+use crate::clock::boot_ms;
 
 /// The argument that starts the program as a keeper.
 pub const KEEPER_COMMAND: &str = "promote-keeper";

@@ -26,7 +26,8 @@ use tokio::process::{Child, Command};
 use tokio::time::{self, Instant};
 use understudy_core::Failure;
 
-use crate::promote_keeper::{Ended, Ending, Folder, KEEPER_COMMAND, Process, State, boot_ms};
+use crate::clock::boot_ms;
+use crate::promote_keeper::{Ended, Ending, Folder, KEEPER_COMMAND, Process, State};
 use crate::{Context, StepError};
 
 /// Between two checks of the folder of a running promote: the shortest first, then doubled each time. The end of our

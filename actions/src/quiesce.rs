@@ -21,13 +21,13 @@ use tokio::time::{self, Instant};
 use understudy_clients::process::{Call, Exit, last_words};
 use understudy_clients::rbd::Cli;
 use understudy_config::{Quiesce, Rbd};
-use understudy_core::{Finding, MirrorFacts};
+use understudy_core::{Finding, MirrorFacts, Step};
 
 pub(crate) use self::deployment::let_operator_in;
 use self::deployment::{full_name, no_other_is_down, scale_back, scaled, stop_deployment};
-use self::notes::{COMMAND, has_begun, noted};
+use self::notes::{COMMAND, has_begun};
+use crate::clock::boot_ms;
 use crate::interrupted::{Copies, note_what_a_late_stop_left};
-use crate::promote_keeper::boot_ms;
 use crate::{Context, StepDone, StepError, blocklist, copying, images, under_lease, whole};
 
 /// Limit of a command that stops or starts rbd-mirror: systemd's own limit, and a little more.
@@ -149,7 +149,7 @@ pub(crate) async fn start_again(ctx: &Context, settings: &Rbd) -> Result<String,
             }
             Some(_) | None => Ok("its Deployment was not touched".into()),
         },
-        Quiesce::Command(command) => match noted(ctx, COMMAND) {
+        Quiesce::Command(command) => match ctx.noted_by(Step::Quiesce, COMMAND) {
             None => Ok("rbd-mirror was not stopped".into()),
             Some(note) => {
                 if note.starts_with("stopping") && note != stopping() {
@@ -166,7 +166,7 @@ pub(crate) async fn start_again(ctx: &Context, settings: &Rbd) -> Result<String,
 
 /// The settings may have changed since the stop command ran. It is unknown whether rbd-mirror was started since (S6).
 fn no_command_is_forgotten(ctx: &Context, settings: &Rbd) -> Result<(), StepError> {
-    if noted(ctx, COMMAND).is_none() || matches!(settings.quiesce, Quiesce::Command(_)) {
+    if ctx.noted_by(Step::Quiesce, COMMAND).is_none() || matches!(settings.quiesce, Quiesce::Command(_)) {
         return Ok(());
     }
     Err(StepError::permanent(format!(

@@ -10,6 +10,9 @@ use crate::{Context, Failed, StepError};
 /// How long a Nexus may take to say what it is.
 const WITHIN: Duration = Duration::from_secs(3);
 
+/// The note that this run has made a Nexus read-only.
+pub(crate) const FROZEN: &str = "frozen";
+
 /// Has a Nexus take no more writes, and reads that back.
 pub(crate) async fn freeze(ctx: &Context, api: &NexusApi) -> Result<(), StepError> {
     let permit = ctx.gate.permit().await?;

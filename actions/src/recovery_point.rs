@@ -20,7 +20,7 @@ use understudy_core::{ImageName, RecoveryPoint};
 use crate::bundle::Bundle;
 use crate::pod_shell::Shell;
 use crate::rbd::change_again;
-use crate::state_file::save;
+use crate::state_file::{load, save};
 use crate::{Gatekeeper, StepError, pods};
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
@@ -146,9 +146,7 @@ impl Mould {
     /// [`StepError::Permanent`] if no recovery point was taken with this state directory.
     pub(crate) fn read(state: &Path, pair: &Pair) -> Result<Self, StepError> {
         let path = Self::path(state, pair);
-        let read = std::fs::read(&path).map_err(|error| error.to_string());
-        let mould = read.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|error| error.to_string()));
-        mould.map_err(|why| {
+        load(&path).map_err(|why| {
             let path = path.display();
             StepError::permanent(format!("{path}, which each recovery point writes, can not be read: {why}"))
         })

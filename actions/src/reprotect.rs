@@ -37,7 +37,7 @@ const HERE: &str = "here";
 
 /// What `survey` has noted.
 fn surveyed(ctx: &Context, key: &str) -> Option<ImageName> {
-    ctx.order.notes.get(&format!("{}/{key}", Step::Survey)).map(|image| image.as_str().into())
+    ctx.noted_by(Step::Survey, key).map(ImageName::from)
 }
 
 fn image_there(ctx: &Context) -> Result<ImageName, StepError> {

@@ -16,7 +16,6 @@ pub(crate) use self::compare::differences;
 use crate::bundle::{Bundle, Claim, Item};
 use crate::kube_apply::{amend, apply, collection, core_resource};
 use crate::kube_call::get;
-use crate::manifest::Fault;
 use crate::{Context, StepDone, StepError};
 
 /// Objects written at the same time.
@@ -30,12 +29,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if ctx.pair.restore.is_none() {
         return Ok(StepDone::saying("the pair has no restore.bundle: nothing to restore"));
     }
-    put(ctx, &bundle(ctx)?).await
+    put(ctx, &ctx.bundle()?).await
 }
 
 /// Puts every object of `bundle` at the standby site.
 pub(crate) async fn put(ctx: &Context, bundle: &Bundle) -> Result<StepDone, StepError> {
-    let desk = Desk { ctx, client: standby(ctx)?, namespace: &bundle.namespace };
+    let desk = Desk { ctx, client: ctx.standby()?, namespace: &bundle.namespace };
     // The namespace first; then each claim after its volume, and the rest in any order.
     let (first, others) = bundle.before.split_first().expect("a bundle begins with its namespace");
     let mut outcomes = vec![desk.restore(first).await];
@@ -51,19 +50,6 @@ pub(crate) async fn put(ctx: &Context, bundle: &Bundle) -> Result<StepDone, Step
     let rest: Vec<_> = jobs.buffer_unordered(AT_ONCE).collect().await;
     outcomes.extend(rest.into_iter().flatten());
     account(outcomes)
-}
-
-pub(crate) fn standby(ctx: &Context) -> Result<&kube::Client, StepError> {
-    ctx.standby.as_ref().ok_or_else(|| StepError::permanent("there is no clusters.standby in the settings"))
-}
-
-pub(crate) fn bundle(ctx: &Context) -> Result<Bundle, StepError> {
-    Bundle::of(&ctx.pair).map_err(|fault| unusable("restore.bundle", &fault))
-}
-
-/// A retry does not fix a file of the settings.
-pub(crate) fn unusable(setting: &str, fault: &Fault) -> StepError {
-    StepError::permanent(format!("{setting}: {fault}"))
 }
 
 /// The result for one object.

@@ -5,6 +5,8 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use serde::de::DeserializeOwned;
+
 use crate::StepError;
 
 /// Only the daemon's user may read it: the values of a chart may be secrets.
@@ -15,6 +17,11 @@ pub(crate) fn save(path: &Path, content: &str) -> Result<(), StepError> {
     let made = path.parent().map_or(Ok(()), make_folder);
     let saved = made.and_then(|()| replace(path, content.as_bytes(), PRIVATE));
     saved.map_err(|error| StepError::NotNoted(format!("{}: {error}", path.display())))
+}
+
+/// Reads a file of JSON.
+pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> io::Result<T> {
+    Ok(serde_json::from_slice(&std::fs::read(path)?)?)
 }
 
 /// A new folder survives a power cut only when the one above it is flushed.

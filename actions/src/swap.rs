@@ -108,5 +108,5 @@ pub(crate) async fn roll_back(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 fn has_begun(ctx: &Context, step: Step) -> bool {
-    ctx.order.notes.contains_key(&format!("{step}/{BEGUN}"))
+    ctx.noted_by(step, BEGUN).is_some()
 }

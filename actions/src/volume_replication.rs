@@ -40,7 +40,6 @@ use crate::kube_watch::Watched;
 use crate::looks::Looks;
 use crate::promote::{Image, Seen, still_open};
 use crate::promote_try::{by_what_was_begun, in_time};
-use crate::restore::standby;
 use crate::{Context, StepDone, StepError, blocklist, whole};
 
 pub(crate) mod found;
@@ -154,7 +153,7 @@ struct Desk<'a> {
 
 impl<'a> Desk<'a> {
     fn at(ctx: &'a Context, settings: &'a VolumeReplication, patience: Patience) -> Result<Self, StepError> {
-        let client = standby(ctx)?;
+        let client = ctx.standby()?;
         let namespace =
             ctx.pair.namespace.as_deref().ok_or_else(|| StepError::permanent("the pair has no namespace"))?;
         Ok(Self {

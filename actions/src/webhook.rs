@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 use std::iter;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -23,6 +23,7 @@ use understudy_clients::text::brief;
 use understudy_config::{ExpectJson, SecretError, Webhook};
 use url::Url;
 
+use crate::clock::since_1970;
 use crate::{Failed, Secrets, StepError, UnknownVariable, Words, fill};
 
 /// Why a webhook call failed.
@@ -216,7 +217,7 @@ fn headers_of(hook: &Webhook, id: &str, body: &str, kind: &'static str) -> Resul
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(kind));
     }
     headers.extend(configured(hook)?);
-    let timestamp = unix_seconds().to_string();
+    let timestamp = since_1970().as_secs().to_string();
     headers.insert("webhook-id", header_value("webhook-id", id)?);
     headers.insert("idempotency-key", header_value("idempotency-key", id)?);
     headers.insert("webhook-timestamp", header_value("webhook-timestamp", &timestamp)?);
@@ -267,11 +268,6 @@ fn header_value(name: &str, value: &str) -> Result<HeaderValue, BadCall> {
     HeaderValue::from_str(value).map_err(|_| BadCall::Header(name.into()))
 }
 
-fn unix_seconds() -> u64 {
-    // With a clock before 1970 every signature is stale, which the receiver will report.
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
-}
-
 /// `v1,BASE64` of HMAC-SHA256 over `ID.TIMESTAMP.BODY`, one for each way to read the secret.
 ///
 /// # Source
@@ -284,12 +280,15 @@ fn sign(secret: &SecretString, id: &str, timestamp: &str, body: &str) -> Result<
         (None, Ok(decoded)) => vec![text.as_bytes().to_vec(), decoded],
         (None, Err(_)) => vec![text.as_bytes().to_vec()],
     };
-    let signed = keys.iter().map(|key| {
-        let mut code = Hmac::<Sha256>::new_from_slice(key).map_err(|_| BadCall::SigningSecret)?;
-        code.update(format!("{id}.{timestamp}.{body}").as_bytes());
-        Ok(format!("v1,{}", STANDARD.encode(code.finalize().into_bytes())))
-    });
-    Ok(signed.collect::<Result<Vec<String>, BadCall>>()?.join(" "))
+    let signed = keys.iter().map(|key| format!("v1,{}", signature(key, &format!("{id}.{timestamp}.{body}"))));
+    Ok(signed.collect::<Vec<_>>().join(" "))
+}
+
+/// HMAC-SHA256 of `text`, in base64.
+pub(crate) fn signature(key: impl AsRef<[u8]>, text: &str) -> String {
+    let mut code = Hmac::<Sha256>::new_from_slice(key.as_ref()).expect("a key may have any length");
+    code.update(text.as_bytes());
+    STANDARD.encode(code.finalize().into_bytes())
 }
 
 pub(crate) fn judge(hook: &Webhook, target: &str, answer: Answer) -> Result<Bytes, WebhookError> {

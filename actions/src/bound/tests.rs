@@ -133,7 +133,7 @@ async fn the_assertion_before_a_deploy_does_not_wait() {
     let site = Site::new(|shelf, asked| shelf.answer(asked));
     let began = Instant::now();
 
-    let error = assert(site.ctx.standby.as_ref().unwrap(), &bundle(&site.ctx).unwrap()).await.unwrap_err();
+    let error = assert(site.ctx.standby.as_ref().unwrap(), &site.ctx.bundle().unwrap()).await.unwrap_err();
 
     assert_eq!(error.to_string(), "claim data is Pending: nothing that mounts it may start");
     assert_eq!(began.elapsed(), Duration::ZERO);
@@ -165,7 +165,7 @@ impl Site {
         let held = shelf.clone();
         let (client, asked) = server(move |asked| answer(&held, asked));
         let ctx = Context { standby: Some(client), ..context(pair(&settings), Step::Bound, &gate) };
-        let pair = bundle(&ctx).unwrap().claims.remove(0);
+        let pair = ctx.bundle().unwrap().claims.remove(0);
         let (mut claim, mut volume) = (pair.claim.object, pair.volume.object);
         claim["metadata"]["uid"] = json!("u-claim");
         volume["status"] = json!({ "phase": "Available" });

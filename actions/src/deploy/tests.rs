@@ -202,7 +202,7 @@ impl Site {
         let (client, asked) = server(move |asked| answer(&held, asked));
         let ctx = context(pair(&format!("{settings} {deploy}")), Step::Deploy, &gate);
         let ctx = Context { standby: Some(client), ..ctx };
-        let restored = bundle(&ctx).unwrap().claims.remove(0);
+        let restored = ctx.bundle().unwrap().claims.remove(0);
         let (mut claim, mut volume) = (restored.claim.object, restored.volume.object);
         claim["metadata"]["uid"] = json!("u-claim");
         claim["status"] = json!({ "phase": "Bound" });

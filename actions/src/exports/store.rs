@@ -16,7 +16,7 @@ use understudy_config::{Capture, Pair};
 
 use crate::manifest::{Fault, Manifest};
 use crate::sealed::{SealError, check_key, seal};
-use crate::state_file::{PRIVATE, replace};
+use crate::state_file::{PRIVATE, load, replace};
 
 /// Of the files of a version. A newer one is left alone.
 const FORMAT: u32 = 1;
@@ -133,17 +133,13 @@ fn number_of(name: &str) -> Option<u64> {
 }
 
 fn read(folder: &Path, name: String) -> Version {
-    let json = |file: &str| std::fs::read(folder.join(&name).join(file));
-    let label = json(VERSION).map_err(|error| error.to_string()).and_then(|text| {
-        let label: Label = serde_json::from_slice(&text).map_err(|error| error.to_string())?;
-        if label.format > FORMAT {
-            return Err("a newer release of understudy has written it".into());
-        }
-        Ok(label)
-    });
+    let label = match load::<Label>(&folder.join(&name).join(VERSION)) {
+        Ok(label) if label.format > FORMAT => Err("a newer release of understudy has written it".into()),
+        label => label.map_err(|error| error.to_string()),
+    };
     match label {
         Ok(Label { taken, changes, .. }) => {
-            let trial = json(TRIAL).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or(Trial::Untried);
+            let trial = load(&folder.join(&name).join(TRIAL)).unwrap_or(Trial::Untried);
             Version { name, taken, changes, trial }
         }
         Err(why) => {

@@ -8,12 +8,9 @@ use understudy_config::Nexus;
 use understudy_core::{RunKind, Step};
 
 use super::verdict::Verdict;
-use crate::on_clone::carry;
+use crate::read_only::{self, FROZEN};
 use crate::verify::api_of;
-use crate::{Context, StepDone, StepError, read_only};
-
-/// The note that this run has made it read-only.
-const FROZEN: &str = "frozen";
+use crate::{Context, StepDone, StepError};
 
 /// Has it take no more writes, and reads that back.
 ///
@@ -43,15 +40,14 @@ pub(super) async fn freeze(ctx: &Context, nexus: &Nexus) -> Result<Verdict, Step
 /// # Errors
 /// [`StepError::Transient`] while that Nexus does not answer.
 pub(crate) async fn thaw(ctx: &Context) -> Result<StepDone, StepError> {
-    if ctx.order.kind == RunKind::Return {
-        return carry::take_back(ctx).await;
-    }
-    let site = ctx.active_site();
-    if !ctx.order.notes.contains_key(&format!("{}/{FROZEN}", Step::Fence)) {
+    // A return has made the clone read-only, any other run the Nexus of the active site.
+    let is_return = ctx.order.kind == RunKind::Return;
+    let (site, step) = if is_return { (ctx.standby_site(), Step::HandOver) } else { (ctx.active_site(), Step::Fence) };
+    if ctx.noted_by(step, FROZEN).is_none() {
         return Ok(StepDone::saying(format!("Nexus at {site} was not made read-only by this run")));
     }
-    let nexus = crate::on_clone::inside::nexus(ctx)?;
-    let api = api_of(&nexus.primary, nexus).await?;
+    let nexus = ctx.nexus()?;
+    let api = api_of(if is_return { &nexus.standby } else { &nexus.primary }, nexus).await?;
     read_only::release(ctx, &api).await?;
     Ok(StepDone::saying(format!("Nexus at {site} takes writes again")))
 }

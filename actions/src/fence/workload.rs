@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use self::site::{Look, Site};
 use super::verdict::Verdict;
 use crate::kube_call::{is_refused, is_silence, only, try_write};
-use crate::{Context, StepError, deploy, pods, restore, state_file};
+use crate::{Context, StepError, deploy, pods, state_file};
 
 /// An active site that gives no answer for this long is not asked any more.
 pub(super) const GIVE_UP: Duration = Duration::from_secs(4);
@@ -144,7 +144,7 @@ impl Silence {
 async fn site_of(ctx: &Context) -> Result<Site, StepError> {
     let client = ctx.primary.as_ref();
     let client = client.ok_or_else(|| StepError::permanent("there is no clusters.primary in the settings"))?;
-    let bundle = restore::bundle(ctx)?;
+    let bundle = ctx.bundle()?;
     Site::new(client.clone(), deploy::load(ctx, Some(&bundle))?, &bundle).await
 }
 

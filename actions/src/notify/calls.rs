@@ -4,22 +4,19 @@
 //! that may be replaced, and signatures hold for a short time. Start reading at [`Call::all`].
 
 use std::collections::BTreeMap;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use hmac::{Hmac, KeyInit, Mac};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
-use sha2::Sha256;
 use understudy_clients::http::shown;
 use understudy_config::{Notify, Pagerduty, Room, SecretError, Webhook};
 use url::Url;
 
 use super::{bodies, pagerduty};
 use crate::Words;
-use crate::webhook::{self, WebhookError};
+use crate::clock::since_1970;
+use crate::webhook::{self, WebhookError, signature};
 
 /// Where an Alertmanager takes alerts, below its address.
 const ALERTS: &str = "/api/v2/alerts";
@@ -161,7 +158,7 @@ fn to_feishu(room: &Room, words: &Words) -> Result<Call, WebhookError> {
     let mut body = bodies::feishu(words);
     if let Some(secret) = secret_of("feishu", room)? {
         let time = since_1970().as_secs().to_string();
-        body["sign"] = json!(signature(&format!("{time}\n{}", secret.expose_secret()), ""));
+        body["sign"] = json!(signature(format!("{time}\n{}", secret.expose_secret()), ""));
         body["timestamp"] = json!(time);
     }
     // Older versions said it in the second field.
@@ -184,15 +181,4 @@ fn to_pagerduty(service: &Pagerduty, words: &Words, data: &Value) -> Result<Vec<
 fn secret_of(name: &str, room: &Room) -> Result<Option<SecretString>, WebhookError> {
     let read = room.secret.as_ref().map(understudy_config::SecretRef::read).transpose();
     read.map_err(|source: SecretError| unusable(name, source))
-}
-
-pub(super) fn signature(key: &str, text: &str) -> String {
-    let mut code = Hmac::<Sha256>::new_from_slice(key.as_bytes()).expect("a key may have any length");
-    code.update(text.as_bytes());
-    STANDARD.encode(code.finalize().into_bytes())
-}
-
-fn since_1970() -> Duration {
-    // With a clock before 1970 every signature is stale, which the receiver will report.
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::*;
 use crate::testing::{nobody, scripted, serve, silent, yaml};
+use crate::webhook::signature;
 
 #[tokio::test]
 async fn every_receiver_is_told_in_its_own_words() {
@@ -139,11 +140,11 @@ async fn rooms_that_ask_for_a_signature_get_one_for_each_attempt() {
 
     let heard = room_of_all.heard();
     let time = heard[0].1["timestamp"].as_str().unwrap();
-    assert_eq!(heard[0].1["sign"], calls::signature(&format!("{time}\nSECsigns"), ""));
+    assert_eq!(heard[0].1["sign"], signature(format!("{time}\nSECsigns"), ""));
     assert_eq!(heard[1].1["msgtype"], "markdown");
     // Computed with Python's hmac, as the manual of Feishu does.
     let key = "1599360473\nthis is secret";
-    assert_eq!(calls::signature(key, ""), "/eYKrXQBzTjUZJ3s6NX16VxGbTwmK7AEs8/FnvC1CSw=");
+    assert_eq!(signature(key, ""), "/eYKrXQBzTjUZJ3s6NX16VxGbTwmK7AEs8/FnvC1CSw=");
 }
 
 #[tokio::test]

@@ -12,9 +12,7 @@ use understudy_clients::nexus::{Asset, Checksum};
 use understudy_core::RunKind;
 
 use super::Clone;
-use super::inside::nexus;
 use crate::pod_shell::Shell;
-use crate::restore::{bundle, standby};
 use crate::{Context, pods};
 
 /// Some hundred thousand files.
@@ -41,11 +39,11 @@ pub(super) fn is_canary(file: &Asset) -> bool {
 /// Why the blob store can not be read.
 pub(super) async fn since(ctx: &Context, parted: Timestamp) -> Result<Files, String> {
     let bundle = match ctx.order.kind {
-        RunKind::Reprotect => bundle(ctx),
+        RunKind::Reprotect => ctx.bundle(),
         _ => Clone::of(ctx).and_then(|clone| clone.bundle(ctx)),
     };
     let bundle = bundle.map_err(|error| error.to_string())?;
-    let client = standby(ctx).map_err(|error| error.to_string())?;
+    let client = ctx.standby().map_err(|error| error.to_string())?;
     let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
     let shell = Shell::of(&all, &bundle).ok_or("no pod of Nexus runs here")?;
     let minutes = Timestamp::now().duration_since(parted).as_mins() + 2;
@@ -54,7 +52,7 @@ pub(super) async fn since(ctx: &Context, parted: Timestamp) -> Result<Files, Str
     let text = String::from_utf8(listed).map_err(|error| error.to_string())?;
     let files = read(&text).ok_or("its blob store is not as expected")?;
     // The takeover, or a probe, has uploaded one. Without it this is not where uploads go.
-    let canaries = files.get(&nexus(ctx).map_err(|error| error.to_string())?.canary_repository);
+    let canaries = files.get(&ctx.nexus().map_err(|error| error.to_string())?.canary_repository);
     let is_of_takeover = |file: &Asset| is_canary(file) && file.blob_created > Some(parted);
     match canaries.is_some_and(|files| files.iter().any(is_of_takeover)) {
         true => Ok(files),

@@ -14,10 +14,9 @@ use jiff::{SignedDuration, Timestamp};
 use understudy_clients::nexus::{Asset, Known, NexusApi, NexusError, Repository};
 use understudy_core::{RecoveryPoint, RunKind, Step};
 
-use super::inside::nexus;
 use super::{Clone, blobs};
 use crate::looks::Looks;
-use crate::read_only::{freeze, release};
+use crate::read_only::{FROZEN, freeze};
 use crate::reprotect::apart;
 use crate::state_file::{make_folder, save};
 use crate::verify::api_of;
@@ -41,8 +40,7 @@ const FEW: usize = 100;
 /// Where uploads are faster than we are.
 const MOST_PASSES: usize = 5;
 
-/// Notes: that Nexus here was made read-only; the attempt that has told an operator what would be lost.
-const FROZEN: &str = "frozen";
+/// The note of the attempt that has told an operator what would be lost.
 const TOLD: &str = "told";
 
 /// A file of the clone's run: a line for each file that both sites had, with its SHA-1.
@@ -76,7 +74,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 
 /// The site may have come back a moment ago, so that its Nexus still starts.
 async fn until_it_answers(ctx: &Context) -> Result<(), StepError> {
-    let (nexus, site) = (nexus(ctx)?, ctx.standby_site());
+    let (nexus, site) = (ctx.nexus()?, ctx.standby_site());
     let within = ctx.pair.deploy.as_ref().map_or(ctx.pair.verify.within, |deploy| deploy.ready_within).0;
     let (api, mut looks) = (api_of(&nexus.standby, nexus).await?, Looks::within(within));
     while let Err(error) = api.writable().await {
@@ -101,20 +99,6 @@ pub(crate) async fn hand_over(ctx: &Context) -> Result<StepDone, StepError> {
     freeze(ctx, &carrier.here).await?;
     carrier.pass(&mut sum).await?;
     sum.tell(ctx)
-}
-
-/// Has Nexus here take uploads again, if this run has ended that.
-///
-/// # Errors
-/// [`StepError`] if it does not answer.
-pub(crate) async fn take_back(ctx: &Context) -> Result<StepDone, StepError> {
-    let site = ctx.standby_site();
-    if !ctx.order.notes.contains_key(&format!("{}/{FROZEN}", Step::HandOver)) {
-        return Ok(StepDone::saying(format!("Nexus at {site} was not made read-only by this run")));
-    }
-    let nexus = nexus(ctx)?;
-    release(ctx, &api_of(&nexus.standby, nexus).await?).await?;
-    Ok(StepDone::saying(format!("Nexus at {site} takes writes again")))
 }
 
 /// The clone is not deleted with anything that is on it alone, unless an operator was told and has said `retry`.
@@ -146,8 +130,7 @@ fn list_of(ctx: &Context) -> PathBuf {
 
 /// When the data of the clone parted from that of the other site.
 fn cloned_at(ctx: &Context) -> Result<Timestamp, StepError> {
-    let note = ctx.order.notes.get(&format!("{}/{}", Step::Clone, super::make::POINT));
-    let point = note.and_then(|name| RecoveryPoint::named(name));
+    let point = ctx.noted_by(Step::Clone, super::make::POINT).and_then(RecoveryPoint::named);
     let at = point.and_then(|point| Timestamp::from_millisecond(point.taken_ms).ok());
     at.ok_or_else(|| StepError::permanent("the journal does not say from which recovery point the clone was made"))
 }
@@ -202,7 +185,7 @@ struct Carrier<'a> {
 
 impl<'a> Carrier<'a> {
     async fn open(ctx: &'a Context, parted: Timestamp) -> Result<Self, StepError> {
-        let nexus = nexus(ctx)?;
+        let nexus = ctx.nexus()?;
         let (here, there) = (api_of(&nexus.standby, nexus).await?, api_of(&nexus.primary, nexus).await?);
         let of_clone = match ctx.order.kind {
             RunKind::Reprotect => ctx.folder_of(ctx.order.run.as_str()),
@@ -228,7 +211,7 @@ impl<'a> Carrier<'a> {
     async fn carry(&mut self, sum: &mut Sum) -> Result<(), StepError> {
         sum.left.clear();
         let all = self.here.repositories().await.map_err(|error| failed("list repositories", error))?;
-        let canaries = &nexus(self.ctx)?.canary_repository;
+        let canaries = &self.ctx.nexus()?.canary_repository;
         let mut blobs = blobs::since(self.ctx, self.parted).await;
         if let Err(why) = &blobs {
             tracing::warn!(cause = %why, "Nexus lists its files itself, which takes long if there are many");

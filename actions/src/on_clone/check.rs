@@ -7,8 +7,7 @@ use tokio::time::{Instant, timeout_at};
 use understudy_clients::nexus::{BlobStore, NexusApi};
 
 use super::Clone;
-use super::inside::{Inside, nexus};
-use crate::restore::standby;
+use super::inside::Inside;
 use crate::{Context, StepDone, StepError, verify};
 
 /// Runs the step.
@@ -20,8 +19,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let deadline = Instant::now() + within;
     let look = async {
         let bundle = Clone::of(ctx)?.bundle(ctx)?;
-        let inside = Inside::open(ctx, standby(ctx)?, &bundle, within).await?;
-        let said = verify::look(ctx, nexus(ctx)?, &inside.api, deadline).await?;
+        let inside = Inside::open(ctx, ctx.standby()?, &bundle, within).await?;
+        let said = verify::look(ctx, ctx.nexus()?, &inside.api, deadline).await?;
         refuse_shared(&inside.api).await?;
         Ok(said)
     };

@@ -15,7 +15,6 @@ use crate::kube_apply::{collection, core_resource, run_of};
 use crate::kube_call::{get, only, try_write};
 use crate::looks::Looks;
 use crate::rbd::change_again;
-use crate::restore::standby;
 use crate::{Context, StepDone, StepError, deploy, pods};
 
 /// Nexus stops within seconds, and its volume is released half a minute after that at the latest.
@@ -28,7 +27,7 @@ const WITHIN: Duration = Duration::from_secs(150);
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Some(clone) = Clone::noted(ctx) else { return Ok(StepDone::saying("nothing was made")) };
     carry::refuse_what_is_left(ctx).await?;
-    let (client, bundle) = (standby(ctx)?, clone.bundle(ctx)?);
+    let (client, bundle) = (ctx.standby()?, clone.bundle(ctx)?);
     let mut looks = Looks::within(WITHIN);
     let mut gone = 0;
     let resource = deploy::load(ctx, Some(&bundle))?;

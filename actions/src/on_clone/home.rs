@@ -3,7 +3,6 @@
 //! In: that site, which lives again. Out: its Nexus takes writes, and is the right one with the right data. Users are still served by the
 //! clone. What the fence has stopped is started again from the copy that it kept. Start reading at [`run`].
 
-use std::fmt::Display;
 use std::io::ErrorKind;
 
 use kube::Api;
@@ -13,14 +12,14 @@ use tokio::time::{Instant, timeout_at};
 use understudy_clients::nexus::{NexusApi, Writable};
 
 use super::Clone;
-use super::inside::nexus;
 use crate::fence::workload::copy_path;
 use crate::kube_apply::apply;
 use crate::kube_call::get;
 use crate::looks::Looks;
 use crate::read_only::release;
+use crate::state_file::load;
 use crate::verify::{api_of, look};
-use crate::{Context, StepDone, StepError, deploy, restore};
+use crate::{Context, StepDone, StepError, deploy};
 
 /// Runs the step.
 ///
@@ -31,7 +30,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let within = ctx.pair.deploy.as_ref().map_or(ctx.pair.verify.within, |deploy| deploy.ready_within).0;
     let deadline = Instant::now() + within;
     let started = start_again(ctx, there).await?;
-    let nexus = nexus(ctx)?;
+    let nexus = ctx.nexus()?;
     let api = api_of(&nexus.primary, nexus).await?.with_downloads_within(within);
     let ready = async {
         until_writable(ctx, &api, deadline).await?;
@@ -45,13 +44,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// Creates the custom resource again that the fence has deleted there.
 pub(super) async fn start_again(ctx: &Context, there: &Context) -> Result<&'static str, StepError> {
     let path = copy_path(ctx, &Clone::of(ctx)?.run);
-    let unreadable = |error: &dyn Display| StepError::permanent(format!("{} can not be read: {error}", path.display()));
-    let text = match std::fs::read(&path) {
+    let kept = match load(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(""),
-        text => text.map_err(|error| unreadable(&error))?,
+        kept => kept.map_err(|error| StepError::permanent(format!("{} can not be read: {error}", path.display())))?,
     };
-    let kept: Value = serde_json::from_slice(&text).map_err(|error| unreadable(&error))?;
-    let client = restore::standby(there)?;
+    let client = there.standby()?;
     let resource = deploy::load(there, None)?;
     let all: Api<DynamicObject> = resource.collection(client).await?;
     if get(&all, &resource.kind, &resource.name).await?.is_some() {

@@ -12,7 +12,7 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use understudy_clients::nexus::NexusApi;
-use understudy_config::{ConnectTo, Nexus, Place};
+use understudy_config::{ConnectTo, Place};
 
 use crate::bundle::Bundle;
 use crate::pod_shell::Shell;
@@ -45,7 +45,7 @@ impl Inside {
         bundle: &Bundle,
         downloads: Duration,
     ) -> Result<Self, StepError> {
-        let nexus = nexus(ctx)?;
+        let nexus = ctx.nexus()?;
         let all = pods::list(client, &bundle.namespace).await?;
         let shell = Shell::of(&all, bundle).ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
         let (pod, port) = (shell.pod.name_any(), port_of(shell.container));
@@ -62,10 +62,6 @@ impl Inside {
             Place { url, connect_to: Some(ConnectTo { ip: address.ip(), port: Some(address.port()) }), ca: None };
         Ok(Self { api: api_of(&place, nexus).await?.with_downloads_within(downloads), forwards })
     }
-}
-
-pub(crate) fn nexus(ctx: &Context) -> Result<&Nexus, StepError> {
-    ctx.pair.nexus.as_ref().ok_or_else(|| StepError::permanent("the pair has no nexus: add it to the settings"))
 }
 
 fn port_of(container: &Container) -> u16 {

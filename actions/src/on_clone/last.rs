@@ -10,7 +10,7 @@ use understudy_clients::rbd_output::recovery_points;
 use understudy_core::{RecoveryPoint, UNTOLD_MS};
 
 use super::cli;
-use crate::fence::wall_ms;
+use crate::clock::wall_ms;
 use crate::looks::Looks;
 use crate::{Context, StepDone, StepError, recovery_point};
 
@@ -26,9 +26,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         return Err(StepError::permanent("only a pair with one image can be cloned"));
     };
     let site = ctx.active_site();
-    let active = ctx.primary.as_ref().ok_or_else(|| {
-        StepError::permanent(format!("there is no API server of {site} in the settings: add clusters.primary"))
-    })?;
+    let active = ctx.primary()?;
     // The database of Nexus tells the file within this what was acknowledged.
     sleep(Duration::from_millis(UNTOLD_MS)).await;
     let point = RecoveryPoint { taken_ms: wall_ms() };

@@ -13,7 +13,6 @@ use super::start::{POLICY, policies};
 use super::{Clone, discard};
 use crate::custom_resource::CustomResource;
 use crate::kube_apply::{apply, collection, core_resource};
-use crate::restore::standby;
 use crate::{Context, StepDone, StepError, deploy, read_only};
 
 /// Runs the step.
@@ -21,7 +20,7 @@ use crate::{Context, StepDone, StepError, deploy, read_only};
 /// # Errors
 /// [`StepError`] if one of the parts could not be done.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (client, clone) = (standby(ctx)?, Clone::of(ctx)?);
+    let (client, clone) = (ctx.standby()?, Clone::of(ctx)?);
     let bundle = clone.bundle(ctx)?;
     let resource = deploy::load(ctx, Some(&bundle))?;
     let inside = Inside::open(ctx, client, &bundle, Duration::ZERO).await?;

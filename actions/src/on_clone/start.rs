@@ -21,7 +21,6 @@ use crate::kube_apply::{apply, collection, run_of};
 use crate::kube_call::get;
 use crate::kube_watch::Watched;
 use crate::nexus_log::DAMAGED;
-use crate::restore::standby;
 use crate::{Context, StepDone, StepError, deploy, pods};
 
 pub(super) const POLICY: &str = "NetworkPolicy";
@@ -31,7 +30,7 @@ pub(super) const POLICY: &str = "NetworkPolicy";
 /// # Errors
 /// [`StepError::Permanent`] if Nexus does not become ready, or something would publish it.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (client, clone) = (standby(ctx)?, Clone::of(ctx)?);
+    let (client, clone) = (ctx.standby()?, Clone::of(ctx)?);
     let bundle = clone.bundle(ctx)?;
     isolate(ctx, client, &clone, &bundle).await?;
     let kept = keeper::prepare(ctx, client, &clone, &bundle).await?;
@@ -41,8 +40,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let ready = match deploy::until_ready(ctx, client, &resource, Some(&bundle)).await {
         // Nothing is wrong with an older recovery point.
         Err(error) if error.whole().contains(DAMAGED) => {
-            let point = ctx.order.notes.get(&format!("{}/{POINT}", Step::Clone)).cloned();
-            ctx.gate.note("damaged", point.unwrap_or_default()).await?;
+            let point = ctx.noted_by(Step::Clone, POINT).unwrap_or_default();
+            ctx.gate.note("damaged", point.to_owned()).await?;
             return Err(error);
         }
         ready => ready?,

@@ -8,8 +8,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use understudy_core::{Failure, Step};
 
 use super::*;
+use crate::clock::boot_ms;
 use crate::promote_keeper::tests::script;
-use crate::promote_keeper::{Folder, State, boot_ms};
+use crate::promote_keeper::{Folder, State};
 use crate::testing_rbd::{
     IN_STEP, MID_SYNC, MIRROR, ORPHANED, Site, half_demoted, info, permanent, refused, until,
     with_a_user_snapshot_in_the_way,

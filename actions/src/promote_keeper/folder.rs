@@ -16,7 +16,6 @@ use std::thread;
 use std::time::Duration;
 
 use rustix::fs::{FlockOperation, flock};
-use rustix::time::{ClockId, clock_gettime};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -309,10 +308,4 @@ impl Folder {
         keep(&File::open(&self.0)?)?;
         Ok(true)
     }
-}
-
-/// Milliseconds since boot, including suspended time: the same for the daemon and for its keeper.
-pub(crate) fn boot_ms() -> u64 {
-    let now = clock_gettime(ClockId::Boottime);
-    u64::try_from(now.tv_sec).unwrap_or(0) * 1000 + u64::try_from(now.tv_nsec).unwrap_or(0) / 1_000_000
 }

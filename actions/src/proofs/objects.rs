@@ -13,12 +13,12 @@ use crate::custom_resource::CustomResource;
 use crate::kube_apply::{collection, core_resource, try_apply};
 use crate::kube_call::get;
 use crate::restore::differences;
-use crate::{Context, StepError, deploy, on_clone, restore};
+use crate::{Context, StepError, deploy, on_clone};
 
 /// What a failover would restore. The files themselves are checked by `understudy check` and the pair's readiness.
 pub(super) fn bundle(ctx: &Context) -> Option<Bundle> {
     ctx.pair.restore.as_ref()?;
-    if ctx.order.kind == RunKind::Takeover { on_clone::bundle_to_try(ctx) } else { restore::bundle(ctx) }.ok()
+    if ctx.order.kind == RunKind::Takeover { on_clone::bundle_to_try(ctx) } else { ctx.bundle() }.ok()
 }
 
 pub(crate) async fn all(ctx: &Context) -> Vec<Proof> {

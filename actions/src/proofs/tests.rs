@@ -244,7 +244,7 @@ async fn a_site_without_a_ready_node_is_broken_and_one_that_hides_its_nodes_is_u
 #[tokio::test]
 async fn an_object_of_csi_addons_that_would_undo_a_promote_by_rbd_is_named() {
     let site = Site::new(None);
-    let claim = crate::restore::bundle(&site.ctx).unwrap().claims.remove(0).claim.name;
+    let claim = site.ctx.bundle().unwrap().claims.remove(0).claim.name;
 
     for (claim, state, is_named) in
         [(&*claim, "secondary", true), (&*claim, "primary", false), ("other", "secondary", false)]

@@ -11,9 +11,10 @@ use kube::api::{Patch, PatchParams};
 use serde_json::json;
 use tokio::time;
 use understudy_config::{DeploymentRef, Quiesce, Rbd};
+use understudy_core::Step;
 
 use crate::kube_call::try_write;
-use crate::quiesce::notes::{REPLICAS, noted};
+use crate::quiesce::notes::REPLICAS;
 use crate::{Context, Permit, StepError};
 
 /// The note of the Deployment that has our [`KEEPS_OUT`]: `NAMESPACE/NAME`.
@@ -75,7 +76,7 @@ impl Scaled<'_> {
 }
 
 pub(super) fn scaled(ctx: &Context) -> Option<Scaled<'_>> {
-    let note = noted(ctx, REPLICAS)?;
+    let note = ctx.noted_by(Step::Quiesce, REPLICAS)?;
     let (replicas, name) = note.split_once(" of ").map_or((note, None), |(replicas, name)| (replicas, Some(name)));
     Some(Scaled { replicas: replicas.parse().ok()?, name })
 }
@@ -187,7 +188,7 @@ async fn keep_operator_out(
         return Ok("");
     }
     let name = full_name(deployment);
-    if noted(ctx, KEPT).is_some_and(|kept| kept != name) {
+    if ctx.noted_by(Step::Quiesce, KEPT).is_some_and(|kept| kept != name) {
         // There is only one note: the other Deployment's label would be forgotten.
         let_operator_in(ctx, settings).await?;
     }
@@ -200,7 +201,9 @@ async fn keep_operator_out(
 /// # Errors
 /// [`StepError::Permanent`] with the command, if we lack the right.
 pub(crate) async fn let_operator_in(ctx: &Context, settings: &Rbd) -> Result<(), StepError> {
-    let Some((namespace, name)) = noted(ctx, KEPT).and_then(|name| name.split_once('/')) else { return Ok(()) };
+    let Some((namespace, name)) = ctx.noted_by(Step::Quiesce, KEPT).and_then(|name| name.split_once('/')) else {
+        return Ok(());
+    };
     let deployment = DeploymentRef { namespace: namespace.into(), name: name.into() };
     let is_done = match labels(ctx, settings, &deployment).await? {
         Labels::Read(labels) if labels.get(KEEPS_OUT).is_none_or(|value| value != OURS) => true,

@@ -12,10 +12,5 @@ pub(crate) const REPLICAS: &str = "replicas";
 
 /// Whether this run, or an earlier one, has changed rbd-mirror or was about to.
 pub(crate) fn has_begun(ctx: &Context) -> bool {
-    [blocklist::NOTE, REPLICAS, COMMAND].into_iter().any(|key| noted(ctx, key).is_some())
-}
-
-/// A note of the step `quiesce`, read by any step.
-pub(crate) fn noted<'a>(ctx: &'a Context, key: &str) -> Option<&'a str> {
-    ctx.order.notes.get(&format!("{}/{key}", Step::Quiesce)).map(String::as_str)
+    [blocklist::NOTE, REPLICAS, COMMAND].into_iter().any(|key| ctx.noted_by(Step::Quiesce, key).is_some())
 }

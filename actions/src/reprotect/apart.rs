@@ -7,7 +7,6 @@ use understudy_clients::rbd::Cli;
 use understudy_core::RecoveryPoint;
 
 use super::{HERE, storage, surveyed};
-use crate::restore::{bundle, standby};
 use crate::{Context, StepError, pods};
 
 /// The time of the oldest recovery point on the image of this site: the active one began from that or a later one.
@@ -15,9 +14,9 @@ use crate::{Context, StepError, pods};
 /// # Errors
 /// [`StepError`] if that can not be read. Inside: why there is nothing to compare.
 pub(crate) async fn since(ctx: &Context) -> Result<Result<Timestamp, String>, StepError> {
-    let (site, bundle) = (ctx.standby_site(), bundle(ctx)?);
+    let (site, bundle) = (ctx.standby_site(), ctx.bundle()?);
     let Some(here) = surveyed(ctx, HERE) else { return Ok(Err(format!("{site} has nothing of its own"))) };
-    let all = pods::list(standby(ctx)?, &bundle.namespace).await?;
+    let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
     if !all.iter().any(|pod| bundle.claims.iter().any(|one| pods::mounts(pod, &one.claim.name))) {
         return Ok(Err(format!("Nexus at {site} does not run, so that nothing was looked for that only {here} has")));
     }

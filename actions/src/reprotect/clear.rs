@@ -21,7 +21,6 @@ use crate::kube_apply::{amend, collection};
 use crate::kube_call::{get, only, try_write};
 use crate::looks::Looks;
 use crate::rbd::change;
-use crate::restore::{bundle, standby};
 use crate::state_file::save;
 use crate::volume_replication::object::{OWNER, resource};
 use crate::{Context, StepDone, StepError};
@@ -37,7 +36,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Some(here) = surveyed(ctx, HERE) else {
         return Ok(StepDone::saying(format!("{} has nothing of its own", ctx.standby_site())));
     };
-    let bundle = bundle(ctx)?;
+    let bundle = ctx.bundle()?;
     stop(ctx).await?;
     remove_objects(ctx, &bundle).await?;
     let kept = set_aside(ctx, &here).await?;
@@ -55,7 +54,7 @@ async fn stop(ctx: &Context) -> Result<(), StepError> {
 
 /// Removes claim and volume. The volume is made to outlive that in Ceph first.
 async fn remove_objects(ctx: &Context, bundle: &Bundle) -> Result<(), StepError> {
-    let client = standby(ctx)?;
+    let client = ctx.standby()?;
     let mut looks = Looks::within(WITHIN);
     loop {
         let Found { claims, claim, volumes, volume } = Found::at(client, bundle).await?;

@@ -7,7 +7,6 @@ use understudy_core::{ImageName, SET_ASIDE};
 
 use super::{HERE, THERE, active, image_at, storage};
 use crate::images::exists;
-use crate::restore::{bundle, standby};
 use crate::{Context, StepDone, StepError};
 
 /// Runs the step.
@@ -15,12 +14,9 @@ use crate::{Context, StepDone, StepError};
 /// # Errors
 /// [`StepError::Permanent`] with what an operator has to do or to say first.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (bundle, local) = (bundle(ctx)?, Cli::of(storage(ctx)?));
+    let (bundle, local) = (ctx.bundle()?, Cli::of(storage(ctx)?));
     let (site, elsewhere) = (ctx.standby_site(), ctx.active_site());
-    let client = ctx.primary.as_ref().ok_or_else(|| {
-        StepError::permanent(format!("there is no API server of {elsewhere} in the settings: add clusters.primary"))
-    })?;
-    let there = image_at(ctx, client, &bundle).await?.ok_or_else(|| {
+    let there = image_at(ctx, ctx.primary()?, &bundle).await?.ok_or_else(|| {
         StepError::permanent(format!(
             "no volume of Nexus was found at {elsewhere}: is that the site that users are led to?"
         ))
@@ -36,7 +32,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             "{there} at {elsewhere} is a copy itself, so that there is nothing to copy"
         )));
     }
-    let here = match image_at(ctx, standby(ctx)?, &bundle).await? {
+    let here = match image_at(ctx, ctx.standby()?, &bundle).await? {
         Some(image) if exists(&local, &image).await? => Some(image),
         // Without a claim the image that is mirrored under the same name may still lie there.
         _ if exists(&local, &there).await? => Some(there.clone()),

@@ -19,8 +19,7 @@ use crate::kube_apply::{apply, try_apply};
 use crate::kube_call::{get, judged};
 use crate::on_clone::home::written;
 use crate::promote_try::as_file_name;
-use crate::restore::{bundle, standby};
-use crate::state_file::save;
+use crate::state_file::{load, save};
 use crate::{StepError, deploy};
 
 /// Saves the resource, once the API server has shown that we may apply it again.
@@ -41,13 +40,9 @@ pub(super) async fn keep(side: &Side) -> Result<(), StepError> {
 /// The resource as it was when Nexus was last stopped at this site.
 pub(super) fn kept(side: &Side) -> Result<Value, StepError> {
     let path = path(side);
-    let read = std::fs::read(&path).and_then(|text| Ok(serde_json::from_slice(&text)?));
-    read.map_err(|error| {
-        StepError::permanent(format!(
-            "the resource of Nexus at {} can not be read from {}: {error}",
-            side.name(),
-            path.display()
-        ))
+    load(&path).map_err(|error| {
+        let (site, path) = (side.name(), path.display());
+        StepError::permanent(format!("the resource of Nexus at {site} can not be read from {path}: {error}"))
     })
 }
 
@@ -56,7 +51,7 @@ pub(super) async fn is_absent(side: &Side) -> Result<(), StepError> {
     let (resource, api) = resource(side).await?;
     let (name, at) = (resource.name.clone(), side.name());
     let delete = format!("kubectl -n {} delete {} {name}", resource.namespace, resource.kind);
-    let site = Site::new(standby(&side.ctx)?.clone(), resource, &bundle(&side.ctx)?).await?;
+    let site = Site::new(side.ctx.standby()?.clone(), resource, &side.ctx.bundle()?).await?;
     if let Some(left) = site.look().await?.left(&site) {
         return Err(StepError::permanent(format!(
             "{at} has a Nexus already: {left}. If nobody uses it, run `{delete}` there"
@@ -99,8 +94,8 @@ pub(super) async fn start(side: &Side) -> Result<String, StepError> {
 }
 
 async fn resource(side: &Side) -> Result<(CustomResource, Api<DynamicObject>), StepError> {
-    let resource = deploy::load(&side.ctx, Some(&bundle(&side.ctx)?))?;
-    let api = resource.collection(standby(&side.ctx)?).await?;
+    let resource = deploy::load(&side.ctx, Some(&side.ctx.bundle()?))?;
+    let api = resource.collection(side.ctx.standby()?).await?;
     Ok((resource, api))
 }
 

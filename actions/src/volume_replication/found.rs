@@ -6,7 +6,6 @@ use kube::api::{DynamicObject, ListParams};
 use super::object::{Replication, resource};
 use crate::kube_apply::collection;
 use crate::kube_call::judged;
-use crate::restore::{bundle, standby};
 use crate::{Context, StepError};
 
 /// The VolumeReplications of the pair's claims.
@@ -19,12 +18,12 @@ pub(crate) async fn of_claims(ctx: &Context) -> Result<Vec<Replication>, StepErr
             return Err(fault.of_read(format!("failed to list the VolumeReplications at {}", ctx.standby_site())));
         }
     };
-    let claims = bundle(ctx)?.claims;
+    let claims = ctx.bundle()?.claims;
     let is_ours = |object: &Replication| claims.iter().any(|of| object.claim() == Some(&of.claim.name));
     Ok(all.into_iter().map(Replication::from).filter(is_ours).collect())
 }
 
 /// Where they are.
 pub(crate) fn api(ctx: &Context) -> Result<Api<DynamicObject>, StepError> {
-    Ok(collection(standby(ctx)?, &resource(), Some(&bundle(ctx)?.namespace)))
+    Ok(collection(ctx.standby()?, &resource(), Some(&ctx.bundle()?.namespace)))
 }

@@ -78,7 +78,7 @@ async fn headers_body_and_signature_arrive_as_the_file_says() {
     assert_eq!(header("idempotency-key"), "nexus-7-failover/route-0");
     let expected = sign(&SECRET.into(), &header("webhook-id"), &header("webhook-timestamp"), &request.body).unwrap();
     assert_eq!(header("webhook-signature"), expected);
-    let late = unix_seconds() - header("webhook-timestamp").parse::<u64>().unwrap();
+    let late = since_1970().as_secs() - header("webhook-timestamp").parse::<u64>().unwrap();
     assert!(late < 60, "{late}");
 }
 

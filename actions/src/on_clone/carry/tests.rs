@@ -3,6 +3,7 @@ use std::sync::Arc;
 use understudy_core::{RunKind, StepOrder};
 
 use super::*;
+use crate::fence::freeze::thaw;
 use crate::testing::nexus::FakeNexus;
 use crate::testing::{Gate, context, pair, secret_file};
 
@@ -99,7 +100,7 @@ async fn before_the_last_files_are_carried_nobody_uploads_here_any_more() {
         (done.detail.as_str(), sites.here.inside().frozen),
         ("1 files carried to gz, 0 were there already", Some("understudy"))
     );
-    take_back(&sites.context(Step::HandOver)).await.unwrap();
+    thaw(&sites.context(Step::HandOver)).await.unwrap();
     assert_eq!(sites.here.inside().frozen, None);
 }
 
