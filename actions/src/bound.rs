@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Event, PersistentVolumeClaim};
 use kube::Api;
-use kube::api::{ListParams, Patch, PatchParams};
+use kube::api::ListParams;
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep_until};
 
 use crate::bundle::{Bundle, Claim};
-use crate::kube_apply::{collection, core_resource};
-use crate::kube_call::{FIELD_MANAGER, OURS, get, read, shortened, write};
-use crate::kube_watch::{LAST_LOOK, Watched};
+use crate::kube_apply::Object;
+use crate::kube_call::{OURS, merge_patch, read, shortened, write};
+use crate::kube_watch::{Watched, look_until};
 use crate::restore::differences;
 use crate::{Context, StepDone, StepError};
 
@@ -40,20 +40,13 @@ pub(crate) async fn wait(ctx: &Context, bundle: &Bundle) -> Result<StepDone, Ste
     let client = ctx.standby()?;
     let within = ctx.pair.restore.as_ref().map_or(Duration::ZERO, |restore| restore.bound_within.0);
     let deadline = Instant::now() + within;
-    let claims = claims_of(client, &bundle.namespace);
-    let mut nudger = Nudger { ctx, client, namespace: &bundle.namespace, next: Instant::now() + FIRST_NUDGE, sent: 0 };
+    let claims = Watched::of_namespace(client, "claims", &bundle.namespace);
+    let (mut next_nudge, mut nudges) = (Instant::now() + FIRST_NUDGE, 0);
     loop {
-        let look = timeout_at(deadline + LAST_LOOK, look(client, &claims, bundle)).await;
-        let look = look.unwrap_or_else(|_late| {
-            Err(StepError::transient(format!("the API server of {} did not answer in time", ctx.standby_site())))
-        });
-        let (waiting, version) = match look {
-            Ok(look) if look.waiting.is_empty() => return Ok(done(bundle, nudger.sent)),
-            Ok(look) => (look.waiting, look.version),
-            Err(error @ StepError::Permanent { .. }) => return Err(error),
-            // A failed read is not final: the server may recover before the deadline.
-            Err(error) if Instant::now() >= deadline => return Err(error),
-            Err(error) => (vec![Waiting { claim: None, why: error.to_string() }], String::new()),
+        let (waiting, version) = match look_until(ctx, deadline, look(client, &claims, bundle)).await? {
+            Ok((waiting, _)) if waiting.is_empty() => return Ok(done(bundle, nudges)),
+            Ok(seen) => seen,
+            Err(why) => (vec![Waiting { claim: None, why }], String::new()),
         };
         if Instant::now() >= deadline {
             return Err(overdue(client, &bundle.namespace, &waiting, within).await);
@@ -61,9 +54,15 @@ pub(crate) async fn wait(ctx: &Context, bundle: &Bundle) -> Result<StepDone, Ste
         ctx.gate.progress(Waiting::all(&waiting));
         tokio::select! {
             () = claims.changed(&version) => {}
-            () = sleep_until(nudger.next.min(deadline)) => {}
+            () = sleep_until(next_nudge.min(deadline)) => {}
         }
-        nudger.nudge(&waiting).await;
+        if Instant::now() >= next_nudge {
+            next_nudge = Instant::now() + NUDGE;
+            for claim in waiting.iter().filter_map(|one| one.claim.as_deref()) {
+                nudges += 1;
+                nudge(ctx, &Api::namespaced(client.clone(), &bundle.namespace), claim, nudges).await;
+            }
+        }
     }
 }
 
@@ -72,16 +71,11 @@ pub(crate) async fn wait(ctx: &Context, bundle: &Bundle) -> Result<StepDone, Ste
 /// # Errors
 /// [`StepError::Permanent`] that names the first claim that is not.
 pub(crate) async fn assert(client: &kube::Client, bundle: &Bundle) -> Result<(), StepError> {
-    let look = look(client, &claims_of(client, &bundle.namespace), bundle).await?;
-    if look.waiting.is_empty() {
+    let (waiting, _) = look(client, &Watched::of_namespace(client, "claims", &bundle.namespace), bundle).await?;
+    if waiting.is_empty() {
         return Ok(());
     }
-    Err(StepError::permanent(format!("{}: nothing that mounts it may start", Waiting::all(&look.waiting))))
-}
-
-fn claims_of(client: &kube::Client, namespace: &str) -> Watched<PersistentVolumeClaim> {
-    let what = format!("the claims of namespace {namespace}");
-    Watched::all(Api::namespaced(client.clone(), namespace), what)
+    Err(StepError::permanent(format!("{}: nothing that mounts it may start", Waiting::all(&waiting))))
 }
 
 fn done(bundle: &Bundle, nudges: u32) -> StepDone {
@@ -103,16 +97,12 @@ impl Waiting {
     }
 }
 
-struct Look {
-    waiting: Vec<Waiting>,
-    version: String,
-}
-
+/// The claims that are not Bound yet, and the version of their list.
 async fn look(
     client: &kube::Client,
     claims: &Watched<PersistentVolumeClaim>,
     bundle: &Bundle,
-) -> Result<Look, StepError> {
+) -> Result<(Vec<Waiting>, String), StepError> {
     let seen = claims.list().await?;
     let mut waiting = Vec::new();
     for pair in &bundle.claims {
@@ -124,7 +114,7 @@ async fn look(
         };
         waiting.extend(why.map(|why| Waiting { claim: found.map(|_| name.clone()), why }));
     }
-    Ok(Look { waiting, version: seen.version })
+    Ok((waiting, seen.version))
 }
 
 /// Why the claim is not Bound yet; none if it is Bound to the right volume.
@@ -143,8 +133,7 @@ async fn state(
         return Ok(Some(format!("claim {name} is {phase}")));
     }
     // The claim reports Bound; the volume must report it too, and be the one of the bundle.
-    let volumes = collection(client, &core_resource("PersistentVolume"), None);
-    let Some(volume) = get(&volumes, "PersistentVolume", &pair.volume.name).await? else {
+    let Some(volume) = Object::volume(client, &pair.volume.name).get().await? else {
         return Ok(Some(format!("claim {name} is Bound to a volume that does not exist")));
     };
     let volume = json!(volume);
@@ -169,33 +158,11 @@ pub(crate) fn volume_state(volume: &Value, claim: &str, uid: Option<&str>) -> Op
 }
 
 /// Triggers the binder.
-struct Nudger<'a> {
-    ctx: &'a Context,
-    client: &'a kube::Client,
-    namespace: &'a str,
-    next: Instant,
-    sent: u32,
-}
-
-impl Nudger<'_> {
-    /// Annotates each waiting claim, if a nudge is due.
-    async fn nudge(&mut self, waiting: &[Waiting]) {
-        if Instant::now() < self.next {
-            return;
-        }
-        self.next = Instant::now() + NUDGE;
-        let claims: Api<PersistentVolumeClaim> = Api::namespaced(self.client.clone(), self.namespace);
-        for name in waiting.iter().filter_map(|one| one.claim.as_deref()) {
-            self.sent += 1;
-            let patch = json!({ "metadata": { "annotations": { format!("{OURS}nudge"): self.sent.to_string() } } });
-            let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
-            let patch = Patch::Merge(&patch);
-            let call = claims.patch(name, &params, &patch);
-            // A failed nudge only costs time.
-            if let Err(error) = write(&*self.ctx.gate, &format!("nudge claim {name}"), call).await {
-                tracing::debug!(claim = name, cause = %error, "a nudge failed");
-            }
-        }
+async fn nudge(ctx: &Context, claims: &Api<PersistentVolumeClaim>, name: &str, number: u32) {
+    let change = json!({ "metadata": { "annotations": { format!("{OURS}nudge"): number.to_string() } } });
+    // A failed nudge only costs time.
+    if let Err(error) = write(&*ctx.gate, &format!("nudge claim {name}"), merge_patch(claims, name, &change)).await {
+        tracing::debug!(claim = name, cause = %error, "a nudge failed");
     }
 }
 

@@ -7,8 +7,6 @@ use std::io::Write as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use kube::Api;
-use kube::api::DynamicObject;
 use serde_json::{Value, json};
 use understudy_config::Pair;
 
@@ -16,7 +14,7 @@ use crate::bundle::{files_of, namespace_of};
 use crate::clean::clean;
 use crate::custom_resource::CustomResource;
 use crate::exports::drift::fields;
-use crate::kube_apply::{collection, core_resource};
+use crate::kube_apply::Object;
 use crate::kube_call::get;
 use crate::manifest::{Fault, Manifest, read_file};
 use crate::restore::differences;
@@ -122,18 +120,15 @@ async fn compare(pair: &Pair, active: &kube::Client) -> Result<(Vec<Change>, Vec
 
 /// The object at the active site; none if it is not there any more, or not of a kind that is renewed.
 async fn now(pair: &Pair, active: &kube::Client, manifest: &Manifest) -> Result<Option<Value>, Fault> {
-    let api: Api<DynamicObject> = match manifest.kind.as_str() {
+    let Manifest { kind, name, .. } = manifest;
+    let at = match kind.as_str() {
         "Secret" | "ConfigMap" => {
-            let namespace = manifest.namespace().map_or_else(|| namespace_of(pair), Ok)?;
-            collection(active, &core_resource(&manifest.kind), Some(namespace))
+            Object::core(active, manifest.namespace().map_or_else(|| namespace_of(pair), Ok)?, kind, name)
         }
         "Namespace" | "PersistentVolume" | "PersistentVolumeClaim" => return Ok(None),
-        _ => {
-            let resource = CustomResource::of(pair, None)?;
-            resource.collection(active).await.map_err(unanswered)?
-        }
+        _ => CustomResource::of(pair, None)?.at(active).await.map_err(unanswered)?,
     };
-    let found = get(&api, &manifest.kind, &manifest.name).await.map_err(unanswered)?;
+    let found = get(&at.api, kind, name).await.map_err(unanswered)?;
     Ok(found.map(|found| {
         let mut object = json!(found);
         // Objects that are read one by one have both, but `kube` keeps them apart.

@@ -6,8 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kube::Api;
-use kube::api::{ApiResource, DynamicObject};
+use kube::api::ApiResource;
 use kube::core::GroupVersionKind;
 use kube::discovery::pinned_kind;
 use serde_json::{Map, Value, json};
@@ -16,7 +15,7 @@ use understudy_config::{Deploy, Pair, Restore, Takeover};
 use crate::StepError;
 use crate::bundle::{Bundle, check_namespace, namespace_of};
 use crate::clean::{check_texts, clean};
-use crate::kube_apply::collection;
+use crate::kube_apply::Object;
 use crate::kube_call::read;
 use crate::manifest::{Fault, Manifest, read_sealed};
 
@@ -128,51 +127,36 @@ impl CustomResource {
         missing.map(warn).collect()
     }
 
-    /// Its API collection.
+    /// Where it is at an API server.
     ///
     /// # Errors
     /// [`StepError::Permanent`] if the server does not know the kind.
-    pub(crate) async fn collection(&self, client: &kube::Client) -> Result<Api<DynamicObject>, StepError> {
-        let resource = match &self.plural {
-            Some(plural) => self.resource(plural.clone()),
-            None => self.discover(client).await?,
-        };
-        Ok(collection(client, &resource, Some(&self.namespace)))
-    }
-
-    async fn discover(&self, client: &kube::Client) -> Result<ApiResource, StepError> {
+    pub(crate) async fn at(&self, client: &kube::Client) -> Result<Object, StepError> {
         let (group, version) = self.api_version.rsplit_once('/').unwrap_or(("", &self.api_version));
         let kind = GroupVersionKind::gvk(group, version, &self.kind);
-        let what = format!("find {} of {} in the API", self.kind, self.api_version);
-        let answer = read(&what, async {
-            match pinned_kind(client, &kind).await {
+        let resource = match &self.plural {
+            Some(plural) => ApiResource::from_gvk_with_plural(&kind, plural),
+            None => self.discover(client, &kind).await?,
+        };
+        Ok(Object::new(client, &resource, Some(&self.namespace), &self.name))
+    }
+
+    async fn discover(&self, client: &kube::Client, kind: &GroupVersionKind) -> Result<ApiResource, StepError> {
+        let named = format!("{} of {}", self.kind, self.api_version);
+        let found = async {
+            match pinned_kind(client, kind).await {
                 Ok((resource, _)) => Ok(Some(resource)),
                 Err(kube::Error::Discovery(_)) => Ok(None),
                 Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
                 // Discovery may be forbidden although the resource is allowed.
                 Err(kube::Error::Api(status)) if matches!(status.code, 401 | 403) => {
-                    Ok(Some(self.resource(plural_of(&self.kind))))
+                    Ok(Some(ApiResource::from_gvk_with_plural(kind, &plural_of(&self.kind))))
                 }
                 Err(error) => Err(error),
             }
-        });
-        answer.await?.ok_or_else(|| self.unknown())
-    }
-
-    fn resource(&self, plural: String) -> ApiResource {
-        let (group, version) = self.api_version.rsplit_once('/').unwrap_or(("", &self.api_version));
-        ApiResource {
-            group: group.into(),
-            version: version.into(),
-            api_version: self.api_version.clone(),
-            kind: self.kind.clone(),
-            plural,
-        }
-    }
-
-    fn unknown(&self) -> StepError {
-        let (kind, version) = (&self.kind, &self.api_version);
-        StepError::permanent(format!("the API server does not know {kind} of {version}: install its operator"))
+        };
+        let found = read(&format!("find {named} in the API"), found).await?;
+        found.ok_or_else(|| StepError::permanent(format!("the API server does not know {named}: install its operator")))
     }
 }
 

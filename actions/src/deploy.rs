@@ -8,17 +8,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
-use kube::Api;
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep_until};
 
 use crate::bound;
 use crate::bundle::Bundle;
 use crate::custom_resource::CustomResource;
-use crate::kube_apply::apply;
-use crate::kube_call::{get, shortened};
-use crate::kube_watch::{LAST_LOOK, Watched};
+use crate::kube_call::shortened;
+use crate::kube_watch::{Watched, look_until};
 use crate::looks::Looks;
 use crate::nexus_log;
 use crate::pods;
@@ -50,24 +48,17 @@ pub(crate) async fn until_ready(
     if let Some(bundle) = bundle {
         bound::assert(client, bundle).await?;
     }
-    let api = resource.collection(client).await?;
-    put(ctx, &api, resource).await?;
-    Wait { ctx, client, resource, bundle }.until_ready(api).await
+    let at = resource.at(client).await?;
+    if at.get().await?.is_some_and(|current| current.metadata.deletion_timestamp.is_some()) {
+        return Err(StepError::transient(format!("{at} is still being deleted at {}", ctx.standby_site())));
+    }
+    ctx.gate.progress(format!("applying {at}"));
+    at.apply(ctx, &resource.object).await?;
+    Wait { ctx, client, resource, bundle }.until_ready(Watched::one(at.api.clone(), at.to_string(), &at.name)).await
 }
 
 pub(crate) fn load(ctx: &Context, bundle: Option<&Bundle>) -> Result<CustomResource, StepError> {
     CustomResource::of(&ctx.pair, bundle).map_err(|fault| fault.of_setting("deploy.manifest"))
-}
-
-async fn put(ctx: &Context, api: &Api<DynamicObject>, resource: &CustomResource) -> Result<(), StepError> {
-    let CustomResource { kind, name, object, .. } = resource;
-    if let Some(current) = get(api, kind, name).await?
-        && current.metadata.deletion_timestamp.is_some()
-    {
-        return Err(StepError::transient(format!("{kind} {name} is still being deleted at {}", ctx.standby_site())));
-    }
-    ctx.gate.progress(format!("applying {kind} {name}"));
-    apply(ctx, api, kind, name, object).await.map(|_| ())
 }
 
 struct Wait<'a> {
@@ -85,22 +76,13 @@ enum Look {
 }
 
 impl Wait<'_> {
-    async fn until_ready(&self, api: Api<DynamicObject>) -> Result<StepDone, StepError> {
+    async fn until_ready(&self, watched: Watched<DynamicObject>) -> Result<StepDone, StepError> {
         let within = self.ctx.pair.deploy.as_ref().map_or(Duration::ZERO, |deploy| deploy.ready_within.0);
-        let CustomResource { kind, name, .. } = self.resource;
-        let watched = Watched::one(api, format!("{kind} {name}"), name);
         let mut deadline = Instant::now() + within;
         // Once the operator reports success: a pod that shows its volume later is not an event of the resource.
         let mut empty: Option<Looks> = None;
         loop {
-            let look = timeout_at(deadline + LAST_LOOK, self.look(&watched)).await;
-            let look = look.unwrap_or_else(|_late| {
-                Err(StepError::transient(format!(
-                    "the API server of {} did not answer in time",
-                    self.ctx.standby_site()
-                )))
-            });
-            let (text, version) = match look {
+            let (text, version) = match look_until(self.ctx, deadline, self.look(&watched)).await? {
                 Ok((Look::Ready(how), _)) => return Ok(StepDone::saying(how)),
                 Ok((Look::Empty(why), version)) => {
                     if empty.is_none() {
@@ -110,9 +92,7 @@ impl Wait<'_> {
                     (why, version)
                 }
                 Ok((Look::NotYet(why), version)) => (why, version),
-                Err(error @ StepError::Permanent { .. }) => return Err(error),
-                Err(error) if Instant::now() >= deadline => return Err(error),
-                Err(error) => (error.to_string(), String::new()),
+                Err(why) => (why, String::new()),
             };
             if Instant::now() >= deadline {
                 return Err(overdue(empty.is_some(), within, &text));

@@ -11,9 +11,10 @@ use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use kube::Api;
-use kube::api::{DeleteParams, Preconditions};
+use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use kube::core::Status;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use tokio::time::timeout;
 use understudy_clients::text::cause;
 
@@ -149,6 +150,15 @@ pub(crate) fn is_absent(status: &Status, name: &str) -> bool {
 pub(crate) fn only(uid: &str) -> DeleteParams {
     let uid = Some(uid.to_owned());
     DeleteParams { preconditions: Some(Preconditions { uid, resource_version: None }), ..DeleteParams::default() }
+}
+
+/// The call that sends `change` as a merge patch of ours.
+pub(crate) async fn merge_patch<K>(api: &Api<K>, name: &str, change: &Value) -> kube::Result<K>
+where
+    K: Clone + DeserializeOwned + Debug,
+{
+    let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
+    api.patch(name, &params, &Patch::Merge(change)).await
 }
 
 /// Sends a write that the server only judges: a dry run.

@@ -9,13 +9,14 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures::StreamExt;
-use kube::Api;
 use kube::api::{ListParams, WatchEvent, WatchParams};
+use kube::core::NamespaceResourceScope;
+use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use crate::StepError;
 use crate::kube_call::read;
+use crate::{Context, StepError};
 
 /// After this time without an event the objects are read again. Shorter than the client's read timeout.
 const SILENCE: Duration = Duration::from_secs(4);
@@ -32,6 +33,21 @@ const PAGE: u32 = 500;
 
 /// Pages of one list. A cluster with more VolumeAttachments has other problems.
 const MOST_PAGES: usize = 40;
+
+/// One read of a wait that ends at `deadline`. The inner error is the text of a failed read that is not final: the
+/// server may recover before the deadline.
+pub(crate) async fn look_until<T>(
+    ctx: &Context,
+    deadline: Instant,
+    look: impl Future<Output = Result<T, StepError>>,
+) -> Result<Result<T, String>, StepError> {
+    let late =
+        |_| Err(StepError::transient(format!("the API server of {} did not answer in time", ctx.standby_site())));
+    match timeout_at(deadline + LAST_LOOK, look).await.unwrap_or_else(late) {
+        Err(error) if matches!(error, StepError::Permanent { .. }) || Instant::now() >= deadline => Err(error),
+        look => Ok(look.map_err(|error| error.to_string())),
+    }
+}
 
 /// A collection that can be listed and watched.
 #[derive(Clone)]
@@ -56,6 +72,14 @@ impl<K: Clone + DeserializeOwned + Debug> Watched<K> {
 
     pub(crate) fn one(api: Api<K>, what: impl Into<String>, name: &str) -> Self {
         Self { api, what: what.into(), fields: Some(format!("metadata.name={name}")) }
+    }
+
+    /// All of a namespace. `what` is their kind, in the plural.
+    pub(crate) fn of_namespace(client: &kube::Client, what: &str, namespace: &str) -> Self
+    where
+        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
+    {
+        Self::all(Api::namespaced(client.clone(), namespace), format!("the {what} of namespace {namespace}"))
     }
 
     /// Every object of the collection, read now.

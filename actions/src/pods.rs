@@ -3,7 +3,6 @@
 //! In: a namespace. Out: its pods, read now. Start reading at [`list`].
 
 use k8s_openapi::api::core::v1::{Container, Pod, Volume};
-use kube::Api;
 
 use crate::StepError;
 use crate::kube_call::shortened;
@@ -13,12 +12,7 @@ use crate::kube_watch::Watched;
 const NAMED: usize = 5;
 
 pub(crate) async fn list(client: &kube::Client, namespace: &str) -> Result<Vec<Pod>, StepError> {
-    Ok(watched(client, namespace).list().await?.items)
-}
-
-/// The pods of a namespace, for a wait.
-pub(crate) fn watched(client: &kube::Client, namespace: &str) -> Watched<Pod> {
-    Watched::all(Api::namespaced(client.clone(), namespace), format!("the pods of namespace {namespace}"))
+    Ok(Watched::of_namespace(client, "pods", namespace).list().await?.items)
 }
 
 /// Whether it may still run, now or later.

@@ -15,21 +15,18 @@ pub(crate) mod clear;
 pub(crate) mod copy;
 pub(crate) mod survey;
 
-use kube::Api;
 use kube::api::DynamicObject;
-use serde_json::{Value, json};
+use serde_json::json;
 use understudy_clients::rbd::{Cli, pool_of};
 use understudy_config::{Rbd, Storage};
 use understudy_core::{ImageName, Step};
 
 use crate::bundle::{Bundle, Claim};
 use crate::ceph_csi::image_of;
-use crate::kube_apply::{collection, core_resource};
-use crate::kube_call::get;
+use crate::kube_apply::Object;
 use crate::{Context, StepError};
 
 const CLAIM: &str = "PersistentVolumeClaim";
-const VOLUME: &str = "PersistentVolume";
 
 /// Notes of `survey`: the image that Nexus uses at the active site, and the one that it used here.
 const THERE: &str = "there";
@@ -73,37 +70,27 @@ fn only_claim(bundle: &Bundle) -> Result<&Claim, StepError> {
     }
 }
 
-/// The claim of Nexus at a site and its volume, as far as they exist.
-struct Found {
-    claims: Api<DynamicObject>,
-    claim: Option<DynamicObject>,
-    volumes: Api<DynamicObject>,
-    volume: Option<DynamicObject>,
+/// An object that exists, as it was read.
+type Found = Option<(Object, DynamicObject)>;
+
+async fn find(at: Object) -> Result<Found, StepError> {
+    Ok(at.get().await?.map(|found| (at, found)))
 }
 
-impl Found {
-    async fn at(client: &kube::Client, bundle: &Bundle) -> Result<Self, StepError> {
-        let claims = collection(client, &core_resource(CLAIM), Some(&bundle.namespace));
-        let volumes = collection(client, &core_resource(VOLUME), None);
-        let claim = get(&claims, CLAIM, &only_claim(bundle)?.claim.name).await?;
-        let named = claim.as_ref().and_then(|claim| claim.data.pointer("/spec/volumeName")).and_then(Value::as_str);
-        let volume = match named {
-            Some(name) => get(&volumes, VOLUME, name).await?,
-            None => None,
-        };
-        Ok(Self { claims, claim, volumes, volume })
-    }
+/// The claim of Nexus at a site and its volume, as far as they exist.
+async fn claim_and_volume(client: &kube::Client, bundle: &Bundle) -> Result<(Found, Found), StepError> {
+    let claim = find(Object::core(client, &bundle.namespace, CLAIM, &only_claim(bundle)?.claim.name)).await?;
+    let volume = match claim.as_ref().and_then(|(_, claim)| claim.data["spec"]["volumeName"].as_str()) {
+        Some(name) => find(Object::volume(client, name)).await?,
+        None => None,
+    };
+    Ok((claim, volume))
 }
 
 /// The image of Nexus at a site; none if it has no volume there.
 async fn image_at(ctx: &Context, client: &kube::Client, bundle: &Bundle) -> Result<Option<ImageName>, StepError> {
-    let Some(volume) = Found::at(client, bundle).await?.volume else { return Ok(None) };
-    let name = image_of(&json!(volume)).ok_or_else(|| {
-        StepError::permanent(format!(
-            "PersistentVolume {} names no image of Ceph",
-            volume.metadata.name.unwrap_or_default()
-        ))
-    })?;
+    let (_, Some((at, volume))) = claim_and_volume(client, bundle).await? else { return Ok(None) };
+    let name = image_of(&json!(volume)).ok_or_else(|| StepError::permanent(format!("{at} names no image of Ceph")))?;
     let pool = ctx.order.images.first().map_or("rbd", pool_of);
     Ok(Some(format!("{pool}/{name}").into()))
 }

@@ -8,14 +8,11 @@ pub(crate) mod compare;
 
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
-use kube::Api;
-use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
 pub(crate) use self::compare::differences;
 use crate::bundle::{Bundle, Claim, Item};
-use crate::kube_apply::{amend, apply, collection, core_resource};
-use crate::kube_call::get;
+use crate::kube_apply::Object;
 use crate::{Context, StepDone, StepError};
 
 /// Objects written at the same time.
@@ -41,13 +38,12 @@ pub(crate) async fn put(ctx: &Context, bundle: &Bundle) -> Result<StepDone, Step
     // Boxed one by one: otherwise the compiler can not prove that the stream of closures is `Send`.
     let mut jobs: Vec<BoxFuture<'_, Vec<Result<Outcome, StepError>>>> = Vec::new();
     for item in others {
-        jobs.push(Box::pin(desk.carry_out(Job::Single(item))));
+        jobs.push(Box::pin(async { vec![desk.restore(item).await] }));
     }
     for claim in &bundle.claims {
-        jobs.push(Box::pin(desk.carry_out(Job::Claim(claim))));
+        jobs.push(Box::pin(desk.restore_claim(claim)));
     }
-    let jobs = stream::iter(jobs);
-    let rest: Vec<_> = jobs.buffer_unordered(AT_ONCE).collect().await;
+    let rest: Vec<_> = stream::iter(jobs).buffer_unordered(AT_ONCE).collect().await;
     outcomes.extend(rest.into_iter().flatten());
     account(outcomes)
 }
@@ -63,12 +59,6 @@ enum Outcome {
     Differs(String),
 }
 
-/// Work that can run at the same time.
-enum Job<'a> {
-    Single(&'a Item),
-    Claim(&'a Claim),
-}
-
 /// What every write here needs.
 struct Desk<'a> {
     ctx: &'a Context,
@@ -77,19 +67,15 @@ struct Desk<'a> {
 }
 
 impl Desk<'_> {
-    async fn carry_out(&self, job: Job<'_>) -> Vec<Result<Outcome, StepError>> {
-        match job {
-            Job::Single(item) => vec![self.restore(item).await],
-            Job::Claim(Claim { claim, volume }) => {
-                let outcome = self.restore_volume(volume, &claim.name).await;
-                // Otherwise the claim would bind to any volume with that name.
-                let fit = matches!(outcome, Ok(Outcome::Created | Outcome::Kept | Outcome::Corrected));
-                let mut outcomes = vec![outcome];
-                if fit {
-                    outcomes.push(self.restore(claim).await);
-                }
-                outcomes
-            }
+    async fn restore_claim(&self, Claim { claim, volume }: &Claim) -> Vec<Result<Outcome, StepError>> {
+        let outcome = match self.create_or_compare(volume).await {
+            Ok((Outcome::Kept, current)) => self.correct(volume, current, claim).await,
+            other => other.map(|(outcome, _)| outcome),
+        };
+        match outcome {
+            Ok(Outcome::Created | Outcome::Kept | Outcome::Corrected) => vec![outcome, self.restore(claim).await],
+            // The claim would bind to any volume with that name.
+            Ok(Outcome::Differs(_)) | Err(_) => vec![outcome],
         }
     }
 
@@ -97,63 +83,50 @@ impl Desk<'_> {
         self.create_or_compare(item).await.map(|(outcome, _)| outcome)
     }
 
-    async fn restore_volume(&self, volume: &Item, claim: &str) -> Result<Outcome, StepError> {
-        match self.create_or_compare(volume).await? {
-            (Outcome::Kept, current) => self.correct(volume, current, claim).await,
-            (outcome, _) => Ok(outcome),
-        }
-    }
-
     /// The object as it is now, and whether we created it.
     async fn create_or_compare(&self, item: &Item) -> Result<(Outcome, Value), StepError> {
-        let api = self.collection(&item.kind);
-        let (outcome, current) = match get(&api, &item.kind, &item.name).await? {
+        let at = self.at(item);
+        let (outcome, current) = match at.get().await? {
             Some(current) => (Outcome::Kept, json!(current)),
             None => {
-                self.ctx.gate.progress(format!("applying {} {}", item.kind, item.name));
-                (Outcome::Created, apply(self.ctx, &api, &item.kind, &item.name, &item.object).await?)
+                self.ctx.gate.progress(format!("applying {at}"));
+                (Outcome::Created, at.apply(self.ctx, &item.object).await?)
             }
         };
         let differences = differences(&item.kind, &item.object, &current);
         if differences.is_empty() {
             return Ok((outcome, current));
         }
-        let text = format!("{} {} already exists and differs: {}", item.kind, item.name, differences.join("; "));
+        let text = format!("{at} already exists and differs: {}", differences.join("; "));
         Ok((Outcome::Differs(text), current))
     }
 
     /// Corrects an existing volume so that it can be claimed: it is retained when its claim is deleted, and no longer
     /// bound to a deleted claim.
-    async fn correct(&self, volume: &Item, current: Value, claim: &str) -> Result<Outcome, StepError> {
-        let api = self.collection(&volume.kind);
-        let (mut current, mut outcome) = (current, Outcome::Kept);
+    async fn correct(&self, volume: &Item, mut current: Value, claim: &Item) -> Result<Outcome, StepError> {
+        let (at, mut outcome) = (self.at(volume), Outcome::Kept);
         if current["spec"]["persistentVolumeReclaimPolicy"] != "Retain" {
-            let what = format!("set the reclaim policy of PersistentVolume {} to Retain", volume.name);
-            let change = json!({ "spec": { "persistentVolumeReclaimPolicy": "Retain" } });
-            current = amend(self.ctx, &api, &what, &current, change).await?;
+            current = at.retain(self.ctx, &current).await?;
             outcome = Outcome::Corrected;
         }
         if self.is_stale(&current, claim).await? {
-            let what = format!("remove the stale claim from PersistentVolume {}", volume.name);
             // The name stays, so that the volume remains reserved for this claim.
             let change = json!({ "spec": { "claimRef": { "uid": null, "resourceVersion": null } } });
-            amend(self.ctx, &api, &what, &current, change).await?;
+            at.amend(self.ctx, &format!("remove the stale claim from {at}"), &current, change).await?;
             outcome = Outcome::Corrected;
         }
         Ok(outcome)
     }
 
     /// Whether the volume is bound to a deleted claim of this name. The caller has compared the name.
-    async fn is_stale(&self, volume: &Value, claim: &str) -> Result<bool, StepError> {
+    async fn is_stale(&self, volume: &Value, claim: &Item) -> Result<bool, StepError> {
         let Some(held_by) = volume.pointer("/spec/claimRef/uid").and_then(Value::as_str) else { return Ok(false) };
-        let claims = self.collection("PersistentVolumeClaim");
-        let living = get(&claims, "PersistentVolumeClaim", claim).await?;
+        let living = self.at(claim).get().await?;
         Ok(living.and_then(|living| living.metadata.uid).as_deref() != Some(held_by))
     }
 
-    fn collection(&self, kind: &str) -> Api<DynamicObject> {
-        let namespace = (!matches!(kind, "Namespace" | "PersistentVolume")).then_some(self.namespace);
-        collection(self.client, &core_resource(kind), namespace)
+    fn at(&self, item: &Item) -> Object {
+        Object::core(self.client, self.namespace, &item.kind, &item.name)
     }
 }
 

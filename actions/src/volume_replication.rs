@@ -22,7 +22,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::Api;
-use kube::api::{DynamicObject, Patch, PatchParams, PostParams};
+use kube::api::{DynamicObject, PostParams};
 use serde_json::{Value, json};
 use tokio::time::{self, Instant};
 use understudy_clients::rbd::Cli;
@@ -34,8 +34,8 @@ use self::object::{OWNER, Replication, Word, classes, hangs, resource};
 use crate::bundle::AUTO_RESYNC;
 use crate::ceph_csi::image_of;
 use crate::images::{all, patiently};
-use crate::kube_apply::{collection, core_resource};
-use crate::kube_call::{CallFault, FIELD_MANAGER, OURS, get, send};
+use crate::kube_apply::{Object, collection, marks};
+use crate::kube_call::{CallFault, get, merge_patch, send};
 use crate::kube_watch::Watched;
 use crate::looks::Looks;
 use crate::promote::{Image, Seen, still_open};
@@ -240,8 +240,8 @@ impl<'a> Desk<'a> {
             return Err(StepError::permanent(why));
         }
         let name = found.spec.and_then(|spec| spec.volume_name).unwrap_or_default();
-        let volumes = collection(self.client, &core_resource("PersistentVolume"), None);
-        let found = patiently(|| get(&volumes, "PersistentVolume", &name)).await?;
+        let at = Object::volume(self.client, &name);
+        let found = patiently(|| at.get()).await?;
         let leads_to = found.and_then(|found| image_of(&json!(found)));
         let leads_to = leads_to.ok_or_else(|| {
             StepError::permanent(format!("the image of claim {claim} is unknown: its volume {name} does not name one"))
@@ -391,7 +391,7 @@ impl<'a> Desk<'a> {
 
     async fn create(&self, volume: &Volume<'_>) -> Result<(), StepError> {
         let (name, what) = (volume.object, format!("failed to create VolumeReplication {}", volume.object));
-        let object = primary(self.ctx, self.settings, volume.claim, name)?;
+        let object = primary(self.ctx, self.settings, volume.claim, name);
         let fault = match self.send(self.objects.create(&PostParams::default(), &object)).await? {
             Ok(_) => return Ok(()),
             Err(fault) if fault.is_conflict() => {
@@ -414,8 +414,7 @@ impl<'a> Desk<'a> {
                 "metadata": { "resourceVersion": current.version(), "annotations": marks(self.ctx) },
                 "spec": spec,
             });
-            let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
-            match self.send(self.objects.patch(name, &params, &Patch::Merge(&change))).await? {
+            match self.send(merge_patch(&self.objects, name, &change)).await? {
                 Ok(_) => return Ok(()),
                 // It was changed since it was read, usually by csi-addons itself.
                 Err(fault) if fault.code() == Some(409) => {}
@@ -595,32 +594,18 @@ impl Wait {
 }
 
 /// A new object that asks for the volume of `claim` to be primary.
-pub(crate) fn primary(
-    ctx: &Context,
-    settings: &VolumeReplication,
-    claim: &str,
-    name: &str,
-) -> Result<DynamicObject, StepError> {
-    let resource = resource();
-    let object = json!({
-        "apiVersion": resource.api_version,
-        "kind": resource.kind,
-        "metadata": { "name": name, "namespace": ctx.pair.namespace, "annotations": marks(ctx) },
+pub(crate) fn primary(ctx: &Context, settings: &VolumeReplication, claim: &str, name: &str) -> DynamicObject {
+    let mut object = DynamicObject::new(name, &resource());
+    object.metadata.namespace.clone_from(&ctx.pair.namespace);
+    object.metadata.annotations = Some(marks(ctx));
+    object.data(json!({
         "spec": {
             "volumeReplicationClass": settings.class,
             "replicationState": "primary",
             "autoResync": false,
             "dataSource": { "apiGroup": "", "kind": "PersistentVolumeClaim", "name": claim },
         },
-    });
-    serde_json::from_value(object).map_err(|error| {
-        StepError::permanent(format!("failed to put together VolumeReplication {name}")).because(error)
-    })
-}
-
-/// The run and epoch that have changed an object.
-pub(crate) fn marks(ctx: &Context) -> Value {
-    json!({ format!("{OURS}run"): ctx.order.run, format!("{OURS}epoch"): ctx.order.epoch.to_string() })
+    }))
 }
 
 /// Why csi-addons would ignore our object: the claim belongs to another one.

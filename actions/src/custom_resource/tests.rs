@@ -85,13 +85,13 @@ async fn the_plural_comes_from_the_server_unless_it_is_written_down() {
         Reply::ok(json!({ "kind": "APIResourceList", "groupVersion": group, "resources": [nexus] }))
     });
 
-    let found = read(&deploy()).collection(&client).await.unwrap();
+    let found = read(&deploy()).at(&client).await.unwrap();
     let written = Deploy { plural: Some("nexuses".into()), ..deploy() };
-    let written = read(&written).collection(&client).await.unwrap();
+    let written = read(&written).at(&client).await.unwrap();
 
     let place = "/apis/operator.alaudadevops.io/v1alpha1/namespaces/nexus-dr";
-    assert_eq!(found.resource_url(), format!("{place}/nexusen"));
-    assert_eq!(written.resource_url(), format!("{place}/nexuses"));
+    assert_eq!(found.api.resource_url(), format!("{place}/nexusen"));
+    assert_eq!(written.api.resource_url(), format!("{place}/nexuses"));
     assert_eq!(asked.all().len(), 1);
 }
 
@@ -99,7 +99,7 @@ async fn the_plural_comes_from_the_server_unless_it_is_written_down() {
 async fn a_kind_that_the_server_does_not_know_is_named_with_the_remedy() {
     let (client, _) = server(|_| Reply::Text(404, "404 page not found"));
 
-    let error = read(&deploy()).collection(&client).await.unwrap_err();
+    let error = read(&deploy()).at(&client).await.unwrap_err();
 
     let text = error.to_string();
     assert_eq!(text, "the API server does not know Nexus of operator.alaudadevops.io/v1alpha1: install its operator");
@@ -109,9 +109,9 @@ async fn a_kind_that_the_server_does_not_know_is_named_with_the_remedy() {
 async fn where_discovery_is_forbidden_the_plain_plural_is_tried() {
     let (client, _) = server(|_| Reply::status(403, "Forbidden", "no", json!({})));
 
-    let found = read(&deploy()).collection(&client).await.unwrap();
+    let found = read(&deploy()).at(&client).await.unwrap();
 
-    assert!(found.resource_url().ends_with("/nexuses"));
+    assert!(found.api.resource_url().ends_with("/nexuses"));
 }
 
 fn read(deploy: &Deploy) -> CustomResource {

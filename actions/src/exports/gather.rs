@@ -14,8 +14,8 @@ use super::store::Export;
 use crate::bundle::{is_made_by_cluster, namespace_of};
 use crate::clean::clean;
 use crate::custom_resource::CustomResource;
-use crate::kube_apply::{collection, core_resource};
-use crate::kube_call::{OURS, get};
+use crate::kube_apply::Object;
+use crate::kube_call::OURS;
 use crate::manifest::{Fault, Manifest};
 use crate::references::{References, is_part_of};
 use crate::{StepError, pods};
@@ -91,8 +91,8 @@ impl Reader<'_> {
 
     async fn resource(&self, known: &CustomResource) -> Result<Manifest, Fault> {
         let CustomResource { kind, name, object, .. } = known;
-        let all = known.collection(self.active).await.map_err(|error| self.unanswered(&error))?;
-        let found = get(&all, kind, name).await.map_err(|error| self.unanswered(&error))?;
+        let at = known.at(self.active).await.map_err(|error| self.unanswered(&error))?;
+        let found = at.get().await.map_err(|error| self.unanswered(&error))?;
         let found = found.ok_or_else(|| {
             let message = format!("{} has no {kind} {name}, so that nothing is exported from there", self.site);
             Fault::new(message, "create it there, or correct deploy.manifest")
@@ -113,12 +113,15 @@ impl Reader<'_> {
 
     /// A claim with its volume.
     async fn claim(&self, name: &str) -> Result<Vec<Manifest>, Fault> {
-        let found = self.read(CLAIM, name).await?.map(|found| exported(CLAIM, "v1", &found));
-        let Some(claim) = found.or_else(|| self.file(CLAIM, name).cloned().map(cleaned)) else { return Ok(Vec::new()) };
-        let Some(volume) = claim.text("/spec/volumeName").map(str::to_owned) else { return Ok(vec![claim]) };
-        let found = self.read(VOLUME, &volume).await?.map(|found| exported(VOLUME, "v1", &found));
-        let volume = found.or_else(|| self.file(VOLUME, &volume).cloned().map(cleaned));
-        Ok([Some(claim), volume].into_iter().flatten().collect())
+        let Some(claim) = self.read_or_file(CLAIM, name).await? else { return Ok(Vec::new()) };
+        let Some(volume) = claim.text("/spec/volumeName") else { return Ok(vec![claim]) };
+        let volume = self.read_or_file(VOLUME, volume).await?;
+        Ok([claim].into_iter().chain(volume).collect())
+    }
+
+    async fn read_or_file(&self, kind: &str, name: &str) -> Result<Option<Manifest>, Fault> {
+        let found = self.read(kind, name).await?.map(|found| exported(kind, "v1", &found));
+        Ok(found.or_else(|| self.file(kind, name).cloned().map(cleaned)))
     }
 
     fn file(&self, kind: &str, name: &str) -> Option<&Manifest> {
@@ -126,8 +129,7 @@ impl Reader<'_> {
     }
 
     async fn read(&self, kind: &str, name: &str) -> Result<Option<DynamicObject>, Fault> {
-        let all = collection(self.active, &core_resource(kind), (kind != VOLUME).then_some(self.namespace));
-        get(&all, kind, name).await.map_err(|error| self.unanswered(&error))
+        Object::core(self.active, self.namespace, kind, name).get().await.map_err(|error| self.unanswered(&error))
     }
 
     fn unanswered(&self, error: &StepError) -> Fault {

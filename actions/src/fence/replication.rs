@@ -13,17 +13,16 @@
 use std::time::Duration;
 
 use kube::Api;
-use kube::api::{DynamicObject, Patch, PatchParams};
+use kube::api::DynamicObject;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 use understudy_config::VolumeReplication;
 
 use super::verdict::Verdict;
 use super::workload::{GIVE_UP, Silence, refused_for};
-use crate::kube_apply::collection;
-use crate::kube_call::{FIELD_MANAGER, try_write};
+use crate::kube_apply::{collection, marks};
+use crate::kube_call::{merge_patch, try_write};
 use crate::kube_watch::Watched;
-use crate::volume_replication::marks;
 use crate::volume_replication::object::{Demotion, Replication, resource};
 use crate::{Context, StepError};
 
@@ -133,11 +132,10 @@ impl Desk<'_> {
 
     /// Safe to repeat. The next read shows the result.
     async fn make_secondary(&mut self, names: &[&str], wanted: &Value) -> Result<(), StepError> {
-        let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
-        let change = Patch::Merge(json!({ "metadata": { "annotations": marks(self.ctx) }, "spec": wanted }));
+        let change = json!({ "metadata": { "annotations": marks(self.ctx) }, "spec": wanted });
         self.faults.clear();
         for name in names {
-            if let Err(fault) = try_write(&*self.ctx.gate, self.objects.patch(name, &params, &change)).await? {
+            if let Err(fault) = try_write(&*self.ctx.gate, merge_patch(&self.objects, name, &change)).await? {
                 self.faults.push(format!("failed to change {name}: {fault}"));
             }
         }

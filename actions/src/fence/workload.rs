@@ -259,7 +259,7 @@ impl Stop<'_> {
         self.ctx.gate.note("deleted", format!("{} with uid {uid}", self.site.title())).await?;
         self.ctx.gate.progress(format!("deleting {} at {}", self.site.title(), self.ctx.active_site()));
         let params = DeleteParams { propagation_policy: Some(PropagationPolicy::Background), ..only(&uid) };
-        let deleted = try_write(&*self.ctx.gate, self.site.resources.delete(&resource.name_any(), &params)).await?;
+        let deleted = try_write(&*self.ctx.gate, self.site.nexus.api.delete(&resource.name_any(), &params)).await?;
         if let Err(fault) = deleted {
             // The next read shows the result.
             tracing::debug!(resource = self.site.title(), cause = %fault, "failed to delete the resource");

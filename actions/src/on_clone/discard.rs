@@ -5,14 +5,11 @@
 
 use std::time::Duration;
 
-use kube::api::DynamicObject;
-use kube::{Api, ResourceExt};
-
-use super::start::{POLICY, policies};
+use super::start::policy;
 use super::{Clone, carry, cli};
+use crate::bundle::Claim;
 use crate::images::exists;
-use crate::kube_apply::{collection, core_resource, run_of};
-use crate::kube_call::{get, only, try_write};
+use crate::kube_apply::{Object, run_of};
 use crate::looks::Looks;
 use crate::rbd::change_again;
 use crate::{Context, StepDone, StepError, deploy, pods};
@@ -30,40 +27,23 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (client, bundle) = (ctx.standby()?, clone.bundle(ctx)?);
     let mut looks = Looks::within(WITHIN);
     let mut gone = 0;
-    let resource = deploy::load(ctx, Some(&bundle))?;
-    let resources: Api<DynamicObject> = resource.collection(client).await?;
-    gone += clear(ctx, &resources, &resource.kind, &resource.name, &clone.run, &mut looks).await?;
-    let of_kind = |kind: &str| {
-        collection(client, &core_resource(kind), (kind != "PersistentVolume").then_some(&bundle.namespace))
-    };
-    gone += clear(ctx, &of_kind("Pod"), "Pod", clone.name(), &clone.run, &mut looks).await?;
-    for claim in &bundle.claims {
-        let is_used = async || {
-            Ok::<_, StepError>(
-                pods::list(client, &bundle.namespace).await?.iter().any(|pod| pods::mounts(pod, &claim.claim.name)),
-            )
-        };
-        while is_used().await? {
+    let core = |kind: &str, name: &str| Object::core(client, &bundle.namespace, kind, name);
+    let nexus = deploy::load(ctx, Some(&bundle))?.at(client).await?;
+    for object in [nexus, core("Pod", clone.name())] {
+        gone += clear(ctx, &object, &clone, &mut looks).await?;
+    }
+    for Claim { claim, volume } in &bundle.claims {
+        while pods::list(client, &bundle.namespace).await?.iter().any(|pod| pods::mounts(pod, &claim.name)) {
             wait(&mut looks, "the pod of Nexus still runs").await?;
         }
-        gone += clear(
-            ctx,
-            &of_kind("PersistentVolumeClaim"),
-            "PersistentVolumeClaim",
-            &claim.claim.name,
-            &clone.run,
-            &mut looks,
-        )
-        .await?;
-        gone +=
-            clear(ctx, &of_kind("PersistentVolume"), "PersistentVolume", &claim.volume.name, &clone.run, &mut looks)
-                .await?;
+        for item in [claim, volume] {
+            gone += clear(ctx, &core(&item.kind, &item.name), &clone, &mut looks).await?;
+        }
     }
     for item in bundle.before.iter().filter(|item| item.kind != "Namespace") {
-        gone += clear(ctx, &of_kind(&item.kind), &item.kind, &item.name, &clone.run, &mut looks).await?;
+        gone += clear(ctx, &core(&item.kind, &item.name), &clone, &mut looks).await?;
     }
-    let policies = collection(client, &policies(), Some(&bundle.namespace));
-    gone += clear(ctx, &policies, POLICY, clone.name(), &clone.run, &mut looks).await?;
+    gone += clear(ctx, &policy(client, &bundle, &clone), &clone, &mut looks).await?;
     remove(ctx, &clone, &mut looks).await?;
     Ok(StepDone::saying(format!("{} and {gone} objects are gone", clone.image)))
 }
@@ -72,43 +52,20 @@ async fn wait(looks: &mut Looks, what: &str) -> Result<(), StepError> {
     if looks.next().await { Ok(()) } else { Err(StepError::transient(format!("{what} after {WITHIN:?}"))) }
 }
 
-/// Deletes an object of `run`, and waits until it is gone. Returns how many that were.
-async fn clear(
-    ctx: &Context,
-    all: &Api<DynamicObject>,
-    kind: &str,
-    name: &str,
-    run: &str,
-    looks: &mut Looks,
-) -> Result<usize, StepError> {
+/// Deletes an object of the clone, and waits until it is gone. Returns how many that were.
+async fn clear(ctx: &Context, object: &Object, clone: &Clone, looks: &mut Looks) -> Result<usize, StepError> {
     let mut gone = 0;
-    while delete(ctx, all, kind, name, run).await? {
+    while delete(ctx, object, clone).await? {
         gone = 1;
-        wait(looks, &format!("{kind} {name} is still there")).await?;
+        wait(looks, &format!("{object} is still there")).await?;
     }
     Ok(gone)
 }
 
-/// Deletes an object if it bears the mark of `run`. Returns whether there was one.
-pub(super) async fn delete(
-    ctx: &Context,
-    all: &Api<DynamicObject>,
-    kind: &str,
-    name: &str,
-    run: &str,
-) -> Result<bool, StepError> {
-    let Some(found) = get(all, kind, name).await?.filter(|found| run_of(found) == Some(run)) else { return Ok(false) };
-    if found.metadata.deletion_timestamp.is_none() {
-        ctx.gate.progress(format!("deleting {kind} {name}"));
-        let deleted = try_write(&*ctx.gate, all.delete(name, &only(&found.uid().unwrap_or_default()))).await?;
-        // The next look shows whether it is gone.
-        if let Err(fault) = deleted.map(drop)
-            && !matches!(fault.code(), Some(404 | 409))
-        {
-            return Err(fault.of_write(format!("failed to delete {kind} {name}")));
-        }
-    }
-    Ok(true)
+/// Deletes an object if it bears the mark of the clone's run. Returns whether there was one.
+pub(super) async fn delete(ctx: &Context, object: &Object, clone: &Clone) -> Result<bool, StepError> {
+    let Some(found) = object.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(false) };
+    object.delete(ctx, &found).await.map(|()| true)
 }
 
 /// Deletes the clone. One that is mirrored, or in use, is somebody's data.

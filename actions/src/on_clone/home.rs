@@ -5,16 +5,12 @@
 
 use std::io::ErrorKind;
 
-use kube::Api;
-use kube::api::DynamicObject;
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 use understudy_clients::nexus::{NexusApi, Writable};
 
 use super::Clone;
 use crate::fence::workload::copy_path;
-use crate::kube_apply::apply;
-use crate::kube_call::get;
 use crate::looks::Looks;
 use crate::read_only::release;
 use crate::state_file::load;
@@ -49,13 +45,12 @@ pub(super) async fn start_again(ctx: &Context, there: &Context) -> Result<&'stat
         kept => kept.map_err(|error| StepError::permanent(format!("{} can not be read: {error}", path.display())))?,
     };
     let client = there.standby()?;
-    let resource = deploy::load(there, None)?;
-    let all: Api<DynamicObject> = resource.collection(client).await?;
-    if get(&all, &resource.kind, &resource.name).await?.is_some() {
+    let nexus = deploy::load(there, None)?.at(client).await?;
+    if nexus.get().await?.is_some() {
         return Ok("");
     }
-    ctx.gate.progress(format!("starting {} {} at {} again", resource.kind, resource.name, ctx.active_site()));
-    apply(ctx, &all, &resource.kind, &resource.name, &written(kept)).await?;
+    ctx.gate.progress(format!("starting {nexus} at {} again", ctx.active_site()));
+    nexus.apply(ctx, &written(kept)).await?;
     Ok("started again; ")
 }
 

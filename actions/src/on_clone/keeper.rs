@@ -16,8 +16,8 @@ use tokio::time::Instant;
 use super::Clone;
 use crate::bundle::Bundle;
 use crate::custom_resource::replace_registries;
-use crate::kube_apply::{apply, collection, core_resource};
-use crate::kube_call::{get, shortened};
+use crate::kube_apply::Object;
+use crate::kube_call::shortened;
 use crate::kube_watch::Watched;
 use crate::recovery_point::Mould;
 use crate::{Context, StepDone, StepError, pods};
@@ -58,15 +58,15 @@ pub(super) async fn prepare(
     let claim = bundle.claims.first().map_or("", |claim| claim.claim.name.as_str());
     let mould = Mould::read(&ctx.state, &ctx.pair)?;
     let name = clone.name();
-    let all = collection(client, &core_resource("Pod"), Some(namespace));
-    if get(&all, "Pod", name).await?.is_none() {
+    let keeper = Object::core(client, namespace, "Pod", name);
+    if keeper.get().await?.is_none() {
         ctx.gate.progress(format!("pod {name} makes the clone read-only"));
         let mut pod = pod(name, claim, &mould, &marker(ctx));
         // As for Nexus: the registry of the site that is lost does not answer.
         if let Some(deploy) = &ctx.pair.deploy {
             replace_registries(&mut pod, &deploy.image_registry);
         }
-        apply(ctx, &all, "Pod", name, &pod).await?;
+        keeper.apply(ctx, &pod).await?;
     }
     let pods: Api<Pod> = Api::namespaced(client.clone(), namespace);
     let watched = Watched::one(pods, format!("pod {name}"), name);

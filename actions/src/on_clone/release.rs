@@ -5,14 +5,10 @@
 
 use std::time::Duration;
 
-use kube::Api;
-use kube::api::DynamicObject;
-
 use super::inside::Inside;
-use super::start::{POLICY, policies};
+use super::start::policy;
 use super::{Clone, discard};
-use crate::custom_resource::CustomResource;
-use crate::kube_apply::{apply, collection, core_resource};
+use crate::kube_apply::Object;
 use crate::{Context, StepDone, StepError, deploy, read_only};
 
 /// Runs the step.
@@ -25,17 +21,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let resource = deploy::load(ctx, Some(&bundle))?;
     let inside = Inside::open(ctx, client, &bundle, Duration::ZERO).await?;
     read_only::release(ctx, &inside.api).await?;
-    let publish = async {
-        let CustomResource { kind, name, object, .. } = &resource;
-        let all: Api<DynamicObject> = resource.collection(client).await?;
-        apply(ctx, &all, kind, name, object).await.map(drop)
-    };
-    let open = async {
-        let policies = collection(client, &policies(), Some(&bundle.namespace));
-        discard::delete(ctx, &policies, POLICY, clone.name(), &clone.run).await.map(drop)
-    };
-    tokio::try_join!(publish, open)?;
-    let pods = collection(client, &core_resource("Pod"), Some(&bundle.namespace));
-    discard::delete(ctx, &pods, "Pod", clone.name(), &clone.run).await?;
+    let publish = async { resource.at(client).await?.apply(ctx, &resource.object).await };
+    let policy = policy(client, &bundle, &clone);
+    tokio::try_join!(publish, discard::delete(ctx, &policy, &clone))?;
+    discard::delete(ctx, &Object::core(client, &bundle.namespace, "Pod", clone.name()), &clone).await?;
     Ok(StepDone::saying(format!("Nexus on {} takes writes", clone.image)))
 }

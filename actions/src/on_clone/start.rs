@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{Pod, Service};
-use k8s_openapi::api::networking::v1::Ingress;
-use kube::api::{ApiResource, DynamicObject};
-use kube::{Api, ResourceExt};
+use k8s_openapi::api::networking::v1::{Ingress, NetworkPolicy};
+use kube::ResourceExt;
+use kube::api::ApiResource;
 use serde_json::json;
 use understudy_core::Step;
 
@@ -16,14 +16,10 @@ use super::make::POINT;
 use super::private::{is_open, unpublished};
 use super::{Clone, keeper};
 use crate::bundle::Bundle;
-use crate::custom_resource::CustomResource;
-use crate::kube_apply::{apply, collection, run_of};
-use crate::kube_call::get;
+use crate::kube_apply::{Object, run_of};
 use crate::kube_watch::Watched;
 use crate::nexus_log::DAMAGED;
 use crate::{Context, StepDone, StepError, deploy, pods};
-
-pub(super) const POLICY: &str = "NetworkPolicy";
 
 /// Runs the step.
 ///
@@ -36,7 +32,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let kept = keeper::prepare(ctx, client, &clone, &bundle).await?;
     let mut resource = deploy::load(ctx, Some(&bundle))?;
     resource.object = unpublished(&resource.object, &ctx.pair.clone.private);
-    refuse_strangers(ctx, client, &clone, &resource).await?;
+    let nexus = resource.at(client).await?;
+    if nexus.get().await?.is_some_and(|found| run_of(&found) != Some(&clone.run)) {
+        let site = ctx.standby_site();
+        return Err(StepError::permanent(format!(
+            "{nexus} exists at {site} already, and this run did not make it: delete it"
+        )));
+    }
     let ready = match deploy::until_ready(ctx, client, &resource, Some(&bundle)).await {
         // Nothing is wrong with an older recovery point.
         Err(error) if error.whole().contains(DAMAGED) => {
@@ -54,42 +56,21 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
 }
 
-pub(super) fn policies() -> ApiResource {
-    let (group, version) = ("networking.k8s.io".to_owned(), "v1".to_owned());
-    let api_version = format!("{group}/{version}");
-    ApiResource { group, version, api_version, kind: POLICY.into(), plural: "networkpolicies".into() }
+/// The NetworkPolicy that isolates the clone.
+pub(super) fn policy(client: &kube::Client, bundle: &Bundle, clone: &Clone) -> Object {
+    Object::new(client, &ApiResource::erase::<NetworkPolicy>(&()), Some(&bundle.namespace), clone.name())
 }
 
 /// No pod of the namespace reaches anybody or is reached: a second Nexus sends no mail and calls no webhook. Which labels its pod will
 /// have nobody knows before.
 async fn isolate(ctx: &Context, client: &kube::Client, clone: &Clone, bundle: &Bundle) -> Result<(), StepError> {
-    let all = collection(client, &policies(), Some(&bundle.namespace));
-    let policy = json!({
+    let object = json!({
         "apiVersion": "networking.k8s.io/v1",
-        "kind": POLICY,
+        "kind": "NetworkPolicy",
         "metadata": { "name": clone.name() },
         "spec": { "podSelector": {}, "policyTypes": ["Ingress", "Egress"] },
     });
-    apply(ctx, &all, POLICY, clone.name(), &policy).await.map(drop)
-}
-
-async fn refuse_strangers(
-    ctx: &Context,
-    client: &kube::Client,
-    clone: &Clone,
-    resource: &CustomResource,
-) -> Result<(), StepError> {
-    let CustomResource { kind, name, .. } = resource;
-    let all: Api<DynamicObject> = resource.collection(client).await?;
-    match get(&all, kind, name).await? {
-        Some(found) if run_of(&found) != Some(&clone.run) => {
-            let site = ctx.standby_site();
-            Err(StepError::permanent(format!(
-                "{kind} {name} exists at {site} already, and this run did not make it: delete it"
-            )))
-        }
-        _ => Ok(()),
-    }
+    policy(client, bundle, clone).apply(ctx, &object).await.map(drop)
 }
 
 /// What leads from outside to the pods that mount the claims, if anything does.
@@ -98,16 +79,14 @@ async fn published(client: &kube::Client, bundle: &Bundle) -> Result<Option<Stri
     let pods = pods::list(client, namespace).await?;
     let is_ours = |pod: &&Pod| bundle.claims.iter().any(|claim| pods::mounts(pod, &claim.claim.name));
     let labels: Vec<&BTreeMap<String, String>> = pods.iter().filter(is_ours).map(|pod| pod.labels()).collect();
-    let all = Api::<Service>::namespaced(client.clone(), namespace);
-    let mut services = Watched::all(all, format!("the services of namespace {namespace}")).list().await?.items;
+    let mut services = Watched::<Service>::of_namespace(client, "services", namespace).list().await?.items;
     services.retain(|service| leads_to(service, &labels));
     let is_outside =
         |service: &&Service| service.spec.as_ref().and_then(|spec| spec.type_.as_deref()).is_some_and(is_open);
     if let Some(service) = services.iter().find(is_outside) {
         return Ok(Some(format!("Service {}", service.name_any())));
     }
-    let all = Api::<Ingress>::namespaced(client.clone(), namespace);
-    let ingresses = Watched::all(all, format!("the ingresses of namespace {namespace}")).list().await?.items;
+    let ingresses = Watched::<Ingress>::of_namespace(client, "ingresses", namespace).list().await?.items;
     let names: Vec<String> = services.iter().map(ResourceExt::name_any).collect();
     let leads = |ingress: &&Ingress| {
         let text = json!(ingress.spec).to_string();

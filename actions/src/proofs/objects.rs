@@ -2,16 +2,13 @@
 //!
 //! One that exists is compared, as the step does. Start reading at [`all`].
 
-use kube::Api;
-use kube::api::DynamicObject;
 use serde_json::json;
 use understudy_core::RunKind;
 
 use super::proof::{Found, Proof};
 use crate::bundle::{Bundle, Item};
 use crate::custom_resource::CustomResource;
-use crate::kube_apply::{collection, core_resource, try_apply};
-use crate::kube_call::get;
+use crate::kube_apply::Object;
 use crate::restore::differences;
 use crate::{Context, StepError, deploy, on_clone};
 
@@ -37,8 +34,7 @@ pub(crate) async fn all(ctx: &Context) -> Vec<Proof> {
 
 async fn of_bundle(ctx: &Context, client: &kube::Client, bundle: &Bundle) -> Vec<Proof> {
     let (namespace, site) = (&bundle.namespace, ctx.standby_site());
-    let spaces: Api<DynamicObject> = collection(client, &core_resource("Namespace"), None);
-    let exists = match get(&spaces, "Namespace", namespace).await {
+    let exists = match Object::core(client, namespace, "Namespace", namespace).get().await {
         Ok(found) => found.is_some(),
         Err(error) => return vec![Proof::here(format!("Namespace {namespace}"), Err(error))],
     };
@@ -58,10 +54,9 @@ async fn of_bundle(ctx: &Context, client: &kube::Client, bundle: &Bundle) -> Vec
 
 async fn object(ctx: &Context, client: &kube::Client, namespace: &str, item: &Item) -> Result<String, StepError> {
     let Item { kind, name, object } = item;
-    let within = (!matches!(kind.as_str(), "Namespace" | "PersistentVolume")).then_some(namespace);
-    let all = collection(client, &core_resource(kind), within);
-    let Some(current) = get(&all, kind, name).await? else {
-        try_apply(ctx, &all, kind, name, object).await?;
+    let at = Object::core(client, namespace, kind, name);
+    let Some(current) = at.get().await? else {
+        at.try_apply(ctx, object).await?;
         return Ok("can be created".into());
     };
     let differ = differences(kind, object, &json!(current));
@@ -76,13 +71,12 @@ async fn object(ctx: &Context, client: &kube::Client, namespace: &str, item: &It
 }
 
 async fn deployed(ctx: &Context, client: &kube::Client, resource: &CustomResource) -> Result<String, StepError> {
-    let CustomResource { kind, name, object, .. } = resource;
-    let all = resource.collection(client).await?;
-    let exists = get(&all, kind, name).await?.is_some();
+    let at = resource.at(client).await?;
+    let exists = at.get().await?.is_some();
     if exists && ctx.order.kind == RunKind::Takeover {
         let site = ctx.standby_site();
         return Err(StepError::permanent(format!("it exists at {site} already, and no run has made it: delete it")));
     }
-    try_apply(ctx, &all, kind, name, object).await?;
+    at.try_apply(ctx, &resource.object).await?;
     Ok(if exists { "exists already, and can be changed" } else { "can be created" }.into())
 }

@@ -5,20 +5,19 @@
 
 use std::time::Duration;
 
+use kube::ResourceExt;
 use kube::api::DynamicObject;
-use kube::{Api, ResourceExt};
 use serde_json::json;
 use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 
-use super::{CLAIM, Found, HERE, VOLUME, image_there, storage, surveyed};
+use super::{Found, HERE, claim_and_volume, find, image_there, storage, surveyed};
 use crate::bundle::Bundle;
 use crate::fence::verdict::Verdict;
 use crate::fence::workload;
 use crate::images::exists;
-use crate::kube_apply::{amend, collection};
-use crate::kube_call::{get, only, try_write};
+use crate::kube_apply::Object;
 use crate::looks::Looks;
 use crate::rbd::change;
 use crate::state_file::save;
@@ -57,60 +56,37 @@ async fn remove_objects(ctx: &Context, bundle: &Bundle) -> Result<(), StepError>
     let client = ctx.standby()?;
     let mut looks = Looks::within(WITHIN);
     loop {
-        let Found { claims, claim, volumes, volume } = Found::at(client, bundle).await?;
-        if let Some(volume) = &volume {
-            keep(ctx, VOLUME, volume)?;
-            if volume.data.pointer("/spec/persistentVolumeReclaimPolicy") != Some(&json!("Retain")) {
-                let what = format!("set the reclaim policy of {VOLUME} {} to Retain", volume.name_any());
-                let change = json!({ "spec": { "persistentVolumeReclaimPolicy": "Retain" } });
-                amend(ctx, &volumes, &what, &json!(volume), change).await?;
+        let (claim, volume) = claim_and_volume(client, bundle).await?;
+        if let Some((at, volume)) = &volume {
+            keep(ctx, &at.kind, volume)?;
+            if volume.data["spec"]["persistentVolumeReclaimPolicy"] != "Retain" {
+                at.retain(ctx, &json!(volume)).await?;
                 continue;
             }
         }
-        let Some(claim) = claim else { return Ok(()) };
-        keep(ctx, CLAIM, &claim)?;
+        let Some((at, claim)) = claim else { return Ok(()) };
+        keep(ctx, &at.kind, &claim)?;
         match replication_of(client, bundle, &claim).await? {
             // csi-addons needs both until it has disabled the mirror.
-            Some((all, replication)) => delete(ctx, &all, "VolumeReplication", &replication).await?,
+            Some((at, replication)) => at.delete(ctx, &replication).await?,
             None => {
                 // The volume goes with its claim: the API server protects it until then.
-                if let Some(volume) = &volume {
-                    delete(ctx, &volumes, VOLUME, volume).await?;
+                if let Some((at, volume)) = &volume {
+                    at.delete(ctx, volume).await?;
                 }
-                delete(ctx, &claims, CLAIM, &claim).await?;
+                at.delete(ctx, &claim).await?;
             }
         }
         if !looks.next().await {
-            return Err(StepError::transient(format!("{CLAIM} {} is still there after {WITHIN:?}", claim.name_any())));
+            return Err(StepError::transient(format!("{at} is still there after {WITHIN:?}")));
         }
     }
 }
 
 /// The object by which csi-addons mirrors the volume of `claim`, if there is one. It holds the claim back.
-async fn replication_of(
-    client: &kube::Client,
-    bundle: &Bundle,
-    claim: &DynamicObject,
-) -> Result<Option<(Api<DynamicObject>, DynamicObject)>, StepError> {
+async fn replication_of(client: &kube::Client, bundle: &Bundle, claim: &DynamicObject) -> Result<Found, StepError> {
     let Some(name) = claim.annotations().get(OWNER) else { return Ok(None) };
-    let all = collection(client, &resource(), Some(&bundle.namespace));
-    Ok(get(&all, "VolumeReplication", name).await?.map(|found| (all, found)))
-}
-
-/// Deletes an object once. The next look shows whether it is gone.
-async fn delete(ctx: &Context, all: &Api<DynamicObject>, kind: &str, object: &DynamicObject) -> Result<(), StepError> {
-    if object.metadata.deletion_timestamp.is_some() {
-        return Ok(());
-    }
-    let name = object.name_any();
-    ctx.gate.progress(format!("deleting {kind} {name}"));
-    let deleted = try_write(&*ctx.gate, all.delete(&name, &only(&object.uid().unwrap_or_default()))).await?;
-    match deleted.map(drop) {
-        Err(fault) if !matches!(fault.code(), Some(404 | 409)) => {
-            Err(fault.of_write(format!("failed to delete {kind} {name}")))
-        }
-        _ => Ok(()),
-    }
+    find(Object::new(client, &resource(), Some(&bundle.namespace), name)).await
 }
 
 /// Writes an object down that is about to be deleted: with it the old Nexus can be started again.

@@ -6,11 +6,11 @@ use understudy_config::Storage;
 
 use super::side::Side;
 use crate::StepError;
-use crate::kube_apply::amend;
+use crate::kube_apply::{Object, marks};
 use crate::kube_call::write;
 use crate::volume_replication::found::{api, of_claims};
-use crate::volume_replication::object::Word;
-use crate::volume_replication::{marks, primary};
+use crate::volume_replication::object::{Word, resource};
+use crate::volume_replication::primary;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Wanted {
@@ -40,7 +40,8 @@ async fn turn(side: &Side, wanted: Wanted) -> Result<Option<String>, StepError> 
         let word = match (wanted, object.word()) {
             _ if !object.has(&spec) => {
                 let change = json!({ "metadata": { "annotations": marks(&side.ctx) }, "spec": spec });
-                amend(&side.ctx, &api(&side.ctx)?, &format!("change {name}"), &object.0, change).await?;
+                let at = Object { api: api(&side.ctx)?, kind: resource().kind, name: object.name().into() };
+                at.amend(&side.ctx, &format!("change {name}"), &object.0, change).await?;
                 "csi-addons was asked".into()
             }
             (Wanted::Primary, Word::Promoted) => continue,
@@ -58,7 +59,7 @@ async fn create_missing(side: &Side) -> Result<(), StepError> {
     let objects = of_claims(&side.ctx).await?;
     for volume in &settings.volumes {
         if !objects.iter().any(|object| object.claim() == Some(&volume.claim)) {
-            let object = primary(&side.ctx, settings, &volume.claim, volume.object())?;
+            let object = primary(&side.ctx, settings, &volume.claim, volume.object());
             let what = format!("create VolumeReplication {} at {}", volume.object(), side.name());
             write(&*side.ctx.gate, &what, api(&side.ctx)?.create(&PostParams::default(), &object)).await?;
         }

@@ -4,8 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kube::Api;
-use kube::api::{DeleteParams, DynamicObject};
+use kube::api::DeleteParams;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use understudy_config::Span;
@@ -15,8 +14,8 @@ use crate::custom_resource::CustomResource;
 use crate::fence::verdict::Verdict;
 use crate::fence::workload;
 use crate::fence::workload::site::Site;
-use crate::kube_apply::{apply, try_apply};
-use crate::kube_call::{get, judged};
+use crate::kube_apply::Object;
+use crate::kube_call::judged;
 use crate::on_clone::home::written;
 use crate::promote_try::as_file_name;
 use crate::state_file::{load, save};
@@ -24,16 +23,16 @@ use crate::{StepError, deploy};
 
 /// Saves the resource, once the API server has shown that we may apply it again.
 pub(super) async fn keep(side: &Side) -> Result<(), StepError> {
-    let (CustomResource { kind, name, .. }, api) = resource(side).await?;
-    let current = get(&api, &kind, &name).await?.filter(|current| current.metadata.deletion_timestamp.is_none());
+    let (_, nexus) = resource(side).await?;
+    let current = nexus.get().await?.filter(|current| current.metadata.deletion_timestamp.is_none());
     let Some(current) = current else {
         let site = side.name();
         return Err(StepError::permanent(format!(
-            "{kind} {name} at {site} was deleted by something else, such as a move by the other daemon"
+            "{nexus} at {site} was deleted by something else, such as a move by the other daemon"
         )));
     };
     let object = written(json!(current));
-    try_apply(&side.ctx, &api, &kind, &name, &object).await?;
+    nexus.try_apply(&side.ctx, &object).await?;
     save(&path(side), &object.to_string())
 }
 
@@ -48,16 +47,15 @@ pub(super) fn kept(side: &Side) -> Result<Value, StepError> {
 
 /// Refuses unless a move that fails could stop Nexus at this site again, and would stop only its own.
 pub(super) async fn is_absent(side: &Side) -> Result<(), StepError> {
-    let (resource, api) = resource(side).await?;
-    let (name, at) = (resource.name.clone(), side.name());
-    let delete = format!("kubectl -n {} delete {} {name}", resource.namespace, resource.kind);
+    let ((resource, nexus), at) = (resource(side).await?, side.name());
+    let delete = format!("kubectl -n {} delete {nexus}", resource.namespace);
     let site = Site::new(side.ctx.standby()?.clone(), resource, &side.ctx.bundle()?).await?;
     if let Some(left) = site.look().await?.left(&site) {
         return Err(StepError::permanent(format!(
             "{at} has a Nexus already: {left}. If nobody uses it, run `{delete}` there"
         )));
     }
-    match judged(api.delete(&name, &DeleteParams::default().dry_run())).await {
+    match judged(nexus.api.delete(&nexus.name, &DeleteParams::default().dry_run())).await {
         Err(fault) if fault.code() != Some(404) => {
             Err(fault.of_read(format!("the way back needs the right to delete {} at {at}", site.title())))
         }
@@ -79,24 +77,23 @@ pub(super) async fn stop(side: &Side) -> Result<String, StepError> {
 
 /// Starts Nexus, and waits until it is ready. The account at the other site may read the resource, but not watch it.
 pub(super) async fn start(side: &Side) -> Result<String, StepError> {
-    let ((resource, api), kept) = (resource(side).await?, kept(side)?);
-    let CustomResource { kind, name, .. } = &resource;
+    let ((resource, nexus), kept) = (resource(side).await?, kept(side)?);
     let left = || async {
-        let why = match get(&api, kind, name).await? {
-            None => apply(&side.ctx, &api, kind, name, &kept).await.map(|_| Some("it was applied".into()))?,
+        let why = match nexus.get().await? {
+            None => nexus.apply(&side.ctx, &kept).await.map(|_| Some("it was applied".into()))?,
             Some(going) if going.metadata.deletion_timestamp.is_some() => Some("it is still being deleted".into()),
             Some(current) => deploy::not_ready(&side.ctx, &resource, &json!(current)),
         };
-        Ok(why.map(|why| format!("{kind} {name} at {} is not ready: {why}", side.name())))
+        Ok(why.map(|why| format!("{nexus} at {} is not ready: {why}", side.name())))
     };
     side.until_within(within(side), left).await?;
-    Ok(format!("{kind} {name} at {} is ready", side.name()))
+    Ok(format!("{nexus} at {} is ready", side.name()))
 }
 
-async fn resource(side: &Side) -> Result<(CustomResource, Api<DynamicObject>), StepError> {
+async fn resource(side: &Side) -> Result<(CustomResource, Object), StepError> {
     let resource = deploy::load(&side.ctx, Some(&side.ctx.bundle()?))?;
-    let api = resource.collection(side.ctx.standby()?).await?;
-    Ok((resource, api))
+    let at = resource.at(side.ctx.standby()?).await?;
+    Ok((resource, at))
 }
 
 fn within(side: &Side) -> Duration {

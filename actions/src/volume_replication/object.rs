@@ -3,7 +3,7 @@
 //! In: the object. Out: its claim, its order, and what csi-addons reports about it. Pure. Start reading at
 //! [`Replication::word`].
 
-use kube::api::{ApiResource, DynamicObject};
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
 use serde_json::{Value, json};
 
 use crate::kube_call::shortened;
@@ -15,22 +15,16 @@ pub(crate) const OWNER: &str = "replication.storage.openshift.io/volume-replicat
 
 /// The API resource of the objects.
 pub(crate) fn resource() -> ApiResource {
-    of_kind("VolumeReplication", "volumereplications")
+    of_kind("VolumeReplication")
 }
 
 /// The API resource of their classes.
 pub(crate) fn classes() -> ApiResource {
-    of_kind("VolumeReplicationClass", "volumereplicationclasses")
+    of_kind("VolumeReplicationClass")
 }
 
-fn of_kind(kind: &str, plural: &str) -> ApiResource {
-    ApiResource {
-        group: GROUP.into(),
-        version: "v1alpha1".into(),
-        api_version: format!("{GROUP}/v1alpha1"),
-        kind: kind.into(),
-        plural: plural.into(),
-    }
+fn of_kind(kind: &str) -> ApiResource {
+    ApiResource::from_gvk(&GroupVersionKind::gvk(GROUP, "v1alpha1", kind))
 }
 
 /// What csi-addons reports about the current order.

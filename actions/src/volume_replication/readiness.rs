@@ -34,8 +34,7 @@ async fn look(
     site: &str,
 ) -> Result<Vec<String>, StepError> {
     let mut warnings = Vec::new();
-    let of_class = collection(client, &classes(), None);
-    match get(&of_class, "VolumeReplicationClass", &settings.class).await {
+    match Object::new(client, &classes(), None, &settings.class).get().await {
         Ok(Some(_)) => {}
         Ok(None) => {
             let what = format!(

@@ -7,19 +7,20 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::VolumeAttachment;
-use kube::Api;
 use kube::api::DynamicObject;
+use kube::{Api, ResourceExt};
 
 use crate::StepError;
 use crate::bundle::Bundle;
 use crate::custom_resource::CustomResource;
+use crate::kube_apply::Object;
 use crate::kube_call::get;
 use crate::kube_watch::Watched;
 use crate::pods;
 
 /// Where the workload runs at the active site.
 pub(crate) struct Site {
-    pub(crate) resources: Api<DynamicObject>,
+    pub(crate) nexus: Object,
     pub(crate) pods: Api<Pod>,
     client: kube::Client,
     resource: CustomResource,
@@ -61,11 +62,11 @@ impl Site {
         resource: CustomResource,
         bundle: &Bundle,
     ) -> Result<Self, StepError> {
-        let resources = resource.collection(&client).await?;
+        let nexus = resource.at(&client).await?;
         let pods = Api::namespaced(client.clone(), &resource.namespace);
         let claims = bundle.claims.iter().map(|pair| pair.claim.name.clone()).collect();
         let volumes = bundle.claims.iter().map(|pair| pair.volume.name.clone()).collect();
-        Ok(Self { resources, pods, client, resource, claims, volumes })
+        Ok(Self { nexus, pods, client, resource, claims, volumes })
     }
 
     /// `KIND NAMESPACE/NAME`.
@@ -75,10 +76,9 @@ impl Site {
 
     /// The resource is read first: while it exists, pods are recreated, so only this order proves anything.
     pub(crate) async fn look(&self) -> Result<Look, StepError> {
-        let CustomResource { kind, name, namespace, .. } = &self.resource;
-        let resource = get(&self.resources, kind, name).await?;
+        let resource = self.nexus.get().await?;
         let volumes = self.all_volumes().await?;
-        let mut pods = pods::list(&self.client, namespace).await?;
+        let mut pods = pods::list(&self.client, &self.resource.namespace).await?;
         pods.retain(|pod| self.claims.iter().any(|claim| pods::mounts(pod, claim)));
         let attachments = Watched::<VolumeAttachment>::all(Api::all(self.client.clone()), "volume attachments");
         let attached = attachments.list().await?.items.into_iter().map(|one| one.spec);
@@ -90,10 +90,7 @@ impl Site {
     async fn all_volumes(&self) -> Result<BTreeSet<String>, StepError> {
         let api: Api<PersistentVolumeClaim> = Api::namespaced(self.client.clone(), &self.resource.namespace);
         let seen = Watched::all(api, "claims").list().await?;
-        let ours = seen
-            .items
-            .into_iter()
-            .filter(|claim| claim.metadata.name.as_ref().is_some_and(|n| self.claims.contains(n)));
+        let ours = seen.items.into_iter().filter(|claim| self.claims.contains(&claim.name_any()));
         let named = ours.filter_map(|claim| claim.spec?.volume_name);
         Ok(self.volumes.iter().cloned().chain(named).collect())
     }
