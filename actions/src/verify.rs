@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use understudy_clients::http::{Endpoint, LONGEST_ANSWER, Reach};
 use understudy_clients::nexus::{AT_LIMIT, Again, NexusApi, NexusError, OpenError, SystemCheck, Writable};
 use understudy_clients::text::{brief, chain};
-use understudy_config::{Artifact, HttpLook, Nexus, Place};
+use understudy_config::{HttpLook, Nexus, Place};
 use understudy_core::{Finding, RunKind};
 
 use crate::kube_watch::LAST_LOOK;
@@ -44,16 +44,18 @@ struct Account {
 }
 
 impl Account {
-    /// Whether it is the right Nexus, by its node id or by what only that one has.
-    fn known(&self) -> Result<(), StepError> {
-        if self.is_unseen && self.own == 0 {
-            return Err(StepError::permanent(
-                "the login may not see the node's id, and there is neither a known artifact nor a canary to tell it by: name one under \
-                 verify.artifacts, or give the login a role with nexus:*",
-            ));
-        }
-        Ok(())
+    /// What was said since the last call.
+    fn tell(&mut self) -> String {
+        std::mem::take(&mut self.said).join("; ")
     }
+}
+
+/// The checks of one Nexus. Each request is repeated while that makes sense and there is time.
+struct Checks<'a> {
+    ctx: &'a Context,
+    nexus: &'a Nexus,
+    api: &'a NexusApi,
+    deadline: Instant,
 }
 
 /// Checks Nexus at the standby site until all is well or the time is over. Safe to repeat: it uploads one artifact for
@@ -88,21 +90,18 @@ async fn trouble(ctx: &Context, nexus: nexus_log::Nexus) -> Option<String> {
 
 async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> {
     let mut account = Account::default();
-    let patience = Patience { ctx, deadline };
     // Where no data moves nothing of it is compared, and no login is needed.
     let api = match ctx.pair.nexus.as_ref().filter(|_| ctx.pair.purpose().is_failover()) {
         Some(nexus) => Some((nexus, open(nexus, deadline).await?)),
         None => None,
     };
-    if let Some((nexus, api)) = &api {
-        identity(&patience, nexus, api, &mut account).await?;
-        repositories(&patience, api, &ctx.pair.verify.repositories, &mut account).await?;
-        artifacts(&patience, api, &ctx.pair.verify.artifacts, &mut account).await?;
-        canaries(&patience, nexus, api, &mut account).await?;
-        account.known()?;
+    let checks = api.as_ref().map(|(nexus, api)| Checks { ctx, nexus, api, deadline });
+    if let Some(checks) = &checks {
+        checks.identity(&mut account).await?;
+        checks.data(&mut account).await?;
     }
     if let Some(look) = &ctx.pair.verify.http {
-        answer(&patience, look, &mut account).await?;
+        answer(ctx, look, deadline, &mut account).await?;
     }
     if account.items == 0 {
         return Err(StepError::permanent(
@@ -110,11 +109,11 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
         ));
     }
     // Last, so that it is uploaded only to a Nexus that passed all checks.
-    let finding = match &api {
-        Some((nexus, api)) => plant(&patience, nexus, api, &mut account).await?,
+    let finding = match &checks {
+        Some(checks) => checks.plant(&mut account).await?,
         None => Finding::Nothing,
     };
-    Ok(StepDone::finding(account.said.join("; "), finding))
+    Ok(StepDone::finding(account.tell(), finding))
 }
 
 /// Checks a Nexus that takes no writes yet: everything but what would change it.
@@ -122,14 +121,11 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
 /// # Errors
 /// [`StepError::Permanent`] if it is another one, or lacks data.
 pub(crate) async fn look(ctx: &Context, nexus: &Nexus, api: &NexusApi, deadline: Instant) -> Result<String, StepError> {
-    let (mut account, patience) = (Account::default(), Patience { ctx, deadline });
-    version(&patience, api, &mut account).await?;
-    login(&patience, nexus, api, &mut account).await?;
-    repositories(&patience, api, &ctx.pair.verify.repositories, &mut account).await?;
-    artifacts(&patience, api, &ctx.pair.verify.artifacts, &mut account).await?;
-    canaries(&patience, nexus, api, &mut account).await?;
-    account.known()?;
-    Ok(account.said.join("; "))
+    let (checks, mut account) = (Checks { ctx, nexus, api, deadline }, Account::default());
+    checks.version(&mut account).await?;
+    checks.login(&mut account).await?;
+    checks.data(&mut account).await?;
+    Ok(account.tell())
 }
 
 /// Compares a Nexus that is active with what the settings say of it, part by part. Changes nothing.
@@ -139,41 +135,24 @@ pub(crate) async fn settings(
     api: &NexusApi,
     deadline: Instant,
 ) -> Vec<(&'static str, Result<String, StepError>)> {
-    let patience = Patience { ctx, deadline };
-    let mut account = Account::default();
+    let (checks, mut account) = (Checks { ctx, nexus, api, deadline }, Account::default());
     let known = async {
-        version(&patience, api, &mut account).await?;
-        login(&patience, nexus, api, &mut account).await
+        checks.version(&mut account).await?;
+        checks.login(&mut account).await
     };
     if let Err(error) = known.await {
         return vec![("nexus login", Err(error))];
     }
-    let rights = may_freeze(&patience, nexus, api).await;
-    let mut parts = vec![("nexus login", rights.map(|()| account.said.join("; ")))];
+    let mut parts = vec![("nexus login", checks.may_freeze().await.and(Ok(account.tell())))];
     let mut expected = ctx.pair.verify.repositories.clone();
     if api.has_login() && !expected.contains(&nexus.canary_repository) {
         expected.push(nexus.canary_repository.clone());
     }
-    let mut account = Account::default();
-    let found = repositories(&patience, api, &expected, &mut account).await;
-    parts.push(("nexus repositories", found.map(|()| account.said.join("; "))));
+    parts.push(("nexus repositories", checks.repositories(&expected, &mut account).await.and(Ok(account.tell()))));
     if !ctx.pair.verify.artifacts.is_empty() {
-        let mut account = Account::default();
-        let found = artifacts(&patience, api, &ctx.pair.verify.artifacts, &mut account).await;
-        parts.push(("nexus artifacts", found.map(|()| account.said.join("; "))));
+        parts.push(("nexus artifacts", checks.artifacts(&mut account).await.and(Ok(account.tell()))));
     }
     parts
-}
-
-/// A takeover on a clone makes the old Nexus read-only, and the new one, too, until it is needed.
-async fn may_freeze(patience: &Patience<'_>, nexus: &Nexus, api: &NexusApi) -> Result<(), StepError> {
-    if patience.ctx.order.kind != RunKind::Takeover || patience.ask(|| api.node().boxed()).await?.is_some() {
-        return Ok(());
-    }
-    let user = nexus.credentials.as_ref().map_or("nobody", |login| login.user.as_str());
-    Err(StepError::permanent(format!(
-        "{user} may not make Nexus read-only, which `takeover: clone` needs: give it the role nx-admin"
-    )))
 }
 
 async fn open(nexus: &Nexus, deadline: Instant) -> Result<NexusApi, StepError> {
@@ -190,131 +169,11 @@ pub(crate) async fn api_of(place: &Place, nexus: &Nexus) -> Result<NexusApi, Ste
     })
 }
 
-/// It serves requests, takes writes, is healthy, accepts the login, and is the configured node.
-async fn identity(
-    patience: &Patience<'_>,
-    nexus: &Nexus,
-    api: &NexusApi,
-    account: &mut Account,
-) -> Result<(), StepError> {
-    version(patience, api, account).await?;
-    patience.until_writable(nexus, api).await?;
-    login(patience, nexus, api, account).await?;
-    if api.has_login() { patience.until_healthy(nexus, api, account).await } else { Ok(()) }
-}
-
-async fn version(patience: &Patience<'_>, api: &NexusApi, account: &mut Account) -> Result<(), StepError> {
-    let version = patience.ask(|| api.version().boxed()).await?;
-    account.said.push(version.map_or("Nexus behind a proxy".into(), |version| format!("Nexus {version}")));
-    Ok(())
-}
-
-async fn login(patience: &Patience<'_>, nexus: &Nexus, api: &NexusApi, account: &mut Account) -> Result<(), StepError> {
-    if !api.has_login() {
-        if nexus.node_id.is_some() {
-            return Err(StepError::permanent("`node_id` can not be compared without `credentials`"));
-        }
-        account.said.push("no credentials, so login, node id and system checks were not verified".into());
-        return Ok(());
-    }
-    let node = patience.ask(|| api.node().boxed()).await?;
-    account.said.push(match (&nexus.node_id, node) {
-        (Some(expected), Some(found)) if !expected.includes(&found) => {
-            return Err(StepError::permanent(format!(
-                "the Nexus at {} is node {found}, not {expected}: it does not run on the data of {}; check its volume",
-                patience.ctx.standby_site(),
-                patience.ctx.active_site()
-            )));
-        }
-        (Some(_), None) => {
-            account.is_unseen = true;
-            "login, which may not see the node's id (nexus:*)".into()
-        }
-        (_, Some(found)) => format!("login, node {found}"),
-        (None, None) => "login".into(),
-    });
-    Ok(())
-}
-
-async fn repositories(
-    patience: &Patience<'_>,
-    api: &NexusApi,
-    expected: &[String],
-    account: &mut Account,
-) -> Result<(), StepError> {
-    if expected.is_empty() {
-        return Ok(());
-    }
-    let found = patience.ask(|| api.repositories().boxed()).await?;
-    let has = |name: &&String| found.iter().any(|repository| repository.name == **name);
-    let missing: Vec<&String> = expected.iter().filter(|name| !has(name)).collect();
-    if !missing.is_empty() {
-        return Err(StepError::permanent(format!(
-            "the Nexus at {} has no repository {}",
-            patience.ctx.standby_site(),
-            list(&missing)
-        )));
-    }
-    account.items += expected.len();
-    account.said.push(format!("{} repositories", expected.len()));
-    Ok(())
-}
-
-async fn artifacts(
-    patience: &Patience<'_>,
-    api: &NexusApi,
-    expected: &[Artifact],
-    account: &mut Account,
-) -> Result<(), StepError> {
-    let mut bytes = 0;
-    for (number, artifact) in expected.iter().enumerate() {
-        patience.ctx.gate.progress(format!("artifact {} of {}: {}", number + 1, expected.len(), artifact.path));
-        let found = patience.ask(|| api.download(&artifact.path, LONGEST_ARTIFACT).boxed()).await?;
-        if !found.sha256.eq_ignore_ascii_case(&artifact.sha256) {
-            return Err(StepError::permanent(format!(
-                "artifact {} came back with {} bytes and sha256 {}, not {}",
-                artifact.path, found.bytes, found.sha256, artifact.sha256
-            )));
-        }
-        bytes += found.bytes;
-    }
-    if !expected.is_empty() {
-        account.items += expected.len();
-        account.own += expected.len();
-        account.said.push(format!("{} artifacts whole ({bytes} bytes)", expected.len()));
-    }
-    Ok(())
-}
-
-/// The newest canary that was replicated completely; its age is compared with the reported loss.
-async fn canaries(
-    patience: &Patience<'_>,
-    nexus: &Nexus,
-    api: &NexusApi,
-    account: &mut Account,
-) -> Result<(), StepError> {
-    let folder = folder(patience.ctx);
-    let listed = match api.assets(&nexus.canary_repository, &folder).await {
-        Ok(listed) => listed,
-        // Without the repository, or the right to list it, there are no canaries to check.
-        Err(error @ (NexusError::Said { .. } | NexusError::WantsLogin { .. })) => {
-            account.said.push(format!("no canaries: {error}"));
-            return Ok(());
-        }
-        Err(_passing) => patience.ask(|| api.assets(&nexus.canary_repository, &folder).boxed()).await?,
-    };
-    let survivor = canary::newest_whole(api, &nexus.canary_repository, listed).await;
-    account.items += usize::from(survivor.newest.is_some());
-    account.own += usize::from(survivor.newest.is_some());
-    account.said.push(canary::in_words(&survivor, patience.ctx));
-    Ok(())
-}
-
 /// A service other than Nexus, or one more request to Nexus.
-async fn answer(patience: &Patience<'_>, look: &HttpLook, account: &mut Account) -> Result<(), StepError> {
+async fn answer(ctx: &Context, look: &HttpLook, deadline: Instant, account: &mut Account) -> Result<(), StepError> {
     let what = || format!("failed to get {}", look.url.path());
     let endpoint = Endpoint::open(Reach::from(look), CALL_WITHIN).map_err(|error| error.of_read(what()))?;
-    let mut looks = Looks::until(patience.deadline);
+    let mut looks = Looks::until(deadline);
     loop {
         let found = endpoint.call(endpoint.request(http::Method::GET), LONGEST_ANSWER).await;
         let trouble = match found {
@@ -324,7 +183,7 @@ async fn answer(patience: &Patience<'_>, look: &HttpLook, account: &mut Account)
             },
             Err(error) => chain(&error),
         };
-        patience.ctx.gate.progress(trouble.clone());
+        ctx.gate.progress(trouble.clone());
         if !looks.next().await {
             return Err(StepError::transient(trouble));
         }
@@ -347,74 +206,183 @@ fn refusal(look: &HttpLook, status: http::StatusCode, body: &[u8]) -> Option<Str
     (!holds).then(|| format!("its answer lacks {:?}", brief(expected)))
 }
 
-/// Uploads the nonce artifact of this run and reads it back. The path is noted first, so that there is only one for
-/// each run. A Nexus at the limit of its licence takes none, which is no reason to leave users without it.
-async fn plant(
-    patience: &Patience<'_>,
-    nexus: &Nexus,
-    api: &NexusApi,
-    account: &mut Account,
-) -> Result<Finding, StepError> {
-    let ctx = patience.ctx;
-    let nonce = match Nonce::noted(&ctx.order)? {
-        Some(nonce) => nonce,
-        None => {
-            let nonce = Nonce::new(&format!("{}/{}", nexus.canary_repository, folder(ctx)));
-            ctx.gate.note(nonce::NOTE, nonce.note()?).await?;
-            nonce
-        }
-    };
-    if !is_there(api, &nonce).await {
-        if !upload(ctx, nexus, api, &nonce).await? {
-            ctx.gate.note(nonce::REFUSED, AT_LIMIT.into()).await?;
-            account.said.push(AT_LIMIT.into());
-            return Ok(Finding::Nothing);
-        }
-        let content = patience.ask(|| api.content(&nonce.path).boxed()).await?;
-        if content != nonce.content {
-            return Err(StepError::permanent(format!("{} came back with different content", nonce.path)));
-        }
-    }
-    account.said.push(format!("nonce {}", nonce.path));
-    Ok(Finding::Nonce(nonce.path))
-}
-
-/// Whether an earlier attempt has uploaded it. In doubt it is uploaded again, which is harmless.
-async fn is_there(api: &NexusApi, nonce: &Nonce) -> bool {
-    matches!(api.content(&nonce.path).await, Ok(content) if content == nonce.content)
-}
-
-/// Returns whether the licence of Nexus allowed it.
-async fn upload(ctx: &Context, nexus: &Nexus, api: &NexusApi, nonce: &Nonce) -> Result<bool, StepError> {
-    let left = ctx.gate.permit().await?.time_or("the lease leaves no time for the upload")?;
-    let what = format!("failed to upload {}", nonce.path);
-    let Err(error) = api.upload(&nonce.path, nonce.content.clone(), left).await else { return Ok(true) };
-    Err(match error {
-        NexusError::AtLimit { .. } => return Ok(false),
-        NexusError::Http(error) => error.of_write(what),
-        NexusError::Said { status: http::StatusCode::NOT_FOUND, .. } => StepError::permanent(format!(
-            "{what}: there is no repository {0} at {1}; create a raw hosted repository {0} (at {2} too, so that it is copied)",
-            nexus.canary_repository,
-            ctx.standby_site(),
-            ctx.active_site()
-        )),
-        error if error.again() == Again::Never => StepError::permanent(what).because(error),
-        error => StepError::unknown(what).because(error),
-    })
-}
-
 /// The folder of the pair's canaries and nonces in the canary repository.
 fn folder(ctx: &Context) -> String {
     format!("understudy/{}/", ctx.pair.name)
 }
 
-/// Repeats a request while that makes sense and there is time.
-struct Patience<'a> {
-    ctx: &'a Context,
-    deadline: Instant,
-}
+impl Checks<'_> {
+    /// It serves requests, takes writes, is healthy, accepts the login, and is the configured node.
+    async fn identity(&self, account: &mut Account) -> Result<(), StepError> {
+        self.version(account).await?;
+        self.until_writable().await?;
+        self.login(account).await?;
+        if self.api.has_login() { self.until_healthy(account).await } else { Ok(()) }
+    }
 
-impl Patience<'_> {
+    async fn version(&self, account: &mut Account) -> Result<(), StepError> {
+        let version = self.ask(|| self.api.version().boxed()).await?;
+        account.said.push(version.map_or("Nexus behind a proxy".into(), |version| format!("Nexus {version}")));
+        Ok(())
+    }
+
+    async fn login(&self, account: &mut Account) -> Result<(), StepError> {
+        if !self.api.has_login() {
+            if self.nexus.node_id.is_some() {
+                return Err(StepError::permanent("`node_id` can not be compared without `credentials`"));
+            }
+            account.said.push("no credentials, so login, node id and system checks were not verified".into());
+            return Ok(());
+        }
+        let node = self.ask(|| self.api.node().boxed()).await?;
+        account.said.push(match (&self.nexus.node_id, node) {
+            (Some(expected), Some(found)) if !expected.includes(&found) => {
+                return Err(StepError::permanent(format!(
+                    "the Nexus at {} is node {found}, not {expected}: it does not run on the data of {}; check its volume",
+                    self.ctx.standby_site(),
+                    self.ctx.active_site()
+                )));
+            }
+            (Some(_), None) => {
+                account.is_unseen = true;
+                "login, which may not see the node's id (nexus:*)".into()
+            }
+            (_, Some(found)) => format!("login, node {found}"),
+            (None, None) => "login".into(),
+        });
+        Ok(())
+    }
+
+    /// It has the data, and is the right Nexus, by its node id or by what only that one has.
+    async fn data(&self, account: &mut Account) -> Result<(), StepError> {
+        self.repositories(&self.ctx.pair.verify.repositories, account).await?;
+        self.artifacts(account).await?;
+        self.canaries(account).await?;
+        if account.is_unseen && account.own == 0 {
+            return Err(StepError::permanent(
+                "the login may not see the node's id, and there is neither a known artifact nor a canary to tell it by: name one under \
+                 verify.artifacts, or give the login a role with nexus:*",
+            ));
+        }
+        Ok(())
+    }
+
+    async fn repositories(&self, expected: &[String], account: &mut Account) -> Result<(), StepError> {
+        if expected.is_empty() {
+            return Ok(());
+        }
+        let found = self.ask(|| self.api.repositories().boxed()).await?;
+        let has = |name: &&String| found.iter().any(|repository| repository.name == **name);
+        let missing: Vec<&String> = expected.iter().filter(|name| !has(name)).collect();
+        if !missing.is_empty() {
+            return Err(StepError::permanent(format!(
+                "the Nexus at {} has no repository {}",
+                self.ctx.standby_site(),
+                list(&missing)
+            )));
+        }
+        account.items += expected.len();
+        account.said.push(format!("{} repositories", expected.len()));
+        Ok(())
+    }
+
+    async fn artifacts(&self, account: &mut Account) -> Result<(), StepError> {
+        let (expected, mut bytes) = (&self.ctx.pair.verify.artifacts, 0);
+        for (number, artifact) in expected.iter().enumerate() {
+            self.ctx.gate.progress(format!("artifact {} of {}: {}", number + 1, expected.len(), artifact.path));
+            let found = self.ask(|| self.api.download(&artifact.path, LONGEST_ARTIFACT).boxed()).await?;
+            if !found.sha256.eq_ignore_ascii_case(&artifact.sha256) {
+                return Err(StepError::permanent(format!(
+                    "artifact {} came back with {} bytes and sha256 {}, not {}",
+                    artifact.path, found.bytes, found.sha256, artifact.sha256
+                )));
+            }
+            bytes += found.bytes;
+        }
+        if !expected.is_empty() {
+            account.items += expected.len();
+            account.own += expected.len();
+            account.said.push(format!("{} artifacts whole ({bytes} bytes)", expected.len()));
+        }
+        Ok(())
+    }
+
+    /// The newest canary that was replicated completely; its age is compared with the reported loss.
+    async fn canaries(&self, account: &mut Account) -> Result<(), StepError> {
+        let folder = folder(self.ctx);
+        let listed = match self.api.assets(&self.nexus.canary_repository, &folder).await {
+            Ok(listed) => listed,
+            // Without the repository, or the right to list it, there are no canaries to check.
+            Err(error @ (NexusError::Said { .. } | NexusError::WantsLogin { .. })) => {
+                account.said.push(format!("no canaries: {error}"));
+                return Ok(());
+            }
+            Err(_passing) => self.ask(|| self.api.assets(&self.nexus.canary_repository, &folder).boxed()).await?,
+        };
+        let survivor = canary::newest_whole(self.api, &self.nexus.canary_repository, listed).await;
+        account.items += usize::from(survivor.newest.is_some());
+        account.own += usize::from(survivor.newest.is_some());
+        account.said.push(canary::in_words(&survivor, self.ctx));
+        Ok(())
+    }
+
+    /// A takeover on a clone makes the old Nexus read-only, and the new one, too, until it is needed.
+    async fn may_freeze(&self) -> Result<(), StepError> {
+        if self.ctx.order.kind != RunKind::Takeover || self.ask(|| self.api.node().boxed()).await?.is_some() {
+            return Ok(());
+        }
+        let user = self.nexus.credentials.as_ref().map_or("nobody", |login| login.user.as_str());
+        Err(StepError::permanent(format!(
+            "{user} may not make Nexus read-only, which `takeover: clone` needs: give it the role nx-admin"
+        )))
+    }
+
+    /// Uploads the nonce artifact of this run and reads it back. The path is noted first, so that there is only one for
+    /// each run. A Nexus at the limit of its licence takes none, which is no reason to leave users without it.
+    async fn plant(&self, account: &mut Account) -> Result<Finding, StepError> {
+        let nonce = match Nonce::noted(&self.ctx.order)? {
+            Some(nonce) => nonce,
+            None => {
+                let nonce = Nonce::new(&format!("{}/{}", self.nexus.canary_repository, folder(self.ctx)));
+                self.ctx.gate.note(nonce::NOTE, nonce.note()?).await?;
+                nonce
+            }
+        };
+        // An earlier attempt may have uploaded it. In doubt it is uploaded again, which is harmless.
+        if !matches!(self.api.content(&nonce.path).await, Ok(content) if content == nonce.content) {
+            if !self.upload(&nonce).await? {
+                self.ctx.gate.note(nonce::REFUSED, AT_LIMIT.into()).await?;
+                account.said.push(AT_LIMIT.into());
+                return Ok(Finding::Nothing);
+            }
+            let content = self.ask(|| self.api.content(&nonce.path).boxed()).await?;
+            if content != nonce.content {
+                return Err(StepError::permanent(format!("{} came back with different content", nonce.path)));
+            }
+        }
+        account.said.push(format!("nonce {}", nonce.path));
+        Ok(Finding::Nonce(nonce.path))
+    }
+
+    /// Returns whether the licence of Nexus allowed it.
+    async fn upload(&self, nonce: &Nonce) -> Result<bool, StepError> {
+        let left = self.ctx.gate.permit().await?.time_or("the lease leaves no time for the upload")?;
+        let what = format!("failed to upload {}", nonce.path);
+        let Err(error) = self.api.upload(&nonce.path, nonce.content.clone(), left).await else { return Ok(true) };
+        Err(match error {
+            NexusError::AtLimit { .. } => return Ok(false),
+            NexusError::Http(error) => error.of_write(what),
+            NexusError::Said { status: http::StatusCode::NOT_FOUND, .. } => StepError::permanent(format!(
+                "{what}: there is no repository {0} at {1}; create a raw hosted repository {0} (at {2} too, so that it is copied)",
+                self.nexus.canary_repository,
+                self.ctx.standby_site(),
+                self.ctx.active_site()
+            )),
+            error if error.again() == Again::Never => StepError::permanent(what).because(error),
+            error => StepError::unknown(what).because(error),
+        })
+    }
+
     async fn ask<'a, T>(&self, question: impl Fn() -> BoxFuture<'a, Result<T, NexusError>>) -> Result<T, StepError> {
         let mut looks = Looks::until(self.deadline);
         let mut few = FEW_TIMES;
@@ -435,12 +403,12 @@ impl Patience<'_> {
         }
     }
 
-    async fn until_writable(&self, nexus: &Nexus, api: &NexusApi) -> Result<(), StepError> {
+    async fn until_writable(&self) -> Result<(), StepError> {
         let mut looks = Looks::until(self.deadline);
         loop {
-            match self.ask(|| api.writable().boxed()).await? {
+            match self.ask(|| self.api.writable().boxed()).await? {
                 Writable::Yes => return Ok(()),
-                Writable::Frozen { reason } => return Err(frozen(self.ctx, nexus, &reason)),
+                Writable::Frozen { reason } => return Err(frozen(self.ctx, self.nexus, &reason)),
                 Writable::NotNow => self.ctx.gate.progress("Nexus takes no writes yet".into()),
             }
             if !looks.next().await {
@@ -453,15 +421,15 @@ impl Patience<'_> {
     }
 
     /// Waits until the configured checks are healthy. Checks that this version of Nexus lacks are named.
-    async fn until_healthy(&self, nexus: &Nexus, api: &NexusApi, account: &mut Account) -> Result<(), StepError> {
+    async fn until_healthy(&self, account: &mut Account) -> Result<(), StepError> {
         let mut looks = Looks::until(self.deadline);
         loop {
-            let Some(checks) = self.ask(|| api.checks().boxed()).await? else {
+            let Some(checks) = self.ask(|| self.api.checks().boxed()).await? else {
                 account.said.push("the login may not see the checks (nexus:metrics:read)".into());
                 return Ok(());
             };
             let (known, absent): (Vec<&String>, Vec<&String>) =
-                nexus.checks.iter().partition(|name| checks.contains_key(*name));
+                self.nexus.checks.iter().partition(|name| checks.contains_key(*name));
             let ill: Vec<String> = known.iter().filter_map(|name| complaint(name, &checks[*name])).collect();
             if ill.is_empty() {
                 account.said.push(match absent.is_empty() {
