@@ -26,7 +26,6 @@ pub struct Change {
     pub object: String,
     /// What is different, without any value of a Secret.
     pub what: Vec<String>,
-    file: PathBuf,
 }
 
 /// A file with an object that has changed.
@@ -107,7 +106,7 @@ async fn compare(pair: &Pair, active: &kube::Client) -> Result<(Vec<Change>, Vec
             let what = now.as_ref().map_or_else(Vec::new, |now| different(&manifest, now));
             if !what.is_empty() {
                 let object = format!("{} {}", manifest.kind, manifest.name);
-                changes.push(Change { object, what, file: path.clone() });
+                changes.push(Change { object, what });
             }
             objects.push(now.unwrap_or(manifest.object));
         }

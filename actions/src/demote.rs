@@ -1,6 +1,6 @@
 //! Demotes the images of the active site with its own `rbd`, for the fence.
 //!
-//! In: the `rbd` command of the active site. Out: [`DemoteOutcome`]. If the site does not answer, this is not an error
+//! In: the `rbd` command of the active site. Out: [`Verdict`]. If the site does not answer, this is not an error
 //! but an unconfirmed fence; the core decides what follows. Start reading at [`demote_primary`].
 
 use std::time::Duration;
@@ -10,6 +10,7 @@ use understudy_clients::process::Call;
 use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 
+pub use crate::fence::verdict::Verdict;
 use crate::rbd::change;
 use crate::{Context, StepError};
 
@@ -19,20 +20,11 @@ const LOOK_WITHIN: Duration = Duration::from_secs(6);
 /// Took 0.8 to 3.8 s on an idle cluster of Ceph 16.
 const DEMOTE_WITHIN: Duration = Duration::from_secs(30);
 
-/// The result of the demotion.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum DemoteOutcome {
-    /// Ceph of the active site reports that none of the images is primary.
-    Confirmed { how: String },
-    /// It does not report that.
-    Unconfirmed { why: String },
-}
-
 /// Demotes every image of the pair at the active site, and reads its role back.
 ///
 /// # Errors
 /// Only if the lease is lost.
-pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<DemoteOutcome, StepError> {
+pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<Verdict, StepError> {
     let cli = Cli::of_rbd(rbd, LOOK_WITHIN);
     let results = join_all(ctx.order.images.iter().map(|image| demote(ctx, &cli, image))).await;
     let mut open = Vec::new();
@@ -44,15 +36,14 @@ pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<DemoteOutco
         }
     }
     if ctx.order.images.is_empty() {
-        return Ok(DemoteOutcome::Unconfirmed { why: "the pair has no images to demote".into() });
+        return Ok(Verdict::Unconfirmed("the pair has no images to demote".into()));
     }
     if open.is_empty() {
         let images = ctx.order.images.iter().map(ImageName::as_str).collect::<Vec<_>>().join(", ");
-        return Ok(DemoteOutcome::Confirmed {
-            how: format!("rbd of {} reports that it is not primary for {images}", ctx.active_site()),
-        });
+        let site = ctx.active_site();
+        return Ok(Verdict::Confirmed(format!("rbd of {site} reports that it is not primary for {images}")));
     }
-    Ok(DemoteOutcome::Unconfirmed { why: open.join("; ") })
+    Ok(Verdict::Unconfirmed(open.join("; ")))
 }
 
 /// The role that is read afterwards counts, even if the demotion failed or timed out.

@@ -17,7 +17,7 @@ use understudy_core::{FenceOutcome, Finding, RunKind};
 
 use self::verdict::Verdict;
 use crate::clock::wall_ms;
-use crate::demote::{DemoteOutcome, demote_primary};
+use crate::demote::demote_primary;
 use crate::{Context, StepDone, StepError, Words, hook};
 
 /// The limit for the whole fence, if none is configured: during an outage a longer wait for the active site only delays
@@ -112,10 +112,7 @@ async fn carry_out(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Ve
         Part::Replication(settings) => replication::demote(ctx, settings, Instant::now() + share).await,
         Part::Demote(rbd) => {
             ctx.gate.progress(format!("demoting the images at {}", ctx.active_site()));
-            match timeout(share, demote_primary(ctx, rbd)).await {
-                Ok(outcome) => outcome.map(Verdict::from),
-                Err(_late) => Ok(late("the demotion", share)),
-            }
+            timeout(share, demote_primary(ctx, rbd)).await.unwrap_or_else(|_late| Ok(late("the demotion", share)))
         }
         Part::Hook(hook) => ask(ctx, hook, share).await,
     }
@@ -140,15 +137,6 @@ async fn ask(ctx: &Context, hook: &Hook, share: Duration) -> Result<Verdict, Ste
 
 fn late(what: &str, share: Duration) -> Verdict {
     Verdict::Unconfirmed(format!("{what} did not end within {:.1} s", share.as_secs_f64()))
-}
-
-impl From<DemoteOutcome> for Verdict {
-    fn from(outcome: DemoteOutcome) -> Self {
-        match outcome {
-            DemoteOutcome::Confirmed { how } => Verdict::Confirmed(how),
-            DemoteOutcome::Unconfirmed { why } => Verdict::Unconfirmed(why),
-        }
-    }
 }
 
 /// The results so far.

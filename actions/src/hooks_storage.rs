@@ -71,7 +71,7 @@ async fn by_webhook(
 ) -> Result<StepDone, StepError> {
     let asked = ctx.noted(ASKED).filter(|known| *known != IN_VAIN);
     let begun = |error| by_what_was_begun(asked.is_some(), error);
-    if role(&hooks.status, words).await.map_err(begun)? == Role::Primary {
+    if is_primary(&hooks.status, words).await.map_err(begun)? {
         return Ok(StepDone::saying("the status hook says primary"));
     }
     let attempt = ctx.order.attempt.to_string();
@@ -152,7 +152,7 @@ fn sentence(facts: &MirrorFacts) -> String {
 ///
 /// # Errors
 /// [`StepError`] if the hook reports no age.
-pub(crate) async fn copy_age(age: &Hook, words: &Words) -> Result<MirrorFacts, StepError> {
+pub async fn copy_age(age: &Hook, words: &Words) -> Result<MirrorFacts, StepError> {
     let asked_ms = jiff::Timestamp::now().as_millisecond();
     let age = age_in(&hook::read(age, words).await?)? + Duration::from_secs(1);
     Ok(copy_as_of(i64::try_from(age.as_millis()).ok().map(|age_ms| asked_ms - age_ms)))
@@ -215,7 +215,7 @@ impl Subject for Volumes<'_> {
     }
 
     async fn is_primary(&self) -> Result<bool, StepError> {
-        Ok(role(self.status, self.words).await? == Role::Primary)
+        is_primary(self.status, self.words).await
     }
 
     async fn becomes_primary(&self) -> Result<bool, StepError> {
@@ -223,24 +223,15 @@ impl Subject for Volumes<'_> {
     }
 }
 
-/// The role that the status hook reports for the standby site.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Role {
-    Primary,
-    Secondary,
-    Unknown,
+async fn is_primary(status: &Hook, words: &Words) -> Result<bool, StepError> {
+    said_primary(&hook::read(status, words).await?)
 }
 
-async fn role(status: &Hook, words: &Words) -> Result<Role, StepError> {
-    role_in(&hook::read(status, words).await?)
-}
-
-/// The role in the output of a status hook.
-fn role_in(said: &str) -> Result<Role, StepError> {
+/// Whether the output of a status hook means that the standby site is primary.
+pub(crate) fn said_primary(said: &str) -> Result<bool, StepError> {
     match said.trim().trim_matches('"') {
-        "primary" => Ok(Role::Primary),
-        "secondary" => Ok(Role::Secondary),
-        "unknown" => Ok(Role::Unknown),
+        "primary" => Ok(true),
+        "secondary" | "unknown" => Ok(false),
         _ => {
             let said: String = said.chars().take(40).collect();
             Err(StepError::permanent(format!(
@@ -250,22 +241,17 @@ fn role_in(said: &str) -> Result<Role, StepError> {
     }
 }
 
-/// Whether the output of the status hook means primary; for [`crate::boundary`].
-pub(crate) fn said_primary(said: &str) -> Result<bool, StepError> {
-    Ok(role_in(said)? == Role::Primary)
-}
-
 async fn becomes_primary(status: &Hook, words: &Words) -> Result<bool, StepError> {
     let mut looks = Looks::within(LAG);
     loop {
-        match role(status, words).await {
-            Ok(Role::Primary) => return Ok(true),
-            Ok(Role::Secondary | Role::Unknown) => {}
+        match is_primary(status, words).await {
+            Ok(true) => return Ok(true),
+            Ok(false) => {}
             Err(error) if error.failure() == Failure::Transient => {}
             Err(error) => return Err(error),
         }
         if !looks.next().await {
-            return Ok(role(status, words).await? == Role::Primary);
+            return is_primary(status, words).await;
         }
     }
 }

@@ -5,19 +5,17 @@
 
 use std::time::Duration;
 
+use backon::{ConstantBuilder, Retryable};
+use futures::TryFutureExt;
 use futures::future::try_join_all;
-use tokio::time;
 use understudy_clients::rbd::{Cli, ENOENT, RbdError};
 use understudy_clients::rbd_output::{self, ImageStatus, Info};
 use understudy_core::{Failure, ImageFacts, ImageName};
 
 use crate::StepError;
 
-/// The core never repeats a promote, so a read that failed temporarily is repeated here ...
-const LOOKS: u32 = 4;
-
-/// ... after this time.
-const LOOK_PAUSE: Duration = Duration::from_millis(500);
+/// The core never repeats a promote, so a read that failed temporarily is repeated here.
+const AGAIN: ConstantBuilder = ConstantBuilder::new().with_delay(Duration::from_millis(500)).with_max_times(3);
 
 /// The message about an image whose forced promote did not finish.
 pub(crate) fn orphan(image: &ImageName) -> String {
@@ -86,12 +84,5 @@ pub(crate) fn all<T>(results: Vec<Result<T, StepError>>) -> Result<Vec<T>, StepE
 pub(crate) async fn patiently<T, E: Into<StepError>, F: Future<Output = Result<T, E>>>(
     look: impl Fn() -> F,
 ) -> Result<T, StepError> {
-    let mut tries = 1;
-    loop {
-        match look().await.map_err(Into::into) {
-            Err(error) if error.failure() == Failure::Transient && tries < LOOKS => tries += 1,
-            result => return result,
-        }
-        time::sleep(LOOK_PAUSE).await;
-    }
+    (|| look().err_into()).retry(AGAIN).when(|error: &StepError| error.failure() == Failure::Transient).await
 }

@@ -90,13 +90,6 @@ struct State {
     seen: Option<(String, Instant)>,
 }
 
-/// Our own lease, as it was read.
-struct Ours {
-    lease: Lease,
-    /// Whether its epoch is older than the order's.
-    is_behind: bool,
-}
-
 /// An end by two clocks. The clock of tokio's timers stops while the machine is suspended; the lease still expires.
 #[derive(Clone, Copy)]
 struct End {
@@ -130,7 +123,7 @@ impl LeaseKeeper {
 
     /// Takes or renews the lease, or reports its holder.
     pub async fn turn(&self) -> Turn {
-        let turn = self.try_turn().await;
+        let turn = self.try_turn().await.unwrap_or_else(|why| Turn::Unknown { why });
         if !matches!(turn, Turn::Ours { .. }) {
             // Our last write is valid until its end: one lost answer does not end the lease.
             tracing::debug!(lease = %self.name, ?turn, "lease not renewed");
@@ -138,33 +131,25 @@ impl LeaseKeeper {
         turn
     }
 
-    async fn try_turn(&self) -> Turn {
+    async fn try_turn(&self) -> Result<Turn, String> {
         let _writing = self.writing.lock().await;
-        let found = match timeout(CALL, self.leases().get_opt(&self.name)).await {
-            Ok(Ok(found)) => found,
-            Ok(Err(error)) => return Turn::Unknown { why: error.to_string() },
-            Err(_) => return Turn::Unknown { why: format!("no answer within {CALL:?}") },
-        };
+        let found = self.read().await?;
         let epoch = match &found {
             None => 0,
-            Some(lease) if !self.may_write(lease) => return Turn::Theirs { holder: holder_of(lease).to_owned() },
-            Some(lease) => match epoch_of(lease) {
-                Ok(epoch) if holder_of(lease) == self.holder => epoch,
-                Ok(epoch) => match epoch.checked_add(1) {
-                    Some(next) => next,
-                    None => {
-                        return Turn::Unknown {
-                            why: format!("no epoch follows {epoch}: correct the lease's annotation {EPOCH}"),
-                        };
-                    }
-                },
-                Err(why) => return Turn::Unknown { why },
-            },
+            Some(lease) if !self.may_write(lease) => return Ok(Turn::Theirs { holder: holder_of(lease).to_owned() }),
+            Some(lease) if holder_of(lease) == self.holder => epoch_of(lease)?,
+            Some(lease) => {
+                let epoch = epoch_of(lease)?;
+                epoch
+                    .checked_add(1)
+                    .ok_or(format!("no epoch follows {epoch}: correct the lease's annotation {EPOCH}"))?
+            }
         };
-        match self.write(found.as_ref(), epoch).await {
-            Ok(until) => Turn::Ours { until, epoch },
-            Err(why) => Turn::Unknown { why },
-        }
+        Ok(Turn::Ours { until: self.write(found.as_ref(), epoch).await?, epoch })
+    }
+
+    async fn read(&self) -> Result<Option<Lease>, String> {
+        call(self.leases().get_opt(&self.name)).await
     }
 
     /// Writes the lease as ours, by compare-and-swap on `found`. Returns until when it is ours.
@@ -172,19 +157,13 @@ impl LeaseKeeper {
         // The lease counts from before the write is sent, so we never assume that it lasts longer than others do.
         let (began, boot) = (Instant::now(), (self.boot)());
         let (params, taken) = (PostParams::default(), self.taken(found, epoch));
-        let write = match found {
-            None => timeout(CALL, self.leases().create(&params, &taken)).await,
-            Some(_) => timeout(CALL, self.leases().replace(&self.name, &params, &taken)).await,
+        match found {
+            None => call(self.leases().create(&params, &taken)).await?,
+            Some(_) => call(self.leases().replace(&self.name, &params, &taken)).await?,
         };
-        match write {
-            Ok(Ok(_)) => {
-                let end = End { running: began + self.lasts, boot: boot + self.lasts };
-                *self.lock() = State { until: Some(end), seen: None };
-                Ok(end.running)
-            }
-            Ok(Err(error)) => Err(error.to_string()),
-            Err(_) => Err(format!("no answer within {CALL:?}")),
-        }
+        let end = End { running: began + self.lasts, boot: boot + self.lasts };
+        *self.lock() = State { until: Some(end), seen: None };
+        Ok(end.running)
     }
 
     /// Whether it is ours, free, or was unchanged for its whole duration.
@@ -243,12 +222,11 @@ impl LeaseKeeper {
         if self.lock().until.is_none() {
             return no("the lease is not ours".into());
         }
-        if self.read_ours(epoch).await?.is_behind {
+        if self.behind(epoch).await.map_err(StepError::NoLease)?.is_some() {
             let _writing = self.writing.lock().await;
             // Another step of the same run may have written it meanwhile.
-            let ours = self.read_ours(epoch).await?;
-            if ours.is_behind
-                && let Err(why) = self.write(Some(&ours.lease), epoch).await
+            if let Some(lease) = self.behind(epoch).await.map_err(StepError::NoLease)?
+                && let Err(why) = self.write(Some(&lease), epoch).await
             {
                 return no(format!("lease {} does not take epoch {epoch}: {why}", self.name));
             }
@@ -262,26 +240,21 @@ impl LeaseKeeper {
         Ok(Permit::until(Instant::now() + left).begun_within(margin))
     }
 
-    /// Reads the lease again, for an order of `epoch`.
-    async fn read_ours(&self, epoch: u64) -> Result<Ours, StepError> {
-        let no = |why: String| Err(StepError::NoLease(why));
-        let lease = match timeout(CALL, self.leases().get_opt(&self.name)).await {
-            Ok(Ok(Some(lease))) => lease,
-            Ok(Ok(None)) => return no(format!("lease {} is gone", self.name)),
-            Ok(Err(error)) => return no(format!("lease {} can not be read: {error}", self.name)),
-            Err(_) => return no(format!("lease {} can not be read: no answer within {CALL:?}", self.name)),
-        };
+    /// Reads the lease again, which must be ours, for an order of `epoch`. Returns it if its epoch is older.
+    async fn behind(&self, epoch: u64) -> Result<Option<Lease>, String> {
+        let name = &self.name;
+        let lease = self.read().await.map_err(|why| format!("lease {name} can not be read: {why}"))?;
+        let lease = lease.ok_or_else(|| format!("lease {name} is gone"))?;
         let holder = holder_of(&lease);
         if holder != self.holder {
             self.lock().until = None;
-            return no(format!("lease {} is held by {holder}", self.name));
+            return Err(format!("lease {name} is held by {holder}"));
         }
-        match epoch_of(&lease) {
-            Ok(known) if known > epoch => {
-                no(format!("lease {} is at epoch {known}, but this order is of epoch {epoch}", self.name))
+        match epoch_of(&lease)? {
+            known if known > epoch => {
+                Err(format!("lease {name} is at epoch {known}, but this order is of epoch {epoch}"))
             }
-            Ok(known) => Ok(Ours { lease, is_behind: known < epoch }),
-            Err(why) => no(why),
+            known => Ok((known < epoch).then_some(lease)),
         }
     }
 
@@ -291,18 +264,22 @@ impl LeaseKeeper {
         if self.lock().until.take().is_none() {
             return;
         }
-        let Ok(Ok(Some(mut lease))) = timeout(CALL, self.leases().get_opt(&self.name)).await else { return };
+        let Ok(Some(mut lease)) = self.read().await else { return };
         if holder_of(&lease) != self.holder {
             return;
         }
         if let Some(spec) = &mut lease.spec {
             spec.holder_identity = None;
         }
-        let released = timeout(CALL, self.leases().replace(&self.name, &PostParams::default(), &lease)).await;
-        if !matches!(released, Ok(Ok(_))) {
+        if call(self.leases().replace(&self.name, &PostParams::default(), &lease)).await.is_err() {
             tracing::debug!(lease = %self.name, "the lease was not released; it ends by itself");
         }
     }
+}
+
+async fn call<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, String> {
+    let answer = timeout(CALL, call).await.map_err(|_| format!("no answer within {CALL:?}"))?;
+    answer.map_err(|error| error.to_string())
 }
 
 /// The fields that are read from a lease; for [`crate::boundary`].

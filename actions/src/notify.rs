@@ -29,9 +29,6 @@ use crate::webhook::WebhookError;
 /// All attempts for one receiver together. A later page would be replaced by the next one.
 const WITHIN: Duration = Duration::from_secs(120);
 
-/// One attempt, whatever the receiver's own timeout.
-const TRY_WITHIN: Duration = Duration::from_secs(15);
-
 /// 1 s, 2 s, 4 s … between attempts, up to 15 s, plus a random part of the same length, so that many senders do not
 /// retry at the same moment.
 const BETWEEN: ExponentialBuilder = ExponentialBuilder::new()
@@ -150,12 +147,7 @@ async fn deliver(
     }
     let mut said = String::new();
     for call in Call::all(to, words, data)? {
-        said = match (call.make(words, data, TRY_WITHIN).await, proxy(call.url())) {
-            (Err(error), Some(proxy)) if error.nothing_was_sent() && !call.has_proxy() => {
-                call.by(&proxy).make(words, data, TRY_WITHIN).await?
-            }
-            (told, _) => told?,
-        };
+        said = call.make(words, data, &proxy).await?;
     }
     Ok(said)
 }

@@ -31,7 +31,6 @@ pub(crate) mod release;
 pub(crate) mod start;
 
 use understudy_clients::rbd::{Cli, pool_of};
-use understudy_config::Rbd;
 use understudy_core::{ImageName, Step};
 
 use crate::bundle::Bundle;
@@ -104,16 +103,10 @@ pub(crate) fn bundle_to_try(ctx: &Context) -> Result<Bundle, StepError> {
     Clone::new(ctx, source).bundle(ctx)
 }
 
-/// Where the images are.
-fn storage(ctx: &Context) -> Result<&Rbd, StepError> {
-    ctx.pair
-        .storage
-        .rbd()
-        .ok_or_else(|| StepError::permanent("a clone needs storage: { rbd: … }, and the settings have none"))
-}
-
+/// The `rbd` of the images.
 fn cli(ctx: &Context) -> Result<Cli<'_>, StepError> {
-    Ok(Cli::of(storage(ctx)?))
+    let settings = ctx.pair.storage.rbd().map(Cli::of);
+    settings.ok_or_else(|| StepError::permanent("a clone needs storage: { rbd: … }, and the settings have none"))
 }
 
 #[cfg(test)]

@@ -86,10 +86,6 @@ impl Subject for Image<'_> {
         self.cli.promote_words(self.image)
     }
 
-    fn env(&self) -> Vec<(String, String)> {
-        Vec::new()
-    }
-
     /// The other conditions of an image that is not primary are checked by [`Image::check`] before its promote.
     async fn is_primary(&self) -> Result<bool, StepError> {
         let info = patiently(|| self.cli.info(self.image)).await?;

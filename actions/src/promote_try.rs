@@ -46,7 +46,9 @@ pub(crate) trait Subject: Send + Sync {
     /// Program and arguments that promote it.
     fn words(&self) -> Vec<String>;
 
-    fn env(&self) -> Vec<(String, String)>;
+    fn env(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
 
     /// Whether it is primary now. An error if this is unknown.
     fn is_primary(&self) -> impl Future<Output = Result<bool, StepError>> + Send;
@@ -268,7 +270,7 @@ impl<'a, S: Subject> Promote<'a, S> {
 
     /// Prepares the start of a keeper; this does not start a promote.
     pub(crate) async fn prepare(&'a self) -> Result<Ready<'a, S>, StepError> {
-        let folder = self.next_folder()?;
+        let folder = self.folder(self.folders()?.len() + 1);
         folder.create().map_err(|source| {
             StepError::transient(format!("nothing was promoted: failed to make {}", folder.path().display()))
                 .because(source)
@@ -361,10 +363,6 @@ impl<'a, S: Subject> Promote<'a, S> {
             }
         }
         Ok(folders)
-    }
-
-    fn next_folder(&self) -> Result<Folder, StepError> {
-        Ok(self.folder(self.folders()?.len() + 1))
     }
 
     pub(crate) fn folder(&self, number: usize) -> Folder {

@@ -17,15 +17,17 @@
 
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::Pool;
-use understudy_config::{Hook, Pair, Rbd, Storage};
-use understudy_core::{ImageName, MirrorFacts};
+use understudy_config::{Pair, Rbd, Storage};
+use understudy_core::ImageName;
 
 use crate::bundle::{Bundle, Item};
 use crate::ceph_csi::Handle;
 use crate::{
-    Context, StepDone, StepError, Words, consistency, hooks_storage, mirror_back, promote, quiesce, undo_point,
+    Context, StepDone, StepError, consistency, hooks_storage, mirror_back, promote, quiesce, undo_point,
     volume_replication,
 };
+
+pub use crate::hooks_storage::copy_age;
 
 /// Checks the storage of the standby site, and returns warnings: problems that do not prevent a promote, but should be
 /// fixed. Only reads, and does not contact the active site.
@@ -105,14 +107,6 @@ pub async fn consistency_point(ctx: &Context) -> Result<StepDone, StepError> {
         Storage::Hooks(hooks) => hooks_storage::consistency_point(ctx, hooks).await,
         Storage::None => Err(no_storage(ctx)),
     }
-}
-
-/// The age of the copy according to the age hook, as facts of one image.
-///
-/// # Errors
-/// [`StepError`] if the hook reports none.
-pub async fn copy_age(age: &Hook, words: &Words) -> Result<MirrorFacts, StepError> {
-    hooks_storage::copy_age(age, words).await
 }
 
 /// Stops the replication from using the volumes.

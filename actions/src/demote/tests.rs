@@ -10,7 +10,7 @@ async fn every_image_that_is_primary_at_a_is_demoted_and_read_back() {
 
     let outcome = demote_at(&site).await;
 
-    assert!(matches!(&outcome, DemoteOutcome::Confirmed { how } if how.contains("rbd/data, rbd/db")), "{outcome:?}");
+    assert!(matches!(&outcome, Verdict::Confirmed(how) if how.contains("rbd/data, rbd/db")), "{outcome:?}");
     assert_eq!(site.calls("rbd mirror image demote"), ["rbd mirror image demote rbd/data"]);
     assert_eq!(site.gate.permits(), 1);
 }
@@ -22,7 +22,7 @@ async fn a_site_that_does_not_answer_is_unconfirmed_and_nothing_is_written() {
 
     let outcome = demote_at(&site).await;
 
-    let DemoteOutcome::Unconfirmed { why } = outcome else { panic!("confirmed") };
+    let Verdict::Unconfirmed(why) = outcome else { panic!("confirmed") };
     assert!(why.contains("rbd/data at gz") && why.contains("the cluster does not answer"), "{why}");
     assert_eq!(site.gate.permits(), 0);
 }
@@ -33,7 +33,7 @@ async fn a_demotion_that_fails_is_unconfirmed() {
     site.write("rbd/data/info", &info(true, true));
     site.break_call("mirror image demote", "echo 'rbd: busy' >&2; exit 16");
 
-    let DemoteOutcome::Unconfirmed { why } = demote_at(&site).await else { panic!("confirmed") };
+    let Verdict::Unconfirmed(why) = demote_at(&site).await else { panic!("confirmed") };
 
     assert!(why.contains("exit 16: rbd: busy"), "{why}");
 }
@@ -44,7 +44,7 @@ async fn a_demotion_that_says_yes_and_did_nothing_is_unconfirmed() {
     site.write("rbd/data/info", &info(true, true));
     site.break_call("mirror image demote", "exit 0");
 
-    let DemoteOutcome::Unconfirmed { why } = demote_at(&site).await else { panic!("confirmed") };
+    let Verdict::Unconfirmed(why) = demote_at(&site).await else { panic!("confirmed") };
 
     assert!(why.contains("still reports that it is primary"), "{why}");
 }
@@ -55,7 +55,7 @@ async fn a_demotion_whose_answer_was_lost_counts_by_the_role_that_is_read() {
     site.write("rbd/data/info", &info(true, true));
     site.break_call("mirror image demote", r#"cp "$dir/demoted.info" "$dir/rbd/data/info"; exit 110"#);
 
-    assert!(matches!(demote_at(&site).await, DemoteOutcome::Confirmed { .. }));
+    assert!(matches!(demote_at(&site).await, Verdict::Confirmed(_)));
 }
 
 #[tokio::test]
@@ -72,9 +72,9 @@ async fn a_lease_that_is_lost_is_our_own_fault_and_no_word_about_a() {
 
 #[tokio::test]
 async fn no_images_are_no_fence() {
-    assert!(matches!(demote_at(&Site::with(&[])).await, DemoteOutcome::Unconfirmed { .. }));
+    assert!(matches!(demote_at(&Site::with(&[])).await, Verdict::Unconfirmed(_)));
 }
 
-async fn demote_at(site: &Site) -> DemoteOutcome {
+async fn demote_at(site: &Site) -> Verdict {
     demote_primary(&site.context(Step::Fence), &site.settings("").rbd).await.unwrap()
 }

@@ -55,7 +55,8 @@ fn proven_by(pair: &Arc<Pair>, state: &Path, end: Timestamp) -> InUse {
     InUse { pair: pair.clone(), version: None, unusable }
 }
 
-fn readable(pair: &Pair) -> Result<(), Fault> {
+/// Whether the steps can read the files of `pair`.
+pub(super) fn readable(pair: &Pair) -> Result<(), Fault> {
     let bundle = Bundle::of(pair)?;
     pair.deploy.as_ref().map_or(Ok(()), |_| CustomResource::of(pair, Some(&bundle)).map(drop))
 }

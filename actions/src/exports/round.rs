@@ -7,13 +7,13 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use tokio::task::spawn_blocking;
 
-use super::chosen::in_use;
+use super::chosen::{in_use, readable};
 use super::drift::between;
 use super::gather::{Known, gather};
 use super::store::{Export, Store, Trial, Version, versions, with_version};
 use crate::Context;
-use crate::bundle::{Bundle, read_directory};
-use crate::custom_resource::{CustomResource, read_resource};
+use crate::bundle::read_directory;
+use crate::custom_resource::read_resource;
 use crate::manifest::Fault;
 use crate::proofs::{Found, objects};
 
@@ -112,11 +112,7 @@ async fn tried(ctx: &Context, name: &str) -> Trial {
 }
 
 async fn refusal(ctx: &Context) -> Option<String> {
-    let readable = Bundle::of(&ctx.pair).and_then(|bundle| match &ctx.pair.deploy {
-        Some(_) => CustomResource::of(&ctx.pair, Some(&bundle)).map(drop),
-        None => Ok(()),
-    });
-    if let Err(fault) = readable {
+    if let Err(fault) = readable(&ctx.pair) {
         return Some(fault.to_string());
     }
     let judged = objects::all(ctx).await;

@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout_at};
 use understudy_config::VolumeReplication;
 
 use super::verdict::Verdict;
-use super::workload::{GIVE_UP, Silence, refused_for};
+use super::workload::{GIVE_UP, Silence};
 use crate::kube_apply::{collection, marks};
 use crate::kube_call::{merge_patch, try_write};
 use crate::kube_watch::Watched;
@@ -47,7 +47,7 @@ pub(super) async fn demote(
     let objects = collection(client, &resource(), Some(namespace));
     let watched = Watched::all(objects.clone(), format!("the VolumeReplications of {}", ctx.active_site()));
     let mut desk = Desk { ctx, settings, objects, turns: 0, faults: Vec::new() };
-    let mut silence = Silence::from_now(refused_for(ctx));
+    let mut silence = Silence::from_now(ctx);
     let (mut left, mut version) = ("nobody has answered".to_owned(), String::new());
     loop {
         let look = async {

@@ -1,7 +1,7 @@
 //! The result of each part of the fence.
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub enum Verdict {
     /// Read back: it can not write any more.
     Confirmed(String),
     /// A hook reported success, and nothing was read back.

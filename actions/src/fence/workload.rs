@@ -57,17 +57,11 @@ struct Forced {
 /// # Errors
 /// Only if the lease is lost or the journal is not writable.
 pub(crate) async fn stop(ctx: &Context, deadline: Instant) -> Result<Verdict, StepError> {
+    let unconfirmed = |why: &str| Ok(Verdict::Unconfirmed(format!("workload of {}: {why}", ctx.active_site())));
     let site = match timeout_at(deadline.min(Instant::now() + GIVE_UP), site_of(ctx)).await {
         Ok(Ok(site)) => site,
-        Ok(Err(error)) => {
-            return Ok(Verdict::Unconfirmed(format!("workload of {}: {}", ctx.active_site(), error.whole())));
-        }
-        Err(_late) => {
-            return Ok(Verdict::Unconfirmed(format!(
-                "workload of {}: its API server did not answer in time",
-                ctx.active_site()
-            )));
-        }
+        Ok(Err(error)) => return unconfirmed(&error.whole()),
+        Err(_late) => return unconfirmed("its API server did not answer in time"),
     };
     let total = deadline.saturating_duration_since(Instant::now());
     let polite = ctx.pair.fence.polite.map_or(total / 2, |polite| polite.0);
@@ -75,7 +69,7 @@ pub(crate) async fn stop(ctx: &Context, deadline: Instant) -> Result<Verdict, St
     let forced = ctx.noted(FORCED).map(|text| serde_json::from_str(text).unwrap_or_default());
     let stop =
         Stop { ctx, site, forced, polite_until: Instant::now() + polite, deletes: 0, dealt_with: BTreeSet::new() };
-    stop.until(deadline, Silence::from_now(refused_for(ctx))).await
+    stop.until(deadline).await
 }
 
 /// Whether the workload that was seen is gone: the active site reports so, or it has not answered at all for as long as
@@ -85,7 +79,7 @@ pub(super) async fn is_gone(ctx: &Context, deadline: Instant) -> bool {
         let site = site_of(ctx).await?;
         Ok::<_, StepError>(site.look().await?.left(&site))
     };
-    let mut silence = Silence::from_now(refused_for(ctx));
+    let mut silence = Silence::from_now(ctx);
     let [_, pause] = PAUSES;
     loop {
         match timeout_at(deadline.min(silence.answered + GIVE_UP), look()).await {
@@ -102,10 +96,6 @@ pub(super) async fn is_gone(ctx: &Context, deadline: Instant) -> bool {
     }
 }
 
-pub(super) fn refused_for(ctx: &Context) -> Duration {
-    ctx.pair.fence.refused_for.map_or(REFUSED_FOR, |span| span.0)
-}
-
 /// How long the active site has not answered, and when it is given up. This never proves the fence.
 pub(super) struct Silence {
     pub(super) answered: Instant,
@@ -115,7 +105,8 @@ pub(super) struct Silence {
 }
 
 impl Silence {
-    pub(super) fn from_now(refused_for: Duration) -> Self {
+    pub(super) fn from_now(ctx: &Context) -> Self {
+        let refused_for = ctx.pair.fence.refused_for.map_or(REFUSED_FOR, |span| span.0);
         Self { answered: Instant::now(), refused: None, refused_for }
     }
 
@@ -167,7 +158,8 @@ struct Stop<'a> {
 }
 
 impl Stop<'_> {
-    async fn until(mut self, deadline: Instant, mut silence: Silence) -> Result<Verdict, StepError> {
+    async fn until(mut self, deadline: Instant) -> Result<Verdict, StepError> {
+        let mut silence = Silence::from_now(self.ctx);
         let (mut last, mut told) = (None, String::new());
         let [mut pause, longest] = PAUSES;
         loop {
@@ -254,7 +246,8 @@ impl Stop<'_> {
             return Ok(());
         }
         self.deletes += 1;
-        self.keep_copy(resource)?;
+        // The original resource is needed to bring the active site back.
+        state_file::save(&copy_path(self.ctx, self.ctx.order.run.as_str()), &json!(resource).to_string())?;
         let uid = resource.uid().unwrap_or_default();
         self.ctx.gate.note("deleted", format!("{} with uid {uid}", self.site.title())).await?;
         self.ctx.gate.progress(format!("deleting {} at {}", self.site.title(), self.ctx.active_site()));
@@ -265,11 +258,6 @@ impl Stop<'_> {
             tracing::debug!(resource = self.site.title(), cause = %fault, "failed to delete the resource");
         }
         Ok(())
-    }
-
-    /// The original resource is needed to bring the active site back.
-    fn keep_copy(&self, resource: &kube::api::DynamicObject) -> Result<(), StepError> {
-        state_file::save(&copy_path(self.ctx, self.ctx.order.run.as_str()), &json!(resource).to_string())
     }
 
     /// Deletes by force the pods that are terminating or have no controller; a pod with a controller would only be

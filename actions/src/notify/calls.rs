@@ -24,6 +24,9 @@ const ALERTS: &str = "/api/v2/alerts";
 /// Longer than any chat service needs, and as long as a webhook without a timeout of its own.
 const WITHIN: Duration = Duration::from_secs(10);
 
+/// One attempt, whatever the receiver's own timeout.
+pub(super) const TRY_WITHIN: Duration = Duration::from_secs(15);
+
 /// Codes by which DingTalk, WeCom and Feishu ask for fewer messages.
 const TOO_MANY: [i64; 4] = [130_101, 410_100, 45_009, 11_232];
 
@@ -64,30 +67,30 @@ impl Call {
         Ok(Self { hook, body: Some(body), codes })
     }
 
-    /// Where it goes.
-    pub fn url(&self) -> &Url {
-        &self.hook.url
-    }
-
-    /// Whether the settings name the only way there.
-    pub fn has_proxy(&self) -> bool {
-        self.hook.proxy.is_some()
-    }
-
-    /// The same by a proxy.
-    pub fn by(&self, proxy: &Url) -> Self {
-        let hook = Webhook { proxy: Some(proxy.clone()), ..self.hook.clone() };
-        Self { hook, body: self.body.clone(), codes: self.codes }
-    }
-
-    /// Makes the call. Returns the beginning of the answer.
+    /// Makes the call; by `proxy` if it can not be made directly and the settings name no other way. Returns the beginning
+    /// of the answer.
     ///
     /// # Errors
     /// [`WebhookError`].
-    pub async fn make(&self, words: &Words, data: &Value, limit: Duration) -> Result<String, WebhookError> {
+    pub async fn make(
+        mut self,
+        words: &Words,
+        data: &Value,
+        proxy: impl Fn(&Url) -> Option<Url>,
+    ) -> Result<String, WebhookError> {
+        match (self.send(words, data).await, proxy(&self.hook.url)) {
+            (Err(error), Some(proxy)) if error.nothing_was_sent() && self.hook.proxy.is_none() => {
+                self.hook.proxy = Some(proxy);
+                self.send(words, data).await
+            }
+            (told, _) => told,
+        }
+    }
+
+    async fn send(&self, words: &Words, data: &Value) -> Result<String, WebhookError> {
         let answer = match &self.body {
-            Some(body) => webhook::post(&self.hook, &words.key, body, limit).await?,
-            None => webhook::call(&self.hook, words, data.clone(), limit).await?,
+            Some(body) => webhook::post(&self.hook, &words.key, body, TRY_WITHIN).await?,
+            None => webhook::call(&self.hook, words, data.clone(), TRY_WITHIN).await?,
         };
         self.judge(&answer)?;
         Ok(webhook::excerpt(&self.hook, &String::from_utf8_lossy(&answer)))

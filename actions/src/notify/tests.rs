@@ -74,7 +74,7 @@ async fn a_dead_receiver_is_given_up_in_time() {
         let told = send(&to(&format!("http://{address}/"), ""), &words(), &json!({})).await;
 
         assert!(matches!(told, Err(Untold::TooLate { .. })), "{told:?}");
-        assert!(began.elapsed() < WITHIN + TRY_WITHIN, "{:?}", began.elapsed());
+        assert!(began.elapsed() < WITHIN + calls::TRY_WITHIN, "{:?}", began.elapsed());
     }
 }
 

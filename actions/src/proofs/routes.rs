@@ -16,13 +16,9 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
             RouteTarget::Switch(switch) => route_switch::try_out(ctx, switch).await.map(Some),
         };
         let name = format!("route-{n}");
-        proofs.push(match tried {
-            Ok(None) => {
-                let why = "nothing reads it back: add `read`, and it is tried".to_owned();
-                Proof::new(name, Found::Untried(why))
-            }
-            Ok(Some(detail)) => Proof::new(name, Found::Proven(detail)),
-            Err(error) => Proof::here(name, Err(error)),
+        proofs.push(match tried.transpose() {
+            None => Proof::new(name, Found::Untried("nothing reads it back: add `read`, and it is tried".into())),
+            Some(tried) => Proof::here(name, tried),
         });
     }
     for (name, tried) in route_check::try_out(ctx).await {

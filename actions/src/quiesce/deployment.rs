@@ -15,7 +15,7 @@ use understudy_core::Step;
 
 use crate::kube_call::try_write;
 use crate::quiesce::notes::REPLICAS;
-use crate::{Context, Permit, StepError};
+use crate::{Context, StepError};
 
 /// The note of the Deployment that has our [`KEEPS_OUT`]: `NAMESPACE/NAME`.
 const KEPT: &str = "kept";
@@ -58,7 +58,7 @@ pub(super) async fn stop_deployment(
     if now == 0 {
         return Ok(format!("Deployment {name} has no replicas{operator}"));
     }
-    scale(ctx, settings, deployment, 0, ctx.gate.permit().await?).await?;
+    scale(ctx, settings, deployment, 0).await?;
     Ok(format!("Deployment {name} scaled from {now} to 0{operator}"))
 }
 
@@ -109,7 +109,7 @@ pub(super) async fn scale_back(
     match replicas(ctx, settings, deployment).await? {
         // Only our own 0 is reverted: any other number was set on purpose.
         Some(0) => {
-            scale(ctx, settings, deployment, before, ctx.gate.permit().await?).await?;
+            scale(ctx, settings, deployment, before).await?;
             Ok(format!("Deployment {name} scaled to {before}"))
         }
         Some(now) => Ok(format!("Deployment {name} has {now} replicas")),
@@ -122,10 +122,10 @@ async fn replicas(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> 
     let what = format!("failed to read the Deployment {}", full_name(deployment));
     match time::timeout(settings.timeout.0, deployments(ctx, deployment)?.get_scale(&deployment.name)).await {
         Ok(Ok(scale)) => Ok(Some(scale.spec.and_then(|spec| spec.replicas).unwrap_or(0))),
-        Ok(Err(kube::Error::Api(status))) if status.code == 404 => Ok(None),
-        Ok(Err(kube::Error::Api(status))) if matches!(status.code, 401 | 403) => {
-            Err(StepError::permanent(format!("{what}: the right to get and patch deployments/scale is missing"))
-                .because(kube::Error::Api(status)))
+        Ok(Err(error)) if code(&error) == Some(404) => Ok(None),
+        Ok(Err(error)) if matches!(code(&error), Some(401 | 403)) => {
+            let what = format!("{what}: the right to get and patch deployments/scale is missing");
+            Err(StepError::permanent(what).because(error))
         }
         Ok(Err(error)) => Err(StepError::transient(what).because(error)),
         Err(elapsed) => Err(StepError::transient(what).because(elapsed)),
@@ -133,30 +133,26 @@ async fn replicas(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> 
 }
 
 /// Sets the number of replicas. Safe to repeat: the number is set, not added.
-async fn scale(
-    ctx: &Context,
-    settings: &Rbd,
-    deployment: &DeploymentRef,
-    to: i32,
-    permit: Permit,
-) -> Result<(), StepError> {
+async fn scale(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef, to: i32) -> Result<(), StepError> {
+    let permit = ctx.gate.permit().await?;
     let what = format!("failed to scale the Deployment {} to {to}", full_name(deployment));
     let patch = Patch::Merge(json!({ "spec": { "replicas": to } }));
-    let api = deployments(ctx, deployment)?;
-    let params = PatchParams::default();
-    let call = api.patch_scale(&deployment.name, &params, &patch);
+    let (api, params) = (deployments(ctx, deployment)?, PatchParams::default());
     let left = permit.time_or(format!("{what}: the lease leaves no time for it"))?;
-    match time::timeout(settings.timeout.0.min(left), call).await {
+    match time::timeout(settings.timeout.0.min(left), api.patch_scale(&deployment.name, &params, &patch)).await {
         Ok(Ok(_)) => Ok(()),
-        Ok(Err(kube::Error::Api(status))) if matches!(status.code, 401 | 403 | 404 | 422) => {
-            Err(StepError::permanent(what).because(kube::Error::Api(status)))
-        }
-        Ok(Err(kube::Error::Api(status))) if status.code < 500 => {
-            Err(StepError::transient(what).because(kube::Error::Api(status)))
-        }
-        Ok(Err(error)) => Err(StepError::unknown(what).because(error)),
+        Ok(Err(error)) => Err(match code(&error) {
+            Some(401 | 403 | 404 | 422) => StepError::permanent(what).because(error),
+            Some(..500) => StepError::transient(what).because(error),
+            _ => StepError::unknown(what).because(error),
+        }),
         Err(elapsed) => Err(StepError::unknown(what).because(elapsed)),
     }
+}
+
+/// The status code of a refusal.
+fn code(error: &kube::Error) -> Option<u16> {
+    if let kube::Error::Api(status) = error { Some(status.code) } else { None }
 }
 
 fn deployments(ctx: &Context, deployment: &DeploymentRef) -> Result<Api<Deployment>, StepError> {
@@ -180,10 +176,7 @@ async fn keep_operator_out(
 ) -> Result<&'static str, StepError> {
     const NO_RIGHT: &str = " (if it is Rook's, its operator may start rbd-mirror again meanwhile: the right to get and patch this \
                             Deployment is missing)";
-    let labels = match labels(ctx, settings, deployment).await? {
-        Labels::Forbidden => return Ok(NO_RIGHT),
-        Labels::Read(labels) => labels,
-    };
+    let Some(labels) = labels(ctx, settings, deployment).await? else { return Ok(NO_RIGHT) };
     if labels.get(OF_ROOK.0).is_none_or(|app| app != OF_ROOK.1) || labels.contains_key(KEEPS_OUT) {
         return Ok("");
     }
@@ -206,9 +199,9 @@ pub(crate) async fn let_operator_in(ctx: &Context, settings: &Rbd) -> Result<(),
     };
     let deployment = DeploymentRef { namespace: namespace.into(), name: name.into() };
     let is_done = match labels(ctx, settings, &deployment).await? {
-        Labels::Read(labels) if labels.get(KEEPS_OUT).is_none_or(|value| value != OURS) => true,
-        Labels::Read(_) => label(ctx, &deployment, None).await?,
-        Labels::Forbidden => false,
+        Some(labels) if labels.get(KEEPS_OUT).is_none_or(|value| value != OURS) => true,
+        Some(_) => label(ctx, &deployment, None).await?,
+        None => false,
     };
     if is_done {
         return Ok(());
@@ -220,19 +213,16 @@ pub(crate) async fn let_operator_in(ctx: &Context, settings: &Rbd) -> Result<(),
     )))
 }
 
-enum Labels {
-    /// Empty, too, if the Deployment does not exist.
-    Read(BTreeMap<String, String>),
-    Forbidden,
-}
+type Labels = BTreeMap<String, String>;
 
-async fn labels(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> Result<Labels, StepError> {
+/// Its labels, which are empty if it does not exist; none if we lack the right.
+async fn labels(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> Result<Option<Labels>, StepError> {
     let api = deployments(ctx, deployment)?;
     let what = || format!("failed to read the labels of Deployment {}", full_name(deployment));
     match time::timeout(settings.timeout.0, api.get(&deployment.name)).await {
-        Ok(Ok(found)) => Ok(Labels::Read(found.metadata.labels.unwrap_or_default())),
-        Ok(Err(kube::Error::Api(status))) if status.code == 404 => Ok(Labels::Read(BTreeMap::new())),
-        Ok(Err(kube::Error::Api(status))) if status.code == 403 => Ok(Labels::Forbidden),
+        Ok(Ok(found)) => Ok(Some(found.metadata.labels.unwrap_or_default())),
+        Ok(Err(error)) if code(&error) == Some(404) => Ok(Some(BTreeMap::new())),
+        Ok(Err(error)) if code(&error) == Some(403) => Ok(None),
         Ok(Err(error)) => Err(StepError::transient(what()).because(error)),
         Err(elapsed) => Err(StepError::transient(what()).because(elapsed)),
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 /// Attributes that identify the Ceph cluster and the image of a volume.
 const IDENTITY: [&str; 3] = ["clusterID", "pool", "imageName"];
@@ -65,21 +65,13 @@ const NO_PLACE: [&str; 9] = [
 ];
 
 fn of_other_sources(wanted: &Value, current: &Value) -> Vec<String> {
-    let nothing = Map::new();
-    let place = |spec: &Value| -> BTreeMap<String, Value> {
-        let fields = spec.as_object().unwrap_or(&nothing);
-        fields
-            .iter()
-            .filter(|(key, _)| !NO_PLACE.contains(&key.as_str()))
-            .map(|(k, v)| (k.clone(), v.clone()))
-            .collect()
+    let place = |spec: &Value| {
+        let mut fields = spec.as_object().cloned().unwrap_or_default();
+        fields.retain(|key, _| !NO_PLACE.contains(&key.as_str()));
+        Value::Object(fields)
     };
     let (wanted, current) = (place(wanted), place(current));
-    let same = wanted.iter().all(|(key, value)| current.get(key).is_some_and(|now| includes(now, value)));
-    if same {
-        return Vec::new();
-    }
-    vec![format!("its source is {}, not {}", json!(current), json!(wanted))]
+    if includes(&current, &wanted) { Vec::new() } else { vec![format!("its source is {current}, not {wanted}")] }
 }
 
 /// Whether `whole` contains all of `part`; the server adds defaults.

@@ -210,10 +210,6 @@ impl Subject for Demoted<'_> {
         self.image.cli.clean_promote_words(self.image.image)
     }
 
-    fn env(&self) -> Vec<(String, String)> {
-        Vec::new()
-    }
-
     async fn is_primary(&self) -> Result<bool, StepError> {
         self.image.becomes_primary().await
     }

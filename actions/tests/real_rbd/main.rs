@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use understudy_actions::demote::{DemoteOutcome, demote_primary};
+use understudy_actions::demote::{Verdict, demote_primary};
 use understudy_actions::promote_keeper::keeper_main;
 use understudy_actions::storage;
 use understudy_core::{Failure, Step, StepResult};
@@ -168,7 +168,7 @@ async fn a_living_a_is_demoted_and_a_dead_one_is_unconfirmed_in_time() {
         let began = Instant::now();
         let outcome = demote_primary(&trial.context(Step::Fence, 1), &lab.rbd("a")).await.expect("it is let");
         lab.say(&format!("demote with A {state}: {:.2?}: {outcome:?}", began.elapsed()));
-        assert_eq!(matches!(outcome, DemoteOutcome::Confirmed { .. }), confirmed);
+        assert_eq!(matches!(outcome, Verdict::Confirmed(_)), confirmed);
         assert!(began.elapsed() < Duration::from_secs(40));
     }
     trial.end().await;

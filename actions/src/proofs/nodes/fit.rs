@@ -6,10 +6,11 @@
 use k8s_openapi::api::core::v1::{Node, NodeSelectorRequirement, NodeSelectorTerm, PodSpec, Taint, Toleration};
 use kube::ResourceExt;
 
+use crate::fence::workload::site::is_ready;
+
 /// Why it can run no pod now.
 pub(super) fn unusable(node: &Node) -> Option<String> {
-    let mut conditions = node.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    if !conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True") {
+    if !is_ready(node) {
         return Some("is not Ready".into());
     }
     let is_cordoned = node.spec.as_ref().and_then(|spec| spec.unschedulable) == Some(true);
