@@ -158,8 +158,9 @@ impl<'a> View<'a> {
         let expected = &self.expected;
         let asking = async {
             let Some(name) = &self.name else { return };
-            let servers = self.authoritative.iter_mut().chain(&mut self.resolvers);
-            join_all(servers.map(|server| server.ask(name, expected))).await;
+            let authoritative = self.authoritative.iter_mut().filter(|server| !server.shows(expected, true));
+            let resolvers = self.resolvers.iter_mut().filter(|server| !server.shows(expected, false));
+            join_all(authoritative.chain(resolvers).map(|server| server.ask(name))).await;
         };
         let fetching = async {
             if let Some(sought) = &mut self.nonce {
@@ -235,10 +236,7 @@ impl<'a> View<'a> {
 }
 
 impl Server {
-    async fn ask(&mut self, name: &Name, expected: &BTreeSet<IpAddr>) {
-        if self.shows(expected, false) {
-            return;
-        }
+    async fn ask(&mut self, name: &Name) {
         let found = dns::look_up(self.address, name, Carried::ByDatagram, ASK_WITHIN).await;
         if let Ok(Found { ttl: Some(ttl), .. }) = &found {
             self.ttl = self.ttl.max(*ttl);

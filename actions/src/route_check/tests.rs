@@ -1,5 +1,6 @@
 use std::sync::Arc;
 
+use tokio::net::UdpSocket;
 use understudy_core::{Failure, Step};
 
 use super::*;
@@ -110,6 +111,33 @@ async fn every_authoritative_server_must_answer_with_exactly_b() {
         assert!(error.to_string().contains(&format!("authoritative server {} {expected}", wrong.address)), "{error}");
         assert!(!error.to_string().contains(&right.address.to_string()), "{error}");
     }
+}
+
+#[tokio::test]
+async fn a_server_that_answers_with_b_but_without_authority_is_asked_again() {
+    const AUTHORITY: u8 = 0b100;
+    let (dns, nexus) = (NameServer::start(&[B], 60).await, FakeNexus::start().await);
+    nexus.put(NONCE, "random", 0);
+    let (gate, front) = (Arc::<Gate>::default(), UdpSocket::bind("127.0.0.1:0").await.unwrap());
+    let try_ = Try { authoritative: vec![front.local_addr().unwrap()], ..Try::of(&nexus) };
+    let without_authority_at_first = async {
+        let (back, mut bytes) = (UdpSocket::bind("127.0.0.1:0").await.unwrap(), [0; 1500]);
+        loop {
+            let (length, client) = front.recv_from(&mut bytes).await.unwrap();
+            back.send_to(&bytes[..length], dns.address).await.unwrap();
+            let length = back.recv(&mut bytes).await.unwrap();
+            if gate.shown.lock().unwrap().is_empty() {
+                bytes[2] &= !AUTHORITY;
+            }
+            front.send_to(&bytes[..length], client).await.unwrap();
+        }
+    };
+
+    let result =
+        tokio::select! { result = try_.run_with(&gate) => result, never = without_authority_at_first => never };
+
+    assert!(result.is_ok(), "{result:?}");
+    assert!(gate.shown.lock().unwrap()[0].contains("without authority"));
 }
 
 #[tokio::test]
