@@ -150,7 +150,7 @@ impl CustomResource {
                 Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
                 // Discovery may be forbidden although the resource is allowed.
                 Err(kube::Error::Api(status)) if matches!(status.code, 401 | 403) => {
-                    Ok(Some(ApiResource::from_gvk_with_plural(kind, &plural_of(&self.kind))))
+                    Ok(Some(ApiResource::from_gvk(kind)))
                 }
                 Err(error) => Err(error),
             }
@@ -238,13 +238,6 @@ fn secrets_named_in<'a>(value: &'a Value, found: &mut BTreeSet<&'a str>) {
         Value::Array(items) => items.iter().for_each(|item| secrets_named_in(item, found)),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
-}
-
-/// The most likely plural of a kind.
-fn plural_of(kind: &str) -> String {
-    let singular = kind.to_lowercase();
-    let hisses = ["s", "x", "z", "ch", "sh"].iter().any(|end| singular.ends_with(end));
-    if hisses { format!("{singular}es") } else { format!("{singular}s") }
 }
 
 #[cfg(test)]

@@ -69,13 +69,6 @@ fn a_merge_patch_does_what_rfc_7396_shows() {
     }
 }
 
-#[test]
-fn plurals_are_formed_as_english_forms_them() {
-    for (kind, plural) in [("Nexus", "nexuses"), ("Harbor", "harbors"), ("GitlabBox", "gitlabboxes")] {
-        assert_eq!(plural_of(kind), plural);
-    }
-}
-
 #[tokio::test]
 async fn the_plural_comes_from_the_server_unless_it_is_written_down() {
     let (client, asked) = server(|_| {
