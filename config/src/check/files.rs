@@ -14,7 +14,7 @@ use super::lint::{Lint, probes, storage_hooks, targets};
 use crate::kubeconfig::Kubeconfig;
 use crate::{
     Cluster, CommandHook, Config, Hook, Key, Look, Notify, Pair, Program, Quiesce, Room, RouteTarget, SecretError,
-    SecretRef, Webhook,
+    SecretRef, Takeover, Webhook,
 };
 
 /// A chain of certificates is far smaller.
@@ -121,6 +121,9 @@ fn check_pair(files: &mut Files, pair: &Pair, at: &Key) {
     }
     let fence = at.key("fence");
     pair.fence.demote.iter().for_each(|command| program(files, command, &fence.key("demote")));
+    if let (Takeover::Clone, Some(command)) = (pair.takeover, &pair.clone.rbd) {
+        program(files, command, &at.key("clone").key("rbd"));
+    }
     for (of_fence, at) in fence.key("hooks").each(&pair.fence.hooks) {
         hook(files, of_fence, &at);
     }

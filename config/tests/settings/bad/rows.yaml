@@ -183,6 +183,11 @@ file-hook-no-program:
     'fence: { workload: true }': 'fence: { hooks: [{ command: { command: [@DIR@/hooks/no-program] } }] }'
   says:
     - '29: error: pairs[0].fence.hooks[0].command.command: file @DIR@/hooks/no-program is no program; run chmod +x @DIR@/hooks/no-program, or correct the path'
+file-rbd-of-clone-no-program:
+  change:
+    'fence: { workload: true }': "fence: { workload: true }\n    takeover: clone\n    clone: { rbd: [@DIR@/hooks/no-program] }"
+  says:
+    - '31: error: pairs[0].clone.rbd: file @DIR@/hooks/no-program is no program; run chmod +x @DIR@/hooks/no-program, or correct the path'
 file-kubeconfig-for-all:
   change:
     'standby: { kubeconfig: @DIR@/standby.kubeconfig }': 'standby: { kubeconfig: @DIR@/standby-for-all.kubeconfig }'
