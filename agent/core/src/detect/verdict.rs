@@ -23,9 +23,12 @@ impl PairContext<'_> {
         let verdict = if self.doubts() {
             Verdict::Blind
         } else if active == Site::Local {
-            verdict_here(&seen, self.is_read_down_here())
+            verdict_here(&seen, self.is_read_down(active))
         } else {
-            verdict_there(&seen, self.hold_is_complete(&seen))
+            match verdict_there(&seen, self.hold_is_complete(&seen)) {
+                Verdict::ServiceDown if self.is_back_by_plan() && !self.is_read_down(active) => Verdict::Suspect,
+                verdict => verdict,
+            }
         };
         if verdict == Verdict::Up && !self.durable.seen_alive {
             self.journal(Record::SeenAlive { pair: self.name() });
@@ -40,10 +43,15 @@ impl PairContext<'_> {
         Changes { verdict: changed, round }
     }
 
-    /// When this site becomes the active one its Nexus has just started: what was Down before that counts once it is read
+    /// Whether the last run has led back to the active site, after it or the one before had stopped Nexus there.
+    fn is_back_by_plan(&self) -> bool {
+        self.durable.run.as_ref().is_some_and(|run| is_planned(run) && run.has_ended())
+    }
+
+    /// When a site becomes the active one its Nexus has just started: what was Down before that counts once it is read
     /// so again.
-    fn is_read_down_here(&self) -> bool {
-        let voters = self.watch.seen.voters(self.rules, Site::Local);
+    fn is_read_down(&self, site: Site) -> bool {
+        let voters = self.watch.seen.voters(self.rules, site);
         let mut service = voters.filter(|(probe, _)| probe.domain == Domain::Service);
         service.any(|(_, s)| s.state.is_down() && s.last.is_down() && s.read_since(self.watch.role_since_ms))
     }
@@ -59,9 +67,7 @@ impl PairContext<'_> {
         self.notify(Notice::VerdictChanged { from, to, cause: cause.clone() });
         let (pair, active) = (self.name(), self.durable.role.active_site());
         let site = self.site(active).to_owned();
-        // What an operator moves is read-only for a while, and stops where it has moved away from.
-        let planned = |run: &Run| run.kind.is_switchover() || run.kind.is_return();
-        if to == Verdict::ServiceDown && self.durable.open_run().is_some_and(planned) {
+        if to == Verdict::ServiceDown && self.durable.open_run().is_some_and(is_planned) {
             return;
         }
         match to {
@@ -114,6 +120,11 @@ impl PairContext<'_> {
             _ => false,
         });
     }
+}
+
+/// What an operator moves is read-only for a while, and stops where it has moved away from.
+fn is_planned(run: &Run) -> bool {
+    run.kind.is_switchover() || run.kind.is_return()
 }
 
 /// The verdict on the remote site while it is the active one. `complete` = the hold-down is over and nothing vetoes.

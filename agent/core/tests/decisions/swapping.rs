@@ -46,6 +46,21 @@ fn a_daemon_that_is_restarted_in_any_step_brings_the_move_to_its_end_and_pages_n
 }
 
 #[test]
+fn after_a_return_nexus_counts_as_down_only_when_it_is_read_so_again() {
+    let mut world = ordered(RunKind::ReturnByPromote);
+    (world.sees.web, world.standby) = (DOWN, Reading::Up);
+    world.run(5);
+
+    world.play_until(None);
+    world.event(Event::Tick);
+    let by_old_readings = (world.verdict(), world.pages());
+    world.run(1);
+
+    assert_eq!(by_old_readings, (Verdict::Suspect, vec![]));
+    assert_eq!((world.verdict(), world.pages()), (Verdict::ServiceDown, vec![PageKind::ServiceDown]));
+}
+
+#[test]
 fn a_failure_leads_back_by_itself_until_the_route_turns_and_waits_for_an_operator_afterwards() {
     for (kind, step, [before, _]) in every_step() {
         let mut world = ordered(kind);
