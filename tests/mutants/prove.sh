@@ -34,7 +34,7 @@ mutants() { # [PATTERN...]: default all
   printf '%-50s %-14s %10s  %s\n' "mutant" "by its test" "seed" "violated in simulation, or why it is not simulated"; sort "$table"
 }
 try_each() { # core|shell ORDER TABLE: of the mutants in ORDER those of core and checker, or the others
-  local patch lane order=() packages verdict seed invariant began about table=$3 verdicts=$cache/mutants/verdicts.tsv
+  local patch lane order=() verdict seed invariant began about table=$3 verdicts=$cache/mutants/verdicts.tsv
   local log=$log/$1; mkdir "$log"
   while read -r patch; do
     case $(sed -n 's/^# test: understudy-\([a-z]*\) .*/\1/p' "$patch") in core | checker) lane=core ;; *) lane=shell ;; esac
@@ -46,9 +46,10 @@ try_each() { # core|shell ORDER TABLE: of the mutants in ORDER those of core and
   fresh_copy "$tree" 8>&-
   # What cargo fetches for the tree is all that the simulation by itself needs.
   (cd "$tree" && cargo fetch --locked) 8>&- >"$log/fetch" 2>&1 || tail -3 "$log/fetch"
-  # What never changes is built before the first mutant, whose time is limited.
-  mapfile -t packages < <(sed -n 's/^# test: \([^ ]*\) .*/--package=\1/p' "${order[@]}" | sort -u)
-  (cd "$tree" && cargo test --locked --no-run "${packages[@]}") 8>&- >"$log/packages" 2>&1 || tail -3 "$log/packages"
+  # What never changes is built before the first mutant, whose time is limited. Package by package, as judge does it: together they
+  # would get other features of their dependencies.
+  sed -n 's/^# test: \([^ ]*\) [^ ]*/--package=\1/p' "${order[@]}" | sort -u |
+    (cd "$tree" && xargs -L 1 cargo test --locked --no-run) 8>&- >"$log/packages" 2>&1 || tail -3 "$log/packages"
   grep -q '^# simulated: ' "${order[@]}" && simulation build 8>&- >"$log/simulation" 2>&1
   for patch in "${order[@]}"; do
     began=$SECONDS seed=- invariant=- about=$("$tree/tests/mutants/digest.sh" "$patch")
