@@ -6,13 +6,14 @@
 #   parts.sh versions          one line for each part that is there
 #   parts.sh env               shell assignments that tell the tests where the parts are
 #
-# PART: ceph, routes, lab, disk, browser, systemd, debootstrap (Debian packages, need root) | k8s, csi (Go modules) | nexus (Maven) | deny
-# (cargo-deny from crates.io) | helm, nextest (conda-forge if micromamba is there, otherwise from source).
-# UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, which is built beside the first.
+# PART: ceph, routes, lab, disk, browser, systemd, debootstrap (Debian packages, need root) | node, csi (Debian packages and Go modules) |
+# kwok (Go module) | nexus (Maven) | deny (crates.io) | k8s, helm, nextest (conda-forge if micromamba is there, otherwise from source).
+# UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, which is installed beside the first.
 # Everything but Debian's packages goes into ${XDG_CACHE_HOME:-~/.cache}/understudy/PART-VERSION and stays there.
 set -euo pipefail
 
-K8S=${UNDERSTUDY_K8S:-v1.36.3} ETCD=v3.6.8 KWOK=v0.8.0
+K8S=${UNDERSTUDY_K8S:-v1.34.3} KWOK=v0.8.0
+KUBE_ROUTER=v2.1.0 OPERATOR_SDK=v1.42.0
 # What ACP ships since 4.1; the provisioner is the oldest that the checksum database vouches for.
 CSI_ADDONS=v0.12.0 PROVISIONER=v5.3.0 ROOK=v1.18.7
 NEXUS=3.71.0-06
@@ -23,12 +24,15 @@ NEXTEST=0.9.132
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/understudy
 k8s_dir=$cache/k8s-$K8S csi_dir=$cache/csi-$CSI_ADDONS-$PROVISIONER nexus_dir=$cache/nexus-$NEXUS deny_dir=$cache/cargo-deny-$DENY
+node_dir=$cache/node-$KUBE_ROUTER-$OPERATOR_SDK kwok_dir=$cache/kwok-$KWOK
 helm_dir=$cache/helm-$HELM nextest_dir=$cache/cargo-nextest-$NEXTEST
 packages=(ceph-mon ceph-mgr ceph-osd ceph-common rbd-mirror rbd-fuse python3-rbd jq openssl curl util-linux e2fsprogs)
 routes_packages=(bind9 bind9-dnsutils bind9-utils unbound pdns-server pdns-backend-sqlite3 haproxy nginx-light socat procps python3 curl faketime)
 routes_programs=(named nsupdate dig rndc unbound pdns_server pdnsutil haproxy nginx socat ps python3 curl faketime)
 lab_packages=(nftables iproute2 iputils-ping)
 lab_programs=(nft ip ping)
+node_packages=(containerd runc containernetworking-plugins iptables ipset conntrack iproute2 busybox-static openssl curl jq)
+node_programs=(containerd ctr runc /usr/lib/cni/bridge iptables ipset conntrack ip busybox openssl curl jq)
 # With letters for the Chinese page.
 browser_packages=(chromium chromium-driver fonts-noto-cjk)
 browser_programs=(chromium chromedriver)
@@ -55,7 +59,13 @@ why_not() {
     disk)
       if p=$(not_found xfs_io mkfs.ext4); then echo "no $p"
       elif [ ! -w /dev/loop-control ]; then echo "its mounts need root and /dev/loop-control"; fi ;;
-    k8s) [ "$(cat "$k8s_dir/versions.txt" 2>/dev/null)" = "kubernetes $K8S etcd $ETCD kwok $KWOK" ] || echo "not built in $k8s_dir" ;;
+    k8s) [ "$(cat "$k8s_dir/versions.txt" 2>/dev/null)" = "kubernetes $K8S" ] || echo "not installed in $k8s_dir" ;;
+    kwok) [ -x "$kwok_dir/kwok" ] || echo "not built in $kwok_dir" ;;
+    node)
+      if p=$(not_found "${node_programs[@]}"); then echo "no $p"
+      elif [ "$(id -u)" != 0 ]; then echo "a kubelet needs root"
+      elif [ ! -d /sys/fs/cgroup/freezer ]; then echo "the lab's nodes need cgroup v1"
+      elif [ ! -x "$node_dir/kube-router" ] || [ ! -x "$node_dir/helm-operator" ]; then echo "not built in $node_dir"; fi ;;
     csi)
       if [ "$(cat "$csi_dir/versions.txt" 2>/dev/null)" != "csi-addons $CSI_ADDONS external-provisioner $PROVISIONER rook $ROOK driver $("$here/csi-parts.sh" driver)" ]
       then echo "not built in $csi_dir"
@@ -107,7 +117,19 @@ get() {
     browser) p=$(not_found "${browser_programs[@]}") || return 0; install "$part" "$p" "${browser_packages[@]}" || return 1 ;;
     systemd) p=$(not_found systemd-analyze) || return 0; install "$part" "$p" systemd || return 1 ;;
     debootstrap) p=$(not_found debootstrap jq) || return 0; install "$part" "$p" debootstrap jq || return 1 ;;
-    k8s) has_go && timeout 2700 "$here/k8s-parts.sh" "$k8s_dir" "$K8S" "$ETCD" "$KWOK" >&2 ;;
+    k8s)
+      # conda-forge does not have every version for every processor.
+      if command -v micromamba >/dev/null && timeout 600 micromamba create -y -p "$k8s_dir" -c conda-forge \
+        kubernetes-{server,node,client}="${K8S#v}" etcd >"$cache/k8s.log" 2>&1
+      then echo "kubernetes $K8S" >"$k8s_dir/versions.txt"
+      else has_go && timeout 2700 "$here/k8s-parts.sh" "$k8s_dir" "$K8S" >&2; fi ;;
+    kwok) has_go && timeout 2700 "$here/go-parts.sh" "$kwok_dir" "sigs.k8s.io/kwok@$KWOK" kwok kustomize/stage >&2 ;;
+    node)
+      if p=$(not_found "${node_programs[@]}"); then install "$part" "$p" "${node_packages[@]}" || return 1; fi
+      [[ $(why_not node) != "not built"* ]] || {
+        has_go && timeout 2700 "$here/go-parts.sh" "$node_dir" "github.com/operator-framework/operator-sdk@$OPERATOR_SDK" helm-operator &&
+          timeout 2700 "$here/go-parts.sh" "$node_dir" "github.com/cloudnativelabs/kube-router/v2@$KUBE_ROUTER" kube-router
+      } >&2 ;;
     csi)
       if p=$(not_found socat nsenter ip curl); then install "$part" "$p" socat util-linux iproute2 curl || return 1; fi
       has_go && timeout 2700 "$here/csi-parts.sh" "$csi_dir" "$CSI_ADDONS" "$PROVISIONER" "$ROOK" >&2 ;;
@@ -142,11 +164,11 @@ versions() {
     haproxy -v | sed -n 1p; nginx -v 2>&1
   }
   if [ -z "$(why_not k8s)" ]; then
-    echo "kube-apiserver $("$k8s_dir/kube-apiserver" --version)"
-    echo "kube-controller-manager $("$k8s_dir/kube-controller-manager" --version)"
-    "$k8s_dir/etcd" --version | head -1
-    echo "kwok $KWOK"
+    "$k8s_dir/bin/kube-apiserver" --version
+    "$k8s_dir/bin/etcd" --version | sed -n 1p
   fi
+  [ -n "$(why_not node)" ] || { containerd --version; echo "kube-router $KUBE_ROUTER, helm-operator $OPERATOR_SDK"; }
+  [ -n "$(why_not kwok)" ] || echo "kwok $KWOK"
   [ -n "$(why_not helm)" ] || echo "helm $HELM"
   [ -n "$(why_not browser)" ] || chromedriver --version
   [ -n "$(why_not csi)" ] || echo "csi-addons $CSI_ADDONS, external-provisioner $PROVISIONER, the types of Rook $ROOK"
@@ -157,16 +179,16 @@ mkdir -p "$cache"
 verb=${1:-}; [ $# -eq 0 ] || shift
 case $verb in
   get)
-    [ $# -gt 0 ] || set -- ceph routes nexus k8s csi deny
+    [ $# -gt 0 ] || set -- ceph routes nexus k8s node csi deny
     # Two runs on one machine get a part once.
     exec 9>"$cache/parts.lock"; flock 9
     # Twice, should a registry have hiccuped: what was built or fetched the first time is kept.
     bad=0; for part in "$@"; do get "$part" 9>&- || get "$part" 9>&- || { say "$part: could not be got"; bad=1; }; done; exit $bad ;;
   missing)
-    [ $# -gt 0 ] || set -- ceph routes nexus k8s csi
+    [ $# -gt 0 ] || set -- ceph routes nexus k8s node csi
     bad=0; for part in "$@"; do why=$(why_not "$part"); [ -z "$why" ] || { echo "$part: $why"; bad=1; }; done; exit $bad ;;
   versions) versions ;;
   env)
-    echo "export UNDERSTUDY_LAB=$here KUBE_BIN=$k8s_dir UNDERSTUDY_CSI=$csi_dir UNDERSTUDY_NEXUS=$nexus_dir CARGO_DENY=$deny_dir/bin/cargo-deny CARGO_NEXTEST=$nextest_dir/bin/cargo-nextest HELM=$helm_dir/bin/helm CHROMEDRIVER=$(command -v chromedriver)" ;;
+    echo "export UNDERSTUDY_LAB=$here KUBE_BIN=$k8s_dir/bin UNDERSTUDY_NODE=$node_dir UNDERSTUDY_KWOK=$kwok_dir UNDERSTUDY_CSI=$csi_dir UNDERSTUDY_NEXUS=$nexus_dir CARGO_DENY=$deny_dir/bin/cargo-deny CARGO_NEXTEST=$nextest_dir/bin/cargo-nextest HELM=$helm_dir/bin/helm CHROMEDRIVER=$(command -v chromedriver)" ;;
   *) sed -n '2,12s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac
