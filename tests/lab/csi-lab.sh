@@ -8,17 +8,20 @@
 #   csi-lab.sh status           what runs, with its memory
 #
 # SITE: a or b. PART: driver provisioner sidecar manager, or api, by which sidecar and manager reach Kubernetes.
+# With a kubelet also: attacher resizer snapshotter snapshot-controller.
 # Environment: CSI_LAB (/tmp/csi-lab), its directory; CEPH_LAB (/tmp/ceph-lab), the LAB of ceph-lab.sh; K8S_LAB (/tmp/k8s-lab), the LAB_DIR
 # of k8s-lab.sh; UNDERSTUDY_CSI and KUBE_BIN, as parts.sh names them; CSI_EVERY (1h), how often a mirrored image has a snapshot;
-# CSI_PLACE: not empty, if it runs in a network of the site's own already.
+# CSI_PLACE: not empty, if it runs in a network of the site's own already; CSI_KUBELET: the directory of a running kubelet, in whose mount
+# namespace this must then run. The driver then mounts volumes for the node node-SITE, each by an rbd-fuse (SITE/run/rbd-fuse-*.pid).
 # SITE/etc holds config.json and cluster-mapping.json in ceph-csi's form; both may be edited while all runs.
 #
 # The sidecar listens at every address, so elsewhere sidecar and manager live in a network of their own that has only lo, with a way out
 # to the API server alone. Both believe to be in a Pod: the sidecar's is of a Deployment that no scheduler takes.
 set -euo pipefail
 CSI_LAB=${CSI_LAB:-/tmp/csi-lab} CEPH_LAB=${CEPH_LAB:-/tmp/ceph-lab} K8S_LAB=${K8S_LAB:-/tmp/k8s-lab}
-CSI_EVERY=${CSI_EVERY:-1h} CSI_PLACE=${CSI_PLACE:-}
+CSI_EVERY=${CSI_EVERY:-1h} CSI_PLACE=${CSI_PLACE:-} CSI_KUBELET=${CSI_KUBELET:-}
 ROOK=rook-ceph ADDONS=csi-addons-system DRIVER=rook-ceph.rbd.csi.ceph.com
+PARTS=(driver api sidecar manager provisioner) NODE_PARTS=(attacher resizer snapshotter snapshot-controller)
 die() { echo "csi-lab: $*" >&2; exit 1; }
 
 site() { # SITE: sets s d kc api port
@@ -46,20 +49,22 @@ keep() { # PART COMMAND...
 signal() { # SIGNAL PART
   local pid; if pid=$(pid_of "$2"); then kill "-$1" -- "-$pid"; fi; }
 gone() { ! pid_of "$1" >/dev/null; }
+started() { local file; for file in "$d"/run/*.pid; do [ ! -e "$file" ] || basename "$file" .pid; done; }
 parts() { case $1 in api) echo "api api-outside" ;; *) echo "$1" ;; esac; }
 
 # in_pod NAMESPACE COMMAND...: sets NS_CMD, which runs COMMAND as if in a Pod of NAMESPACE
 in_pod() {
   local namespace=$1 host=${api%:*} enter=(); shift
   if [ -z "$CSI_PLACE" ]; then host=127.0.0.1 enter=(nsenter "--net=/proc/$(pid_of api)/ns/net"); fi
-  NS_CMD=(env "KUBERNETES_SERVICE_HOST=$host" "KUBERNETES_SERVICE_PORT=$port" "${enter[@]}" unshare -m sh -ec
+  NS_CMD=(env "KUBERNETES_SERVICE_HOST=$host" "KUBERNETES_SERVICE_PORT=$port" "${enter[@]}" unshare -m --propagation slave sh -ec
     'mount -t tmpfs run /var/run; mkdir -p /var/run/secrets/kubernetes.io; ln -s "$0" /var/run/secrets/kubernetes.io/serviceaccount; exec "$@"' "$d/account/$namespace" "$@"); }
 
 start_one() { # PART
   local pod
   gone "$1" || return 0
   case $1 in
-  driver) keep driver "$UNDERSTUDY_CSI/csi-driver" --drivername=$DRIVER --config="$d/etc" --endpoint="$d/run/csi.sock" --csi-addons-endpoint="$d/run/csi-addons.sock"
+  driver) keep driver "$UNDERSTUDY_CSI/csi-driver" --drivername=$DRIVER --config="$d/etc" --endpoint="$d/run/csi.sock" --csi-addons-endpoint="$d/run/csi-addons.sock" \
+      --kubelet="$CSI_KUBELET" --nodeid="node-$s" --site="$d"
     wait_for 10 "the driver's sockets" test -S "$d/run/csi.sock" -a -S "$d/run/csi-addons.sock" ;;
   api) [ -z "$CSI_PLACE" ] || return 0
     rm -f "$d/run/api.sock"
@@ -73,7 +78,18 @@ start_one() { # PART
     keep manager "${NS_CMD[@]}" ;;
   provisioner) keep provisioner "$UNDERSTUDY_CSI/csi-provisioner" --kubeconfig="$kc" --csi-address="$d/run/csi.sock" --timeout=150s \
       --retry-interval-start=500ms --default-fstype=ext4 --extra-create-metadata ;;
+  attacher) keep attacher "$0" attach "$s" ;;
+  resizer) keep resizer "$UNDERSTUDY_CSI/csi-resizer" --kubeconfig="$kc" --csi-address="$d/run/csi.sock" --timeout=150s --handle-volume-inuse-error=false ;;
+  snapshotter) keep snapshotter "$UNDERSTUDY_CSI/csi-snapshotter" --kubeconfig="$kc" --csi-address="$d/run/csi.sock" --timeout=150s ;;
+  snapshot-controller) keep snapshot-controller "$UNDERSTUDY_CSI/snapshot-controller" --kubeconfig="$kc" ;;
   *) die "no part called $1" ;; esac; }
+# The external-attacher is no Go module that can be fetched. For ceph-csi 3.12, which has no call to attach, it does only this.
+attach() {
+  local name attached left
+  k get volumeattachments --watch -o jsonpath='{.metadata.name} {.status.attached}{"\n"}' | while read -r name attached; do
+    [ "$attached" = true ] || until k patch volumeattachment "$name" --subresource=status --type=merge -p '{"status":{"attached":true}}' ||
+      { left=$(k get volumeattachment "$name" --ignore-not-found -o name) && [ -z "$left" ]; }; do sleep 1; done
+  done; }
 pod() { k -n $ROOK get pod -l app=csi-rbdplugin-provisioner -o jsonpath='{.items[0].metadata.name} {.items[0].metadata.uid}'; }
 
 files() {
@@ -88,7 +104,9 @@ files() {
   done; }
 
 objects() {
-  local key; key=$(ceph -c "$CEPH_LAB/$s/ceph.conf" auth get-or-create-key client.csi-rbd-provisioner mon 'profile rbd, allow command "osd blocklist"' mgr 'allow rw' osd 'profile rbd')
+  local key node_key
+  node_key=$(ceph -c "$CEPH_LAB/$s/ceph.conf" auth get-or-create-key client.csi-rbd-node mon 'profile rbd' mgr 'allow rw' osd 'profile rbd')
+  key=$(ceph -c "$CEPH_LAB/$s/ceph.conf" auth get-or-create-key client.csi-rbd-provisioner mon 'profile rbd, allow command "osd blocklist"' mgr 'allow rw' osd 'profile rbd')
   k apply --server-side -f "$UNDERSTUDY_CSI/crd" -f - >/dev/null <<Y
 {apiVersion: v1, kind: Namespace, metadata: {name: $ROOK}}
 ---
@@ -102,7 +120,9 @@ metadata: {name: csi-lab}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
 subjects: [{kind: ServiceAccount, name: csi, namespace: $ROOK}]
 ---
-{apiVersion: storage.k8s.io/v1, kind: CSIDriver, metadata: {name: $DRIVER}, spec: {attachRequired: true, podInfoOnMount: false}}
+{apiVersion: storage.k8s.io/v1, kind: CSIDriver, metadata: {name: $DRIVER}, spec: {attachRequired: true, podInfoOnMount: false, fsGroupPolicy: File}}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: rook-csi-rbd-node, namespace: $ROOK}, stringData: {userID: csi-rbd-node, userKey: "$node_key"}}
 ---
 {apiVersion: v1, kind: Secret, metadata: {name: rook-csi-rbd-provisioner, namespace: $ROOK}, stringData: {userID: csi-rbd-provisioner, userKey: "$key"}}
 ---
@@ -111,6 +131,7 @@ kind: StorageClass
 metadata: {name: rook-ceph-block}
 provisioner: $DRIVER
 reclaimPolicy: Retain
+allowVolumeExpansion: true
 parameters:
   clusterID: rook-ceph
   pool: rbd
@@ -133,7 +154,7 @@ spec:
     metadata: {labels: {app: csi-rbdplugin-provisioner}}
     spec: {schedulerName: nobody, containers: [{name: csi-rbdplugin, image: not-run.invalid/csi}]}
 Y
-  k wait --for=condition=Established crd/volumereplicationclasses.replication.storage.openshift.io --timeout=60s >/dev/null
+  k wait --for=condition=Established crd/volumereplicationclasses.replication.storage.openshift.io crd/volumesnapshotclasses.snapshot.storage.k8s.io --timeout=60s >/dev/null
   k apply --server-side -f - >/dev/null <<Y
 apiVersion: replication.storage.openshift.io/v1alpha1
 kind: VolumeReplicationClass
@@ -145,17 +166,32 @@ spec:
     schedulingInterval: $CSI_EVERY # by default none comes by itself while a test counts snapshots
     replication.storage.openshift.io/replication-secret-name: rook-csi-rbd-provisioner
     replication.storage.openshift.io/replication-secret-namespace: $ROOK
+---
+apiVersion: snapshot.storage.k8s.io/v1
+kind: VolumeSnapshotClass
+metadata: {name: csi-rbdplugin-snapclass}
+driver: $DRIVER
+deletionPolicy: Delete
+parameters:
+  clusterID: rook-ceph
+  csi.storage.k8s.io/snapshotter-secret-name: rook-csi-rbd-provisioner
+  csi.storage.k8s.io/snapshotter-secret-namespace: $ROOK
 Y
   wait_for 60 "the sidecar's Pod" pod
   k -n $ROOK patch pod "$(pod | cut -d' ' -f1)" --subresource=status --type=merge -p '{"status":{"podIP":"127.0.0.1","podIPs":[{"ip":"127.0.0.1"}]}}' >/dev/null; }
 
 connected() { [ "$(k -n $ROOK get csiaddonsnodes -o jsonpath='{.items[*].status.state}')" = Connected ]; }
+registered() { [ "$(k get csinode "node-$s" -o jsonpath='{.spec.drivers[*].name}')" = $DRIVER ]; }
 
 up() {
   local began=$SECONDS part
   [ -s "$CEPH_LAB/$s/ceph.conf" ] || die "no site $s in $CEPH_LAB"
   objects; files
-  for part in driver api sidecar manager provisioner; do start_one $part; done
+  for part in "${PARTS[@]}"; do start_one "$part"; done
+  if [ -n "$CSI_KUBELET" ]; then
+    for part in "${NODE_PARTS[@]}"; do start_one "$part"; done
+    wait_for 120 "the driver's registration with the kubelet" registered
+  fi
   wait_for 120 "a CSIAddonsNode that is connected" connected
   echo "csi-lab: $s is up after $((SECONDS - began)) s"; }
 
@@ -163,12 +199,13 @@ verb=${1:-}; shift || :
 case $verb in
 up) for one in "$@"; do (site "$one"; up) & done; bad=0; for one in "$@"; do wait -n || bad=1; done; exit $bad ;;
 down) for one in a b; do [ -d "$CSI_LAB/$one" ] || continue; s=$one d=$CSI_LAB/$one
-    for part in manager sidecar provisioner driver api api-outside; do signal KILL $part; done; rm -rf "$d"; done ;;
+    for part in $(started); do signal KILL "$part"; done; rm -rf "$d"; done ;;
 stop-one) site "$1"; for part in $(parts "$2"); do signal KILL "$part"; wait_for 10 "the end of $part" gone "$part"; done ;;
+attach) site "$1"; attach ;; # the part attacher
 start-one) site "$1"; start_one "$2" ;;
 freeze-one) site "$1"; for part in $(parts "$2"); do signal STOP "$part"; done ;;
 thaw-one) site "$1"; for part in $(parts "$2"); do signal CONT "$part"; done ;;
-status) for one in a b; do s=$one d=$CSI_LAB/$one; for part in driver api sidecar manager provisioner; do
-    if pid=$(pid_of $part); then ps -o pid=,stat=,rss=,comm= -g "$pid" | awk -v n="$s/$part" '{printf "%-14s pid %-7s %-5s %3d MiB %s\n", n, $1, $2, $3 / 1024, $4}'; fi; done; done ;;
+status) for one in a b; do s=$one d=$CSI_LAB/$one; for part in $(started); do
+    if pid=$(pid_of "$part"); then ps -o pid=,stat=,rss=,comm= -g "$pid" | awk -v n="$s/$part" '{printf "%-14s pid %-7s %-5s %3d MiB %s\n", n, $1, $2, $3 / 1024, $4}'; fi; done; done ;;
 *) sed -n '2,19s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac

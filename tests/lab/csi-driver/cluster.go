@@ -55,14 +55,16 @@ func (h handle) String() string {
 	return fmt.Sprintf("0001-%04x-%s-%016x-%s", len(h.clusterID), h.clusterID, h.pool, h.uuid)
 }
 
-// imageName is how an image is called unless a StorageClass says otherwise.
-func (h handle) imageName() string { return "csi-vol-" + h.uuid }
-
+// parseHandle fails for a static volume, whose handle is the name of an image.
 func parseHandle(text string) (handle, error) {
-	fault := fmt.Errorf("failed to decode CSI identifier %q", text)
-	if len(text) < 10 {
-		return handle{}, fault
+	const shortest = 64
+	invalid := func(why string) error {
+		return fmt.Errorf("invalid VolumeID: error decoding volume ID (failed to decode CSI identifier, %s) (%s)", why, text)
 	}
+	if len(text) < shortest {
+		return handle{}, invalid("string underflow")
+	}
+	fault := invalid("string size mismatch")
 	length, err := strconv.ParseUint(text[5:9], 16, 16)
 	rest := text[10:]
 	// A dash, the pool's 16 digits, a dash and the UUID follow.
@@ -80,12 +82,13 @@ func parseHandle(text string) (handle, error) {
 var errNoImage = errors.New("Failed as image not found (internal RBD image not found)")
 
 // find opens the image of a volume. The mapping is asked only where the volume's own IDs lead to a cluster without the image.
-func (c clusters) find(volumeID string, secrets map[string]string) (*image, error) {
+// With errNoImage it returns the image that the journal names, unless the pool is missing, too.
+func (c clusters) find(in journal, volumeID string, secrets map[string]string) (*image, error) {
 	volume, err := parseHandle(volumeID)
 	if err != nil {
 		return nil, err
 	}
-	found, err := c.open(volume, secrets)
+	found, err := c.open(in, volume, secrets)
 	if !errors.Is(err, errNoImage) {
 		return found, err
 	}
@@ -95,12 +98,12 @@ func (c clusters) find(volumeID string, secrets map[string]string) (*image, erro
 	}
 	for _, mapping := range mappings {
 		for _, there := range mapping.of(volume) {
-			if found, err := c.open(there, secrets); !errors.Is(err, errNoImage) {
+			if found, err := c.open(in, there, secrets); !errors.Is(err, errNoImage) {
 				return found, err
 			}
 		}
 	}
-	return nil, errNoImage
+	return found, errNoImage
 }
 
 // of lists what a volume may be called here.
@@ -125,7 +128,7 @@ func (m mapping) of(volume handle) []handle {
 	return all
 }
 
-func (c clusters) open(volume handle, secrets map[string]string) (*image, error) {
+func (c clusters) open(in journal, volume handle, secrets map[string]string) (*image, error) {
 	ceph, err := c.connect(volume.clusterID, secrets)
 	if err != nil {
 		return nil, err
@@ -138,10 +141,13 @@ func (c clusters) open(volume handle, secrets map[string]string) (*image, error)
 		if id != volume.pool {
 			continue
 		}
-		found := &image{ceph: ceph, spec: name + "/" + volume.imageName()}
-		if err := found.look(); err == nil || !isErrno(err, noEntry) {
-			return found, err
+		entry, err := in.read(ceph, name, volume.uuid)
+		if err != nil {
+			return nil, err
 		}
+		found, err := entry.open()
+		found.handle = volume
+		return found, err
 	}
 	return nil, errNoImage
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path"
 	"strings"
 	"time"
 )
@@ -13,7 +14,15 @@ import (
 type image struct {
 	ceph ceph
 	spec string
-	info struct {
+	// handle and entry are empty for a static volume.
+	handle handle
+	entry  *entry
+	info   struct {
+		ID     string `json:"id"`
+		Parent *struct {
+			Pool, Image string
+			Trash       bool
+		} `json:"parent"`
 		Size      int64  `json:"size"`
 		Created   string `json:"create_timestamp"`
 		Mirroring struct {
@@ -22,6 +31,9 @@ type image struct {
 		} `json:"mirroring"`
 	}
 }
+
+func (i *image) pool() string { return path.Dir(i.spec) }
+func (i *image) name() string { return path.Base(i.spec) }
 
 func (i *image) look() error {
 	output, err := i.ceph.rbd("info", i.spec, "--format", "json")
@@ -60,8 +72,7 @@ func (i *image) promoteByForce(ctx context.Context) error {
 
 // schedule has snapshots taken at an interval such as 1m.
 func (i *image) schedule(interval, start string) error {
-	pool, name, _ := strings.Cut(i.spec, "/")
-	args := []string{"mirror", "snapshot", "schedule", "add", "--pool", pool, "--image", name, interval}
+	args := []string{"mirror", "snapshot", "schedule", "add", "--pool", i.pool(), "--image", i.name(), interval}
 	if start != "" {
 		args = append(args, start)
 	}

@@ -1,11 +1,12 @@
-// csi-driver stands in for ceph-csi, which can not be had, in the tests' laboratory: behind the real external-provisioner and the
-// real csi-addons sidecar it makes, mirrors, promotes and demotes images of a real Ceph, by running rbd and rados.
+// csi-driver replaces ceph-csi, which cannot be built from Go modules, in the lab. Behind the real Kubernetes sidecars, the real
+// csi-addons sidecar and a real kubelet it makes, mounts, expands, snapshots and mirrors images of a real Ceph, by running its programs.
 //
-// What csi-addons sees of it is what was seen of ceph-csi 3.12: its codes, its texts, its time limits, and what its calls leave
-// behind. actions/tests/real_csi compares the objects that come of it with recorded ones. What it has not: nodes, snapshots, groups,
-// fences, encryption, a journal in RADOS (a volume's UUID follows from its name), and so no OMAP generator either.
+// It follows ceph-csi 3.12 in its codes, texts and time limits, and in what its calls leave behind, the journal in RADOS included.
+// actions/tests/real_csi compares the replication objects with recorded ones; the rest follows ceph-csi's source. It differs in that
+// a UUID follows from the volume's name, and rbd-fuse with a loop device replaces `rbd map`. It has no groups, fences, encryption,
+// RADOS namespaces, block volumes or file systems but ext4, and no OMAP generator, which Rook leaves off by default, too.
 //
-// Start reading at replication.go.
+// Start reading at volume.go, node.go or replication.go.
 package main
 
 import (
@@ -14,6 +15,7 @@ import (
 	"log"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -27,6 +29,9 @@ func main() {
 	csiSocket := flag.String("endpoint", "", "unix socket for the external-provisioner")
 	addonsSocket := flag.String("csi-addons-endpoint", "", "unix socket for the csi-addons sidecar")
 	config := flag.String("config", "", "directory with config.json and cluster-mapping.json in ceph-csi's form; read at every call")
+	kubelet := flag.String("kubelet", "", "the kubelet's directory; without it there is no node service")
+	nodeID := flag.String("nodeid", "", "the node's name")
+	site := flag.String("site", "", "directory with run/ and log/, for the pid files and the log of rbd-fuse")
 	flag.Parse()
 
 	clusters := clusters{directory: *config}
@@ -38,21 +43,32 @@ func main() {
 	identity.RegisterIdentityServer(forAddons, addonsIdentity{name: *name})
 	replication.RegisterControllerServer(forAddons, &replicator{clusters: clusters, busy: busy})
 
-	failed := make(chan error)
-	go func() { failed <- serve(forProvisioner, *csiSocket) }()
-	go func() { failed <- serve(forAddons, *addonsSocket) }()
-	log.Fatal(<-failed)
+	serve(forProvisioner, *csiSocket)
+	serve(forAddons, *addonsSocket)
+	if *kubelet != "" {
+		plugin := filepath.Join(*kubelet, "plugins", *name)
+		socket := filepath.Join(plugin, "csi.sock")
+		forKubelet := grpc.NewServer(grpc.UnaryInterceptor(logged))
+		csi.RegisterNodeServer(forKubelet, &node{name: *nodeID, clusters: clusters, mapper: mapper{mounts: filepath.Join(plugin, "map"), site: *site}})
+		serve(forKubelet, socket)
+		serve(registration(*name, socket), filepath.Join(*kubelet, "plugins_registry", *name+"-reg.sock"))
+	}
+	select {}
 }
 
-func serve(server *grpc.Server, socket string) error {
+// serve returns once the socket listens, and ends the program if it fails.
+func serve(server *grpc.Server, socket string) {
+	if err := os.MkdirAll(filepath.Dir(socket), 0o750); err != nil {
+		log.Fatal(err)
+	}
 	if err := os.Remove(socket); err != nil && !os.IsNotExist(err) {
-		return err
+		log.Fatal(err)
 	}
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
-		return err
+		log.Fatal(err)
 	}
-	return server.Serve(listener)
+	go func() { log.Fatal(server.Serve(listener)) }()
 }
 
 // logged writes down every call that changes something or fails, without its secrets.
@@ -61,13 +77,15 @@ func logged(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle
 	call := info.FullMethod[strings.LastIndex(info.FullMethod, "/")+1:]
 	if request, ok := request.(asked); ok {
 		call += " " + volumeOf(request)
+	} else if request, ok := request.(interface{ GetVolumeId() string }); ok {
+		call += " " + request.GetVolumeId()
 	}
 	if force, ok := request.(interface{ GetForce() bool }); ok && force.GetForce() {
 		call += " by force"
 	}
 	if err != nil {
 		log.Printf("%s: %v", call, err)
-	} else if !strings.HasPrefix(call, "Probe") && !strings.HasPrefix(call, "Get") {
+	} else if !strings.HasPrefix(call, "Probe") && !strings.Contains(call, "Get") {
 		log.Printf("%s: done", call)
 	}
 	return answer, err

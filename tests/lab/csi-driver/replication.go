@@ -56,7 +56,7 @@ func (r *replicator) begin(request asked) (*image, func(), error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	image, err := r.clusters.find(volumeID, request.GetSecrets())
+	image, err := r.clusters.find(volumeJournal, volumeID, request.GetSecrets())
 	if err == nil {
 		return image, release, nil
 	}
@@ -88,6 +88,14 @@ func (r *replicator) EnableVolumeReplication(_ context.Context, request *replica
 		mode = "snapshot"
 	}
 	if !image.isMirrored() {
+		switch err := image.checkParent(request.GetParameters()["flattenMode"] == "force"); {
+		case errors.Is(err, errFlattening):
+			return nil, status.Error(codes.Aborted, err.Error())
+		case errors.Is(err, errPrecondition):
+			return nil, status.Error(codes.FailedPrecondition, err.Error())
+		case err != nil:
+			return nil, internal(err)
+		}
 		if err := image.mirror("enable", mode); err != nil {
 			return nil, status.Errorf(codes.Internal, "failed to enable mirroring on %q with error: %v", image.spec, err)
 		}
@@ -202,6 +210,12 @@ func (r *replicator) ResyncVolume(_ context.Context, request *replication.Resync
 	ready := sites.isReady()
 	if _, err := sites.lastSync(); err != nil && !ready {
 		return nil, status.Errorf(codes.Internal, "failed to get last sync info: %v", err)
+	}
+	// A resync makes the image anew, with another ID.
+	if ready {
+		if err := image.entry.set(imageIDKey, image.info.ID); err != nil {
+			return nil, status.Errorf(codes.Internal, "failed to resync Image ID: %v", err)
+		}
 	}
 	return &replication.ResyncVolumeResponse{Ready: ready}, nil
 }
