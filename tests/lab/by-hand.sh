@@ -46,7 +46,7 @@ over promote
 ceph_b rbd snap create --no-progress "rbd/$IMAGE@by-hand" >&2
 over undo-point
 bare "$us/nexus.yaml" | b apply -f - >&2
-running() { b -n "$NAMESPACE" get nexus "$PAIR" -o json | jq -e '.status.conditions[]? | select(.type == "Running") | .status == "True"' >&2; }
+running() { curl -s -f -m 2 "http://$ADDRESS_B:$PORT/service/rest/v1/status"; }
 each_second running
 over deploy
 head -c 1000 /dev/urandom >"$work/nonce"

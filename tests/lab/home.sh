@@ -62,7 +62,10 @@ stays_and_protects() { # SITE OTHER
   daemon_at "$1"; from_record=$(newest)
   expect "the service stays at $1" understudy_ stay $pair
   crash_in flatten
-  soon 120 "that has succeeded" ended_well
+  expect "the pod of Nexus is replaced meanwhile" kubectl_at "$1" -n $namespace delete pod "$pair-nxrm-ha-0" --grace-period 10
+  soon 300 "the new pod is ready" pod_is_ready "$1"
+  soon 300 "the service has stayed" ended_well
+  [ -n "${proven_ordinary:-}" ] || is_ordinary_volume "$1"
   daemon_at "$2"
   soon 150 "the daemon at $2 has followed the route" is_role at_a
   old=$(image_of "$2")
@@ -70,11 +73,31 @@ stays_and_protects() { # SITE OTHER
   from_record=$(newest)
   expect "$2 is to stand by again" understudy_ reprotect $pair --set-aside "rbd/$old"
   crash_in survey carry clear copy
-  soon 200 "it does" ended_well
+  soon 400 "it does" ended_well
   expect "what it had is kept" rbd_at "$2" info "rbd/$old"
   soon 120 "peace" at_peace
   soon 60 "there is a recovery point" seen '.point != null'
 }
+# The volume that was a clone can be snapshotted, replicated and expanded.
+is_ordinary_volume() { # SITE
+  local in=(kubectl_at "$1" -n "$namespace") since
+  proven_ordinary=yes
+  expect "a snapshot of the claim is requested" "${in[@]}" apply -f - <<YAML
+apiVersion: snapshot.storage.k8s.io/v1
+kind: VolumeSnapshot
+metadata: { name: backup }
+spec: { volumeSnapshotClassName: csi-rbdplugin-snapclass, source: { persistentVolumeClaimName: $claim } }
+YAML
+  expect "it becomes ready" "${in[@]}" wait --for=jsonpath='{.status.readyToUse}'=true --timeout=120s volumesnapshot/backup
+  expect "and is deleted" "${in[@]}" delete volumesnapshot/backup --timeout=120s
+  expect "the claim is to be replicated" "${in[@]}" apply -f - < <(replication)
+  expect "csi-addons has done so" "${in[@]}" wait --for=jsonpath='{.status.state}'=Primary --timeout=120s "volumereplication/$claim"
+  expect "the claim is expanded" "${in[@]}" patch pvc "$claim" -p '{ "spec": { "resources": { "requests": { "storage": "2Gi" } } } }'
+  expect "its volume grows" "${in[@]}" wait --for=jsonpath='{.spec.capacity.storage}'=2Gi --timeout=120s "pv/$(volume "$1")"
+  # Without CAP_SYS_RESOURCE a file system grows only when it is mounted anew.
+  remounts "$1"; since=$(now_ms)
+  expect "and so does its file system" test "$(on_volume "$1" 'df -m --output=size . | tail -n 1')" -gt 1500
+  soon 60 "users upload to $1" uploads_to "$1" "$since"
+}
 image_of() { # SITE: that of Nexus' claim
-  local volume; volume=$(kubectl_at "$1" -n $namespace get pvc "$claim" -o jsonpath='{.spec.volumeName}')
-  kubectl_at "$1" get pv "$volume" -o json | jq -r '.spec.csi | .volumeAttributes.imageName // .volumeHandle'; }
+  kubectl_at "$1" get pv "$(volume "$1")" -o json | jq -r '.spec.csi | .volumeAttributes.imageName // .volumeHandle'; }

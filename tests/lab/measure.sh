@@ -3,7 +3,7 @@
 # Kinds of runs: killed and frozen are the daemon's, a human answering at once; ten is killed with nine more images in the pair;
 # blocklist and stop are by-hand.sh's at a killed site.
 # After each run its floor, in the same lab with nothing else going on: another image that was mirrored from a is promoted by force (for ten:
-# ten of them at once), and Nexus is started on the data image as that was after its promote.
+# ten of them at once), and the operator starts Nexus on the data image as that was after its promote.
 # shellcheck shell=bash
 
 kinds=(killed frozen ten blocklist stop)
@@ -52,7 +52,7 @@ measure_one() { # KIND
   soon 60 "what the floor is measured with is whole at b" are_whole_at_b "${idle[@]}"
   soon 60 "peace" at_peace
   # A Nexus as young as this one has not told the disk yet that it has a blob store.
-  site_lab a enter sync -f "$LAB/site-a/fs/$image"
+  on_volume a 'sync -f .'
   from=$EPOCHSECONDS; rbd_at a mirror image snapshot "rbd/$image"
   soon 90 "that is whole at b" snapshot_since "$from"
   from_record=$(newest); only_new_pages
@@ -130,9 +130,8 @@ by_hand() { # blocklist|stop
 the_floor() { # IMAGE...: to promote
   local undo promote nexus began each
   {
-    kubectl_at b -n "$namespace" delete nexus "$pair" --wait=false
-    wait_until 60 eval '! mountpoint_at_b' || die "the image stays mounted at b"
-    strike KILL b/operator
+    kubectl_at b -n "$namespace" delete nexus "$pair"
+    pause=1 wait_until 200 is_detached b || die "the image stays mounted at b"
     wait_until 30 eval '[ -z "$(living "$LAB/ceph/b/run/rbd-mirror.pid")" ] || strike KILL b/rbd-mirror'
     wait_until 60 eval '[ -z "$(rbd_at b status "rbd/$image" --format json | jq -r ".watchers[]?.address")" ]' || die "the image is still watched"
     undo=$(rbd_at b snap ls "rbd/$image" --format json | jq -r '.[-1].name')
@@ -141,15 +140,13 @@ the_floor() { # IMAGE...: to promote
     began=$(now_ms)
     for each; do rbd_at b mirror image promote --force "rbd/$each" & done
     for each in $(jobs -p); do wait "$each"; done; promote=$(($(now_ms) - began))
-    site_lab b mount "$LAB/ceph/b/ceph.conf" rbd "$image"
     began=$(now_ms)
-    site_lab b enter env NEXUS_RUN="$LAB/site-b/run/nexus" NEXUS_HOST="${address[b]}" \
-      "$here/nexus-lab.sh" start "$UNDERSTUDY_NEXUS" "$LAB/site-b/fs/$image/data" "$port"
+    kubectl_at b -n "$namespace" apply -f "$LAB/nexus.yaml"
+    pause=0.5 wait_until 300 at b curl -sf -m 2 "http://b:$port/service/rest/v1/status" || die "Nexus does not start at b"
     nexus=$(($(now_ms) - began))
   } >&2
   echo "{ \"promote\": $promote, \"nexus\": $nexus }"
 }
-mountpoint_at_b() { site_lab b enter mountpoint -q "$LAB/site-b/fs/$image"; }
 
 # Median and maximum of each figure, into docs/performance.md between its markers.
 write_table() {

@@ -1,47 +1,92 @@
-# newcomer.sh - from two administrators' kubeconfigs to a guarded Nexus by `understudy init`, and then the outage.
+# newcomer.sh - from two administrators' kubeconfigs to a guarded Nexus by `understudy init`, then a drill, an outage and a takeover.
+# The daemon runs with the settings that `init` writes: no timer is shortened.
 # shellcheck shell=bash
 
-newcomer() {
-  if [ -e "$LAB/spent" ]; then down; fi
-  if [ ! -e "$LAB/ready" ]; then LAB_TAKEOVER=clone up; fi
+newcomer() { # [FILES]: how many files the volume holds beside Nexus' own
+  local count=${1:-2000}
+  [[ $count =~ ^[0-9]+$ ]] || die "not a number of files: $count"
+  # ext4 has one inode for each 16 KiB.
+  LAB_VOLUME=${LAB_VOLUME:-$((count / 60000 + 1))Gi} LAB_TAKEOVER=clone up_sites
   story=newcomer
   touch "$LAB/spent"
-  noted first_day
+  noted first_day "$count"
 }
 
-first_day() {
-  local first yes file pid files=$LAB/newcomer
-  # A newcomer has no daemon yet: the lab's own ends, and that of an earlier first day.
-  for file in "$LAB"/run/us/understudy*.pid; do if pid=$(living "$file"); then kill -KILL "$pid"; fi; done
-  rm -rf "$files"
-  first=$(now_ms)
-  expect "one command sets up the pair, and proves it" at us "$programs/understudy" init "$files" --yes --apply \
+first_day() { # FILES
+  local files=$LAB/newcomer processes pod yes
+  add_files "$1"
+  processes=$(pod_processes a)
+  lap
+  expect "one command sets up the pair" at us "$programs/understudy" init "$files" --yes --apply \
     --active "gz=$LAB/k8s/site-a/admin.kubeconfig" --standby "sh=$LAB/k8s/site-b/admin.kubeconfig" \
     --ceph "gz=$LAB/ceph/a/ceph.conf" --ceph "sh=$LAB/ceph/b/ceph.conf" --address "sh=${address[b]}" \
     --tsig "$LAB/named/tsig" --notify "http://${address[users]}:8080/"
+  cp "$LAB/run/silent" "$LAB/run/init.log"
+  lap init
   # As if it lay in /etc/understudy and /var/lib/understudy of a machine of its own.
   ln -sfn "$files/sh" "$LAB/us-newcomer"; desk=us-newcomer
   echo "state: { file: $files/state }" >>"$files/sh/understudy.yaml"
   start_daemon
-  soon 120 "the daemon guards the pair" guards
-  tell "from the first command to a guarded Nexus: $((($(now_ms) - first) / 1000)) s"
+  soon 240 "the daemon guards the pair" guards
+  lap "until the first recovery point"
+  expect "preflight finds nothing broken" understudy_ preflight
+  lap preflight
 
-  expect "nothing has changed since the export" understudy_ capture --dry-run
-  kubectl_at a -n $namespace patch nexus $pair --type merge -p '{ "spec": { "helmValues": { "nodeName": "node-a" } } }' >/dev/null
-  expect_not "a change at a goes unseen" understudy_ capture --dry-run
-  expect "it is exported" understudy_ capture
-  expect "and is no change any more" understudy_ capture --dry-run
-  kubectl_at a -n $namespace patch nexus $pair --type merge -p '{ "spec": { "helmValues": { "nodeName": null } } }' >/dev/null
-  expect "nor is what was taken back, once it is exported" understudy_ capture
+  expect "a drill succeeds" understudy_ drill $pair --wait
+  cat "$LAB/run/silent" >&2
+  lap "drill $(durations)"
+  exports_follow_changes
 
   begin_writing
-  tell "a is killed"; strike KILL a
-  soon 120 "a human is asked" recorded '.record == "requested"'
-  soon 300 "Nexus is ready at b" answered
-  yes=$(now_ms)
-  expect "a human says yes" understudy_ approve "$(asked)" --accept-unfenced "power is off" --accept-loss 10m --wait
-  soon 60 "users upload to b" uploads_to b "$yes"
+  soon 20 "recovery points left no process in the pod at a: it has $processes" has_processes a "$processes"
+  tell "a is killed"; lap; strike KILL a
+  soon 240 "an approval is requested" recorded '.record == "requested"'
+  lap "from the outage to the approval request"
+  soon 600 "Nexus is ready at b" answered
+  lap "from then until Nexus is ready at b"
+  pod=$(pod_identity b) yes=$(now_ms)
+  expect "an operator approves" understudy_ approve "$(asked)" --accept-unfenced "power is off" --accept-loss 10m --wait
+  soon 120 "users upload to b" uploads_to b "$yes"
+  lap "takeover $(durations)"
   end_writing
+  laps+=("$(awk -v yes="$yes" -v b="${address[b]}" '$2 > yes && $3 == b { printf "%7.1f s", ($2 - yes) / 1000; exit }' "$numbers")  from the approval to the first upload at b")
   expect "users download from b what they had uploaded to a" comes_from b first/1
+  expect "and what they upload now" eval 'upload newcomer/1 && comes_from b newcomer/1'
+  expect "the volume at b has all $1 files" test "$(on_volume b "find $added -type f | wc -l")" = "$1"
+  expect "the approval restarted no pod" test "$(pod_identity b)" = "$pod"
+  journal_is_sound
+  tell "with $1 files (steps in milliseconds):"; printf '%s\n' "${laps[@]}"
 }
-guards() { understudy_ status --exit-code >/dev/null 2>&1 && seen '.point != null'; }
+
+exports_follow_changes() {
+  expect "nothing has changed since the export" understudy_ capture --dry-run
+  kubectl_at a -n $namespace patch nexus $pair --type merge -p '{ "spec": { "helmValues": { "unused": "new" } } }' >/dev/null
+  expect_not "a change at a goes unseen" understudy_ capture --dry-run
+  kubectl_at a -n $namespace patch nexus $pair --type merge -p '{ "spec": { "helmValues": { "unused": null } } }' >/dev/null
+  expect "the exports can be renewed" understudy_ capture
+  expect "and are current then" understudy_ capture --dry-run
+}
+
+guards() { seen '.verdict == "Up" and .point != null'; }
+pod_processes() { kubectl_at "$1" -n $namespace exec "$pair-nxrm-ha-0" -c nxrm-app -- sh -c 'set -- /proc/[0-9]*; echo $#'; } # SITE
+has_processes() { [ "$(pod_processes "$1")" = "$2" ]; } # SITE COUNT
+# It changes when the pod is replaced or is about to be, and when a container restarts.
+pod_identity() { # SITE
+  nexus_pod "$1" -o jsonpath='{.metadata.uid} {.metadata.deletionTimestamp} {.status.containerStatuses[*].containerID} '
+  kubectl_at "$1" -n $namespace get statefulset "$pair-nxrm-ha" -o jsonpath='{.status.updateRevision}'
+}
+
+# Empty files of yesterday in the blob store, 500 in a folder.
+added=blobs/default/content/added
+add_files() { # COUNT
+  expect "the volume gets $1 files" on_volume a "mkdir -p $added; cd $added
+    seq 0 500 $1 | awk '{ print int(\$1 / 500) }' | xargs mkdir -p
+    seq $1 | awk '{ print int(\$1 / 500) \"/\" \$1 \".bytes\" }' | xargs -r touch -d yesterday
+    chown -R 200:200 .; sync -f ."
+}
+
+laps=()
+lap() { # [WHAT]: notes how long it took since the last call
+  [ $# -eq 0 ] || laps+=("$(awk -v ms=$(($(now_ms) - lap_began)) 'BEGIN { printf "%7.1f s", ms / 1000 }')  $1")
+  lap_began=$(now_ms)
+}

@@ -53,6 +53,8 @@ open() {
   while read -r kind path; do
     group=/sys/fs/cgroup/$kind${path%/}/node-lab-$(sha256sum <<<"$dir" | cut -c1-12)
     echo "$group" >>"$dir/cgroups"; mkdir -p "$group/system"
+    # A whole node must not get only as much of a busy machine as one process beside it.
+    [ ! -e "$group/cpu.shares" ] || echo 8192 >"$group/cpu.shares"
     [ ! -e "$group/cpuset.cpus" ] || for below in "$group" "$group/system"; do
       for file in cpuset.cpus cpuset.mems; do cat "${below%/*}/$file" >"$below/$file"; done
     done

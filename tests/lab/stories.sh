@@ -5,9 +5,9 @@
 # Add one as a function story_NAME, and its name to `stories`; what it may use stands below them.
 # shellcheck shell=bash
 
-stories=(split blind service disk storage control stalled frozen rights unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged)
+stories=(split blind service disk storage control stalled frozen rights unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged volumes forced interrupted halfway)
 # After these B is active, or its rbd-mirror does not get over what its OSD did; the next story needs a new lab.
-spending=" unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged "
+spending=" unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged volumes forced interrupted halfway "
 
 # A loses the line to B, and no other. B must not take over from a site that serves its users.
 story_split() {
@@ -52,38 +52,35 @@ story_blind() {
 
 # Nexus at A dies and nobody there starts it again, but the site lives: nothing may be forced.
 story_service() {
-  tell "the operator at a hangs, and Nexus dies"
-  strike STOP a/operator; strike KILL a/nexus
+  tell "the kubelet at a hangs, and Nexus dies"
+  strike STOP a/kubelet; strike KILL a/nexus
   soon 40 "the verdict is ServiceDown" recorded "$(verdict_is ServiceDown)"
   soon 10 "the pager rings, and names the planned way" pager_heard understudy.page.v1 "move the service with \`understudy failover $pair --force"
   expect "and what that costs" pager_heard understudy.page.v1 "uploads that were not copied yet are lost then"
   never 25 "SiteDown, a question or a run beside a living site" "$accusing"
   expect_not "a failover that is not forced is taken" understudy_ failover $pair --reason "it is down"
-  strike CONT a/operator
-  soon 90 "peace" at_peace
+  strike CONT a/kubelet
+  soon 150 "peace" at_peace
   expect "users download from a" comes_from a first/1
   expect "nothing was written" nothing_written
 }
 
 # A's file system is full, then a fault leaves it read-only. Nexus' status page sees neither; its database is gone until it is started anew.
 story_disk() {
-  local at=$LAB/site-a/fs/$image
   expect "users upload to a" upload disk/1
   tell "the file system of a is full"
-  silent eval '! site_lab a enter sh -c "cat /dev/zero >$at/fill"'
+  expect_not "there is room without end" on_volume a 'cat /dev/zero >fill'
   dead_disk
-  expect "there is room again" site_lab a enter rm "$at/fill"
+  expect "there is room again" on_volume a 'rm fill'
   strike KILL a/nexus
   soon 150 "peace, once Nexus was started anew" at_peace
   expect "users download from a" comes_from a disk/1
 
   tell "the file system of a is read-only, as ext4 is after a fault"
-  expect "its journal is aborted" site_lab a enter mount -o remount,abort "$at"
+  expect "its journal is aborted" on_volume a 'mount -o remount,abort "$PWD"'
   dead_disk
-  tell "Nexus is killed, and the file system mounted anew"
-  strike STOP a/operator; strike KILL a/nexus
-  expect "it is unmounted" site_lab a unmount
-  strike CONT a/operator
+  tell "the pod is stopped, and the file system mounted anew"
+  remounts a
   soon 150 "peace" at_peace
   expect "users download from a" comes_from a disk/1
   expect "users upload to a" upload disk/2
@@ -433,7 +430,7 @@ story_unmoved() {
 story_damaged() {
   tell "Nexus at a hangs, and the file of its database is overwritten"
   strike STOP a/nexus
-  expect "its head is gone" site_lab a enter dd if=/dev/urandom "of=$LAB/site-a/fs/$image/data/db/nexus.mv.db" bs=4096 count=2 conv=notrunc,fsync
+  expect "its head is gone" on_volume a 'dd if=/dev/urandom of=db/nexus.mv.db bs=4096 count=2 conv=notrunc,fsync'
   soon 90 "that is copied to b" snapshot_since "$EPOCHSECONDS"
   tell "strike KILL a"
   strike KILL a
@@ -468,21 +465,25 @@ story_midsync() {
   on_disk_at_b
   # The copy that counts is older than in other stories, and some uploads must be older still.
   written_for 140
-  tell "64 MB change at a, and the line on which b copies them is bad"
-  # The only snapshot is the one below: neither ours nor those of the VolumeReplication's schedule come between.
-  strike KILL a/snapshots; strike STOP a/manager
-  expect "a has no schedule" rbd_at a mirror snapshot schedule remove --pool rbd --image "$image"
-  site_lab a enter sh -c "head -c 64M /dev/urandom >$LAB/site-a/fs/$image/changes && sync -f $LAB/site-a/fs/$image"
-  set_cables "loss 20" a b
-  expect "a takes a snapshot" rbd_at a mirror image snapshot "rbd/$image"
-  soon 60 "a part of it is at b" copy_under_way
+  begin_slow_copy
   hurt strike KILL a
   expect "the copy was not over" copy_under_way
   soon 80 "the pager rings" pager_heard understudy.request.v1 $pair
   expect "the question knows of the broken copy" recorded '.record == "requested" and .request.evidence.points[0].mid_sync'
   approved
   moved_to_b
+  expect "the volume at b has nothing of the broken copy" on_volume b 'test ! -e changes'
   loss_is_bounded
+}
+begin_slow_copy() {
+  tell "64 MB change at a, and the line on which b copies them is bad"
+  # The only snapshot is the one below: neither ours nor those of the VolumeReplication's schedule come between.
+  strike KILL a/snapshots; strike STOP a/manager
+  expect "a has no schedule" rbd_at a mirror snapshot schedule remove --pool rbd --image "$image"
+  on_volume a 'head -c 64M /dev/urandom >changes; sync -f .'
+  set_cables "loss 20" a b
+  expect "a takes a snapshot" rbd_at a mirror image snapshot "rbd/$image"
+  soon 60 "a part of it is at b" copy_under_way
 }
 copy_under_way() {
   rbd_at b snap ls --all "rbd/$image" --format json |
@@ -511,6 +512,92 @@ story_stale() {
 }
 says_why() { understudy_ why $pair | grep -Eq "$1"; } # PATTERN
 
+# A pair of three images is promoted together, and each has its own content.
+story_volumes() {
+  local each more=(more-1 more-2)
+  for each in "${more[@]}"; do
+    head -c 1M /dev/urandom >"$LAB/users/$each"
+    expect "a has the image $each" rbd_at a import "$LAB/users/$each" "rbd/$each"
+    expect "it is mirrored" rbd_at a mirror image enable "rbd/$each" snapshot
+  done
+  soon 90 "both are complete at b" are_whole_at_b "${more[@]}"
+  told_anew eval "settings rbd | sed 's|images: \[|&rbd/more-1, rbd/more-2, |; s/^    rpo_max: .*/&\n    skew_max: 10m/'"
+  on_disk_at_b
+  tell "a is killed"; strike KILL a
+  soon 80 "the request names three images" recorded '.record == "requested" and (.request.evidence.points | length == 3)'
+  approved --accept-loss 10m
+  moved_to_b
+  for each in "${more[@]}"; do
+    expect "$each is primary at b" eval "image=$each primary_at b"
+    expect "and has its content" eval "rbd_at b export rbd/$each - | cmp - $LAB/users/$each"
+  done
+  expect "users download from b" comes_from b first/1
+}
+
+# Nexus at a is down and its kubelet hangs, but the API server answers. Only a forced failover starts, and only a confirmed fence lets it promote.
+story_forced() {
+  told_anew eval "settings rbd | sed 's/^mode: .*/mode: auto/; s/fence: .*/fence: { workload: true, within: 40s, polite: 5s }/'"
+  on_disk_at_b
+  tell "the kubelet at a hangs, and Nexus is killed"
+  strike STOP a/kubelet; strike KILL a/nexus
+  soon 60 "the verdict is ServiceDown" recorded "$(verdict_is ServiceDown)"
+  never 25 "a request or a run while the API server answers" "$accusing"
+  expect_not "a failover that is not forced is accepted" understudy_ failover $pair --reason "it is down"
+  expect "a forced one is" understudy_ failover $pair --force --reason "Nexus is lost"
+  soon 300 "the run is cancelled" has_stopped
+  expect_not "it tried to promote" recorded '.record == "intent" and .step == "promote"'
+  expect "the route still leads to a" leads_to a
+  tell "the kubelet works again"; strike CONT a/kubelet
+  soon 200 "the volume at a is detached" is_detached a
+  from_record=$(newest)
+  expect "the failover is forced again" understudy_ failover $pair --force --reason "Nexus is lost"
+  moved_to_b
+  expect_not "the fence is unconfirmed" account_says 'fence +NOT CONFIRMED'
+  expect "users download from b" comes_from b first/1
+}
+
+# The daemon and its promote are killed together. The run resumes by itself, or an operator finishes it.
+story_interrupted() {
+  local turn since=$from_record
+  users_write
+  on_disk_at_b
+  hurt strike KILL a
+  kill_the_promote 1
+  for turn in 1 2 3; do
+    soon 300 "the run ends or is stuck" eval '[ -n "$(records ".record == \"run_ended\" or .record == \"stuck\"" "$since")" ]'
+    ! silent ended_well || break
+    expect_not "it is stuck after the promote" has_promoted
+    [ $turn != 2 ] || silent rbd_at b mirror image promote --force "rbd/$image" || true
+    since=$(newest)
+    expect "an operator retries" understudy_ retry "$(running)"
+  done
+  moved_to_b resumed
+  loss_is_bounded
+}
+
+# The same while the promote rolls an unfinished copy back. Half a promote must not pass for a complete one.
+story_halfway() {
+  on_disk_at_b
+  begin_slow_copy
+  tell "a hangs"; strike STOP a
+  expect "the copy was not over" copy_under_way
+  kill_the_promote 2.5
+  soon 300 "the run is stuck at the promote" recorded '.record == "stuck" and .step == "promote"'
+  expect_not "the promote counts as done" has_promoted
+  never 15 "another promote, or a deploy" '.record == "intent" and (.step == "promote" or .step == "deploy")'
+  expect "the route still leads to a" leads_to a
+  journal_is_sound
+}
+kill_the_promote() { # SECONDS after its start
+  soon 120 "the pager rings" pager_heard understudy.request.v1 $pair
+  approved --accept-loss 10m
+  wait_until 300 silent compgen -G "$LAB/us/state/runs/*/promote-*/running" || failed "no promote started"
+  sleep "$1"
+  tell "SIGKILL to the daemon and its promote"; restart us
+  soon 20 "the daemon answers again" understudy_ status
+}
+has_promoted() { recorded '.record == "outcome" and .step == "promote" and .result.done != null'; }
+
 # --- What a story may use
 
 story='' from_record=0 from_page=0
@@ -524,7 +611,7 @@ expect() { local what=$1; shift; silent "$@" || failed "not so: $what"; say "  s
 expect_not() { local what=$1; shift; ! silent "$@" || failed "$what"; say "  not so: $what"; }
 soon() { # SECONDS WHAT COMMAND...
   local limit=$1 what=$2 since=$SECONDS; shift 2
-  wait_until "$limit" silent "$@" || failed "not within $limit s: $what"
+  pause=0.5 wait_until "$limit" silent "$@" || failed "not within $limit s: $what"
   say "  after $((SECONDS - since)) s: $what"
 }
 never() { # SECONDS WHAT RECORDS: watches for so long that no record like these comes
@@ -577,7 +664,7 @@ told_anew() { # COMMAND...: the daemon is started anew with the settings that it
 on_disk_at_b() { # rbd-mirror tells the time of a snapshot up to half a minute late
   # The database of Nexus tells its file within half a second; what the kernel has of it is written by force.
   soon 90 "a snapshot later than the upload" snapshot_since "$EPOCHSECONDS"
-  site_lab a enter sync -f "$LAB/site-a/fs/$image"
+  on_volume a 'sync -f .'
   soon 90 "a snapshot later than the sync, whole at b" snapshot_since "$EPOCHSECONDS"
 }
 # Users upload numbered artifacts all the time, to wherever the public name leads.
@@ -641,5 +728,24 @@ moved_to_b() { # [resumed]: after that a step may have begun a second time behin
   expect "it was one run" test "$(records '.record == "run_started"' | grep -c .)" = 1
   expect "b is primary" primary_at b
   soon 10 "the route leads to b" leads_to b
-  expect "the journal keeps every rule" understudy_ journal verify
+  journal_is_sound
 }
+# The counts of the rules that were checked are kept for `tests/run invariants`.
+journal_is_sound() {
+  expect "the journal keeps every rule" understudy_ journal verify --json
+  [ ! -x "$programs/invariants" ] || "$programs/invariants" "${story// /-}" <"$LAB/run/silent"
+}
+# Nexus is stopped until its volume is detached, and started again.
+remounts() { # SITE
+  local set=statefulset/$pair-nxrm-ha
+  # It would scale the StatefulSet back.
+  strike STOP "$1/operator"
+  expect "Nexus is scaled to zero" kubectl_at "$1" -n $namespace scale "$set" --replicas 0
+  silent kubectl_at "$1" -n $namespace delete pod "$pair-nxrm-ha-0" --grace-period 10 --ignore-not-found
+  soon 120 "its volume is detached" is_detached "$1"
+  expect "it is scaled to one" kubectl_at "$1" -n $namespace scale "$set" --replicas 1
+  strike CONT "$1/operator"
+  soon 300 "its pod is ready" pod_is_ready "$1"
+}
+is_detached() { [ -z "$(kubectl_at "$1" get volumeattachments -o name)" ]; } # SITE
+pod_is_ready() { nexus_pod "$1" -o json | jq -e '.metadata.deletionTimestamp == null and any(.status.conditions[]; .type == "Ready" and .status == "True")'; } # SITE

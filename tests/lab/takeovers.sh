@@ -32,13 +32,13 @@ one_killed() { one_takeover killed "strike KILL a" "restart a"; }
 one_frozen() { one_takeover frozen "strike STOP a" "restart a"; }
 one_cut() { one_takeover cut "sever a" "mend a"; }
 one_full() {
-  local blobs=$LAB/site-a/fs/$image/data/blobs/default/content/full
+  local blobs=blobs/default/content/full
   [ -n "${LAB_VOLUME:-}" ] || die "a volume of 1 GiB has no room for 100,000 files: lab down, then again with LAB_VOLUME=4Gi"
   # As Nexus lays them out: a file with bytes, and one about it. They are of yesterday.
-  site_lab a enter sh -c "mkdir -p $blobs && cd $blobs && seq 50000 | split -l 1 -a 4 --additional-suffix=.bytes - 0
+  on_volume a "mkdir -p $blobs && cd $blobs && seq 50000 | split -l 1 -a 4 --additional-suffix=.bytes - 0
     for f in *.bytes; do printf '#\ndeleted=true\n' >\${f%.bytes}.properties; done
     find . -type f -exec touch -d yesterday {} +; sync -f ."
-  expect "the volume has 100,000 files" test "$(site_lab a enter find "$blobs" -type f | wc -l)" = 100000
+  expect "the volume has 100,000 files" test "$(on_volume a "find $blobs -type f | wc -l")" = 100000
   one_takeover full "strike KILL a" "restart a"
 }
 
@@ -52,7 +52,7 @@ start_writing() {
 begin_writing() {
   start_writing
   # Some are older than the recovery point that will count, some younger.
-  soon 90 "a recovery point later than the first uploads" seen ".point > $(($(now_ms) + 10000))"
+  soon 180 "a recovery point later than the first uploads" seen ".point > $(($(now_ms) + 10000))"
 }
 end_writing() { kill "$(living "$LAB/run/users/$writer.pid")"; }
 lost_at() { # PLACE FILE: of what it names, how many are not whole there
