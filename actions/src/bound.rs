@@ -5,18 +5,17 @@
 
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{Event, PersistentVolumeClaim};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::Api;
-use kube::api::ListParams;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep_until};
 
 use crate::bundle::{Bundle, Claim};
 use crate::kube_apply::Object;
-use crate::kube_call::{OURS, merge_patch, read, shortened, write};
+use crate::kube_call::{OURS, merge_patch, write};
 use crate::kube_watch::{Watched, look_until};
 use crate::restore::differences;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, StepDone, StepError, events};
 
 /// A claim that binds without a nudge has done so by then: 0.05 to 0.1 s, measured on 1.36.
 const FIRST_NUDGE: Duration = Duration::from_millis(300);
@@ -170,21 +169,12 @@ async fn overdue(client: &kube::Client, namespace: &str, waiting: &[Waiting], wi
     let mut texts = Vec::new();
     for one in waiting {
         let event = match &one.claim {
-            Some(claim) => newest_event(client, namespace, claim).await,
+            Some(claim) => events::about_claim(client, namespace, claim).await,
             None => None,
         };
         texts.push(event.map_or_else(|| one.why.clone(), |event| format!("{}: {event}", one.why)));
     }
     StepError::permanent(format!("not every claim was Bound within {within:?}: {}", texts.join("; ")))
-}
-
-/// The binder's last message about a claim.
-async fn newest_event(client: &kube::Client, namespace: &str, claim: &str) -> Option<String> {
-    let events: Api<Event> = Api::namespaced(client.clone(), namespace);
-    let about = format!("involvedObject.kind=PersistentVolumeClaim,involvedObject.name={claim}");
-    let found = read("list events", events.list(&ListParams::default().fields(&about).limit(100))).await.ok()?;
-    let newest = found.items.into_iter().max_by_key(|event| event.last_timestamp.as_ref().map(|time| time.0));
-    newest.and_then(|event| event.message).map(|message| shortened(&message))
 }
 
 #[cfg(test)]

@@ -6,12 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
 use understudy_config::{Pair, Rbd, Restore, Storage};
 
-use crate::ceph_csi::image_of;
+use crate::ceph_csi::{handle_of_image, image_of};
 use crate::clean::{check_texts, clean, volume_for_standby};
 use crate::manifest::{Fault, Manifest, read_sealed};
+use crate::pods;
 
 /// With more files it is most likely the wrong directory.
 const MAX_FILES: usize = 256;
@@ -32,6 +34,8 @@ pub struct Bundle {
     pub before: Vec<Item>,
     /// Each claim with its volume.
     pub claims: Vec<Claim>,
+    /// The names of the exported volumes that belong to other applications.
+    left_out: Vec<String>,
 }
 
 /// An object, ready to be applied.
@@ -57,14 +61,36 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// Has the claim lead to another image, by a volume as it is written by hand for ceph-csi.
+    /// Makes the claim use `image`, which has replaced the one that it was exported with.
+    fn follow(&mut self, image: &str) -> Result<(), Fault> {
+        if image_of(&self.volume.object).as_deref() == Some(image) {
+            return Ok(());
+        }
+        let csi = &mut self.volume.object["spec"]["csi"];
+        let Some(handle) = csi["volumeHandle"].as_str().and_then(|handle| handle_of_image(handle, image)) else {
+            return self.make_static(image);
+        };
+        csi["volumeHandle"] = json!(handle);
+        csi["volumeAttributes"]["imageName"] = json!(image);
+        // ceph-csi records a volume by its name, so the old name would lead to the old image.
+        self.rename_volume(image);
+        Ok(())
+    }
+
+    fn rename_volume(&mut self, name: &str) {
+        self.volume.object["metadata"]["name"] = json!(name);
+        self.volume.name = name.to_owned();
+        self.claim.object["spec"]["volumeName"] = json!(name);
+    }
+
+    /// Makes the claim use `image` by a static volume of ceph-csi.
     ///
     /// # Errors
     /// [`Fault`] if the volume is not one of ceph-csi.
     ///
     /// # Source
     /// ceph-csi, `docs/static-pvc.md`. With a secret for its controller such a volume can not be detached (pull request 6328).
-    pub(crate) fn lead_to(&mut self, image: &str) -> Result<(), Fault> {
+    pub(crate) fn make_static(&mut self, image: &str) -> Result<(), Fault> {
         let volume = &mut self.volume;
         let Some(csi) = volume.object.pointer_mut("/spec/csi").and_then(Value::as_object_mut) else {
             let message = "the volume is not one of ceph-csi, so that it can not lead to another image";
@@ -75,16 +101,15 @@ impl Claim {
         }
         let known = csi.remove("volumeAttributes").unwrap_or_default();
         let mut attributes = json!({ "staticVolume": "true", "imageFeatures": "layering" });
-        for key in ["clusterID", "pool", "mounter", "mapOptions", "mounterOptions"] {
+        for key in ["clusterID", "pool", "mounter", "tryOtherMounters", "mounterOptions", "mapOptions", "unmapOptions"]
+        {
             if let Some(value) = known.get(key) {
                 attributes[key] = value.clone();
             }
         }
         csi.insert("volumeAttributes".into(), attributes);
         csi.insert("volumeHandle".into(), json!(image));
-        volume.object["metadata"]["name"] = json!(image);
-        volume.name = image.to_owned();
-        self.claim.object["spec"]["volumeName"] = json!(image);
+        self.rename_volume(image);
         Ok(())
     }
 }
@@ -104,6 +129,7 @@ impl Bundle {
     pub(crate) fn of_manifests(mut found: Vec<Manifest>, restore: &Restore, pair: &Pair) -> Result<Self, Fault> {
         let namespace = namespace_of(pair)?;
         found.retain(|manifest| !is_made_by_cluster(manifest));
+        let left_out = leave_out_other_volumes(&mut found, pair);
         check_objects(&found, namespace)?;
         let of_kind = |kind: &str| found.iter().filter(|manifest| manifest.kind == kind).collect::<Vec<_>>();
         let claims = pair_up(&of_kind(CLAIM), &of_kind(VOLUME), restore, pair)?;
@@ -118,13 +144,34 @@ impl Bundle {
                 before.push(item(manifest, Some(namespace))?);
             }
         }
-        Ok(Self { namespace: namespace.to_owned(), before, claims })
+        Ok(Self { namespace: namespace.to_owned(), before, claims, left_out })
+    }
+
+    /// Only the namespace, Secrets and ConfigMaps.
+    pub(crate) fn without_claims(&self) -> Self {
+        Self {
+            namespace: self.namespace.clone(),
+            before: self.before.clone(),
+            claims: Vec::new(),
+            left_out: Vec::new(),
+        }
+    }
+
+    /// Those of `all` that mount one of the claims, and have not ended.
+    pub(crate) fn pods<'p>(&self, all: &'p [Pod]) -> impl Iterator<Item = &'p Pod> {
+        let mounts = |pod: &Pod| self.claims.iter().any(|claim| pods::mounts(pod, &claim.claim.name));
+        all.iter().filter(move |pod| pods::is_living(pod) && mounts(pod))
     }
 
     /// Probable mistakes that stop no step.
     #[must_use]
     pub fn warnings(&self, pair: &Pair) -> Vec<Fault> {
         let mut warnings = Vec::new();
+        if let [first, others @ ..] = &self.left_out[..] {
+            let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+            let message = format!("no claim in the bundle uses {VOLUME} {first}{more}: left out");
+            warnings.push(Fault::new(message, "export only the volumes of Nexus"));
+        }
         let images: BTreeSet<String> = self.claims.iter().filter_map(|claim| image_of(&claim.volume.object)).collect();
         for promoted in pair.storage.rbd().iter().flat_map(|rbd| &rbd.images) {
             if !images.is_empty() && !images.contains(short(promoted)) {
@@ -197,6 +244,20 @@ pub(crate) fn is_made_by_cluster(manifest: &Manifest) -> bool {
         }
         _ => false,
     }
+}
+
+/// Removes the volumes of other applications, which `kubectl get pv` exports too, and returns their names. A volume with an image of
+/// the pair stays, as do all volumes of a bundle without claims: then a claim is missing.
+fn leave_out_other_volumes(found: &mut Vec<Manifest>, pair: &Pair) -> Vec<String> {
+    let claims = found.iter().filter(|manifest| manifest.kind == CLAIM);
+    let used: BTreeSet<String> = claims.filter_map(|claim| claim.text("/spec/volumeName")).map(str::to_owned).collect();
+    let images: BTreeSet<&str> =
+        pair.storage.rbd().iter().flat_map(|rbd| &rbd.images).map(|image| short(image)).collect();
+    let is_other = |manifest: &mut Manifest| {
+        let is_of_pair = || image_of(&manifest.object).is_some_and(|image| images.contains(image.as_str()));
+        manifest.kind == VOLUME && !used.is_empty() && !used.contains(&manifest.name) && !is_of_pair()
+    };
+    found.extract_if(.., is_other).map(|volume| volume.name).collect()
 }
 
 fn check_objects(found: &[Manifest], namespace: &str) -> Result<(), Fault> {
@@ -300,7 +361,7 @@ fn bind(claim: &Manifest, volume: &Manifest, restore: &Restore, pair: &Pair) -> 
     if let Some(Rbd { images, replaced, .. }) = pair.storage.rbd()
         && let ([image], [_]) = (&images[..], &replaced[..])
     {
-        bound.lead_to(short(image))?;
+        bound.follow(short(image))?;
     }
     Ok(bound)
 }

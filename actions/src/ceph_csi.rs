@@ -25,6 +25,19 @@ pub(crate) fn is_static(spec: &Value) -> bool {
     spec.pointer("/csi/volumeAttributes/staticVolume").is_some_and(|is| is == "true")
 }
 
+/// Whether ceph-csi encrypts a volume.
+pub(crate) fn is_encrypted(volume: &Value) -> bool {
+    let flag = volume.pointer("/spec/csi/volumeAttributes/encrypted").and_then(Value::as_str);
+    flag.is_some_and(|flag| matches!(flag.to_lowercase().as_str(), "true" | "t" | "1"))
+}
+
+/// The handle of the volume whose image is `image`, beside the one with `handle`; none if no provisioner has named that image.
+pub(crate) fn handle_of_image(handle: &str, image: &str) -> Option<String> {
+    const LENGTH: usize = uuid::fmt::Hyphenated::LENGTH;
+    let uuid = image.get(image.len().checked_sub(LENGTH)?..).filter(|uuid| uuid::Uuid::try_parse(uuid).is_ok())?;
+    Some(format!("{}{uuid}", handle.strip_suffix(Handle::read(handle)?.uuid)?))
+}
+
 /// A volume handle of ceph-csi with another cluster or pool in it.
 ///
 /// `VERSION-LENGTH-CLUSTERID-POOLID-UUID`: version 4 digits, length of the cluster's id 4 and the pool's id 16, all

@@ -45,7 +45,7 @@ impl CustomResource {
         let deploy = deploy.ok_or_else(|| Fault::new("the pair has no deploy.manifest", "add it to the settings"))?;
         let resource = Self::of_manifests(read_resource(pair, deploy)?, deploy, namespace_of(pair)?)?;
         bundle.map_or(Ok(()), |bundle| resource.check_claims(bundle))?;
-        if pair.takeover == Takeover::Clone && resource.object.to_string().contains("jdbc:") {
+        if pair.takeover == Takeover::Clone && resource.has_external_database() {
             let message =
                 format!("{} keeps its data in an external database, which two of them would use", resource.shown);
             return Err(Fault::new(message, "write takeover: promote"));
@@ -81,6 +81,13 @@ impl CustomResource {
             return Err(Fault::new(message, "write replicas: 1"));
         }
         Ok(resource)
+    }
+
+    /// With `statefulset.clustered` the charts of Alauda and Sonatype make the URL of PostgreSQL themselves.
+    fn has_external_database(&self) -> bool {
+        let is_clustered = |values: &Value| values["statefulset"]["clustered"] == true;
+        let spec = &self.object["spec"];
+        is_clustered(spec) || is_clustered(&spec["helmValues"]) || self.object.to_string().contains("jdbc:")
     }
 
     /// Whether Kubernetes runs it without an operator: then replicas show whether it is ready, not conditions.

@@ -52,6 +52,11 @@ impl Object {
         Self::core(client, "", "PersistentVolume", name)
     }
 
+    /// Another object of the same collection.
+    pub(crate) fn named(&self, name: &str) -> Self {
+        Self { api: self.api.clone(), kind: self.kind.clone(), name: name.to_owned() }
+    }
+
     /// Reads it; none if it does not exist.
     pub(crate) async fn get(&self) -> Result<Option<DynamicObject>, StepError> {
         get(&self.api, &self.kind, &self.name).await

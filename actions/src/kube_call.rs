@@ -212,6 +212,11 @@ pub(crate) fn is_silence(error: &(dyn StdError + 'static)) -> bool {
     matches!(cause(error), Some(CallFault::NotSent(_) | CallFault::TimedOut(_)))
 }
 
+/// Whether the account lacks the right for the call. Admission refuses with 403, too, but in other words.
+pub(crate) fn is_forbidden(error: &(dyn StdError + 'static)) -> bool {
+    matches!(cause(error), Some(CallFault::Refused { code: 403, message, .. }) if message.contains("\" cannot "))
+}
+
 /// Whether the connection was refused: the machine answered, but no server listens. This proves nothing about other
 /// processes there.
 pub(crate) fn is_refused(error: &(dyn StdError + 'static)) -> bool {

@@ -1,8 +1,8 @@
 //! Nexus on a clone of the newest recovery point: the steps that make it, let it serve, and take it away again.
 //!
 //! ```text
-//! clone    make      clone the snapshot; Secrets, a volume and a claim for it
-//! start    start     isolated, read-only by a marker (keeper), unpublished: then the custom resource
+//! clone    make      clone the snapshot; Secrets, a claim, and a volume of the provisioner for it (provision)
+//! start    start     isolated (isolation), read-only by a marker (init_pod), unpublished (private): then the custom resource
 //! check    check     looks inside the pod, since nobody reaches it
 //! release  release   takes writes, published, no longer isolated
 //! discard  discard   all of it goes
@@ -13,7 +13,7 @@
 //! carry    carry     what was uploaded to the clone goes there; hand-over does the same for the rest, with the clone read-only
 //! ```
 //!
-//! Every object bears the mark of the run that made it, and the clone has the run's name: nothing else is ever deleted (X3). Start
+//! Every object has the mark of the run that made it, and the journal names the clone: nothing else is ever deleted (X3). Start
 //! reading at [`Clone::of`].
 
 mod blobs;
@@ -21,33 +21,46 @@ pub(crate) mod carry;
 pub(crate) mod check;
 pub(crate) mod discard;
 pub(crate) mod home;
+pub(crate) mod init_pod;
 pub(crate) mod inside;
+pub(crate) mod isolation;
 pub(crate) mod keep;
-mod keeper;
 pub(crate) mod last;
 pub(crate) mod make;
+mod objects;
+mod ownership;
 mod private;
+pub(crate) mod provision;
 pub(crate) mod release;
 pub(crate) mod start;
 
 use understudy_clients::rbd::{Cli, pool_of};
 use understudy_core::{ImageName, Step};
 
+use self::provision::Provisioned;
 use crate::bundle::Bundle;
 use crate::{Context, StepError};
 
-/// The names of our clones begin with it, and the name of the run follows.
+/// The names of our objects begin with it, and the name of the run follows.
 const PREFIX: &str = "understudy-";
 
-/// Notes of the step `clone`: the clone's name, and the run that has made it.
-const IMAGE: &str = "image";
+/// Notes of the step `clone`: the run that has made the clone, the name of its objects, and then either its provisioned volume or the
+/// image of a static one.
 const RUN: &str = "run";
+const NAME: &str = "name";
+const VOLUME: &str = "volume";
+const IMAGE: &str = "image";
 
 /// A clone, and who has made it.
 pub(crate) struct Clone {
-    pub(crate) image: ImageName,
-    /// The run whose mark its objects bear.
+    /// The run whose mark its objects have.
     pub(crate) run: String,
+    /// Of the init pod, the NetworkPolicy, and a static volume with its image.
+    name: String,
+    /// None until there is a volume.
+    image: Option<ImageName>,
+    /// None if the volume is static.
+    provisioned: Option<Provisioned>,
 }
 
 impl Clone {
@@ -56,39 +69,50 @@ impl Clone {
     /// # Errors
     /// [`StepError::Permanent`] if no step has noted one.
     pub(crate) fn of(ctx: &Context) -> Result<Self, StepError> {
-        Self::noted(ctx).ok_or_else(|| StepError::permanent("the journal names no clone of this run: skip the step"))
+        Self::noted(ctx).ok_or_else(not_noted)
     }
 
     fn noted(ctx: &Context) -> Option<Self> {
-        let image = ctx.noted_by(Step::Clone, IMAGE)?;
-        let run = match ctx.noted_by(Step::Clone, RUN) {
-            Some(run) => run,
-            // Earlier versions noted the name alone.
-            None => image.rsplit('/').next()?.strip_prefix(PREFIX)?,
-        };
-        Some(Self { image: image.into(), run: run.to_owned() })
+        let noted = |key| ctx.noted_by(Step::Clone, key);
+        // Earlier releases noted the image and the run, or the image alone.
+        let name = noted(NAME).or_else(|| noted(IMAGE)?.rsplit('/').next())?;
+        let run = noted(RUN).or_else(|| name.strip_prefix(PREFIX))?;
+        let provisioned: Option<Provisioned> = noted(VOLUME).and_then(|text| serde_json::from_str(text).ok());
+        let image = provisioned.as_ref().map(|volume| volume.image.clone()).or_else(|| noted(IMAGE).map(Into::into));
+        Some(Self { run: run.to_owned(), name: name.to_owned(), image, provisioned })
     }
 
-    /// The one that this run makes, in the pool of `source`. The daemon of another site numbers its runs alike, and its clone may lie
-    /// here as a mirrored image.
-    fn new(ctx: &Context, source: &ImageName) -> Self {
+    /// The one that this run makes. The daemon of another site numbers its runs alike, and its clone may lie here as a mirrored image.
+    fn new(ctx: &Context) -> Self {
         let run = ctx.order.run.to_string();
         let site = ctx.sites.local.iter().map(|site| format!("-{}", as_label(site)));
-        Self { image: format!("{}/{PREFIX}{run}{}", pool_of(source), site.collect::<String>()).into(), run }
+        Self { name: format!("{PREFIX}{run}{}", site.collect::<String>()), run, image: None, provisioned: None }
     }
 
-    fn name(&self) -> &str {
-        self.image.as_str().rsplit('/').next().unwrap_or_default()
+    fn image(&self) -> Result<&ImageName, StepError> {
+        self.image.as_ref().ok_or_else(not_noted)
+    }
+
+    /// The image behind a static volume, in the pool of `source`.
+    fn static_image(&self, source: &ImageName) -> ImageName {
+        format!("{}/{}", pool_of(source), self.name).into()
     }
 
     /// The objects of the pair with the clone in the place of the mirrored image.
     fn bundle(&self, ctx: &Context) -> Result<Bundle, StepError> {
         let mut bundle = ctx.bundle()?;
         for claim in &mut bundle.claims {
-            claim.lead_to(self.name()).map_err(|fault| fault.of_setting("restore.bundle"))?;
+            match &self.provisioned {
+                Some(volume) => volume.bind(claim),
+                None => claim.make_static(&self.name).map_err(|fault| fault.of_setting("restore.bundle"))?,
+            }
         }
         Ok(bundle)
     }
+}
+
+fn not_noted() -> StepError {
+    StepError::permanent("the journal names no clone of this run: skip the step")
 }
 
 /// `name` as a part of the names of objects.
@@ -99,12 +123,11 @@ fn as_label(name: &str) -> String {
 
 /// The objects that the step `clone` would make, to have them judged.
 pub(crate) fn bundle_to_try(ctx: &Context) -> Result<Bundle, StepError> {
-    let source = ctx.order.images.first().ok_or_else(|| StepError::permanent("there is no image to clone"))?;
-    Clone::new(ctx, source).bundle(ctx)
+    Clone::new(ctx).bundle(ctx)
 }
 
 /// The `rbd` of the images.
-fn cli(ctx: &Context) -> Result<Cli<'_>, StepError> {
+pub(crate) fn cli(ctx: &Context) -> Result<Cli<'_>, StepError> {
     let settings = ctx.pair.storage.rbd().map(Cli::of);
     settings.ok_or_else(|| StepError::permanent("a clone needs storage: { rbd: … }, and the settings have none"))
 }

@@ -33,10 +33,7 @@ impl<'p> Shell<'p> {
     /// # Errors
     /// Why that failed.
     pub(crate) async fn run(&self, client: &kube::Client, script: &str, argument: &str) -> Result<Vec<u8>, String> {
-        // Without a word from the other side a connection ends after some seconds.
-        let script = format!(
-            "{{ while sleep 2 >/dev/null 2>&1; do echo >&2; done; }} &\ndots=$!\n{{ {script}\n}}\nended=$?\nkill $dots\nexit $ended"
-        );
+        let script = wrapped(script);
         let command = ["sh", "-c", &script, "understudy", self.path, argument];
         let params =
             AttachParams { container: Some(self.container.name.clone()), stdin: false, ..AttachParams::default() };
@@ -54,6 +51,42 @@ impl<'p> Shell<'p> {
                 Err(shortened(format!("{} {}", status.message.unwrap_or_default(), words.trim()).trim()))
             }
             None => Err("the connection ended first".into()),
+        }
+    }
+}
+
+/// `script` with a line on standard error ten times a second: a silent connection is closed after some seconds.
+///
+/// Java is process 1 of the pod and reaps no orphans, so each process here is waited for by its parent. No signal is sent, and a
+/// connection that ends early does not end the shell before its child.
+fn wrapped(script: &str) -> String {
+    format!(
+        "trap '' PIPE\n{{ {script}\n}} &\njob=$!\n\
+         while kill -0 $job 2>/dev/null; do sleep 0.1 2>/dev/null || sleep 1; echo >&2; done\nwait $job"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::process::CommandExt;
+    use std::process::{Command, Stdio};
+
+    use rustix::process::{Pid, test_kill_process_group};
+
+    use super::*;
+
+    #[test]
+    fn a_script_ends_with_its_own_status_and_leaves_no_process() {
+        for (script, code, output) in [("true", 0, ""), ("echo \"$1\" | cat", 0, "/data\n"), ("exit 3", 3, "")] {
+            let mut shell = Command::new("sh");
+            shell.args(["-c", &wrapped(script), "understudy", "/data"]).process_group(0);
+            let child = shell.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+            let group = Pid::from_child(&child);
+
+            let ended = child.wait_with_output().unwrap();
+
+            assert_eq!((ended.status.code(), &*ended.stdout), (Some(code), output.as_bytes()), "{script}");
+            assert!(test_kill_process_group(group).is_err(), "a process of {script} is left");
         }
     }
 }

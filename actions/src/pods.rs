@@ -2,11 +2,16 @@
 //!
 //! In: a namespace. Out: its pods, read now. Start reading at [`list`].
 
-use k8s_openapi::api::core::v1::{Container, Pod, Volume};
+use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod, Volume};
+use kube::api::DeleteParams;
+use kube::{Api, ResourceExt};
 
-use crate::StepError;
-use crate::kube_call::shortened;
+use crate::kube_call::{only, shortened, try_write};
 use crate::kube_watch::Watched;
+use crate::{Context, StepError};
+
+/// In seconds. With 0 the object would go at once, while its containers still have the volume.
+const SHORT_GRACE: u32 = 1;
 
 /// So many pods are named in a text; the rest are counted.
 const NAMED: usize = 5;
@@ -23,6 +28,45 @@ pub(crate) fn is_living(pod: &Pod) -> bool {
 /// Whether its containers run now.
 pub(crate) fn is_running(pod: &Pod) -> bool {
     phase(pod) == "Running" && pod.metadata.deletion_timestamp.is_none()
+}
+
+/// Whether it runs, and its readiness probes pass.
+pub(crate) fn is_ready(pod: &Pod) -> bool {
+    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    is_running(pod) && conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
+}
+
+/// Whether one of its containers was started, so that its volumes are mounted.
+pub(crate) fn has_started(pod: &Pod) -> bool {
+    let has_run = |one: &ContainerStatus| one.state.as_ref().is_some_and(|state| state.waiting.is_none());
+    containers(pod).any(|one| one.restart_count > 0 || has_run(one))
+}
+
+/// The states of its init containers, then of the others.
+pub(crate) fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
+    pod.status
+        .iter()
+        .flat_map(|status| status.init_container_statuses.iter().chain(&status.container_statuses).flatten())
+}
+
+/// Has the kubelet kill a pod that is terminating already, instead of waiting for its grace period.
+pub(crate) async fn shorten_grace_period(
+    ctx: &Context,
+    client: &kube::Client,
+    namespace: &str,
+    pod: &Pod,
+) -> Result<(), StepError> {
+    if pod.metadata.deletion_grace_period_seconds.is_none_or(|seconds| seconds <= SHORT_GRACE.into()) {
+        return Ok(());
+    }
+    let params = DeleteParams { grace_period_seconds: Some(SHORT_GRACE), ..only(&pod.uid().unwrap_or_default()) };
+    let api: Api<Pod> = Api::namespaced(client.clone(), namespace);
+    match try_write(&*ctx.gate, api.delete(name(pod), &params)).await? {
+        Err(fault) if !matches!(fault.code(), Some(404 | 409)) => {
+            Err(fault.of_write(format!("failed to delete pod {}", name(pod))))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The container that mounts `claim`, and where.
@@ -81,8 +125,7 @@ fn one(pod: &Pod) -> String {
 /// Why it does not run yet, according to the scheduler or the kubelet.
 fn trouble(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
-    let containers = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
-    let waiting = containers.filter_map(|one| one.state.as_ref()?.waiting.as_ref()?.reason.clone()).next();
+    let waiting = containers(pod).filter_map(|one| one.state.as_ref()?.waiting.as_ref()?.reason.clone()).next();
     let unmet = status.conditions.iter().flatten().find(|condition| condition.status != "True");
     waiting.or_else(|| unmet.and_then(|condition| condition.reason.clone())).map(|reason| shortened(&reason))
 }

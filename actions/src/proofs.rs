@@ -7,12 +7,15 @@
 mod address;
 mod ceph;
 mod clocks;
+mod clone;
 mod exports;
 mod looker;
 mod nexus;
 mod nodes;
 pub(crate) mod objects;
+mod pod;
 mod proof;
+mod published;
 mod receivers;
 mod routes;
 mod volumes;
@@ -49,6 +52,9 @@ pub async fn all(ctx: &Context) -> Vec<Proof> {
         ("exports", Box::pin(exports::all(ctx))),
         ("volumes", Box::pin(volumes::all(ctx))),
         ("nodes", Box::pin(nodes::all(ctx))),
+        ("pod", Box::pin(pod::all(ctx))),
+        ("clone", Box::pin(clone::all(ctx))),
+        ("ports and hosts", Box::pin(published::all(ctx))),
         ("clocks", Box::pin(clocks::all(ctx))),
         ("lease", Box::pin(of_lease(ctx))),
         ("nexus", Box::pin(nexus::all(ctx))),

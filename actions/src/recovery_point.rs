@@ -4,13 +4,10 @@
 //! of ours are removed. Nothing waits for it but the next one: Nexus is not frozen. A sync that failed is no recovery point, so that no
 //! snapshot is taken then. Start reading at [`take`].
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use tokio::time::timeout;
 use understudy_clients::nexus::NexusApi;
 use understudy_clients::rbd::Cli;
@@ -19,8 +16,8 @@ use understudy_core::{ImageName, RecoveryPoint};
 
 use crate::bundle::Bundle;
 use crate::pod_shell::Shell;
+use crate::pod_template::PodTemplate;
 use crate::rbd::change_again;
-use crate::state_file::{load, save};
 use crate::{Gatekeeper, StepError, pods};
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
@@ -44,13 +41,7 @@ pub async fn take(
     point: RecoveryPoint,
     gate: &dyn Gatekeeper,
 ) -> Result<(), StepError> {
-    let (Some(rbd), Some(program)) = (pair.storage.rbd(), pair.rbd_of_active()) else {
-        return Err(StepError::permanent(format!("nothing names the rbd of {site}: write clone.rbd")));
-    };
-    let [image] = &rbd.images[..] else {
-        return Err(StepError::permanent("a recovery point holds one image, and the pair has several"));
-    };
-    let (image, cli) = (ImageName::from(image.as_str()), Cli::of_rbd(program, rbd.timeout.0));
+    let (cli, image) = at_active_site(pair, site)?;
     if let Some(why) = unlicensed(pair, site).await {
         // A failover promotes then. Its copy must stay fresh, and no old point may be left that a clone would be made of.
         expire(&cli, &image, 0, gate).await?;
@@ -58,10 +49,32 @@ pub async fn take(
         return Err(StepError::permanent(why));
     }
     sync(pair, site, active, state).await?;
+    snapshot(pair, site, point, gate).await
+}
+
+/// The snapshots of a recovery point, of a file system that is synced or not mounted.
+pub(crate) async fn snapshot(
+    pair: &Pair,
+    site: &str,
+    point: RecoveryPoint,
+    gate: &dyn Gatekeeper,
+) -> Result<(), StepError> {
+    let (cli, image) = at_active_site(pair, site)?;
     change_again(cli.take_snapshot(&format!("{image}@{point}")), gate.permit().await?).await?;
     change_again(cli.mirror_snapshot(&image), gate.permit().await?).await?;
     let keep = usize::try_from(pair.clone.keep.max(1)).unwrap_or(usize::MAX);
     expire(&cli, &image, keep, gate).await
+}
+
+/// The `rbd` of the active site, and the image of the pair.
+fn at_active_site<'p>(pair: &'p Pair, site: &str) -> Result<(Cli<'p>, ImageName), StepError> {
+    let (Some(rbd), Some(program)) = (pair.storage.rbd(), pair.rbd_of_active()) else {
+        return Err(StepError::permanent(format!("nothing names the rbd of {site}: write clone.rbd")));
+    };
+    let [image] = &rbd.images[..] else {
+        return Err(StepError::permanent("a recovery point holds one image, and the pair has several"));
+    };
+    Ok((Cli::of_rbd(program, rbd.timeout.0), image.as_str().into()))
 }
 
 /// Why no second Nexus may run beside the active one, if so. Without recovery points there is none. A Nexus that does not answer was asked
@@ -95,61 +108,12 @@ async fn sync(pair: &Pair, site: &str, active: &kube::Client, state: &Path) -> R
     let Some(shell) = Shell::of(&all, &bundle) else {
         return Err(StepError::transient(format!("no running pod at {site} mounts the claim of Nexus")));
     };
-    Mould::of(shell.pod, &shell.container.name).keep(state, pair)?;
+    PodTemplate::of(shell.pod, shell.container).store(state, pair)?;
     let what = format!("failed to sync the disk of pod {} at {site}", shell.pod.name_any());
     match timeout(SYNC_WITHIN, shell.run(active, SYNC, "")).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(why)) => Err(StepError::transient(format!("{what}: {why}"))),
         Err(_late) => Err(StepError::transient(format!("{what} within {SYNC_WITHIN:?}"))),
-    }
-}
-
-/// What a pod needs in order to write to Nexus' volume as Nexus itself does: taken from the one at the active site, and kept for the time
-/// when nobody can ask there.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Mould {
-    pub(crate) image: String,
-    pub(crate) security: Value,
-    pub(crate) pod_security: Value,
-    pub(crate) pull_secrets: Value,
-    pub(crate) tolerations: Value,
-}
-
-impl Mould {
-    fn of(pod: &Pod, container: &str) -> Self {
-        let spec = pod.spec.clone().unwrap_or_default();
-        let container = spec.containers.iter().find(|one| one.name == container);
-        Self {
-            image: container.and_then(|one| one.image.clone()).unwrap_or_default(),
-            security: json!(container.and_then(|one| one.security_context.clone())),
-            pod_security: json!(spec.security_context),
-            pull_secrets: json!(spec.image_pull_secrets),
-            tolerations: json!(spec.tolerations),
-        }
-    }
-
-    fn path(state: &Path, pair: &Pair) -> PathBuf {
-        state.join("pods").join(format!("{}.json", pair.name))
-    }
-
-    /// Writes it down if it is news.
-    fn keep(&self, state: &Path, pair: &Pair) -> Result<(), StepError> {
-        if Self::read(state, pair).is_ok_and(|known| known == *self) {
-            return Ok(());
-        }
-        save(&Self::path(state, pair), &json!(self).to_string())
-    }
-
-    /// As it was written down last.
-    ///
-    /// # Errors
-    /// [`StepError::Permanent`] if no recovery point was taken with this state directory.
-    pub(crate) fn read(state: &Path, pair: &Pair) -> Result<Self, StepError> {
-        let path = Self::path(state, pair);
-        load(&path).map_err(|why| {
-            let path = path.display();
-            StepError::permanent(format!("{path}, which each recovery point writes, can not be read: {why}"))
-        })
     }
 }
 

@@ -68,6 +68,11 @@ async fn lead(ctx: &Context) -> Result<StepDone, StepError> {
     match ctx.order.step {
         Step::Route(number) => route(ctx, number).await,
         Step::RouteCheck => route_check::run(ctx).await,
+        // The step `release` has asked the operator to publish Nexus, and has not waited for it.
+        _ if ctx.noted_by(Step::Clone, on_clone::make::POINT).is_some() && turned.is_none() => tokio::select! {
+            verified = verify::run(ctx) => verified,
+            failed = deploy::until_failed(ctx) => Err(failed),
+        },
         _ => verify::run(ctx).await,
     }
 }

@@ -1,4 +1,4 @@
-//! A fake `rbd` and `ceph` for the tests of the storage steps: shell scripts over a folder of plain files.
+//! A fake `rbd`, `rados` and `ceph` for the tests of the storage steps: shell scripts over a folder of plain files.
 //!
 //! Each image is a folder: `info`, `snaps` and `status` hold the JSON that is printed; `watchers` has a line
 //! `ADDRESS CLIENT` for each; `promote` is the script that a forced promote runs. In the root folder, `blocklist` has a
@@ -61,9 +61,12 @@ case "$*" in
   "snap create "*) at="$dir/${image%@*}"; name="${image#*@}"; exists
     grep -q "\"$name\"" "$at/snaps" && { echo "rbd: failed to create snapshot: (17) File exists" >&2; exit 17; }
     sed -i "s|]\$|,{\"id\":90,\"name\":\"$name\",\"namespace\":{\"type\":\"user\"}}]|" "$at/snaps";;
-  "clone "*) set -- $*; from="$dir/${4%@*}"; name="${4#*@}"
+  "clone "*) set -- $*; at="$dir/$5"; from="$dir/${4%@*}"; name="${4#*@}"
     grep -q "\"$name\"" "$from/snaps" || { echo "rbd: failed to open snapshot: (2) No such file or directory" >&2; exit 2; }
     mkdir "$at"; cp "$dir/cloned.info" "$at/info"; echo "[]" > "$at/snaps";;
+  "image-meta get "*) [ -f "$dir/$3/$4" ] || exit 2;;
+  "image-meta remove "*) rm "$dir/$3/$4";;
+  "resize "*) exists;;
   "rm "*) exists; rm -r "$at";;
   "du "*) exists; echo "{\"images\":[{\"name\":\"i\",\"used_size\":$(cat "$dir/used")}]}";;
   "mirror snapshot schedule ls "*) [ -f "$dir/schedule" ] || exit 2; cat "$dir/schedule";;
@@ -158,6 +161,7 @@ impl Site {
         let head = |me: &str| format!("#!/bin/sh\nme={me}\ndir='{}'\n{PROLOGUE}", dir.path().display());
         std::fs::create_dir(dir.path().join("bin")).unwrap();
         script(&dir.path().join("bin/rbd"), &(head("rbd") + RBD));
+        script(&dir.path().join("bin/rados"), &head("rados"));
         script(&dir.path().join("bin/ceph"), &(head("ceph") + CEPH));
         program(dir.path());
         let site = Self { dir, gate: Arc::default(), images: images.iter().map(|image| (*image).to_owned()).collect() };

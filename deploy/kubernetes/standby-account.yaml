@@ -28,6 +28,9 @@ rules:
   # `understudy reprotect` stops the Nexus that users have left, and proves that no node has its volume.
   - { apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [get, list, watch] }
   - { apiGroups: [""], resources: [nodes], verbs: [get] }
+  # `understudy preflight` checks that the node ports and host names of Nexus are free: they are published only after the approval.
+  - { apiGroups: [""], resources: [services], verbs: [list] }
+  - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list] }
 ---
 # Volumes and namespaces are cluster-scoped. Here is no right to delete.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -37,7 +40,7 @@ rules:
   - { apiGroups: [""], resources: [persistentvolumes], verbs: [get, create, patch] }
   - { apiGroups: [""], resources: [namespaces], verbs: [get, create, patch] }
   - { apiGroups: [replication.storage.openshift.io], resources: [volumereplicationclasses], verbs: [get] }
-  - { apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [list] } # they tell whether a restored volume can be mounted
+  - { apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [list] } # they tell whether a volume can be provisioned and mounted
   - { apiGroups: [""], resources: [nodes], verbs: [list] } # they tell whether one can run Nexus, and has its images
   - { nonResourceURLs: [/readyz, /livez, /version], verbs: [get] }
 ---
@@ -75,8 +78,8 @@ rules:
   - { apiGroups: [""], resources: [secrets, configmaps, persistentvolumeclaims], verbs: [delete] }
   - { apiGroups: [""], resources: [pods], verbs: [create, patch, delete] } # a pod makes the clone read-only before Nexus starts
   - { apiGroups: [""], resources: [pods/portforward], verbs: [get, create] } # the way into a Nexus that is isolated
-  - { apiGroups: [""], resources: [pods/exec], verbs: [get, create] } # `return` reads there what was uploaded
-  - { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, create, patch, delete] }
+  - { apiGroups: [""], resources: [pods/exec], verbs: [get, create] } # tests the isolation; `return` reads there what was uploaded
+  - { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list, create, patch, delete] }
   - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list] }
   - { apiGroups: [""], resources: [services], verbs: [list] }
   - { apiGroups: [operator.alaudadevops.io], resources: [nexuses], verbs: [delete] }

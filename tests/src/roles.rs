@@ -11,7 +11,7 @@ use crate::standin::ceph::client;
 #[must_use]
 pub fn play(words: &[String]) -> Option<ExitCode> {
     Some(match words.get(1)?.as_str() {
-        "standin-rbd" | "standin-ceph" => client::cli_main(&words[1..]),
+        "standin-rbd" | "standin-rados" | "standin-ceph" => client::cli_main(&words[1..]),
         "understudy" => main_with(&words[1..], Watcher::nobody()),
         "promote-keeper" => main_with(words, Watcher::nobody()),
         _ => return None,

@@ -87,7 +87,6 @@ fn a_directory_of_countless_files_is_no_bundle() {
     assert!(fault.message.ends_with("holds 257 files"), "{fault}");
 }
 
-/// - `restore`: more of its settings.
 #[test]
 fn a_pair_that_has_got_another_image_since_the_export_leads_its_claim_there() {
     let directory = tempfile::tempdir().unwrap();
@@ -114,6 +113,36 @@ fn a_pair_that_has_got_another_image_since_the_export_leads_its_claim_there() {
     assert!(bundle.warnings(&pair).is_empty());
 }
 
+#[test]
+fn an_image_of_the_provisioner_keeps_a_regular_handle_after_it_has_replaced_another() {
+    let (old, new) = ("459e6f28-a158-4ae9-b5da-163448c35119", "7b1f0c52-3d4e-4f60-8a71-92b3c4d5e6f7");
+    for (exported, volume_name) in [(old, format!("csi-vol-{new}")), (new, "pv-1".to_owned())] {
+        let directory = tempfile::tempdir().unwrap();
+        let text = format!("{CLAIM}---{VOLUME}").replace("h-1", &format!("0001-0001-c-0000000000000002-{exported}"));
+        std::fs::write(directory.path().join("1.yaml"), text).unwrap();
+        let mut pair = pair(&format!("namespace: nexus-dr, restore: {{ bundle: '{}' }}", directory.path().display()));
+        let rbd: Rbd = crate::testing::yaml(&format!("{{ images: [p/csi-vol-{new}] }}"));
+        pair.storage = Storage::Rbd(Rbd { replaced: vec![format!("p/csi-vol-{old}")], ..rbd });
+
+        let volume = Bundle::of(&pair).unwrap().claims.remove(0).volume;
+
+        assert_eq!(volume.object["spec"]["csi"]["volumeHandle"], format!("0001-0001-c-0000000000000002-{new}"));
+        assert_eq!(volume.name, volume_name);
+    }
+}
+
+#[test]
+fn the_volumes_of_other_applications_are_left_out_with_a_warning() {
+    let other = VOLUME.replace("pv-1", "pv-2").replace("namespace: nexus-dr", "namespace: tools");
+
+    let bundle = load(&[("1.yaml", &format!("{CLAIM}---{VOLUME}---{other}"))], "").unwrap();
+
+    let warnings: Vec<String> = bundle.warnings(&pair("")).into_iter().map(|fault| fault.message).collect();
+    assert_eq!(warnings, ["no claim in the bundle uses PersistentVolume pv-2: left out"]);
+    assert_eq!(bundle.claims.len(), 1);
+}
+
+/// - `restore`: more of its settings.
 fn load(files: &[(&str, &str)], restore: &str) -> Result<Bundle, Fault> {
     let directory = tempfile::tempdir().unwrap();
     for (name, text) in files {

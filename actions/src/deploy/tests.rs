@@ -8,6 +8,7 @@ use crate::testing::kube::{Asked, Ledger, Reply, Shelf, bundle as files, manifes
 use crate::testing::{Gate, context, pair};
 
 const NEXUS: &str = "/apis/operator.alaudadevops.io/v1alpha1/namespaces/nexus-dr/nexuses/nexus-ddrs";
+const POD: &str = "/api/v1/namespaces/nexus-dr/pods/nexus-0";
 const CLAIM: &str = "/api/v1/namespaces/nexus-dr/persistentvolumeclaims/data";
 
 #[test]
@@ -124,7 +125,7 @@ async fn a_nexus_that_ends_on_a_damaged_database_is_not_waited_for() {
             let volumes = json!([{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }]);
             let pod = json!({ "metadata": { "name": "nexus-0" }, "spec": { "containers": [], "volumes": volumes },
                               "status": { "containerStatuses": [container] } });
-            shelf.put("/api/v1/namespaces/nexus-dr/pods/nexus-0", pod);
+            shelf.put(POD, pod);
         }
         reply
     });
@@ -167,6 +168,80 @@ async fn a_server_that_is_away_for_a_while_does_not_end_the_wait() {
     assert!(began.elapsed() >= Duration::from_secs(20));
 }
 
+#[tokio::test(start_paused = true)]
+async fn conditions_without_a_pod_are_not_ready_and_the_last_warning_says_why() {
+    let site = Site::new(|shelf, asked| {
+        let reply = shelf.answer(asked);
+        if asked.line() == format!("PATCH {NEXUS}") {
+            operate(shelf, "data");
+            shelf.take(POD);
+        }
+        reply
+    });
+    let event = json!({ "involvedObject": { "kind": "StatefulSet", "name": "nexus" }, "message": "exceeded quota" });
+    site.shelf.put("/api/v1/namespaces/nexus-dr/events/e", event);
+
+    let error = run(&site.ctx).await.unwrap_err().to_string();
+
+    assert!(error.ends_with("no pod yet; the last warning is about StatefulSet nexus: exceeded quota"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_release_is_reported_within_seconds_with_its_cause() {
+    let site = Site::new(|shelf, asked| shelf.answer(asked));
+    let failed = json!({ "type": "ReleaseFailed", "status": "True", "reason": "InstallError", "message": "port is already allocated" });
+    site.shelf.put(NEXUS, json!({ "metadata": { "name": "nexus-ddrs" }, "status": { "conditions": [failed] } }));
+    let began = Instant::now();
+
+    let errors = [run(&site.ctx).await.unwrap_err(), until_failed(&site.ctx).await];
+
+    let cause = "Nexus nexus-ddrs: the operator reports ReleaseFailed (InstallError): port is already allocated";
+    assert_eq!(errors.map(|error| error.to_string()), [cause; 2]);
+    assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pod_gets_the_time_that_its_startup_probe_allows_unless_it_has_restarted() {
+    for (restarts, expected) in [(0, 1800), (1, 60)] {
+        let site = Site::new(|shelf, asked| shelf.answer(asked));
+        site.shelf.put(POD, probed_pod(restarts, "False"));
+
+        let error = run(&site.ctx).await.unwrap_err().to_string();
+
+        assert!(error.starts_with(&format!("not ready within {expected}s: ")), "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_isolated_pod_that_is_ready_needs_no_condition_of_its_operator() {
+    let site = Site::new(|shelf, asked| shelf.answer(asked));
+    site.shelf.put(POD, probed_pod(0, "True"));
+    let bundle = site.ctx.bundle().unwrap();
+    let resource = load(&site.ctx, Some(&bundle)).unwrap();
+
+    let isolated = until_ready(&site.ctx, &resource, Some(&bundle), Ready::Isolated).await;
+    let serving = until_ready(&site.ctx, &resource, Some(&bundle), Ready::Serving).await;
+
+    assert!(isolated.is_ok(), "{isolated:?}");
+    assert!(serving.unwrap_err().to_string().contains("no condition Initialized yet"));
+}
+
+/// A running pod with the startup probe of Alauda's chart.
+fn probed_pod(restarts: u32, ready: &str) -> Value {
+    let container = json!({
+        "name": "nexus", "startupProbe": { "periodSeconds": 10, "failureThreshold": 180 },
+        "volumeMounts": [{ "name": "d", "mountPath": "/nexus-data" }],
+    });
+    json!({
+        "metadata": { "name": "nexus-0" },
+        "spec": { "containers": [container], "volumes": [{ "name": "d", "persistentVolumeClaim": { "claimName": "data" } }] },
+        "status": {
+            "phase": "Running", "conditions": [{ "type": "Ready", "status": ready }],
+            "containerStatuses": [{ "name": "nexus", "restartCount": restarts, "state": { "running": {} } }],
+        },
+    })
+}
+
 /// What an operator does with the resource.
 fn operate(shelf: &Shelf, claim: &str) {
     let mut nexus = shelf.at(NEXUS).unwrap();
@@ -174,9 +249,9 @@ fn operate(shelf: &Shelf, claim: &str) {
     nexus["status"] = json!({ "conditions": [condition("Initialized"), condition("Deployed"), condition("Running")] });
     shelf.put(NEXUS, nexus);
     shelf.put(
-        "/api/v1/namespaces/nexus-dr/pods/nexus-0",
+        POD,
         json!({
-            "metadata": { "name": "nexus-0" }, "status": { "phase": "Running" },
+            "metadata": { "name": "nexus-0" }, "status": { "phase": "Running", "conditions": [condition("Ready")] },
             "spec": { "containers": [], "volumes": [{ "name": "d", "persistentVolumeClaim": { "claimName": claim } }] }
         }),
     );

@@ -1,21 +1,28 @@
-//! Step `discard`: Nexus on the clone goes, with the clone and all that was made for it.
+//! Step `discard`: deletes Nexus on the clone, the clone, and all that was made for it.
 //!
-//! In: the clone that a run has noted. Out: no object with the mark of that run is left, nor its clone. What bears another mark, or none,
-//! stays: it was there before. So does the namespace. Start reading at [`run`].
+//! In: the clone that a run has noted. Out: no object with the mark of that run is left, nor its clone. An object with another mark, or
+//! none, was there before and stays. So does the namespace. Start reading at [`run`].
 
 use std::time::Duration;
 
-use super::start::policy;
-use super::{Clone, carry, cli};
-use crate::bundle::Claim;
+use kube::api::DynamicObject;
+use serde_json::json;
+use understudy_core::ImageName;
+
+use super::objects::delete_and_wait;
+use super::{Clone, carry, cli, isolation, provision};
+use crate::bundle::{Bundle, Claim};
 use crate::images::exists;
 use crate::kube_apply::{Object, run_of};
 use crate::looks::Looks;
 use crate::rbd::change_again;
 use crate::{Context, StepDone, StepError, deploy, pods};
 
-/// Nexus stops within seconds, and its volume is released half a minute after that at the latest.
+/// The pod is stopped within seconds, and its volume is released half a minute after that at the latest.
 const WITHIN: Duration = Duration::from_secs(150);
+
+/// The provisioner deletes a volume within a second. If it is down, it does so later: the next run needs no name of that volume.
+const PROVISIONER_WITHIN: Duration = Duration::from_secs(10);
 
 /// Runs the step.
 ///
@@ -29,48 +36,71 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let mut gone = 0;
     let core = |kind: &str, name: &str| Object::core(client, &bundle.namespace, kind, name);
     let nexus = deploy::load(ctx, Some(&bundle))?.at(client).await?;
-    for object in [nexus, core("Pod", clone.name())] {
-        gone += clear(ctx, &object, &clone, &mut looks).await?;
+    for object in [nexus, core("Pod", &clone.name)] {
+        gone += delete_and_wait(ctx, &object, &clone, &mut looks).await?;
     }
-    for Claim { claim, volume } in &bundle.claims {
-        while pods::list(client, &bundle.namespace).await?.iter().any(|pod| pods::mounts(pod, &claim.name)) {
-            wait(&mut looks, "the pod of Nexus still runs").await?;
+    for claim in &bundle.claims {
+        gone += delete_claim(ctx, &clone, &bundle, claim, &mut looks).await?;
+    }
+    let others = bundle.before.iter().filter(|item| item.kind != "Namespace").map(|item| core(&item.kind, &item.name));
+    let static_volume = Object::volume(client, &clone.name);
+    for object in others.chain([static_volume]).chain(isolation::policies(client, &bundle, &clone)).collect::<Vec<_>>()
+    {
+        gone += delete_and_wait(ctx, &object, &clone, &mut looks).await?;
+    }
+    let Some(image) = &clone.image else { return Ok(StepDone::saying(format!("{gone} objects are gone"))) };
+    remove(ctx, image, &mut looks).await?;
+    let left = delete_volume(ctx, &clone).await?;
+    Ok(StepDone::saying(format!("{image} and {gone} objects are gone{left}")))
+}
+
+/// Deletes the claim if it is ours, once no pod mounts it. Returns how many objects that were.
+pub(super) async fn delete_claim(
+    ctx: &Context,
+    clone: &Clone,
+    bundle: &Bundle,
+    Claim { claim, .. }: &Claim,
+    looks: &mut Looks,
+) -> Result<usize, StepError> {
+    let client = ctx.standby()?;
+    let at = Object::core(client, &bundle.namespace, &claim.kind, &claim.name);
+    let Some(found) = at.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(0) };
+    loop {
+        let mut all = pods::list(client, &bundle.namespace).await?;
+        all.retain(|pod| pods::mounts(pod, &claim.name));
+        if all.is_empty() {
+            break;
         }
-        for item in [claim, volume] {
-            gone += clear(ctx, &core(&item.kind, &item.name), &clone, &mut looks).await?;
+        // A sidecar that ignores SIGTERM would use up the whole grace period, and these data are deleted anyway.
+        for pod in &all {
+            pods::shorten_grace_period(ctx, client, &bundle.namespace, pod).await?;
         }
+        wait(looks, &format!("Nexus has not stopped ({})", pods::summary(&all))).await?;
     }
-    for item in bundle.before.iter().filter(|item| item.kind != "Namespace") {
-        gone += clear(ctx, &core(&item.kind, &item.name), &clone, &mut looks).await?;
+    if clone.image.is_none() {
+        give_back_empty(ctx, &found).await?;
     }
-    gone += clear(ctx, &policy(client, &bundle, &clone), &clone, &mut looks).await?;
-    remove(ctx, &clone, &mut looks).await?;
-    Ok(StepDone::saying(format!("{} and {gone} objects are gone", clone.image)))
+    delete_and_wait(ctx, &at, clone, looks).await
+}
+
+/// A volume that was made for `claim` and never got the clone would outlive it, if its class retains volumes.
+async fn give_back_empty(ctx: &Context, claim: &DynamicObject) -> Result<(), StepError> {
+    let is_new = |name: &&str| claim.metadata.uid.as_deref().is_some_and(|uid| name.ends_with(uid));
+    let Some(name) = claim.data["spec"]["volumeName"].as_str().filter(is_new) else { return Ok(()) };
+    let at = Object::volume(ctx.standby()?, name);
+    match at.get().await? {
+        Some(volume) => provision::give_back(ctx, &at, &json!(volume)).await,
+        None => Ok(()),
+    }
 }
 
 async fn wait(looks: &mut Looks, what: &str) -> Result<(), StepError> {
     if looks.next().await { Ok(()) } else { Err(StepError::transient(format!("{what} after {WITHIN:?}"))) }
 }
 
-/// Deletes an object of the clone, and waits until it is gone. Returns how many that were.
-async fn clear(ctx: &Context, object: &Object, clone: &Clone, looks: &mut Looks) -> Result<usize, StepError> {
-    let mut gone = 0;
-    while delete(ctx, object, clone).await? {
-        gone = 1;
-        wait(looks, &format!("{object} is still there")).await?;
-    }
-    Ok(gone)
-}
-
-/// Deletes an object if it bears the mark of the clone's run. Returns whether there was one.
-pub(super) async fn delete(ctx: &Context, object: &Object, clone: &Clone) -> Result<bool, StepError> {
-    let Some(found) = object.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(false) };
-    object.delete(ctx, &found).await.map(|()| true)
-}
-
 /// Deletes the clone. One that is mirrored, or in use, is somebody's data.
-async fn remove(ctx: &Context, clone: &Clone, looks: &mut Looks) -> Result<(), StepError> {
-    let (cli, image) = (cli(ctx)?, &clone.image);
+async fn remove(ctx: &Context, image: &ImageName, looks: &mut Looks) -> Result<(), StepError> {
+    let cli = cli(ctx)?;
     while exists(&cli, image).await? {
         if cli.info(image).await?.mirroring.is_some() {
             return Err(StepError::permanent(format!(
@@ -84,4 +114,19 @@ async fn remove(ctx: &Context, clone: &Clone, looks: &mut Looks) -> Result<(), S
         }
     }
     Ok(())
+}
+
+/// Leaves a provisioned volume, whose image is gone, to the provisioner. Returns the end of the step's message.
+async fn delete_volume(ctx: &Context, clone: &Clone) -> Result<String, StepError> {
+    let Some(volume) = &clone.provisioned else { return Ok(String::new()) };
+    let (at, mut looks) = (Object::volume(ctx.standby()?, &volume.name), Looks::within(PROVISIONER_WITHIN));
+    while let Some(found) = at.get().await? {
+        if found.data["spec"]["persistentVolumeReclaimPolicy"] != "Delete" {
+            provision::give_back(ctx, &at, &json!(found)).await?;
+        }
+        if !looks.next().await {
+            return Ok(format!("; the provisioner has yet to delete {at}"));
+        }
+    }
+    Ok(String::new())
 }

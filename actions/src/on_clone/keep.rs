@@ -1,15 +1,24 @@
-//! Step `flatten`: the clone gets all data of its own, while Nexus serves from it.
+//! Step `flatten`: copies the rest of the data into the clone, while Nexus serves from it.
 //!
 //! In: the clone of the takeover. Out: it depends on no other image, so that the copy of the old site may be made anew. It is safe to
-//! repeat: what was copied stays. Start reading at [`run`].
+//! interrupt and to repeat: what was copied stays. ceph-csi mounts no image that another client has open, so the copy pauses while a pod
+//! is replaced. Start reading at [`run`].
 
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::Pod;
+use tokio::time::timeout;
+
 use super::{Clone, cli};
-use crate::{Context, StepDone, StepError, under_lease};
+use crate::bundle::Bundle;
+use crate::kube_watch::Watched;
+use crate::{Context, StepDone, StepError, pods, under_lease};
 
 /// A terabyte takes two hours (measured: 6 s for each GiB).
 const WITHIN: Duration = Duration::from_secs(24 * 3600);
+
+/// A pod that has not mounted the volume by then waits for something else.
+const LONGEST_PAUSE: Duration = Duration::from_secs(1800);
 
 /// Runs the step.
 ///
@@ -17,14 +26,51 @@ const WITHIN: Duration = Duration::from_secs(24 * 3600);
 /// [`StepError::Unknown`] if it was cut off.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (cli, clone) = (cli(ctx)?, Clone::of(ctx)?);
-    if cli.info(&clone.image).await?.is_clone {
-        ctx.gate.progress(format!("copying the rest of the data into {}", clone.image));
-        let call = cli.flatten(&clone.image, WITHIN);
-        let ended = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, call).await?;
-        ended.map_err(|error| StepError::unknown("failed to copy the data").because(error))?;
-        if cli.info(&clone.image).await?.is_clone {
-            return Err(StepError::transient(format!("{} still needs the image that it was cloned from", clone.image)));
+    let (image, bundle) = (clone.image()?, clone.bundle(ctx)?);
+    let watched = Watched::of_namespace(ctx.standby()?, "pods", &bundle.namespace);
+    while cli.info(image).await?.is_clone {
+        ctx.gate.progress(format!("copying the rest of the data into {image}"));
+        let flatten = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, cli.flatten(image, WITHIN));
+        // Dropping the call kills `rbd`.
+        let ended = tokio::select! {
+            ended = flatten => Some(ended?),
+            () = until(&watched, |all| is_replaced(all, &bundle)) => None,
+        };
+        match ended {
+            Some(Err(error)) => return Err(StepError::unknown("failed to copy the data").because(error)),
+            Some(Ok(_)) if cli.info(image).await?.is_clone => {
+                return Err(StepError::transient(format!("{image} still needs the image that it was cloned from")));
+            }
+            Some(Ok(_)) => {}
+            None => {
+                ctx.gate.progress("paused until the new pod of Nexus has mounted the volume".into());
+                let mounted = until(&watched, |all| has_mounted(all, &bundle));
+                timeout(LONGEST_PAUSE, mounted).await.map_err(|_late| {
+                    StepError::transient(format!(
+                        "the copy is paused, and no pod has mounted {image} within {LONGEST_PAUSE:?}"
+                    ))
+                })?;
+            }
         }
     }
-    Ok(StepDone::saying(format!("{} has all its data of its own", clone.image)))
+    Ok(StepDone::saying(format!("{image} has all its data of its own")))
+}
+
+/// Returns when the pods are as `wanted`. An API server that does not answer is asked again.
+async fn until(watched: &Watched<Pod>, wanted: impl Fn(&[Pod]) -> bool) {
+    loop {
+        match watched.list().await {
+            Ok(seen) if wanted(&seen.items) => return,
+            seen => watched.changed(&seen.map(|seen| seen.version).unwrap_or_default()).await,
+        }
+    }
+}
+
+/// Whether a pod of Nexus is terminating, or waits for the volume.
+fn is_replaced(all: &[Pod], bundle: &Bundle) -> bool {
+    bundle.pods(all).next().is_some() && !has_mounted(all, bundle)
+}
+
+fn has_mounted(all: &[Pod], bundle: &Bundle) -> bool {
+    bundle.pods(all).any(|pod| pod.metadata.deletion_timestamp.is_none() && pods::has_started(pod))
 }

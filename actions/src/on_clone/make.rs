@@ -1,20 +1,34 @@
 //! Step `clone`: a clone of the newest recovery point, with Secrets, a volume and a claim of its own.
 //!
-//! In: the mirrored image at the standby site, whatever the active site does. Out: the claim is Bound to the clone. The name of the
-//! clone is noted before it is made. Start reading at [`run`].
+//! In: the mirrored image at the standby site, whatever the active site does. Out: the claim is Bound to the clone. Each name is noted
+//! before the thing is made. Start reading at [`run`].
 
 use std::time::Duration;
 
+use serde_json::json;
 use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, recovery_points};
-use understudy_core::{Finding, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint};
+use understudy_core::{Finding, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint, RunKind};
 
-use super::{Clone, IMAGE, RUN, cli};
+use super::provision::{self, Provisioned, exists_already};
+use super::{Clone, IMAGE, NAME, RUN, VOLUME, cli, discard};
+use crate::bundle::{Bundle, Claim};
+use crate::ceph_csi::is_encrypted;
 use crate::images::exists;
+use crate::kube_apply::Object;
 use crate::looks::Looks;
-use crate::rbd::change;
-use crate::{Context, StepDone, StepError, bound, restore};
+use crate::rbd::{change, change_again};
+use crate::{Context, StepDone, StepError, bound, events, restore};
+
+/// In an outage the provisioner is waited for no longer than this. It needs about a second.
+const PROVISIONER_WITHIN: Duration = Duration::from_secs(30);
+
+/// Left on an image by csi-addons at a demotion, and copied by `rbd clone`. On the clone it would make a later resync do nothing.
+///
+/// # Source
+/// ceph-csi, `ResyncVolume` in `internal/csi-addons/rbd/replication.go`.
+const DEMOTED_AT: &str = ".rbd.image.creation_time";
 
 /// How long a copy that was under way when the site went down may take. Its storage may still be up.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(30);
@@ -22,7 +36,7 @@ const ARRIVES_WITHIN: Duration = Duration::from_secs(30);
 const STANDS_STILL: Duration = Duration::from_secs(3);
 
 /// The note of the recovery point that the clone holds.
-pub(super) const POINT: &str = "point";
+pub(crate) const POINT: &str = "point";
 
 /// Runs the step.
 ///
@@ -33,41 +47,157 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let [source] = &ctx.order.images[..] else {
         return Err(StepError::permanent("only a pair with one image can be cloned: set takeover: promote"));
     };
-    let clone = Clone::new(ctx, source);
-    let noted = ctx.noted(POINT).and_then(RecoveryPoint::named);
-    let point = match noted {
-        Some(point) if exists(&cli, &clone.image).await? => point,
+    let exported = ctx.bundle()?;
+    let claim = cloneable(&exported)?;
+    let mut clone = match Clone::noted(ctx) {
+        Some(clone) => clone,
+        None => {
+            // Without a point nothing is made.
+            newest_usable(ctx, source, &arrived(ctx, &cli, source).await?)?;
+            begin(ctx, &cli, &exported, claim, source).await?
+        }
+    };
+    restore::put(ctx, &exported.without_claims()).await?;
+    if clone.image.is_none() {
+        choose_volume(ctx, &cli, &mut clone, &exported, claim, source).await?;
+    }
+    let image = clone.image()?;
+    let is_made = exists(&cli, image).await? && cli.info(image).await?.is_clone;
+    let point = match ctx.noted(POINT).and_then(RecoveryPoint::named) {
+        Some(point) if is_made => point,
         // One that was noted may have expired since.
         _ => make(ctx, &cli, source, &clone).await?,
     };
     let bundle = clone.bundle(ctx)?;
-    restore::put(ctx, &bundle).await?;
+    match &clone.provisioned {
+        Some(volume) => adjust(ctx, &cli, volume).await?,
+        None => drop(restore::put(ctx, &bundle).await?),
+    }
     bound::wait(ctx, &bundle).await?;
     let finding = Finding::Cloned(vec![ImagePoint::cloned(source.clone(), point)]);
-    Ok(StepDone::finding(format!("{} holds {source}@{point}", clone.image), finding))
+    Ok(StepDone::finding(format!("{image} holds {source}@{point}"), finding))
+}
+
+/// The claim of `bundle`, if a clone of its volume can be mounted.
+pub(crate) fn cloneable(bundle: &Bundle) -> Result<&Claim, StepError> {
+    let [claim] = &bundle.claims[..] else {
+        return Err(StepError::permanent("only a pair with one claim can be cloned: set takeover: promote"));
+    };
+    if is_encrypted(&claim.volume.object) {
+        return Err(StepError::permanent(format!(
+            "PersistentVolume {} is encrypted, and ceph-csi would not find its passphrase for a clone: set takeover: promote",
+            claim.volume.name
+        )));
+    }
+    Ok(claim)
+}
+
+/// Notes that this run makes a clone. From then on what has its mark and its names counts as its own, so none of that may exist yet:
+/// a daemon with a new state directory numbers its runs from the beginning.
+async fn begin(
+    ctx: &Context,
+    cli: &Cli<'_>,
+    bundle: &Bundle,
+    Claim { claim, .. }: &Claim,
+    source: &ImageName,
+) -> Result<Clone, StepError> {
+    let clone = Clone::new(ctx);
+    let (at, image) =
+        (Object::core(ctx.standby()?, &bundle.namespace, &claim.kind, &claim.name), clone.static_image(source));
+    if at.get().await?.is_some() {
+        return Err(exists_already(ctx, &at));
+    }
+    if exists(cli, &image).await? {
+        return Err(exists_already(ctx, &image));
+    }
+    ctx.gate.note(RUN, clone.run.clone()).await?;
+    ctx.gate.note(NAME, clone.name.clone()).await?;
+    Ok(clone)
+}
+
+/// Gives `clone` a volume of the provisioner, or else the name of a static one: in an outage that is better than none.
+async fn choose_volume(
+    ctx: &Context,
+    cli: &Cli<'_>,
+    clone: &mut Clone,
+    bundle: &Bundle,
+    claim: &Claim,
+    source: &ImageName,
+) -> Result<(), StepError> {
+    let is_outage = ctx.order.kind == RunKind::Takeover;
+    let configured = ctx.pair.restore.as_ref().map_or(PROVISIONER_WITHIN, |restore| restore.bound_within.0);
+    let within = if is_outage { configured.min(PROVISIONER_WITHIN) } else { configured };
+    let why = match provision::obstacle(ctx, cli, claim, source).await? {
+        Some(why) => why,
+        None => {
+            if let Some(volume) = provision::claim(ctx, bundle, claim, source, within).await? {
+                ctx.gate.note(VOLUME, json!(volume).to_string()).await?;
+                (clone.image, clone.provisioned) = (Some(volume.image.clone()), Some(volume));
+                return Ok(());
+            }
+            let event = events::about_claim(ctx.standby()?, &bundle.namespace, &claim.claim.name).await;
+            let why =
+                format!("the provisioner made no volume within {within:?}: {}", event.as_deref().unwrap_or("no event"));
+            if !is_outage {
+                return Err(StepError::permanent(why));
+            }
+            why
+        }
+    };
+    discard::delete_claim(ctx, clone, bundle, claim, &mut Looks::within(PROVISIONER_WITHIN)).await?;
+    ctx.gate.note("warning-static", static_because(ctx, &why)).await?;
+    let image = clone.static_image(source);
+    ctx.gate.note(IMAGE, image.to_string()).await?;
+    clone.image = Some(image);
+    Ok(())
+}
+
+pub(crate) fn static_because(ctx: &Context, why: &str) -> String {
+    format!(
+        "a clone at {} gets a static volume, which cannot be expanded, snapshotted or replicated by csi-addons, because {why}",
+        ctx.standby_site()
+    )
 }
 
 async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &Clone) -> Result<RecoveryPoint, StepError> {
-    let points = arrived(ctx, cli, source).await?;
+    let image = clone.image()?;
+    if let Some(volume) = &clone.provisioned {
+        provision::vacate(ctx, cli, volume).await?;
+    }
+    let point = newest_usable(ctx, source, &recovery_points(&cli.snapshots(source).await?))?;
+    // Otherwise all data would go into the pool that is meant for metadata.
+    let of_class = clone.provisioned.as_ref().and_then(|volume| volume.csi["volumeAttributes"]["dataPool"].as_str());
+    let data_pool = match of_class {
+        Some(pool) => Some(pool.to_owned()),
+        None => cli.info(source).await?.data_pool,
+    };
+    ctx.gate.note(POINT, point.to_string()).await?;
+    ctx.gate.progress(format!("cloning {source}@{point}"));
+    let call = cli.clone_snapshot(&format!("{source}@{point}"), image, data_pool.as_deref());
+    change(call, ctx.gate.permit().await?).await?;
+    Ok(point)
+}
+
+fn newest_usable(ctx: &Context, source: &ImageName, points: &[RecoveryPoint]) -> Result<RecoveryPoint, StepError> {
     let damaged = ctx.order.notes.get(OLDER_THAN).and_then(|name| RecoveryPoint::named(name));
     let usable = damaged.and_then(|damaged| points.iter().position(|point| *point == damaged)).unwrap_or(points.len());
-    let Some(point) = points[..usable].last().copied() else {
+    points[..usable].last().copied().ok_or_else(|| {
         let which = if damaged.is_some() { "older" } else { "complete" };
-        let site = ctx.standby_site();
-        return Err(StepError::permanent(format!("there is no {which} recovery point of {source} at {site}")));
-    };
-    let is_ours = ctx.noted(IMAGE) == Some(clone.image.as_str());
-    if !is_ours && exists(cli, &clone.image).await? {
-        return Err(StepError::permanent(format!("{} exists already, and this run did not make it", clone.image)));
+        StepError::permanent(format!("there is no {which} recovery point of {source} at {}", ctx.standby_site()))
+    })
+}
+
+/// Makes the clone what ceph-csi takes the image of `volume` for. Safe to repeat.
+async fn adjust(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -> Result<(), StepError> {
+    let image = &volume.image;
+    // The claim was expanded after the recovery point.
+    if cli.info(image).await?.size < volume.size {
+        change_again(cli.grow(image, volume.size), ctx.gate.permit().await?).await?;
     }
-    ctx.gate.note(RUN, clone.run.clone()).await?;
-    ctx.gate.note(IMAGE, clone.image.to_string()).await?;
-    ctx.gate.note(POINT, point.to_string()).await?;
-    if !exists(cli, &clone.image).await? {
-        ctx.gate.progress(format!("cloning {source}@{point}"));
-        change(cli.clone_snapshot(&format!("{source}@{point}"), &clone.image), ctx.gate.permit().await?).await?;
+    if cli.has_metadata(image, DEMOTED_AT).await? {
+        change(cli.remove_metadata(image, DEMOTED_AT), ctx.gate.permit().await?).await?;
     }
-    Ok(point)
+    Ok(())
 }
 
 /// The recovery points that are complete here, oldest first. The newest one may be on its way: each is a minute's uploads.

@@ -6,8 +6,7 @@
 use std::time::Duration;
 
 use super::inside::Inside;
-use super::start::policy;
-use super::{Clone, discard};
+use super::{Clone, isolation, objects};
 use crate::kube_apply::Object;
 use crate::{Context, StepDone, StepError, deploy, read_only};
 
@@ -22,8 +21,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let inside = Inside::open(ctx, client, &bundle, Duration::ZERO).await?;
     read_only::release(ctx, &inside.api).await?;
     let publish = async { resource.at(client).await?.apply(ctx, &resource.object).await };
-    let policy = policy(client, &bundle, &clone);
-    tokio::try_join!(publish, discard::delete(ctx, &policy, &clone))?;
-    discard::delete(ctx, &Object::core(client, &bundle.namespace, "Pod", clone.name()), &clone).await?;
-    Ok(StepDone::saying(format!("Nexus on {} takes writes", clone.image)))
+    let [policy, _] = isolation::policies(client, &bundle, &clone);
+    tokio::try_join!(publish, objects::delete(ctx, &policy, &clone))?;
+    // A run that an earlier release began still has its init pod.
+    objects::delete(ctx, &Object::core(client, &bundle.namespace, "Pod", &clone.name), &clone).await?;
+    Ok(StepDone::saying(format!("Nexus on {} takes writes", clone.image()?)))
 }

@@ -1,45 +1,47 @@
-//! Step `start`: Nexus on the clone, read-only and isolated, until it is ready.
+//! Step `start`: starts Nexus on the clone, read-only and isolated, and waits until it is ready.
 //!
-//! In: the claim of the step `clone`. Out: the custom resource is ready, and nothing leads there from outside. An object of somebody else
-//! with the same name is never changed. Start reading at [`run`].
+//! In: the claim of the step `clone`. Out: the pod of Nexus is ready, and cannot be reached from outside. An object of somebody else with
+//! the same name is never changed. Start reading at [`run`].
 
-use std::collections::BTreeMap;
-
-use k8s_openapi::api::core::v1::{Pod, Service};
-use k8s_openapi::api::networking::v1::{Ingress, NetworkPolicy};
+use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
-use kube::api::ApiResource;
-use serde_json::json;
 use understudy_core::Step;
 
 use super::make::POINT;
-use super::private::{is_open, unpublished};
-use super::{Clone, keeper};
+use super::private::{published, unpublished};
+use super::{Clone, init_pod, isolation, ownership};
 use crate::bundle::Bundle;
-use crate::kube_apply::{Object, run_of};
-use crate::kube_watch::Watched;
+use crate::deploy::Ready;
+use crate::kube_apply::run_of;
 use crate::nexus_log::DAMAGED;
+use crate::pod_shell::Shell;
+use crate::pod_template::{PodTemplate, layout};
 use crate::{Context, StepDone, StepError, deploy, pods};
 
 /// Runs the step.
 ///
 /// # Errors
-/// [`StepError::Permanent`] if Nexus does not become ready, or something would publish it.
+/// [`StepError::Permanent`] if Nexus does not become ready, is not isolated, or something would publish it.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (client, clone) = (ctx.standby()?, Clone::of(ctx)?);
-    let bundle = clone.bundle(ctx)?;
-    isolate(ctx, client, &clone, &bundle).await?;
-    let kept = keeper::prepare(ctx, client, &clone, &bundle).await?;
+    let (bundle, template) = (clone.bundle(ctx)?, PodTemplate::read(&ctx.state, &ctx.pair)?);
     let mut resource = deploy::load(ctx, Some(&bundle))?;
     resource.object = unpublished(&resource.object, &ctx.pair.clone.private);
     let nexus = resource.at(client).await?;
-    if nexus.get().await?.is_some_and(|found| run_of(&found) != Some(&clone.run)) {
+    let found = nexus.get().await?;
+    if found.as_ref().is_some_and(|found| run_of(found) != Some(&clone.run)) {
         let site = ctx.standby_site();
         return Err(StepError::permanent(format!(
             "{nexus} exists at {site} already, and this run did not make it: delete it"
         )));
     }
-    let ready = match deploy::until_ready(ctx, client, &resource, Some(&bundle)).await {
+    isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await?;
+    isolation::apply(ctx, &clone, &bundle).await?;
+    // If an earlier attempt has created Nexus, the init pod had succeeded.
+    if found.is_none() {
+        init_pod::run(ctx, &clone, &bundle, &template, &resource).await?;
+    }
+    let ready = match deploy::until_ready(ctx, &resource, Some(&bundle), Ready::Isolated).await {
         // Nothing is wrong with an older recovery point.
         Err(error) if error.whole().contains(DAMAGED) => {
             let point = ctx.noted_by(Step::Clone, POINT).unwrap_or_default();
@@ -48,57 +50,45 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         }
         ready => ready?,
     };
-    match published(client, &bundle).await? {
-        None => Ok(StepDone::saying(format!("{}; {}", ready.detail, kept.detail))),
-        Some(what) => Err(StepError::permanent(format!(
-            "{what} leads to the prepared Nexus from outside: leave it out by clone.private, a merge patch for deploy.manifest"
-        ))),
+    inspect(ctx, &bundle, &template).await?;
+    Ok(StepDone::saying(format!("{}; isolated", ready.detail)))
+}
+
+/// Checks the pod that the chart has really made, and notes what an operator should know about it.
+async fn inspect(ctx: &Context, bundle: &Bundle, template: &PodTemplate) -> Result<(), StepError> {
+    let client = ctx.standby()?;
+    let all = pods::list(client, &bundle.namespace).await?;
+    let shell = Shell::of(&all, bundle).ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
+    let pod = shell.pod;
+    let is_on_host_network = PodTemplate::of(pod, shell.container).host_network;
+    let (unlisted, (), exposed) = tokio::try_join!(
+        isolation::check_others(ctx, &bundle.namespace, pod.labels(), is_on_host_network),
+        isolation::repeat_test(ctx, &shell),
+        published(client, &bundle.namespace, pod.labels()),
+    )?;
+    if let Some(what) = exposed {
+        return Err(StepError::permanent(format!(
+            "{what} publishes the prepared Nexus: switch it off by clone.private, a merge patch for deploy.manifest"
+        )));
     }
-}
-
-/// The NetworkPolicy that isolates the clone.
-pub(super) fn policy(client: &kube::Client, bundle: &Bundle, clone: &Clone) -> Object {
-    Object::new(client, &ApiResource::erase::<NetworkPolicy>(&()), Some(&bundle.namespace), clone.name())
-}
-
-/// No pod of the namespace reaches anybody or is reached: a second Nexus sends no mail and calls no webhook. Which labels its pod will
-/// have nobody knows before.
-async fn isolate(ctx: &Context, client: &kube::Client, clone: &Clone, bundle: &Bundle) -> Result<(), StepError> {
-    let object = json!({
-        "apiVersion": "networking.k8s.io/v1",
-        "kind": "NetworkPolicy",
-        "metadata": { "name": clone.name() },
-        "spec": { "podSelector": {}, "policyTypes": ["Ingress", "Egress"] },
-    });
-    policy(client, bundle, clone).apply(ctx, &object).await.map(drop)
-}
-
-/// What leads from outside to the pods that mount the claims, if anything does.
-async fn published(client: &kube::Client, bundle: &Bundle) -> Result<Option<String>, StepError> {
-    let namespace = &bundle.namespace;
-    let pods = pods::list(client, namespace).await?;
-    let is_ours = |pod: &&Pod| bundle.claims.iter().any(|claim| pods::mounts(pod, &claim.claim.name));
-    let labels: Vec<&BTreeMap<String, String>> = pods.iter().filter(is_ours).map(|pod| pod.labels()).collect();
-    let mut services = Watched::<Service>::of_namespace(client, "services", namespace).list().await?.items;
-    services.retain(|service| leads_to(service, &labels));
-    let is_outside =
-        |service: &&Service| service.spec.as_ref().and_then(|spec| spec.type_.as_deref()).is_some_and(is_open);
-    if let Some(service) = services.iter().find(is_outside) {
-        return Ok(Some(format!("Service {}", service.name_any())));
+    let warnings = [("policies", unlisted), ("restart", restart(ctx, pod, template)), ("chown", ownership::cost(pod))];
+    for (key, warning) in warnings {
+        if let Some(warning) = warning {
+            ctx.gate.note(&format!("warning-{key}"), warning).await?;
+        }
     }
-    let ingresses = Watched::<Ingress>::of_namespace(client, "ingresses", namespace).list().await?.items;
-    let names: Vec<String> = services.iter().map(ResourceExt::name_any).collect();
-    let leads = |ingress: &&Ingress| {
-        let text = json!(ingress.spec).to_string();
-        names.iter().any(|name| text.contains(&format!("\"service\":{{\"name\":{}", json!(name))))
-    };
-    Ok(ingresses.iter().find(leads).map(|ingress| format!("Ingress {}", ingress.name_any())))
+    Ok(())
 }
 
-fn leads_to(service: &Service, pods: &[&BTreeMap<String, String>]) -> bool {
-    let selector =
-        service.spec.as_ref().and_then(|spec| spec.selector.as_ref()).filter(|selector| !selector.is_empty());
-    selector.is_some_and(|selector| {
-        pods.iter().any(|labels| selector.iter().all(|(key, value)| labels.get(key) == Some(value)))
+/// A warning if `clone.private` seems to change the pod: taking that back would restart Nexus after the approval.
+fn restart(ctx: &Context, pod: &Pod, template: &PodTemplate) -> Option<String> {
+    let is_patched = ctx.pair.clone.private.as_object().is_some_and(|patch| !patch.is_empty());
+    let (here, there) = (layout(pod), &template.layout);
+    (is_patched && !there.is_empty() && here != *there).then(|| {
+        format!(
+            "the prepared pod has other containers or ports ({here}) than the one at {} ({there}). If clone.private causes that, the \
+             approval restarts Nexus: remove it there, or move it to deploy.patch",
+            ctx.active_site()
+        )
     })
 }

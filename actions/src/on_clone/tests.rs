@@ -7,13 +7,21 @@ use super::*;
 use crate::fence::workload::copy_path;
 use crate::testing::kube::{Ledger, Shelf, bundle, manifest, server};
 use crate::testing::{context, pair};
-use crate::testing_rbd::{Site as Ceph, goes_on};
+use crate::testing_rbd::{Site as Ceph, goes_on, until};
 
 const SECRET: &str = "/api/v1/namespaces/nexus-dr/secrets/root";
 const OWN_VOLUME: &str = "/api/v1/persistentvolumes/understudy-nexus-7-failover-sh";
 const NEXUS: &str = "/apis/operator.alaudadevops.io/v1alpha1/namespaces/nexus-dr/nexuses/nexus-ddrs";
 const CLAIM: &str = "/api/v1/namespaces/nexus-dr/persistentvolumeclaims/data";
 const CLONE: &str = "rbd/understudy-nexus-7-failover-sh";
+
+const CLASS: &str = "/apis/storage.k8s.io/v1/storageclasses/block";
+const POD: &str = "/api/v1/namespaces/nexus-dr/pods/nexus-0";
+
+/// What the provisioner makes for the claim, whose uid is `u-b`.
+const NEW_VOLUME: &str = "/api/v1/persistentvolumes/pvc-u-b";
+const NEW_IMAGE: &str = "rbd/csi-vol-7";
+const EMPTY: &str = r#"{"name":"c","objects":16,"size":67108864,"features":["layering"]}"#;
 
 /// Two recovery points that are complete at the standby site, and a newer one that is not.
 const POINTS: &str = r#"[{"id":3,"name":"understudy-point-1000","namespace":{"type":"user"}},
@@ -42,21 +50,37 @@ impl Site {
         let held = shelf.clone();
         let (client, asked) = server(move |asked| {
             let answer = held.answer(asked);
-            // The binder of the cluster.
-            if let Some(mut claim) = held.at(CLAIM).filter(|claim| claim["status"].is_null()) {
-                claim["status"] = json!({ "phase": "Bound" });
-                claim["metadata"]["name"] = json!("data");
-                held.put(CLAIM, claim.clone());
-                let mut volume = held.at(OWN_VOLUME).unwrap_or_default();
-                volume["status"] = json!({ "phase": "Bound" });
-                volume["spec"]["claimRef"] = json!({
-                    "namespace": "nexus-dr", "name": "data", "uid": claim["metadata"]["uid"],
-                });
-                held.put(OWN_VOLUME, volume);
+            if let Some(claim) = held.at(CLAIM).filter(|claim| claim["status"].is_null()) {
+                bind(&held, claim);
+            }
+            // The provisioner.
+            if held.at(NEW_VOLUME).is_some_and(|volume| volume["spec"]["persistentVolumeReclaimPolicy"] == "Delete")
+                && held.at(CLAIM).is_none()
+                && asked.method == http::Method::PATCH
+                && asked.path == NEW_VOLUME
+            {
+                held.take(NEW_VOLUME);
             }
             answer
         });
         Self { ceph, shelf, asked, client, settings: deploy, _files: [objects, resource] }
+    }
+
+    /// With a storage class, and the volume that its provisioner is going to make.
+    fn with_provisioner() -> Self {
+        let site = Self::new();
+        let class = json!({ "metadata": { "name": "block" }, "provisioner": "rbd.csi.ceph.com", "parameters": { "pool": "rbd" } });
+        site.shelf.put(CLASS, class);
+        let csi = json!({
+            "driver": "rbd.csi.ceph.com", "volumeHandle": "0001-0001-c-0000000000000002-7",
+            "volumeAttributes": { "imageName": "csi-vol-7", "dataPool": "erasure" },
+        });
+        let spec = json!({ "storageClassName": "block", "persistentVolumeReclaimPolicy": "Delete", "csi": csi });
+        site.shelf.put(NEW_VOLUME, json!({ "metadata": { "name": "pvc-u-b" }, "spec": spec }));
+        std::fs::create_dir_all(site.ceph.path(NEW_IMAGE)).unwrap();
+        site.ceph.write(&format!("{NEW_IMAGE}/info"), EMPTY);
+        site.ceph.write("used", "0");
+        site
     }
 
     fn context(&self, step: Step) -> Context {
@@ -74,8 +98,159 @@ impl Site {
     }
 }
 
+/// The binder of the cluster: a claim gets the volume that it names, or else the one of the provisioner if there is one.
+fn bind(shelf: &Shelf, mut claim: serde_json::Value) {
+    let path = if claim["spec"]["volumeName"].is_null() { NEW_VOLUME } else { OWN_VOLUME };
+    let Some(mut volume) = shelf.at(path) else { return };
+    claim["spec"]["volumeName"] = volume["metadata"]["name"].clone();
+    (claim["status"], volume["status"]) = (json!({ "phase": "Bound" }), json!({ "phase": "Bound" }));
+    volume["spec"]["claimRef"] = json!({ "namespace": "nexus-dr", "name": "data", "uid": claim["metadata"]["uid"] });
+    shelf.put(CLAIM, claim);
+    shelf.put(path, volume);
+}
+
 #[tokio::test]
-async fn the_newest_point_that_is_complete_is_cloned_for_a_volume_and_a_claim_of_its_own() {
+async fn the_clone_takes_the_place_of_the_empty_image_of_a_provisioned_volume() {
+    let site = Site::with_provisioner();
+
+    let done = make::run(&site.context(Step::Clone)).await.unwrap();
+    make::run(&site.context(Step::Clone)).await.unwrap();
+
+    assert_eq!(done.detail, format!("{NEW_IMAGE} holds rbd/data@understudy-point-2000"));
+    let mut changes = site.ceph.calls("r");
+    changes.retain(|call| [" rm", " clone "].iter().any(|word| call.contains(word)));
+    let expected = [
+        format!("rbd rm {NEW_IMAGE}"),
+        "rados --pool rbd rmomapkey csi.volume.7 csi.imageid".into(),
+        format!(
+            "rbd clone --rbd-default-clone-format 2 rbd/data@understudy-point-2000 {NEW_IMAGE} --data-pool erasure"
+        ),
+    ];
+    assert_eq!(changes, expected);
+    assert_eq!(site.ceph.calls("rbd resize")[0], format!("rbd resize --size 67108864B {NEW_IMAGE}"));
+    assert_eq!(site.shelf.at(NEW_VOLUME).unwrap()["spec"]["persistentVolumeReclaimPolicy"], "Retain");
+    assert_eq!(site.shelf.at(OWN_VOLUME), None);
+}
+
+#[tokio::test]
+async fn a_step_that_failed_after_the_empty_image_was_removed_goes_on_from_there() {
+    let site = Site::with_provisioner();
+    site.ceph.break_call("clone", r#"rm "$dir/break-clone"; exit 110"#);
+    make::run(&site.context(Step::Clone)).await.unwrap_err();
+
+    let done = make::run(&site.context(Step::Clone)).await.unwrap();
+
+    assert!(done.detail.starts_with(NEW_IMAGE), "{}", done.detail);
+    assert_eq!(site.ceph.calls("rbd rm").len(), 1);
+}
+
+#[tokio::test]
+async fn an_image_that_may_hold_data_is_never_removed_for_a_clone() {
+    let mirrored = crate::testing_rbd::info(true, true);
+    for (file, text) in
+        [("used", "4096"), ("rbd/csi-vol-7/watchers", "10.0.0.9:0/1 77"), ("rbd/csi-vol-7/info", &mirrored)]
+    {
+        let site = Site::with_provisioner();
+        site.ceph.write(file, text);
+
+        let error = make::run(&site.context(Step::Clone)).await.unwrap_err();
+
+        assert!(error.whole().contains("is in use, mirrored or not empty"), "{file}: {}", error.whole());
+        assert_eq!(site.ceph.calls("rbd rm"), Vec::<String>::new(), "{file}");
+    }
+}
+
+#[tokio::test]
+async fn a_claim_of_an_earlier_run_with_the_same_name_is_neither_used_nor_deleted() {
+    let site = Site::with_provisioner();
+    let marks = json!({ "understudy/run": "nexus-7-failover" });
+    site.shelf.put(CLAIM, json!({ "metadata": { "name": "data", "annotations": marks }, "status": {} }));
+
+    let error = make::run(&site.context(Step::Clone)).await.unwrap_err();
+    let done = discard::run(&site.context(Step::Discard)).await.unwrap();
+
+    assert!(error.whole().starts_with("PersistentVolumeClaim data exists at sh already"), "{}", error.whole());
+    assert_eq!((done.detail.as_str(), site.asked.writes().len()), ("nothing was made", 0));
+}
+
+#[tokio::test]
+async fn a_provisioner_that_hangs_fails_a_drill_and_does_not_stop_a_takeover() {
+    for kind in [RunKind::Drill, RunKind::Takeover] {
+        let mut site = Site::with_provisioner();
+        site.shelf.take(NEW_VOLUME);
+        site.settings = site.settings.replace("bound_within: 10s", "bound_within: 1s");
+        let mut ctx = site.context(Step::Clone);
+        Arc::make_mut(&mut ctx.order).kind = kind;
+
+        let said = make::run(&ctx).await.map_or_else(|error| error.whole(), |done| done.detail);
+
+        let expected = if kind == RunKind::Drill { "the provisioner made no volume within 1s" } else { CLONE };
+        assert!(said.starts_with(expected), "{said}");
+    }
+}
+
+#[tokio::test]
+async fn a_provisioned_volume_is_given_back_only_after_its_pod_and_its_image_are_gone() {
+    let site = Site::with_provisioner();
+    make::run(&site.context(Step::Clone)).await.unwrap();
+    let volumes = json!([{ "name": "d", "persistentVolumeClaim": { "claimName": "data" } }]);
+    let metadata = json!({ "name": "nexus-0", "deletionGracePeriodSeconds": 120 });
+    site.shelf.put(POD, json!({ "metadata": metadata, "spec": { "containers": [], "volumes": volumes } }));
+    let before = site.asked.writes().len();
+
+    discard::run(&site.context(Step::Discard)).await.unwrap();
+
+    let expected =
+        [format!("DELETE {POD}"), format!("DELETE {CLAIM}"), format!("DELETE {SECRET}"), format!("PATCH {NEW_VOLUME}")];
+    assert_eq!(site.asked.write_lines()[before..], expected);
+    assert_eq!(site.asked.writes()[before].body["gracePeriodSeconds"], 1);
+    assert!(site.shelf.at(NEW_VOLUME).is_none() && !site.ceph.path(NEW_IMAGE).exists());
+}
+
+#[tokio::test]
+async fn the_copy_pauses_while_a_pod_waits_for_the_volume() {
+    let site = Site::with_provisioner();
+    make::run(&site.context(Step::Clone)).await.unwrap();
+    let volumes = json!([{ "name": "d", "persistentVolumeClaim": { "claimName": "data" } }]);
+    let mut pod = json!({ "metadata": { "name": "nexus-0" }, "spec": { "containers": [], "volumes": volumes } });
+    site.shelf.put(POD, pod.clone());
+    // Until the pod runs, the copy would never end.
+    site.ceph.write("empty.info", EMPTY);
+    site.ceph.break_call(
+        "flatten",
+        r#"[ -f "$dir/runs" ] || exec tail -f /dev/null; cp "$dir/empty.info" "$dir/$2/info"; exit"#,
+    );
+    let ctx = site.context(Step::Flatten);
+    let kubelet = async {
+        until("the pause", || site.ceph.gate.shown.lock().unwrap().iter().any(|text| text.starts_with("paused")))
+            .await;
+        site.ceph.write("runs", "");
+        pod["status"] = json!({ "containerStatuses": [{ "name": "nexus", "state": { "running": {} } }] });
+        site.shelf.put(POD, pod);
+    };
+
+    let (done, ()) = tokio::join!(keep::run(&ctx), kubelet);
+
+    assert_eq!(done.unwrap().detail, format!("{NEW_IMAGE} has all its data of its own"));
+}
+
+#[tokio::test]
+async fn a_clone_that_an_earlier_release_has_noted_is_discarded() {
+    for notes in [&[("image", CLONE)][..], &[("run", "nexus-7-failover"), ("image", CLONE)]] {
+        let site = Site::new();
+        make::run(&site.context(Step::Clone)).await.unwrap();
+        let mut ctx = site.context(Step::Discard);
+        Arc::make_mut(&mut ctx.order).notes =
+            notes.iter().map(|(key, value)| (format!("clone/{key}"), (*value).into())).collect();
+
+        let done = discard::run(&ctx).await.unwrap();
+
+        assert_eq!(done.detail, format!("{CLONE} and 3 objects are gone"));
+    }
+}
+
+#[tokio::test]
+async fn without_a_storage_class_the_clone_gets_a_static_volume() {
     let site = Site::new();
 
     let done = make::run(&site.context(Step::Clone)).await.unwrap();

@@ -66,8 +66,7 @@ fn of_manifest(resource: &CustomResource) -> Option<Wanted> {
 /// Only its operator knows what a custom resource becomes.
 async fn of_active_site(ctx: &Context, bundle: &Bundle) -> Option<Wanted> {
     let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
-    let is_nexus = |pod: &_| bundle.claims.iter().any(|claim| pods::mounts(pod, &claim.claim.name));
-    let spec = all.into_iter().find(|pod| pods::is_living(pod) && is_nexus(pod))?.spec?;
+    let spec = bundle.pods(&all).next()?.spec.clone()?;
     Some(Wanted { spec, is_guess: true })
 }
 

@@ -191,7 +191,7 @@ async fn a_right_that_is_missing_in_nexus_is_named_with_the_privilege_that_gives
 fn beside_a_running_nexus(image: &str, refuses: Option<&'static str>) -> Site {
     let active = Shelf::default();
     let volume = json!({ "name": "data", "persistentVolumeClaim": { "claimName": "data" } });
-    let spec = json!({ "volumes": [volume], "containers": [{ "name": "nexus", "image": image }] });
+    let spec = json!({ "volumes": [volume], "containers": [{ "name": "nexus", "image": image, "volumeMounts": [{ "name": "data", "mountPath": "/data" }] }] });
     let pod = json!({ "metadata": { "name": "nexus-0" }, "spec": spec, "status": { "phase": "Running" } });
     active.put(&format!("{NAMESPACE}/pods/nexus-0"), pod);
     Site::beside(Some(server(move |asked| active.answer(asked)).0), refuses)
@@ -256,4 +256,87 @@ async fn an_object_of_csi_addons_that_would_undo_a_promote_by_rbd_is_named() {
 
         assert_eq!(rival(&site.ctx).await.is_some(), is_named, "{claim} {state}");
     }
+}
+
+/// A standby site for a takeover on a clone, whose API server answers the dry run of a pod with `refusal`.
+fn admitting(refusal: Option<&'static str>) -> Site {
+    let mut site = beside_a_running_nexus("nexus", None);
+    site.shelf.put(NAMESPACE, json!({ "metadata": { "name": "nexus-dr" } }));
+    let shelf = site.shelf.clone();
+    let (client, _) = server(move |asked| match refusal {
+        Some(why) if asked.path.contains("/pods/") => Reply::status(403, "Forbidden", why, json!({})),
+        _ => shelf.answer(asked),
+    });
+    site.ctx.standby = Some(client);
+    Arc::make_mut(&mut site.ctx.order).kind = understudy_core::RunKind::Takeover;
+    site
+}
+
+#[tokio::test]
+async fn a_quota_is_found_by_a_dry_run_of_both_pods_and_a_missing_right_breaks_only_the_init_pod() {
+    let table = [
+        (None, vec![]),
+        (Some(r#"pods "p" is forbidden: exceeded quota: none, requested: pods=1"#), vec!["pod", "init pod"]),
+        (Some(r#"pods "p" is forbidden: User "u" cannot patch resource "pods""#), vec!["init pod"]),
+    ];
+    for (refusal, expected) in table {
+        let proofs = pod::all(&admitting(refusal).ctx).await;
+
+        let broken = proofs.iter().filter(|proof| matches!(proof.found, Found::Broken(_)));
+        assert_eq!((proofs.len(), broken.map(|proof| &*proof.name).collect()), (3, expected), "{proofs:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_policy_that_would_defeat_the_isolation_is_named() {
+    let site = admitting(None);
+    let policy = json!({ "metadata": { "name": "allow-all" }, "spec": { "podSelector": {}, "ingress": [{}] } });
+    site.shelf.put("/apis/networking.k8s.io/v1/namespaces/nexus-dr/networkpolicies/allow-all", policy);
+
+    let broken = broken(&pod::all(&site.ctx).await);
+
+    assert!(
+        matches!(&*broken, [one] if one.starts_with("isolation: NetworkPolicy allow-all in namespace")),
+        "{broken:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_node_port_that_another_service_has_is_named() {
+    let mut site = Site::new(None);
+    let patch = json!({ "spec": { "service": { "nodePort": 30081 } } });
+    Arc::make_mut(&mut site.ctx.pair).deploy.as_mut().unwrap().patch.push(patch);
+    assert!(matches!(published::all(&site.ctx).await[0].found, Found::Proven(_)));
+    let spec = json!({ "type": "NodePort", "ports": [{ "port": 80, "nodePort": 30081 }] });
+    site.shelf
+        .put("/api/v1/services/web", json!({ "metadata": { "name": "web", "namespace": "tools" }, "spec": spec }));
+
+    let broken = broken(&published::all(&site.ctx).await);
+
+    assert!(broken[0].starts_with("ports and hosts: Service tools/web at sh has node port 30081"), "{broken:?}");
+}
+
+#[tokio::test]
+async fn a_static_volume_of_an_earlier_takeover_is_named_with_a_way_out() {
+    let site = Site::new(None);
+    let csi = json!({ "volumeHandle": "understudy-nexus-2-sh", "volumeAttributes": { "staticVolume": "true" } });
+    site.shelf.put(VOLUME, json!({ "metadata": { "name": "pv-1" }, "spec": { "csi": csi } }));
+    site.shelf.put(&format!("{NAMESPACE}/persistentvolumeclaims/data"), json!({ "spec": { "volumeName": "pv-1" } }));
+
+    let proofs = clone::all(&site.ctx).await;
+
+    let [Proof { found: Found::Warning(why), .. }] = &*proofs else { panic!("{proofs:?}") };
+    assert!(why.contains("at sh is static") && why.contains("`switchover`"), "{why}");
+}
+
+#[tokio::test]
+async fn an_encrypted_volume_is_not_cloned() {
+    let site = admitting(None);
+    let file = site.ctx.pair.restore.as_ref().unwrap().bundle.join("bundle.json");
+    let encrypted = r#""volumeAttributes":{"encrypted":"true"},"volumeHandle""#;
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(r#""volumeHandle""#, encrypted)).unwrap();
+
+    let broken = broken(&clone::all(&site.ctx).await);
+
+    assert!(broken[0].starts_with("clone: PersistentVolume pv-1 is encrypted"), "{broken:?}");
 }

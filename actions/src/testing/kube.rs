@@ -173,8 +173,19 @@ impl Shelf {
 
     /// The objects directly below a collection's path.
     fn list(&self, path: &str) -> Option<Reply> {
-        let is_collection =
-            ["pods", "nodes", "persistentvolumeclaims", "volumeattachments", "events", "nexuses", "volumereplications"];
+        let is_collection = [
+            "pods",
+            "nodes",
+            "persistentvolumeclaims",
+            "volumeattachments",
+            "events",
+            "nexuses",
+            "volumereplications",
+            "storageclasses",
+            "networkpolicies",
+            "services",
+            "ingresses",
+        ];
         if !is_collection.iter().any(|end| path.ends_with(&format!("/{end}"))) {
             return None;
         }

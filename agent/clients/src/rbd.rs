@@ -1,4 +1,4 @@
-//! The `rbd` and `ceph` programs of one site, with limits on time and output.
+//! The `rbd`, `rados` and `ceph` programs of one site, with limits on time and output.
 //!
 //! In: their command lines. Out: their output, parsed by [`rbd_output`](crate::rbd_output), or an [`RbdError`]. By
 //! default `rbd` waits 300 s for a cluster that is down, and without limit for an OSD that is down. So each call sets
@@ -230,8 +230,40 @@ impl<'a> Cli<'a> {
 
     /// Makes `image` a clone of a snapshot, which may be removed later.
     #[must_use]
-    pub fn clone_snapshot(&self, snapshot: &str, image: &ImageName) -> Call {
-        self.rbd_call(&["clone", "--rbd-default-clone-format", "2", snapshot, image.as_str()])
+    pub fn clone_snapshot(&self, snapshot: &str, image: &ImageName, data_pool: Option<&str>) -> Call {
+        let data_pool: Vec<&str> = data_pool.into_iter().flat_map(|pool| ["--data-pool", pool]).collect();
+        self.rbd_call(&[&["clone", "--rbd-default-clone-format", "2", snapshot, image.as_str()], &*data_pool].concat())
+    }
+
+    /// Makes an image larger. It is an error if that would shrink it.
+    #[must_use]
+    pub fn grow(&self, image: &ImageName, bytes: u64) -> Call {
+        self.rbd_call(&["resize", "--no-progress", "--size", &format!("{bytes}B"), image.as_str()])
+    }
+
+    /// Whether an image has `key` in its metadata.
+    pub async fn has_metadata(&self, image: &ImageName, key: &str) -> Result<bool, RbdError> {
+        match answer(self.rbd_call(&["image-meta", "get", image.as_str(), key])).await {
+            Err(error) if error.code() == Some(ENOENT) => Ok(false),
+            found => found.map(|_| true),
+        }
+    }
+
+    /// Removes a key from the metadata of an image.
+    #[must_use]
+    pub fn remove_metadata(&self, image: &ImageName, key: &str) -> Call {
+        self.rbd_call(&["image-meta", "remove", image.as_str(), key])
+    }
+
+    /// Checks that `rados` can be run, and may read the pool of `image`.
+    pub async fn try_rados(&self, image: &ImageName) -> Result<(), RbdError> {
+        answer(self.rados_call(image, &["stat", "rbd_directory"])).await.map(drop)
+    }
+
+    /// Removes a key from the map of an object in the pool of `image`. It is no error if the object lacks the key.
+    #[must_use]
+    pub fn remove_key(&self, image: &ImageName, object: &str, key: &str) -> Call {
+        self.rados_call(image, &["rmomapkey", object, key])
     }
 
     /// Gives a clone all data of its own, within `within`. Safe to repeat.
@@ -304,15 +336,29 @@ impl<'a> Cli<'a> {
         answer(self.rbd_call(&[arguments, &["--format", "json"]].concat())).await
     }
 
-    /// All three timeouts are needed: the first is for connecting, the other two for what follows.
     fn rbd_call(&self, arguments: &[&str]) -> Call {
+        self.limited("rbd", self.rbd, arguments)
+    }
+
+    fn rados_call(&self, image: &ImageName, arguments: &[&str]) -> Call {
+        let place = match pool_of(image).split_once('/') {
+            Some((pool, namespace)) => vec!["--pool", pool, "--namespace", namespace],
+            None => vec!["--pool", pool_of(image)],
+        };
+        // A script of another name stands for `rbd`: a second one is looked for beside it.
+        let beside = || vec![format!("{}-rados", self.rbd.first().map_or("rbd", String::as_str))];
+        self.limited("rados", &rados_beside(self.rbd).unwrap_or_else(beside), &[&place, arguments].concat())
+    }
+
+    /// All three timeouts are needed: the first is for connecting, the other two for what follows.
+    fn limited(&self, name: &str, program: &[String], arguments: &[&str]) -> Call {
         let seconds = self.own_limit().to_string();
-        let mut words = [self.rbd, &owned(arguments)].concat();
+        let mut words = [program, &owned(arguments)].concat();
         for limit in ["--client-mount-timeout", "--rados-mon-op-timeout", "--rados-osd-op-timeout"] {
             words.extend([limit.to_owned(), seconds.clone()]);
         }
         words.extend(["--log-to-stderr=false", "--err-to-stderr=false"].map(String::from));
-        self.call("rbd", arguments, words)
+        self.call(name, arguments, words)
     }
 
     fn ceph_call(&self, arguments: &[&str]) -> Call {
@@ -349,6 +395,17 @@ pub fn pool_of(image: &ImageName) -> &str {
     image.as_str().rsplit_once('/').map_or("rbd", |(pool, _)| pool)
 }
 
+/// The command line of `rbd` with `rados` in its place: both come in one package, and take the same options to connect. None if
+/// the line runs no program of that name.
+fn rados_beside(rbd: &[String]) -> Option<Vec<String>> {
+    let is_value = |n: usize| n > 0 && rbd[n - 1].starts_with('-') && rbd[n - 1] != "--";
+    let program = (0..rbd.len()).find(|n| rbd[*n].rsplit('/').next() == Some("rbd") && !is_value(*n));
+    let n = program?;
+    let mut words = rbd.to_vec();
+    words[n] = format!("{}rados", rbd[n].trim_end_matches("rbd"));
+    Some(words)
+}
+
 /// The image as options for the schedule commands.
 fn by_options(image: &ImageName) -> Vec<&str> {
     let (pool, name) = image.as_str().rsplit_once('/').unwrap_or(("rbd", image.as_str()));
@@ -377,6 +434,24 @@ mod tests {
         assert_eq!(call.words.join(" "), expected);
         assert_eq!(call.name, "rbd snap create --no-progress rbd/data@undo");
         assert_eq!(Cli::of_rbd(&rbd, Duration::from_millis(500)).own_limit(), 1, "0 would be no limit");
+    }
+
+    #[test]
+    fn rados_is_called_as_rbd_is() {
+        let table = [
+            ("/usr/bin/rbd --id rbd", "/usr/bin/rados --id rbd"),
+            ("kubectl -n rbd exec deploy/tools -- rbd", "kubectl -n rbd exec deploy/tools -- rados"),
+            ("/opt/rbd-at-sh", "/opt/rbd-at-sh-rados"),
+        ];
+        for (rbd, rados) in table {
+            let rbd: Vec<String> = rbd.split(' ').map(str::to_owned).collect();
+
+            let call = Cli::of_rbd(&rbd, Duration::from_secs(5)).remove_key(&"block/team/data".into(), "object", "key");
+
+            let expected =
+                format!("{rados} --pool block --namespace team rmomapkey object key --client-mount-timeout 4");
+            assert!(call.words.join(" ").starts_with(&expected), "{:?}", call.words);
+        }
     }
 
     #[test]

@@ -52,6 +52,10 @@ pub struct Info {
     pub id: String,
     /// The number of its objects.
     pub objects: u64,
+    /// In bytes.
+    pub size: u64,
+    /// The pool of its data, if that is not its own: with erasure coding.
+    pub data_pool: Option<String>,
     /// The image has the feature `non-primary`: it takes no writes, whatever its role.
     pub non_primary: bool,
     /// A part of its data is still that of the image that it was cloned from.
@@ -83,6 +87,9 @@ pub fn info(json: &[u8]) -> Result<Info, Unreadable> {
         #[serde(default)]
         id: String,
         objects: u64,
+        #[serde(default)]
+        size: u64,
+        data_pool: Option<String>,
         features: Vec<String>,
         mirroring: Option<Mirroring>,
         parent: Option<Value>,
@@ -90,7 +97,8 @@ pub fn info(json: &[u8]) -> Result<Info, Unreadable> {
     let raw: Raw = parse_object("rbd info", json)?;
     let non_primary = raw.features.iter().any(|feature| feature == "non-primary");
     let is_clone = raw.parent.is_some();
-    Ok(Info { id: raw.id, objects: raw.objects, non_primary, is_clone, mirroring: raw.mirroring })
+    let Raw { id, objects, size, data_pool, mirroring, .. } = raw;
+    Ok(Info { id, objects, size, data_pool, non_primary, is_clone, mirroring })
 }
 
 /// A snapshot, by `rbd snap ls --all`.

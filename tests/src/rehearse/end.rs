@@ -76,8 +76,12 @@ impl End {
         lines.insert("load balancer".to_owned(), world.balancer.active());
         // One that doubted itself on a busy machine may have stopped, and another one gone on where it was.
         let pair = run.trim_end_matches(|c: char| c.is_ascii_digit());
-        let of_any_run =
-            |text: &str| (1..=9).fold(text.to_owned(), |text, n| text.replace(&format!("{pair}{n}"), "the run"));
+        // A provisioned volume is named after the uid of its claim.
+        let claim = world.b.kube.object("PersistentVolumeClaim", &world.plan.namespace, &world.plan.claim());
+        let uid = claim.as_ref().and_then(|claim| claim["metadata"]["uid"].as_str()).unwrap_or("no claim");
+        let of_any_run = |text: &str| {
+            (1..=9).fold(text.replace(uid, "the claim"), |text, n| text.replace(&format!("{pair}{n}"), "the run"))
+        };
         Self(lines.iter().map(|(key, value)| (of_any_run(key), of_any_run(value))).collect())
     }
 

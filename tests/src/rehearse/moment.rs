@@ -72,7 +72,9 @@ impl Moment {
             "Paged",
         ];
         let word = self.label.split(' ').next().unwrap_or_default();
-        let by_chance = readings.contains(&word) || self.label.starts_with("Noted quiesce copy of ");
+        let by_chance = readings.contains(&word)
+            || self.label.starts_with("Noted quiesce copy of ")
+            || self.label.ends_with(" waits-startup");
         self.nth == 1 && !(self.after == After::Record && by_chance)
     }
 }

@@ -245,7 +245,7 @@ impl World {
         kube.until("Nexus", &self.plan.namespace, &self.plan.name, running).await;
     }
 
-    /// Image, volume, claim, secret and custom resource at A; nothing at B but Ceph's copy.
+    /// Image, volume, claim, secret and custom resource at A; at B only Ceph's copy and the storage class.
     fn populate(&self) -> Result<(), WorldError> {
         let plan = &self.plan;
         let mut content = Content::default();
@@ -262,7 +262,11 @@ impl World {
         for object in self.objects() {
             self.a.kube.put(&object).map_err(|refusal| WorldError::Setup(refusal.message))?;
         }
-        Ok(())
+        let class = json!({
+            "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": { "name": "ceph-rdb" },
+            "provisioner": "rook-ceph.rbd.csi.ceph.com", "parameters": { "clusterID": "rook-ceph", "pool": plan.pool },
+        });
+        self.b.kube.put(&class).map(drop).map_err(|refusal| WorldError::Setup(refusal.message))
     }
 
     fn objects(&self) -> [Value; 5] {

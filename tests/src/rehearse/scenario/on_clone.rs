@@ -42,6 +42,12 @@ pub async fn ready_before_the_yes(directory: PathBuf, show: Show) -> anyhow::Res
     taken_over(&mut play).await?;
 
     ensure!(!play.has(|r| matches!(r, Record::Intent { step: Step::Promote, .. })), "an image was promoted");
+    let objects = play.stage.world.b.kube.objects();
+    let volume = objects.iter().find(|object| object["kind"] == "PersistentVolume").map(|volume| &volume["spec"]);
+    let is_ordinary = |spec: &serde_json::Value| {
+        spec["csi"]["volumeAttributes"]["staticVolume"].is_null() && spec["persistentVolumeReclaimPolicy"] == "Retain"
+    };
+    ensure!(volume.is_some_and(is_ordinary), "the volume is not a retained one of the provisioner: {volume:?}");
     Ok(play.table())
 }
 
@@ -102,5 +108,7 @@ fn nothing_is_left(play: &Play) -> anyhow::Result<()> {
     let ours = objects.iter().filter(|object| object["kind"] != "Namespace").filter(is_ours);
     let left: Vec<String> = ours.map(|object| format!("{} {}", object["kind"], object["metadata"]["name"])).collect();
     ensure!(left.is_empty(), "left at B: {left:?}");
+    let images = play.stage.world.ceph.image_names(Side::B);
+    ensure!(images == [play.stage.world.plan.image()], "images at B: {images:?}");
     Ok(())
 }

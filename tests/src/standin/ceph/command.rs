@@ -37,6 +37,7 @@ pub(super) async fn run(shared: &Shared, call: Call) -> Output {
     };
     let output = match call.tool.as_str() {
         "rbd" => session.rbd().await,
+        "rados" => session.rados(),
         _ => session.ceph().await,
     };
     session.deliver(output).await
@@ -250,6 +251,15 @@ impl Session<'_> {
             ["snap", "rm" | "remove", ..] => self.remove_snap().await,
             ["clone", ..] => self.clone_image().await,
             ["rm" | "remove", ..] => self.remove_image().await,
+            ["du", ..] => {
+                let (_, is_empty) =
+                    self.open(1, |_, image| image.volume.read(|all| all.repositories.is_empty())).await?;
+                Ok(print(format!("{}\n", serde_json::json!({ "images": [{ "used_size": u8::from(!is_empty) }] }))))
+            }
+            ["image-meta", "get", ..] => {
+                self.open(2, |_, _| ()).await?;
+                Err(fail(2, "rbd: getting metadata failed: (2) No such file or directory\n"))
+            }
             ["flatten", ..] => {
                 let (name, _) = self.open(1, |_, _| ()).await?;
                 self.change(&name, |image| image.parent = None);

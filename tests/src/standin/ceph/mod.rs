@@ -11,6 +11,7 @@ mod command;
 mod daemon;
 mod line;
 pub mod model;
+mod provisioned;
 mod render;
 mod server;
 #[cfg(test)]
@@ -203,13 +204,13 @@ impl Ceph {
         self.shared.lock().model.at(side).conf.clone()
     }
 
-    /// Writes the programs `rbd` and `ceph` that call `program standin-rbd …` and `… standin-ceph …`,
+    /// Writes the programs `rbd`, `rados` and `ceph` that call `program standin-rbd …` and so on,
     /// and returns their directory.
     pub fn write_programs(&self, program: &Path) -> io::Result<PathBuf> {
         use std::os::unix::fs::PermissionsExt;
         let directory = self.programs();
         std::fs::create_dir_all(&directory)?;
-        for tool in ["rbd", "ceph"] {
+        for tool in ["rbd", "rados", "ceph"] {
             // exec: the process that is killed is the one that waits.
             let script = format!(
                 "#!/bin/sh\nexec '{}' standin-{tool} --socket '{}' \"$@\"\n",
@@ -357,7 +358,9 @@ impl Ceph {
             return Err(MountError::Away(side));
         }
         let (client, address) = state.model.new_client(side);
-        let Some(image) = state.model.at_mut(side).images.get_mut(name) else {
+        let stored_id = state.model.at(side).image_ids.get(name).cloned().flatten();
+        let image = state.model.at_mut(side).images.get_mut(name);
+        let Some(image) = image.filter(|image| stored_id.is_none_or(|id| id == image.id)) else {
             return Err(MountError::NoImage(name.to_owned()));
         };
         if image.mirrored && !image.primary() {
@@ -440,6 +443,7 @@ fn cluster(side: Side, directory: &Path) -> io::Result<Cluster> {
         mgr_up: true,
         users: BTreeMap::from([("admin".to_owned(), admin)]),
         images: BTreeMap::new(),
+        image_ids: BTreeMap::new(),
         daemon: Daemon {
             process: Process::Running,
             service_id: 0,

@@ -424,6 +424,8 @@ pub struct Cluster {
     pub mgr_up: bool,
     pub users: BTreeMap<String, User>,
     pub images: BTreeMap<String, Image>,
+    /// The images that ceph-csi has provisioned, with the id that it has stored for each.
+    pub image_ids: BTreeMap<String, Option<String>>,
     pub daemon: Daemon,
     /// When this cluster last heard from its own daemon, and from the peer's.
     pub heard_own: Option<Instant>,

@@ -12,6 +12,7 @@ pub mod change;
 mod fields;
 pub mod operator;
 mod patch;
+mod provisioner;
 pub mod resource;
 mod select;
 pub mod status;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::change::{self, Manner, PatchKind};
 use super::resource::Target;
 use super::store::{Key, Store, now};
-use super::{Kube, Server};
+use super::{Kube, Server, provisioner};
 use crate::standin::ceph::{Ceph, Signal};
 use crate::standin::nexus::Nexus;
 use crate::standin::side::Side;
@@ -102,6 +102,7 @@ impl Operator {
             self.custom_resources(store);
             self.stateful_sets(store);
             self.deployments(store);
+            provisioner::turn(&self.server, store, &self.ceph, self.side);
         }
         self.end_processes().await;
         self.start_processes().await;
@@ -359,18 +360,32 @@ impl Operator {
         }
     }
 
-    /// The pod that has a clone for a moment before Nexus does, and leaves its marker there.
+    /// The init pod: its first container connects while a NetworkPolicy has a rule, its second one writes the marker once none has.
     fn run_to_its_end(&self, key: &Key, pod: &Value) {
-        if pod["status"]["phase"] == "Succeeded" {
+        let Some((_, image)) = self.volume_of(key, pod).filter(|_| pod["status"]["phase"] != "Succeeded") else {
             return;
-        }
-        let Some((_, image)) = self.volume_of(key, pod) else { return };
-        let Ok(volume) = self.ceph.mount(self.side, &image) else { return };
-        volume.write(|content| content.frozen_marker = true);
-        self.ceph.unmount(self.side, &image);
-        let ended = json!([{ "name": "keeper", "state": { "terminated": { "exitCode": 0 } } }]);
-        let status = json!({ "status": { "phase": "Succeeded", "containerStatuses": ended } });
-        self.write(&mut self.server.lock(), "Pod", &key.namespace, &key.name, Some("status"), &status);
+        };
+        let policies = self.objects(&self.server.lock(), "NetworkPolicy");
+        let connects = policies.iter().any(|(_, policy)| !policy["spec"]["egress"].is_null());
+        let ended = |name: &str| json!([{ "name": name, "state": { "terminated": { "exitCode": 0 } } }]);
+        let status = match (pod["status"]["initContainerStatuses"].is_null(), connects) {
+            (true, true) => json!({ "phase": "Running", "initContainerStatuses": ended("connect") }),
+            (false, false) => {
+                let Ok(volume) = self.ceph.mount(self.side, &image) else { return };
+                volume.write(|content| content.frozen_marker = true);
+                self.ceph.unmount(self.side, &image);
+                json!({ "phase": "Succeeded", "containerStatuses": ended("mark") })
+            }
+            _ => return,
+        };
+        self.write(
+            &mut self.server.lock(),
+            "Pod",
+            &key.namespace,
+            &key.name,
+            Some("status"),
+            &json!({ "status": status }),
+        );
     }
 
     fn start(self: &Arc<Self>, key: Key, pod: &Value, instance: String, nexus: Arc<Nexus>) {
