@@ -53,6 +53,7 @@ started() { local file; for file in "$d"/run/*.pid; do [ ! -e "$file" ] || basen
 parts() { case $1 in api) echo "api api-outside" ;; *) echo "$1" ;; esac; }
 
 # in_pod NAMESPACE COMMAND...: sets NS_CMD, which runs COMMAND as if in a Pod of NAMESPACE
+# shellcheck disable=SC2016 # the inner shell expands them
 in_pod() {
   local namespace=$1 host=${api%:*} enter=(); shift
   if [ -z "$CSI_PLACE" ]; then host=127.0.0.1 enter=(nsenter "--net=/proc/$(pid_of api)/ns/net"); fi

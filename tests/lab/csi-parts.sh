@@ -5,7 +5,7 @@
 #   csi-snapshotter, snapshot-controller     the real ones of external-snapshotter, and their CRDs in crd/
 #   crd/rook.yaml                            Rook's types of a mirrored pool and of its daemon; who fills them in is the tests' business
 #   csi-driver                               our own, of the folder beside this script, in ceph-csi's place
-# Measured on 2 cores with a warm module proxy: 3.5 min, 170 MB. What is built already is kept; a changed csi-driver takes 2 s.
+# Measured on 2 cores with a warm module proxy: 4 min, 330 MB. What is built already is kept; a changed csi-driver takes 2 s.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 # Released with the provisioner and built with its dependencies, so that they share nearly all of its packages.

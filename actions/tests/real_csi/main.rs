@@ -81,7 +81,10 @@ async fn a_living_a_is_demoted_by_csi_addons_and_what_was_written_last_is_at_b()
     std::fs::create_dir(&bundle).unwrap();
     let list = json!({ "apiVersion": "v1", "kind": "List", "items": objects });
     std::fs::write(bundle.join("volume.json"), list.to_string()).unwrap();
-    let nexus = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "nexus" }, "spec": {} });
+    let pod = json!({ "spec": { "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": CLAIM } }] } });
+    let nexus = json!({
+        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "nexus" }, "spec": { "template": pod }
+    });
     std::fs::write(&manifest, nexus.to_string()).unwrap();
     pair.restore = serde_json::from_value(json!({ "bundle": bundle })).unwrap();
     pair.deploy = serde_json::from_value(json!({ "manifest": manifest })).unwrap();

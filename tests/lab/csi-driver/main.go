@@ -75,8 +75,8 @@ func serve(server *grpc.Server, socket string) {
 func logged(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	answer, err := handle(ctx, request)
 	call := info.FullMethod[strings.LastIndex(info.FullMethod, "/")+1:]
-	if request, ok := request.(asked); ok {
-		call += " " + volumeOf(request)
+	if replicated, ok := request.(asked); ok {
+		call += " " + volumeOf(replicated)
 	} else if request, ok := request.(interface{ GetVolumeId() string }); ok {
 		call += " " + request.GetVolumeId()
 	}
