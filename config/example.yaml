@@ -191,6 +191,9 @@ pairs:                                 # the protected pairs; one daemon guards 
       prepare: true                    # start Nexus on a clone at the first suspicion of an outage (default)
       licensed: false                  # Nexus Pro: Sonatype has confirmed that a second instance may run (default)
       drill_every: 168h                # time between two drills that begin by themselves (default: only `understudy drill`)
+      first_drill: true                # with drill_every: the first drill follows the first recovery point at once (default); false: after drill_every
+      drill_on_change: true            # drill after the exported objects have changed; needs restore.capture (default false)
+      drill_retry: 1h                  # repeat a drill that did not succeed after this time, doubled each time up to a day (default: at its next turn)
       private: { spec: { ingress: null } } # a JSON merge patch for the manifest while Nexus is only prepared: without what publishes its name (default none)
 
     fence:                             # what is stopped at the active site before the promote; all of it is optional and limited in time

@@ -62,6 +62,12 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations: { summary: "A failover of {{ $labels.pair }} would stop. `understudy preflight {{ $labels.pair }}` shows at what, and how to fix it." }
+      - alert: UnderstudyNotDrilled
+        expr: understudy_drill_state{job="understudy",state=~"failed|overdue"} == 1
+        # Longer than the first repetition of a failed drill takes.
+        for: 3h
+        labels: { severity: warning }
+        annotations: { summary: "No recent drill proves the takeover of {{ $labels.pair }} ({{ $labels.state }}). `understudy status` shows why, and what to do." }
       - alert: UnderstudyStaleCopy
         expr: understudy_gate_open{job="understudy",gate="rpo"} == 0 and on (pair) understudy_role{job="understudy",role="at_a"} == 1
         for: 15m

@@ -7,6 +7,7 @@
 mod arguments;
 mod capture;
 mod client;
+mod effects;
 mod init;
 mod notify;
 mod orders;

@@ -273,6 +273,7 @@ mod tests {
     fn the_alerts_are_about_what_there_is() {
         let mut view = view();
         view.pairs[0].gates.push(GateState { gate: Gate::Readiness, open: true, value: String::new() });
+        view.pairs[0].drill_status = Some(crate::samples::drill_status(understudy_core::DrillState::Passed));
         let text = Metrics::default().encode(&view);
         let rules = include_str!("../../deploy/alerts.yaml");
         let expressions: Vec<&str> = rules.lines().filter_map(|line| line.trim().strip_prefix("expr: ")).collect();

@@ -145,7 +145,12 @@ mod tests {
 
     #[test]
     fn a_daemon_that_ended_while_a_clone_was_being_taken_away_starts_again() {
-        let clone = ClonePolicy { every: Duration::from_secs(60), prepare: true, drill_every: None };
+        let clone = ClonePolicy {
+            every: Duration::from_secs(60),
+            prepare: true,
+            drill_every: None,
+            drills: understudy_core::DrillPolicy::default(),
+        };
         let plan = PlanPolicy { clone: Some(clone), ..plan() };
         for kind in [RunKind::Takeover, RunKind::Switchover] {
             let steps = kind.steps(&plan).into_iter().chain([Step::Unfence, Step::Discard]);

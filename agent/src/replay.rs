@@ -206,6 +206,7 @@ fn moved(mut event: Event, from: &Policy, to: &Policy) -> Option<Event> {
         Event::ClockCompared { pair, .. }
         | Event::Readiness { pair, .. }
         | Event::Tried { pair, .. }
+        | Event::Exported { pair, .. }
         | Event::RouteRead { pair, .. }
         | Event::PointTaken { pair, .. }
         | Event::Lease { pair, .. }
@@ -230,6 +231,7 @@ fn is_decision(record: &Record) -> bool {
             | Record::CopyTrusted { .. }
             | Record::ClockError { .. }
             | Record::PointArrived { .. }
+            | Record::Exported { .. }
     )
 }
 

@@ -306,6 +306,7 @@ pub fn view() -> View {
             point: None,
             point_problem: None,
             drill: None,
+            drill_status: None,
             planned: None,
             pause: None,
             blocked_until_wall_ms: None,
@@ -450,5 +451,18 @@ pub fn policy() -> Policy {
             images: vec!["pool/image".into()],
             plan,
         }],
+    }
+}
+
+/// What drills prove, with every text.
+pub fn drill_status(state: understudy_core::DrillState) -> understudy_core::DrillStatus {
+    understudy_core::DrillStatus {
+        state,
+        obstacle: None,
+        failure: None,
+        reason: "the reason".into(),
+        next: Some("the command".into()),
+        due_wall_ms: Some(0),
+        warnings: vec!["chown took long".into()],
     }
 }

@@ -244,6 +244,7 @@ fn plan(pair: &Pair) -> core::PlanPolicy {
             every: pair.clone.every.0,
             prepare: pair.clone.prepare,
             drill_every: pair.clone.drill_every.map(|every| every.0),
+            drills: pair.clone.drills(),
         }),
     }
 }

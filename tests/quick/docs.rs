@@ -64,7 +64,12 @@ fn the_tables_of_steps_are_the_plans() {
         promote_overdue: hour,
         verify_valid: hour,
         lease_margin: hour,
-        clone: Some(ClonePolicy { every: hour, prepare: true, drill_every: None }),
+        clone: Some(ClonePolicy {
+            every: hour,
+            prepare: true,
+            drill_every: None,
+            drills: understudy_core::DrillPolicy::default(),
+        }),
     };
     for (kind, heading) in [
         (RunKind::Failover, "Failover"),

@@ -101,6 +101,7 @@ impl Pair {
             | Record::PointBegun { .. }
             | Record::Shadow { .. }
             | Record::SwitchoverPlanned { .. }
+            | Record::Exported { .. }
             | Record::Refused { .. }
             | Record::Recording { .. } => Ok(()),
         }
@@ -152,7 +153,7 @@ impl Pair {
         self.check_readable(context, rules, ms(policy.blind_page).saturating_add(slack))?;
         let Some(run) = self.open_run() else { return Ok(()) };
         for (step, since) in run.under_way().filter(|(step, _)| !rule(*step).rechecks) {
-            let limit = ms(limit(step, &rules.plan));
+            let limit = ms(limit(step, &rules.plan)).saturating_add(run.waits_ms(step));
             let Some(lasted) = between(since, context.at) else { continue };
             context.rule(Invariant::L2, lasted <= limit.saturating_add(slack), || {
                 let (lasted, limit) = (lasted / 1000, limit / 1000);

@@ -97,9 +97,23 @@ pub struct RunSoFar {
     pub unread: bool,
     /// An image of which only a part of the demotion had arrived when the run read it last.
     pub half_demoted: Option<ImageName>,
+    /// The seconds for which steps have announced to wait, by `STEP/KEY`.
+    pub waits: BTreeMap<String, u64>,
+}
+
+/// The seconds that a note announces, if its key, `STEP/KEY`, is that of a wait.
+pub fn wait_of(key: &str, value: &str) -> Option<(String, u64)> {
+    let (_, own) = key.split_once('/')?;
+    Some((key.to_owned(), value.parse().ok().filter(|_| own.starts_with(understudy_core::WAITS))?))
 }
 
 impl RunSoFar {
+    /// By how much the limit of `step` is longer for what it has announced: a day at most (L2).
+    pub fn waits_ms(&self, step: Step) -> u64 {
+        let own = self.waits.iter().filter(|(key, _)| key.starts_with(&format!("{step}/")));
+        own.map(|(_, seconds)| *seconds).fold(0, u64::saturating_add).min(24 * 3600) * 1000
+    }
+
     /// As a record or a snapshot tells it.
     pub fn of(run: &Run, epoch: u64, at: Now) -> Self {
         Self {
@@ -115,6 +129,7 @@ impl RunSoFar {
             fence: run.fence.clone(),
             consent: run.unfenced.clone(),
             proof: None,
+            waits: run.notes.iter().filter_map(|(key, value)| wait_of(key, value)).collect(),
             bound: run.bound,
             left: left_of(&run.points),
             seen_promoting: run.notes.keys().filter_map(|key| Some(key.strip_prefix("promote/")?.to_owned())).collect(),

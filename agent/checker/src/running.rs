@@ -29,7 +29,11 @@ impl Pair {
             Record::Outcome { run, step, attempt, result, again_ms, .. } => {
                 self.end_try(context, run, *step, *attempt, result, again_ms.is_some())
             }
-            Record::Noted { run, step, key, value, .. } => self.note(context, run, *step, key, value),
+            Record::Noted { run, step, key, value, .. } => {
+                self.note(context, run, *step, key, value)?;
+                self.open_mut(run)?.waits.extend(crate::run::wait_of(&format!("{step}/{key}"), value));
+                Ok(())
+            }
             Record::Stuck { run, step, .. } => self.get_stuck(run, *step),
             Record::Retried { run, step, by, .. } => self.order_again(context, run, *step, by),
             Record::Skipped { run, step, by, .. } => self.skip(context, run, *step, by),

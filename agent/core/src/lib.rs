@@ -24,6 +24,7 @@ mod run;
 mod step;
 mod view;
 
+pub use decide::{DrillObstacle, DrillState, DrillStatus};
 pub use detect::{DomainState, MIN_ROUNDS};
 pub use model::*;
 pub use run::{Guard, Part, Row, possible_steps};

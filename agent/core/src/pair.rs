@@ -67,6 +67,7 @@ impl Pair<'_> {
                 Some(role) => context.follow_route(role),
                 None => {}
             },
+            Event::Exported { version, .. } => context.take_exports(version),
             Event::Tried { broken, .. } => context.take_trials(broken),
             Event::Lease { until_ms, holder, epoch, .. } => {
                 (context.watch.lease_until_ms, context.watch.lease_holder) = (until_ms, holder);
@@ -110,6 +111,7 @@ impl Pair<'_> {
     /// Whatever the state asks for now.
     fn act(&mut self) {
         self.decision.tend_request(self.run, &mut self.context);
+        self.context.tend_drill(self.run);
         self.decision.prepare(self.run, &mut self.context);
         let moves = self.context.durable.open_run().is_some_and(|run| !run.is_preparing());
         if self.context.durable.open_run().is_some() {

@@ -162,6 +162,7 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
         | Event::WitnessRead { pair, .. }
         | Event::Readiness { pair, .. }
         | Event::Tried { pair, .. }
+        | Event::Exported { pair, .. }
         | Event::RouteRead { pair, .. }
         | Event::PointTaken { pair, .. }
         | Event::Lease { pair, .. }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::decide::Asking;
+use crate::decide::{Asking, DrillStatus};
 use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
 use crate::model::{
     Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now, PairId, Pause,
@@ -147,6 +147,9 @@ pub struct PairView {
     /// The last drill that has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<Drill>,
+    /// What the drills prove; none where this site does not stand by with a copy of the data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drill_status: Option<DrillStatus>,
     /// A switchover that is to begin later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned: Option<PlannedSwitchover>,
@@ -243,6 +246,7 @@ impl PairView {
             point: durable.point.filter(|_| rules.plan.clone.is_some()),
             point_problem: watch.points.problem.clone(),
             drill: durable.drill,
+            drill_status: pair.drill_status(),
             planned: durable.planned.clone(),
             pause: durable.pause.clone(),
             blocked_until_wall_ms: durable.blocked_until_wall_ms,

@@ -10,10 +10,13 @@ mod cluster;
 mod folder;
 mod names;
 mod orders;
+mod pod;
+mod published;
 mod receivers;
 mod rights;
 mod settings;
 mod sites;
+mod takeover;
 mod tsig;
 mod unseen;
 mod workload;
@@ -33,6 +36,7 @@ use self::ask::Person;
 use self::folder::{Folder, Put};
 use self::settings::{DnsUpdate, Settings};
 use self::sites::Site;
+use self::takeover::Takeover;
 use self::tsig::Key;
 use self::workload::{Parts, Workload};
 
@@ -68,6 +72,8 @@ pub struct Wanted {
     pub rpo_max: String,
     /// Whether accounts and rights are made at both sites.
     pub apply: bool,
+    /// Whether the daemon drills as soon as it can; none = ask.
+    pub drill: Option<bool>,
 }
 
 impl Wanted {
@@ -81,6 +87,8 @@ impl Wanted {
             url,
             has_ca: self.ca.is_some(),
             images: Vec::new(),
+            takeover: Takeover::default(),
+            first_drill: self.drill.unwrap_or(false),
             restore: settings::Restore::default(),
             artifact: None,
             route,
@@ -133,7 +141,9 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
     if parts.volumes.is_empty() {
         bail!("{resource} has no volume: start Nexus first");
     }
-    let place = public_place(&active, &workload, &wanted, say).await?;
+    let takeover = Takeover::of(&workload.object, &parts.pod, &parts.volumes);
+    say(&takeover.no_clone.map_or("takeover     on a clone".into(), |why| format!("takeover     by promotion: {why}")));
+    let place = public_place(&active, &workload, &parts, &wanted, say).await?;
     let host = place.url.host_str().unwrap_or_default().to_owned();
     let public = names::addresses(&host).await;
     if wanted.active.address.is_none() {
@@ -146,6 +156,13 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
         accounts.lines().iter().for_each(|line| say(line));
         person.agrees("Make these accounts and rights now?")?
     };
+    if wanted.drill.is_none() && takeover.no_clone.is_none() {
+        wanted.drill = Some(person.agrees(&format!(
+            "A drill starts an isolated copy of Nexus at {}, checks it and removes it. Run the first one as soon as the daemon \
+             has started?",
+            wanted.standby.name
+        ))?);
+    }
     let folders = wanted.folders()?;
     if wanted.apply {
         accounts.make(say).await?;
@@ -157,6 +174,7 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
     exports_key(&folders)?;
     let mut settings = wanted.settings(resource, place.url.clone(), route);
     settings.images = parts.volumes.iter().map(|volume| format!("{}/{}", volume.pool, volume.image)).collect();
+    settings.takeover = takeover;
     if let Some(standby) = &standby {
         settings.restore = standby.restore(&parts.volumes[0], &mut missing).await?;
     }
@@ -249,10 +267,17 @@ async fn choose(active: &Site, wanted: &Wanted, person: &Person) -> Result<Workl
 }
 
 /// The public URL, which must lead to a Nexus now.
-async fn public_place(active: &Site, workload: &Workload, wanted: &Wanted, say: &dyn Fn(&str)) -> Result<Place> {
+async fn public_place(
+    active: &Site,
+    workload: &Workload,
+    parts: &Parts,
+    wanted: &Wanted,
+    say: &dyn Fn(&str),
+) -> Result<Place> {
+    let published = workload.published(&active.cluster, &parts.pod).await?;
     let (url, from) = match &wanted.url {
         Some(url) => (url.clone(), "as given"),
-        None => workload.url(&active.cluster).await?.context("what users call Nexus was not found: use --url URL")?,
+        None => workload.url(&published).context("what users call Nexus was not found: use --url URL")?,
     };
     let connect_to = wanted.active.address.map(|ip| ConnectTo { ip, port: None });
     let place = Place { url, connect_to, ca: wanted.ca.clone() };
@@ -264,6 +289,9 @@ async fn public_place(active: &Site, workload: &Workload, wanted: &Wanted, say: 
         )
     })?;
     say(&format!("URL          {} ({from}, Nexus {})", place.url, version.as_deref().unwrap_or("behind a proxy")));
+    for host in published.other_hosts(place.url.host_str().unwrap_or_default()) {
+        say(&format!("other name   {host} stays at {} in a failover unless you add it to `route`", active.name));
+    }
     Ok(place)
 }
 

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use url::Url;
 
 use crate::receivers;
+use crate::takeover::{Takeover, Timing};
 
 /// Where Nexus is, or shall be, at a site.
 #[derive(Debug, Clone)]
@@ -43,6 +44,9 @@ pub struct Settings {
     pub url: Url,
     pub has_ca: bool,
     pub images: Vec<String>,
+    pub takeover: Takeover,
+    /// Whether the daemon drills as soon as it has a recovery point.
+    pub first_drill: bool,
     pub restore: Restore,
     /// `REPOSITORY/PATH` and its SHA-256.
     pub artifact: Option<(String, String)>,
@@ -65,7 +69,46 @@ fn map(fields: &[(&str, Option<String>)]) -> Option<String> {
     (!fields.is_empty()).then(|| format!("{{ {} }}", fields.join(", ")))
 }
 
+/// A line with a comment.
+fn remarked(setting: &str, remark: &str) -> String {
+    format!("{setting:<39} # {remark}")
+}
+
 impl Settings {
+    /// How the pair is taken over and drilled, and its time limits.
+    fn takeover_lines(&self) -> Vec<String> {
+        let mut lines = match self.takeover.no_clone {
+            Some(why) => vec![remarked("    takeover: promote", why)],
+            None => vec![
+                remarked("    takeover: clone", "Nexus runs at the standby before you say yes"),
+                remarked("    clone:", "a drill starts an isolated Nexus at the standby, checks it and removes it"),
+                remarked(
+                    &format!("      first_drill: {}", self.first_drill),
+                    "true: as soon as there is a recovery point",
+                ),
+                remarked("      drill_every: 168h", "each week"),
+                remarked("      drill_on_change: true", "and after the exported objects have changed"),
+                remarked("      drill_retry: 1h", "and after a drill that did not succeed"),
+            ],
+        };
+        let Some(Timing { conditions, ready_within, fence_within, graceful, step_overdue }) = &self.takeover.timing
+        else {
+            return lines;
+        };
+        lines.push("    deploy:".into());
+        lines.push(remarked(
+            &format!("      ready_within: {ready_within}"),
+            "from the pod's probes and init containers",
+        ));
+        lines.extend(conditions.iter().map(|conditions| {
+            remarked(&format!("      conditions: [{}]", conditions.join(", ")), "what the operator reports")
+        }));
+        let fence = format!("    fence: {{ within: {fence_within}, polite: {graceful} }}");
+        lines.push(remarked(&fence, "from the pod's grace period"));
+        lines.extend(step_overdue.map(|limit| format!("    limits: {{ step_overdue: {limit} }}")));
+        lines
+    }
+
     /// # Panics
     /// Never: a text takes everything.
     #[must_use]
@@ -78,6 +121,7 @@ impl Settings {
                 .into(),
         );
         line(format!("here: {}", quoted(&self.here)));
+        line(remarked("mode: confirm", "you are asked before a failover; observe takes no snapshots and only pages"));
         line("sites:".into());
         for site in &self.sites {
             let name = quoted(&site.name);
@@ -99,13 +143,7 @@ impl Settings {
         let images: Vec<String> = self.images.iter().map(|image| quoted(image)).collect();
         let unknown = if images.is_empty() { "       # POOL/IMAGE of Nexus' volume" } else { "" };
         line(format!("    storage: {{ rbd: {{ images: [{}] }} }}{unknown}", images.join(", ")));
-        if self.images.len() <= 1 {
-            line("    takeover: clone                     # Nexus runs at the standby before you say yes".into());
-        } else {
-            line(
-                "    takeover: promote                   # a clone takes one volume, and this Nexus has several".into(),
-            );
-        }
+        self.takeover_lines().into_iter().for_each(&mut line);
         let Restore { storage_class, cluster_id, pool_id } = &self.restore;
         let restore = map(&[
             ("storage_class", storage_class.as_deref().map(quoted)),
@@ -147,9 +185,11 @@ impl Settings {
 
 #[cfg(test)]
 mod tests {
-    use understudy_config::Config;
+    use understudy_config::{Config, Span};
 
     use super::*;
+    use crate::pod::tests::pod;
+    use crate::takeover::tests::{resource, volume};
 
     fn settings() -> Settings {
         let site = |name: &str, address: &str| Site { name: name.into(), address: address.parse().ok() };
@@ -160,6 +200,8 @@ mod tests {
             url: "https://nexus.example.net".parse().unwrap(),
             has_ca: false,
             images: vec!["myblock/csi-vol-1".into()],
+            takeover: Takeover::default(),
+            first_drill: false,
             restore: Restore { pool_id: Some(3), ..Restore::default() },
             artifact: Some(("releases/it's: odd".into(), "ab".repeat(32))),
             route: Some(DnsUpdate {
@@ -192,6 +234,41 @@ mod tests {
         assert_eq!(pair.notify.len(), 2);
         let capture = pair.restore.as_ref().unwrap().capture.as_ref().unwrap();
         assert!(capture.encryption_key.as_ref().unwrap().to_string().ends_with("/secrets/exports"));
+    }
+
+    #[test]
+    fn mode_and_drills_are_written() {
+        for first_drill in [false, true] {
+            let settings = Settings { first_drill, ..settings() };
+
+            let clone = read(&settings).unwrap().config.pairs.remove(0).clone;
+
+            assert!(settings.text().contains("\nmode: confirm "));
+            assert_eq!((clone.drill_every, clone.first_drill), (Some(Span::secs(7 * 24 * 3600)), first_drill));
+            assert!(clone.drill_on_change && clone.drill_retry.is_some());
+        }
+    }
+
+    #[test]
+    fn time_limits_follow_from_the_pod_and_pass_the_check() {
+        let findings = |loaded: &understudy_config::Loaded| {
+            let all = understudy_config::check_settings(loaded).into_iter();
+            all.map(|finding| finding.key.to_string()).collect::<Vec<_>>()
+        };
+        let usual = findings(&read(&settings()).unwrap());
+        for (grace, encrypted, fence) in [(0, false, 30), (120, false, 150), (120, true, 300), (900, false, 930)] {
+            let pod = pod(|pod| pod["spec"]["terminationGracePeriodSeconds"] = grace.into());
+            let takeover = Takeover::of(&resource(&["Initialized", "Deployed"]), &pod, &[volume(encrypted)]);
+
+            let loaded = read(&Settings { takeover, ..settings() }).unwrap();
+
+            let (pair, found) = (&loaded.config.pairs[0], findings(&loaded));
+            assert!(found.iter().all(|key| usual.contains(key)), "{grace}: {found:?}");
+            assert!(pair.fence.workload && pair.fence.demote.is_some());
+            assert_eq!(pair.fence.within, Some(Span::secs(fence)));
+            let deploy = pair.deploy.as_ref().unwrap();
+            assert_eq!((deploy.ready_within, deploy.conditions.len()), (Span::secs(46 * 60), 2));
+        }
     }
 
     #[test]

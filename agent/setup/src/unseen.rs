@@ -78,6 +78,7 @@ mod tests {
             notify: vec!["http://pager.example.org:9093".parse().unwrap()],
             rpo_max: "15m".into(),
             apply: false,
+            drill: None,
         }
     }
 

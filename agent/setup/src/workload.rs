@@ -11,6 +11,8 @@ use understudy_actions::references::{References, is_part_of};
 use url::Url;
 
 use crate::cluster::{Cluster, name_of};
+use crate::pod::Pod;
+use crate::published::Published;
 
 /// A Nexus as its cluster knows it: a custom resource, a StatefulSet or a Deployment.
 #[derive(Debug, Clone)]
@@ -33,11 +35,14 @@ pub struct Volume {
     pub pool_id: Option<u64>,
     pub cluster_id: Option<String>,
     pub class: Option<String>,
+    pub encrypted: bool,
 }
 
 /// What the standby needs of the active site's cluster.
 #[derive(Debug, Default)]
 pub struct Parts {
+    /// The pod that mounts the volumes.
+    pub pod: Pod,
     pub volumes: Vec<Volume>,
     /// Claims, volumes, Secrets and ConfigMaps, to be restored.
     pub objects: Vec<Value>,
@@ -133,7 +138,10 @@ impl Workload {
             let names = all.iter().filter_map(|claim| text(claim, "/metadata/name"));
             claims.extend(names.filter(|name| name.contains(&self.name)).map(str::to_owned));
         }
-        let mut parts = Parts::default();
+        let mounting = pods.iter().filter(|pod| claims_of(&pod["spec"]).next().is_some());
+        // The pod of a job may mount them too.
+        let pod = mounting.min_by_key(|pod| pod["spec"]["restartPolicy"] != "Always");
+        let mut parts = Parts { pod: pod.map(|pod| Pod((*pod).clone())).unwrap_or_default(), ..Parts::default() };
         for claim in claims {
             let Some(claim) = cluster.get(&format!("{core}/persistentvolumeclaims/{claim}")).await? else { continue };
             let Some(volume) = text(&claim, "/spec/volumeName") else {
@@ -162,40 +170,27 @@ impl Workload {
         Ok(parts)
     }
 
-    /// What users call it, as its objects say: `externalURL`, an Ingress, or a Service with an address.
+    /// Its Services and Ingresses. The only Ingress of a namespace counts as its own.
     ///
     /// # Errors
     /// If the API server does not answer.
-    pub async fn url(&self, cluster: &Cluster) -> Result<Option<(Url, &'static str)>> {
-        let external = text(&self.object, "/spec/externalURL").and_then(|url| Url::parse(url).ok());
-        if let Some(url) = external {
-            return Ok(Some((url, "spec.externalURL")));
-        }
-        let ingresses =
+    pub async fn published<'p>(&self, cluster: &Cluster, pod: &'p Pod) -> Result<Published<'p>> {
+        let own = |one: &Value| self.is_own(one) || text(one, "/metadata/name") == Some(&self.name);
+        let mut services = cluster.list(&format!("/api/v1/namespaces/{}/services", self.namespace)).await?;
+        services.retain(own);
+        let mut ingresses =
             cluster.list(&format!("/apis/networking.k8s.io/v1/namespaces/{}/ingresses", self.namespace)).await?;
-        let own = |one: &&Value| self.is_own(one) || text(one, "/metadata/name") == Some(&self.name);
-        let ingress = ingresses.iter().find(own).or(match &ingresses[..] {
-            [only] => Some(only),
-            _ => None,
-        });
-        let host = ingress.and_then(|ingress| {
-            let scheme = if ingress["spec"]["tls"].is_array() { "https" } else { "http" };
-            Url::parse(&format!("{scheme}://{}", text(ingress, "/spec/rules/0/host")?)).ok()
-        });
-        if let Some(url) = host {
-            return Ok(Some((url, "Ingress")));
+        if ingresses.len() > 1 {
+            ingresses.retain(own);
         }
-        let services = cluster.list(&format!("/api/v1/namespaces/{}/services", self.namespace)).await?;
-        let reached = services.iter().filter(|one| self.is_own(one) || text(one, "/metadata/name") == Some(&self.name));
-        Ok(reached.filter_map(address_of_service).next().map(|url| (url, "Service")))
+        Ok(Published { pod, services, ingresses })
     }
-}
 
-fn address_of_service(service: &Value) -> Option<Url> {
-    let first = &service["status"]["loadBalancer"]["ingress"][0];
-    let host = text(first, "/hostname").or(text(first, "/ip"))?;
-    let port = service["spec"]["ports"][0]["port"].as_u64()?;
-    Url::parse(&format!("http://{host}:{port}")).ok()
+    /// What users call it, and where that was found.
+    pub fn url(&self, published: &Published<'_>) -> Option<(Url, &'static str)> {
+        let external = text(&self.object, "/spec/externalURL").and_then(|url| Url::parse(url).ok());
+        external.map(|url| (url, "spec.externalURL")).or_else(|| published.url())
+    }
 }
 
 fn volume_of(claim: &Value, volume: &Value) -> Result<Volume> {
@@ -216,6 +211,9 @@ fn volume_of(claim: &Value, volume: &Value) -> Result<Volume> {
         pool_id: text(csi, "/volumeHandle").and_then(ceph_csi::pool_id_of),
         cluster_id: attribute("clusterID"),
         class: text(claim, "/spec/storageClassName").map(str::to_owned),
+        // As ceph-csi reads it.
+        encrypted: attribute("encrypted")
+            .is_some_and(|value| matches!(value.to_lowercase().as_str(), "true" | "t" | "1")),
     })
 }
 
@@ -238,6 +236,10 @@ mod tests {
 
         assert_eq!((found.pool.as_str(), found.pool_id), ("myblock", Some(3)));
         assert_eq!(found.image, "csi-vol-459e6f28-a158-4ae9-b5da-163448c35119");
+
+        let mut encrypted = volume.clone();
+        encrypted["spec"]["csi"]["volumeAttributes"]["encrypted"] = "true".into();
+        assert!(!found.encrypted && volume_of(&claim, &encrypted).unwrap().encrypted);
 
         let local = json!({ "kind": "PersistentVolume", "metadata": { "name": "pvc-1" }, "spec": { "local": {} } });
         assert!(volume_of(&claim, &local).unwrap_err().to_string().contains("hooks"));

@@ -4,13 +4,14 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use secrecy::SecretString;
-use understudy_config::Config;
+use understudy_config::{Config, Loaded};
 use understudy_setup::account::Login;
 use understudy_setup::ask::Person;
 use understudy_setup::{Access, Wanted, set_up};
 use understudy_words::text::say_line;
 
 use super::arguments::{Init, Of};
+use super::effects::{effects, first_drill};
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::preflight;
 
@@ -22,19 +23,31 @@ pub async fn init(wanted: Init) -> Outcome {
         (wanted.active.name.clone(), wanted.standby.name.clone(), wanted.directory.clone());
     let made = set_up(wanted, &person, &line).await?;
     line(&format!("written      {0}/{active} and {0}/{standby}", directory.display()));
+    let loaded = Config::load(&made.settings);
     if !made.missing.is_empty() {
+        loaded.iter().for_each(announce);
         line("\nStill missing:");
         made.missing.iter().for_each(|what| line(&format!("  - {what}")));
         return Ok(Exit::NotWell);
     }
-    let loaded = Config::load(&made.settings).map_err(|error| Failure::new(Exit::Usage, error))?;
+    let loaded = loaded.map_err(|error| Failure::new(Exit::Usage, error))?;
     let exit = preflight(&loaded, None, false).await?;
+    announce(&loaded);
     line(&format!(
         "\nNext, at {standby}: copy {}/{standby} to /etc/understudy, let the daemon's group read it, and start the daemon:\n  \
          sudo cp -a {0}/{standby}/. /etc/understudy && sudo chgrp -R understudy /etc/understudy && sudo systemctl enable --now understudy",
         directory.display()
     ));
+    loaded.policy().pairs.iter().for_each(|pair| line(&format!("\n{}", first_drill(pair))));
     Ok(exit)
+}
+
+/// Says what the daemon will do, before anybody starts it.
+fn announce(loaded: &Loaded) {
+    for pair in &loaded.policy().pairs {
+        line(&format!("\nOnce it is started, the daemon does this for {}:", pair.name));
+        effects(pair).iter().for_each(|effect| line(&format!("  - {effect}")));
+    }
 }
 
 fn line(text: &str) {
@@ -94,5 +107,6 @@ fn told(init: Init, person: &Person) -> Result<Wanted, Failure> {
         notify: init.notify,
         rpo_max: init.rpo_max,
         apply: init.apply,
+        drill: (init.drill || init.no_drill).then_some(init.drill),
     })
 }

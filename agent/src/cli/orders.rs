@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use understudy_core::{Order, PairName};
+use understudy_core::{Order, PairName, Phase, RunId};
 use understudy_words::text::say;
 
 use super::outcome::{Exit, Failure, Outcome};
@@ -21,12 +21,26 @@ pub async fn give(socket: &Path, typed: arguments::Order) -> Outcome {
     let Some(first) = pairs.first() else {
         return Err(Failure::new(Exit::Refused, anyhow::anyhow!("there is no pair for this order")));
     };
+    if waits
+        && matches!(order, Order::Drill { .. })
+        && let Some(run) = scheduled_drill(socket, first).await
+    {
+        say(&format!("drill {run} has begun by itself: following it\n"));
+        return wait::until_run_ends(socket, first).await;
+    }
     for pair in &pairs {
         let answer = client::order(socket, &Ordered { pair: pair.clone(), order: order.clone() }).await?;
         let named = if pairs.len() > 1 { format!("{pair}: ") } else { String::new() };
         say(&format!("{named}{answer}\n"));
     }
     if waits { wait::until_run_ends(socket, first).await } else { Ok(Exit::Done) }
+}
+
+/// The drill that the daemon has begun by itself, if one is under way. Why the daemon does not answer is reported by the order.
+async fn scheduled_drill(socket: &Path, pair: &PairName) -> Option<RunId> {
+    let mut pairs = client::status(socket).await.ok()?.view.pairs.into_iter();
+    let run = pairs.find(|known| known.name == pair.as_str())?.run?;
+    (run.is_scheduled() && run.phase == Phase::Forward).then_some(run.id)
 }
 
 /// The pairs of an order that names none: all are paused, and those that are paused are resumed.

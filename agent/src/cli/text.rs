@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    COPY, DomainState, GateState, HoldView, ImageFacts, Mode, Now, PairName, PairView, Phase, Purpose, Role, Run,
-    RunKind, SignalView, Site, Step, StepEntry, StepStatus, Verdict, WitnessKind, WitnessReport, WitnessView,
+    COPY, DomainState, DrillState, GateState, HoldView, ImageFacts, Mode, Now, PairName, PairView, Phase, Purpose,
+    Role, Run, RunKind, SignalView, Site, Step, StepEntry, StepStatus, Verdict, WitnessKind, WitnessReport,
+    WitnessView,
 };
 use understudy_words::question;
 use understudy_words::sites::{role, short};
@@ -116,6 +117,7 @@ fn facts(pair: &PairView, now: Now, exports: Option<&String>) -> Vec<Vec<String>
     images.for_each(|image| fact("mirror", image_words(image)));
     exports.into_iter().for_each(|exports| fact("exported objects", exports.clone()));
     clone_facts(pair, now).into_iter().for_each(|(name, value)| fact(name, value));
+    drill_facts(pair, now).into_iter().for_each(|(name, value)| fact(name, value));
     pair.witnesses.iter().for_each(|witness| fact("witness", witness_words(pair, witness)));
     let closed: Vec<&GateState> = pair.gates.iter().filter(|gate| !gate.open).collect();
     let count = format!("{} of {} open", pair.gates.len() - closed.len(), pair.gates.len());
@@ -147,9 +149,8 @@ fn next_step(pair: &PairView) -> Option<String> {
     }
     let has_judge = pair.witnesses.iter().any(|witness| witness.kind == WitnessKind::ThirdSite);
     match pair.mode {
-        _ if pair.takeover == RunKind::Takeover && pair.drill.is_none() && pair.mode != Mode::Observe => {
-            Some(format!("`understudy drill {}` tries a failover, and nobody notices", pair.name))
-        }
+        // A drill comes first, and has its own line.
+        _ if pair.takeover == RunKind::Takeover && pair.drill.is_none() && pair.mode != Mode::Observe => None,
         Mode::Observe => Some("with `mode: confirm` in the settings you are asked in an outage".into()),
         Mode::Confirm if !has_judge => {
             Some("with a witness at a third site and `mode: auto` nobody has to be awake: docs/operations.md".into())
@@ -178,6 +179,24 @@ fn clone_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
         (None, None) => format!("not known: `understudy drill {}` measures it", pair.name),
     };
     facts.push(("would serve", soon));
+    facts
+}
+
+/// Whether a drill has proven the takeover, and what to do if not.
+fn drill_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
+    let Some(status) = &pair.drill_status else { return Vec::new() };
+    let last = pair.drill.map(|drill| date_time(drill.at_wall_ms));
+    let mut facts = vec![match (status.state, last) {
+        (DrillState::Passed, Some(last)) => ("drill", format!("passed at {last}")),
+        (_, Some(last)) => ("NOT DRILLED", format!("{} (last success: {last})", status.reason)),
+        (_, None) => ("NOT DRILLED", status.reason.clone()),
+    }];
+    facts.extend(status.next.iter().map(|next| ("", next.clone())));
+    facts.extend(status.warnings.iter().map(|warning| ("drill warning", warning.clone())));
+    facts.extend(status.due_wall_ms.map(|due| match due > now.wall_ms {
+        true => ("next drill", date_time(due)),
+        false => ("next drill", "due: it begins once every probe is Up and no other run is open or near".into()),
+    }));
     facts
 }
 
@@ -425,6 +444,25 @@ mod tests {
     }
 
     #[test]
+    fn a_status_says_whether_a_drill_has_proven_the_takeover() {
+        let text = |state| {
+            status_text(&status(|pair| {
+                pair.drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
+                pair.drill_status = Some(crate::samples::drill_status(state));
+            }))
+        };
+
+        let (passed, overdue) = (text(DrillState::Passed), text(DrillState::Overdue));
+
+        assert!(passed.contains("passed at 1970-01-01") && !passed.contains("NOT DRILLED"), "{passed}");
+        for part in
+            ["NOT DRILLED        the reason (last success: 1970", "the command", "chown took long", "next drill"]
+        {
+            assert!(overdue.contains(part), "{part} is not in\n{overdue}");
+        }
+    }
+
+    #[test]
     fn a_failed_self_check_stands_on_top() {
         let mut status = status(|_| {});
         status.view.doubt = Some("own-api is Down".into());
@@ -492,7 +530,7 @@ mod tests {
             next_step(&pair).unwrap_or_default()
         };
 
-        assert!(next(|pair| pair.takeover = RunKind::Takeover).contains("understudy drill"));
+        assert_eq!(next(|pair| pair.takeover = RunKind::Takeover), "");
         assert!(next(|pair| pair.mode = Mode::Observe).contains("mode: confirm"));
         assert!(next(|_| ()).contains("a witness at a third site"));
         assert_eq!(next(|pair| pair.mode = Mode::Auto), "");

@@ -110,6 +110,7 @@ fn verdict(run: &Run, sites: &SiteNames) -> Option<Exit> {
     let (text, exit) = match &run.phase {
         Phase::Ended { ending, .. } => {
             let exit = if *ending == Ending::Succeeded { Exit::Done } else { Exit::Failed };
+            run.warnings().for_each(|warning| say_line(&format!("WARNING: {warning}")));
             (ending_words(run.kind, ending, sites), exit)
         }
         Phase::Forward | Phase::BringingBack { .. } => {

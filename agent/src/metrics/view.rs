@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicU64;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
-use understudy_core::{LossBound, PairView, Purpose, Role, Run, SignalView, Site, View};
+use understudy_core::{DrillState, LossBound, PairView, Purpose, Role, Run, SignalView, Site, View};
 use understudy_words::tell::{READING_WORDS, VERDICTS, reading_word};
 
 /// The labels of any metric.
@@ -79,6 +79,10 @@ fn pairs(r: &mut Registry, view: &View) {
     #[expect(clippy::cast_precision_loss, reason = "they are few")]
     let faults = each(|pair| pair.broken.len() as f64);
     gauge(r, "readiness_faults", "What a failover would stop at, as it was tried last", faults);
+    let drilled = pairs().filter_map(|pair| Some((pair, pair.drill_status.as_ref()?.state)));
+    let states =
+        drilled.flat_map(|(pair, is)| DrillState::ALL.map(|(state, name)| with(pair, "state", name, state == is)));
+    gauge(r, "drill_state", "Whether a recent drill has proven the takeover", states);
     gauge(r, "request_open", "Whether a question waits for an answer", each(|pair| flag(pair.request.is_some())));
     gauge(r, "paused", "Whether a pause is in force", each(|pair| flag(pair.pause.is_some())));
     let blocked = each(|pair| flag(pair.blocked_until_wall_ms.is_some()));

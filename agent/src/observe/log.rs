@@ -87,6 +87,7 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::SwitchoverPlanned { plan: None, why, .. } => {
             info!(pair, cause = why, "no switchover is planned any more")
         }
+        Record::Exported { version, .. } => debug!(pair, version, "exported objects in use"),
         Record::Unblocked { by, .. } => info!(pair, by, "automatic failover is allowed again"),
         Record::SourceTime { image, snapshot, time_ms, .. } => {
             debug!(pair, %image, snapshot, time_ms, "time of a snapshot learnt");

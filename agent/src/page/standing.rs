@@ -3,7 +3,8 @@
 //! In: a [`PairView`], as `status` has it. Out: words in the reader's language. Start reading at [`Standing::of`].
 
 use understudy_core::{
-    Gate, Now, PairView, Phase, Purpose, Question, Reading, Request, Role, Run, RunKind, Site, Verdict, WitnessReport,
+    DrillFailure, DrillObstacle, DrillState, DrillStatus, Gate, Now, PairView, Phase, Purpose, Question, Reading,
+    Request, Role, Run, Site, Verdict, WitnessReport,
 };
 use understudy_words::text::between;
 
@@ -190,10 +191,28 @@ pub fn faults(pair: &PairView, language: Language) -> Vec<Fault> {
         WitnessReport::Absent { why } => Some(warns(fill(language.witness_absent(), &[&witness.name, why]))),
         WitnessReport::Blind | WitnessReport::Sees { .. } => None,
     }));
-    if pair.takeover == RunKind::Takeover && pair.drill.is_none() {
-        faults.push(warns(fill(language.no_drill(), &[&pair.name])));
+    if let Some(status) = &pair.drill_status {
+        faults.extend(not_drilled(&pair.name, status, language).map(warns));
+        faults.extend(status.warnings.iter().map(|warning| warns(fill(language.drill_warning(), &[warning]))));
     }
     faults
+}
+
+/// Why no recent drill proves the takeover of the pair `name`, and what to do.
+fn not_drilled(name: &str, status: &DrillStatus, language: Language) -> Option<String> {
+    if let Some(DrillFailure { run, why }) = &status.failure {
+        return Some(fill(language.drill_failed(), &[name, run.as_str(), why]));
+    }
+    let words = match (status.obstacle, status.state) {
+        (Some(DrillObstacle::Promote), _) => language.drill_promote(),
+        (Some(DrillObstacle::Observe), _) => language.drill_observe(),
+        (Some(DrillObstacle::NoRecoveryPoint), _) => language.drill_no_point(),
+        (None, DrillState::Passed) => return None,
+        (None, DrillState::Overdue) => language.drill_overdue(),
+        (None, DrillState::Outdated) => language.drill_outdated(),
+        (None, DrillState::Never | DrillState::Failed | DrillState::Impossible) => language.no_drill(),
+    };
+    Some(fill(words, &[name]))
 }
 
 #[cfg(test)]
@@ -240,6 +259,26 @@ mod tests {
         assert_eq!((moving.tone, moving.headline.as_str()), (Tone::Busy, "Failover to sh. 0 of 15 steps done, 800 ms"));
         assert_eq!(stuck.headline, "Failover to sh. Stuck at: Fence the old site. An operator must act.");
         assert_eq!(stuck.tone, Tone::Bad);
+    }
+
+    #[test]
+    fn a_pair_without_a_recent_drill_has_a_warning_with_its_command_in_both_languages() {
+        let of = crate::samples::drill_status;
+        let failure = Some(DrillFailure { run: "nexus-7".into(), why: "start: no quota".into() });
+        let obstacles = [DrillObstacle::Promote, DrillObstacle::Observe, DrillObstacle::NoRecoveryPoint];
+        let all = [DrillState::Never, DrillState::Overdue, DrillState::Outdated].map(of).into_iter();
+        let all = all.chain(obstacles.map(|one| DrillStatus { obstacle: Some(one), ..of(DrillState::Impossible) }));
+        let mut texts = std::collections::BTreeSet::new();
+
+        for status in all.chain([DrillStatus { failure, ..of(DrillState::Failed) }]) {
+            let pair = PairView { drill_status: Some(status), ..view().pairs.remove(0) };
+            for language in [Language::English, Language::Chinese] {
+                let [fault, warning] = &faults(&pair, language)[..] else { panic!("{:?}", pair.drill_status) };
+                assert!(fault.tone == Tone::Warn && fault.what.contains("understudy "), "{fault:?}");
+                assert!(warning.what.contains("chown took long") && texts.insert(fault.what.clone()), "{fault:?}");
+            }
+        }
+        assert_eq!(not_drilled("nexus", &of(DrillState::Passed), Language::English), None);
     }
 
     #[test]

@@ -217,6 +217,13 @@ texts! {
     no_point: "No new recovery point: {0}", "无法生成新的恢复点：{0}";
     witness_absent: "Witness {0} gives no usable answer: {1}", "见证者 {0} 没有可用的应答：{1}";
     no_drill: "No drill has succeeded yet. To run one: understudy drill {0}", "尚无成功的演练。执行：understudy drill {0}";
+    drill_failed: "The last drill of {0} failed. Run {1}, step {2}. Fix the cause, then run: understudy drill {0}", "{0} 的上次演练失败。运行 {1}，步骤 {2}。排除原因后执行：understudy drill {0}";
+    drill_overdue: "The last successful drill is too old. To run one: understudy drill {0}", "上次成功的演练已过去太久。执行：understudy drill {0}";
+    drill_outdated: "The exported objects have changed since the last successful drill. To run one: understudy drill {0}", "上次成功演练之后，导出的对象已变更。执行：understudy drill {0}";
+    drill_promote: "A takeover by promotion cannot be drilled: that needs takeover: clone. To check what can be checked: understudy preflight {0}", "通过提升进行的接管无法演练，演练需要 takeover: clone。可执行的检查：understudy preflight {0}";
+    drill_observe: "No drill can run in mode observe. Set mode: confirm, reload, then run: understudy drill {0}", "observe 模式下无法演练。请设置 mode: confirm 并重新加载，然后执行：understudy drill {0}";
+    drill_no_point: "No drill can run without a recovery point. If none arrives, run: understudy preflight {0}", "没有恢复点，无法演练。如果一直没有恢复点，请执行：understudy preflight {0}";
+    drill_warning: "The last drill warned: {0}", "上次演练的警告：{0}";
     // Hold-down and conditions.
     hold_down: "Hold-down", "确认等待";
     hold_words: "{0} of {1}, {2} of {3} rounds confirmed", "{0} / {1}，已确认 {2}/{3} 轮";
@@ -406,6 +413,7 @@ impl Language {
             "loss accepted" => "接受的丢失量",
             "possible loss" => "可能的丢失量",
             "data" => "数据",
+            "warning" => "警告",
             "evidence" => "证据",
             "answer" => "答复",
             other => other,

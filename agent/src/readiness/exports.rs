@@ -8,8 +8,8 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
-use understudy_actions::exports::{Account, Trial, round};
-use understudy_core::PairId;
+use understudy_actions::exports::{Account, Trial, in_use, round};
+use understudy_core::{Event, PairId};
 
 use crate::exported::{named, shown};
 use crate::inbox::Inbox;
@@ -25,7 +25,7 @@ const WITHIN: Duration = Duration::from_secs(120);
 /// One pair after the other: each asks both API servers for a dozen objects.
 static TURN: Semaphore = Semaphore::const_new(1);
 
-/// Keeps the exported objects of a pair fresh, and tells `metrics` which a failover would use.
+/// Keeps the exported objects of a pair fresh, and tells `metrics` and the core which a failover would use.
 pub async fn renew(pair: PairId, means: Means, inbox: Inbox, metrics: Arc<Metrics>) {
     let Some(capture) = means.pair.restore.as_ref().and_then(|restore| restore.capture.clone()) else {
         return metrics.exports.set(means.pair.name.clone(), None);
@@ -39,7 +39,12 @@ pub async fn renew(pair: PairId, means: Means, inbox: Inbox, metrics: Arc<Metric
             next = Instant::now() + capture.every.0;
         }
         let (settings, state) = (means.pair.clone(), means.state.clone());
-        let shown = spawn_blocking(move || shown(&settings, &state)).await.unwrap_or_default();
+        let read = spawn_blocking(move || (shown(&settings, &state), in_use(&settings, &state).version));
+        let (shown, version) = read.await.unwrap_or_default();
+        if let Some(version) = version.map(|version| version.name).filter(|name| last.in_use.as_ref() != Some(name)) {
+            last.in_use = Some(version.clone());
+            inbox.event(Event::Exported { pair, version }).await;
+        }
         let shown = [Some(shown), last.trouble.clone()].into_iter().flatten().collect::<Vec<_>>().join("; ");
         metrics.exports.set(means.pair.name.clone(), Some(shown));
         tokio::time::sleep_until(next.min(Instant::now() + LOOK)).await;
@@ -53,6 +58,8 @@ struct Last {
     trouble: Option<String>,
     /// The newest version, and what came of trying it.
     newest: Option<(String, bool)>,
+    /// The version in use, as the core knows it.
+    in_use: Option<String>,
 }
 
 async fn one(means: &Means, last: &mut Last) {

@@ -200,6 +200,7 @@ impl Account {
             kind: state.kind,
             outcome: outcome_of(state),
             why: why_of(state),
+            warnings: state.warnings().map(str::to_owned).collect(),
             authority: state.authority.clone(),
             started_wall_ms: state.started.wall_ms,
             ended_wall_ms: ended_at(state).map(|at| at.wall_ms),

@@ -21,6 +21,9 @@ pub struct Report {
     pub outcome: Outcome,
     /// Why it stands so, if it did not succeed.
     pub why: Option<String>,
+    /// What its steps warn of.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// On whose authority.
     pub authority: Authority,
     /// When it was started, in milliseconds since the Unix epoch.

@@ -51,6 +51,7 @@ impl Report {
     pub(crate) fn facts(&self) -> Vec<(&'static str, String)> {
         let mut facts =
             vec![("started", date_time(self.started_wall_ms)), ("authority", authority_words(&self.authority))];
+        facts.extend(self.warnings.iter().map(|warning| ("warning", warning.clone())));
         if self.kind.swaps_roles() {
             facts.push(("loss accepted", "none: Nexus is stopped before its last data is copied".into()));
             return facts;

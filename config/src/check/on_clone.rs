@@ -29,6 +29,13 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     if let Some(every) = clone.drill_every {
         lint.more_than_zero(&at.key("drill_every"), every);
     }
+    if let Some(retry) = clone.drill_retry {
+        lint.more_than_zero(&at.key("drill_retry"), retry);
+    }
+    if clone.drill_on_change && pair.restore.as_ref().is_some_and(|restore| restore.capture.is_none()) {
+        let message = "the daemon does not export the objects, so it sees no change";
+        lint.warn(&at.key("drill_on_change"), message, "add restore: { capture: {} }");
+    }
     if !clone.private.is_object() {
         lint.error(
             &at.key("private"),
@@ -132,10 +139,26 @@ pairs:
             ("primary: { kubeconfig: /a }, ", "", "takeover"),
             ("{ rbd: [rbd] }", "{}", "clone.rbd"),
             ("{ rbd: [rbd] }", "{ rbd: [rbd], every: 5s }", "clone.every"),
+            ("{ rbd: [rbd] }", "{ rbd: [rbd], drill_retry: 0s }", "clone.drill_retry"),
             ("{ rbd: [rbd] }", "{ rbd: [rbd], keep: 1 }", "clone.keep"),
             ("{ rbd: [rbd] }", "{ rbd: [rbd], private: [] }", "clone.private"),
         ] {
             assert_eq!(errors(from, to), [format!("pairs[0].{key}")], "{to}");
+        }
+    }
+
+    #[test]
+    fn keys_for_drills_change_the_digest_only_where_they_are_used() {
+        let with = |keys: &str| load(&ON_CLONE.replace("{ rbd: [rbd] }", &format!("{{ rbd: [rbd]{keys} }}"))).unwrap();
+
+        assert_eq!(
+            format!("{:?}", with("").config.pairs[0].clone),
+            "OnClone { rbd: Some([\"rbd\"]), every: Span(60s), keep: 3, prepare: true, licensed: false, drill_every: None, \
+             private: Object {} }"
+        );
+        for keys in [", first_drill: false", ", drill_on_change: true", ", drill_retry: 1h"] {
+            assert_ne!(with(keys).digest, with("").digest, "{keys}");
+            assert_ne!(with(keys).policy().pairs[0].plan, with("").policy().pairs[0].plan, "{keys}");
         }
     }
 

@@ -1,11 +1,13 @@
 //! The volumes, what is stopped at the active site, and what is deployed at the standby site.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use understudy_core::DrillPolicy;
 
 use super::{Webhook, defaults};
 use crate::{Key, SecretRef, Span};
@@ -212,7 +214,7 @@ pub enum Takeover {
 }
 
 /// Details of `takeover: clone`.
-#[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[derive(Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct OnClone {
     /// Program and leading arguments of an `rbd` that may take snapshots at the active site; that of `fence.demote` if left out.
@@ -227,9 +229,49 @@ pub struct OnClone {
     pub licensed: bool,
     /// Time between two drills that begin by themselves.
     pub drill_every: Option<Span>,
+    /// With `drill_every`: whether the first drill follows the first recovery point at once, or after that time.
+    pub first_drill: bool,
+    /// Whether a drill follows a change of the exported objects.
+    pub drill_on_change: bool,
+    /// A drill that did not succeed is repeated after this time, doubled for each further one up to a day.
+    pub drill_retry: Option<Span>,
     /// A JSON merge patch for the manifest while Nexus is only prepared: without what would publish its name.
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub private: serde_json::Value,
+}
+
+impl OnClone {
+    /// When drills begin by themselves, beside `drill_every`.
+    #[must_use]
+    pub fn drills(&self) -> DrillPolicy {
+        let retry = self.drill_retry.map(|retry| retry.0);
+        DrillPolicy { defer_first: !self.first_drill, on_change: self.drill_on_change, retry }
+    }
+}
+
+/// The digest of the settings is made from this text, so that keys of later releases appear only where they are used.
+impl fmt::Debug for OnClone {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            rbd,
+            every,
+            keep,
+            prepare,
+            licensed,
+            drill_every,
+            private,
+            first_drill: _,
+            drill_on_change: _,
+            drill_retry: _,
+        } = self;
+        let mut text = f.debug_struct("OnClone");
+        text.field("rbd", rbd).field("every", every).field("keep", keep).field("prepare", prepare);
+        text.field("licensed", licensed).field("drill_every", drill_every).field("private", private);
+        if !self.drills().is_default() {
+            text.field("drills", &self.drills());
+        }
+        text.finish()
+    }
 }
 
 impl Default for OnClone {
@@ -241,6 +283,9 @@ impl Default for OnClone {
             prepare: true,
             licensed: false,
             drill_every: None,
+            first_drill: true,
+            drill_on_change: false,
+            drill_retry: None,
             private: serde_json::Value::Object(serde_json::Map::new()),
         }
     }

@@ -428,7 +428,12 @@ fn take_over_on_a_clone(plot: &mut Plot, dice: &mut Dice) {
         return;
     }
     rules.images.truncate(1);
-    rules.plan.clone = Some(ClonePolicy { every: secs(10), prepare: dice.chance(80), drill_every: None });
+    rules.plan.clone = Some(ClonePolicy {
+        every: secs(10),
+        prepare: dice.chance(80),
+        drill_every: None,
+        drills: understudy_core::DrillPolicy::default(),
+    });
     if dice.chance(50) {
         plot.faults.push(in_a_step(dice, &STEPS_ON_A_CLONE));
     }
@@ -439,6 +444,10 @@ fn take_over_on_a_clone(plot: &mut Plot, dice: &mut Dice) {
     if dice.chance(20) {
         let begins = When::At(dice.between(8_000, FAULTS_WITHIN));
         plot.faults.push(Fault { kind: Kind::OperatorSwitches, begins, ends: Until::Ever, amount: 0 });
+    }
+    // One drill at the first recovery point. No dice are thrown for it, so that the other stories keep their seeds.
+    if plot.faults.len().is_multiple_of(4) {
+        plot.policy.pairs[0].plan.clone.iter_mut().for_each(|clone| clone.drill_every = Some(secs(7 * 24 * 3600)));
     }
 }
 

@@ -71,7 +71,12 @@ impl Scope {
         let policy = |mode| {
             let mut policy = policy(mode, mirrored, kubernetes, pairs);
             if name == "clone" {
-                policy.pairs[0].plan.clone = Some(ClonePolicy { every: secs(60), prepare: true, drill_every: None });
+                policy.pairs[0].plan.clone = Some(ClonePolicy {
+                    every: secs(60),
+                    prepare: true,
+                    drill_every: None,
+                    drills: understudy_core::DrillPolicy::default(),
+                });
             }
             policy
         };

@@ -1,21 +1,17 @@
-//! What is done ahead of an outage, or of its end: recovery points while all is well, a Nexus on a clone as soon as an outage is
-//! suspected, and drills.
+//! What is done ahead of an outage, or of its end: recovery points while all is well, and a Nexus on a clone as soon as an
+//! outage is suspected.
 //!
 //! Start reading at [`DecisionState::prepare`].
 
-use std::time::Duration;
-
-use super::start::{begin, new_run};
+use super::start::new_run;
 use super::state::DecisionState;
 use crate::detect::{PairContext, due};
-use crate::model::{
-    Authority, ClonePolicy, Command, Mode, Phase, Record, RecoveryPoint, Role, Run, RunKind, Verdict, signed,
-};
+use crate::model::{Authority, ClonePolicy, Command, Mode, Phase, Record, RecoveryPoint, Role, RunKind, Verdict};
 use crate::run::RunState;
 
 impl PairContext<'_> {
     /// Whether this daemon may write for the pair now, and nothing of it is under way.
-    fn is_free(&self) -> bool {
+    pub(super) fn is_free(&self) -> bool {
         self.durable.open_run().is_none() && self.is_ours()
     }
 
@@ -44,7 +40,6 @@ impl DecisionState {
     /// Has Nexus started here on a clone while an outage is suspected, and taken away again when there is no reason any more
     /// (X3). A site that flaps does not have it started again and again: no hold-down begins there.
     pub fn prepare(&mut self, memory: &mut RunState, pair: &mut PairContext<'_>) {
-        self.drill(memory, pair);
         let Some(run) = pair.durable.open_run() else {
             if self.is_suspected(pair) && pair.is_free() {
                 let run = new_run(pair, RunKind::Takeover, Authority::Nobody);
@@ -85,28 +80,4 @@ impl DecisionState {
     fn is_wanted(&self, pair: &PairContext<'_>) -> bool {
         pair.rules.plan.clone.is_some() && pair.rules.mode != Mode::Observe
     }
-
-    /// Begins a drill that is due, and ends one as soon as an outage is suspected (X1).
-    fn drill(&self, memory: &mut RunState, pair: &mut PairContext<'_>) {
-        let drilling = |run: &&Run| run.kind == RunKind::Drill && run.phase == Phase::Forward;
-        if pair.watch.hold.is_some() {
-            if pair.durable.open_run().filter(drilling).is_some() {
-                memory.stop(pair, "an outage is suspected");
-            }
-            return;
-        }
-        let Some(every) = pair.rules.plan.clone.as_ref().and_then(|clone| clone.drill_every) else { return };
-        if pair.watch.verdict == Verdict::Up && pair.is_free() && pair.durable.point.is_some() && is_due(pair, every) {
-            let (by, reason) = ("the schedule".to_owned(), "drill_every".to_owned());
-            begin(pair, RunKind::Drill, Authority::Ordered { by, reason }, None);
-        }
-    }
-}
-
-/// Whether the last drill was so long ago, however it ended.
-fn is_due(pair: &PairContext<'_>, every: Duration) -> bool {
-    let tried = pair.durable.run.as_ref().filter(|run| run.kind == RunKind::Drill).map(|run| run.started.wall_ms);
-    let last = tried.max(pair.durable.drill.map(|drill| drill.at_wall_ms));
-    let every_ms = signed(crate::model::millis(every));
-    last.is_none_or(|at| pair.now.wall_ms.saturating_sub(at) >= every_ms)
 }

@@ -5,6 +5,7 @@
 mod advice;
 mod ahead;
 mod asking;
+mod drills;
 mod evidence;
 mod gates;
 mod orders;
@@ -13,6 +14,7 @@ mod route;
 mod start;
 mod state;
 
+pub use self::drills::{DrillObstacle, DrillState, DrillStatus};
 pub(crate) use self::gates::Asking;
 pub(crate) use self::start::block;
 pub(crate) use self::state::DecisionState;

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::approval::Request;
 use super::copies::Interrupted;
+use super::drills::Drills;
 use super::mirror::{Promoted, SourceTimes};
 use super::names::{ImageName, RunId};
 use super::recovery::RecoveryPoint;
@@ -79,6 +80,9 @@ pub struct DurablePair {
     /// The last drill that has succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<Drill>,
+    /// What else is known of drills.
+    #[serde(default, skip_serializing_if = "Drills::is_empty")]
+    pub drills: Drills,
     /// A switchover that is to begin later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned: Option<PlannedSwitchover>,

@@ -97,6 +97,13 @@ pub enum Event {
         /// What a failover would stop at, each with its remedy.
         broken: Vec<String>,
     },
+    /// The exported objects were read.
+    Exported {
+        /// The pair.
+        pair: PairId,
+        /// The name of the version that a failover would use.
+        version: String,
+    },
     /// The pair's lease was taken, renewed or lost.
     Lease {
         /// The pair.

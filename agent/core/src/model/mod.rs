@@ -4,6 +4,7 @@
 
 mod approval;
 mod copies;
+mod drills;
 mod durable;
 mod event;
 mod evidence;
@@ -29,6 +30,7 @@ mod witness;
 
 pub use approval::*;
 pub use copies::*;
+pub use drills::*;
 pub use durable::{Drill, DurablePair, PlannedSwitchover};
 pub use event::*;
 pub use evidence::*;

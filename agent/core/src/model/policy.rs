@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::drills::DrillPolicy;
 use super::names::{ImageName, PairName};
 use super::purpose::Purpose;
 use super::reading::{Domain, Site};
@@ -258,4 +259,7 @@ pub struct ClonePolicy {
     /// Time between two drills that begin by themselves; none = only an operator orders one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill_every: Option<Duration>,
+    /// When else drills begin by themselves.
+    #[serde(default, skip_serializing_if = "DrillPolicy::is_default")]
+    pub drills: DrillPolicy,
 }

@@ -384,6 +384,13 @@ pub enum Record {
         /// Why it was planned, or is not any more.
         why: String,
     },
+    /// A failover uses another version of the exported objects from here on.
+    Exported {
+        /// The pair.
+        pair: PairName,
+        /// The name of the version.
+        version: String,
+    },
     /// An operator lifted the block.
     Unblocked {
         /// The pair.
@@ -507,6 +514,7 @@ impl Record {
             | Record::Resumed { pair, .. }
             | Record::Blocked { pair, .. }
             | Record::SwitchoverPlanned { pair, .. }
+            | Record::Exported { pair, .. }
             | Record::Unblocked { pair, .. }
             | Record::SourceTime { pair, .. }
             | Record::SourceTimeRefused { pair, .. }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use super::approval::{Answer, Question};
 use super::copies::Mark;
+use super::drills::{DrillFailure, Drills, ExportChanges};
 use super::durable::{Drill, DurablePair};
 use super::kind::RunKind;
 use super::loss::{LossBound, LossTerms, loss_bound, skew_ms};
@@ -24,6 +25,7 @@ use super::witness::WitnessSays;
 impl DurablePair {
     /// Takes one record into the state. `at` is the record's own time.
     pub fn apply(&mut self, record: &Record, at: Now) {
+        self.drills.take(record, self.run.as_ref(), at);
         match record {
             Record::Requested { request } => {
                 self.requests += 1;
@@ -364,6 +366,45 @@ impl DurablePair {
     #[must_use]
     pub fn moving_run(&self) -> Option<&Run> {
         self.open_run().filter(|run| run.is_moving())
+    }
+}
+
+impl Drills {
+    /// Takes a record into the history.
+    ///
+    /// - `run`: the pair's last run before this record.
+    fn take(&mut self, record: &Record, run: Option<&Run>, at: Now) {
+        match (record, run) {
+            (Record::PointArrived { .. }, _) => {
+                self.first_point_wall_ms.get_or_insert(at.wall_ms);
+            }
+            (Record::Exported { version, .. }, _) => self.take_exports(version, at),
+            (Record::RunStarted { run, .. }, _) if run.kind == RunKind::Drill => {
+                self.changes.iter_mut().for_each(|changes| changes.tried = true);
+            }
+            (Record::RunEnded { ending, .. }, Some(run)) if run.kind == RunKind::Drill => self.end(run, ending, at),
+            _ => {}
+        }
+    }
+
+    /// The first version is no change: it holds what the files held.
+    fn take_exports(&mut self, version: &str, at: Now) {
+        if self.exports.replace(version.to_owned()).is_some() {
+            let first_wall_ms = self.changes.map_or(at.wall_ms, |changes| changes.first_wall_ms);
+            self.changes = Some(ExportChanges { first_wall_ms, last_wall_ms: at.wall_ms, tried: false });
+        }
+    }
+
+    fn end(&mut self, run: &Run, ending: &Ending, at: Now) {
+        self.ended_wall_ms = Some(at.wall_ms);
+        if *ending == Ending::Succeeded {
+            (self.misses, self.failure, self.warnings) = (0, None, run.warnings().map(str::to_owned).collect());
+            self.changes = self.changes.filter(|changes| !changes.tried);
+        } else {
+            self.misses = self.misses.saturating_add(1);
+            // A cancelled drill proves nothing: an earlier result stands.
+            self.failure = DrillFailure::of(run).or(self.failure.take());
+        }
     }
 }
 

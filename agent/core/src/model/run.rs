@@ -1,6 +1,7 @@
 //! A run: the durable account of one move of a pair.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +23,16 @@ pub const DAMAGED_POINT: &str = "start/damaged";
 
 /// The note of a run that must clone an older recovery point than this one.
 pub const OLDER_THAN: &str = "clone/older-than";
+
+/// A note whose key begins with this holds a number of seconds for which its step may wait, such as the grace period of
+/// a pod. They are added to the step's time limit.
+pub const WAITS: &str = "waits";
+
+/// A note whose key begins with this holds a warning for operators, of a step that did not fail.
+pub const WARNING: &str = "warning";
+
+/// Who orders the drills that no operator has ordered.
+pub const SCHEDULE: &str = "the schedule";
 
 /// A durable run of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -185,6 +196,28 @@ impl Run {
     #[must_use]
     pub fn is_moving(&self) -> bool {
         self.kind.takes_over() && !self.is_preparing()
+    }
+
+    /// Whether the daemon has ordered it by itself.
+    #[must_use]
+    pub fn is_scheduled(&self) -> bool {
+        matches!(&self.authority, Authority::Ordered { by, .. } if by == SCHEDULE)
+    }
+
+    /// What its steps have noted as [`WARNING`].
+    pub fn warnings(&self) -> impl Iterator<Item = &str> {
+        self.steps.iter().flat_map(|entry| self.noted(entry.step, WARNING))
+    }
+
+    /// The sum of what `step` has noted as [`WAITS`].
+    pub(crate) fn waits(&self, step: Step) -> Duration {
+        let seconds = self.noted(step, WAITS).filter_map(|seconds| seconds.parse().ok());
+        Duration::from_secs(seconds.fold(0, u64::saturating_add))
+    }
+
+    fn noted(&self, step: Step, kind: &str) -> impl Iterator<Item = &str> {
+        let prefix = format!("{step}/{kind}");
+        self.notes.iter().filter(move |(key, _)| key.starts_with(&prefix)).map(|(_, value)| value.as_str())
     }
 
     /// Whether the run has ended.

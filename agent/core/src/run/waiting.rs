@@ -65,7 +65,9 @@ fn report_overdue(pair: &mut PairContext<'_>) {
         Step::CatchUp | Step::Demote | Step::RollBack => LONG_WORK,
         _ => plan.step_overdue,
     };
-    let is_late = |step: Step, since: u64| !step.is_recheck() && now.since(since) > limit(step);
+    // Only the step knows the pod that it waits for.
+    let waits = |step: Step| run.waits(step).min(LONG_WORK);
+    let is_late = |step: Step, since: u64| !step.is_recheck() && now.since(since) > limit(step) + waits(step);
     let Some((step, _, since)) = run.running().find(|(step, _, since)| is_late(*step, since.boot_ms)) else { return };
     let (id, message) = (run.id.clone(), format!("not over after {} s", now.since(since.boot_ms).as_secs()));
     pair.mark_stuck(step, message.clone());

@@ -4,6 +4,7 @@ mod ahead;
 mod asking;
 mod common;
 mod copies;
+mod drills;
 mod edges;
 mod edges_later;
 mod edges_shown;

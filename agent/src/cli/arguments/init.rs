@@ -10,7 +10,7 @@ pub const INIT: &str = "\
 Examples:
   understudy init --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig
   understudy init --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig --ceph gz=gz/ceph.conf --ceph sh=sh/ceph.conf \\
-    --address sh=10.2.0.20 --tsig dr.key --notify http://alertmanager.example.org:9093 --apply --yes
+    --address sh=10.2.0.20 --tsig dr.key --notify http://alertmanager.example.org:9093 --apply --drill --yes
 
 It writes a directory for each site. Copy that of a site to /etc/understudy there.
 
@@ -80,6 +80,12 @@ pub struct Init {
     /// Make the accounts and rights at both sites, in Ceph and in Nexus. Without it they are left as files to apply.
     #[arg(long)]
     pub apply: bool,
+    /// Have the daemon run the first drill as soon as it has a recovery point [default: ask; no if nobody is asked].
+    #[arg(long, conflicts_with = "no_drill")]
+    pub drill: bool,
+    /// Do not ask about the first drill: it waits for `understudy drill`, or for the weekly schedule.
+    #[arg(long)]
+    pub no_drill: bool,
     /// Ask nothing.
     #[arg(long, short)]
     pub yes: bool,

@@ -24,7 +24,8 @@ pub fn probe(name: &str, domain: Domain) -> ProbePolicy {
 /// The same for a pair that takes over on a clone.
 pub fn cloning() -> Policy {
     let mut policy = policy();
-    policy.pairs[0].plan.clone = Some(ClonePolicy { every: secs(60), prepare: true, drill_every: None });
+    policy.pairs[0].plan.clone =
+        Some(ClonePolicy { every: secs(60), prepare: true, drill_every: None, drills: DrillPolicy::default() });
     policy
 }
 

@@ -1,0 +1,91 @@
+//! What is remembered of drills beside the last success.
+//!
+//! All of it follows from the journal, so that schedules outlive a restart. Start reading at [`Drills`].
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::names::RunId;
+use super::run::{Run, StepStatus};
+
+/// When drills begin by themselves, beside `drill_every`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DrillPolicy {
+    /// The first drill waits for `drill_every` too, instead of following the first recovery point.
+    pub defer_first: bool,
+    /// A drill follows a change of the exported objects.
+    pub on_change: bool,
+    /// A drill that did not succeed is repeated after this time, which doubles each time; none = at its next turn.
+    pub retry: Option<Duration>,
+}
+
+impl DrillPolicy {
+    /// Whether it adds nothing to `drill_every`.
+    #[must_use]
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// The history of a pair's drills. Times are in milliseconds since the Unix epoch.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Drills {
+    /// When the first recovery point arrived.
+    pub first_point_wall_ms: Option<i64>,
+    /// When the last drill ended, with any result.
+    pub ended_wall_ms: Option<i64>,
+    /// How many drills in a row failed or were cancelled.
+    pub misses: u32,
+    /// The last failure since the last success.
+    pub failure: Option<DrillFailure>,
+    /// The warnings of the last drill that succeeded.
+    pub warnings: Vec<String>,
+    /// The version of the exported objects that a failover would use.
+    pub exports: Option<String>,
+    /// Changes of the exported objects that no successful drill has used.
+    pub changes: Option<ExportChanges>,
+}
+
+/// A drill that failed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrillFailure {
+    /// Its run.
+    pub run: RunId,
+    /// The step that failed, and its message.
+    pub why: String,
+}
+
+impl DrillFailure {
+    /// The failure of a drill, if one of its steps is stuck.
+    #[must_use]
+    pub fn of(run: &Run) -> Option<Self> {
+        run.steps.iter().find_map(|entry| match &entry.status {
+            StepStatus::Stuck { message, .. } => {
+                Some(Self { run: run.id.clone(), why: format!("{}: {message}", entry.step) })
+            }
+            _ => None,
+        })
+    }
+}
+
+/// When the exported objects changed, in milliseconds since the Unix epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ExportChanges {
+    /// The first change.
+    pub first_wall_ms: i64,
+    /// The last one.
+    pub last_wall_ms: i64,
+    /// Whether the newest drill began after the last change.
+    pub tried: bool,
+}
+
+impl Drills {
+    /// Whether nothing is known.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
