@@ -14,7 +14,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout, timeout_at};
 use understudy_clients::http::{Endpoint, LONGEST_ANSWER, Reach};
-use understudy_clients::nexus::{AT_LIMIT, Again, NexusApi, NexusError, OpenError, SystemCheck, Writable};
+use understudy_clients::nexus::{AT_LIMIT, Again, NamedChecks, NexusApi, NexusError, OpenError, SystemCheck, Writable};
 use understudy_clients::text::{brief, chain};
 use understudy_config::{HttpLook, Nexus, Place};
 use understudy_core::{Finding, RunKind};
@@ -420,7 +420,7 @@ impl Checks<'_> {
         }
     }
 
-    /// Waits until the configured checks are healthy. Checks that this version of Nexus lacks are named.
+    /// Waits until the configured checks are healthy. A required check that this Nexus lacks is named.
     async fn until_healthy(&self, account: &mut Account) -> Result<(), StepError> {
         let mut looks = Looks::until(self.deadline);
         loop {
@@ -428,14 +428,11 @@ impl Checks<'_> {
                 account.said.push("the login may not see the checks (nexus:metrics:read)".into());
                 return Ok(());
             };
-            let (known, absent): (Vec<&String>, Vec<&String>) =
-                self.nexus.checks.iter().partition(|name| checks.contains_key(*name));
-            let ill: Vec<String> = known.iter().filter_map(|name| complaint(name, &checks[*name])).collect();
+            let named = NamedChecks::of(self.nexus);
+            let ill: Vec<String> = named.among(&checks).filter_map(|(name, check)| complaint(name, check)).collect();
             if ill.is_empty() {
-                account.said.push(match absent.is_empty() {
-                    true => format!("{} checks healthy", known.len()),
-                    false => format!("{} checks healthy, not in this version: {}", known.len(), list(&absent)),
-                });
+                account.said.push(format!("{} checks healthy", named.among(&checks).count()));
+                account.said.extend(named.missing(&checks));
                 return Ok(());
             }
             let trouble = format!("Nexus at {} is unhealthy: {}", self.ctx.standby_site(), ill.join(", "));

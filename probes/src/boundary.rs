@@ -9,6 +9,7 @@ use bytes::Bytes;
 use secrecy::SecretString;
 use tokio::io::AsyncWriteExt;
 use understudy_clients::http::Reach;
+use understudy_clients::nexus::NamedChecks;
 use understudy_clients::process;
 use understudy_clients::rbd::RbdError;
 use understudy_config::NodeId;
@@ -80,7 +81,7 @@ fn nexus(bytes: &[u8], judge: impl Fn(&Answer) -> Result<(), Sight>) -> Read {
 
 fn checks(answer: &Answer) -> Result<(), Sight> {
     success(answer, Reason::ServerError)?;
-    let named = example().config.pairs.first().and_then(|pair| pair.nexus.as_ref()).map(|nexus| nexus.checks.clone());
+    let named = example().config.pairs.first().and_then(|pair| pair.nexus.as_ref()).map(NamedChecks::of);
     judge_checks(&answer.body, &named.unwrap_or_default())
 }
 

@@ -19,7 +19,8 @@
 //! | 2xx of another server, empty: a proxy that hides the header, or another service | Unknown(WrongIdentity) | same | Unknown(Unparsable) | PUT Unknown(WrongIdentity) |
 //! | the node id is another | Down(WrongIdentity) | same | same | same |
 //! | `Nexus/…` does not show this login its node id | as without `node_id` | same | same | same |
-//! | a configured check does not exist | | | Unknown(Unmapped) | |
+//! | a check of the default list does not exist | | | it does not count; Unknown(Unmapped) if none exists | |
+//! | a check of another list does not exist | | | Unknown(Unmapped) | |
 //! | the answer should be JSON and is not | | | Unknown(Unparsable) | |
 //! | 404 of the Nexus | Unknown(Unmapped) | same | same | PUT (no such repository) Unknown(Unmapped), GET Down(CanaryDamaged) |
 //! | 404 of another server, while `status` would not be Down | | | | PUT (a proxy hides the header) Unknown |
@@ -41,7 +42,7 @@ use std::time::Duration;
 use http::Method;
 use tokio::time::{self, Instant};
 use understudy_clients::http::Reach;
-use understudy_clients::nexus::{CHECKS, STATUS, SystemCheck, WRITABLE};
+use understudy_clients::nexus::{CHECKS, NamedChecks, STATUS, SystemCheck, WRITABLE};
 use understudy_config::{Nexus as Settings, NexusLook};
 use understudy_core::{Reading, Reason, Site};
 
@@ -62,7 +63,7 @@ pub(crate) struct Nexus {
 enum Aspect {
     Status(Call),
     Writable(Call),
-    Checks { call: Call, named: Vec<String> },
+    Checks { call: Call, named: NamedChecks },
     Canary(Box<Canaries>),
 }
 
@@ -115,7 +116,7 @@ impl Nexus {
         seen.unwrap_or_else(|sight| sight)
     }
 
-    async fn checks(&self, call: &Call, named: &[String]) -> Result<Sight, Sight> {
+    async fn checks(&self, call: &Call, named: &NamedChecks) -> Result<Sight, Sight> {
         let (answer, error_ms) = self.server.ask(call).await?;
         success(&answer, Reason::ServerError)?;
         if answer.cut {
@@ -128,28 +129,22 @@ impl Nexus {
     }
 }
 
-pub(crate) fn judge_checks(body: &[u8], named: &[String]) -> Result<(), Sight> {
+pub(crate) fn judge_checks(body: &[u8], named: &NamedChecks) -> Result<(), Sight> {
     let checks: BTreeMap<String, SystemCheck> = serde_json::from_slice(body)
         .map_err(|error| Sight::unknown(Reason::Unparsable, format!("the system checks: {error}")))?;
-    for name in named {
-        match checks.get(name) {
-            Some(check) if check.healthy => {}
-            Some(check) => {
-                let message = check.message.as_deref().unwrap_or("unhealthy");
-                return Err(Sight::down(Reason::CheckFailed, format!("{name}: {message}")));
-            }
-            None => return Err(Sight::unknown(Reason::Unmapped, format!("this Nexus has no system check {name:?}"))),
-        }
+    if let Some((name, check)) = named.among(&checks).find(|(_, check)| !check.healthy) {
+        let message = check.message.as_deref().unwrap_or("unhealthy");
+        return Err(Sight::down(Reason::CheckFailed, format!("{name}: {message}")));
     }
-    Ok(())
+    named.missing(&checks).map_or(Ok(()), |why| Err(Sight::unknown(Reason::Unmapped, why)))
 }
 
-fn named_checks(settings: &Settings) -> Result<Vec<String>, ProbeError> {
+fn named_checks(settings: &Settings) -> Result<NamedChecks, ProbeError> {
     if settings.checks.is_empty() {
         let why = "no check is named, so that none could fail: name some under nexus.checks".into();
         return Err(ProbeError::Setting { what: "nexus: checks", why });
     }
-    Ok(settings.checks.clone())
+    Ok(NamedChecks::of(settings))
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
-use understudy_clients::nexus::NexusApi;
+use understudy_clients::nexus::{NamedChecks, NexusApi};
+use understudy_config::{Look, Nexus, NexusLook};
 use understudy_core::{RunKind, SiteNames};
 
 use super::proof::{Found, Proof};
@@ -34,7 +35,10 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
             let mut proofs: Vec<Proof> = tried.into_iter().map(|(name, tried)| Proof::there(name, tried)).collect();
             let is_broken = proofs.iter().any(|proof| matches!(proof.found, Found::Broken(_)));
             if let (Some(login), false) = (&nexus.credentials, is_broken) {
-                proofs.extend(rights(&login.user, &nexus.canary_repository, &api).await);
+                proofs.extend([
+                    Proof::new("nexus canaries", canaries(&login.user, &nexus.canary_repository, &api).await),
+                    Proof::new("nexus system checks", system_checks(ctx, nexus, &login.user, &api).await),
+                ]);
                 if ctx.order.kind == RunKind::Takeover {
                     let unlicensed = unlicensed(&ctx.pair, ctx.active_site()).await;
                     proofs.extend(unlicensed.map(|why| Proof::new("nexus licence", Found::Broken(why))));
@@ -58,19 +62,28 @@ async fn blob_stores(api: &NexusApi) -> Found {
 }
 
 /// What `verify` will do beside reading artifacts.
-async fn rights(user: &str, canaries: &str, api: &NexusApi) -> [Proof; 2] {
-    let writes = match api.may_write(canaries).await {
+async fn canaries(user: &str, canaries: &str, api: &NexusApi) -> Found {
+    match api.may_write(canaries).await {
         Ok(true) => Found::Proven(format!("{user} may write to {canaries}")),
         Ok(false) => Found::Broken(format!(
             "{user} may not write to {canaries}, so that `verify` could not upload its artifact: give it the privilege \
              nx-repository-view-raw-{canaries}-*"
         )),
         Err(error) => Found::Untried(error.to_string()),
-    };
+    }
+}
+
+async fn system_checks(ctx: &Context, nexus: &Nexus, user: &str, api: &NexusApi) -> Found {
     let checks = match api.checks().await {
-        Ok(Some(_)) => Found::Proven(format!("{user} may read them")),
-        Ok(None) => Found::Warning(format!("{user} may not read them: give it the privilege nx-metrics-all")),
-        Err(error) => Found::Untried(error.to_string()),
+        Ok(Some(checks)) => checks,
+        Ok(None) => return Found::Warning(format!("{user} may not read them: give it the privilege nx-metrics-all")),
+        Err(error) => return Found::Untried(error.to_string()),
     };
-    [Proof::new("nexus canaries", writes), Proof::new("nexus system checks", checks)]
+    let named = NamedChecks::of(nexus);
+    let is_probed = ctx.pair.probes.iter().any(|probe| probe.look == Look::Nexus(NexusLook::Checks));
+    match named.missing(&checks) {
+        Some(why) if is_probed => Found::Broken(format!("{why}. Until then the pair is never Up")),
+        Some(why) => Found::Warning(why),
+        None => Found::Proven(named.among(&checks).map(|(name, _)| name).collect::<Vec<_>>().join(", ")),
+    }
 }

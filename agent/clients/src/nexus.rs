@@ -6,6 +6,8 @@
 //! stopping web server does not count. Downloads are digested while they are received, and need no memory. Start
 //! reading at [`NexusApi`].
 
+mod checks;
+
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -22,6 +24,8 @@ use understudy_config::{Credentials, Place, SecretError};
 
 use crate::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, time_in};
 use crate::text::brief;
+
+pub use self::checks::{NamedChecks, SystemCheck};
 
 /// Limit of a small request. Healthy answers take up to 40 ms; with a hung disk there is none.
 const CALL_WITHIN: Duration = Duration::from_secs(10);
@@ -152,13 +156,6 @@ pub enum Writable {
     },
     /// One of its tasks made it read-only, or it does not say why: that passes.
     NotNow,
-}
-
-/// One of its system checks.
-#[derive(Debug, Deserialize)]
-pub struct SystemCheck {
-    pub healthy: bool,
-    pub message: Option<String>,
 }
 
 /// A file of a repository, as listed.

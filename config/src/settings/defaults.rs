@@ -32,10 +32,19 @@ pub(crate) fn approval() -> Span {
     Span::secs(900)
 }
 
+/// No version of Nexus needs to have all of them: 3.78 dropped the first, 3.91 the second.
 pub(super) fn checks() -> Vec<String> {
     ["Lifecycle Phase", "Read-Only Detector", "Blob Stores Ready", "File Blob Stores Path", "Scheduler"]
         .map(String::from)
         .to_vec()
+}
+
+impl super::Nexus {
+    /// Whether each of `checks` must exist. Of the default list, written or not, only those count that this Nexus has.
+    #[must_use]
+    pub fn requires_every_check(&self) -> bool {
+        self.checks != checks()
+    }
 }
 
 pub(super) fn canary() -> String {

@@ -176,6 +176,35 @@ async fn the_named_checks_decide_and_no_others() {
 }
 
 #[tokio::test]
+async fn of_the_default_checks_those_count_that_this_nexus_has() {
+    let written = "checks: [Lifecycle Phase, Read-Only Detector, Blob Stores Ready, File Blob Stores Path, Scheduler]";
+    for settings in ["", written] {
+        for (body, expected) in [
+            (r#"{"Blob Stores Ready":{"healthy":true},"Scheduler":{"healthy":true}}"#, Up),
+            (r#"{"Blob Stores Ready":{"healthy":true},"Scheduler":{"healthy":false}}"#, Down(Reason::CheckFailed)),
+            (r#"{"Available CPUs":{"healthy":true}}"#, Unknown(Reason::Unmapped)),
+            ("{}", Unknown(Reason::Unmapped)),
+        ] {
+            let server = Server::saying(Reply::of(200, &[NEXUS], body)).await;
+
+            assert_eq!(reading(&server, settings, "checks").await, expected, "{settings} {body}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_named_check_that_is_missing_hides_no_failing_one_and_is_reported_with_the_fix() {
+    let settings = "checks: [Lifecycle Phase, Scheduler]";
+    let healthy = Server::saying(Reply::of(200, &[NEXUS], r#"{"Scheduler":{"healthy":true}}"#)).await;
+    let failing = Server::saying(Reply::of(200, &[NEXUS], r#"{"Scheduler":{"healthy":false}}"#)).await;
+
+    let detail = look(&healthy, settings, "checks").await.observation.detail.unwrap();
+
+    assert!(detail.contains(r#"no system check "Lifecycle Phase": remove it from nexus.checks"#), "{detail}");
+    assert_eq!(reading(&failing, settings, "checks").await, Down(Reason::CheckFailed));
+}
+
+#[tokio::test]
 async fn a_canary_is_written_read_back_and_the_place_that_comes_next_is_freed() {
     let server = Server::with(healthy()).await;
     let config = config(server.address, LOGIN, "nexus: canary");
