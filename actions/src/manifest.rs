@@ -140,14 +140,26 @@ fn documents(text: &str) -> Result<Vec<Value>, serde_saphyr::Error> {
     json.or_else(|_| serde_saphyr::from_str_multiple_with_options(text, manifest_options()))
 }
 
-/// `kubectl get` of several objects prints a List.
+/// `kubectl get` of several objects prints a List. The API server itself (`kubectl get --raw`, must-gather) gives a typed one such as
+/// SecretList, whose items name neither kind nor version.
 fn collect(file: &str, mut document: Value, found: &mut Vec<Manifest>) -> Result<(), Fault> {
     if document.is_null() {
         return Ok(());
     }
-    if text(&document, "/kind") == Some("List") {
+    let listed = text(&document, "/kind").and_then(|kind| kind.strip_suffix("List")).map(String::from);
+    // The kind of a single object may end with "List", too.
+    let is_list = |kind: &String| {
+        kind.is_empty() || document.get("items").is_some() && text(&document, "/metadata/name").is_none()
+    };
+    if let Some(kind) = listed.filter(is_list) {
         let Some(Value::Array(items)) = document.get_mut("items").map(Value::take) else { return Ok(()) };
-        return items.into_iter().try_for_each(|item| collect(file, item, found));
+        return items.into_iter().try_for_each(|mut item| {
+            if let Some(fields) = item.as_object_mut().filter(|_| !kind.is_empty()) {
+                fields.entry("kind").or_insert_with(|| kind.clone().into());
+                fields.entry("apiVersion").or_insert_with(|| document["apiVersion"].clone());
+            }
+            collect(file, item, found)
+        });
     }
     let field = |pointer: &str| {
         let missing = || Fault::new(format!("{file}: an object has no {}", pointer[1..].replace('/', ".")), EXPORT);

@@ -12,6 +12,21 @@ fn documents_of_one_file_and_items_of_a_list_are_objects_of_their_own() {
 }
 
 #[test]
+fn items_of_a_typed_list_get_its_kind_and_version() {
+    let text = "apiVersion: apps/v1\nkind: StatefulSetList\nmetadata: {resourceVersion: '7'}\nitems: [{metadata: {name: a}}]\n\
+                ---\napiVersion: v1\nkind: SecretList\nitems: null\n\
+                ---\napiVersion: example.net/v1\nkind: AllowList\nmetadata: {name: b}\nitems: [c]\n";
+
+    let found = read_bytes("x.yaml", text.as_bytes()).unwrap();
+
+    let named: Vec<_> = found.iter().map(|one| [&one.api_version, &one.kind, &one.name]).collect();
+    assert_eq!(named, [["apps/v1", "StatefulSet", "a"], ["example.net/v1", "AllowList", "b"]]);
+    assert_eq!((&found[0].object["apiVersion"], &found[0].object["kind"]), (&"apps/v1".into(), &"StatefulSet".into()));
+    let untyped = read_bytes("x.yaml", b"apiVersion: v1\nkind: List\nitems: [{metadata: {name: a}}]").unwrap_err();
+    assert_eq!(untyped.message, "x.yaml: an object has no apiVersion");
+}
+
+#[test]
 fn json_is_taken_as_kubectl_takes_it() {
     let secret = r#"{"apiVersion":"v1","kind":"Secret","metadata":{"name":"a"}}"#;
     let comma = secret.replace("}}", "},\n}");

@@ -3,6 +3,8 @@
 //! In: a cluster of the settings. Out: a [`kube::Config`] for other clients, or a [`kube::Client`] that never retries
 //! by itself: the core decides whether a write is repeated. Start reading at [`client`].
 
+pub mod credentials;
+
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -47,6 +49,9 @@ pub enum KubeClientError {
     /// It contains a key, and every user may read it.
     #[error("kubeconfig {path} is world-accessible (mode {mode:o}): run chmod o-rwx {path}")]
     WorldReadable { path: PathBuf, mode: u32 },
+    /// It has a certificate or key that our TLS cannot use.
+    #[error("kubeconfig {path} {fault}")]
+    Credentials { path: PathBuf, fault: credentials::Unusable },
     /// It contains an error that only shows when it is used.
     #[error("kubeconfig {path} is not usable: try `kubectl --kubeconfig {path} get --raw /version`")]
     Unusable { path: PathBuf, source: Box<dyn std::error::Error + Send + Sync> },
@@ -106,6 +111,9 @@ async fn from_file(path: &Path) -> Result<kube::Config, KubeClientError> {
     let mode = std::fs::metadata(path).map_err(|error| unusable(error.into()))?.permissions().mode() & 0o777;
     if mode & 0o007 != 0 {
         return Err(KubeClientError::WorldReadable { path: path.into(), mode });
+    }
+    if let Some(fault) = credentials::unusable(path) {
+        return Err(KubeClientError::Credentials { path: path.into(), fault });
     }
     let mut kubeconfig = Kubeconfig::read_from(path).map_err(|error| unusable(error.into()))?;
     keep_current(&mut kubeconfig);
