@@ -4,8 +4,10 @@
 //! Out: a [`FenceOutcome`] within a bounded time. If the site does not answer, the step does not fail: the fence is
 //! unconfirmed, and the core decides what follows (S6). Only what was read back is confirmed. Start reading at [`run`].
 
-pub(crate) mod freeze;
+mod freeze;
 mod replication;
+pub(crate) mod stop;
+pub(crate) mod undo;
 pub(crate) mod verdict;
 pub(crate) mod workload;
 
@@ -29,6 +31,8 @@ const WITHIN: Duration = Duration::from_secs(20);
 enum Part<'a> {
     /// Of a takeover on a clone.
     ReadOnly(&'a Nexus),
+    /// Of a switchover: read-only, or else stopped gracefully.
+    Lossless(&'a Nexus),
     Workload,
     Replication(&'a VolumeReplication),
     Demote(&'a [String]),
@@ -43,7 +47,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let parts = match ctx.order.kind {
         RunKind::Takeover => parts_for_clone(&ctx.pair),
         // A site that is up is not forced.
-        RunKind::Switchover => ctx.pair.nexus.iter().map(Part::ReadOnly).collect(),
+        RunKind::Switchover => ctx.pair.nexus.iter().map(Part::Lossless).collect(),
         _ => parts(&ctx.pair),
     };
     let deadline = Instant::now() + ctx.pair.fence.within.map_or(WITHIN, |within| within.0);
@@ -107,7 +111,16 @@ fn parts_for_clone(pair: &Pair) -> Vec<Part<'_>> {
 
 async fn carry_out(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Verdict, StepError> {
     match part {
-        Part::ReadOnly(nexus) => freeze::freeze(ctx, nexus).await,
+        Part::ReadOnly(nexus) => Ok(freeze::freeze(ctx, nexus).await?.unwrap_or_else(|| {
+            let fix = if ctx.pair.fence.workload { "" } else { ": set fence.workload to have it stopped instead" };
+            Verdict::Unconfirmed(format!("Nexus at {} has no read-only mode{fix}", ctx.active_site()))
+        })),
+        // After a restart of the daemon Nexus may not answer any more.
+        Part::Lossless(_) if stop::was_begun(ctx) => stop::gracefully(ctx).await,
+        Part::Lossless(nexus) => match freeze::freeze(ctx, nexus).await? {
+            Some(verdict) => Ok(verdict),
+            None => stop::gracefully(ctx).await,
+        },
         Part::Workload => workload::stop(ctx, Instant::now() + share).await,
         Part::Replication(settings) => replication::demote(ctx, settings, Instant::now() + share).await,
         Part::Demote(rbd) => {

@@ -60,6 +60,7 @@ mod route_switch;
 pub mod route_webhook;
 mod run;
 mod sealed;
+mod second_nexus;
 pub mod state_file;
 pub mod storage;
 mod swap;

@@ -1,9 +1,9 @@
-//! The read-only mode of Nexus, which it keeps over a restart.
+//! The read-only mode of Nexus, which it keeps over a restart. Nexus 3.91 and later have none.
 
 use std::time::Duration;
 
 use tokio::time::timeout;
-use understudy_clients::nexus::{Again, NexusApi, NexusError, Writable};
+use understudy_clients::nexus::{Again, NexusApi, NexusError, ReadOnly};
 
 use crate::{Context, Failed, StepError};
 
@@ -19,23 +19,30 @@ pub(crate) async fn freeze(ctx: &Context, api: &NexusApi) -> Result<(), StepErro
     let told = api.freeze(permit.remaining()).await;
     told.map_err(|error| of_order("failed to make Nexus read-only", error))?;
     match state(api).await? {
-        Writable::Frozen { .. } => Ok(()),
-        _ => Err(StepError::transient("Nexus was told to be read-only, and does not say so")),
+        ReadOnly::Frozen { .. } => Ok(()),
+        ReadOnly::Absent => Err(StepError::permanent("this Nexus has no read-only mode")),
+        ReadOnly::Off | ReadOnly::ByTask => {
+            Err(StepError::transient("Nexus was told to be read-only, and does not say so"))
+        }
     }
 }
 
-/// Whether it takes writes.
-pub(crate) async fn state(api: &NexusApi) -> Result<Writable, StepError> {
-    match timeout(WITHIN, api.writable()).await {
+/// Whether it has the mode, and is in it.
+pub(crate) async fn state(api: &NexusApi) -> Result<ReadOnly, StepError> {
+    match timeout(WITHIN, api.read_only()).await {
         Ok(state) => state.map_err(|error| StepError::transient(error.to_string())),
         Err(_late) => Err(StepError::transient("it does not answer")),
     }
 }
 
-/// Ends the read-only mode of a Nexus.
+/// Ends the read-only mode of a Nexus, and reads that back. One without the mode takes writes anyway.
 pub(crate) async fn release(ctx: &Context, api: &NexusApi) -> Result<(), StepError> {
     let permit = ctx.gate.permit().await?;
-    api.release(permit.remaining()).await.map_err(|error| of_order("failed to end the read-only mode", error))
+    api.release(permit.remaining()).await.map_err(|error| of_order("failed to end the read-only mode", error))?;
+    match state(api).await? {
+        ReadOnly::Frozen { .. } => Err(StepError::transient("Nexus was told to take writes, and is still read-only")),
+        ReadOnly::Absent | ReadOnly::Off | ReadOnly::ByTask => Ok(()),
+    }
 }
 
 /// As the failure of an order that is safe to repeat.

@@ -57,7 +57,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Survey => Box::pin(reprotect::survey::run(ctx)),
         Step::Clear => Box::pin(reprotect::clear::run(ctx)),
         Step::Copy => Box::pin(reprotect::copy::run(ctx)),
-        Step::Unfence => Box::pin(fence::freeze::thaw(ctx)),
+        Step::Unfence => Box::pin(fence::undo::run(ctx)),
     }
 }
 

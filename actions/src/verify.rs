@@ -14,7 +14,9 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout, timeout_at};
 use understudy_clients::http::{Endpoint, LONGEST_ANSWER, Reach};
-use understudy_clients::nexus::{AT_LIMIT, Again, NamedChecks, NexusApi, NexusError, OpenError, SystemCheck, Writable};
+use understudy_clients::nexus::{
+    AT_LIMIT, Again, Downloaded, NamedChecks, NexusApi, NexusError, OpenError, ReadOnly, SystemCheck, Writable, paths,
+};
 use understudy_clients::text::{brief, chain};
 use understudy_config::{HttpLook, Nexus, Place};
 use understudy_core::{Finding, RunKind};
@@ -30,6 +32,9 @@ const FEW_TIMES: u32 = 4;
 /// The limit of a known artifact's length.
 const LONGEST_ARTIFACT: u64 = 64 * 1024 * 1024 * 1024;
 
+/// A file that a proxy repository has in its cache is found within this.
+const CACHED_WITHIN: Duration = Duration::from_secs(2);
+
 /// The results so far.
 #[derive(Debug, Default)]
 struct Account {
@@ -41,6 +46,8 @@ struct Account {
     own: usize,
     /// The node's id is to be compared, and the login may not see it.
     is_unseen: bool,
+    /// Repositories whose files are left out: Nexus cannot fetch them yet.
+    unreachable: Vec<String>,
 }
 
 impl Account {
@@ -124,6 +131,11 @@ pub(crate) async fn look(ctx: &Context, nexus: &Nexus, api: &NexusApi, deadline:
     let (checks, mut account) = (Checks { ctx, nexus, api, deadline }, Account::default());
     checks.version(&mut account).await?;
     checks.login(&mut account).await?;
+    if !ctx.pair.verify.artifacts.is_empty() {
+        // A Nexus that is read-only or isolated fails for whatever a proxy repository would have to fetch or refresh.
+        let repositories = checks.ask(|| api.repositories().boxed()).await?;
+        account.unreachable = repositories.into_iter().filter(|one| one.is_fetching()).map(|one| one.name).collect();
+    }
     checks.data(&mut account).await?;
     Ok(account.tell())
 }
@@ -287,10 +299,21 @@ impl Checks<'_> {
     }
 
     async fn artifacts(&self, account: &mut Account) -> Result<(), StepError> {
-        let (expected, mut bytes) = (&self.ctx.pair.verify.artifacts, 0);
+        let (mut expected, mut bytes) = (Vec::new(), 0);
+        for artifact in &self.ctx.pair.verify.artifacts {
+            let repository = artifact.path.split('/').next().unwrap_or_default();
+            let may_be_fetched = account.unreachable.iter().any(|name| name == repository);
+            if may_be_fetched
+                && !matches!(timeout(CACHED_WITHIN, self.api.known(&artifact.path)).await, Ok(Ok(Some(_))))
+            {
+                account.said.push(format!("{} is left to `verify`: Nexus would have to fetch it", artifact.path));
+            } else {
+                expected.push(artifact);
+            }
+        }
         for (number, artifact) in expected.iter().enumerate() {
             self.ctx.gate.progress(format!("artifact {} of {}: {}", number + 1, expected.len(), artifact.path));
-            let found = self.ask(|| self.api.download(&artifact.path, LONGEST_ARTIFACT).boxed()).await?;
+            let found = self.ask(|| self.download(&artifact.path).boxed()).await?;
             if !found.sha256.eq_ignore_ascii_case(&artifact.sha256) {
                 return Err(StepError::permanent(format!(
                     "artifact {} came back with {} bytes and sha256 {}, not {}",
@@ -305,6 +328,16 @@ impl Checks<'_> {
             account.said.push(format!("{} artifacts whole ({bytes} bytes)", expected.len()));
         }
         Ok(())
+    }
+
+    /// The settings may name a file as Nexus lists it, or as its URL does.
+    async fn download(&self, path: &str) -> Result<Downloaded, NexusError> {
+        match (self.api.download(path, LONGEST_ARTIFACT).await, paths::decoded(path)) {
+            (Err(NexusError::Said { status, .. }), Some(name)) if status.is_client_error() => {
+                self.api.download(&name, LONGEST_ARTIFACT).await
+            }
+            (found, _) => found,
+        }
     }
 
     /// The newest canary that was replicated completely; its age is compared with the reported loss.
@@ -329,6 +362,9 @@ impl Checks<'_> {
     /// A takeover on a clone makes the old Nexus read-only, and the new one, too, until it is needed.
     async fn may_freeze(&self) -> Result<(), StepError> {
         if self.ctx.order.kind != RunKind::Takeover || self.ask(|| self.api.node().boxed()).await?.is_some() {
+            return Ok(());
+        }
+        if self.ask(|| self.api.read_only().boxed()).await? == ReadOnly::Absent {
             return Ok(());
         }
         let user = self.nexus.credentials.as_ref().map_or("nobody", |login| login.user.as_str());

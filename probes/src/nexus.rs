@@ -6,6 +6,9 @@
 //! another Nexus is not mistaken for the configured one. (A copy of a Nexus has the same node id: this does not
 //! distinguish the two sites.)
 //!
+//! A proxy may hide or replace the header, and `nexus.header.server=false` drops it. Then an empty 2xx counts if the address also shows
+//! a node id or system checks, and a 404, 500 or 503 is read as that of Nexus if `status` is Up right then, with the same header.
+//!
 //! | outcome | `status` | `writable` | `checks` | `canary`: PUT, then GET |
 //! |---|---|---|---|---|
 //! | 2xx, `Nexus/…` | Up | Up | Up if every named check is healthy, else Down(CheckFailed) | Up if the bytes are the same, else Down(CanaryDamaged) |
@@ -16,7 +19,7 @@
 //! | 402, or 403 with "PAYMENT REQUIRED": the licence allows no more | | | | Up with a warning if the last canary comes back, else Unknown(Forbidden) |
 //! | 5xx, 404 or 410 of another server: a proxy's error page | Down(WrongIdentity) | same | same | same |
 //! | 2xx of another server, with a body | Down(WrongIdentity) | same | by its JSON, as above | Down(WrongIdentity) |
-//! | 2xx of another server, empty: a proxy that hides the header, or another service | Unknown(WrongIdentity) | same | Unknown(Unparsable) | PUT Unknown(WrongIdentity) |
+//! | 2xx of another server, empty, and nothing shows a Nexus behind it | Unknown(WrongIdentity) | same | Unknown(Unparsable) | PUT Unknown(WrongIdentity) |
 //! | the node id is another | Down(WrongIdentity) | same | same | same |
 //! | `Nexus/…` does not show this login its node id | as without `node_id` | same | same | same |
 //! | a check of the default list does not exist | | | it does not count; Unknown(Unmapped) if none exists | |

@@ -89,6 +89,9 @@ impl Both {
             "/service/metrics/ping",
             "/service/metrics/healthcheck",
             "/service/rest/metrics/ping",
+            "/service/rest/v1/blobstores",
+            "/service/rest/v1/blobstores/file/default",
+            "/service/extdirect/poll/rapture_State_get",
             "/service/rest/v1/nothing",
             "/repository/none/a",
         ] {
@@ -99,7 +102,14 @@ impl Both {
                 self.findings.values(&format!("{place}: server"), &real.server, &standin.server);
             }
         }
-        for path in ["/service/rest/v1/read-only", "/service/rest/v1/system/node", "/service/rest/v1/repositories"] {
+        for path in [
+            "/service/rest/v1/read-only",
+            "/service/rest/v1/system/node",
+            "/service/rest/v1/repositories",
+            "/service/rest/v1/blobstores",
+            "/service/rest/v1/blobstores/file/default",
+            "/service/extdirect/poll/rapture_State_get",
+        ] {
             self.same_shape(Method::GET, path, None).await;
         }
     }
@@ -128,7 +138,7 @@ impl Both {
         self.same_shape(Method::GET, "/service/rest/v1/assets?repository=alike", None).await;
         let (real, standin) =
             self.ask(Method::GET, "/service/rest/v1/assets?repository=alike", Caller::Admin, None).await;
-        for pointer in ["/items/0/checksum/sha256", "/items/0/checksum/sha1", "/items/0/fileSize"] {
+        for pointer in ["/items/0/path", "/items/0/checksum/sha256", "/items/0/checksum/sha1", "/items/0/fileSize"] {
             let value = |answer: &Answer| answer.json().and_then(|json| json.pointer(pointer).cloned());
             self.findings.values(pointer, &value(&real), &value(&standin));
         }

@@ -6,6 +6,7 @@ mod container;
 mod docs;
 mod invariants;
 mod lease;
+mod nexus;
 mod scenario_files;
 mod scenarios;
 mod simulate;

@@ -40,6 +40,9 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(
 /// A resource that is restored this often is restored by something else.
 const MOST_DELETES: u32 = 5;
 
+/// The note that the resource was deleted, and a copy kept.
+pub(super) const DELETED: &str = "deleted";
+
 /// The note that pods were deleted by force. It survives a crash, because the fence then needs another proof.
 const FORCED: &str = "forced";
 
@@ -132,7 +135,7 @@ impl Silence {
     }
 }
 
-async fn site_of(ctx: &Context) -> Result<Site, StepError> {
+pub(super) async fn site_of(ctx: &Context) -> Result<Site, StepError> {
     let client = ctx.primary.as_ref();
     let client = client.ok_or_else(|| StepError::permanent("there is no clusters.primary in the settings"))?;
     let bundle = ctx.bundle()?;
@@ -249,7 +252,7 @@ impl Stop<'_> {
         // The original resource is needed to bring the active site back.
         state_file::save(&copy_path(self.ctx, self.ctx.order.run.as_str()), &json!(resource).to_string())?;
         let uid = resource.uid().unwrap_or_default();
-        self.ctx.gate.note("deleted", format!("{} with uid {uid}", self.site.title())).await?;
+        self.ctx.gate.note(DELETED, format!("{} with uid {uid}", self.site.title())).await?;
         self.ctx.gate.progress(format!("deleting {} at {}", self.site.title(), self.ctx.active_site()));
         let params = DeleteParams { propagation_policy: Some(PropagationPolicy::Background), ..only(&uid) };
         let deleted = try_write(&*self.ctx.gate, self.site.nexus.api.delete(&resource.name_any(), &params)).await?;

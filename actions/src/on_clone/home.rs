@@ -7,12 +7,12 @@ use std::io::ErrorKind;
 
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
-use understudy_clients::nexus::{NexusApi, Writable};
+use understudy_clients::nexus::{NexusApi, ReadOnly, Writable};
 
 use super::Clone;
 use crate::fence::workload::copy_path;
 use crate::looks::Looks;
-use crate::read_only::release;
+use crate::read_only::{self, release};
 use crate::state_file::load;
 use crate::verify::{api_of, look};
 use crate::{Context, StepDone, StepError, deploy};
@@ -22,6 +22,7 @@ use crate::{Context, StepDone, StepError, deploy};
 /// # Errors
 /// [`StepError::Transient`] while that Nexus is not ready, [`StepError::Permanent`] if it is not the right one.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    refuse_without_read_only_mode(ctx).await?;
     let there = &ctx.turned()?;
     let within = ctx.pair.deploy.as_ref().map_or(ctx.pair.verify.within, |deploy| deploy.ready_within).0;
     let deadline = Instant::now() + within;
@@ -35,6 +36,21 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let late = |_| StepError::transient(format!("Nexus at {} was not ready within {within:?}", ctx.active_site()));
     let said = timeout_at(deadline, ready).await.map_err(late)??;
     Ok(StepDone::saying(format!("{started}{said}")))
+}
+
+/// `hand-over` makes the clone read-only for its last pass. Otherwise what users upload after that pass would be deleted with the clone, so
+/// that step fails, too; here the old site is still fenced.
+async fn refuse_without_read_only_mode(ctx: &Context) -> Result<(), StepError> {
+    let (nexus, here, there) = (ctx.nexus()?, ctx.standby_site(), ctx.active_site());
+    if !matches!(read_only::state(&api_of(&nexus.standby, nexus).await?).await, Ok(ReadOnly::Absent)) {
+        return Ok(());
+    }
+    let (run, pair) = (&ctx.order.run, &ctx.pair.name);
+    Err(StepError::permanent(format!(
+        "Nexus at {here} has no read-only mode, so a return would lose the last uploads. Nothing was changed. To go back, run \
+         `understudy abandon {run}` and `understudy stay {pair}` at {here}, then `understudy reprotect {pair}` and \
+         `understudy switchover {pair}` at {there}"
+    )))
 }
 
 /// Creates the custom resource again that the fence has deleted there.

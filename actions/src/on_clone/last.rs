@@ -11,6 +11,7 @@ use understudy_core::{RecoveryPoint, UNTOLD_MS};
 
 use super::cli;
 use crate::clock::wall_ms;
+use crate::fence::stop;
 use crate::looks::Looks;
 use crate::{Context, StepDone, StepError, recovery_point};
 
@@ -27,11 +28,20 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     let site = ctx.active_site();
     let active = ctx.primary()?;
-    // The database of Nexus tells the file within this what was acknowledged.
-    sleep(Duration::from_millis(UNTOLD_MS)).await;
+    let is_stopped = stop::was_begun(ctx);
+    if !is_stopped {
+        // The database of Nexus tells the file within this what was acknowledged.
+        sleep(Duration::from_millis(UNTOLD_MS)).await;
+    }
     let point = RecoveryPoint { taken_ms: wall_ms() };
     ctx.gate.progress(format!("taking the last recovery point at {site}"));
-    recovery_point::take(&ctx.pair, site, active, &ctx.state, point, &*ctx.gate).await?;
+    if is_stopped {
+        // No pod is left to sync, and none is needed: the volume was unmounted.
+        stop::confirm(ctx).await?;
+        snapshot(ctx, image, point).await?;
+    } else {
+        recovery_point::take(&ctx.pair, site, active, &ctx.state, point, &*ctx.gate).await?;
+    }
     let (cli, mut looks) = (cli(ctx)?, Looks::within(WITHIN));
     while recovery_points(&cli.snapshots(image).await?).last() != Some(&point) {
         ctx.gate.progress(format!("copying the last uploads to {}", ctx.standby_site()));
@@ -40,4 +50,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         }
     }
     Ok(StepDone::saying(format!("{image}@{point} holds everything, and is complete at {}", ctx.standby_site())))
+}
+
+async fn snapshot(ctx: &Context, image: &understudy_core::ImageName, point: RecoveryPoint) -> Result<(), StepError> {
+    let (Some(rbd), Some(program)) = (ctx.pair.storage.rbd(), ctx.pair.rbd_of_active()) else {
+        return Err(StepError::permanent(format!("nothing names the rbd of {}: write clone.rbd", ctx.active_site())));
+    };
+    let cli = understudy_clients::rbd::Cli::of_rbd(program, rbd.timeout.0);
+    crate::rbd::change_again(cli.take_snapshot(&format!("{image}@{point}")), ctx.gate.permit().await?).await?;
+    crate::rbd::change_again(cli.mirror_snapshot(image), ctx.gate.permit().await?).await.map(drop)
 }

@@ -1,17 +1,18 @@
-//! What the settings say of Nexus, compared with the one that is active now.
+//! What the settings say of Nexus, compared with the one that is active now, and what that one can do.
 //!
 //! Start reading at [`all`].
 
 use std::time::Duration;
 
 use tokio::time::Instant;
-use understudy_clients::nexus::{NamedChecks, NexusApi};
+use understudy_clients::nexus::{NamedChecks, NexusApi, ReadOnly, known};
 use understudy_config::{Look, Nexus, NexusLook};
 use understudy_core::{RunKind, SiteNames};
 
 use super::proof::{Found, Proof};
-use crate::on_clone::check::shared;
-use crate::recovery_point::unlicensed;
+use crate::fence::stop;
+use crate::kube_call::is_silence;
+use crate::second_nexus::{self, Fit, Layout, Survey, shared};
 use crate::verify::{self, api_of};
 use crate::{Context, StepError};
 
@@ -27,38 +28,115 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
     let asked = SiteNames { local: Some(ctx.active_site().to_owned()), remote: Some(ctx.standby_site().to_owned()) };
     let there = Context { sites: asked, ..ctx.clone() };
     let tried = verify::settings(&there, nexus, &api, Instant::now() + WITHIN).await;
-    let is_silent = |tried: &Result<String, StepError>| matches!(tried, Err(StepError::Transient { .. }));
-    match tried.iter().find(|(_, tried)| is_silent(tried)) {
+    if let Some((_, Err(error))) = tried.iter().find(|(_, tried)| matches!(tried, Err(StepError::Transient { .. }))) {
         // Once is enough.
-        Some((_, Err(error))) => vec![Proof::there("nexus", Err(StepError::transient(error.whole())))],
-        _ => {
-            let mut proofs: Vec<Proof> = tried.into_iter().map(|(name, tried)| Proof::there(name, tried)).collect();
-            let is_broken = proofs.iter().any(|proof| matches!(proof.found, Found::Broken(_)));
-            if let (Some(login), false) = (&nexus.credentials, is_broken) {
-                proofs.extend([
-                    Proof::new("nexus canaries", canaries(&login.user, &nexus.canary_repository, &api).await),
-                    Proof::new("nexus system checks", system_checks(ctx, nexus, &login.user, &api).await),
-                ]);
-                if ctx.order.kind == RunKind::Takeover {
-                    let unlicensed = unlicensed(&ctx.pair, ctx.active_site()).await;
-                    proofs.extend(unlicensed.map(|why| Proof::new("nexus licence", Found::Broken(why))));
-                    proofs.push(Proof::new("nexus blob stores", blob_stores(&api).await));
-                }
-            }
-            proofs
-        }
+        return vec![Proof::there("nexus", Err(StepError::transient(error.whole())))];
     }
+    let mut proofs: Vec<Proof> = tried.into_iter().map(|(name, tried)| Proof::there(name, tried)).collect();
+    let is_broken = proofs.iter().any(|proof| matches!(proof.found, Found::Broken(_)));
+    proofs.extend(choice_of_artifacts(ctx, &api).await);
+    let (Some(login), false) = (&nexus.credentials, is_broken) else { return proofs };
+    proofs.push(Proof::new("nexus canaries", canaries(&login.user, &nexus.canary_repository, &api).await));
+    proofs.push(Proof::new("nexus system checks", system_checks(ctx, nexus, &login.user, &api).await));
+    proofs.extend(request_limit(ctx, &api).await);
+    let pod = match (&ctx.primary, ctx.bundle()) {
+        (Some(active), Ok(bundle)) => Layout::read(active, &bundle).await,
+        _ => None,
+    };
+    let survey = second_nexus::survey(&ctx.pair, ctx.active_site(), &api, pod.as_ref()).await;
+    if ctx.order.kind == RunKind::Takeover {
+        proofs.push(Proof::new("nexus fence", fence(ctx, &api).await));
+        proofs.extend(for_a_clone(survey));
+    } else {
+        proofs.extend(for_a_promote(survey, ctx.standby_site()));
+    }
+    proofs
 }
 
 /// On a clone is only what lies on the volume.
-async fn blob_stores(api: &NexusApi) -> Found {
-    match api.blob_stores().await {
-        Ok(stores) => match stores.iter().find(|store| store.is_outside()) {
-            Some(store) => Found::Broken(shared(store)),
-            None => Found::Proven("all of them are on the volume".into()),
-        },
-        Err(error) => Found::Untried(error.to_string()),
+fn for_a_clone(Survey { licence, database, blob_stores }: Survey) -> [Proof; 3] {
+    let found = |fit, no: fn(&str) -> String, withheld: fn(String) -> Found| match fit {
+        Fit::Yes(detail) => Found::Proven(detail),
+        Fit::No(why) => Found::Broken(no(&why)),
+        Fit::Withheld(why) => withheld(why),
+        Fit::Unknown(why) => Found::Untried(why),
+    };
+    [
+        Proof::new("nexus licence", found(licence, str::to_owned, Found::Warning)),
+        Proof::new("nexus database", found(database, shared, Found::Warning)),
+        // The step `check` refuses them, too.
+        Proof::new("nexus blob stores", found(blob_stores, shared, Found::Broken)),
+    ]
+}
+
+/// A promote moves only the volumes, too, but only one Nexus runs at a time.
+fn for_a_promote(survey: Survey, site: &str) -> Vec<Proof> {
+    let warning = |(name, fit)| {
+        let Fit::No(why) = fit else { return None };
+        let fix = format!(
+            "a failover does not move it. Replicate it yourself or keep it reachable from {site}, and never accept an unconfirmed fence \
+             while both sites can reach it"
+        );
+        Some(Proof::new(name, Found::Warning(format!("{why}: {fix}"))))
+    };
+    [("nexus database", survey.database), ("nexus blob stores", survey.blob_stores)]
+        .into_iter()
+        .filter_map(warning)
+        .collect()
+}
+
+/// Which fence this Nexus gets in a takeover or switchover.
+async fn fence(ctx: &Context, api: &NexusApi) -> Found {
+    let site = ctx.active_site();
+    match api.read_only().await {
+        Ok(ReadOnly::Absent) => {}
+        Ok(_) => return Found::Proven(format!("Nexus at {site} is made read-only, and goes on serving downloads")),
+        Err(error) => return Found::Untried(error.to_string()),
     }
+    let absent = format!("Nexus at {site} has no read-only mode");
+    match stop::try_out(ctx).await {
+        Ok(_) => Found::Proven(format!(
+            "{absent}, so it is stopped, and the rights for that exist. A switchover interrupts downloads, too; the way back is `stay`, \
+             `reprotect` and `switchover` instead of `return`"
+        )),
+        Err(error) if is_silence(&error) => Found::Untried(error.whole()),
+        Err(error) if ctx.pair.fence.workload || ctx.pair.fence.hooks.is_empty() => {
+            Found::Broken(format!("{absent}, and cannot be stopped instead: {}", error.whole()))
+        }
+        Err(error) => Found::Warning(format!(
+            "{absent}: a takeover has only fence.hooks, and a switchover cannot stop it: {}",
+            error.whole()
+        )),
+    }
+}
+
+/// Known artifacts that are right today, and may not be in an outage.
+async fn choice_of_artifacts(ctx: &Context, api: &NexusApi) -> Option<Proof> {
+    ctx.pair.verify.artifacts.first()?;
+    let repositories = api.repositories().await.ok()?;
+    let objections = ctx.pair.verify.artifacts.iter().filter_map(|artifact| {
+        let (name, path) = artifact.path.split_once('/')?;
+        let why = known::objection(repositories.iter().find(|one| one.name == name)?, path)?;
+        Some(format!("{} {why}", artifact.path))
+    });
+    let all = objections.collect::<Vec<_>>().join("; ");
+    let fix = "name a released file of a hosted repository under verify.artifacts";
+    (!all.is_empty()).then(|| Proof::new("nexus choice of artifacts", Found::Warning(format!("{all}: {fix}"))))
+}
+
+/// Community Edition counts each request to a repository, also those of the canary probe.
+async fn request_limit(ctx: &Context, api: &NexusApi) -> Option<Proof> {
+    /// PUT, GET and DELETE.
+    const PER_CANARY: u128 = 3;
+    const DAY_MS: u128 = 24 * 3600 * 1000;
+    let probes = ctx.pair.probes.iter().filter(|probe| probe.look == Look::Nexus(NexusLook::Canary));
+    let requests: u128 = probes.map(|probe| PER_CANARY * DAY_MS / probe.period.0.as_millis().max(1)).sum();
+    let is_limited = requests > 0 && api.installation().await.ok()?.edition? == "COMMUNITY";
+    let detail = format!(
+        "Community Edition limits the requests per day, and the canaries of this daemon make {requests}; a longer period of the probe \
+         makes fewer"
+    );
+    is_limited.then(|| Proof::new("nexus request limit", Found::Proven(detail)))
 }
 
 /// What `verify` will do beside reading artifacts.
@@ -87,3 +165,6 @@ async fn system_checks(ctx: &Context, nexus: &Nexus, user: &str, api: &NexusApi)
         None => Found::Proven(named.among(&checks).map(|(name, _)| name).collect::<Vec<_>>().join(", ")),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -27,8 +27,13 @@ pub struct Inside {
     pub ill: Option<&'static str>,
     /// So many reads of `status/check` until it is healthy.
     pub ill_for: u32,
-    /// What its only blob store is.
+    /// What its only blob store is; empty if the login may not see it.
     pub store: &'static str,
+    pub store_path: &'static str,
+    /// None if it has no web UI, which reports edition and database.
+    pub edition: Option<&'static str>,
+    pub uses_postgresql: bool,
+    pub has_read_only_mode: bool,
     pub may_see_node: bool,
     pub may_see_checks: bool,
     /// An upload gets this status and has no effect.
@@ -59,6 +64,10 @@ impl FakeNexus {
             ill: None,
             ill_for: 0,
             store: "File",
+            store_path: "default",
+            edition: Some("OSS"),
+            uses_postgresql: false,
+            has_read_only_mode: true,
             may_see_node: true,
             may_see_checks: true,
             refuse_uploads: None,
@@ -75,6 +84,8 @@ impl FakeNexus {
             .route("/service/rest/v1/system/node", get(node))
             .route("/service/rest/v1/repositories", get(repositories))
             .route("/service/rest/v1/blobstores", get(blob_stores))
+            .route("/service/rest/v1/blobstores/file/default", get(file_store))
+            .route("/service/extdirect/poll/rapture_State_get", get(ui_state))
             .route("/service/rest/v1/assets", get(assets))
             .route("/repository/{*path}", get(download).put(upload).delete(delete))
             .layer(axum::middleware::from_fn_with_state(inside.clone(), front))
@@ -103,7 +114,23 @@ impl FakeNexus {
 
 async fn blob_stores(State(inside): State<Shared>) -> Response {
     let store = inside.lock().unwrap().store;
+    if store.is_empty() {
+        return StatusCode::FORBIDDEN.into_response();
+    }
     axum::Json(json!([{ "softQuota": null, "name": "default", "type": store, "blobCount": 7 }])).into_response()
+}
+
+async fn file_store(State(inside): State<Shared>) -> String {
+    json!({ "softQuota": null, "path": inside.lock().unwrap().store_path }).to_string()
+}
+
+async fn ui_state(State(inside): State<Shared>) -> Response {
+    let inside = inside.lock().unwrap();
+    let Some(edition) = inside.edition else { return StatusCode::NOT_FOUND.into_response() };
+    let values = json!({
+        "status": { "value": { "edition": edition } }, "datastore.isPostgresql": { "value": inside.uses_postgresql },
+    });
+    json!({ "data": { "data": values } }).to_string().into_response()
 }
 
 /// For every request: the `Server` header, the login, the time before it is up.
@@ -122,7 +149,13 @@ async fn front(
     }
     let server = inside.lock().unwrap().server;
     let wrong = login(request.headers()) == Login::Wrong;
-    let mut answer = if wrong { StatusCode::UNAUTHORIZED.into_response() } else { next.run(request).await };
+    let is_absent = request.uri().path().contains("/v1/read-only") && !inside.lock().unwrap().has_read_only_mode;
+    let realm = [("www-authenticate", r#"BASIC realm="Sonatype Nexus Repository Manager""#)];
+    let mut answer = match (wrong, is_absent) {
+        (true, _) => (StatusCode::UNAUTHORIZED, realm).into_response(),
+        (false, true) => StatusCode::NOT_FOUND.into_response(),
+        (false, false) => next.run(request).await,
+    };
     answer.headers_mut().insert("server", server.parse().unwrap());
     answer
 }
@@ -182,7 +215,8 @@ async fn node(State(inside): State<Shared>, headers: HeaderMap) -> Response {
 
 async fn repositories(State(inside): State<Shared>) -> String {
     let names = inside.lock().unwrap().repositories.clone();
-    json!(names.iter().map(|name| json!({ "name": name, "format": "raw", "type": "hosted" })).collect::<Vec<_>>())
+    let sort = |name: &str| if name == "central" { "proxy" } else { "hosted" };
+    json!(names.iter().map(|name| json!({ "name": name, "format": "raw", "type": sort(name) })).collect::<Vec<_>>())
         .to_string()
 }
 
@@ -213,6 +247,8 @@ async fn assets(State(inside): State<Shared>, Query(query): Query<BTreeMap<Strin
 
 async fn download(State(inside): State<Shared>, Path(path): Path<String>) -> Response {
     match inside.lock().unwrap().files.get(&path) {
+        // A proxy repository that cannot fetch it.
+        None if path.starts_with("central/") => StatusCode::SERVICE_UNAVAILABLE.into_response(),
         None => (StatusCode::NOT_FOUND, "<html>404").into_response(),
         Some((Ok(bytes), at)) => {
             let changed = jiff::Timestamp::from_second(*at).unwrap().strftime("%a, %d %b %Y %H:%M:%S GMT").to_string();

@@ -2,18 +2,21 @@
 //!
 //! In: an address of Nexus ([`Place`]) and the login. Out: its reports about itself, its lists, and whole artifacts
 //! with their digests. A successful answer is recognized by its content. Any other answer counts only if its `Server`
-//! header names Nexus, or if Nexus was found behind a proxy that hides the header: the page of a load balancer or of a
-//! stopping web server does not count. Downloads are digested while they are received, and need no memory. Start
+//! header names Nexus, or if a Nexus without that header is found at the address right then: the page of a load balancer or
+//! of a stopping web server does not count. Downloads are digested while they are received, and need no memory. Start
 //! reading at [`NexusApi`].
 
 mod checks;
+pub mod known;
+pub mod paths;
+mod refusal;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
-use http::header::{CONTENT_TYPE, DATE, ETAG, LAST_MODIFIED, SERVER};
+use http::header::{CONTENT_TYPE, DATE, ETAG, LAST_MODIFIED, SERVER, WWW_AUTHENTICATE};
 use http::{HeaderMap, Method, StatusCode};
 use reqwest::RequestBuilder;
 use secrecy::{ExposeSecret, SecretString};
@@ -26,6 +29,7 @@ use crate::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, time_in};
 use crate::text::brief;
 
 pub use self::checks::{NamedChecks, SystemCheck};
+pub use self::refusal::{AT_LIMIT, NO_EULA, causes_of_refused_upload, is_at_limit, lacks_eula};
 
 /// Limit of a small request. Healthy answers take up to 40 ms; with a hung disk there is none.
 const CALL_WITHIN: Duration = Duration::from_secs(10);
@@ -33,7 +37,10 @@ const CALL_WITHIN: Duration = Duration::from_secs(10);
 /// Enough for a list of some thousand repositories or assets, each of less than 2 KiB.
 const LONGEST_LIST: usize = 8 * 1024 * 1024;
 
-/// So many pages of a list are read; each has at least 10 entries.
+/// So much of a download is kept, in case it is a refusal that names its cause.
+const LONGEST_REFUSAL: usize = 4096;
+
+/// So many pages of a list are read; each has 10 entries in Nexus 3.71, and 100 from 3.76 on.
 const MOST_PAGES: usize = 100;
 
 /// Every Nexus answers it, without a login. It does not check the disk.
@@ -45,19 +52,9 @@ pub const CHECKS: &str = "service/rest/v1/status/check";
 /// The identity of the node: a [`Node`]. A copy of a Nexus has the same one.
 pub const NODE: &str = "service/rest/v1/system/node";
 
-/// What to do about a Nexus that refuses new components for its licence.
-pub const AT_LIMIT: &str = "Nexus takes no new components, since its licence allows no more: delete components, send fewer requests, or install a licence";
-
-/// Whether Nexus refuses a new component for its licence: Community Edition does while it holds too many, or gets too many requests a
-/// day. It still serves and deletes the old ones.
-#[must_use]
-pub fn is_at_limit(status: StatusCode, body: &[u8]) -> bool {
-    // Seen with 3.82: 402, or 403 with this text.
-    let says_so = || body.windows(LIMIT.len()).any(|words| words.eq_ignore_ascii_case(LIMIT));
-    status == StatusCode::PAYMENT_REQUIRED || status == StatusCode::FORBIDDEN && says_so()
-}
-
-const LIMIT: &[u8] = b"PAYMENT REQUIRED";
+const REPOSITORIES: &str = "service/rest/v1/repositories";
+/// What the web UI polls. No documented request has the edition and the kind of database.
+const UI_STATE: &str = "service/extdirect/poll/rapture_State_get";
 
 /// Who has answered, by the `Server` header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -142,8 +139,8 @@ pub struct NexusApi {
     /// The same with a longer time limit.
     downloads: Endpoint,
     login: Option<(String, SecretString)>,
-    /// Whether Nexus was found behind a proxy that replaces its `Server` header.
-    hidden: AtomicBool,
+    /// Whether the address has given an answer that only Nexus gives.
+    recognized: AtomicBool,
 }
 
 /// Whether Nexus reports that it takes writes.
@@ -156,6 +153,28 @@ pub enum Writable {
     },
     /// One of its tasks made it read-only, or it does not say why: that passes.
     NotNow,
+}
+
+/// The state of its read-only mode.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ReadOnly {
+    /// This Nexus has no such mode, as from 3.91 on.
+    Absent,
+    Off,
+    /// By an operator, or by a marker in its data.
+    Frozen {
+        reason: String,
+    },
+    /// By one of its tasks, for a while.
+    ByTask,
+}
+
+/// What Nexus reports about its installation. Each is none if it does not say.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Installation {
+    /// `OSS`, `COMMUNITY`, `PRO` or `CORE`.
+    pub edition: Option<String>,
+    pub uses_postgresql: Option<bool>,
 }
 
 /// A file of a repository, as listed.
@@ -185,7 +204,7 @@ pub struct Downloaded {
 }
 
 #[derive(Debug, Deserialize)]
-struct ReadOnly {
+struct Freeze {
     frozen: bool,
     #[serde(default, rename = "systemInitiated")]
     system_initiated: bool,
@@ -211,6 +230,14 @@ pub struct Repository {
     pub sort: String,
 }
 
+impl Repository {
+    /// Whether Nexus may fetch its files from elsewhere.
+    #[must_use]
+    pub fn is_fetching(&self) -> bool {
+        matches!(self.sort.as_str(), "proxy" | "group")
+    }
+}
+
 /// Where Nexus keeps its files, as listed.
 #[derive(Debug, Deserialize)]
 pub struct BlobStore {
@@ -220,12 +247,9 @@ pub struct BlobStore {
     pub sort: String,
 }
 
-impl BlobStore {
-    /// Whether another Nexus may use the same one.
-    #[must_use]
-    pub fn is_outside(&self) -> bool {
-        !matches!(self.sort.as_str(), "File" | "Group")
-    }
+#[derive(Debug, Deserialize)]
+struct FileStore {
+    path: String,
 }
 
 /// What a site has at a path.
@@ -249,7 +273,7 @@ impl NexusApi {
     pub async fn open(place: &Place, credentials: Option<&Credentials>) -> Result<Self, OpenError> {
         let login = credentials.map(|c| Ok::<_, SecretError>((c.user.clone(), c.password.read()?))).transpose()?;
         let endpoint = Endpoint::open(Reach::from(place), CALL_WITHIN)?;
-        Ok(Self { downloads: endpoint.clone(), endpoint, login, hidden: AtomicBool::new(false) })
+        Ok(Self { downloads: endpoint.clone(), endpoint, login, recognized: AtomicBool::new(false) })
     }
 
     /// Whether there is a login.
@@ -265,9 +289,20 @@ impl NexusApi {
     /// The version of its web layer, such as `3.71.0-06 (OSS)`; none if a proxy hides it. It does not check the disk.
     pub async fn version(&self) -> Result<Option<String>, NexusError> {
         let answer = self.bodiless("status", STATUS).await?;
-        let version = server(&answer.headers).strip_prefix(NAME);
-        self.hidden.store(version.is_none(), Ordering::Relaxed);
-        Ok(version.map(str::to_owned))
+        Ok(server(&answer.headers).strip_prefix(NAME).map(str::to_owned))
+    }
+
+    /// Its edition and database, also if the `Server` header is hidden.
+    pub async fn installation(&self) -> Result<Installation, NexusError> {
+        let version = self.version().await?;
+        let in_header = version.as_deref().and_then(|version| version.split_once('(')?.1.strip_suffix(')'));
+        // A Nexus may lack the web UI, and a proxy may keep it from us.
+        let state: serde_json::Value = self.list("state", UI_STATE, &[]).await.unwrap_or_default();
+        let value = |key: &str| &state["data"]["data"][key]["value"];
+        Ok(Installation {
+            edition: in_header.or(value("status")["edition"].as_str()).map(brief),
+            uses_postgresql: value("datastore.isPostgresql").as_bool(),
+        })
     }
 
     /// What time its site has, in whole seconds.
@@ -279,11 +314,23 @@ impl NexusApi {
         if unless(StatusCode::SERVICE_UNAVAILABLE, self.bodiless("status/writable", WRITABLE).await)?.is_some() {
             return Ok(Writable::Yes);
         }
-        let state: ReadOnly = self.list("read-only", "service/rest/v1/read-only", &[]).await?;
-        if !state.frozen || state.system_initiated {
-            return Ok(Writable::NotNow);
-        }
-        Ok(Writable::Frozen { reason: brief(&state.summary_reason.unwrap_or_default()) })
+        Ok(match self.read_only().await? {
+            ReadOnly::Frozen { reason } => Writable::Frozen { reason },
+            ReadOnly::Absent | ReadOnly::Off | ReadOnly::ByTask => Writable::NotNow,
+        })
+    }
+
+    /// Whether it has a read-only mode, and is in it.
+    pub async fn read_only(&self) -> Result<ReadOnly, NexusError> {
+        let state = self.list("read-only", "service/rest/v1/read-only", &[]).await;
+        Ok(match unless(StatusCode::NOT_FOUND, state)? {
+            None => ReadOnly::Absent,
+            Some(Freeze { frozen: false, .. }) => ReadOnly::Off,
+            Some(Freeze { system_initiated: true, .. }) => ReadOnly::ByTask,
+            Some(Freeze { summary_reason, .. }) => {
+                ReadOnly::Frozen { reason: brief(&summary_reason.unwrap_or_default()) }
+            }
+        })
     }
 
     /// The node's id; none if the login may not read it. A wrong password is an error.
@@ -305,11 +352,17 @@ impl NexusApi {
     }
 
     pub async fn repositories(&self) -> Result<Vec<Repository>, NexusError> {
-        self.list("repositories", "service/rest/v1/repositories", &[]).await
+        self.list("repositories", REPOSITORIES, &[]).await
     }
 
     pub async fn blob_stores(&self) -> Result<Vec<BlobStore>, NexusError> {
         self.list("blob stores", "service/rest/v1/blobstores", &[]).await
+    }
+
+    /// The directory of a blob store of the type `File`: absolute, or below `blobs` of the data directory.
+    pub async fn path_of_blob_store(&self, name: &str) -> Result<String, NexusError> {
+        let path = format!("service/rest/v1/blobstores/file/{}", paths::encoded(name));
+        Ok(self.list::<FileStore>(&format!("blob store {name}"), &path, &[]).await?.path)
     }
 
     /// The files of `repository` whose path begins with `prefix`.
@@ -354,22 +407,24 @@ impl NexusApi {
     pub async fn copy_to(&self, other: &NexusApi, artifact: &str, within: Duration) -> Result<(), NexusError> {
         let source = self.downloads.clone().within(within);
         let (status, headers, body) = source.pass_on(self.of_artifact(Method::GET, artifact)).await?;
-        self.judge(artifact, status, &headers, &[])?;
+        self.judge(artifact, status, &headers, &[]).await?;
         other.put(other.endpoint.clone().within(within), artifact, body).await
     }
 
     /// Downloads `REPOSITORY/PATH` completely, at most `limit` bytes, and computes its digest.
     pub async fn download(&self, artifact: &str, limit: u64) -> Result<Downloaded, NexusError> {
-        let (mut digest, mut bytes) = (Sha256::new(), 0);
+        let (mut digest, mut bytes, mut beginning) = (Sha256::new(), 0, Vec::new());
         let request = self.of_artifact(Method::GET, artifact);
         let take = |chunk: &[u8]| {
             digest.update(chunk);
+            beginning.extend(chunk.iter().take(LONGEST_REFUSAL - beginning.len()));
             bytes += chunk.len() as u64;
             bytes <= limit
         };
         let head = self.downloads.stream(request, take).await.map_err(|error| broken(error, artifact))?;
-        self.judge(artifact, head.status, &head.headers, &[])?;
-        if !head.whole {
+        let is_whole = head.whole;
+        self.judged(artifact, head.with(beginning.into())).await?;
+        if !is_whole {
             return Err(NexusError::Garbled { what: artifact.into(), why: format!("it is longer than {limit} bytes") });
         }
         Ok(Downloaded { bytes, sha256: HEXLOWER.encode(&digest.finalize()) })
@@ -379,7 +434,7 @@ impl NexusApi {
     pub async fn content(&self, artifact: &str) -> Result<Bytes, NexusError> {
         let request = self.of_artifact(Method::GET, artifact);
         let answer = self.endpoint.call(request, LONGEST_ANSWER).await.map_err(|error| broken(error, artifact))?;
-        Ok(self.judged(artifact, answer)?.body)
+        Ok(self.judged(artifact, answer).await?.body)
     }
 
     /// Uploads a file to `REPOSITORY/PATH`, within `left`.
@@ -391,7 +446,13 @@ impl NexusApi {
     async fn put(&self, endpoint: Endpoint, artifact: &str, body: reqwest::Body) -> Result<(), NexusError> {
         // As a form, anything over 200,000 bytes fails with 500.
         let request = self.of_artifact(Method::PUT, artifact).header(CONTENT_TYPE, "application/octet-stream");
-        self.judged(artifact, endpoint.call(request.body(body), LONGEST_ANSWER).await?).map(drop)
+        match self.judged(artifact, endpoint.call(request.body(body), LONGEST_ANSWER).await?).await {
+            Err(NexusError::Said { what, status, said }) if said.is_empty() => {
+                let said = causes_of_refused_upload(status).map_or(said, |causes| format!(" ({causes})"));
+                Err(NexusError::Said { what, status, said })
+            }
+            answer => answer.map(drop),
+        }
     }
 
     /// Makes it read-only: it serves downloads, and refuses uploads also after a restart. Safe to repeat.
@@ -404,11 +465,11 @@ impl NexusApi {
         self.order("read-only/release", left).await
     }
 
-    /// An order that it answers with 404 if there is nothing to do.
+    /// An order that it answers with 404 if there is nothing to do, or no read-only mode: [`Self::read_only`] tells which.
     async fn order(&self, what: &str, left: Duration) -> Result<(), NexusError> {
         let request = self.request(Method::POST, &format!("service/rest/v1/{what}"), &[]);
         let answer = self.endpoint.clone().at_most(left).call(request, LONGEST_ANSWER).await?;
-        unless(StatusCode::NOT_FOUND, self.judged(what, answer)).map(drop)
+        unless(StatusCode::NOT_FOUND, self.judged(what, answer).await).map(drop)
     }
 
     /// A request that Nexus answers with a status and no body. An answer with a page comes from another service.
@@ -433,12 +494,12 @@ impl NexusApi {
     }
 
     async fn call(&self, what: &str, request: RequestBuilder, limit: usize) -> Result<Answer, NexusError> {
-        self.judged(what, self.endpoint.call(request, limit).await?)
+        self.judged(what, self.endpoint.call(request, limit).await?).await
     }
 
     /// A request of `REPOSITORY/PATH`.
     fn of_artifact(&self, method: Method, artifact: &str) -> RequestBuilder {
-        self.request(method, &format!("repository/{artifact}"), &[])
+        self.request(method, &format!("repository/{}", paths::encoded(artifact)), &[])
     }
 
     /// A request with the login.
@@ -450,15 +511,15 @@ impl NexusApi {
         }
     }
 
-    fn judged(&self, what: &str, answer: Answer) -> Result<Answer, NexusError> {
-        self.judge(what, answer.status, &answer.headers, &answer.body).map(|()| answer)
+    async fn judged(&self, what: &str, answer: Answer) -> Result<Answer, NexusError> {
+        self.judge(what, answer.status, &answer.headers, &answer.body).await.map(|()| answer)
     }
 
-    fn judge(&self, what: &str, status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Result<(), NexusError> {
+    async fn judge(&self, what: &str, status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Result<(), NexusError> {
         if status.is_success() {
             return Ok(());
         }
-        if !names_nexus(headers) && !self.hidden.load(Ordering::Relaxed) {
+        if !names_nexus(headers) && !asks_for_nexus_login(headers) && !self.is_hidden(status, headers).await {
             return Err(self.not_nexus(what, status, headers));
         }
         let what = self.located(what);
@@ -466,8 +527,31 @@ impl NexusApi {
             (StatusCode::UNAUTHORIZED, Some((user, _))) => NexusError::WrongPassword { what, user: user.clone() },
             (StatusCode::UNAUTHORIZED, None) => NexusError::WantsLogin { what },
             (status, _) if is_at_limit(status, body) => NexusError::AtLimit { what },
-            (status, _) => NexusError::Said { what, status, said: plain(body) },
+            (status, _) => NexusError::Said { what, status, said: refusal::in_words(status, body) },
         })
+    }
+
+    /// Whether a refusal without the name of Nexus is that of Nexus all the same: it answers at this address now, with the same `Server`
+    /// header. A proxy that has lost its Nexus refuses `status`, too.
+    async fn is_hidden(&self, status: StatusCode, headers: &HeaderMap) -> bool {
+        if matches!(status, StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT) {
+            return false;
+        }
+        let now = self.endpoint.call(self.endpoint.request_below(Method::GET, STATUS, &[]), LONGEST_ANSWER).await;
+        let is_up =
+            |now: Answer| now.status.is_success() && now.body.is_empty() && server(&now.headers) == server(headers);
+        if !now.is_ok_and(is_up) {
+            return false;
+        }
+        // Many services answer an empty 200.
+        if !self.recognized.load(Ordering::Relaxed) {
+            let listed = self.endpoint.call(self.request(Method::GET, REPOSITORIES, &[]), LONGEST_LIST).await;
+            let is_list =
+                |list: &Answer| list.status.is_success() && understood::<Vec<Repository>>("", &list.body).is_ok();
+            let is_nexus = listed.is_ok_and(|list| is_list(&list) || asks_for_nexus_login(&list.headers));
+            self.recognized.store(is_nexus, Ordering::Relaxed);
+        }
+        self.recognized.load(Ordering::Relaxed)
     }
 
     fn not_nexus(&self, what: &str, status: StatusCode, headers: &HeaderMap) -> NexusError {
@@ -504,7 +588,7 @@ pub fn read_any(body: &[u8]) -> Result<String, NexusError> {
         understood::<T>(what, body).map(|value| format!("{value:?}"))
     }
     read::<Page>("files", body)
-        .or_else(|_| read::<ReadOnly>("read-only", body))
+        .or_else(|_| read::<Freeze>("read-only", body))
         .or_else(|_| read::<Node>("login", body))
         .or_else(|_| read::<std::collections::BTreeMap<String, SystemCheck>>("status/check", body))
         .or_else(|_| read::<Vec<Repository>>("repositories", body))
@@ -541,10 +625,10 @@ fn server(headers: &HeaderMap) -> &str {
     headers.get(SERVER).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
-/// A plain text message; HTML pages are left out of logs.
-fn plain(body: &[u8]) -> String {
-    match std::str::from_utf8(body).map(str::trim) {
-        Ok(text) if !text.is_empty() && !text.starts_with('<') => format!(": {}", brief(text)),
-        _ => String::new(),
-    }
+/// Whether a 401 names the realm of Nexus.
+fn asks_for_nexus_login(headers: &HeaderMap) -> bool {
+    headers
+        .get(WWW_AUTHENTICATE)
+        .and_then(|value| value.to_str().ok())
+        .is_some_and(|realm| realm.contains("Sonatype Nexus"))
 }

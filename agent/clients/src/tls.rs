@@ -10,8 +10,10 @@ use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use rustls_platform_verifier::BuilderVerifierExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 /// A longer file is not read; that of Mozilla has 220 KiB.
 const LONGEST_FILE: u64 = 4 * 1024 * 1024;
@@ -43,6 +45,28 @@ pub fn trust(ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     .with_no_client_auth();
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(config)
+}
+
+/// Whether the server of `name` behind `stream` speaks TLS or plain HTTP; none if its answer shows neither. Only the first message of a
+/// handshake is sent, and no certificate is judged. The caller limits the time.
+pub async fn is_spoken_by(stream: &mut TcpStream, name: &str) -> Option<bool> {
+    let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions().ok()?;
+    let config = config.with_root_certificates(RootCertStore::empty()).with_no_client_auth();
+    let mut hello = Vec::new();
+    ClientConnection::new(Arc::new(config), ServerName::try_from(name.to_owned()).ok()?)
+        .ok()?
+        .write_tls(&mut hello)
+        .ok()?;
+    stream.write_all(&hello).await.ok()?;
+    let mut beginning = [0; 2];
+    stream.read_exact(&mut beginning).await.ok()?;
+    match &beginning {
+        // An alert or a handshake.
+        [0x15 | 0x16, 3] => Some(true),
+        // A status line, or an error page without one.
+        b"HT" | [b'<', _] => Some(false),
+        _ => None,
+    }
 }
 
 /// Makes ring the provider of this process, for libraries that need one.

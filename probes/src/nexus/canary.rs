@@ -14,10 +14,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, StatusCode};
-use understudy_clients::nexus::{AT_LIMIT, STATUS, Whose, is_at_limit};
+use understudy_clients::nexus::paths::encoded;
+use understudy_clients::nexus::{AT_LIMIT, Whose, causes_of_refused_upload, is_at_limit, lacks_eula};
 use understudy_config::Nexus as Settings;
 use understudy_core::{Reason, Site, millis};
-use url::Url;
 use uuid::Uuid;
 
 use super::server::{Server, success, whose, with_login};
@@ -45,8 +45,6 @@ pub(super) fn folder_of(site: Site) -> &'static str {
 pub(super) struct Canaries {
     /// The template of PUT, GET and DELETE for each path, which lacks the number.
     template: Call,
-    /// Distinguishes a missing repository from a missing Nexus.
-    status: Call,
     instance: String,
     /// Continues with the number that it would have without restarts of the daemon.
     next: AtomicU64,
@@ -66,11 +64,9 @@ impl Canaries {
     ) -> Result<Self, ProbeError> {
         let path = encoded(&format!("repository/{folder}/{instance}/canary-"));
         let template = with_login(target.call_below(Method::GET, &path, Keep::Beginning)?, settings)?;
-        let status = target.call_below(Method::GET, STATUS, Keep::Beginning)?;
         let first = clock::now().wall_ms.unsigned_abs() / millis(period).max(1);
         Ok(Self {
             template,
-            status,
             instance: instance.to_owned(),
             next: AtomicU64::new(first),
             last: AtomicU64::new(first.wrapping_sub(1)),
@@ -88,11 +84,11 @@ impl Canaries {
             // The path was in use, after a restart or a failed probe, and the repository forbids overwriting. It is
             // ours and may be deleted, even if a proxy hides the header.
             self.remove(&nexus.target, number).await?;
-            answer = nexus.target.send(&put).await?;
+            answer = nexus.ask(&put).await?.0;
         }
         if answer.status == StatusCode::NOT_FOUND && whose(&answer) == Whose::Other {
             // Behind a proxy that hides the header, a missing repository looks like a missing Nexus.
-            nexus.simple(&self.status, Reason::ServerError).await?;
+            nexus.is_there().await?;
             return Err(no_repository());
         }
         if is_at_limit(answer.status, &answer.body) {
@@ -100,7 +96,7 @@ impl Canaries {
         }
         judge_put(&answer)?;
         nexus.is_ours(&answer).await?;
-        judge_get(nexus.target.send(&self.call(Method::GET, number)).await, &body)?;
+        judge_get(nexus.ask(&self.call(Method::GET, number)).await.map(|(answer, _)| answer), &body)?;
         self.last.store(number, Ordering::Relaxed);
         let warning = self.at_limit.swap(false, Ordering::Relaxed).then_some(None);
         Ok(Sight { clock_error_ms: error_ms, warning, ..Sight::up() })
@@ -111,14 +107,18 @@ impl Canaries {
         self.at_limit.store(true, Ordering::Relaxed);
         let warned = |sight| Sight { detail: Some(AT_LIMIT.into()), warning: Some(Some(AT_LIMIT.into())), ..sight };
         let last = self.last.load(Ordering::Relaxed);
-        let answer = nexus.target.send(&self.call(Method::GET, last)).await?;
+        let (answer, _) = nexus.ask(&self.call(Method::GET, last)).await?;
         if answer.status == StatusCode::NOT_FOUND && whose(&answer) == Whose::Nexus {
             // After a restart the last one may be that whose path was freed: the next look reads the one before.
             self.last.store(last.wrapping_sub(1), Ordering::Relaxed);
             return Err(warned(Sight::unknown(Reason::Forbidden, AT_LIMIT)));
         }
         success(&answer, Reason::ServerError)?;
-        nexus.is_ours(&answer).await?;
+        match whose(&answer) {
+            Whose::Nexus => nexus.is_ours(&answer).await?,
+            // A download has a body, so that it cannot show who is behind a proxy.
+            Whose::Jetty | Whose::Other => nexus.is_there().await?,
+        }
         match answer.body.starts_with(BEGINNING.as_bytes()) {
             true => Ok(warned(Sight::up())),
             false => Err(warned(Sight::unknown(Reason::Forbidden, AT_LIMIT))),
@@ -164,7 +164,13 @@ pub(crate) fn judge_put(answer: &Answer) -> Result<(), Sight> {
     if answer.status == StatusCode::NOT_FOUND && whose(answer) == Whose::Nexus {
         return Err(no_repository());
     }
-    success(answer, Reason::CanaryRefused)
+    let reason = if answer.status == StatusCode::FORBIDDEN { Reason::Forbidden } else { Reason::Unmapped };
+    match causes_of_refused_upload(answer.status) {
+        Some(causes) if answer.status.is_client_error() && !lacks_eula(answer.status, &answer.body) => {
+            Err(Sight::unknown(reason, format!("{} to the PUT of a canary: {causes}", answer.status.as_u16())))
+        }
+        _ => success(answer, Reason::CanaryRefused),
+    }
 }
 
 fn no_repository() -> Sight {
@@ -187,11 +193,4 @@ pub(crate) fn judge_get(answer: Result<Answer, Fault>, written: &Bytes) -> Resul
         return Ok(());
     }
     damaged(format!("{} bytes came back, and not those that were written", answer.body.len()))
-}
-
-/// `path` with all characters encoded that a path may not contain.
-fn encoded(path: &str) -> String {
-    let mut url = Url::parse("http://nowhere/").expect("this is a URL");
-    url.set_path(path);
-    url.path().trim_start_matches('/').to_owned()
 }

@@ -94,17 +94,65 @@ async fn a_success_of_somebody_else_is_not_ours() {
 }
 
 #[tokio::test]
-async fn a_proxy_that_hides_the_header_is_no_obstacle_where_the_node_id_is_known() {
+async fn a_proxy_that_hides_the_header_is_no_obstacle_with_a_login() {
     for aspect in ASPECTS {
         let server = Server::with(hidden(healthy())).await;
+        let no_administrator = Server::with(hidden(but("GET", "/system/node", Reply::of(403, &[NEXUS], "")))).await;
 
         assert_eq!(reading(&server, LOGIN_AND_NODE, aspect).await, Up, "{aspect}");
+        assert_eq!(reading(&server, LOGIN, aspect).await, Up, "{aspect}");
+        assert_eq!(reading(&no_administrator, LOGIN, aspect).await, Up, "{aspect}");
+    }
+}
+
+#[tokio::test]
+async fn an_error_of_a_hidden_nexus_is_its_own_and_that_of_a_proxy_before_a_visible_one_is_not() {
+    for (aspect, method, path, code, own) in [
+        ("writable", "GET", "/writable", 503, Reason::NotWritable),
+        ("checks", "GET", "/check", 500, Reason::ServerError),
+        ("canary", "PUT", "", 503, Reason::CanaryRefused),
+    ] {
+        let nexus = Server::with(hidden(but(method, path, Reply::of(code, &[NEXUS], "")))).await;
+        let proxy = Server::with(but(method, path, Reply::of(code, &[NGINX], ""))).await;
+
+        assert_eq!(reading(&nexus, LOGIN, aspect).await, Down(own), "{aspect}");
+        assert_eq!(reading(&proxy, LOGIN, aspect).await, Down(Reason::WrongIdentity), "{aspect}");
+    }
+}
+
+#[tokio::test]
+async fn a_service_that_is_healthy_on_every_path_is_no_nexus() {
+    for other in ["{}", "[]", "ok"] {
+        let server = Server::with(move |asked| match asked.path.rsplit('/').next() {
+            Some("status") => Reply::of(200, &[NGINX], ""),
+            Some("node") => Reply::of(403, &[NGINX], ""),
+            _ => Reply::of(200, &[NGINX], other),
+        })
+        .await;
+
+        assert_eq!(reading(&server, LOGIN, "status").await, Unknown(Reason::WrongIdentity), "{other}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_canary_names_the_cause_or_the_usual_ones() {
+    let eula = "You must accept the End User License Agreement (EULA) through the onboarding wizard";
+    for (reply, part) in [
+        (Reply::of(403, &[NEXUS], eula), "until its licence agreement (EULA) is accepted"),
+        (Reply::of(403, &[NEXUS], ""), "may lack the privilege to write"),
+        (Reply::of(400, &[NEXUS], ""), "or validate content types"),
+    ] {
+        let server = Server::with(but("PUT", "", reply)).await;
+
+        let seen = look(&server, LOGIN, "canary").await.observation;
+
+        assert!(matches!(seen.reading, Unknown(_)) && seen.detail.as_ref().unwrap().contains(part), "{seen:?}");
     }
 }
 
 #[tokio::test]
 async fn a_missing_canary_repository_is_no_missing_nexus_behind_a_proxy_that_hides_the_header() {
-    for (settings, expected) in [(LOGIN_AND_NODE, Unknown(Reason::Unmapped)), (LOGIN, Unknown(Reason::WrongIdentity))] {
+    for (settings, expected) in [(LOGIN, Unknown(Reason::Unmapped)), ("", Unknown(Reason::WrongIdentity))] {
         let healthy = healthy();
         let server = Server::with(hidden(move |asked| match asked.method.as_str() {
             "PUT" => Reply::of(404, &[NEXUS], "<html>Repository not found"),
@@ -440,6 +488,12 @@ fn healthy() -> impl Fn(&Asked) -> Reply + Send + Sync + 'static {
             _ => Reply::of(405, &[NEXUS], ""),
         }
     }
+}
+
+/// A healthy Nexus, but for requests whose path ends with `path`.
+fn but(method: &'static str, path: &'static str, reply: Reply) -> impl Fn(&Asked) -> Reply + Send + Sync + 'static {
+    let healthy = healthy();
+    move |asked| if asked.method == method && asked.path.ends_with(path) { reply.clone() } else { healthy(asked) }
 }
 
 /// The same Nexus with a repository that forbids overwriting, in which the first path is in use.

@@ -7,6 +7,7 @@ mod killed;
 mod on_clone;
 mod planned;
 mod switch;
+mod versions;
 mod watchdog;
 mod watching;
 
@@ -53,6 +54,9 @@ scenarios! {
     "false-alarm", on_clone::false_alarm, "A comes back before anybody has said yes: the clone and all that belongs to it are gone";
     "clone-killed-everywhere", killed::clone_killed_everywhere, "the daemon is killed after each record and each effect of a takeover on a clone: the same end each time";
     "drill", on_clone::drill, "a drill shows that B would serve, and leaves nothing";
+    "nexus-3.91", versions::takeover_on_3_91, "a takeover of a Nexus without read-only mode, behind a proxy that hides its name; `return` is refused before any effect, and `stay` works";
+    "each-version", versions::switchover_of_each, "a switchover on a clone with Nexus 3.71, 3.76, 3.81 and 3.91, also behind proxies: no upload is lost";
+    "nexus-3.91-cancelled", versions::cancelled_on_3_91, "a switchover has stopped a Nexus without read-only mode, and the clone fails its check: A is started again, with every upload";
     "switchover", planned::there_and_back, "both sites are up; the service moves by promote and returns, with every upload and without force";
     "switchover-fails", planned::fails, "the last copy stalls, the promote is refused, Nexus at B does not start: A serves again by itself, unless two sites could then write";
     "switchover-killed-everywhere", killed::switchover_killed_everywhere, "the daemon is killed after each record and each effect of a switchover by promote: the same end each time";

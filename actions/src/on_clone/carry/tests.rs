@@ -3,7 +3,7 @@ use std::sync::Arc;
 use understudy_core::{RunKind, StepOrder};
 
 use super::*;
-use crate::fence::freeze::thaw;
+use crate::fence::undo::run as thaw;
 use crate::testing::nexus::FakeNexus;
 use crate::testing::{Gate, context, pair, secret_file};
 

@@ -1,7 +1,7 @@
 //! Every path of the stand-in Nexus and what it answers.
 //!
 //! In: one request. Out: one answer, by the table "Endpoints" and the table "States" of what a real
-//! 3.71 was seen to do. Start at [`answer`].
+//! 3.71 was seen to do, and by [`Version`] for the others. Start at [`answer`].
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,16 +17,13 @@ use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Frame, Incoming};
 use hyper::ext::ReasonPhrase;
 use serde_json::{Value, json};
+use understudy_clients::nexus::paths;
 
-use super::{Process, Twist};
+use super::{Header, Process, Twist, Version};
 use crate::standin::effects::Kind;
 use crate::standin::volume::{Artifact, Content, Disk};
 use crate::standin::web::{self, Answer, cut_short, empty, full, typed};
 
-/// The version that was measured.
-pub(super) const SERVER: &str = "Nexus/3.71.0-06 (OSS)";
-/// A stopping Nexus is answered for by its web server alone.
-const JETTY: &str = "Jetty(9.4.53.v20231009)";
 const READ_ONLY: &str = "Nexus Repository Manager is in read-only mode";
 /// A form body longer than this makes the real one fail: "Unable to parse form content".
 const LONGEST_FORM: usize = 200_000;
@@ -36,33 +33,44 @@ const LONGEST_FORM: usize = 200_000;
 enum Caller {
     Anonymous,
     Admin,
+    /// `understudy`, with the same password: may read, and see the checks.
+    Reader,
     /// Credentials that nobody has: refused even where anybody may look.
     Wrong,
 }
 
 /// Answers one request as the process's state demands.
 pub(super) async fn answer(process: Arc<Process>, request: Request<Incoming>) -> Answer {
-    let (twist, stopping) = {
+    let (twist, stopping, version, header) = {
         let state = process.lock();
-        (state.twist, state.stopping)
+        (state.twist, state.stopping, state.version, state.header)
     };
-    if stopping {
-        return served_by(empty(StatusCode::SERVICE_UNAVAILABLE), JETTY);
+    let (number, edition) = version.release();
+    let nexus = format!("Nexus/{number} ({edition})");
+    if let (Twist::Slow(delay), false) = (twist, stopping) {
+        tokio::time::sleep(delay).await;
     }
-    match twist {
-        Twist::None => {}
-        Twist::Slow(delay) => tokio::time::sleep(delay).await,
-        Twist::ProxyError(status) => return proxy_error(status),
-        Twist::Garbage => {
-            return served_by(typed(StatusCode::OK, "application/json", &b"\xff\x00{{"[..]), SERVER);
+    let (mut answer, server) = match twist {
+        // A stopping Nexus is answered for by its web server alone.
+        _ if stopping => (empty(StatusCode::SERVICE_UNAVAILABLE), version.jetty()),
+        Twist::ProxyError(status) => (proxy_error(status), "nginx"),
+        Twist::Garbage => (typed(StatusCode::OK, "application/json", &b"\xff\x00{{"[..]), nexus.as_str()),
+        Twist::Endless => (endless(), nexus.as_str()),
+        _ if version.has_jetty_12() && request.uri().path().contains(['[', ']', '^', '|']) => {
+            let page = "<html><title>Error 400 Illegal Path Character</title></html>";
+            (typed(StatusCode::BAD_REQUEST, "text/html", page), version.jetty())
         }
-        Twist::Endless => return served_by(endless(), SERVER),
+        Twist::None | Twist::Slow(_) => (route(&process, version, request).await, nexus.as_str()),
+    };
+    if version.has_jetty_12() {
+        answer.extensions_mut().remove::<ReasonPhrase>();
     }
-    served_by(route(&process, request).await, SERVER)
-}
-
-fn served_by(mut answer: Answer, server: &'static str) -> Answer {
-    answer.headers_mut().insert(header::SERVER, HeaderValue::from_static(server));
+    let server = match header {
+        Header::Shown => server,
+        Header::Replaced => "nginx",
+        Header::Dropped => return answer,
+    };
+    answer.headers_mut().insert(header::SERVER, HeaderValue::from_str(server).expect("made of visible characters"));
     answer
 }
 
@@ -72,7 +80,7 @@ fn proxy_error(status: StatusCode) -> Answer {
         "<html>\r\n<head><title>{title}</title></head>\r\n<body>\r\n<center><h1>{title}</h1></center>\r\n\
          <hr><center>nginx</center>\r\n</body>\r\n</html>\r\n"
     );
-    served_by(typed(status, "text/html", page), "nginx")
+    typed(status, "text/html", page)
 }
 
 fn endless() -> Answer {
@@ -83,9 +91,14 @@ fn endless() -> Answer {
     answer
 }
 
-async fn route(process: &Process, request: Request<Incoming>) -> Answer {
+async fn route(process: &Process, version: Version, request: Request<Incoming>) -> Answer {
     let caller = caller(process, request.headers().get(header::AUTHORIZATION));
-    let path = request.uri().path().to_owned();
+    let path = request.uri().path();
+    let path = match paths::decoded(path) {
+        Some(name) => name,
+        None if path.contains('%') => return empty(StatusCode::BAD_REQUEST),
+        None => path.to_owned(),
+    };
     if caller != Caller::Anonymous {
         process.login().await;
     }
@@ -101,7 +114,11 @@ async fn route(process: &Process, request: Request<Incoming>) -> Answer {
     match (request.method().as_str(), rest) {
         ("GET", "rest/v1/status") => empty(StatusCode::OK),
         ("GET", "rest/v1/status/writable") => writable(process),
+        ("GET", "rest/v1/status/check") if caller == Caller::Reader => check(process),
         ("GET", "rest/v1/status/check") => guarded(caller, || check(process)),
+        (_, rest) if rest.starts_with("rest/v1/read-only") && !version.has_read_only_mode() => {
+            empty(StatusCode::NOT_FOUND)
+        }
         ("GET", "rest/v1/read-only") => read_only(process, caller),
         ("POST", "rest/v1/read-only/freeze") => guarded(caller, || freeze(process)),
         ("POST", "rest/v1/read-only/release") => guarded(caller, || release(process)),
@@ -112,7 +129,17 @@ async fn route(process: &Process, request: Request<Incoming>) -> Answer {
             process.login().await;
             repositories(process, host(&request))
         }
-        ("GET", "rest/v1/assets") => assets(process, &request),
+        ("GET", "rest/v1/assets") => assets(process, version, &request),
+        ("GET", "rest/v1/blobstores") => guarded(caller, || {
+            web::json(
+                StatusCode::OK,
+                &json!([{ "softQuota": null, "name": "default", "type": "File", "unavailable": false }]),
+            )
+        }),
+        ("GET", "rest/v1/blobstores/file/default") => {
+            guarded(caller, || web::json(StatusCode::OK, &json!({ "softQuota": null, "path": process.lock().blobs })))
+        }
+        ("GET", "extdirect/poll/rapture_State_get") => ui_state(version),
         ("POST", "rest/v1/repositories/raw/hosted") => match caller {
             Caller::Admin => create_repository(process, request).await,
             _ => forbidden(),
@@ -131,7 +158,20 @@ fn caller(process: &Process, header: Option<&HeaderValue>) -> Caller {
     let given =
         header.to_str().ok().and_then(|text| text.strip_prefix("Basic ")).and_then(|text| STANDARD.decode(text).ok());
     let password = process.lock().volume.read(|content| content.admin_password.clone());
-    if given.as_deref() == Some(format!("admin:{password}").as_bytes()) { Caller::Admin } else { Caller::Wrong }
+    match given.as_deref().and_then(|given| given.strip_suffix(password.as_bytes())) {
+        Some(b"admin:") => Caller::Admin,
+        Some(b"understudy:") => Caller::Reader,
+        _ => Caller::Wrong,
+    }
+}
+
+fn ui_state(version: Version) -> Answer {
+    let (number, edition) = version.release();
+    let values = json!({
+        "status": { "value": { "edition": edition, "version": number } },
+        "datastore.isPostgresql": { "value": false },
+    });
+    web::json(StatusCode::OK, &json!({ "data": { "success": true, "data": values } }))
 }
 
 fn unauthorized() -> Answer {
@@ -157,14 +197,14 @@ fn metrics(caller: Caller, status: StatusCode, body: &'static str) -> Answer {
 
 fn writable(process: &Process) -> Answer {
     // Of the disk it knows nothing: full, hung and read-only are all writable to it.
-    let frozen = process.lock().frozen;
+    let frozen = process.lock().is_frozen();
     empty(if frozen { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK })
 }
 
 fn check(process: &Process) -> Answer {
-    let (frozen, disk) = {
+    let (frozen, disk, version) = {
         let state = process.lock();
-        (state.frozen, state.volume.disk())
+        (state.is_frozen(), state.volume.disk(), state.version)
     };
     let disk_full = matches!(disk, Disk::Full(_));
     let checks = [
@@ -173,10 +213,12 @@ fn check(process: &Process) -> Answer {
         ("Blob Stores Ready", !disk_full),
         ("Coordinate Content Selectors", true),
         ("Default Admin Credentials", false),
+        ("Default Secret Encryption Key", false),
         ("DefaultRoleRealm", true),
         ("File Blob Stores Path", true),
         ("File Descriptors", false),
         ("Lifecycle Phase", true),
+        ("Re-encryption required", true),
         ("Read-Only Detector", !frozen),
         ("Scheduler", !disk_full),
         ("Scripting", true),
@@ -185,6 +227,7 @@ fn check(process: &Process) -> Answer {
     let now = jiff::Timestamp::now();
     let body: BTreeMap<&str, Value> = checks
         .into_iter()
+        .filter(|(name, _)| version.has_check(name))
         .map(|(name, healthy)| {
             let result = json!({
                 "healthy": healthy, "message": null, "error": null, "details": null,
@@ -197,7 +240,7 @@ fn check(process: &Process) -> Answer {
 }
 
 fn read_only(process: &Process, caller: Caller) -> Answer {
-    let frozen = process.lock().frozen;
+    let frozen = process.lock().is_frozen();
     let told = frozen && caller == Caller::Admin;
     let reason = if told { "activated by an administrator" } else { "" };
     let body = json!({ "summaryReason": reason, "systemInitiated": false, "frozen": frozen });
@@ -251,7 +294,7 @@ fn repositories(process: &Process, host: String) -> Answer {
     web::json(StatusCode::OK, &json!(list))
 }
 
-fn assets(process: &Process, request: &Request<Incoming>) -> Answer {
+fn assets(process: &Process, version: Version, request: &Request<Incoming>) -> Answer {
     let Some(repository) = web::query(request.uri(), "repository") else {
         return empty(StatusCode::BAD_REQUEST);
     };
@@ -268,7 +311,13 @@ fn assets(process: &Process, request: &Request<Incoming>) -> Answer {
         })
     });
     match listed {
-        Some(items) => web::json(StatusCode::OK, &json!({ "items": items, "continuationToken": null })),
+        Some(all) => {
+            let from = web::query(request.uri(), "continuationToken").and_then(|token| token.parse().ok()).unwrap_or(0);
+            let end = from + version.assets_a_page();
+            let next = (end < all.len()).then(|| end.to_string());
+            let items: Vec<Value> = all.into_iter().take(end).skip(from).collect();
+            web::json(StatusCode::OK, &json!({ "items": items, "continuationToken": next }))
+        }
         None => empty(StatusCode::NOT_FOUND),
     }
 }
@@ -276,7 +325,7 @@ fn assets(process: &Process, request: &Request<Incoming>) -> Answer {
 fn asset(host: &str, repository: &str, format: &str, path: &str, artifact: &Artifact) -> Value {
     json!({
         "downloadUrl": format!("http://{host}/repository/{repository}/{path}"),
-        "path": path,
+        "path": format!("/{path}"),
         "id": STANDARD.encode(format!("{repository}:{path}")),
         "repository": repository,
         "format": format,
@@ -299,7 +348,7 @@ async fn create_repository(process: &Process, request: Request<Incoming>) -> Ans
         return empty(StatusCode::BAD_REQUEST);
     };
     let state = process.lock();
-    if state.frozen {
+    if state.is_frozen() {
         let text = "INSERT is not allowed while the application is frozen";
         return typed(StatusCode::BAD_REQUEST, "text/plain", text);
     }
@@ -319,7 +368,7 @@ async fn repository(process: &Process, caller: Caller, path: &str, request: Requ
     }
     let (disk, deadlocked, frozen, volume) = {
         let state = process.lock();
-        (state.volume.disk(), state.deadlocked, state.frozen, state.volume.clone())
+        (state.volume.disk(), state.deadlocked, state.is_frozen(), state.volume.clone())
     };
     if deadlocked {
         std::future::pending::<()>().await;
@@ -400,7 +449,7 @@ async fn upload(process: &Process, path: &str, request: Request<Incoming>) -> An
     let volume = process.lock().volume.clone();
     let repository = path.split('/').next().unwrap_or_default();
     if !volume.read(|content| content.repositories.contains_key(repository)) {
-        return not_found();
+        return empty(StatusCode::NOT_FOUND);
     }
     let artifact = Artifact { written: Instant::now(), ..Artifact::new(bytes, &content_type) };
     let digest = artifact.digests.sha1.clone();

@@ -1,4 +1,4 @@
-//! A Nexus Repository on loopback, as far as a failover meets it: version 3.71.0-06.
+//! A Nexus Repository on loopback, as far as a failover meets it: version 3.71.0-06, or another by [`Nexus::play`].
 //!
 //! In: a [`Volume`] that holds its data directory, and HTTP requests. Out: the answers that a real one
 //! was measured to give when it is healthy, starting, stopping, frozen, hung, or on a bad disk. The
@@ -7,6 +7,7 @@
 mod answers;
 #[cfg(test)]
 mod tests;
+mod version;
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -19,6 +20,8 @@ use super::effects::Ledger;
 use super::port::Port;
 use super::volume::{Disk, Volume};
 use super::web;
+
+pub use self::version::{Header, Version};
 
 /// How long things take. The defaults are shortened; the measured times are in the comments.
 #[derive(Debug, Clone, Copy)]
@@ -96,13 +99,31 @@ struct State {
     twist: Twist,
     /// Every thread that logs hangs, until the process ends.
     deadlocked: bool,
+    version: Version,
+    header: Header,
+    /// The path of its one blob store.
+    blobs: String,
+}
+
+impl State {
+    fn is_frozen(&self) -> bool {
+        self.frozen && self.version.has_read_only_mode()
+    }
 }
 
 impl Nexus {
     /// A Nexus of `name` that will listen on `ip`, not started yet.
     pub async fn new(name: &str, ip: IpAddr, timing: Timing, ledger: Ledger) -> io::Result<Self> {
-        let state =
-            State { volume: Volume::default(), stopping: false, frozen: false, twist: Twist::None, deadlocked: false };
+        let state = State {
+            volume: Volume::default(),
+            stopping: false,
+            frozen: false,
+            twist: Twist::None,
+            deadlocked: false,
+            version: Version::default(),
+            header: Header::default(),
+            blobs: "default".into(),
+        };
         let process = Arc::new(Process { name: name.to_owned(), timing, ledger, state: Mutex::new(state) });
         let serving = process.clone();
         let service = web::service(move |request| answers::answer(serving.clone(), request));
@@ -179,6 +200,17 @@ impl Nexus {
     /// As SIGCONT.
     pub fn thaw(&self) {
         self.port.thaw();
+    }
+
+    /// Answers as another version from now on.
+    pub fn play(&self, version: Version, header: Header) {
+        let mut state = self.process.lock();
+        (state.version, state.header) = (version, header);
+    }
+
+    /// Reports another directory for its blob store.
+    pub fn move_blobs(&self, path: &str) {
+        path.clone_into(&mut self.process.lock().blobs);
     }
 
     /// Spoils every answer until it is set back.

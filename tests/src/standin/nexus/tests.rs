@@ -76,7 +76,7 @@ async fn an_uploaded_artifact_comes_back_whole_with_its_sha1_as_etag() {
     assert_eq!(head.headers()["content-length"], "5");
     let assets = ask(&nexus, "GET", "/service/rest/v1/assets?repository=raw", None).await;
     let assets: serde_json::Value = assets.json().await.unwrap();
-    assert_eq!(assets["items"][0]["path"], "dir/file.bin");
+    assert_eq!(assets["items"][0]["path"], "/dir/file.bin");
     assert_eq!(assets["items"][0]["fileSize"], 5);
 }
 

@@ -1,0 +1,87 @@
+//! Which files make good known artifacts: those that a user has uploaded, and that keep their content. Start reading at [`choose`].
+
+use super::{Asset, NexusApi, Repository};
+
+/// So many pages of each repository are searched.
+const PAGES: usize = 3;
+
+/// An old file that keeps its content, as `REPOSITORY/PATH` with its SHA-256. None of the repository `canaries`.
+pub async fn choose(api: &NexusApi, canaries: &str) -> Option<(String, String)> {
+    for repository in api.repositories().await.ok()?.iter().filter(|one| one.sort == "hosted" && one.name != canaries) {
+        if let Some(asset) = best_of(api, repository).await {
+            return Some((format!("{}/{}", repository.name, asset.path), asset.checksum.sha256?));
+        }
+    }
+    None
+}
+
+async fn best_of(api: &NexusApi, repository: &Repository) -> Option<Asset> {
+    let mut next = None;
+    for _ in 0..PAGES {
+        let (mut assets, token) = api.page_of_assets(&repository.name, next.as_deref()).await.ok()?;
+        assets.retain(|asset| asset.checksum.sha256.is_some() && objection(repository, &asset.path).is_none());
+        let best = assets.into_iter().min_by_key(|asset| asset.last_modified);
+        if best.is_some() || token.is_none() {
+            return best;
+        }
+        next = token;
+    }
+    None
+}
+
+/// Why the file at `path` of `repository` makes a bad known artifact, if it does.
+#[must_use]
+pub fn objection(repository: &Repository, path: &str) -> Option<&'static str> {
+    if repository.is_fetching() {
+        return Some(
+            "is not in a hosted repository, so Nexus may have to fetch it, which a read-only or isolated one cannot",
+        );
+    }
+    let name = path.rsplit('/').next().unwrap_or(path);
+    let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
+    let changes = match repository.format.as_str() {
+        "maven2" => {
+            let is_index = name.starts_with("maven-metadata.xml") || name.starts_with("archetype-catalog.xml");
+            is_index || path.starts_with(".index/") || path.contains("-SNAPSHOT/")
+        }
+        "apt" => !ends(&[".deb", ".udeb"]),
+        "yum" => !ends(&[".rpm"]),
+        "npm" => !ends(&[".tgz"]),
+        "helm" => name == "index.yaml",
+        "pypi" => !path.starts_with("packages/"),
+        "r" => name.starts_with("PACKAGES"),
+        "rubygems" => !ends(&[".gem"]),
+        "docker" | "oci" => !name.starts_with("sha256:"),
+        "cargo" => !ends(&[".crate", "download"]),
+        "conan" => !ends(&[".tgz", "conanfile.py"]),
+        "go" => !ends(&[".zip", ".mod"]),
+        _ => false,
+    };
+    changes.then_some("is generated or replaced by Nexus, so its content changes")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn uploaded_files_of_hosted_repositories_are_good_and_generated_ones_are_not() {
+        let of = |format: &str, sort: &str| Repository { name: "r".into(), format: format.into(), sort: sort.into() };
+        for (format, good, bad) in [
+            ("maven2", "org/a/1.0/a-1.0.jar", "org/a/maven-metadata.xml.sha1"),
+            ("maven2", "org/a/1.0/a-1.0.pom", "org/a/1.1-SNAPSHOT/a-1.1-20260101.120000-1.jar"),
+            ("apt", "pool/a/a_1_all.deb", "dists/stable/InRelease"),
+            ("yum", "a-1.noarch.rpm", "repodata/repomd.xml"),
+            ("npm", "@s/a/-/a-1.0.0.tgz", "@s/a"),
+            ("helm", "a-1.0.0.tgz", "index.yaml"),
+            ("pypi", "packages/a/1/a-1.tar.gz", "simple/a/"),
+            ("docker", "v2/a/manifests/sha256:ab", "v2/a/manifests/latest"),
+        ] {
+            assert_eq!(objection(&of(format, "hosted"), good), None, "{good}");
+            assert!(objection(&of(format, "hosted"), bad).is_some_and(|why| why.contains("generated")), "{bad}");
+            for sort in ["proxy", "group"] {
+                assert!(objection(&of(format, sort), good).is_some_and(|why| why.contains("fetch")), "{sort}");
+            }
+        }
+    }
+}

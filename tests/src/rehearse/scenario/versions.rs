@@ -1,0 +1,115 @@
+//! Other versions of Nexus than 3.71, and proxies that hide its name.
+
+use std::path::PathBuf;
+
+use anyhow::ensure;
+use futures::future::try_join_all;
+use understudy_core::{Question, Record, Step, StepResult};
+
+use super::{RUN, SOON, WORD, b_serves};
+use crate::rehearse::play::{PAYLOAD, Play};
+use crate::rehearse::show::Show;
+use crate::rehearse::stage::Wishes;
+use crate::rehearse::table::Table;
+use crate::standin::nexus::{Header, Version};
+use crate::standin::side::Side;
+
+/// What a user uploads right before a move: no recovery point holds it yet.
+const LAST: &str = "raw/rehearsal/last.bin";
+
+pub async fn takeover_on_3_91(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
+    let mut play = with_a_point(directory, Version::V3_91, Header::Dropped, show).await?;
+
+    play.kill_a().await;
+    let request = play.question(Question::Failover, SOON).await?;
+    play.until("the clone is checked", SOON, says(Step::Check, "only its isolation")).await?;
+    play.human(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await?;
+    ensure!(play.run_ends(RUN).await?, "the run did not succeed");
+    b_serves(&mut play).await?;
+    let table = play.table();
+
+    play.upload(LAST, PAYLOAD).await?;
+    play.stage.world.a.restart().await?;
+    play.until("A is seen again", SOON, |r| matches!(r, Record::OldPrimaryReturned { .. })).await?;
+    let pair = play.stage.world.plan.name.clone();
+    let (code, said) = play.command(&["return", &pair, "--reason", "A is repaired", "--wait"]).await?;
+    ensure!(code != 0 && said.contains("no read-only mode"), "a return that would lose uploads: {said}");
+    play.journal.look()?;
+    let run = play.run_id()?;
+    play.human(&["abandon", &run, "--reason", "as it says"]).await?;
+    play.until(
+        "the return has ended",
+        RUN,
+        |r| matches!(r, Record::RunEnded { run: ended, .. } if ended.as_str() == run),
+    )
+    .await?;
+    play.human(&["stay", &pair, "--wait"]).await?;
+    ensure!(play.download(LAST).await? == PAYLOAD, "{LAST} did not come back");
+    play.route_is_at(Side::B).await?;
+    Ok(table)
+}
+
+pub async fn switchover_of_each(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
+    let headers = [Header::Replaced, Header::Shown, Header::Dropped, Header::Replaced];
+    let each = Version::ALL.into_iter().zip(headers);
+    let moves = each.map(|(version, header)| switchover(directory.join(format!("{version:?}")), version, header, show));
+    Ok(try_join_all(moves).await?.remove(0))
+}
+
+async fn switchover(directory: PathBuf, version: Version, header: Header, show: Show) -> anyhow::Result<Table> {
+    let mut play = with_a_point(directory, version, header, show).await?;
+    let pair = play.stage.world.plan.name.clone();
+
+    play.upload(LAST, PAYLOAD).await?;
+    play.human(&["switchover", &pair, "--wait"]).await?;
+
+    b_serves(&mut play).await?;
+    ensure!(play.download(LAST).await? == PAYLOAD, "{version:?}: the last upload is lost");
+    let fence = if version.has_read_only_mode() { "is read-only" } else { "no volume attached" };
+    ensure!(play.has(says(Step::Fence, fence)), "{version:?}: the fence did not report {fence:?}");
+    ensure!(play.stage.world.a.nexus.is_running().await == version.has_read_only_mode(), "{version:?}: Nexus at A");
+    play.upload("raw/rehearsal/at-b.bin", PAYLOAD).await?;
+    ensure!(play.pages().is_empty(), "{version:?}: somebody was paged: {:?}", play.pages());
+    Ok(play.table())
+}
+
+pub async fn cancelled_on_3_91(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
+    let mut play = with_a_point(directory, Version::V3_91, Header::Replaced, show).await?;
+    let pair = play.stage.world.plan.name.clone();
+    play.stage.world.b.nexus.move_blobs("/mnt/shared");
+
+    play.upload(LAST, PAYLOAD).await?;
+    play.human(&["switchover", &pair]).await?;
+
+    play.until("Nexus at A is started again", RUN + SOON, says(Step::Unfence, "takes writes again")).await?;
+    play.until("the run has ended", RUN, |r| matches!(r, Record::RunEnded { .. })).await?;
+    ensure!(play.has(says(Step::Fence, "no volume attached")), "Nexus at A was never stopped");
+    play.route_is_at(Side::A).await?;
+    ensure!(play.download(LAST).await? == PAYLOAD, "the last upload is lost");
+    play.upload("raw/rehearsal/afterwards.bin", PAYLOAD).await?;
+    play.verify_journal().await?;
+    Ok(play.table())
+}
+
+/// Both sites have this Nexus, and a recovery point of it is complete at B.
+async fn with_a_point(directory: PathBuf, version: Version, header: Header, show: Show) -> anyhow::Result<Play> {
+    let mut play = Play::begin(&directory, &Wishes { takeover: "clone", ..Wishes::default() }, show).await?;
+    for side in [Side::A, Side::B] {
+        play.stage.world.site(side).nexus.play(version, header);
+    }
+    play.journal.look()?;
+    let before = play.journal.newest();
+    play.until_entry("a recovery point is complete at B", SOON, |entry| {
+        entry.seq > before && matches!(entry.record, Record::PointArrived { .. })
+    })
+    .await?;
+    Ok(play)
+}
+
+/// The step is done, and its result has these words.
+fn says(step: Step, words: &'static str) -> impl Fn(&Record) -> bool {
+    move |record| {
+        matches!(record, Record::Outcome { step: ended, result: StepResult::Done { detail, .. }, .. }
+            if *ended == step && detail.contains(words))
+    }
+}
