@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use kube::ResourceExt;
 use tokio::time::timeout;
-use understudy_clients::nexus::NexusApi;
 use understudy_clients::rbd::Cli;
 use understudy_config::Pair;
 use understudy_core::{ImageName, RecoveryPoint};
@@ -18,7 +17,7 @@ use crate::bundle::Bundle;
 use crate::pod_shell::Shell;
 use crate::pod_template::PodTemplate;
 use crate::rbd::change_again;
-use crate::{Gatekeeper, StepError, pods};
+use crate::{Gatekeeper, StepError, pods, second_nexus};
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
 const SYNC_WITHIN: Duration = Duration::from_secs(120);
@@ -42,7 +41,7 @@ pub async fn take(
     gate: &dyn Gatekeeper,
 ) -> Result<(), StepError> {
     let (cli, image) = at_active_site(pair, site)?;
-    if let Some(why) = unlicensed(pair, site).await {
+    if let Some(why) = second_nexus::refusal(pair, site, active, state).await {
         // A failover promotes then. Its copy must stay fresh, and no old point may be left that a clone would be made of.
         expire(&cli, &image, 0, gate).await?;
         change_again(cli.mirror_snapshot(&image), gate.permit().await?).await?;
@@ -75,19 +74,6 @@ fn at_active_site<'p>(pair: &'p Pair, site: &str) -> Result<(Cli<'p>, ImageName)
         return Err(StepError::permanent("a recovery point holds one image, and the pair has several"));
     };
     Ok((Cli::of_rbd(program, rbd.timeout.0), image.as_str().into()))
-}
-
-/// Why no second Nexus may run beside the active one, if so. Without recovery points there is none. A Nexus that does not answer was asked
-/// before.
-pub(crate) async fn unlicensed(pair: &Pair, site: &str) -> Option<String> {
-    let nexus = pair.nexus.as_ref().filter(|_| !pair.clone.licensed)?;
-    let version = NexusApi::open(&nexus.primary, None).await.ok()?.version().await.ok()??;
-    version.contains("(PRO)").then(|| {
-        format!(
-            "Nexus at {site} is Nexus Pro: ask Sonatype whether a second instance may run for drills and failovers, then write \
-             `clone: {{ licensed: true }}`; until then a failover promotes"
-        )
-    })
 }
 
 /// Removes ours but the newest so many. A clone of one that is gone is whole.
@@ -140,9 +126,9 @@ mod tests {
         pair.clone.rbd = Some(rbd.rbd.clone());
         pair.storage = understudy_config::Storage::Rbd(rbd);
         let (active, _) = server(|_| Reply::Text(502, "nobody asks for a sync"));
+        let state = tempfile::tempdir().unwrap();
 
-        let taken =
-            take(&pair, "gz", &active, Path::new("/nowhere"), RecoveryPoint { taken_ms: 2000 }, &*site.gate).await;
+        let taken = take(&pair, "gz", &active, state.path(), RecoveryPoint { taken_ms: 2000 }, &*site.gate).await;
 
         assert!(taken.unwrap_err().whole().contains("licensed: true"));
         assert_eq!(site.calls("rbd snap rm"), ["rbd snap rm rbd/data@understudy-point-1000"]);

@@ -38,7 +38,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if is_stopped {
         // No pod is left to sync, and none is needed: the volume was unmounted.
         stop::confirm(ctx).await?;
-        snapshot(ctx, image, point).await?;
+        recovery_point::snapshot(&ctx.pair, site, point, &*ctx.gate).await?;
     } else {
         recovery_point::take(&ctx.pair, site, active, &ctx.state, point, &*ctx.gate).await?;
     }
@@ -50,13 +50,4 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         }
     }
     Ok(StepDone::saying(format!("{image}@{point} holds everything, and is complete at {}", ctx.standby_site())))
-}
-
-async fn snapshot(ctx: &Context, image: &understudy_core::ImageName, point: RecoveryPoint) -> Result<(), StepError> {
-    let (Some(rbd), Some(program)) = (ctx.pair.storage.rbd(), ctx.pair.rbd_of_active()) else {
-        return Err(StepError::permanent(format!("nothing names the rbd of {}: write clone.rbd", ctx.active_site())));
-    };
-    let cli = understudy_clients::rbd::Cli::of_rbd(program, rbd.timeout.0);
-    crate::rbd::change_again(cli.take_snapshot(&format!("{image}@{point}")), ctx.gate.permit().await?).await?;
-    crate::rbd::change_again(cli.mirror_snapshot(image), ctx.gate.permit().await?).await.map(drop)
 }

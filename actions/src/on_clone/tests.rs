@@ -222,8 +222,7 @@ async fn the_copy_pauses_while_a_pod_waits_for_the_volume() {
     );
     let ctx = site.context(Step::Flatten);
     let kubelet = async {
-        until("the pause", || site.ceph.gate.shown.lock().unwrap().iter().any(|text| text.starts_with("paused")))
-            .await;
+        until("the pause", || site.ceph.gate.shown.lock().unwrap().iter().any(|text| text.starts_with("paused"))).await;
         site.ceph.write("runs", "");
         pod["status"] = json!({ "containerStatuses": [{ "name": "nexus", "state": { "running": {} } }] });
         site.shelf.put(POD, pod);
