@@ -95,7 +95,8 @@ fn best(all: impl Iterator<Item = (Target, Url)>) -> Option<Url> {
 
 fn url_of_rule(ingress: &Value, rule: &Value, path: &Value) -> Option<Url> {
     let host = rule["host"].as_str().filter(|host| !host.starts_with('*'))?;
-    let covers = |name: &str| name == host || name.strip_prefix("*.") == host.split_once('.').map(|(_, rest)| rest);
+    let wildcard = host.split_once('.').map(|(_, domain)| format!("*.{domain}"));
+    let covers = |name: &str| name == host || wildcard.as_deref() == Some(name);
     // An entry without hosts holds for all.
     let secures = |tls: &Value| tls["hosts"].is_null() || items(&tls["hosts"]).filter_map(Value::as_str).any(covers);
     let scheme = if items(&ingress["tls"]).any(secures) { "https" } else { "http" };
