@@ -378,7 +378,7 @@ impl Drills {
             (Record::PointArrived { .. }, _) => {
                 self.first_point_wall_ms.get_or_insert(at.wall_ms);
             }
-            (Record::Exported { version, .. }, _) => self.take_exports(version, at),
+            (Record::Exported { version, .. }, _) => self.use_version(version, at),
             (Record::RunStarted { run, .. }, _) if run.kind == RunKind::Drill => {
                 self.changes.iter_mut().for_each(|changes| changes.tried = true);
             }
@@ -388,7 +388,7 @@ impl Drills {
     }
 
     /// The first version is no change: it holds what the files held.
-    fn take_exports(&mut self, version: &str, at: Now) {
+    fn use_version(&mut self, version: &str, at: Now) {
         if self.exports.replace(version.to_owned()).is_some() {
             let first_wall_ms = self.changes.map_or(at.wall_ms, |changes| changes.first_wall_ms);
             self.changes = Some(ExportChanges { first_wall_ms, last_wall_ms: at.wall_ms, tried: false });

@@ -211,6 +211,7 @@ fn a_drill_that_cannot_be_removed_is_tried_once_more_in_an_outage_and_then_left(
     world.play_until(Some(Step::Discard));
     world.fail(Step::Discard, Failure::Permanent);
     assert!(status(&world).next.is_some_and(|next| next.contains("understudy retry nexus-1")));
+    world.run(10);
 
     world.sees = DEAD;
     world.run(5);
