@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use anyhow::ensure;
 use understudy_actions::exports::in_use;
-use understudy_config::{Finding, Key, Loaded, Severity};
+use understudy_clients::kubernetes::credentials;
+use understudy_config::{Cluster, Finding, Key, Loaded, Severity};
 
 use crate::readiness::files::{Flaw, flaws};
 use crate::telemetry;
@@ -17,6 +18,7 @@ use crate::telemetry;
 pub fn check(loaded: &Loaded) -> Vec<Finding> {
     let mut findings = understudy_config::check(loaded);
     findings.extend(unreadable_filter(loaded));
+    findings.extend(unusable_credentials(loaded));
     let errors = findings.iter().filter(|finding| finding.severity == Severity::Error);
     let told: BTreeSet<String> = errors.flat_map(|finding| [finding.key.clone(), finding.message.clone()]).collect();
     let is_new = |finding: &Finding| !told.contains(&finding.key) && !told.contains(&finding.message);
@@ -55,6 +57,19 @@ fn check_files(loaded: &Loaded) -> Vec<Finding> {
     flaws
         .map(|Flaw { severity, key, fault }| Finding::new(loaded, severity, &key, fault.message, fault.remedy))
         .collect()
+}
+
+/// Certificates and keys in a kubeconfig that would keep the daemon from connecting.
+fn unusable_credentials(loaded: &Loaded) -> Vec<Finding> {
+    let clusters = &loaded.config.clusters;
+    let finding = |(name, cluster): (&str, &Option<Cluster>)| {
+        let Some(Cluster::Kubeconfig(path)) = cluster else { return None };
+        let found = credentials::unusable(path)?;
+        let key = Key::root().key("clusters").key(name).key("kubeconfig");
+        let message = format!("file {} {}", path.display(), found.what);
+        Some(Finding::new(loaded, Severity::Error, &key, message, found.remedy.into()))
+    };
+    [("primary", &clusters.primary), ("standby", &clusters.standby)].into_iter().filter_map(finding).collect()
 }
 
 /// A log filter that would keep the daemon from starting.

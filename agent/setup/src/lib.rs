@@ -27,7 +27,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Value;
-use understudy_clients::nexus::NexusApi;
+use understudy_clients::nexus::{NexusApi, known};
 use understudy_config::{ConnectTo, Credentials, Place, SecretRef};
 use url::{Host, Url};
 
@@ -378,21 +378,11 @@ fn new_secret() -> SecretString {
     format!("{}{}", uuid::Uuid::new_v4().simple(), uuid::Uuid::new_v4().simple()).into()
 }
 
-/// An artifact that the standby's copy must have: the oldest of the first hosted repository that has any.
+/// An artifact that the standby's copy must have: an old one of a hosted repository that Nexus does not generate.
 async fn artifact(place: &Place, folder: &Folder) -> Option<(String, String)> {
     let password = SecretRef::File(folder.path.join("secrets/nexus").display().to_string());
     let nexus = NexusApi::open(place, Some(&Credentials { user: account::USER.into(), password })).await.ok()?;
-    for repository in
-        nexus.repositories().await.ok()?.iter().filter(|one| one.sort == "hosted" && one.name != "dr-canary")
-    {
-        let Ok((assets, _)) = nexus.page_of_assets(&repository.name, None).await else { continue };
-        let oldest =
-            assets.into_iter().filter(|asset| asset.checksum.sha256.is_some()).min_by_key(|asset| asset.last_modified);
-        if let Some(asset) = oldest {
-            return Some((format!("{}/{}", repository.name, asset.path), asset.checksum.sha256?));
-        }
-    }
-    None
+    known::choose(&nexus, "dr-canary").await
 }
 
 /// The objects of Nexus, as the API server gave them.

@@ -39,14 +39,6 @@ pub(super) fn checks() -> Vec<String> {
         .to_vec()
 }
 
-impl super::Nexus {
-    /// Whether each of `checks` must exist. Of the default list, written or not, only those count that this Nexus has.
-    #[must_use]
-    pub fn requires_every_check(&self) -> bool {
-        self.checks != checks()
-    }
-}
-
 pub(super) fn canary() -> String {
     "dr-canary".into()
 }

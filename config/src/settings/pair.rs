@@ -191,6 +191,14 @@ settings! {
     }
 }
 
+impl Nexus {
+    /// Whether each of `checks` must exist. Of the default list, written or not, only those count that this Nexus has.
+    #[must_use]
+    pub fn requires_every_check(&self) -> bool {
+        self.checks != defaults::checks()
+    }
+}
+
 /// What tells one Nexus from another.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(untagged, expecting = "this is no text and no list of texts")]
