@@ -18,7 +18,7 @@ use understudy_tests::standin::volume::{Content, Volume};
 
 const IMAGE: &str = "nexus-data";
 /// What runs the stand-in programs.
-const PROGRAM: &str = env!("CARGO_BIN_EXE_lab_operator");
+const PROGRAM: &str = env!("CARGO_BIN_EXE_rehearse");
 /// As the daemon calls both programs: bounded in every way, without librbd's own log on standard error.
 const BOUNDED: [&str; 5] = [
     "--client-mount-timeout=3",

@@ -84,8 +84,8 @@ impl Both {
         install_crypto();
         let ground = Ground::new().unwrap();
         ground.control_planes(&[Side::A]).await.unwrap();
-        let site = ground.site(Side::A, &ground.ceph());
-        site.prepare().await.unwrap();
+        let site = ground.site(Side::A);
+        site.define_nexus().await.unwrap();
         let kubeconfig = std::fs::read_to_string(site.kubeconfig()).unwrap();
         let real = Server { admin: client(&kubeconfig).await, stranger: client(&with_token(&kubeconfig)).await };
         let timing = standin::kube::Timing::default();

@@ -6,8 +6,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use understudy_tests::lab::alike::Findings;
 use understudy_tests::lab::run::{output, until};
-use understudy_tests::lab::site::Volume as RealVolume;
-use understudy_tests::lab::writer::{PASSWORD, USER};
+use understudy_tests::lab::site::{PASSWORD, USER};
 use understudy_tests::lab::{Ground, Side};
 use understudy_tests::standin::effects::Ledger;
 use understudy_tests::standin::install_crypto;
@@ -62,9 +61,9 @@ impl Both {
     async fn up() -> Self {
         install_crypto();
         let ground = Ground::new().unwrap();
-        let site = ground.site(Side::A, &ground.ceph());
+        let site = ground.site(Side::A);
         // No image below it here: Nexus finds a directory.
-        site.start_nexus(&RealVolume::data().image).await.unwrap();
+        site.start_nexus().await.unwrap();
         let standin = Nexus::new("alike", [127, 0, 0, 1].into(), Timing::default(), Ledger::default()).await.unwrap();
         standin.start(Volume::new(Content::default())).await.unwrap();
         let http = reqwest::Client::builder().timeout(Duration::from_secs(20)).build().unwrap();
@@ -195,7 +194,7 @@ impl Both {
 
     /// Asked to end, its web server answers for it for a moment, and then nobody does.
     async fn ended(&self) {
-        let site = self.ground.site(Side::A, &self.ground.ceph());
+        let site = self.ground.site(Side::A);
         let mut stop = tokio::process::Command::new(self.ground.parts.scripts.join("nexus-lab.sh"));
         stop.arg("stop").arg(site.data()).env("NEXUS_RUN", site.nexus_run());
         let (real, stopped) = tokio::join!(self.last_words(&self.real), output(stop, Duration::from_secs(60)));

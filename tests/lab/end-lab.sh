@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# end-lab.sh DIR      ends everything that a laboratory in DIR started: both sites' Nexus, mounts, control planes, Ceph
+# end-lab.sh DIR      ends everything that a laboratory in DIR started: both sites' Nexus, control planes, Ceph
 # end-lab.sh --stale  does so for every laboratory in the temporary directory whose test is dead
 # What the scripts beside it started is known by pid and start time; nothing else is signalled.
 set -uo pipefail
@@ -11,8 +11,6 @@ end() { # DIR
   if [ -d "$lab/places" ]; then LAB=$lab timeout -k 5 60 "$here/lab" down; return; fi
   for s in a b; do
     [ -d "$lab/site-$s" ] || continue
-    # The mounts first: a Nexus that waits for a frozen disk does not die before the disk does.
-    timeout -k 5 60 "$here/site-lab.sh" kill "$lab/site-$s"
     for f in "$lab/site-$s"/run/nexus/*.pid; do
       [ -s "$f" ] || continue
       read -r _ _ _ data <"$f"

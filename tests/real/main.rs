@@ -1,5 +1,3 @@
-//! Whole failovers on Ceph, Kubernetes and Nexus: `tests/run real`.
+//! Steps and probes on a real Nexus: `tests/run real`.
 
-mod failover;
-mod lab;
 mod nexus_verify;

@@ -1,6 +1,6 @@
 //! Two real Ceph clusters with RBD snapshot mirroring between them.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -55,12 +55,6 @@ impl Ceph {
         self.dir.join(side.letter()).join("ceph.conf")
     }
 
-    /// The directory of both clusters, for the scripts.
-    #[must_use]
-    pub fn dir(&self) -> &Path {
-        &self.dir
-    }
-
     /// Brings both up, with mirroring between them.
     ///
     /// # Errors
@@ -86,14 +80,6 @@ impl Ceph {
         self.verb("freeze", side, 30).await
     }
 
-    /// Starts a killed site again, its data kept.
-    ///
-    /// # Errors
-    /// If it does not answer again.
-    pub async fn start(&self, side: Side) -> Result<()> {
-        self.verb("start", side, 180).await
-    }
-
     /// Runs `rbd` at a site.
     ///
     /// # Errors
@@ -109,14 +95,6 @@ impl Ceph {
     pub async fn rbd_json(&self, side: Side, args: &[&str]) -> Result<Value> {
         let said = self.rbd(side, &[args, &["--format", "json"]].concat()).await?;
         serde_json::from_str(&said).with_context(|| format!("rbd {args:?} said {said:?}"))
-    }
-
-    /// Runs `ceph` at a site.
-    ///
-    /// # Errors
-    /// If it fails or takes longer than a minute.
-    pub async fn ceph(&self, side: Side, args: &[&str]) -> Result<String> {
-        output(self.client("ceph", side, args), Duration::from_secs(60)).await
     }
 
     /// Makes an image at A and has it mirrored.
@@ -138,18 +116,6 @@ impl Ceph {
         let said = self.rbd(Side::A, &["mirror", "image", "snapshot", &spec(image)]).await?;
         let id = said.trim().strip_prefix("Snapshot ID: ").with_context(|| format!("no snapshot id in {said:?}"))?;
         id.parse().with_context(|| format!("no snapshot id in {said:?}"))
-    }
-
-    /// Takes a mirror snapshot at A whose copy takes many seconds, since A is slow from now on; its id.
-    ///
-    /// # Errors
-    /// As [`Self::snapshot`], or if a daemon can not be signalled.
-    pub async fn slow_snapshot(&self, image: &str) -> Result<u64> {
-        self.mirror_of_b("freeze-one").await?;
-        let id = self.snapshot(image).await?;
-        self.verb("slow", Side::A, 30).await?;
-        self.mirror_of_b("thaw-one").await?;
-        Ok(id)
     }
 
     /// Every snapshot of an image, oldest first.
@@ -174,15 +140,6 @@ impl Ceph {
         .await
     }
 
-    /// Whether a site calls itself the image's primary.
-    ///
-    /// # Errors
-    /// If it can not be read.
-    pub async fn is_primary(&self, side: Side, image: &str) -> Result<bool> {
-        let info = self.rbd_json(side, &["info", &spec(image)]).await?;
-        info["mirroring"]["primary"].as_bool().context("no mirroring.primary in rbd info")
-    }
-
     /// The words of a command that does something to one daemon of a site, for whoever is to run it.
     #[must_use]
     pub fn verb_words(&self, verb: &str, side: Side, daemon: &str) -> Vec<String> {
@@ -195,13 +152,6 @@ impl Ceph {
         let mut command = self.lab(verb);
         command.arg(side.letter());
         output(command, Duration::from_secs(seconds)).await?;
-        Ok(())
-    }
-
-    async fn mirror_of_b(&self, verb: &str) -> Result<()> {
-        let mut command = self.lab(verb);
-        command.args([Side::B.letter(), "rbd-mirror"]);
-        output(command, Duration::from_secs(30)).await?;
         Ok(())
     }
 

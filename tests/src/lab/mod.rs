@@ -1,17 +1,12 @@
-//! Two real sites on one machine: Ceph, a Kubernetes control plane and a Nexus each.
+//! Real parts on loopback, for tests that compare a fake with them: Ceph, a Kubernetes control plane, a Nexus.
 //!
-//! In: the parts that `tests/lab/parts.sh` has got. Out: a [`Lab`] whose sites can be killed and
-//! frozen whole. The shell scripts in `tests/lab` start and stop the daemons; this module calls them,
-//! waits for conditions, and keeps what was acknowledged. Start at [`Lab::up`].
+//! In: the parts that `tests/lab/parts.sh` has installed. The shell scripts in `tests/lab` start and stop them; this module calls
+//! the scripts. Whole failovers run on the nodes of `tests/lab/lab` instead. Start at [`Ground::new`].
 
 pub mod alike;
 pub mod ceph;
-pub mod daemon;
-pub mod guard;
-pub mod operator;
 pub mod run;
 pub mod site;
-pub mod writer;
 
 use std::net::{IpAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -145,8 +140,8 @@ impl Ground {
 
     /// One site, not yet up.
     #[must_use]
-    pub fn site(&self, side: Side, ceph: &Ceph) -> Site {
-        Site::new(&self.parts, side, self.hosts, self.dir(), ceph)
+    pub fn site(&self, side: Side) -> Site {
+        Site::new(&self.parts, side, self.hosts.of(side), self.dir())
     }
 
     /// Brings up the control planes of `sides`.
@@ -156,7 +151,7 @@ impl Ground {
     pub async fn control_planes(&self, sides: &[Side]) -> Result<()> {
         let mut start = script(&self.parts, "k8s-lab.sh");
         start.arg("start").args(sides.iter().map(|side| format!("site-{}", side.letter())));
-        site::kubernetes_env(&mut start, &self.parts, self.dir());
+        start.env("KUBE_BIN", &self.parts.kubernetes).env("LAB_DIR", self.dir().join("k8s"));
         run::output(start, Duration::from_secs(180)).await.context("the control planes do not come up")?;
         Ok(())
     }
@@ -170,46 +165,5 @@ impl Drop for Ground {
         if !status.as_ref().is_ok_and(std::process::ExitStatus::success) {
             eprintln!("lab: {} is not ended: {status:?}", self.dir.path().display());
         }
-    }
-}
-
-/// Both sites, and what lies between them.
-pub struct Lab {
-    /// The two Ceph clusters, mirroring between them.
-    pub ceph: Ceph,
-    /// The primary.
-    pub a: Site,
-    /// The standby.
-    pub b: Site,
-    ground: Ground,
-}
-
-impl Lab {
-    /// Brings up both clusters and both control planes, side by side. Nothing is deployed yet.
-    ///
-    /// # Errors
-    /// If a part does not come up within its limit; what had come up is ended.
-    pub async fn up() -> Result<Self> {
-        let ground = Ground::new()?;
-        let ceph = ground.ceph();
-        let (a, b) = (ground.site(Side::A, &ceph), ground.site(Side::B, &ceph));
-        let lab = Self { ceph, a, b, ground };
-        let (clusters, planes) = tokio::join!(lab.ceph.up(), lab.ground.control_planes(&[Side::A, Side::B]));
-        clusters?;
-        planes?;
-        lab.say("two clusters mirror, two control planes answer");
-        tokio::try_join!(lab.a.prepare(), lab.b.prepare())?;
-        Ok(lab)
-    }
-
-    /// As [`Ground::say`].
-    pub fn say(&self, what: &str) {
-        self.ground.say(what);
-    }
-
-    /// As [`Ground::dir`].
-    #[must_use]
-    pub fn dir(&self) -> &Path {
-        self.ground.dir()
     }
 }

@@ -82,7 +82,7 @@ impl Source {
             Source::Simulation => "tests/run simulate".into(),
             Source::SmallWorlds => "tests/run worlds".into(),
             Source::CrashTest => "cargo run --release --bin rehearse -- killed-everywhere".into(),
-            Source::RealJournals => "tests/run real".into(),
+            Source::RealJournals => "tests/run failovers".into(),
         }
     }
 }
