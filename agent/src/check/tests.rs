@@ -368,6 +368,27 @@ fn a_log_filter_that_would_keep_the_daemon_from_starting_does_not_pass() {
     assert!(told.contains(": error: telemetry.log_filter: \"=,=\" is no filter"), "{told}");
 }
 
+#[test]
+fn a_client_certificate_that_our_tls_cannot_use_does_not_pass() {
+    let samples = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/tests/credentials");
+    for (certificate, expected) in [("p256.crt", 0), ("version1.crt", 1)] {
+        let user = format!("{{ client-certificate: '{samples}/{certificate}', client-key: '{samples}/p256.key' }}");
+        let text = format!(
+            "current-context: x\ncontexts: [{{ name: x, context: {{ cluster: c, user: u }} }}]\n\
+             users: [{{ name: u, user: {user} }}]\nclusters: [{{ name: c, cluster: {{ server: 'https://127.0.0.1:1' }} }}]\n"
+        );
+        let (file, mut loaded) = (tempfile::NamedTempFile::new().unwrap(), example().clone());
+        std::fs::write(file.path(), text).unwrap();
+        loaded.config.clusters.primary = Some(Cluster::Kubeconfig(file.path().into()));
+
+        let mut findings = check(&loaded);
+
+        findings.retain(|finding| finding.key == "clusters.primary.kubeconfig" && finding.severity == Severity::Error);
+        assert_eq!(findings.len(), expected, "{findings:?}");
+        assert!(findings.iter().all(|found| found.message.contains("version 1") && found.remedy.contains("openssl")));
+    }
+}
+
 /// Settings, and the files that they name.
 struct Site {
     files: TempDir,
