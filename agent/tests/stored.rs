@@ -1,17 +1,24 @@
-//! What the first release has stored opens whole: `format-1` holds state directories that commit 8116ed4 wrote, one of a
-//! failover that succeeded, one of a daemon that ended while its promote hung.
+//! What earlier releases have stored opens intact. `format-1` holds state directories that they wrote:
+//!
+//! - commit 8116ed4: `ended`, a failover that succeeded; `open`, a daemon that ended while its promote hung
+//! - commit ca979f2: `clone-ended`, a takeover on a clone; `clone-open`, a daemon that was killed while it prepared one; `exported`, two
+//!   encrypted versions of the exports
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::{fs, io};
 
+use serde_json::json;
+use understudy_actions::exports::in_use;
 use understudy_agent::journal::{Journal, read_all};
 use understudy_agent::replay::replay;
 use understudy_checker::{Checker, Seen};
+use understudy_config::boundary::example;
 use understudy_core::{Ending, Now, PairId, Phase, Record, Role, RunKind, State, Step, StepStatus, resume};
 
 #[test]
 fn a_journal_of_the_first_release_is_whole_and_keeps_every_rule() {
-    for (name, records) in [("ended", 80), ("open", 60)] {
+    for (name, records) in [("ended", 80), ("open", 60), ("clone-ended", 80), ("clone-open", 50)] {
         let entries = read_all(&stored(name)).unwrap();
 
         assert!(entries.len() > records, "{name}: {}", entries.len());
@@ -25,11 +32,11 @@ fn a_journal_of_the_first_release_is_whole_and_keeps_every_rule() {
 
 #[test]
 fn a_recording_of_the_first_release_leads_to_the_same_decisions() {
-    for name in ["ended", "open"] {
+    for name in ["ended", "open", "clone-ended", "clone-open"] {
         let replayed = replay(&stored(name), None).unwrap();
 
         assert_eq!(replayed.differences, [], "{name}");
-        assert!(replayed.decisions > 30, "{name}: {replayed:?}");
+        assert!(replayed.decisions > 20, "{name}: {replayed:?}");
     }
 }
 
@@ -53,6 +60,36 @@ fn a_promote_that_hung_when_the_daemon_ended_is_taken_up_and_not_repeated() {
     let promote = run.entry(Step::Promote).unwrap();
     assert!(matches!(promote.status, StepStatus::Waiting { attempt: 2, .. }), "{promote:?}");
     assert!(run.may_be_promoting() && run.is_beyond_return());
+}
+
+#[test]
+fn a_takeover_still_knows_its_clone() {
+    for (name, role) in [("clone-ended", Role::AtLocal), ("clone-open", Role::AtRemote)] {
+        let state = opened(name);
+
+        let pair = state.durable(PairId(0)).unwrap();
+        let run = pair.run.as_ref().unwrap();
+        assert_eq!((pair.role, run.kind), (role, RunKind::Takeover), "{name}");
+        assert!(run.notes["clone/image"].starts_with("myblock/understudy-nexus-ddrs-1"), "{name}: {:?}", run.notes);
+    }
+}
+
+#[test]
+fn the_newest_encrypted_export_is_used() {
+    let directory = tempfile::tempdir().unwrap();
+    copy(&stored("exported"), directory.path()).unwrap();
+    let key = directory.path().join("key");
+    fs::write(&key, "what encrypts the exported objects").unwrap();
+    let mut pair = example().config.pairs[0].clone();
+    (pair.name, pair.namespace) = ("nexus-ddrs".into(), Some("nexus-dr".into()));
+    pair.storage = serde_json::from_value(json!({ "rbd": { "images": ["myblock/csi-vol-nexus-ddrs"] } })).unwrap();
+    let capture = json!({ "encryption_key": format!("file:{}", key.display()) });
+    pair.restore = serde_json::from_value(json!({ "bundle": "/nowhere", "capture": capture })).unwrap();
+
+    let used = in_use(&Arc::new(pair), directory.path());
+
+    assert_eq!(used.unusable, Vec::<String>::new());
+    assert!(used.version.unwrap().name.starts_with("000002-"));
 }
 
 /// The state that a daemon of today begins with, from a copy.
