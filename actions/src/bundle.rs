@@ -6,14 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
 use understudy_config::{Pair, Rbd, Restore, Storage};
 
 use crate::ceph_csi::{handle_of_image, image_of};
 use crate::clean::{check_texts, clean, volume_for_standby};
 use crate::manifest::{Fault, Manifest, read_sealed};
-use crate::pods;
 
 /// With more files it is most likely the wrong directory.
 const MAX_FILES: usize = 256;
@@ -155,12 +153,6 @@ impl Bundle {
             claims: Vec::new(),
             left_out: Vec::new(),
         }
-    }
-
-    /// Those of `all` that mount one of the claims, and have not ended.
-    pub(crate) fn pods<'p>(&self, all: &'p [Pod]) -> impl Iterator<Item = &'p Pod> {
-        let mounts = |pod: &Pod| self.claims.iter().any(|claim| pods::mounts(pod, &claim.claim.name));
-        all.iter().filter(move |pod| pods::is_living(pod) && mounts(pod))
     }
 
     /// Probable mistakes that stop no step.

@@ -6,6 +6,7 @@ use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod, Volume};
 use kube::api::DeleteParams;
 use kube::{Api, ResourceExt};
 
+use crate::bundle::Bundle;
 use crate::kube_call::{only, shortened, try_write};
 use crate::kube_watch::Watched;
 use crate::{Context, StepError};
@@ -79,6 +80,11 @@ pub(crate) fn container_of<'a>(pod: &'a Pod, claim: &str) -> Option<(&'a Contain
         let mount = container.volume_mounts.iter().flatten().find(|mount| mount.name == volume.name)?;
         Some((container, mount.mount_path.as_str()))
     })
+}
+
+/// Those of `all` that mount a claim of `bundle`, and have not ended.
+pub(crate) fn of_nexus<'p>(all: &'p [Pod], bundle: &Bundle) -> impl Iterator<Item = &'p Pod> {
+    all.iter().filter(|pod| is_living(pod) && bundle.claims.iter().any(|claim| mounts(pod, &claim.claim.name)))
 }
 
 pub(crate) fn mounts(pod: &Pod, claim: &str) -> bool {

@@ -68,9 +68,9 @@ async fn until(watched: &Watched<Pod>, wanted: impl Fn(&[Pod]) -> bool) {
 
 /// Whether a pod of Nexus is terminating, or waits for the volume.
 fn is_replaced(all: &[Pod], bundle: &Bundle) -> bool {
-    bundle.pods(all).next().is_some() && !has_mounted(all, bundle)
+    pods::of_nexus(all, bundle).next().is_some() && !has_mounted(all, bundle)
 }
 
 fn has_mounted(all: &[Pod], bundle: &Bundle) -> bool {
-    bundle.pods(all).any(|pod| pod.metadata.deletion_timestamp.is_none() && pods::has_started(pod))
+    pods::of_nexus(all, bundle).any(|pod| pod.metadata.deletion_timestamp.is_none() && pods::has_started(pod))
 }
