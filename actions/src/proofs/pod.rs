@@ -1,7 +1,7 @@
 //! Whether the API server of the standby site would admit the pods of a failover: quota, limit ranges, pod security, webhooks.
 //!
-//! Only the operator knows what a custom resource becomes, so the pod of the active site is sent instead, as a dry run. Start reading at
-//! [`all`].
+//! Only the operator knows what a custom resource becomes, so the pod of the active site is sent instead, as a dry run. Its resource shows
+//! which conditions the operator reports. Start reading at [`all`].
 
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use understudy_core::RunKind;
 use super::objects;
 use super::proof::{Found, Proof};
 use crate::bundle::Bundle;
-use crate::custom_resource::replace_registries;
+use crate::custom_resource::{CustomResource, replace_registries};
 use crate::kube_apply::Object;
 use crate::kube_call::{is_forbidden, is_silence};
 use crate::on_clone::init_pod::{self, accepted, remove_fields};
@@ -49,8 +49,25 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
             Err(error) => Found::Broken(error.whole()),
         };
         proofs.push(Proof::new("isolation", found));
+    } else {
+        proofs.extend(conditions(ctx, &resource).await);
     }
     proofs
+}
+
+/// A warning if `deploy` waits for a condition that the operator of the active site does not report at all.
+async fn conditions(ctx: &Context, resource: &CustomResource) -> Option<Proof> {
+    let current = resource.at(ctx.primary.as_ref()?).await.ok()?.get().await.ok()??;
+    let reported = current.data["status"]["conditions"].as_array().filter(|_| !resource.is_workload())?;
+    let mut wanted = ctx.pair.deploy.as_ref()?.conditions.iter();
+    let missing = wanted.find(|wanted| reported.iter().all(|one| one["type"] != **wanted))?;
+    let warning = format!(
+        "the operator at {} reports no condition {missing}. With the same operator at {}, `deploy` would wait for it in vain: remove it \
+         from deploy.conditions",
+        ctx.active_site(),
+        ctx.standby_site()
+    );
+    Some(Proof::new("conditions", Found::Warning(warning)))
 }
 
 async fn of_active_site(ctx: &Context, bundle: &Bundle) -> Option<(Pod, PodTemplate)> {

@@ -190,11 +190,16 @@ async fn a_right_that_is_missing_in_nexus_is_named_with_the_privilege_that_gives
 /// The standby site of a Nexus that runs at the active site now, with this image.
 fn beside_a_running_nexus(image: &str, refuses: Option<&'static str>) -> Site {
     let active = Shelf::default();
-    let volume = json!({ "name": "data", "persistentVolumeClaim": { "claimName": "data" } });
-    let spec = json!({ "volumes": [volume], "containers": [{ "name": "nexus", "image": image, "volumeMounts": [{ "name": "data", "mountPath": "/data" }] }] });
-    let pod = json!({ "metadata": { "name": "nexus-0" }, "spec": spec, "status": { "phase": "Running" } });
-    active.put(&format!("{NAMESPACE}/pods/nexus-0"), pod);
+    active.put(&format!("{NAMESPACE}/pods/nexus-0"), running_nexus(image));
     Site::beside(Some(server(move |asked| active.answer(asked)).0), refuses)
+}
+
+fn running_nexus(image: &str) -> serde_json::Value {
+    let volume = json!({ "name": "data", "persistentVolumeClaim": { "claimName": "data" } });
+    let container =
+        json!({ "name": "nexus", "image": image, "volumeMounts": [{ "name": "data", "mountPath": "/data" }] });
+    let spec = json!({ "volumes": [volume], "containers": [container] });
+    json!({ "metadata": { "name": "nexus-0" }, "spec": spec, "status": { "phase": "Running" } })
 }
 
 fn node(name: &str, ready: &str, taints: serde_json::Value) -> serde_json::Value {
@@ -339,4 +344,19 @@ async fn an_encrypted_volume_is_not_cloned() {
     let broken = broken(&clone::all(&site.ctx).await);
 
     assert!(broken[0].starts_with("clone: PersistentVolume pv-1 is encrypted"), "{broken:?}");
+}
+
+#[tokio::test]
+async fn a_condition_that_the_operator_never_reports_is_named() {
+    let active = Shelf::default();
+    active.put(&format!("{NAMESPACE}/pods/nexus-0"), running_nexus("nexus"));
+    let conditions = json!([{ "type": "Initialized" }, { "type": "Deployed" }]);
+    active.put(NEXUS, json!({ "metadata": { "name": "nexus-ddrs" }, "status": { "conditions": conditions } }));
+    let site = Site::beside(Some(server(move |asked| active.answer(asked)).0), None);
+    site.shelf.put(NAMESPACE, json!({ "metadata": { "name": "nexus-dr" } }));
+
+    let proofs = pod::all(&site.ctx).await;
+
+    let [_, Proof { found: Found::Warning(why), .. }] = &*proofs else { panic!("{proofs:?}") };
+    assert!(why.starts_with("the operator at gz reports no condition Running"), "{why}");
 }
