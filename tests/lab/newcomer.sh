@@ -53,6 +53,7 @@ first_day() { # FILES
   expect "users download from b what they had uploaded to a" comes_from b first/1
   expect "and what they upload now" eval 'upload newcomer/1 && comes_from b newcomer/1'
   expect "the volume at b has all $1 files" test "$(on_volume b "find $added -type f | wc -l")" = "$1"
+  expect "the provisioner at b made it" is_provisioned b
   expect "the approval restarted no pod" test "$(pod_identity b)" = "$pod"
   journal_is_sound
   tell "with $1 files (steps in milliseconds):"; printf '%s\n' "${laps[@]}"
@@ -67,6 +68,10 @@ exports_follow_changes() {
   expect "and are current then" understudy_ capture --dry-run
 }
 
+is_provisioned() { # SITE
+  kubectl_at "$1" get pv "$(volume "$1")" -o json |
+    jq -e '(.metadata.name | startswith("pvc-")) and .metadata.annotations["pv.kubernetes.io/provisioned-by"] and .spec.csi.volumeAttributes.staticVolume == null'
+}
 guards() { seen '.verdict == "Up" and .point != null'; }
 pod_processes() { kubectl_at "$1" -n $namespace exec "$pair-nxrm-ha-0" -c nxrm-app -- sh -c 'set -- /proc/[0-9]*; echo $#'; } # SITE
 has_processes() { [ "$(pod_processes "$1")" = "$2" ]; } # SITE COUNT
