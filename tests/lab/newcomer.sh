@@ -13,7 +13,7 @@ newcomer() { # [FILES]: how many files the volume holds beside Nexus' own
 }
 
 first_day() { # FILES
-  local files=$LAB/newcomer processes pod yes
+  local files=$LAB/newcomer processes
   add_files "$1"
   processes=$(pod_processes a)
   lap
@@ -39,6 +39,11 @@ first_day() { # FILES
 
   begin_writing
   soon 20 "recovery points left no process in the pod at a: it has $processes" has_processes a "$processes"
+  first_outage "$1"
+}
+
+first_outage() { # FILES
+  local pod yes
   tell "a is killed"; lap; strike KILL a
   soon 240 "an approval is requested" recorded '.record == "requested"'
   lap "from the outage to the approval request"
@@ -60,12 +65,12 @@ first_day() { # FILES
 }
 
 exports_follow_changes() {
+  expect "the objects are exported" understudy_ capture
   expect "nothing has changed since the export" understudy_ capture --dry-run
   kubectl_at a -n $namespace patch nexus $pair --type merge -p '{ "spec": { "helmValues": { "unused": "new" } } }' >/dev/null
   expect_not "a change at a goes unseen" understudy_ capture --dry-run
   kubectl_at a -n $namespace patch nexus $pair --type merge -p '{ "spec": { "helmValues": { "unused": null } } }' >/dev/null
-  expect "the exports can be renewed" understudy_ capture
-  expect "and are current then" understudy_ capture --dry-run
+  expect "it is no change once it is taken back" understudy_ capture --dry-run
 }
 
 is_provisioned() { # SITE
