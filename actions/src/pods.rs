@@ -50,14 +50,10 @@ pub(crate) fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
         .flat_map(|status| status.init_container_statuses.iter().chain(&status.container_statuses).flatten())
 }
 
-/// Has the kubelet kill a pod that is terminating already, instead of waiting for its grace period.
-pub(crate) async fn shorten_grace_period(
-    ctx: &Context,
-    client: &kube::Client,
-    namespace: &str,
-    pod: &Pod,
-) -> Result<(), StepError> {
-    if pod.metadata.deletion_grace_period_seconds.is_none_or(|seconds| seconds <= SHORT_GRACE.into()) {
+/// Deletes a pod without its grace period. One that is terminating already is left alone: the kubelet keeps the period that it has
+/// begun with (tried on 1.34).
+pub(crate) async fn kill(ctx: &Context, client: &kube::Client, namespace: &str, pod: &Pod) -> Result<(), StepError> {
+    if pod.metadata.deletion_timestamp.is_some() {
         return Ok(());
     }
     let params = DeleteParams { grace_period_seconds: Some(SHORT_GRACE), ..only(&pod.uid().unwrap_or_default()) };

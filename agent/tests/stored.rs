@@ -69,7 +69,7 @@ fn a_takeover_still_knows_its_clone() {
 
         let pair = state.durable(PairId(0)).unwrap();
         let run = pair.run.as_ref().unwrap();
-        assert_eq!((pair.role, run.kind), (role, RunKind::Takeover), "{name}");
+        assert_eq!((&pair.role, run.kind), (&role, RunKind::Takeover), "{name}");
         assert!(run.notes["clone/image"].starts_with("myblock/understudy-nexus-ddrs-1"), "{name}: {:?}", run.notes);
     }
 }

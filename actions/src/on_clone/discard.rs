@@ -5,17 +5,19 @@
 
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::Pod;
 use kube::api::DynamicObject;
 use serde_json::json;
 use understudy_core::ImageName;
 
-use super::objects::delete_and_wait;
+use super::objects::{delete, delete_and_wait};
 use super::{Clone, carry, cli, isolation, provision};
 use crate::bundle::{Bundle, Claim};
 use crate::images::exists;
 use crate::kube_apply::{Object, run_of};
 use crate::looks::Looks;
 use crate::rbd::change_again;
+use crate::references::is_part_of;
 use crate::{Context, StepDone, StepError, deploy, pods};
 
 /// The pod is stopped within seconds, and its volume is released half a minute after that at the latest.
@@ -32,13 +34,10 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Some(clone) = Clone::noted(ctx) else { return Ok(StepDone::saying("nothing was made")) };
     carry::refuse_what_is_left(ctx).await?;
     let (client, bundle) = (ctx.standby()?, clone.bundle(ctx)?);
+    let mut gone = stop_nexus(ctx, &clone, &bundle).await?;
     let mut looks = Looks::within(WITHIN);
-    let mut gone = 0;
     let core = |kind: &str, name: &str| Object::core(client, &bundle.namespace, kind, name);
-    let nexus = deploy::load(ctx, Some(&bundle))?.at(client).await?;
-    for object in [nexus, core("Pod", &clone.name)] {
-        gone += delete_and_wait(ctx, &object, &clone, &mut looks).await?;
-    }
+    gone += delete_and_wait(ctx, &core("Pod", &clone.name), &clone, &mut looks).await?;
     for claim in &bundle.claims {
         gone += delete_claim(ctx, &clone, &bundle, claim, &mut looks).await?;
     }
@@ -54,6 +53,50 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     Ok(StepDone::saying(format!("{image} and {gone} objects are gone{left}")))
 }
 
+/// Deletes the custom resource if it is ours, and waits until its pods are gone. Returns how many objects of ours that were.
+///
+/// The pods go first, and without their grace period: a sidecar that ignores SIGTERM would use up all of it, an outage would wait for
+/// that, and their data are deleted anyway.
+async fn stop_nexus(ctx: &Context, clone: &Clone, bundle: &Bundle) -> Result<usize, StepError> {
+    let client = ctx.standby()?;
+    let nexus = deploy::load(ctx, Some(bundle))?.at(client).await?;
+    let found = nexus.get().await?;
+    if found.as_ref().is_some_and(|found| run_of(found) != Some(&clone.run)) {
+        return Ok(0);
+    }
+    let mut left = pods_of(client, bundle, &nexus.name).await?;
+    let grace = left.iter().filter_map(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).max();
+    let grace = Duration::from_secs(grace.unwrap_or_default().unsigned_abs());
+    if !grace.is_zero() {
+        // The operator may be the first to delete a pod.
+        ctx.gate.note("waits-grace", grace.as_secs().to_string()).await?;
+    }
+    let mut looks = Looks::within(WITHIN + grace);
+    loop {
+        // Without a resource of ours a pod that is not terminating is somebody else's.
+        left.retain(|pod| found.is_some() || pod.metadata.deletion_timestamp.is_some());
+        for pod in &left {
+            pods::kill(ctx, client, &bundle.namespace, pod).await?;
+        }
+        let is_there = delete(ctx, &nexus, clone).await?;
+        if !is_there && left.is_empty() {
+            return Ok(usize::from(found.is_some()));
+        }
+        if !looks.next().await {
+            let what =
+                if is_there { format!("{nexus} is still there: check its operator") } else { pods::summary(&left) };
+            return Err(StepError::transient(format!("Nexus has not stopped within {:?}: {what}", WITHIN + grace)));
+        }
+        left = pods_of(client, bundle, &nexus.name).await?;
+    }
+}
+
+/// The pods of the Nexus `name` that mount its claim.
+async fn pods_of(client: &kube::Client, bundle: &Bundle, name: &str) -> Result<Vec<Pod>, StepError> {
+    let all = pods::list(client, &bundle.namespace).await?;
+    Ok(pods::of_nexus(&all, bundle).filter(|pod| is_part_of(&json!(pod), name)).cloned().collect())
+}
+
 /// Deletes the claim if it is ours, once no pod mounts it. Returns how many objects that were.
 pub(super) async fn delete_claim(
     ctx: &Context,
@@ -65,17 +108,9 @@ pub(super) async fn delete_claim(
     let client = ctx.standby()?;
     let at = Object::core(client, &bundle.namespace, &claim.kind, &claim.name);
     let Some(found) = at.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(0) };
-    loop {
-        let mut all = pods::list(client, &bundle.namespace).await?;
-        all.retain(|pod| pods::mounts(pod, &claim.name));
-        if all.is_empty() {
-            break;
-        }
-        // A sidecar that ignores SIGTERM would use up the whole grace period, and these data are deleted anyway.
-        for pod in &all {
-            pods::shorten_grace_period(ctx, client, &bundle.namespace, pod).await?;
-        }
-        wait(looks, &format!("Nexus has not stopped ({})", pods::summary(&all))).await?;
+    while let Some(pod) = pods::list(client, &bundle.namespace).await?.iter().find(|pod| pods::mounts(pod, &claim.name))
+    {
+        wait(looks, &format!("pod {} still has {at}", pods::name(pod))).await?;
     }
     if clone.image.is_none() {
         give_back_empty(ctx, &found).await?;

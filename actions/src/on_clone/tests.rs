@@ -194,14 +194,21 @@ async fn a_provisioned_volume_is_given_back_only_after_its_pod_and_its_image_are
     let site = Site::with_provisioner();
     make::run(&site.context(Step::Clone)).await.unwrap();
     let volumes = json!([{ "name": "d", "persistentVolumeClaim": { "claimName": "data" } }]);
-    let metadata = json!({ "name": "nexus-0", "deletionGracePeriodSeconds": 120 });
+    let metadata = json!({ "name": "nexus-0", "labels": { "app.kubernetes.io/instance": "nexus-ddrs" } });
+    let marks = json!({ "understudy/run": "nexus-7-failover" });
+    site.shelf.put(NEXUS, json!({ "metadata": { "name": "nexus-ddrs", "annotations": marks } }));
     site.shelf.put(POD, json!({ "metadata": metadata, "spec": { "containers": [], "volumes": volumes } }));
     let before = site.asked.writes().len();
 
     discard::run(&site.context(Step::Discard)).await.unwrap();
 
-    let expected =
-        [format!("DELETE {POD}"), format!("DELETE {CLAIM}"), format!("DELETE {SECRET}"), format!("PATCH {NEW_VOLUME}")];
+    let expected = [
+        format!("DELETE {POD}"),
+        format!("DELETE {NEXUS}"),
+        format!("DELETE {CLAIM}"),
+        format!("DELETE {SECRET}"),
+        format!("PATCH {NEW_VOLUME}"),
+    ];
     assert_eq!(site.asked.write_lines()[before..], expected);
     assert_eq!(site.asked.writes()[before].body["gracePeriodSeconds"], 1);
     assert!(site.shelf.at(NEW_VOLUME).is_none() && !site.ceph.path(NEW_IMAGE).exists());

@@ -33,10 +33,13 @@ pub async fn renew(pair: PairId, means: Means, inbox: Inbox, metrics: Arc<Metric
     let (mut next, mut last) = (Instant::now() + FIRST.min(capture.every.0), Last::default());
     loop {
         if Instant::now() >= next {
+            // A round that falls into a run follows it, and does not wait for its next turn.
+            let mut pause = LOOK.min(capture.every.0);
             if inbox.stands_by(pair).await {
                 one(&means, &mut last).await;
+                pause = capture.every.0;
             }
-            next = Instant::now() + capture.every.0;
+            next = Instant::now() + pause;
         }
         let (settings, state) = (means.pair.clone(), means.state.clone());
         let read = spawn_blocking(move || (shown(&settings, &state), in_use(&settings, &state).version));

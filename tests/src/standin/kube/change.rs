@@ -233,11 +233,6 @@ pub fn delete(store: &mut Store, target: &Target, options: &Value, manner: &Mann
         object["metadata"]["deletionTimestamp"] = json!(now());
         object["metadata"]["deletionGracePeriodSeconds"] = json!(if drains { 30 } else { 0 });
     }
-    // A later request may shorten the grace period.
-    let period = &mut object["metadata"]["deletionGracePeriodSeconds"];
-    if let Some(shorter) = options["gracePeriodSeconds"].as_u64().filter(|asked| Some(*asked) < period.as_u64()) {
-        *period = json!(shorter);
-    }
     Ok(store.put(&key, resource, object))
 }
 
