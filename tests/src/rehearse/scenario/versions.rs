@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use anyhow::ensure;
-use futures::future::try_join_all;
 use understudy_core::{Question, Record, Step, StepResult};
 
 use super::{RUN, SOON, WORD, b_serves};
@@ -50,10 +49,12 @@ pub async fn takeover_on_3_91(directory: PathBuf, show: Show) -> anyhow::Result<
 }
 
 pub async fn switchover_of_each(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    let headers = [Header::Replaced, Header::Shown, Header::Dropped, Header::Replaced];
-    let each = Version::ALL.into_iter().zip(headers);
-    let moves = each.map(|(version, header)| switchover(directory.join(format!("{version:?}")), version, header, show));
-    Ok(try_join_all(moves).await?.remove(0))
+    // One after the other: four daemons with these short timers suspect themselves on a busy machine.
+    let one = |version: Version, header| switchover(directory.join(format!("{version:?}")), version, header, show);
+    one(Version::V3_71, Header::Replaced).await?;
+    one(Version::V3_76, Header::Shown).await?;
+    one(Version::V3_81, Header::Dropped).await?;
+    one(Version::V3_91, Header::Replaced).await
 }
 
 async fn switchover(directory: PathBuf, version: Version, header: Header, show: Show) -> anyhow::Result<Table> {
