@@ -29,6 +29,9 @@ there_and_back() {
   stays_and_protects a b
   soon 60 "there is a recovery point" seen ".point > $(now_ms)"
   lose a b
+  tell "a is back, and the service stays at b for good"; restart a >/dev/null
+  stays_with_a_new_pod b
+  is_ordinary_volume b
   end_writing
   expect "the journals keep every rule" understudy_ journal verify
   daemon_at a
@@ -62,10 +65,7 @@ stays_and_protects() { # SITE OTHER
   daemon_at "$1"; from_record=$(newest)
   expect "the service stays at $1" understudy_ stay $pair
   crash_in flatten
-  expect "the pod of Nexus is replaced meanwhile" kubectl_at "$1" -n $namespace delete pod "$pair-nxrm-ha-0" --grace-period 10
-  soon 300 "the new pod is ready" pod_is_ready "$1"
-  soon 300 "the service has stayed" ended_well
-  [ -n "${proven_ordinary:-}" ] || is_ordinary_volume "$1"
+  soon 300 "that has succeeded" ended_well
   daemon_at "$2"
   soon 150 "the daemon at $2 has followed the route" is_role at_a
   old=$(image_of "$2")
@@ -78,10 +78,17 @@ stays_and_protects() { # SITE OTHER
   soon 120 "peace" at_peace
   soon 60 "there is a recovery point" seen '.point != null'
 }
-# The volume that was a clone can be snapshotted, replicated and expanded.
+stays_with_a_new_pod() { # SITE
+  from_record=$(newest)
+  expect "the service stays at $1" understudy_ stay $pair
+  crash_in flatten
+  expect "the pod of Nexus is replaced meanwhile" kubectl_at "$1" -n $namespace delete pod "$pair-nxrm-ha-0" --grace-period 10
+  soon 300 "the new pod is ready" pod_is_ready "$1"
+  soon 300 "the service has stayed" ended_well
+}
+# The volume that was a clone can be snapshotted, replicated and expanded. The other site must be up.
 is_ordinary_volume() { # SITE
   local in=(kubectl_at "$1" -n "$namespace") since
-  proven_ordinary=yes
   expect "a snapshot of the claim is requested" "${in[@]}" apply -f - <<YAML
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshot

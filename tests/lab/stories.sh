@@ -740,8 +740,9 @@ remounts() { # SITE
   local set=statefulset/$pair-nxrm-ha
   # It would scale the StatefulSet back.
   strike STOP "$1/operator"
+  # First: a kubelet keeps the grace period with which it began to stop a pod.
+  expect "the pod is deleted" kubectl_at "$1" -n $namespace delete pod "$pair-nxrm-ha-0" --grace-period 10 --wait=false
   expect "Nexus is scaled to zero" kubectl_at "$1" -n $namespace scale "$set" --replicas 0
-  silent kubectl_at "$1" -n $namespace delete pod "$pair-nxrm-ha-0" --grace-period 10 --ignore-not-found
   soon 120 "its volume is detached" is_detached "$1"
   expect "it is scaled to one" kubectl_at "$1" -n $namespace scale "$set" --replicas 1
   strike CONT "$1/operator"
