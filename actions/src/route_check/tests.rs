@@ -75,7 +75,7 @@ async fn the_nonce_proves_b_behind_a_proxy_that_hides_the_name_of_nexus() {
 
     let found = Try::of(&nexus).run().await.0;
 
-    assert!(absent.to_string().contains("404 Not Found from nginx"), "{absent}");
+    assert!(absent.to_string().ends_with(": 404 Not Found"), "{absent}");
     assert!(found.is_ok(), "{found:?}");
 }
 
