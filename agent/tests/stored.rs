@@ -4,6 +4,7 @@
 //! - commit ca979f2: `clone-ended`, a takeover on a clone; `clone-open`, a daemon that was killed while it prepared one; `exported`, two
 //!   encrypted versions of the exports
 
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
@@ -80,6 +81,7 @@ fn the_newest_encrypted_export_is_used() {
     copy(&stored("exported"), directory.path()).unwrap();
     let key = directory.path().join("key");
     fs::write(&key, "what encrypts the exported objects").unwrap();
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
     let mut pair = example().config.pairs[0].clone();
     (pair.name, pair.namespace) = ("nexus-ddrs".into(), Some("nexus-dr".into()));
     pair.storage = serde_json::from_value(json!({ "rbd": { "images": ["myblock/csi-vol-nexus-ddrs"] } })).unwrap();

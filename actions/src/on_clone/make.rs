@@ -130,7 +130,7 @@ async fn choose_volume(
     let why = match provision::obstacle(ctx, cli, claim, source).await? {
         Some(why) => why,
         None => {
-            if let Some(volume) = provision::claim(ctx, bundle, claim, source, within).await? {
+            if let Some(volume) = provision::claim(ctx, cli, bundle, claim, source, within).await? {
                 ctx.gate.note(VOLUME, json!(volume).to_string()).await?;
                 (clone.image, clone.provisioned) = (Some(volume.image.clone()), Some(volume));
                 return Ok(());

@@ -97,6 +97,7 @@ fn mismatch(class: &StorageClass, csi: &Value, source: &ImageName) -> Option<Str
 /// The caller has made sure that the claim did not exist before this run.
 pub(super) async fn claim(
     ctx: &Context,
+    cli: &Cli<'_>,
     bundle: &Bundle,
     claim: &Claim,
     source: &ImageName,
@@ -118,7 +119,7 @@ pub(super) async fn claim(
             continue;
         };
         if let Some(volume) = seen.items.first().and_then(|claim| claim.spec.as_ref()?.volume_name.as_ref()) {
-            return read(ctx, volume, source).await.map(Some);
+            return read(ctx, cli, volume, source).await.map(Some);
         }
         watched.changed(&seen.version).await;
     }
@@ -139,7 +140,7 @@ fn unbound(claim: &Claim) -> Value {
 }
 
 /// Reads the volume that the claim has got. The binder prefers an existing volume to a new one: that would be somebody's data.
-async fn read(ctx: &Context, name: &str, source: &ImageName) -> Result<Provisioned, StepError> {
+async fn read(ctx: &Context, cli: &Cli<'_>, name: &str, source: &ImageName) -> Result<Provisioned, StepError> {
     let at = Object::volume(ctx.standby()?, name);
     let volume = json!(at.get().await?.ok_or_else(|| StepError::transient(format!("{at} does not exist yet")))?);
     let csi = volume["spec"]["csi"].clone();
@@ -153,7 +154,7 @@ async fn read(ctx: &Context, name: &str, source: &ImageName) -> Result<Provision
         )));
     };
     let image = ImageName::from(format!("{}/{image}", pool_of(source)).as_str());
-    let size = super::cli(ctx)?.info(&image).await?.size;
+    let size = cli.info(&image).await?.size;
     Ok(Provisioned { name: name.to_owned(), csi, image, size })
 }
 

@@ -100,7 +100,7 @@ impl Site {
 
 /// The binder of the cluster: a claim gets the volume that it names, or else the one of the provisioner if there is one.
 fn bind(shelf: &Shelf, mut claim: serde_json::Value) {
-    let path = if claim["spec"]["volumeName"].is_null() { NEW_VOLUME } else { OWN_VOLUME };
+    let path = &format!("/api/v1/persistentvolumes/{}", claim["spec"]["volumeName"].as_str().unwrap_or("pvc-u-b"));
     let Some(mut volume) = shelf.at(path) else { return };
     claim["spec"]["volumeName"] = volume["metadata"]["name"].clone();
     (claim["status"], volume["status"]) = (json!({ "phase": "Bound" }), json!({ "phase": "Bound" }));
@@ -242,16 +242,23 @@ async fn the_copy_pauses_while_a_pod_waits_for_the_volume() {
 
 #[tokio::test]
 async fn a_clone_that_an_earlier_release_has_noted_is_discarded() {
-    for notes in [&[("image", CLONE)][..], &[("run", "nexus-7-failover"), ("image", CLONE)]] {
+    for (local, notes) in [(None, &[][..]), (Some("sh".to_owned()), &[("run", "nexus-7-failover")])] {
         let site = Site::new();
-        make::run(&site.context(Step::Clone)).await.unwrap();
-        let mut ctx = site.context(Step::Discard);
+        let named = |step| {
+            let mut ctx = site.context(step);
+            ctx.sites.local.clone_from(&local);
+            ctx
+        };
+        make::run(&named(Step::Clone)).await.unwrap();
+        let mut ctx = named(Step::Discard);
+        let image = ctx.noted_by(Step::Clone, IMAGE).unwrap().to_owned();
+        let notes = notes.iter().copied().chain([("image", image.as_str())]);
         Arc::make_mut(&mut ctx.order).notes =
-            notes.iter().map(|(key, value)| (format!("clone/{key}"), (*value).into())).collect();
+            notes.map(|(key, value)| (format!("clone/{key}"), value.into())).collect();
 
         let done = discard::run(&ctx).await.unwrap();
 
-        assert_eq!(done.detail, format!("{CLONE} and 3 objects are gone"));
+        assert_eq!(done.detail, format!("{image} and 3 objects are gone"));
     }
 }
 
@@ -316,7 +323,7 @@ async fn an_image_that_another_daemon_has_made_is_not_taken_for_the_clone() {
 
     let error = make::run(&site.context(Step::Clone)).await.unwrap_err();
 
-    assert!(error.whole().ends_with("exists already, and this run did not make it"), "{}", error.whole());
+    assert!(error.whole().ends_with("exists at sh already, and this run did not make it"), "{}", error.whole());
 }
 
 #[tokio::test]
