@@ -6,13 +6,12 @@
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
-use kube::api::DynamicObject;
 use serde_json::json;
 use understudy_core::ImageName;
 
-use super::objects::{delete, delete_and_wait};
+use super::objects::{delete, delete_and_wait, delete_claim};
 use super::{Clone, carry, cli, isolation, provision};
-use crate::bundle::{Bundle, Claim};
+use crate::bundle::Bundle;
 use crate::images::exists;
 use crate::kube_apply::{Object, run_of};
 use crate::looks::Looks;
@@ -97,42 +96,6 @@ async fn pods_of(client: &kube::Client, bundle: &Bundle, name: &str) -> Result<V
     Ok(pods::of_nexus(&all, bundle).filter(|pod| is_part_of(&json!(pod), name)).cloned().collect())
 }
 
-/// Deletes the claim if it is ours, once no pod mounts it. Returns how many objects that were.
-pub(super) async fn delete_claim(
-    ctx: &Context,
-    clone: &Clone,
-    bundle: &Bundle,
-    Claim { claim, .. }: &Claim,
-    looks: &mut Looks,
-) -> Result<usize, StepError> {
-    let client = ctx.standby()?;
-    let at = Object::core(client, &bundle.namespace, &claim.kind, &claim.name);
-    let Some(found) = at.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(0) };
-    while let Some(pod) = pods::list(client, &bundle.namespace).await?.iter().find(|pod| pods::mounts(pod, &claim.name))
-    {
-        wait(looks, &format!("pod {} still has {at}", pods::name(pod))).await?;
-    }
-    if clone.image.is_none() {
-        give_back_empty(ctx, &found).await?;
-    }
-    delete_and_wait(ctx, &at, clone, looks).await
-}
-
-/// A volume that was made for `claim` and never got the clone would outlive it, if its class retains volumes.
-async fn give_back_empty(ctx: &Context, claim: &DynamicObject) -> Result<(), StepError> {
-    let is_new = |name: &&str| claim.metadata.uid.as_deref().is_some_and(|uid| name.ends_with(uid));
-    let Some(name) = claim.data["spec"]["volumeName"].as_str().filter(is_new) else { return Ok(()) };
-    let at = Object::volume(ctx.standby()?, name);
-    match at.get().await? {
-        Some(volume) => provision::give_back(ctx, &at, &json!(volume)).await,
-        None => Ok(()),
-    }
-}
-
-async fn wait(looks: &mut Looks, what: &str) -> Result<(), StepError> {
-    if looks.next().await { Ok(()) } else { Err(StepError::transient(format!("{what} after {WITHIN:?}"))) }
-}
-
 /// Deletes the clone. One that is mirrored, or in use, is somebody's data.
 async fn remove(ctx: &Context, image: &ImageName, looks: &mut Looks) -> Result<(), StepError> {
     let cli = cli(ctx)?;
@@ -144,8 +107,8 @@ async fn remove(ctx: &Context, image: &ImageName, looks: &mut Looks) -> Result<(
         }
         if cli.watchers(image).await?.is_empty() {
             change_again(cli.remove(image), ctx.gate.permit().await?).await?;
-        } else {
-            wait(looks, &format!("{image} is still in use")).await?;
+        } else if !looks.next().await {
+            return Err(StepError::transient(format!("{image} is still in use after {WITHIN:?}")));
         }
     }
     Ok(())

@@ -12,7 +12,7 @@ use understudy_clients::rbd_output::{Snapshot, recovery_points};
 use understudy_core::{Finding, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint, RunKind};
 
 use super::provision::{self, Provisioned, exists_already};
-use super::{Clone, IMAGE, NAME, RUN, VOLUME, cli, discard};
+use super::{Clone, IMAGE, NAME, RUN, VOLUME, cli, objects};
 use crate::bundle::{Bundle, Claim};
 use crate::ceph_csi::is_encrypted;
 use crate::images::exists;
@@ -144,7 +144,7 @@ async fn choose_volume(
             why
         }
     };
-    discard::delete_claim(ctx, clone, bundle, claim, &mut Looks::within(PROVISIONER_WITHIN)).await?;
+    objects::delete_claim(ctx, clone, bundle, claim, &mut Looks::within(PROVISIONER_WITHIN)).await?;
     ctx.gate.note("warning-static", static_because(ctx, &why)).await?;
     let image = clone.static_image(source);
     ctx.gate.note(IMAGE, image.to_string()).await?;

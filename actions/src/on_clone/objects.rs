@@ -1,9 +1,13 @@
 //! Deletes the objects that were made for a clone. An object without the mark of the clone's run is never deleted (X3).
 
-use super::Clone;
+use kube::api::DynamicObject;
+use serde_json::json;
+
+use super::{Clone, provision};
+use crate::bundle::{Bundle, Claim};
 use crate::kube_apply::{Object, run_of};
 use crate::looks::Looks;
-use crate::{Context, StepError};
+use crate::{Context, StepError, pods};
 
 /// Deletes an object if it has the mark of the clone's run. Returns whether there was one.
 pub(super) async fn delete(ctx: &Context, object: &Object, clone: &Clone) -> Result<bool, StepError> {
@@ -26,4 +30,38 @@ pub(super) async fn delete_and_wait(
         }
     }
     Ok(gone)
+}
+
+/// Deletes the claim if it is ours, once no pod mounts it. Returns how many objects that were.
+pub(super) async fn delete_claim(
+    ctx: &Context,
+    clone: &Clone,
+    bundle: &Bundle,
+    Claim { claim, .. }: &Claim,
+    looks: &mut Looks,
+) -> Result<usize, StepError> {
+    let client = ctx.standby()?;
+    let at = Object::core(client, &bundle.namespace, &claim.kind, &claim.name);
+    let Some(found) = at.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(0) };
+    while let Some(pod) = pods::list(client, &bundle.namespace).await?.iter().find(|pod| pods::mounts(pod, &claim.name))
+    {
+        if !looks.next().await {
+            return Err(StepError::transient(format!("pod {} still has {at}", pods::name(pod))));
+        }
+    }
+    if clone.image.is_none() {
+        give_back_empty(ctx, &found).await?;
+    }
+    delete_and_wait(ctx, &at, clone, looks).await
+}
+
+/// A volume that was made for `claim` and never got the clone would outlive it, if its class retains volumes.
+async fn give_back_empty(ctx: &Context, claim: &DynamicObject) -> Result<(), StepError> {
+    let is_new = |name: &&str| claim.metadata.uid.as_deref().is_some_and(|uid| name.ends_with(uid));
+    let Some(name) = claim.data["spec"]["volumeName"].as_str().filter(is_new) else { return Ok(()) };
+    let at = Object::volume(ctx.standby()?, name);
+    match at.get().await? {
+        Some(volume) => provision::give_back(ctx, &at, &json!(volume)).await,
+        None => Ok(()),
+    }
 }
