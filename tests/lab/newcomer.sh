@@ -36,6 +36,7 @@ first_day() { # FILES
   cat "$LAB/run/silent" >&2
   lap "drill $(durations)"
   exports_follow_changes
+  preflight_finds_obstacles
 
   begin_writing
   soon 20 "recovery points left no process in the pod at a: it has $processes" has_processes a "$processes"
@@ -77,6 +78,22 @@ is_provisioned() { # SITE
   kubectl_at "$1" get pv "$(volume "$1")" -o json |
     jq -e '(.metadata.name | startswith("pvc-")) and .metadata.annotations["pv.kubernetes.io/provisioned-by"] and .spec.csi.volumeAttributes.staticVolume == null'
 }
+# What the API server at b, or its network, would have against the pods of a takeover.
+preflight_finds_obstacles() {
+  local b=(kubectl_at b -n "$namespace")
+  "${b[@]}" create quota none --hard pods=0 >/dev/null
+  soon 60 "preflight names a quota of no pods" preflight_fails_with "exceeded quota"
+  "${b[@]}" delete quota none >/dev/null
+  "${b[@]}" label namespace "$namespace" pod-security.kubernetes.io/enforce=restricted >/dev/null
+  soon 60 "preflight names restricted pod security" preflight_fails_with "violates PodSecurity"
+  "${b[@]}" label namespace "$namespace" pod-security.kubernetes.io/enforce- >/dev/null
+  "${b[@]}" create -f - >/dev/null <<<'{ "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
+    "metadata": { "name": "allow-all" }, "spec": { "podSelector": {}, "ingress": [{}] } }'
+  soon 60 "preflight names a policy that allows everything" preflight_fails_with "NetworkPolicy allow-all"
+  "${b[@]}" delete networkpolicy allow-all >/dev/null
+}
+preflight_fails_with() { local said; ! said=$(understudy_ preflight --json) && [[ $said == *"$1"* ]]; } # WORDS
+
 guards() { seen '.verdict == "Up" and .point != null'; }
 pod_processes() { kubectl_at "$1" -n $namespace exec "$pair-nxrm-ha-0" -c nxrm-app -- sh -c 'set -- /proc/[0-9]*; echo $#'; } # SITE
 has_processes() { [ "$(pod_processes "$1")" = "$2" ]; } # SITE COUNT
