@@ -163,7 +163,7 @@ impl PairContext<'_> {
     }
 
     /// A drill whose `discard` is stuck stays open, and no failover starts beside an open run. So it is tried again
-    /// without an operator, and left out if it is still stuck when the site is down.
+    /// without an operator. It is never skipped by itself: what is left has the names that a failover needs (X3).
     fn tend_cleanup(&mut self) {
         let Some(run) = self.durable.open_run().filter(|_| self.durable.pause.is_none() && self.is_led()) else {
             return;
@@ -174,18 +174,9 @@ impl PairContext<'_> {
             Some(hold) => since.wall_ms < hold.since.wall_ms,
             None => retry.is_some_and(|retry| self.after(since.wall_ms, retry) <= self.now.wall_ms),
         };
-        let (pair, run, step, by) = (self.name(), run.id.clone(), Step::Discard, SCHEDULE.to_owned());
         if is_due {
+            let (pair, run, step, by) = (self.name(), run.id.clone(), Step::Discard, SCHEDULE.to_owned());
             self.journal(Record::Retried { pair, run, step, by });
-        } else if self.watch.verdict == Verdict::SiteDown {
-            let (remote, local) = (self.site(Site::Remote), self.site(Site::Local));
-            let reason = format!("{remote} is down, and a failover must not wait for a drill");
-            let message = format!(
-                "Drill {run} could not be removed at {local}, and the failover no longer waits for it. `understudy report {run}` \
-                 names what is left: delete it"
-            );
-            self.journal(Record::Skipped { pair, run, step, by, reason });
-            self.page(PageKind::Warning, message);
         }
     }
 

@@ -205,7 +205,7 @@ fn an_outage_is_paged_while_a_drill_is_removed_and_asked_about_as_soon_as_it_is_
 }
 
 #[test]
-fn a_drill_that_cannot_be_removed_is_tried_once_more_in_an_outage_and_then_left() {
+fn a_drill_that_cannot_be_removed_is_tried_once_more_in_an_outage_and_never_left_behind() {
     let mut world = World::with_a_point(cloning());
     world.order(drill()).expect("all is well");
     world.play_until(Some(Step::Discard));
@@ -217,12 +217,10 @@ fn a_drill_that_cannot_be_removed_is_tried_once_more_in_an_outage_and_then_left(
     world.run(5);
     assert!(is_running(&world, Step::Discard));
     world.fail(Step::Discard, Failure::Permanent);
-    world.run(1);
-    assert!(is_stuck(&world, Step::Discard), "it may be a false alarm");
-    world.run(15);
+    world.run(16);
 
-    assert!(world.pages().contains(&PageKind::Warning));
-    world.approve().expect("the request is good");
+    assert!(is_stuck(&world, Step::Discard));
+    assert!(world.pages().contains(&PageKind::SiteDown));
 }
 
 #[test]
