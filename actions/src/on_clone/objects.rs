@@ -50,18 +50,20 @@ pub(super) async fn delete_claim(
         }
     }
     if clone.image.is_none() {
-        give_back_empty(ctx, &found).await?;
+        release_unused(ctx, &found).await?;
     }
     delete_and_wait(ctx, &at, clone, looks).await
 }
 
-/// A volume that was made for `claim` and never got the clone would outlive it, if its class retains volumes.
-async fn give_back_empty(ctx: &Context, claim: &DynamicObject) -> Result<(), StepError> {
-    let is_new = |name: &&str| claim.metadata.uid.as_deref().is_some_and(|uid| name.ends_with(uid));
-    let Some(name) = claim.data["spec"]["volumeName"].as_str().filter(is_new) else { return Ok(()) };
+/// Decides what becomes of a volume that never got the clone. One that was made for `claim` is empty, and goes with it. Any other was
+/// there before and may hold data: it must outlive the claim, whatever its reclaim policy was.
+async fn release_unused(ctx: &Context, claim: &DynamicObject) -> Result<(), StepError> {
+    let Some(name) = claim.data["spec"]["volumeName"].as_str() else { return Ok(()) };
     let at = Object::volume(ctx.standby()?, name);
-    match at.get().await? {
-        Some(volume) => provision::give_back(ctx, &at, &json!(volume)).await,
-        None => Ok(()),
+    let Some(volume) = at.get().await? else { return Ok(()) };
+    if claim.metadata.uid.as_deref().is_some_and(|uid| name.ends_with(uid)) {
+        provision::give_back(ctx, &at, &json!(volume)).await
+    } else {
+        at.retain(ctx, &json!(volume)).await.map(drop)
     }
 }

@@ -161,6 +161,23 @@ async fn an_image_that_may_hold_data_is_never_removed_for_a_clone() {
 }
 
 #[tokio::test]
+async fn an_existing_volume_that_the_claim_was_bound_to_outlives_the_claim() {
+    let site = Site::with_provisioner();
+    let mut volume = site.shelf.at(NEW_VOLUME).unwrap();
+    volume["metadata"]["name"] = json!("older");
+    site.shelf.put(NEW_VOLUME, volume.clone());
+    site.shelf.put("/api/v1/persistentvolumes/older", volume);
+
+    let error = make::run(&site.context(Step::Clone)).await.unwrap_err();
+    discard::run(&site.context(Step::Discard)).await.unwrap();
+
+    assert!(error.whole().starts_with("the claim was bound to PersistentVolume older"), "{}", error.whole());
+    let volume = site.shelf.at("/api/v1/persistentvolumes/older").unwrap();
+    assert_eq!(volume["spec"]["persistentVolumeReclaimPolicy"], "Retain");
+    assert_eq!((site.shelf.at(CLAIM), site.ceph.calls("rbd rm").len()), (None, 0));
+}
+
+#[tokio::test]
 async fn a_claim_of_an_earlier_run_with_the_same_name_is_neither_used_nor_deleted() {
     let site = Site::with_provisioner();
     let marks = json!({ "understudy/run": "nexus-7-failover" });
