@@ -6,7 +6,7 @@
 #   parts.sh versions          one line for each part that is there
 #   parts.sh env               shell assignments that tell the tests where the parts are
 #
-# PART: ceph, routes, lab, disk, browser, systemd, debootstrap (Debian packages, need root) | node, csi (Debian packages and Go modules) |
+# PART: ceph, routes, alerts, lab, disk, browser, systemd, debootstrap (Debian packages, need root) | node, csi (Debian packages and Go modules) |
 # kwok (Go module) | nexus (Maven) | deny (crates.io) | k8s, helm, nextest (conda-forge if micromamba is there, otherwise from source).
 # UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, which is installed beside the first.
 # Everything but Debian's packages goes into ${XDG_CACHE_HOME:-~/.cache}/understudy/PART-VERSION and stays there.
@@ -29,6 +29,8 @@ helm_dir=$cache/helm-$HELM nextest_dir=$cache/cargo-nextest-$NEXTEST
 packages=(ceph-mon ceph-mgr ceph-osd ceph-common rbd-mirror rbd-fuse python3-rbd jq openssl curl util-linux e2fsprogs)
 routes_packages=(bind9 bind9-dnsutils bind9-utils unbound pdns-server pdns-backend-sqlite3 haproxy nginx-light socat procps python3 curl faketime)
 routes_programs=(named nsupdate dig rndc unbound pdns_server pdnsutil haproxy nginx socat ps python3 curl faketime)
+alerts_packages=(prometheus prometheus-alertmanager)
+alerts_programs=(prometheus prometheus-alertmanager promtool)
 lab_packages=(nftables iproute2 iputils-ping)
 lab_programs=(nft ip ping)
 node_packages=(containerd runc containernetworking-plugins iptables ipset conntrack iproute2 busybox-static openssl curl jq)
@@ -53,6 +55,7 @@ why_not() {
       elif [ ! -c /dev/fuse ]; then echo "no /dev/fuse"
       elif [ ! -c /dev/loop-control ]; then echo "no /dev/loop-control"; fi ;;
     routes) if p=$(not_found "${routes_programs[@]}"); then echo "no $p"; fi ;;
+    alerts) if p=$(not_found "${alerts_programs[@]}"); then echo "no $p"; fi ;;
     lab)
       if p=$(not_found "${lab_programs[@]}"); then echo "no $p"
       elif [ "$(id -u)" = 0 ] && ! unshare -n nft add table bridge lab 2>/dev/null; then echo "the kernel has no nf_tables for bridges"; fi ;;
@@ -112,6 +115,7 @@ get() {
   case $part in
     ceph) p=$(not_found "${programs[@]}") || return 0; install "$part" "$p" "${packages[@]}" || return 1 ;;
     routes) p=$(not_found "${routes_programs[@]}") || return 0; install "$part" "$p" "${routes_packages[@]}" || return 1 ;;
+    alerts) p=$(not_found "${alerts_programs[@]}") || return 0; install "$part" "$p" "${alerts_packages[@]}" || return 1 ;;
     lab) p=$(not_found "${lab_programs[@]}") || return 0; install "$part" "$p" "${lab_packages[@]}" || return 1 ;;
     disk) p=$(not_found xfs_io mkfs.ext4) || return 0; install "$part" "$p" xfsprogs e2fsprogs || return 1 ;;
     browser) p=$(not_found "${browser_programs[@]}") || return 0; install "$part" "$p" "${browser_packages[@]}" || return 1 ;;
@@ -167,6 +171,7 @@ versions() {
     "$k8s_dir/bin/kube-apiserver" --version
     "$k8s_dir/bin/etcd" --version | sed -n 1p
   fi
+  [ -n "$(why_not alerts)" ] || { prometheus --version 2>&1 | sed -n 1p; prometheus-alertmanager --version 2>&1 | sed -n 1p; }
   [ -n "$(why_not node)" ] || { containerd --version; echo "kube-router $KUBE_ROUTER, helm-operator $OPERATOR_SDK"; }
   [ -n "$(why_not kwok)" ] || echo "kwok $KWOK"
   [ -n "$(why_not helm)" ] || echo "helm $HELM"
@@ -179,13 +184,13 @@ mkdir -p "$cache"
 verb=${1:-}; [ $# -eq 0 ] || shift
 case $verb in
   get)
-    [ $# -gt 0 ] || set -- ceph routes nexus k8s node csi deny
+    [ $# -gt 0 ] || set -- ceph routes alerts nexus k8s node csi deny
     # Two runs on one machine get a part once.
     exec 9>"$cache/parts.lock"; flock 9
     # Twice, should a registry have hiccuped: what was built or fetched the first time is kept.
     bad=0; for part in "$@"; do get "$part" 9>&- || get "$part" 9>&- || { say "$part: could not be got"; bad=1; }; done; exit $bad ;;
   missing)
-    [ $# -gt 0 ] || set -- ceph routes nexus k8s node csi
+    [ $# -gt 0 ] || set -- ceph routes alerts nexus k8s node csi
     bad=0; for part in "$@"; do why=$(why_not "$part"); [ -z "$why" ] || { echo "$part: $why"; bad=1; }; done; exit $bad ;;
   versions) versions ;;
   env)
