@@ -7,6 +7,8 @@ OBJECT is the number that understudy names: only that object is read. Without it
 reading the image twice. Needs python3-rados and python3-rbd, and changes nothing. It uses the keyrings that the files name, and
 CEPH_ARGS (such as "--id understudy") like every Ceph command.
 
+rbd-mirror of Ceph 16 copies no discards. Where the active site has trimmed free space, an object differs without harm.
+
 Exit codes: 0 the same, 1 different (prints the objects), 2 the comparison is not possible (prints the reason).
 """
 import sys

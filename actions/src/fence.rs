@@ -4,7 +4,7 @@
 //! Out: a [`FenceOutcome`] within a bounded time. If the site does not answer, the step does not fail: the fence is
 //! unconfirmed, and the core decides what follows (S6). Only what was read back is confirmed. Start reading at [`run`].
 
-mod freeze;
+pub(crate) mod freeze;
 mod replication;
 pub(crate) mod stop;
 pub(crate) mod undo;

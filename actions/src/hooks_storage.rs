@@ -182,6 +182,7 @@ fn copy_as_of(as_of_ms: Option<i64>) -> MirrorFacts {
         half_demoted: false,
         id: None,
         recovery: None,
+        kept: Vec::new(),
     };
     MirrorFacts { images: vec![copy] }
 }

@@ -154,3 +154,14 @@ fn marked(ctx: &Context, object: &Value) -> Value {
 pub(crate) fn run_of(object: &DynamicObject) -> Option<&str> {
     object.annotations().get(&format!("{OURS}run")).map(String::as_str)
 }
+
+/// The part of an object that somebody wrote, without what its API server added.
+pub(crate) fn written(mut object: Value) -> Value {
+    if let Some(fields) = object.as_object_mut() {
+        fields.remove("status");
+    }
+    if let Some(metadata) = object["metadata"].as_object_mut() {
+        metadata.retain(|key, _| ["name", "namespace", "labels", "annotations"].contains(&key.as_str()));
+    }
+    object
+}

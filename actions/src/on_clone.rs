@@ -8,9 +8,8 @@
 //! discard  discard   all of it goes
 //! flatten  keep      the clone needs no other image any more
 //! last-point last    of a service that is up: everything that was uploaded is here
-//!
-//! home     home      the site that the service was taken over from is up again
-//! carry    carry     what was uploaded to the clone goes there; hand-over does the same for the rest, with the clone read-only
+//! hold     hold      a Nexus on a kept snapshot stays up for an operator
+//! carry    carry     what only an old site has is uploaded to the one that serves
 //! ```
 //!
 //! Every object has the mark of the run that made it, and the journal names the clone: nothing else is ever deleted (X3). Start
@@ -20,7 +19,7 @@ mod blobs;
 pub(crate) mod carry;
 pub(crate) mod check;
 pub(crate) mod discard;
-pub(crate) mod home;
+pub(crate) mod hold;
 pub(crate) mod init_pod;
 pub(crate) mod inside;
 pub(crate) mod isolation;
@@ -32,10 +31,11 @@ mod ownership;
 mod private;
 pub(crate) mod provision;
 pub(crate) mod release;
+pub(crate) mod serving;
 pub(crate) mod start;
 
 use understudy_clients::rbd::{Cli, pool_of};
-use understudy_core::{ImageName, Step};
+use understudy_core::{ImageName, RecoveryPoint, Step};
 
 use self::provision::Provisioned;
 use crate::bundle::Bundle;
@@ -50,6 +50,9 @@ const RUN: &str = "run";
 const NAME: &str = "name";
 const VOLUME: &str = "volume";
 const IMAGE: &str = "image";
+
+/// The note of the recovery point that the clone holds.
+pub(crate) const POINT: &str = "point";
 
 /// A clone, and who has made it.
 pub(crate) struct Clone {
@@ -72,8 +75,33 @@ impl Clone {
         Self::noted(ctx).ok_or_else(not_noted)
     }
 
+    /// What a step has found by the claim is newer than what the step `clone` has noted.
     fn noted(ctx: &Context) -> Option<Self> {
-        let noted = |key| ctx.noted_by(Step::Clone, key);
+        [Step::Survey, Step::Flatten, Step::Clone].into_iter().find_map(|step| Self::noted_by(ctx, step))
+    }
+
+    pub(crate) fn is_noted_by(ctx: &Context, step: Step) -> bool {
+        Self::noted_by(ctx, step).is_some()
+    }
+
+    /// The recovery point that the journal names for the clone, unless the claim is on another one by now.
+    pub(crate) fn noted_point(ctx: &Context) -> Option<RecoveryPoint> {
+        let is_same = Self::noted_by(ctx, Step::Clone)?.image == Self::noted(ctx)?.image;
+        ctx.noted_by(Step::Clone, POINT).filter(|_| is_same).and_then(RecoveryPoint::named)
+    }
+
+    /// Notes it for the later steps of this run. The name comes last: with it the notes count.
+    pub(crate) async fn note(&self, ctx: &Context) -> Result<(), StepError> {
+        ctx.gate.note(RUN, self.run.clone()).await?;
+        match &self.provisioned {
+            Some(volume) => ctx.gate.note(VOLUME, serde_json::json!(volume).to_string()).await?,
+            None => ctx.gate.note(IMAGE, self.image()?.to_string()).await?,
+        }
+        ctx.gate.note(NAME, self.name.clone()).await
+    }
+
+    fn noted_by(ctx: &Context, step: Step) -> Option<Self> {
+        let noted = |key| ctx.noted_by(step, key);
         // Earlier releases noted the image and the run, or the image alone.
         let name = noted(NAME).or_else(|| noted(IMAGE)?.rsplit('/').next())?;
         let run = noted(RUN).or_else(|| name.strip_prefix(PREFIX))?;
@@ -84,12 +112,16 @@ impl Clone {
 
     /// The one that this run makes. The daemon of another site numbers its runs alike, and its clone may lie here as a mirrored image.
     fn new(ctx: &Context) -> Self {
-        let run = ctx.order.run.to_string();
+        Self::named(ctx, ctx.order.run.as_str())
+    }
+
+    fn named(ctx: &Context, run: &str) -> Self {
+        let run = run.to_owned();
         let site = ctx.sites.local.iter().map(|site| format!("-{}", as_label(site)));
         Self { name: format!("{PREFIX}{run}{}", site.collect::<String>()), run, image: None, provisioned: None }
     }
 
-    fn image(&self) -> Result<&ImageName, StepError> {
+    pub(crate) fn image(&self) -> Result<&ImageName, StepError> {
         self.image.as_ref().ok_or_else(not_noted)
     }
 

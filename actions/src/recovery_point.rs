@@ -7,6 +7,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use tokio::time::timeout;
 use understudy_clients::rbd::Cli;
@@ -17,7 +18,7 @@ use crate::bundle::Bundle;
 use crate::pod_shell::Shell;
 use crate::pod_template::PodTemplate;
 use crate::rbd::change_again;
-use crate::{Gatekeeper, StepError, pods, second_nexus};
+use crate::{Gatekeeper, StepError, pods, second_nexus, snapshots};
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
 const SYNC_WITHIN: Duration = Duration::from_secs(120);
@@ -76,13 +77,14 @@ fn at_active_site<'p>(pair: &'p Pair, site: &str) -> Result<(Cli<'p>, ImageName)
     Ok((Cli::of_rbd(program, rbd.timeout.0), image.as_str().into()))
 }
 
-/// Removes ours but the newest so many. A clone of one that is gone is whole.
+/// Removes ours but the newest so many, and what a return has left. A clone of one that is gone stays intact.
 async fn expire(cli: &Cli<'_>, image: &ImageName, keep: usize, gate: &dyn Gatekeeper) -> Result<(), StepError> {
-    let snapshots = cli.snapshots(image).await?;
-    let ours: Vec<RecoveryPoint> =
-        snapshots.iter().filter_map(|snapshot| RecoveryPoint::named(&snapshot.name)).collect();
-    for old in &ours[..ours.len().saturating_sub(keep)] {
-        change_again(cli.remove_snapshot(&format!("{image}@{old}")), gate.permit().await?).await?;
+    let names = snapshots::names(cli, image).await?;
+    let points: Vec<&String> = names.iter().filter(|name| RecoveryPoint::named(name).is_some()).collect();
+    let of_return = names.iter().filter(|name| snapshots::time_of_pass(name).is_some());
+    let old: Vec<&String> = points[..points.len().saturating_sub(keep)].iter().copied().chain(of_return).collect();
+    for name in old {
+        change_again(cli.remove_snapshot(&format!("{image}@{name}")), gate.permit().await?).await?;
     }
     Ok(())
 }
@@ -91,12 +93,25 @@ async fn expire(cli: &Cli<'_>, image: &ImageName, keep: usize, gate: &dyn Gateke
 async fn sync(pair: &Pair, site: &str, active: &kube::Client, state: &Path) -> Result<(), StepError> {
     let bundle = Bundle::of(pair).map_err(|fault| StepError::permanent(fault.to_string()))?;
     let all = pods::list(active, &bundle.namespace).await?;
-    let Some(shell) = Shell::of(&all, &bundle) else {
-        return Err(StepError::transient(format!("no running pod at {site} mounts the claim of Nexus")));
-    };
+    let shell = shell(&all, &bundle, site)?;
     PodTemplate::of(shell.pod, shell.container).store(state, pair)?;
+    sync_in(&shell, site, active).await
+}
+
+/// The same at any site.
+pub(crate) async fn sync_pod(bundle: &Bundle, site: &str, client: &kube::Client) -> Result<(), StepError> {
+    let all = pods::list(client, &bundle.namespace).await?;
+    sync_in(&shell(&all, bundle, site)?, site, client).await
+}
+
+fn shell<'p>(all: &'p [Pod], bundle: &Bundle, site: &str) -> Result<Shell<'p>, StepError> {
+    Shell::of(all, bundle)
+        .ok_or_else(|| StepError::transient(format!("no running pod at {site} mounts the claim of Nexus")))
+}
+
+async fn sync_in(shell: &Shell<'_>, site: &str, client: &kube::Client) -> Result<(), StepError> {
     let what = format!("failed to sync the disk of pod {} at {site}", shell.pod.name_any());
-    match timeout(SYNC_WITHIN, shell.run(active, SYNC, "")).await {
+    match timeout(SYNC_WITHIN, shell.run(client, SYNC, "")).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(why)) => Err(StepError::transient(format!("{what}: {why}"))),
         Err(_late) => Err(StepError::transient(format!("{what} within {SYNC_WITHIN:?}"))),

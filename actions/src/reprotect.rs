@@ -78,7 +78,7 @@ async fn find(at: Object) -> Result<Found, StepError> {
 }
 
 /// The claim of Nexus at a site and its volume, as far as they exist.
-async fn claim_and_volume(client: &kube::Client, bundle: &Bundle) -> Result<(Found, Found), StepError> {
+pub(crate) async fn claim_and_volume(client: &kube::Client, bundle: &Bundle) -> Result<(Found, Found), StepError> {
     let claim = find(Object::core(client, &bundle.namespace, CLAIM, &only_claim(bundle)?.claim.name)).await?;
     let volume = match claim.as_ref().and_then(|(_, claim)| claim.data["spec"]["volumeName"].as_str()) {
         Some(name) => find(Object::volume(client, name)).await?,
@@ -88,7 +88,11 @@ async fn claim_and_volume(client: &kube::Client, bundle: &Bundle) -> Result<(Fou
 }
 
 /// The image of Nexus at a site; none if it has no volume there.
-async fn image_at(ctx: &Context, client: &kube::Client, bundle: &Bundle) -> Result<Option<ImageName>, StepError> {
+pub(crate) async fn image_at(
+    ctx: &Context,
+    client: &kube::Client,
+    bundle: &Bundle,
+) -> Result<Option<ImageName>, StepError> {
     let (_, Some((at, volume))) = claim_and_volume(client, bundle).await? else { return Ok(None) };
     let name = image_of(&json!(volume)).ok_or_else(|| StepError::permanent(format!("{at} names no image of Ceph")))?;
     let pool = ctx.order.images.first().map_or("rbd", pool_of);

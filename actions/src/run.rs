@@ -7,8 +7,8 @@ use understudy_config::RouteTarget;
 use understudy_core::{Step, StepResult};
 
 use crate::{
-    Context, StepDone, StepError, bound, deploy, dns_update, fence, on_clone, reprotect, restore, route_check,
-    route_switch, route_webhook, storage, swap, verify,
+    Context, StepDone, StepError, bound, deploy, dns_update, failback, fence, on_clone, reprotect, restore,
+    route_check, route_switch, route_webhook, storage, swap, verify,
 };
 
 /// Runs one attempt of a step. Each step reads before it writes, so a completed step is not repeated.
@@ -21,13 +21,17 @@ pub async fn run(ctx: Context) -> StepResult {
 
 /// Boxed one by one: otherwise the compiler can not prove that all of them are `Send`.
 fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
+    let is_return = ctx.order.kind.is_return();
     match ctx.order.step {
         Step::Recheck | Step::PromoteRecheck => {
             let what = format!("{} is the core's own step: nothing was done", ctx.order.step);
             Box::pin(ready(Err(StepError::permanent(what))))
         }
         Step::Fence => Box::pin(fence::run(ctx)),
-        Step::Restore => Box::pin(restore::run(ctx)),
+        Step::Restore => Box::pin(async {
+            on_clone::discard::leftover(ctx).await?;
+            restore::run(ctx).await
+        }),
         Step::Bound => Box::pin(bound::run(ctx)),
         Step::ConsistencyPoint => Box::pin(storage::consistency_point(ctx)),
         Step::Quiesce => Box::pin(storage::quiesce(ctx)),
@@ -51,9 +55,17 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::CleanPromote => Box::pin(swap::promote(ctx)),
         Step::RollBack => Box::pin(swap::roll_back(ctx)),
         Step::Home if ctx.order.kind.swaps_roles() => Box::pin(swap::home(ctx)),
-        Step::Home => Box::pin(on_clone::home::run(ctx)),
+        Step::Survey if is_return => Box::pin(failback::survey::run(ctx)),
+        Step::Carry if is_return => Box::pin(failback::carry::run(ctx)),
+        Step::Preserve => Box::pin(failback::preserve::run(ctx)),
+        Step::CopyBack => Box::pin(failback::copy_back::run(ctx)),
+        Step::HandOver => Box::pin(failback::hand_over::run(ctx)),
+        Step::Home => Box::pin(failback::home::run(ctx)),
+        Step::Replicate => Box::pin(failback::replicate::run(ctx)),
+        Step::Refence => Box::pin(failback::undo::refence(ctx)),
+        Step::Unfence if is_return => Box::pin(failback::undo::unfence(ctx)),
+        Step::Hold => Box::pin(on_clone::hold::run(ctx)),
         Step::Carry => Box::pin(on_clone::carry::run(ctx)),
-        Step::HandOver => Box::pin(on_clone::carry::hand_over(ctx)),
         Step::Survey => Box::pin(reprotect::survey::run(ctx)),
         Step::Clear => Box::pin(reprotect::clear::run(ctx)),
         Step::Copy => Box::pin(reprotect::copy::run(ctx)),
@@ -69,7 +81,7 @@ async fn lead(ctx: &Context) -> Result<StepDone, StepError> {
         Step::Route(number) => route(ctx, number).await,
         Step::RouteCheck => route_check::run(ctx).await,
         // The step `release` has asked the operator to publish Nexus, and has not waited for it.
-        _ if ctx.noted_by(Step::Clone, on_clone::make::POINT).is_some() && turned.is_none() => tokio::select! {
+        _ if ctx.noted_by(Step::Clone, on_clone::POINT).is_some() && turned.is_none() => tokio::select! {
             verified = verify::run(ctx) => verified,
             failed = deploy::until_failed(ctx) => Err(failed),
         },

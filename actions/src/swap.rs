@@ -6,8 +6,8 @@
 mod addons;
 mod newest;
 mod roles;
-mod service;
-mod side;
+pub(crate) mod service;
+pub(crate) mod side;
 
 use understudy_core::{Site, Step};
 

@@ -7,6 +7,7 @@
 mod arguments;
 mod capture;
 mod client;
+mod dry_run;
 mod effects;
 mod init;
 mod notify;
@@ -123,6 +124,11 @@ fn obey(arguments: Arguments, watcher: Watcher) -> Outcome {
             talk(status::status(&socket(&place)?, pair.as_deref(), json, exit_code))
         }
         Command::Why { pair, json } => talk(status::why(&socket(&place)?, &pair, json)),
+        Command::Order(arguments::Order::Return { planned, dry_run: true }) => {
+            let mut loaded = load(&place.config)?;
+            preflight::follow_images(&mut loaded)?;
+            talk(dry_run::of_return(&loaded, &planned.pair))
+        }
         Command::Order(order) => talk(orders::give(&socket(&place)?, order)),
         Command::History { pair, json } => records::history(&directory(None, &place)?, pair.as_deref(), json),
         Command::Report { run, html, json } => {

@@ -10,17 +10,20 @@ use understudy_words::text::between;
 pub fn step_ms(step: Step, run: &Run, drill: Option<Drill>) -> Option<u64> {
     let start = drill.map_or(50_000, |drill| drill.ready_after_ms);
     Some(match step {
-        Step::Deploy | Step::Start => start,
-        Step::Home if run.kind.swaps_roles() => start,
+        Step::Deploy | Step::Start | Step::Home => start,
         Step::RollBack => start + 15_000,
-        Step::Discard | Step::Clear => 15_000,
+        Step::Discard | Step::Clear | Step::HandOver => 15_000,
         Step::Fence | Step::Promote | Step::Stop | Step::LastPoint => 6_000,
-        Step::Recheck | Step::PromoteRecheck | Step::Quiesce | Step::MirrorBack | Step::HandOver => 4_000,
+        Step::Recheck | Step::PromoteRecheck | Step::Quiesce | Step::MirrorBack | Step::Refence => 4_000,
         Step::CatchUp | Step::Demote | Step::CleanPromote => 4_000,
-        Step::Check | Step::Verify | Step::UndoPoint | Step::Home | Step::Survey => 2_000,
+        Step::Check | Step::Verify | Step::UndoPoint | Step::Survey => 2_000,
         Step::ConsistencyPoint | Step::Restore | Step::Bound | Step::Clone | Step::Release | Step::Unfence => 1_000,
         Step::Route(_) | Step::RouteCheck | Step::Report => 1_000,
-        Step::Carry | Step::Flatten | Step::Copy => return None,
+        // It runs beside `home`, and is shorter.
+        Step::Replicate if !run.is_done(Step::Home) => 0,
+        Step::Carry | Step::Preserve | Step::CopyBack | Step::Replicate | Step::Flatten | Step::Copy | Step::Hold => {
+            return None;
+        }
     })
 }
 

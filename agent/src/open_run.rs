@@ -103,7 +103,9 @@ fn setting_of(step: Step) -> Option<&'static str> {
         Step::CatchUp | Step::Stop | Step::Demote | Step::CleanPromote | Step::RollBack => {
             Some("storage, restore, deploy and the Ceph of the other site")
         }
-        Step::Survey | Step::Clear | Step::Copy => None,
+        Step::Survey | Step::Clear | Step::Copy | Step::Hold => None,
+        // A return of an earlier release lacks them.
+        Step::Preserve | Step::CopyBack | Step::Replicate | Step::Refence => None,
         Step::Recheck
         | Step::Fence
         | Step::PromoteRecheck

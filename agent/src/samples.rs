@@ -177,6 +177,7 @@ pub fn mirror_facts() -> MirrorFacts {
             half_demoted: false,
             id: None,
             recovery: None,
+            kept: Vec::new(),
         }],
     }
 }

@@ -160,8 +160,8 @@ one_crashes() {
 comes_back() {
   from_record=$(newest)
   expect "users are to be led back" understudy_ return $pair
-  crash_in home carry hand-over verify route-0 discard
-  soon 200 "the return has succeeded" ended_well
+  crash_in survey carry preserve copy-back hand-over home verify route-0 discard
+  soon 400 "the return has succeeded" ended_well
 }
 ended_well() { seen '.run.phase | .phase == "ended" and .ending.ending == "succeeded"'; }
 crash_in() { # STEP...

@@ -76,6 +76,7 @@ fn the_tables_of_steps_are_the_plans() {
         (RunKind::Takeover, "Takeover"),
         (RunKind::Drill, "Drill"),
         (RunKind::Return, "Return"),
+        (RunKind::Inspect, "Inspect"),
         (RunKind::Switchover, "Switchover"),
         (RunKind::SwitchoverByPromote, "Switchover by promote"),
         (RunKind::ReturnByPromote, "Return by promote"),

@@ -104,7 +104,11 @@ fn needs_objects(step: Step) -> bool {
         | Step::LastPoint
         | Step::Home
         | Step::Carry
+        | Step::Preserve
+        | Step::CopyBack
         | Step::HandOver
+        | Step::Refence
+        | Step::Hold
         | Step::Survey
         | Step::Clear
         | Step::CatchUp
@@ -124,6 +128,7 @@ fn needs_objects(step: Step) -> bool {
         | Step::Route(_)
         | Step::RouteCheck
         | Step::Report
+        | Step::Replicate
         | Step::Flatten
         | Step::Unfence => false,
     }

@@ -14,7 +14,7 @@ use crate::{Context, StepError};
 ///
 /// # Errors
 /// Only if the lease is lost or the journal is not writable.
-pub(super) async fn freeze(ctx: &Context, nexus: &Nexus) -> Result<Option<Verdict>, StepError> {
+pub(crate) async fn freeze(ctx: &Context, nexus: &Nexus) -> Result<Option<Verdict>, StepError> {
     let site = ctx.active_site();
     let confirmed = || Ok(Some(Verdict::Confirmed(format!("Nexus at {site} is read-only"))));
     let unconfirmed = |why: &str| Ok(Some(Verdict::Unconfirmed(format!("Nexus at {site}: {why}"))));

@@ -16,9 +16,9 @@ use understudy_core::Step;
 
 use super::verdict::Verdict;
 use super::workload::{self, DELETED, copy_path, site_of};
+use crate::kube_apply::written;
 use crate::kube_call::{get, judged};
 use crate::looks::Looks;
-use crate::on_clone::home::written;
 use crate::state_file::load;
 use crate::{Context, StepError, second_nexus};
 
@@ -101,7 +101,7 @@ pub(crate) async fn try_out(ctx: &Context) -> Result<u64, StepError> {
 }
 
 /// The claim of a template outlives its StatefulSet. One that has an owner, or is a part of a Helm release, does not.
-async fn refuse_claims_that_go_with_it(ctx: &Context) -> Result<(), StepError> {
+pub(crate) async fn refuse_claims_that_go_with_it(ctx: &Context) -> Result<(), StepError> {
     let bundle = ctx.bundle()?;
     let api: Api<PersistentVolumeClaim> = Api::namespaced(ctx.primary()?.clone(), &bundle.namespace);
     for name in bundle.claims.iter().map(|one| &one.claim.name) {

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use understudy_clients::nexus::NexusApi;
-use understudy_core::{RunKind, Step};
+use understudy_core::Step;
 
 use super::stop;
 use crate::looks::Looks;
@@ -20,17 +20,13 @@ const START_WITHIN: Duration = Duration::from_secs(120);
 /// # Errors
 /// [`StepError::Transient`] while that Nexus or its API server does not answer.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    // A return has made the clone read-only, any other run the Nexus of the active site.
-    let is_return = ctx.order.kind == RunKind::Return;
-    let (site, step) = if is_return { (ctx.standby_site(), Step::HandOver) } else { (ctx.active_site(), Step::Fence) };
-    let was_frozen = ctx.noted_by(step, FROZEN).is_some();
-    // A return has the notes of its takeover, whose fence it does not take back.
-    let was_stopped = !is_return && stop::start_again(ctx).await?;
+    let site = ctx.active_site();
+    let (was_frozen, was_stopped) = (ctx.noted_by(Step::Fence, FROZEN).is_some(), stop::start_again(ctx).await?);
     if !was_frozen && !was_stopped {
         return Ok(StepDone::saying(format!("Nexus at {site} was not made read-only by this run")));
     }
     let nexus = ctx.nexus()?;
-    let api = api_of(if is_return { &nexus.standby } else { &nexus.primary }, nexus).await?;
+    let api = api_of(&nexus.primary, nexus).await?;
     // A Nexus that did not answer before a takeover may not do so afterwards either.
     let is_up = was_stopped && (was_frozen || stop::was_begun(ctx)) && has_started(ctx, &api).await;
     if was_frozen {

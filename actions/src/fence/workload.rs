@@ -135,7 +135,7 @@ impl Silence {
     }
 }
 
-pub(super) async fn site_of(ctx: &Context) -> Result<Site, StepError> {
+pub(crate) async fn site_of(ctx: &Context) -> Result<Site, StepError> {
     let client = ctx.primary.as_ref();
     let client = client.ok_or_else(|| StepError::permanent("there is no clusters.primary in the settings"))?;
     let bundle = ctx.bundle()?;

@@ -9,9 +9,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use tokio::time::timeout;
 use understudy_clients::nexus::{Asset, Checksum};
-use understudy_core::RunKind;
 
-use super::Clone;
 use crate::pod_shell::Shell;
 use crate::{Context, pods};
 
@@ -38,11 +36,7 @@ pub(super) fn is_canary(file: &Asset) -> bool {
 /// # Errors
 /// Why the blob store can not be read.
 pub(super) async fn since(ctx: &Context, parted: Timestamp) -> Result<Files, String> {
-    let bundle = match ctx.order.kind {
-        RunKind::Reprotect => ctx.bundle(),
-        _ => Clone::of(ctx).and_then(|clone| clone.bundle(ctx)),
-    };
-    let bundle = bundle.map_err(|error| error.to_string())?;
+    let bundle = ctx.bundle().map_err(|error| error.to_string())?;
     let client = ctx.standby().map_err(|error| error.to_string())?;
     let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
     let shell = Shell::of(&all, &bundle).ok_or("no pod of Nexus runs here")?;
@@ -51,10 +45,9 @@ pub(super) async fn since(ctx: &Context, parted: Timestamp) -> Result<Files, Str
     let listed = listed.map_err(|_late| format!("its blob store was not listed within {WITHIN:?}"))??;
     let text = String::from_utf8(listed).map_err(|error| error.to_string())?;
     let files = read(&text).ok_or("its blob store is not as expected")?;
-    // The takeover, or a probe, has uploaded one. Without it this is not where uploads go.
+    // A probe uploads one all the time. Without it this is not where uploads go.
     let canaries = files.get(&ctx.nexus().map_err(|error| error.to_string())?.canary_repository);
-    let is_of_takeover = |file: &Asset| is_canary(file) && file.blob_created > Some(parted);
-    match canaries.is_some_and(|files| files.iter().any(is_of_takeover)) {
+    match canaries.is_some_and(|files| files.iter().any(is_canary)) {
         true => Ok(files),
         false => Err("its blob store is not on the volume of Nexus".into()),
     }
@@ -110,6 +103,10 @@ fn plain(value: &str) -> Option<String> {
         };
         match letter {
             'u' => units.push(u16::from_str_radix(rest.as_str().get(..4)?, 16).ok().filter(|_| rest.nth(3).is_some())?),
+            't' => units.push(0x09),
+            'n' => units.push(0x0a),
+            'f' => units.push(0x0c),
+            'r' => units.push(0x0d),
             letter if letter.is_alphanumeric() => return None,
             letter => units.extend_from_slice(letter.encode_utf16(&mut [0; 2])),
         }
@@ -132,7 +129,7 @@ mod tests {
     #[test]
     fn each_file_has_its_newest_content_and_deleted_ones_are_left_out() {
         let text = [
-            blob("releases", "/a\\:b/\\u00e4 \\ud83d\\ude00", 5, "aa", ""),
+            blob("releases", "/a\\:b/\\u00e4 \\ud83d\\ude00\\t", 5, "aa", ""),
             blob("releases", "/twice", 7, "new", ""),
             blob("releases", "/twice", 6, "old", ""),
             blob("releases", "/gone", 9, "cc", "deleted=true\n"),
@@ -146,7 +143,7 @@ mod tests {
         let told = |repository: &str| -> Vec<(String, String)> {
             files[repository].iter().map(|file| (file.path.clone(), file.checksum.sha1.clone().unwrap())).collect()
         };
-        assert_eq!(told("releases"), [("a:b/ä 😀".into(), "aa".into()), ("twice".into(), "new".into())]);
+        assert_eq!(told("releases"), [("a:b/ä 😀\t".into(), "aa".into()), ("twice".into(), "new".into())]);
         assert_eq!((told("maven"), files.len()), (vec![("org/x.jar".into(), "dd".into())], 2));
         assert!(read(END).unwrap().is_empty());
     }
@@ -161,7 +158,7 @@ mod tests {
             format!("x=1\n{whole}{END}"),
             format!("{}{END}", whole.replace("@Bucket.repo-name=releases\n", "")),
             format!("{}{END}", whole.replace("/a", "/\\u00")),
-            format!("{}{END}", whole.replace("/a", "/\\n")),
+            format!("{}{END}", whole.replace("/a", "/\\q")),
         ] {
             assert!(read(&text).is_none(), "{text}");
         }

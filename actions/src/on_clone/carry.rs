@@ -1,217 +1,126 @@
-//! Steps `carry` and `hand-over`: what was uploaded here since the sites parted goes to the one that users are led to, or will be.
+//! Step `carry`: what was uploaded to a site after the sites parted is uploaded to the one that serves users.
 //!
-//! In: both Nexus, and the time of the recovery point that they parted at. Out: each new file is there, too, by its SHA-1. What can not be
-//! carried is listed in a file of the run, and a clone is not deleted before an operator has seen that. Safe to repeat: what is there
-//! already is not sent again. Start reading at [`run`].
+//! In: both Nexus, and the time at which their data parted. Out: each new file is there too, and a download of it has the same SHA-256. What
+//! cannot be copied is listed in a file of the run; it stays in the image or snapshot that the run keeps. Safe to repeat. Start reading at
+//! [`copy_new_files`].
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
-use understudy_clients::nexus::{Asset, Known, NexusApi, NexusError, Repository};
-use understudy_core::{RecoveryPoint, RunKind, Step};
+use understudy_clients::nexus::copy::Upload;
+use understudy_clients::nexus::{Asset, Downloaded, Known, NexusApi, NexusError, Repository};
 
-use super::{Clone, blobs};
+use super::blobs;
 use crate::looks::Looks;
-use crate::read_only::{FROZEN, freeze};
 use crate::reprotect::apart;
-use crate::state_file::{make_folder, save};
+use crate::state_file::save;
 use crate::verify::api_of;
 use crate::{Context, StepDone, StepError, under_lease};
 
-/// Those in which a path is all that an upload needs.
-const FORMATS: [&str; 2] = ["raw", "maven2"];
+/// A blob is created a moment before the database has its file, and the clock of Nexus is read in whole seconds. A file of these seconds
+/// that the other site lacks is copied, although somebody may have deleted it there.
+const SLACK: SignedDuration = SignedDuration::from_secs(5);
 
-/// The clocks of Nexus and of the daemon may differ, and what is looked at twice costs little.
-const SLACK: SignedDuration = SignedDuration::from_secs(60);
-
-/// One file: some gigabytes over a slow line.
+/// One file: some gigabytes over a slow link.
 const FILE_WITHIN: Duration = Duration::from_secs(3600);
 
 /// So many files are copied at a time.
 const AT_ONCE: usize = 8;
 
-/// Users must not upload during the last pass: the ones before it go on until one has found no more than this.
-const FEW: usize = 100;
+/// The file of the run that lists what was not copied.
+const LIST: &str = "only-at-the-old-site.txt";
 
-/// Where uploads are faster than we are.
-const MOST_PASSES: usize = 5;
-
-/// The note of the attempt that has told an operator what would be lost.
-const TOLD: &str = "told";
-
-/// A file of the clone's run: a line for each file that both sites had, with its SHA-1.
-const CARRIED: &str = "carried.txt";
-
-/// Step `carry`: while users go on uploading here, until little is left.
+/// The step in a reprotect.
 ///
 /// # Errors
 /// [`StepError`] if one of the two does not answer.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let parted = match ctx.order.kind {
-        RunKind::Reprotect => match apart::since(ctx).await? {
-            Ok(parted) => {
-                until_it_answers(ctx).await?;
-                parted
-            }
-            Err(nothing) => return Ok(StepDone::saying(nothing)),
-        },
-        _ => cloned_at(ctx)?,
+    let parted = match apart::since(ctx).await? {
+        Ok(parted) => parted,
+        Err(nothing) => return Ok(StepDone::saying(nothing)),
     };
-    let (mut carrier, mut sum) = (Carrier::open(ctx, parted).await?, Sum::default());
-    for _ in 0..MOST_PASSES {
-        let before = sum.copied;
-        carrier.pass(&mut sum).await?;
-        if sum.copied - before <= FEW {
-            break;
-        }
-    }
-    sum.tell(ctx)
+    until_it_answers(ctx).await?.map_err(|error| {
+        let site = ctx.standby_site();
+        let what =
+            format!("Nexus at {site} does not answer. To do without the uploads that only it has, stop it, then retry");
+        StepError::permanent(what).because(error)
+    })?;
+    copy_new_files(ctx, parted).await
 }
 
-/// The site may have come back a moment ago, so that its Nexus still starts.
-async fn until_it_answers(ctx: &Context) -> Result<(), StepError> {
+/// Nexus at the standby site of `ctx`, which may still be starting. Inside: why it has not answered in time.
+pub(crate) async fn until_it_answers(ctx: &Context) -> Result<Result<NexusApi, NexusError>, StepError> {
     let (nexus, site) = (ctx.nexus()?, ctx.standby_site());
     let within = ctx.pair.deploy.as_ref().map_or(ctx.pair.verify.within, |deploy| deploy.ready_within).0;
     let (api, mut looks) = (api_of(&nexus.standby, nexus).await?, Looks::within(within));
-    while let Err(error) = api.writable().await {
+    while let Err(error) = api.repositories().await {
         ctx.gate.progress(format!("waiting for Nexus at {site}, which may have uploads that nobody else has"));
+        // A run that was cancelled gets none.
+        ctx.gate.permit().await?;
         if !looks.next().await {
-            let what = format!(
-                "Nexus at {site} does not answer. To do without the uploads that only it has, stop it, then retry"
-            );
-            return Err(StepError::permanent(what).because(error));
+            return Ok(Err(error));
         }
     }
-    Ok(())
+    Ok(Ok(api))
 }
 
-/// Step `hand-over`: Nexus here takes no more uploads, and the rest follows.
+/// Copies from the standby site of `ctx` to its active site, for as long as we hold the lease.
 ///
 /// # Errors
-/// As [`run`].
-pub(crate) async fn hand_over(ctx: &Context) -> Result<StepDone, StepError> {
-    let (mut carrier, mut sum) = (Carrier::open(ctx, cloned_at(ctx)?).await?, Sum::default());
-    ctx.gate.note(FROZEN, format!("Nexus at {}", ctx.standby_site())).await?;
-    freeze(ctx, &carrier.here).await?;
-    carrier.pass(&mut sum).await?;
-    sum.tell(ctx)
-}
-
-/// The clone is not deleted with anything that is on it alone, unless an operator was told and has said `retry`.
-///
-/// # Errors
-/// [`StepError::Permanent`] if there is something, or nobody knows, and no earlier attempt has told so.
-pub(super) async fn refuse_what_is_left(ctx: &Context) -> Result<(), StepError> {
-    if ctx.order.kind != RunKind::Return {
-        return Ok(());
+/// [`StepError::Transient`] if one of the two does not answer.
+pub(crate) async fn copy_new_files(ctx: &Context, parted: Timestamp) -> Result<StepDone, StepError> {
+    let nexus = ctx.nexus()?;
+    let (from, to) = (api_of(&nexus.standby, nexus).await?, api_of(&nexus.primary, nexus).await?);
+    let (from, to) = (from.with_downloads_within(FILE_WITHIN), to.with_downloads_within(FILE_WITHIN));
+    let carrier = Carrier { ctx, from, to, parted };
+    let carried = under_lease::hold(&*ctx.gate, ctx.gate.permit().await?, "the files", carrier.carry()).await?;
+    let Sum { copied, there, mut left } = carried.unwrap_or_else(|why| Err(StepError::NoLease(why)))?;
+    left.sort_unstable();
+    let path = ctx.folder_of(ctx.order.run.as_str()).join(LIST);
+    save(&path, &left.iter().map(|line| format!("{line}\n")).collect::<String>())?;
+    let mut detail = format!("{copied} files copied to {}, {there} were there already", ctx.active_site());
+    if !left.is_empty() {
+        let warning =
+            format!("{} files of {} were not copied: {} lists them", left.len(), ctx.standby_site(), path.display());
+        detail = format!("{detail}; {warning}");
+        ctx.gate.note("warning", warning).await?;
     }
-    let path = list_of(ctx);
-    let left = match std::fs::read_to_string(&path) {
-        Ok(text) if text.is_empty() => return Ok(()),
-        Ok(text) => format!("{} files are on the clone alone: {} names them", text.lines().count(), path.display()),
-        Err(error) => format!("nobody knows what is on the clone alone: {} can not be read: {error}", path.display()),
-    };
-    // A restart repeats the attempt; only an operator begins the next one.
-    if ctx.noted(TOLD).and_then(|told| told.parse().ok()).is_some_and(|told: u32| told < ctx.order.attempt) {
-        return Ok(());
-    }
-    ctx.gate.note(TOLD, ctx.order.attempt.to_string()).await?;
-    Err(StepError::permanent(format!("{left}. `retry` deletes the clone all the same, `skip` keeps it")))
+    Ok(StepDone::saying(detail))
 }
 
-fn list_of(ctx: &Context) -> PathBuf {
-    let name = if ctx.order.kind == RunKind::Reprotect { "only-at-the-old-site.txt" } else { "only-on-the-clone.txt" };
-    ctx.folder_of(ctx.order.run.as_str()).join(name)
-}
-
-/// When the data of the clone parted from that of the other site.
-fn cloned_at(ctx: &Context) -> Result<Timestamp, StepError> {
-    let point = ctx.noted_by(Step::Clone, super::make::POINT).and_then(RecoveryPoint::named);
-    let at = point.and_then(|point| Timestamp::from_millisecond(point.taken_ms).ok());
-    at.ok_or_else(|| StepError::permanent("the journal does not say from which recovery point the clone was made"))
-}
-
-/// What a step has done.
 #[derive(Default)]
 struct Sum {
     copied: usize,
     /// Those that the other site had already.
     there: usize,
-    /// Those that the last pass could not carry, each with the reason.
-    left: BTreeSet<String>,
-}
-
-impl Sum {
-    fn tell(&self, ctx: &Context) -> Result<StepDone, StepError> {
-        let (path, site) = (list_of(ctx), ctx.active_site());
-        let text: String = self.left.iter().map(|line| format!("{line}\n")).collect();
-        save(&path, &text)?;
-        let rest = match self.left.len() {
-            0 => String::new(),
-            left => format!("; {left} are at {} alone: {}", ctx.standby_site(), path.display()),
-        };
-        Ok(StepDone::saying(format!(
-            "{} files carried to {site}, {} were there already{rest}",
-            self.copied, self.there
-        )))
-    }
+    /// Those that were not copied, each with the reason.
+    left: Vec<String>,
 }
 
 /// What became of a file.
-enum Taken {
+enum Outcome {
     Copied,
     IsThere,
-    /// An earlier pass has seen to it, or it was deleted.
-    Settled,
-    /// Not carried, and why.
-    Stays(String),
+    /// Nexus generates it, or it was deleted.
+    NotNeeded,
+    /// Not copied, and why.
+    Left(String),
 }
 
 struct Carrier<'a> {
     ctx: &'a Context,
-    here: NexusApi,
-    there: NexusApi,
-    /// When the two parted.
+    from: NexusApi,
+    to: NexusApi,
+    /// By our own clock.
     parted: Timestamp,
-    /// What both sites had, by path, each with its SHA-1: no change of the other site's own.
-    carried: BTreeMap<String, String>,
-    /// Where that is written down, for the next attempt and the next `return`.
-    book: PathBuf,
 }
 
-impl<'a> Carrier<'a> {
-    async fn open(ctx: &'a Context, parted: Timestamp) -> Result<Self, StepError> {
-        let nexus = ctx.nexus()?;
-        let (here, there) = (api_of(&nexus.standby, nexus).await?, api_of(&nexus.primary, nexus).await?);
-        let of_clone = match ctx.order.kind {
-            RunKind::Reprotect => ctx.folder_of(ctx.order.run.as_str()),
-            _ => ctx.folder_of(&Clone::of(ctx)?.run),
-        };
-        make_folder(&of_clone).map_err(|error| StepError::NotNoted(format!("{}: {error}", of_clone.display())))?;
-        let book = of_clone.join(CARRIED);
-        // Without it each file is compared anew.
-        let carried = std::fs::read_to_string(&book).unwrap_or_default();
-        let carried = carried.lines().filter_map(|line| line.split_once(' '));
-        let carried = carried.map(|(sha1, path)| (path.to_owned(), sha1.to_owned())).collect();
-        Ok(Self { ctx, here, there, parted, carried, book })
-    }
-
-    /// Carries what was uploaded here since the takeover, for as long as we hold the lease.
-    async fn pass(&mut self, sum: &mut Sum) -> Result<(), StepError> {
-        let gate = self.ctx.gate.clone();
-        let permit = gate.permit().await?;
-        let carried = under_lease::hold(&*gate, permit, "the files", self.carry(sum)).await?;
-        carried.unwrap_or_else(|why| Err(StepError::NoLease(why)))
-    }
-
-    async fn carry(&mut self, sum: &mut Sum) -> Result<(), StepError> {
-        sum.left.clear();
-        let all = self.here.repositories().await.map_err(|error| failed("list repositories", error))?;
-        let canaries = &self.ctx.nexus()?.canary_repository;
+impl Carrier<'_> {
+    async fn carry(&self) -> Result<Sum, StepError> {
+        let all = self.from.repositories().await.map_err(failed("list repositories"))?;
+        let (canaries, mut sum) = (&self.ctx.nexus()?.canary_repository, Sum::default());
+        let (parted_there, parted_here) = (self.parted_by(&self.from).await?, self.parted_by(&self.to).await?);
         let mut blobs = blobs::since(self.ctx, self.parted).await;
         if let Err(why) = &blobs {
             tracing::warn!(cause = %why, "Nexus lists its files itself, which takes long if there are many");
@@ -219,43 +128,49 @@ impl<'a> Carrier<'a> {
         for repository in all.iter().filter(|repository| repository.sort == "hosted") {
             let mut new = match &mut blobs {
                 Ok(blobs) => blobs.remove(&repository.name).unwrap_or_default(),
-                Err(_) => self.listed(repository).await?,
+                Err(_) => self.listed(repository, parted_there).await?,
             };
-            new.retain(|asset| repository.name != *canaries || !blobs::is_canary(asset));
-            let mut settled = Vec::new();
-            let mut files = stream::iter(new).map(|asset| self.take(repository, asset)).buffer_unordered(AT_ONCE);
+            // A download touches the files of a blob, so their age says nothing.
+            new.retain(|asset| {
+                is_new(asset, parted_there) && (repository.name != *canaries || !blobs::is_canary(asset))
+            });
+            let take = |asset: Asset| async move {
+                let path = format!("{}/{}", repository.name, asset.path);
+                self.take(&path, Upload::of(&repository.format, &asset.path), &asset, parted_here)
+                    .await
+                    .map(|end| (path, end))
+            };
+            let mut files = stream::iter(new).map(take).buffer_unordered(AT_ONCE);
             while let Some(taken) = files.next().await {
-                let (path, sha1, taken) = taken?;
-                match taken {
-                    Taken::Copied => sum.copied += 1,
-                    Taken::IsThere => sum.there += 1,
-                    Taken::Settled => continue,
-                    Taken::Stays(why) => {
-                        sum.left.insert(format!("{path}: {why}"));
-                        continue;
-                    }
+                match taken? {
+                    (_, Outcome::Copied) => sum.copied += 1,
+                    (_, Outcome::IsThere) => sum.there += 1,
+                    (_, Outcome::NotNeeded) => {}
+                    (path, Outcome::Left(why)) => sum.left.push(format!("{}: {why}", on_one_line(&path))),
                 }
-                settled.extend(sha1.map(|sha1| (path, sha1)));
-                let Sum { copied, there, left } = &*sum;
-                self.ctx.gate.progress(format!("{copied} files carried, {there} were there, {} stay here", left.len()));
+                let Sum { copied, there, left } = &sum;
+                self.ctx.gate.progress(format!("{copied} files copied, {there} were there, {} are left", left.len()));
             }
-            drop(files);
-            self.remember(settled)?;
         }
-        Ok(())
+        Ok(sum)
+    }
+
+    /// When the sites parted, by the clock of `api`.
+    async fn parted_by(&self, api: &NexusApi) -> Result<Timestamp, StepError> {
+        let theirs = api.date().await.map_err(failed("read the time of Nexus"))?;
+        let ahead = theirs.map(|theirs| theirs.duration_since(Timestamp::now())).unwrap_or_default();
+        Ok(self.parted.saturating_add(ahead).unwrap_or(self.parted))
     }
 
     /// The new files of `repository`, from Nexus' own list.
-    async fn listed(&self, repository: &Repository) -> Result<Vec<Asset>, StepError> {
-        let since = self.parted.saturating_sub(SLACK).unwrap_or(self.parted);
-        let is_new = |asset: &Asset| asset.blob_created.or(asset.last_modified).is_none_or(|at| at >= since);
+    async fn listed(&self, repository: &Repository, parted: Timestamp) -> Result<Vec<Asset>, StepError> {
         let (mut found, mut next, mut seen) = (Vec::new(), None, 0);
         loop {
-            let page = self.here.page_of_assets(&repository.name, next.as_deref()).await;
-            let (assets, token) = page.map_err(|error| failed("list files", error))?;
+            let page = self.from.page_of_assets(&repository.name, next.as_deref()).await;
+            let (assets, token) = page.map_err(failed("list files"))?;
             seen += assets.len();
-            found.extend(assets.into_iter().filter(is_new));
-            self.ctx.gate.progress(format!("{}: {seen} files looked at, {} are new", repository.name, found.len()));
+            found.extend(assets.into_iter().filter(|asset| is_new(asset, parted)));
+            self.ctx.gate.progress(format!("{}: {seen} files read, {} are new", repository.name, found.len()));
             if token.is_none() {
                 return Ok(found);
             }
@@ -263,54 +178,72 @@ impl<'a> Carrier<'a> {
         }
     }
 
-    async fn take(&self, repository: &Repository, asset: Asset) -> Result<(String, Option<String>, Taken), StepError> {
-        let path = format!("{}/{}", repository.name, asset.path);
-        let taken = self.taken(repository, &asset, &path).await?;
-        Ok((path, asset.checksum.sha1, taken))
-    }
-
-    async fn taken(&self, repository: &Repository, asset: &Asset, path: &str) -> Result<Taken, StepError> {
-        let ours = self.carried.get(path);
-        let sha1 = asset.checksum.sha1.as_ref();
-        if sha1.is_some() && ours == sha1 {
-            return Ok(Taken::Settled);
+    /// - `parted`: by the clock of the destination.
+    async fn take(&self, path: &str, upload: Upload, asset: &Asset, parted: Timestamp) -> Result<Outcome, StepError> {
+        if upload == Upload::Generated {
+            return Ok(Outcome::NotNeeded);
         }
-        if !FORMATS.contains(&repository.format.as_str()) {
-            return Ok(Taken::Stays("files of this format are uploaded by their own client only".into()));
-        }
-        let known = self.there.known(path).await.map_err(|error| failed("look for a file", error))?;
-        match known {
-            Some(Known { sha1: Some(known), .. }) if Some(&known) == sha1 => return Ok(Taken::IsThere),
-            Some(Known { sha1: known, last_modified })
-                if last_modified.is_none_or(|at| at > self.parted) && (known.is_none() || known.as_ref() != ours) =>
-            {
-                return Ok(Taken::Stays("it was changed at both sites, and each keeps its own".into()));
+        match self.to.known(path).await.map_err(failed("look for a file"))? {
+            // After a crash Nexus may report the right checksum of a file whose content is lost.
+            Some(Known { sha1: Some(sha1), .. }) if Some(&sha1) == asset.checksum.sha1.as_ref() => {
+                if content(&self.to, path).await?.is_ok() {
+                    return Ok(Outcome::IsThere);
+                }
+            }
+            Some(Known { last_modified, .. }) if last_modified.is_none_or(|at| at >= parted) => {
+                return Ok(Outcome::Left("it was changed at both sites".into()));
             }
             Some(_) | None => {}
         }
-        match self.here.copy_to(&self.there, path, FILE_WITHIN).await {
-            Ok(()) => Ok(Taken::Copied),
-            Err(NexusError::Said { status, said, .. }) if status.is_client_error() => {
-                let is_gone = self.here.known(path).await.is_ok_and(|known| known.is_none());
-                Ok(if is_gone { Taken::Settled } else { Taken::Stays(format!("it was refused with {status}{said}")) })
-            }
-            // It is looked for again by the next attempt.
-            Err(error) => Err(failed("copy a file", error)),
+        let original = match content(&self.from, path).await? {
+            Ok(original) => original,
+            Err(outcome) => return Ok(outcome),
+        };
+        if upload == Upload::Unsupported {
+            return Ok(Outcome::Left("only the client of its format can upload it".into()));
         }
-    }
-
-    fn remember(&mut self, settled: Vec<(String, String)>) -> Result<(), StepError> {
-        let lines: String = settled.iter().map(|(path, sha1)| format!("{sha1} {path}\n")).collect();
-        let open = std::fs::OpenOptions::new().create(true).append(true).open(&self.book);
-        let written = open.and_then(|mut file| file.write_all(lines.as_bytes()));
-        written.map_err(|error| StepError::NotNoted(format!("{}: {error}", self.book.display())))?;
-        self.carried.extend(settled);
-        Ok(())
+        match self.from.copy_to(&self.to, path, (upload, &original), FILE_WITHIN).await {
+            Ok(()) if content(&self.to, path).await?.is_ok_and(|copy| copy == original) => Ok(Outcome::Copied),
+            Ok(()) => Ok(Outcome::Left("it was uploaded, but a download of this path differs".into())),
+            // Nexus answers 500 to a package that it cannot parse.
+            Err(NexusError::Said { status, said, .. }) if status.as_u16() <= 500 => {
+                Ok(Outcome::Left(format!("it was refused with {status}{said}")))
+            }
+            Err(error) => Err(failed("copy a file")(error)),
+        }
     }
 }
 
-fn failed(what: &str, error: NexusError) -> StepError {
-    StepError::transient(format!("failed to {what}")).because(error)
+fn is_new(asset: &Asset, parted: Timestamp) -> bool {
+    asset.blob_created.or(asset.last_modified).is_none_or(|at| parted.duration_since(at) <= SLACK)
+}
+
+/// Downloads a file. Inside: what it means if that is not possible.
+async fn content(api: &NexusApi, path: &str) -> Result<Result<Downloaded, Outcome>, StepError> {
+    // A connection that ends early looks like lost content, but not twice.
+    let downloaded = match api.download(path, u64::MAX).await {
+        Err(NexusError::Broken { .. }) => api.download(path, u64::MAX).await,
+        downloaded => downloaded,
+    };
+    Ok(match downloaded {
+        Ok(content) => Ok(content),
+        Err(NexusError::Said { status: http::StatusCode::NOT_FOUND, .. }) => Err(Outcome::NotNeeded),
+        Err(NexusError::Broken { .. }) => Err(Outcome::Left("its content was lost in the outage".into())),
+        Err(NexusError::Said { status, .. }) if status.as_u16() <= 500 => {
+            Err(Outcome::Left(format!("its download fails with {status}")))
+        }
+        Err(error) => return Err(failed("download a file")(error)),
+    })
+}
+
+fn on_one_line(path: &str) -> String {
+    path.chars()
+        .map(|letter| if letter.is_control() { letter.escape_default().to_string() } else { letter.to_string() })
+        .collect()
+}
+
+fn failed(what: &'static str) -> impl Fn(NexusError) -> StepError {
+    move |error| StepError::transient(format!("failed to {what}")).because(error)
 }
 
 #[cfg(test)]

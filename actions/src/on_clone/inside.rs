@@ -64,7 +64,7 @@ impl Inside {
     }
 }
 
-fn port_of(container: &Container) -> u16 {
+pub(super) fn port_of(container: &Container) -> u16 {
     let ports = container.ports.iter().flatten();
     let port = ports.clone().find(|port| port.container_port == i32::from(PORT)).or_else(|| ports.clone().next());
     port.and_then(|port| u16::try_from(port.container_port).ok()).unwrap_or(PORT)

@@ -8,11 +8,14 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
 use tokio::time::timeout;
+use understudy_core::Step;
 
-use super::{Clone, cli};
+use super::{Clone, cli, serving};
 use crate::bundle::Bundle;
 use crate::kube_watch::Watched;
-use crate::{Context, StepDone, StepError, pods, under_lease};
+use crate::read_only::{self, FROZEN};
+use crate::verify::api_of;
+use crate::{Context, StepDone, StepError, pods, snapshots, under_lease};
 
 /// A terabyte takes two hours (measured: 6 s for each GiB).
 const WITHIN: Duration = Duration::from_secs(24 * 3600);
@@ -25,8 +28,15 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1800);
 /// # Errors
 /// [`StepError::Unknown`] if it was cut off.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (cli, clone) = (cli(ctx)?, Clone::of(ctx)?);
+    let (cli, clone) = (cli(ctx)?, clone(ctx).await?);
     let (image, bundle) = (clone.image()?, clone.bundle(ctx)?);
+    // A return that was abandoned has left it so.
+    if ctx.noted_by(Step::HandOver, FROZEN).is_some() {
+        let nexus = ctx.nexus()?;
+        read_only::release(ctx, &api_of(&nexus.standby, nexus).await?).await?;
+    }
+    // A snapshot would go on needing the other image.
+    snapshots::remove(&cli, image, snapshots::is_temporary, &*ctx.gate).await?;
     let watched = Watched::of_namespace(ctx.standby()?, "pods", &bundle.namespace);
     while cli.info(image).await?.is_clone {
         ctx.gate.progress(format!("copying the rest of the data into {image}"));
@@ -54,6 +64,18 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         }
     }
     Ok(StepDone::saying(format!("{image} has all its data of its own")))
+}
+
+/// The one that the journal names, if it is flattened already; else the one that the claim is on.
+async fn clone(ctx: &Context) -> Result<Clone, StepError> {
+    if let Some(noted) = Clone::noted(ctx)
+        && let Some(image) = &noted.image
+        && cli(ctx)?.info(image).await.is_ok_and(|info| !info.is_clone)
+    {
+        return Ok(noted);
+    }
+    let found = serving::find(ctx).await?;
+    found.note(ctx).await.map(|()| found)
 }
 
 /// Returns when the pods are as `wanted`. An API server that does not answer is asked again.

@@ -45,6 +45,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (cli, mut looks) = (cli(ctx)?, Looks::within(WITHIN));
     while recovery_points(&cli.snapshots(image).await?).last() != Some(&point) {
         ctx.gate.progress(format!("copying the last uploads to {}", ctx.standby_site()));
+        // A run that was cancelled gets none.
+        ctx.gate.permit().await?;
         if !looks.next().await {
             return Err(StepError::transient(format!("{image}@{point} did not arrive within {WITHIN:?}")));
         }

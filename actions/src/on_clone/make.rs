@@ -8,18 +8,18 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
-use understudy_clients::rbd_output::{Snapshot, recovery_points};
-use understudy_core::{Finding, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint, RunKind};
+use understudy_clients::rbd_output::{Snapshot, complete, recovery_points};
+use understudy_core::{Finding, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint, RunKind, SNAPSHOT};
 
 use super::provision::{self, Provisioned, exists_already};
-use super::{Clone, IMAGE, NAME, RUN, VOLUME, cli, objects};
+use super::{Clone, IMAGE, NAME, POINT, RUN, VOLUME, cli, discard, objects};
 use crate::bundle::{Bundle, Claim};
 use crate::ceph_csi::is_encrypted;
 use crate::images::exists;
 use crate::kube_apply::Object;
 use crate::looks::Looks;
 use crate::rbd::{change, change_again};
-use crate::{Context, StepDone, StepError, bound, events, restore};
+use crate::{Context, StepDone, StepError, bound, events, restore, snapshots};
 
 /// In an outage the provisioner is waited for no longer than this. It needs about a second.
 const PROVISIONER_WITHIN: Duration = Duration::from_secs(30);
@@ -35,14 +35,12 @@ const ARRIVES_WITHIN: Duration = Duration::from_secs(30);
 /// One that stands still for so long does not arrive.
 const STANDS_STILL: Duration = Duration::from_secs(3);
 
-/// The note of the recovery point that the clone holds.
-pub(crate) const POINT: &str = "point";
-
 /// Runs the step.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if there is no recovery point, or an object of another kind has the name of one of ours.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    discard::leftover(ctx).await?;
     let cli = cli(ctx)?;
     let [source] = &ctx.order.images[..] else {
         return Err(StepError::permanent("only a pair with one image can be cloned: set takeover: promote"));
@@ -53,7 +51,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         Some(clone) => clone,
         None => {
             // Without a point nothing is made.
-            newest_usable(ctx, source, &arrived(ctx, &cli, source).await?)?;
+            arrived(ctx, &cli, source).await?;
+            chosen(ctx, &cli, source).await?;
             begin(ctx, &cli, &exported, claim, source).await?
         }
     };
@@ -63,19 +62,25 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     let image = clone.image()?;
     let is_made = exists(&cli, image).await? && cli.info(image).await?.is_clone;
-    let point = match ctx.noted(POINT).and_then(RecoveryPoint::named) {
-        Some(point) if is_made => point,
+    let snapshot = match ctx.noted(POINT) {
+        Some(snapshot) if is_made => snapshot.to_owned(),
         // One that was noted may have expired since.
         _ => make(ctx, &cli, source, &clone).await?,
     };
+    let point = RecoveryPoint::named(&snapshot);
+    if let Some(point) = point {
+        // Without it a return could not tell what has changed. Nothing has mounted the clone yet.
+        snapshots::ensure(&cli, image, &snapshots::base_of(point), &*ctx.gate).await?;
+    }
     let bundle = clone.bundle(ctx)?;
     match &clone.provisioned {
         Some(volume) => adjust(ctx, &cli, volume).await?,
         None => drop(restore::put(ctx, &bundle).await?),
     }
     bound::wait(ctx, &bundle).await?;
-    let finding = Finding::Cloned(vec![ImagePoint::cloned(source.clone(), point)]);
-    Ok(StepDone::finding(format!("{image} holds {source}@{point}"), finding))
+    let finding =
+        point.map_or(Finding::Nothing, |point| Finding::Cloned(vec![ImagePoint::cloned(source.clone(), point)]));
+    Ok(StepDone::finding(format!("{image} holds {source}@{snapshot}"), finding))
 }
 
 /// The claim of `bundle`, if a clone of its volume can be mounted.
@@ -159,23 +164,33 @@ pub(crate) fn static_because(ctx: &Context, why: &str) -> String {
     )
 }
 
-async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &Clone) -> Result<RecoveryPoint, StepError> {
+async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &Clone) -> Result<String, StepError> {
     let image = clone.image()?;
     if let Some(volume) = &clone.provisioned {
         provision::vacate(ctx, cli, volume).await?;
     }
-    let point = newest_usable(ctx, source, &recovery_points(&cli.snapshots(source).await?))?;
+    let point = chosen(ctx, cli, source).await?;
     // Otherwise all data would go into the pool that is meant for metadata.
     let of_class = clone.provisioned.as_ref().and_then(|volume| volume.csi["volumeAttributes"]["dataPool"].as_str());
     let data_pool = match of_class {
         Some(pool) => Some(pool.to_owned()),
         None => cli.info(source).await?.data_pool,
     };
-    ctx.gate.note(POINT, point.to_string()).await?;
+    ctx.gate.note(POINT, point.clone()).await?;
     ctx.gate.progress(format!("cloning {source}@{point}"));
     let call = cli.clone_snapshot(&format!("{source}@{point}"), image, data_pool.as_deref());
     change(call, ctx.gate.permit().await?).await?;
     Ok(point)
+}
+
+/// The name of the snapshot to clone: the one that an operator has named, or the newest recovery point.
+async fn chosen(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<String, StepError> {
+    let all = cli.snapshots(source).await?;
+    match ctx.order.notes.get(SNAPSHOT) {
+        None => Ok(newest_usable(ctx, source, &recovery_points(&all))?.to_string()),
+        Some(named) if complete(&all).any(|name| name == named) => Ok(named.clone()),
+        Some(named) => Err(StepError::permanent(format!("{source}@{named} is not complete at {}", ctx.standby_site()))),
+    }
 }
 
 fn newest_usable(ctx: &Context, source: &ImageName, points: &[RecoveryPoint]) -> Result<RecoveryPoint, StepError> {
@@ -200,8 +215,8 @@ async fn adjust(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -> Result<()
     Ok(())
 }
 
-/// The recovery points that are complete here, oldest first. The newest one may be on its way: each is a minute's uploads.
-async fn arrived(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<Vec<RecoveryPoint>, StepError> {
+/// Waits for a recovery point that is on its way: each is a minute's uploads.
+async fn arrived(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<(), StepError> {
     let (mut looks, mut seen, mut moved) = (Looks::within(ARRIVES_WITHIN), None, Instant::now());
     loop {
         let snapshots = cli.snapshots(source).await?;
@@ -210,7 +225,7 @@ async fn arrived(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<Vec
             (seen, moved) = (copied, Instant::now());
         }
         if copied.is_none() || moved.elapsed() >= STANDS_STILL || !looks.next().await {
-            return Ok(recovery_points(&snapshots));
+            return Ok(());
         }
         ctx.gate.progress("waiting for a newer recovery point that is being copied".into());
     }

@@ -7,9 +7,8 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use understudy_core::Step;
 
-use super::make::POINT;
 use super::private::{published, unpublished};
-use super::{Clone, init_pod, isolation, ownership};
+use super::{Clone, POINT, init_pod, isolation, ownership};
 use crate::bundle::Bundle;
 use crate::deploy::Ready;
 use crate::kube_apply::run_of;

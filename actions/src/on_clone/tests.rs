@@ -4,7 +4,6 @@ use serde_json::json;
 use understudy_core::{Failure, OLDER_THAN, RunKind, Step, StepOrder};
 
 use super::*;
-use crate::fence::workload::copy_path;
 use crate::testing::kube::{Ledger, Shelf, bundle, manifest, server};
 use crate::testing::{context, pair};
 use crate::testing_rbd::{Site as Ceph, goes_on, until};
@@ -392,27 +391,4 @@ async fn a_run_that_made_nothing_has_nothing_to_take_away() {
     let done = discard::run(&site.context(Step::Discard)).await.unwrap();
 
     assert_eq!((done.detail.as_str(), site.asked.all().len()), ("nothing was made", 0));
-}
-
-#[tokio::test]
-async fn what_the_fence_has_deleted_at_the_old_site_is_created_again_once() {
-    let (site, state) = (Site::new(), tempfile::tempdir().unwrap());
-    make::run(&site.context(Step::Clone)).await.unwrap();
-    let home = Context { state: state.path().into(), ..site.context(Step::Home) };
-    let path = copy_path(&home, "nexus-7-failover");
-    let kept = json!({
-        "apiVersion": "operator.alaudadevops.io/v1alpha1", "kind": "Nexus", "spec": { "externalURL": "http://nexus" },
-        "metadata": { "name": "nexus-ddrs", "uid": "u", "resourceVersion": "7", "managedFields": [] }, "status": {},
-    });
-    std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-    std::fs::write(&path, kept.to_string()).unwrap();
-
-    let said = [home::start_again(&home, &home).await.unwrap(), home::start_again(&home, &home).await.unwrap()];
-
-    assert_eq!(said, ["started again; ", ""]);
-    let created = site.shelf.at(NEXUS).unwrap();
-    assert_eq!((&created["spec"], created.get("status")), (&json!({ "externalURL": "http://nexus" }), None));
-    std::fs::write(&path, "{").unwrap();
-    let unreadable = home::start_again(&home, &home).await.unwrap_err();
-    assert!(unreadable.whole().contains("can not be read"), "{}", unreadable.whole());
 }

@@ -1,6 +1,6 @@
 //! Stops Nexus at either site by deleting its resource, and starts it again from the copy that was kept. Start reading at [`keep`].
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,15 +14,14 @@ use crate::custom_resource::CustomResource;
 use crate::fence::verdict::Verdict;
 use crate::fence::workload;
 use crate::fence::workload::site::Site;
-use crate::kube_apply::Object;
+use crate::kube_apply::{Object, written};
 use crate::kube_call::judged;
-use crate::on_clone::home::written;
 use crate::promote_try::as_file_name;
 use crate::state_file::{load, save};
 use crate::{StepError, deploy};
 
 /// Saves the resource, once the API server has shown that we may apply it again.
-pub(super) async fn keep(side: &Side) -> Result<(), StepError> {
+pub(crate) async fn keep(side: &Side) -> Result<(), StepError> {
     let (_, nexus) = resource(side).await?;
     let current = nexus.get().await?.filter(|current| current.metadata.deletion_timestamp.is_none());
     let Some(current) = current else {
@@ -34,6 +33,40 @@ pub(super) async fn keep(side: &Side) -> Result<(), StepError> {
     let object = written(json!(current));
     nexus.try_apply(&side.ctx, &object).await?;
     save(&path(side), &object.to_string())
+}
+
+/// The same where Nexus may be stopped already. Then it is the resource that a fence has saved in `fenced`, the one of an earlier stop, or
+/// the exported one.
+pub(crate) async fn remember(side: &Side, fenced: &Path) -> Result<(), StepError> {
+    if exists(side).await? {
+        return keep(side).await;
+    }
+    let exported = || {
+        let mut ctx = side.ctx.clone();
+        // Both are meant for the standby site.
+        if let Some(deploy) = &mut Arc::make_mut(&mut ctx.pair).deploy {
+            deploy.patch.clear();
+            deploy.image_registry.clear();
+        }
+        deploy::load(&ctx, None).map(|resource| resource.object)
+    };
+    let object = written(load(fenced).or_else(|_| kept(side)).or_else(|_| exported())?);
+    resource(side).await?.1.try_apply(&side.ctx, &object).await?;
+    save(&path(side), &object.to_string())
+}
+
+/// Whether the resource exists, and is not being deleted.
+pub(crate) async fn exists(side: &Side) -> Result<bool, StepError> {
+    Ok(resource(side).await?.1.get().await?.is_some_and(|found| found.metadata.deletion_timestamp.is_none()))
+}
+
+/// Creates the resource once an earlier one is gone, and does not wait for Nexus.
+pub(crate) async fn create(side: &Side) -> Result<(), StepError> {
+    let ((_, nexus), kept) = (resource(side).await?, kept(side)?);
+    let left =
+        || async { Ok(nexus.get().await?.map(|_| format!("{nexus} at {} is still being deleted", side.name()))) };
+    side.until_within(within(side), left).await?;
+    nexus.apply(&side.ctx, &kept).await.map(drop)
 }
 
 /// The resource as it was when Nexus was last stopped at this site.
@@ -55,16 +88,22 @@ pub(super) async fn is_absent(side: &Side) -> Result<(), StepError> {
             "{at} has a Nexus already: {left}. If nobody uses it, run `{delete}` there"
         )));
     }
+    may_stop(side).await
+}
+
+/// Refuses unless the account may delete the resource.
+pub(crate) async fn may_stop(side: &Side) -> Result<(), StepError> {
+    let ((_, nexus), at) = (resource(side).await?, side.name());
     match judged(nexus.api.delete(&nexus.name, &DeleteParams::default().dry_run())).await {
         Err(fault) if fault.code() != Some(404) => {
-            Err(fault.of_read(format!("the way back needs the right to delete {} at {at}", site.title())))
+            Err(fault.of_read(format!("the way back needs the right to delete {nexus} at {at}")))
         }
         _ => Ok(()),
     }
 }
 
 /// Stops Nexus, and waits until its volumes are released.
-pub(super) async fn stop(side: &Side) -> Result<String, StepError> {
+pub(crate) async fn stop(side: &Side) -> Result<String, StepError> {
     let (mut ctx, within) = (side.ctx.with_sites_swapped(), within(side));
     // No pod is deleted by force: its last uploads may not be on the disk yet.
     Arc::make_mut(&mut ctx.pair).fence.polite = Some(Span(2 * within));
@@ -76,7 +115,7 @@ pub(super) async fn stop(side: &Side) -> Result<String, StepError> {
 }
 
 /// Starts Nexus, and waits until it is ready. The account at the other site may read the resource, but not watch it.
-pub(super) async fn start(side: &Side) -> Result<String, StepError> {
+pub(crate) async fn start(side: &Side) -> Result<String, StepError> {
     let ((resource, nexus), kept) = (resource(side).await?, kept(side)?);
     let left = || async {
         let why = match nexus.get().await? {
@@ -96,7 +135,8 @@ async fn resource(side: &Side) -> Result<(CustomResource, Object), StepError> {
     Ok((resource, at))
 }
 
-fn within(side: &Side) -> Duration {
+/// How long Nexus may take to start or to stop.
+pub(crate) fn within(side: &Side) -> Duration {
     side.ctx.pair.deploy.as_ref().map_or(side.ctx.limits().step_overdue, |deploy| deploy.ready_within).0
 }
 

@@ -14,12 +14,12 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// rbd-mirror looks for work every 30 s, and its status is as old again.
 const STALLED: Duration = Duration::from_secs(120);
 
-pub(super) struct Side {
+pub(crate) struct Side {
     /// With this site as the standby site.
     pub ctx: Context,
     /// Whether the daemon runs here.
     pub is_local: bool,
-    rbd: Vec<String>,
+    pub rbd: Vec<String>,
     timeout: Duration,
 }
 

@@ -167,7 +167,14 @@ fn check_order(context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
         return context.rule(Invariant::S6, owed, || format!("{step} was begun in a run that stops"));
     }
     let rule = rule(step);
-    let undone = rule.after.iter().find(|need| !run.is_done(**need));
+    // Earlier releases copied files, for which Nexus at the old site came first.
+    let by_files = run.steps.contains_key(&Step::HandOver) && !run.steps.contains_key(&Step::CopyBack);
+    let after: &[Step] = match step {
+        Step::Home if by_files => &[],
+        Step::Carry | Step::HandOver if by_files => &[Step::Home],
+        _ => rule.after,
+    };
+    let undone = after.iter().find(|need| !run.is_done(**need));
     let undone = undone.or_else(|| rule.after_or_without.iter().find(|need| !run.is_over(**need))).copied();
     let target = || run.steps.keys().find(|earlier| route_before(**earlier, step) && !run.is_over(**earlier)).copied();
     let undone = undone.or_else(target);

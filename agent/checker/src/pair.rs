@@ -1,6 +1,6 @@
 //! What the records say of one pair. Types and what keeps them true; the judgements stand in the files above.
 
-use understudy_core::{DurablePair, Now, PageKind, PairPolicy, Role, RunId};
+use understudy_core::{DurablePair, Now, PageKind, PairPolicy, Role, RunId, Step};
 
 use crate::book::Broken;
 use crate::invariant::Invariant;
@@ -78,7 +78,11 @@ impl Pair {
 
     /// Whether the standby site's images may be primary: the old site is no longer the only one that may take writes.
     pub fn is_moved(&self) -> bool {
-        let moving = self.open_run().is_some_and(RunSoFar::is_moving);
+        // A return starts and stops Nexus there by itself.
+        if self.open_run().is_some_and(|run| run.steps.contains_key(&Step::CopyBack) && run.was_begun(Step::Carry)) {
+            return false;
+        }
+        let moving = self.open_run().is_some_and(|run| run.is_moving() && !run.returns());
         self.role == Role::AtLocal && !self.at_home || self.half_way.is_some() || moving
     }
 

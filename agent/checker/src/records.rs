@@ -6,6 +6,7 @@ use crate::book::{Kept, between, ms};
 use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::pair::{Owed, Pair, role_name};
+use crate::run::RunSoFar;
 use crate::steps::{limit, rule};
 
 impl Pair {
@@ -130,8 +131,12 @@ impl Pair {
         Ok(())
     }
 
-    /// The start and the end of a run change the role; this record only reports it.
+    /// The start and the end of a run change the role, and so do the steps of a return; this record only reports it.
     fn check_role(&mut self, context: &mut Context<'_>, role: &Role, epoch: u64) -> Kept {
+        if let Some(reached) = self.open_run().and_then(RunSoFar::role_in_return) {
+            (self.role, self.half_way) = (reached, None);
+        }
+        self.at_home &= *role == Role::AtLocal;
         let (ours, known) = (self.epoch, &self.role);
         context.rule(Invariant::S1, epoch == ours, || format!("the role is told at epoch {epoch}, it is {ours}"))?;
         context.rule(Invariant::S12, role == known, || {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use understudy_core::{
-    Authority, Consent, FenceOutcome, FenceProof, ImageName, LossBound, Now, Phase, Run, RunId, Step, StepEntry,
+    Authority, Consent, FenceOutcome, FenceProof, ImageName, LossBound, Now, Phase, Role, Run, RunId, Step, StepEntry,
     StepStatus,
 };
 
@@ -175,6 +175,17 @@ impl RunSoFar {
         self.steps.contains_key(&Step::Home) || self.only_leads_users() && !self.steps.contains_key(&Step::Recheck)
     }
 
+    /// The role that a return has come to: by its route, or by what `survey` has found.
+    pub fn role_in_return(&self) -> Option<Role> {
+        let is_switched = self.steps.get(&Step::Route(0)).is_some_and(Progress::is_over);
+        let is_found = self.steps.get(&Step::Survey).is_some_and(Progress::is_done);
+        (self.returns() && (is_switched || is_found)).then_some(if is_switched {
+            Role::AtRemote
+        } else {
+            Role::AtLocal
+        })
+    }
+
     /// Whether it leads users to this site, and moves nothing else: it rests on the other site being down.
     pub fn reroutes(&self) -> bool {
         self.only_leads_users() && self.steps.contains_key(&Step::Recheck)
@@ -199,14 +210,16 @@ impl RunSoFar {
     /// What was begun and is not taken back yet, and the step that does it.
     pub fn owed(&self) -> Option<(Step, Step)> {
         let begun = self.steps.iter().filter(|(_, progress)| progress.begun).map(|(step, _)| *step);
-        let mut undone = begun.filter_map(|step| Some((step, undone_by(step, self.is_on_clone())?)));
+        let mut undone = begun.filter_map(|step| Some((step, undone_by(step, |step| self.steps.contains_key(&step))?)));
         undone.find(|(_, by)| !self.steps.get(by).is_some_and(Progress::is_over))
     }
 
     /// Whether `step` takes back what this run has begun.
     pub fn undoes(&self, step: Step) -> bool {
         let begun = self.steps.iter().filter(|(_, progress)| progress.begun);
-        begun.map(|(begun, _)| *begun).any(|begun| undone_by(begun, self.is_on_clone()) == Some(step))
+        begun
+            .map(|(begun, _)| *begun)
+            .any(|begun| undone_by(begun, |step| self.steps.contains_key(&step)) == Some(step))
     }
 
     /// Whether this is a run that makes another site the active one.

@@ -177,6 +177,8 @@ impl Pair {
                 run.left = left;
                 run.bound = Some(run.bound_now(context.at, error));
             }
+            // It holds a snapshot that an operator has named, and never serves.
+            (Step::Clone, _) if self.open(id)?.steps.contains_key(&Step::Hold) => {}
             (Step::Clone, _) => {
                 return context
                     .rule(Invariant::X4, false, || "nobody knows of which recovery point the clone is".into());
@@ -305,7 +307,7 @@ impl Pair {
         if let Some(progress) = run.steps.get_mut(&step) {
             progress.standing = Standing::Skipped;
         }
-        if step == Step::MirrorBack {
+        if step == Step::MirrorBack && by != understudy_core::BY_OUTAGE {
             self.storage.quiesced.clear();
         }
         Ok(())
@@ -360,8 +362,11 @@ impl Pair {
         run.ended = true;
         let (moves, returned) =
             (run.moves_pair() && !run.is_preparing(), run.returns() && *ending == Ending::Succeeded);
+        let stayed = run.steps.contains_key(&Step::Flatten) && *ending == Ending::Succeeded;
         if returned {
             (self.role, self.owed) = (Role::AtRemote, Some(Owed::Role));
+        } else if stayed && self.role != Role::AtLocal {
+            (self.role, self.half_way, self.owed) = (Role::AtLocal, None, Some(Owed::Role));
         }
         if !moves {
             return Ok(());

@@ -76,6 +76,10 @@ impl Pair {
         // A site that is up is moved from only behind its last recovery point, which loses nothing.
         let takes_over = steps::has(run, |step| step.moves_pair) && run.entry(Step::LastPoint).is_none();
         context.rule(Invariant::S2, !takes_over, || format!("run {id} takes over without anybody's yes"))?;
+        // These look at the claim first: the journal may be new, or end with a takeover that was abandoned.
+        if run.entry(Step::CopyBack).or(run.entry(Step::Flatten)).is_some() {
+            return Ok(());
+        }
         let from_elsewhere = run.entry(Step::Clone).or(run.entry(Step::Survey)).is_some()
             || RunSoFar::of(run, run.epoch, context.at).moves_pair();
         let role = if from_elsewhere { Role::AtRemote } else { Role::AtLocal };

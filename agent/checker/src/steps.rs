@@ -134,15 +134,24 @@ pub fn rule(step: Step) -> Rule {
             ..PLAIN
         },
         RollBack => SKIPPABLE,
-        Home => Rule { after: &[CleanPromote], ..PLAIN },
+        Home => Rule { after: &[CleanPromote, HandOver], ..PLAIN },
         Survey => PREPARES,
-        Carry => Rule { after: &[Home, Survey], ..PLAIN },
+        Hold => Rule { after: &[Start], ..PREPARES },
+        Carry => Rule { after: &[Survey], ..SKIPPABLE },
+        Preserve => Rule { after: &[Survey], after_or_without: &[Carry], ..PLAIN },
+        CopyBack => Rule { after: &[Preserve], with: &[Survey, Preserve, HandOver, Replicate], ..PLAIN },
+        Replicate => Rule { after: &[HandOver], ..PLAIN },
+        Refence => SKIPPABLE,
         Clear => Rule { after: &[Survey, Carry], with: &[Survey], ..PLAIN },
         Copy => Rule { after: &[Clear], with: &[Clear], ..PLAIN },
-        HandOver => Rule { after: &[Home, Carry], with: &[Home, Carry, Verify, RouteCheck], ..PLAIN },
+        HandOver => {
+            Rule { after: &[CopyBack], after_or_without: &[Carry], with: &[Home, Carry, Verify, RouteCheck], ..PLAIN }
+        }
         Flatten => PLAIN,
         Unfence => SKIPPABLE,
-        Discard => Rule { after: &[Check, HandOver, Verify], after_or_without: &[RouteCheck], ..SKIPPABLE },
+        Discard => {
+            Rule { after: &[Check, Hold, HandOver, Replicate, Verify], after_or_without: &[RouteCheck], ..SKIPPABLE }
+        }
         Verify => Rule {
             after: &[Promote, CleanPromote, Release, Home, HandOver],
             after_or_without: &[Deploy],
@@ -150,7 +159,7 @@ pub fn rule(step: Step) -> Rule {
             ..PLAIN
         },
         Route(_) => Rule {
-            after: &[Promote, Release, HandOver, Verify],
+            after: &[Promote, Release, HandOver, Replicate, Verify],
             needs: &[Need::Verify],
             changes_service: true,
             ..SKIPPABLE
@@ -166,14 +175,16 @@ pub fn rule(step: Step) -> Rule {
 
 /// The step that must take `step` back before a run ends that was stopped.
 ///
-/// - `cloned`: whether it is a run on a clone, which leaves nothing at the old site.
-pub fn undone_by(step: Step, cloned: bool) -> Option<Step> {
+/// - `has`: whether the run has a step.
+pub fn undone_by(step: Step, has: impl Fn(Step) -> bool) -> Option<Step> {
     match step {
         Step::Quiesce => Some(Step::MirrorBack),
         Step::Stop => Some(Step::RollBack),
         Step::Clone => Some(Step::Discard),
         Step::HandOver => Some(Step::Unfence),
-        Step::Fence if cloned => Some(Step::Unfence),
+        // A run on a clone leaves nothing at the old site.
+        Step::Fence if has(Step::Clone) => Some(Step::Unfence),
+        Step::Survey if has(Step::CopyBack) => Some(Step::Refence),
         _ => None,
     }
 }
@@ -227,6 +238,9 @@ pub fn limit(step: Step, plan: &PlanPolicy) -> Duration {
         // As much as all that users have is copied within this.
         Step::Carry
         | Step::HandOver
+        | Step::Preserve
+        | Step::CopyBack
+        | Step::Replicate
         | Step::Flatten
         | Step::LastPoint
         | Step::Copy

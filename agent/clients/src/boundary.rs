@@ -1,8 +1,12 @@
 //! Every place of this crate that parses outside data; see [`understudy_config::boundary`].
 
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
+
 use understudy_config::boundary::{Boundary, Read, parts, said};
 
 use crate::process::last_words;
+use crate::rbd_diff::Reader;
 use crate::{dns, nexus, rbd_output as rbd};
 
 pub const ALL: &[Boundary] = &[
@@ -19,6 +23,7 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("ceph", "rbd du", |json| said(rbd::used(json))),
     Boundary::new("ceph", "rbd --version", |text| said(rbd::release(text))),
     Boundary::new("ceph", "facts", facts),
+    Boundary::new("ceph", "rbd export-diff", of_diff),
     Boundary::new("nexus", "lists", |body| said(nexus::read_any(body))),
     Boundary::new("dns", "answer", of_dns),
     Boundary::new("webhook", "complaint of a program", |stderr| Ok(last_words(stderr))),
@@ -32,6 +37,19 @@ fn facts(bytes: &[u8]) -> Read {
         rbd::facts(&"rbd/image".into(), Some(&status), &info, &rbd::snapshots(snapshots)?)
     };
     said(read())
+}
+
+/// The first blocks only: a short record of zeros may stand for terabytes.
+fn of_diff(mut bytes: &[u8]) -> Read {
+    let (mut reader, mut extents) = (Reader::of_diff(), Vec::new());
+    while extents.len() < 4 {
+        let Poll::Ready(block) = pin!(reader.next(&mut bytes)).poll(&mut Context::from_waker(Waker::noop())) else {
+            return Err("bytes in memory are always ready".into());
+        };
+        let Some(block) = block.map_err(|error| error.to_string())? else { break };
+        extents.push(block.extent());
+    }
+    Ok(format!("{extents:?}"))
 }
 
 /// The first two bytes are also the number of the query: any other number is refused for this reason alone.

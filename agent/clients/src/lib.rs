@@ -11,6 +11,7 @@ pub mod kubernetes;
 pub mod nexus;
 pub mod process;
 pub mod rbd;
+pub mod rbd_diff;
 pub mod rbd_output;
 pub mod text;
 pub mod tls;

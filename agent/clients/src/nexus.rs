@@ -7,6 +7,7 @@
 //! reading at [`NexusApi`].
 
 mod checks;
+pub mod copy;
 pub mod known;
 pub mod paths;
 mod refusal;
@@ -401,14 +402,6 @@ impl NexusApi {
         let tag = answer.headers.get(ETAG).and_then(|value| value.to_str().ok());
         let sha1 = tag.map(|tag| tag.trim_matches('"').to_owned()).filter(|tag| is_sha1(tag));
         Ok(Some(Known { sha1, last_modified: time_in(&answer.headers, LAST_MODIFIED) }))
-    }
-
-    /// Copies `REPOSITORY/PATH` from here to the same path of `other`, within `within`. It is in no memory as a whole.
-    pub async fn copy_to(&self, other: &NexusApi, artifact: &str, within: Duration) -> Result<(), NexusError> {
-        let source = self.downloads.clone().within(within);
-        let (status, headers, body) = source.pass_on(self.of_artifact(Method::GET, artifact)).await?;
-        self.judge(artifact, status, &headers, &[]).await?;
-        other.put(other.endpoint.clone().within(within), artifact, body).await
     }
 
     /// Downloads `REPOSITORY/PATH` completely, at most `limit` bytes, and computes its digest.

@@ -4,6 +4,8 @@
 //! The whole group is killed on a timeout, when the program prints too much, or when the caller is dropped. Start
 //! reading at [`run`].
 
+pub mod stream;
+
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitStatus, Stdio};

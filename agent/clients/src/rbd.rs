@@ -5,6 +5,8 @@
 //! all timeouts of `rbd`, and is killed if they do not work. Changes are returned as a [`Call`], which the caller runs
 //! by [`answer`] or supervises. Start reading at [`Cli`].
 
+pub mod blocks;
+
 use std::time::Duration;
 
 use understudy_config::Rbd;
@@ -129,6 +131,12 @@ impl<'a> Cli<'a> {
     #[must_use]
     pub fn of_rbd(rbd: &'a [String], within: Duration) -> Self {
         Self { rbd, ceph: &[], within }
+    }
+
+    /// The same with this `ceph`.
+    #[must_use]
+    pub fn with_ceph(self, ceph: &'a [String]) -> Self {
+        Self { ceph, ..self }
     }
 
     /// The release of the client itself: `rbd --version`.
@@ -346,8 +354,8 @@ impl<'a> Cli<'a> {
             None => vec!["--pool", pool_of(image)],
         };
         // A script of another name stands for `rbd`: a second one is looked for beside it.
-        let beside = || vec![format!("{}-rados", self.rbd.first().map_or("rbd", String::as_str))];
-        self.limited("rados", &rados_beside(self.rbd).unwrap_or_else(beside), &[&place, arguments].concat())
+        let script = || vec![format!("{}-rados", self.rbd.first().map_or("rbd", String::as_str))];
+        self.limited("rados", &beside(self.rbd, "rados").unwrap_or_else(script), &[&place, arguments].concat())
     }
 
     /// All three timeouts are needed: the first is for connecting, the other two for what follows.
@@ -395,14 +403,15 @@ pub fn pool_of(image: &ImageName) -> &str {
     image.as_str().rsplit_once('/').map_or("rbd", |(pool, _)| pool)
 }
 
-/// The command line of `rbd` with `rados` in its place: both come in one package, and take the same options to connect. None if
-/// the line runs no program of that name.
-fn rados_beside(rbd: &[String]) -> Option<Vec<String>> {
+/// The command line of `rbd` with `rados` or `ceph` in its place: they come in one package, and take the same options to connect. None
+/// if the line runs no program named `rbd`.
+#[must_use]
+pub fn beside(rbd: &[String], other: &str) -> Option<Vec<String>> {
     let is_value = |n: usize| n > 0 && rbd[n - 1].starts_with('-') && rbd[n - 1] != "--";
     let program = (0..rbd.len()).find(|n| rbd[*n].rsplit('/').next() == Some("rbd") && !is_value(*n));
     let n = program?;
     let mut words = rbd.to_vec();
-    words[n] = format!("{}rados", rbd[n].trim_end_matches("rbd"));
+    words[n] = format!("{}{other}", rbd[n].trim_end_matches("rbd"));
     Some(words)
 }
 

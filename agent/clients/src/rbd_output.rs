@@ -10,7 +10,7 @@ use crate::text::brief;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use understudy_core::{ImageFacts, ImageName, RecoveryPoint};
+use understudy_core::{ImageFacts, ImageName, KeptSnapshot, RecoveryPoint};
 
 /// Unexpected output: from another version of Ceph, or from another program.
 #[derive(Debug, thiserror::Error)]
@@ -455,16 +455,22 @@ pub fn facts(
         half_demoted: syncing.is_some_and(|copy| copy.state == MirrorState::Demoted),
         id: Some(info.id.clone()).filter(|id| !id.is_empty()),
         recovery: recovery_points(snapshots).last().copied(),
+        kept: snapshots.iter().filter_map(|snapshot| KeptSnapshot::named(&snapshot.name)).collect(),
     })
 }
 
-/// The recovery points that are complete at this site, oldest first: above each lies a complete copy of a later snapshot.
+/// The recovery points that are complete at this site, oldest first.
 #[must_use]
 pub fn recovery_points(snapshots: &[Snapshot]) -> Vec<RecoveryPoint> {
+    complete(snapshots).filter_map(RecoveryPoint::named).collect()
+}
+
+/// The names of the user snapshots that are complete at this site, oldest first: above each lies a complete copy of a later snapshot.
+pub fn complete(snapshots: &[Snapshot]) -> impl Iterator<Item = &str> {
     let is_complete = |snapshot: &&Snapshot| snapshot.mirror.as_ref().is_some_and(|of| of.is_copy() && of.complete);
-    let Some(top) = snapshots.iter().rfind(is_complete).map(|snapshot| snapshot.id) else { return Vec::new() };
-    let below = snapshots.iter().filter(|snapshot| snapshot.id < top && snapshot.mirror.is_none());
-    below.filter_map(|snapshot| RecoveryPoint::named(&snapshot.name)).collect()
+    let top = snapshots.iter().rfind(is_complete).map_or(0, |snapshot| snapshot.id);
+    let below = snapshots.iter().filter(move |snapshot| snapshot.id < top && snapshot.mirror.is_none());
+    below.map(|snapshot| snapshot.name.as_str())
 }
 
 /// Whether the newest copy is that of a demotion of the primary: nothing was written there since.

@@ -14,7 +14,7 @@
 //!
 //! Calls run downwards only. Start reading at [`step()`].
 //!
-//! Comments name the safety rule that a line serves: S1 to S12, X1 to X6, L1 to L3. `docs/safety.md` explains each.
+//! Comments name the safety rule that a line serves: S1 to S12, X1 to X8, L1 to L3. `docs/safety.md` explains each.
 
 mod decide;
 mod detect;

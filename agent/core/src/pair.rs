@@ -112,6 +112,7 @@ impl Pair<'_> {
     fn act(&mut self) {
         self.decision.tend_request(self.run, &mut self.context);
         self.context.tend_drill(self.run);
+        self.context.yield_to_outage(self.run);
         self.decision.prepare(self.run, &mut self.context);
         let moves = self.context.durable.open_run().is_some_and(|run| !run.is_preparing());
         if self.context.durable.open_run().is_some() {

@@ -218,6 +218,11 @@ impl World {
                 (STEP, Finding::Fence(FenceOutcome::Unconfirmed { why: "no answer".into() }))
             }
         };
+        // It ends when a recovery point with all data of the clone is complete here.
+        if step == Step::Replicate {
+            let point = RecoveryPoint { taken_ms: now.wall_ms };
+            self.pairs[pair].images.iter_mut().for_each(|image| image.points = [Some(point), None]);
+        }
         let finding = match step {
             Step::ConsistencyPoint => Finding::Mirror(self.mirror(pair, rules, now)),
             Step::Verify => Finding::Nonce("dr-canary/nonce".into()),
@@ -335,6 +340,7 @@ impl Image {
             half_demoted: false,
             id: None,
             recovery: self.points[0],
+            kept: Vec::new(),
         }
     }
 

@@ -101,6 +101,7 @@ pub fn role_for(order: &Order) -> ApiRole {
         Order::Approve { .. } | Order::Deny { .. } => ApiRole::Approver,
         Order::Failover { .. }
         | Order::Drill { .. }
+        | Order::Inspect { .. }
         | Order::Return { .. }
         | Order::Switchover { .. }
         | Order::CancelSwitchover { .. }

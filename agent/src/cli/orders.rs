@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use understudy_core::{Order, PairName, Phase, RunId};
+use understudy_core::{Order, PairName, Phase, Role, RunId};
 use understudy_words::text::say;
 
 use super::outcome::{Exit, Failure, Outcome};
@@ -28,12 +28,28 @@ pub async fn give(socket: &Path, typed: arguments::Order) -> Outcome {
         say(&format!("drill {run} has begun by itself: following it\n"));
         return wait::until_run_ends(socket, first).await;
     }
+    if matches!(order, Order::Switchover { promote: false, .. }) && moves_on_a_clone(socket, first).await {
+        say(&format!(
+            "After this switchover the service runs on a clone, and no standby protects it until `understudy return {first}`, or `stay` and \
+             `reprotect`. With --promote the pair stays protected.\n"
+        ));
+    }
     for pair in &pairs {
         let answer = client::order(socket, &Ordered { pair: pair.clone(), order: order.clone() }).await?;
         let named = if pairs.len() > 1 { format!("{pair}: ") } else { String::new() };
         say(&format!("{named}{answer}\n"));
     }
     if waits { wait::until_run_ends(socket, first).await } else { Ok(Exit::Done) }
+}
+
+/// Whether this site stands by with recovery points.
+async fn moves_on_a_clone(socket: &Path, pair: &PairName) -> bool {
+    let Ok(status) = client::status(socket).await else { return false };
+    status
+        .view
+        .pairs
+        .iter()
+        .any(|known| known.name == pair.as_str() && known.role == Role::AtRemote && known.point.is_some())
 }
 
 /// The drill that the daemon has begun by itself, if one is under way. Why the daemon does not answer is reported by the order.

@@ -166,6 +166,13 @@ fn clone_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
     let mut facts = Vec::new();
     facts.extend(pair.point.map(|point| ("recovery point", format!("{} ago", ago(point.taken_ms)))));
     facts.extend(pair.point_problem.as_ref().map(|why| ("NO NEW POINT", why.clone())));
+    for image in pair.mirror.iter().flat_map(|mirror| &mirror.images) {
+        facts.extend(image.kept.iter().map(|kept| {
+            let (age, name) = (ago(i64::try_from(kept.taken_s.saturating_mul(1000)).unwrap_or(i64::MAX)), &pair.name);
+            let what = format!("{}@{kept}, {} MiB, from a return {age} ago", image.image, kept.size_mib);
+            ("kept snapshot", format!("{what}; `understudy inspect {name} {kept}` opens it"))
+        }));
+    }
     if pair.takeover != RunKind::Takeover {
         return facts;
     }

@@ -21,13 +21,16 @@ pub fn meant(typed: Typed) -> Result<(Option<String>, Order), String> {
             (pair, Order::Failover { force, reason, accept_unfenced, accept_loss_ms })
         }
         Typed::Drill(planned) => (planned.pair, Order::Drill { reason: planned.reason }),
-        Typed::Return(planned) => (planned.pair, Order::Return { reason: planned.reason }),
+        Typed::Inspect { planned, snapshot, for_ms } => {
+            (planned.pair, Order::Inspect { reason: planned.reason, snapshot, for_ms })
+        }
+        Typed::Return { planned, .. } => (planned.pair, Order::Return { reason: planned.reason }),
         Typed::Stay(planned) => (planned.pair, Order::Stay { reason: planned.reason }),
         Typed::Switchover { planned, cancel: true, .. } => {
             (planned.pair, Order::CancelSwitchover { reason: planned.reason })
         }
-        Typed::Switchover { planned, at_wall_ms, cancel: false } => {
-            (planned.pair, Order::Switchover { reason: planned.reason, at_wall_ms })
+        Typed::Switchover { planned, at_wall_ms, promote, cancel: false } => {
+            (planned.pair, Order::Switchover { reason: planned.reason, at_wall_ms, promote })
         }
         Typed::Reprotect { planned, set_aside } => {
             (planned.pair, Order::Reprotect { reason: planned.reason, set_aside: set_aside.map(Into::into) })

@@ -132,6 +132,7 @@ pub fn done_words(kind: RunKind, sites: &SiteNames) -> String {
         }
         RunKind::Return | RunKind::ReturnByPromote => format!("the service is back at {}", from(sites)),
         RunKind::Drill => "a failover would work, and nothing of the drill is left".into(),
+        RunKind::Inspect => "the Nexus on the snapshot is removed again".into(),
         RunKind::Stay => "the clone needs no other image any more".into(),
         RunKind::Reprotect => format!("{} stands by for {}", to(sites), from(sites)),
     }

@@ -409,7 +409,7 @@ impl<'p> Sim<'p> {
                 let reason = "friday".to_owned();
                 let order = match kind {
                     Kind::OperatorDrills => Order::Drill { reason },
-                    _ => Order::Switchover { reason, at_wall_ms: None },
+                    _ => Order::Switchover { reason, at_wall_ms: None, promote: false },
                 };
                 let act = Box::new(Act::Give(order));
                 self.at(self.world.t, What::Human { act, tries: 0 });

@@ -481,7 +481,12 @@ impl Sim<'_> {
             | Step::LastPoint => self.on_clone(task, input),
             Step::Home
             | Step::Carry
+            | Step::Preserve
+            | Step::CopyBack
             | Step::HandOver
+            | Step::Replicate
+            | Step::Refence
+            | Step::Hold
             | Step::Flatten
             | Step::Survey
             | Step::Clear

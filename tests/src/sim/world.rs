@@ -163,6 +163,7 @@ impl Image {
             half_demoted: self.is_half_demoted(),
             id: None,
             recovery: self.point.map(|(point, _)| point),
+            kept: Vec::new(),
         }
     }
 

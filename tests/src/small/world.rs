@@ -359,6 +359,7 @@ impl World {
             half_demoted: false,
             id: None,
             recovery: Some(RecoveryPoint { taken_ms: START.wall_ms + source_ms }),
+            kept: Vec::new(),
         };
         MirrorFacts { images: vec![image] }
     }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use understudy_core::{Failure, FenceOutcome, Finding, RunKind, Step};
 
-use crate::on_clone::{check, home};
+use crate::on_clone::check;
 use crate::proofs::Found;
 use crate::second_nexus::tests::{layout, pod};
 use crate::testing::kube::{Ledger, Reply, Shelf, bundle, manifest, server};
@@ -209,16 +209,6 @@ async fn a_known_artifact_is_found_by_its_name_and_by_its_url() {
     site.nexus.put("raw/b%20c", "the bytes", 1);
 
     assert!(site.check().await.unwrap().contains("3 artifacts whole"));
-}
-
-#[tokio::test]
-async fn a_return_from_a_nexus_without_read_only_mode_is_refused_before_any_effect() {
-    let site = Site::new(false, "").await;
-
-    let error = home::run(&site.context(RunKind::Return, Step::Home)).await.unwrap_err();
-
-    assert!(error.failure() == Failure::Permanent && error.whole().contains("understudy stay nexus"), "{error}");
-    assert_eq!((site.asked.all().len(), site.gate.permits()), (0, 0));
 }
 
 fn artifacts(paths: &[&str]) -> String {

@@ -6,11 +6,11 @@ use crate::model::{PairPolicy, RunKind};
 pub(super) fn way_on(rules: &PairPolicy, kind: RunKind) -> &'static str {
     match kind {
         RunKind::Reroute => "see where the route leads; `understudy failover --force` tries again",
-        RunKind::Return => "see where the route leads; `understudy return` tries again",
+        RunKind::Return => "see where the route leads. If it was not switched, `understudy return` tries again",
         RunKind::ReturnByPromote => "Nexus runs at the other site: lead the route there by hand",
         RunKind::Takeover | RunKind::Switchover => {
-            "only `failover --force` continues from there. Delete Nexus and its claim at the standby site first: what \
-             was uploaded there is kept on the clone"
+            "if users are served on the clone, `understudy return` or `understudy stay` continues from there. Otherwise delete Nexus and \
+             its claim at the standby site, then `failover --force`"
         }
         _ if rules.plan.mirrored && rules.plan.kubernetes => {
             "only `failover --force` continues from there. If something is deployed at the standby site already, delete it first: quiesce \

@@ -25,7 +25,10 @@ impl PairContext<'_> {
         let Some(ClonePolicy { every, .. }) = &self.rules.plan.clone else { return };
         let points = &self.watch.points;
         let due = !points.under_way && points.ordered_ms.is_none_or(|at| self.now.since(at) >= *every);
-        let quiet = self.durable.open_run().is_none_or(|run| run.kind == RunKind::Drill);
+        let quiet = self.durable.open_run().is_none_or(|run| {
+            // A return that has switched the route only cleans up.
+            run.kind.is_isolated() || run.kind.is_return() && run.is_beyond_return()
+        });
         if !due || self.watch.verdict != Verdict::Up || !quiet || !self.is_ours() {
             return;
         }

@@ -100,7 +100,7 @@ impl PairContext<'_> {
     /// Begins a drill that is due, and keeps an open one from delaying the handling of an outage (X1).
     pub(crate) fn tend_drill(&mut self, memory: &mut RunState) {
         let Some(run) = self.durable.open_run() else { return self.begin_due_drill() };
-        if run.kind != RunKind::Drill {
+        if !run.kind.is_isolated() {
             return;
         }
         // An operator may order a drill while Nexus is down, to see whether a forced failover would work.
@@ -125,7 +125,7 @@ impl PairContext<'_> {
         let move_is_near = self.durable.planned.as_ref().is_some_and(|plan| plan.at_wall_ms < self.ahead(HOUR));
         let is_calm = self.watch.hold.is_none() && self.watch.verdict == Verdict::Up;
         if due <= self.now.wall_ms && is_calm && !move_is_near && self.is_free() {
-            begin(self, RunKind::Drill, Authority::Ordered { by: SCHEDULE.into(), reason: reason.into() }, None);
+            begin(self, RunKind::Drill, Authority::Ordered { by: SCHEDULE.into(), reason: reason.into() }, Vec::new());
         }
     }
 
@@ -162,8 +162,8 @@ impl PairContext<'_> {
         self.now.wall_ms.saturating_add(signed(millis(span)))
     }
 
-    /// A drill whose `discard` is stuck stays open, and no failover starts beside an open run. So it is tried again
-    /// without an operator. It is never skipped by itself: what is left has the names that a failover needs (X3).
+    /// A drill whose `discard` is stuck stays open, and no other drill starts beside it. So it is tried again without
+    /// an operator, and at once when an outage is suspected: what is left has the names that a failover needs (X3).
     fn tend_cleanup(&mut self) {
         let Some(run) = self.durable.open_run().filter(|_| self.durable.pause.is_none() && self.is_led()) else {
             return;

@@ -5,6 +5,7 @@
 mod advice;
 mod ahead;
 mod asking;
+mod clean_up;
 mod drills;
 mod evidence;
 mod gates;

@@ -8,8 +8,8 @@ use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
     ANY_LOSS, Answer, Authority, Command, Consent, Ending, ImageName, LossBound, Notice, Order, PageKind, PairPolicy,
-    Pause, Phase, Purpose, Question, Record, Refusal, Request, RequestId, Run, RunId, RunKind, Site, Step, StepStatus,
-    Ticket, millis, signed,
+    Pause, Phase, PlannedSwitchover, Purpose, Question, Record, Refusal, Request, RequestId, Role, Run, RunId, RunKind,
+    SET_ASIDE, Site, Step, StepStatus, Ticket, millis, signed,
 };
 use crate::run::RunState;
 
@@ -116,15 +116,21 @@ impl DecisionState {
                 Ok("the recovery block is lifted".into())
             }
             Order::TrustCopy { image, reason } => trust_copy(pair, by, image, reason),
-            Order::Drill { reason } => planned::order(pair, RunKind::Drill, by, reason, None),
-            Order::Return { reason } => planned::order(pair, RunKind::Return, by, reason, None),
-            Order::Switchover { reason, at_wall_ms: None } => {
-                planned::order(pair, RunKind::Switchover, by, reason, None)
+            Order::Drill { reason } => planned::order(pair, RunKind::Drill, by, reason, Vec::new()),
+            Order::Inspect { reason, snapshot, for_ms } => planned::inspect(pair, by, reason, &snapshot, for_ms),
+            Order::Return { reason } => planned::order(pair, RunKind::Return, by, reason, Vec::new()),
+            Order::Switchover { reason, at_wall_ms: None, promote } => {
+                planned::order(pair, planned::switchover(promote), by, reason, Vec::new())
             }
-            Order::Switchover { reason, at_wall_ms: Some(at) } => planned::plan(pair, by, at, reason),
+            Order::Switchover { reason, at_wall_ms: Some(at_wall_ms), promote } => {
+                planned::plan(pair, PlannedSwitchover { at_wall_ms, by: by.into(), promote }, reason)
+            }
             Order::CancelSwitchover { reason } => planned::cancel(pair, format!("cancelled by {by}: {reason}")),
-            Order::Stay { reason } => planned::order(pair, RunKind::Stay, by, reason, None),
-            Order::Reprotect { reason, set_aside } => planned::order(pair, RunKind::Reprotect, by, reason, set_aside),
+            Order::Stay { reason } => planned::order(pair, RunKind::Stay, by, reason, Vec::new()),
+            Order::Reprotect { reason, set_aside } => {
+                let notes = set_aside.iter().map(|image| (SET_ASIDE.to_owned(), image.to_string())).collect();
+                planned::order(pair, RunKind::Reprotect, by, reason, notes)
+            }
         }
     }
 
@@ -325,6 +331,16 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
     }
     let ending = Ending::Abandoned { by: by.into(), reason: reason.clone() };
     pair.journal(Record::RunEnded { pair: pair.name(), run: id.clone(), ending });
+    if kind.is_return() && pair.durable.role == Role::AtRemote {
+        let answer =
+            format!("abandoned after the route was switched: {} stays the active site", pair.site(Site::Remote));
+        pair.notify(Notice::RunEnded {
+            run: id.clone(),
+            how: format!("abandoned by {by}: {reason}"),
+            succeeded: false,
+        });
+        return Ok(answer);
+    }
     let (after, way_on) = (no_return(kind), way_on(pair.rules, kind));
     let message = format!("run {id} was abandoned after {after} by {by}: {reason}. The pair stays half-way: {way_on}");
     pair.page(PageKind::Stuck, message);
@@ -348,6 +364,7 @@ fn name_of(order: &Order) -> String {
         Order::Unblock => "unblock".into(),
         Order::TrustCopy { image, .. } => format!("trust-copy {image}"),
         Order::Drill { .. } => "drill".into(),
+        Order::Inspect { snapshot, .. } => format!("inspect {snapshot}"),
         Order::Return { .. } => "return".into(),
         Order::Switchover { .. } => "switchover".into(),
         Order::CancelSwitchover { .. } => "switchover --cancel".into(),

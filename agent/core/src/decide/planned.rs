@@ -8,8 +8,8 @@ use super::gates::refuse_if_closed;
 use super::start::{begin, last_run};
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, GateState, ImageName, PageKind, PlannedSwitchover, Purpose, Record, Refusal, Role, RunKind, Site,
-    Verdict, millis, signed,
+    Authority, GateState, KeptSnapshot, PageKind, PlannedSwitchover, Purpose, Record, Refusal, Role, RunKind, SNAPSHOT,
+    Site, Step, Verdict, WAITS, millis, signed,
 };
 
 /// What stands against a planned switchover may pass within this.
@@ -18,6 +18,9 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// It may begin so late: the daemon may have been restarted, or another run was under way.
 const LATE: Duration = Duration::from_secs(600);
 
+/// No step may wait longer.
+const LONGEST_INSPECTION: Duration = Duration::from_secs(24 * 3600);
+
 const CAN_NOT_DEMOTE: &str = "a planned move by promote needs RBD images, restore, deploy, clusters.primary, and the Ceph of the other \
                               site (`ceph` under sites, or fence.demote). Without them `failover --force` moves the service, and loses \
                               the last uploads";
@@ -25,25 +28,30 @@ const CAN_NOT_DEMOTE: &str = "a planned move by promote needs RBD images, restor
 /// A drill, a switchover or a reprotect while the other site is active; a return or a stay after the service was moved
 /// here.
 ///
-/// - `set_aside`: the image of this site that a reprotect may take out of use.
+/// - `notes`: what the operator has named, for its steps.
 pub(super) fn order(
     pair: &mut PairContext<'_>,
     kind: RunKind,
     by: &str,
     reason: String,
-    set_aside: Option<ImageName>,
+    notes: Vec<(String, String)>,
 ) -> Result<String, Refusal> {
     let refuse = |why: String| Err(Refusal::new(why));
     let kind = way(pair, kind);
     let rerouted = pair.rules.plan.purpose == Purpose::Route && pair.durable.role == Role::AtLocal;
-    let (local, cloned) = (pair.site(Site::Local).to_owned(), pair.durable.runs_on_a_clone() || rerouted);
+    let is_routed_away = pair.durable.role == Role::AtRemote && pair.watch.alarms.led == Some(Site::Remote);
+    let may_be_cloned = pair.rules.plan.clone.is_some() && pair.durable.may_run_on_a_clone() && !is_routed_away;
+    let (local, cloned) = (pair.site(Site::Local).to_owned(), may_be_cloned || rerouted);
     if kind.is_switchover() {
-        refuse_switchover(pair)?;
+        refuse_switchover(pair, kind)?;
     }
     match kind {
         RunKind::Switchover | RunKind::SwitchoverByPromote if pair.watch.verdict != Verdict::Up => {
             let (remote, verdict) = (pair.site(Site::Remote), pair.watch.verdict);
             return refuse(format!("{remote} must be up for it, and the verdict is {verdict}: see `understudy why`"));
+        }
+        RunKind::Inspect if pair.durable.role != Role::AtRemote || pair.rules.plan.clone.is_none() => {
+            return refuse(format!("a snapshot can be opened only while {local} stands by with `takeover: clone`"));
         }
         RunKind::Drill if pair.durable.role != Role::AtRemote => {
             return refuse(format!("{local} is active: there is nothing to drill until the service has returned"));
@@ -55,7 +63,9 @@ pub(super) fn order(
             let why = pair.watch.points.problem.as_deref().unwrap_or("none was taken since the daemon was started");
             return refuse(format!("there is no recovery point at {local} yet: {why}"));
         }
-        RunKind::Drill if pair.watch.hold.is_some() => return refuse("an outage is suspected just now".into()),
+        RunKind::Drill | RunKind::Inspect if pair.watch.hold.is_some() => {
+            return refuse("an outage is suspected just now".into());
+        }
         RunKind::Reprotect if pair.durable.role != Role::AtRemote => {
             let remote = pair.site(Site::Remote);
             return refuse(format!("{local} is active: order it from the daemon at {remote}, which is to stand by"));
@@ -74,8 +84,34 @@ pub(super) fn order(
         gates.push(pair.readiness_gate(false));
     }
     refuse_if_closed(&gates)?;
-    begin(pair, kind, Authority::Ordered { by: by.into(), reason }, set_aside);
+    begin(pair, kind, Authority::Ordered { by: by.into(), reason }, notes);
     Ok(format!("run {} begins", last_run(pair)))
+}
+
+/// The kind of run that an operator asks for, with or without `--promote`.
+pub(super) fn switchover(promote: bool) -> RunKind {
+    if promote { RunKind::SwitchoverByPromote } else { RunKind::Switchover }
+}
+
+/// Opens a snapshot that a return has kept.
+pub(super) fn inspect(
+    pair: &mut PairContext<'_>,
+    by: &str,
+    reason: String,
+    snapshot: &str,
+    for_ms: u64,
+) -> Result<String, Refusal> {
+    let snapshot = snapshot.rsplit('@').next().unwrap_or(snapshot);
+    if KeptSnapshot::named(snapshot).is_none() {
+        return Err(Refusal::new(format!(
+            "{snapshot:?} is not a snapshot that a return has kept: `understudy status` lists them"
+        )));
+    }
+    if for_ms > millis(LONGEST_INSPECTION) {
+        return Err(Refusal::new("a snapshot stays open for 24 hours at most"));
+    }
+    let waits = (format!("{}/{WAITS}", Step::Hold), for_ms.div_ceil(1000).to_string());
+    order(pair, RunKind::Inspect, by, reason, vec![(SNAPSHOT.into(), snapshot.into()), waits])
 }
 
 /// A pair without clones moves by promote, and returns the way that it came.
@@ -89,13 +125,13 @@ fn way(pair: &PairContext<'_>, ordered: RunKind) -> RunKind {
 }
 
 /// Has a switchover begin at a later time.
-pub(super) fn plan(pair: &mut PairContext<'_>, by: &str, at_wall_ms: i64, why: String) -> Result<String, Refusal> {
+pub(super) fn plan(pair: &mut PairContext<'_>, plan: PlannedSwitchover, why: String) -> Result<String, Refusal> {
+    let at_wall_ms = plan.at_wall_ms;
     if at_wall_ms <= pair.now.wall_ms {
         return Err(Refusal::new("that time is over: leave `--at` out to begin now"));
     }
-    refuse_switchover(pair)?;
+    refuse_switchover(pair, way(pair, switchover(plan.promote)))?;
     refuse_if_closed(&[pair.mode_gate(false)])?;
-    let plan = PlannedSwitchover { at_wall_ms, by: by.into() };
     pair.journal(Record::SwitchoverPlanned { pair: pair.name(), plan: Some(plan), why });
     let minutes = at_wall_ms.saturating_sub(pair.now.wall_ms) / 60_000;
     Ok(format!("planned: it begins in {} h {} min, if both sites are well then", minutes / 60, minutes % 60))
@@ -111,11 +147,11 @@ pub(super) fn cancel(pair: &mut PairContext<'_>, why: String) -> Result<String, 
 }
 
 /// What stands against a switchover at any time.
-fn refuse_switchover(pair: &PairContext<'_>) -> Result<(), Refusal> {
+fn refuse_switchover(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal> {
     if pair.durable.role != Role::AtRemote {
         return Err(Refusal::new(format!("{} is active already", pair.site(Site::Local))));
     }
-    if pair.rules.plan.clone.is_some() {
+    if !kind.swaps_roles() {
         return Ok(());
     }
     if !pair.rules.plan.demotes {
@@ -144,7 +180,7 @@ impl PairContext<'_> {
         // A run that begins ends the plan by itself, so that a crash in between loses neither.
         let begun = match late {
             true => Err(Refusal::new("its time was more than 10 minutes ago")),
-            false => order(self, RunKind::Switchover, &planned.by, "as planned".into(), None),
+            false => order(self, switchover(planned.promote), &planned.by, "as planned".into(), Vec::new()),
         };
         // A daemon that has just been started does not know yet how both sites are.
         if let Err(refusal) = begun

@@ -49,7 +49,7 @@ impl PairContext<'_> {
             let (remote, local, pair) = (self.site(Site::Remote), self.this_site(), &self.rules.name);
             return Some(format!(
                 "The route leads to {remote}, and Nexus at {local} runs on a clone with what was uploaded there: `understudy return {pair}` \
-                 carries it over"
+                 copies it back, and stops Nexus at {remote} meanwhile"
             ));
         }
         let was_never_switched = self.durable.route_skipped && self.watch.alarms.led != Some(active);

@@ -4,8 +4,8 @@ use super::gates::Asking;
 use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, Command, Consent, Gate, GateState, ImageName, LossBound, Mode, Notice, OLDER_THAN, PageKind, Phase,
-    Question, Record, Role, Run, RunId, RunKind, SET_ASIDE, Site, Step, StepEntry, UNTOLD_MS, Verdict, millis,
+    Authority, Command, Consent, Gate, GateState, LossBound, Mode, Notice, OLDER_THAN, PageKind, Phase, Question,
+    Record, Role, Run, RunId, RunKind, Site, Step, StepEntry, UNTOLD_MS, Verdict, millis,
 };
 
 impl DecisionState {
@@ -119,10 +119,10 @@ pub(super) fn start(
 
 /// Starts a run that an operator or the schedule has ordered. Whether that may be was asked by the caller.
 ///
-/// - `set_aside`: the image of this site that an operator has named, for [`SET_ASIDE`].
-pub(super) fn begin(pair: &mut PairContext<'_>, kind: RunKind, authority: Authority, set_aside: Option<ImageName>) {
+/// - `notes`: what the operator has named, for its steps.
+pub(super) fn begin(pair: &mut PairContext<'_>, kind: RunKind, authority: Authority, notes: Vec<(String, String)>) {
     let mut run = new_run(pair, kind, authority);
-    run.notes.extend(set_aside.map(|image| (SET_ASIDE.to_owned(), image.to_string())));
+    run.notes.extend(notes);
     let (id, accepted) = (run.id.clone(), run.accepted);
     pair.journal(Record::RunStarted { pair: pair.name(), run: Box::new(run) });
     if kind.takes_over() {

@@ -40,7 +40,9 @@ impl PairContext<'_> {
                 "The images at the standby site may be primaries already, and the failover is not over".into()
             }
         };
-        let read_only = |run: &Run| run.kind != RunKind::Failover && run.fence_confirmed().is_some();
+        let is_refenced = |run: &Run| run.is_done(Step::Refence) && run.warnings().next().is_none();
+        let read_only =
+            |run: &Run| run.kind != RunKind::Failover && run.fence_confirmed().is_some() || is_refenced(run);
         if self.rules.plan.purpose == Purpose::Route {
             let (here, pair) = (self.site(Site::Local), &self.rules.name);
             let message = format!("{seen}. Users are still led to {here}: `understudy return {pair}` leads them back");
@@ -56,7 +58,9 @@ impl PairContext<'_> {
     /// Since when writes may be taken here, as far as this process knows, in milliseconds of `Now::boot_ms`.
     fn moved_since(&self) -> Option<u64> {
         // Who has moved away from a site that is up expects it to be.
-        let planned = |run: &Run| run.kind == RunKind::Switchover || run.kind.swaps_roles() && !run.has_ended();
+        let is_moved_back =
+            |run: &Run| run.kind.swaps_roles() || run.entry(Step::CopyBack).is_some() && run.was_begun(Step::Carry);
+        let planned = |run: &Run| run.kind == RunKind::Switchover || is_moved_back(run) && !run.has_ended();
         if self.durable.run.as_ref().is_some_and(planned) {
             return None;
         }

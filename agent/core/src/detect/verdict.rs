@@ -2,7 +2,7 @@
 
 use super::context::PairContext;
 use super::quorum::{Assessment, DomainState};
-use crate::model::{Domain, Notice, PageKind, Record, Run, Site, Verdict};
+use crate::model::{Domain, Notice, PageKind, Record, Role, Run, Site, Step, Verdict};
 
 /// What has changed while the signals were judged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -43,9 +43,16 @@ impl PairContext<'_> {
         Changes { verdict: changed, round }
     }
 
+    /// Whether `run` has made the active Nexus read-only, or has stopped it. A return does so only for its last steps.
+    fn interrupts_service(&self, run: &Run) -> bool {
+        let copies = run.entry(Step::CopyBack).is_some() && !run.was_begun(Step::HandOver);
+        let is_back = run.kind.is_return() && self.durable.role == Role::AtRemote;
+        is_planned(run) && !copies && !is_back
+    }
+
     /// Whether the last run has led back to the active site, after it or the one before had stopped Nexus there.
     fn is_back_by_plan(&self) -> bool {
-        self.durable.run.as_ref().is_some_and(|run| is_planned(run) && run.has_ended())
+        self.durable.run.as_ref().is_some_and(|run| is_planned(run) && (run.has_ended() || run.kind.is_return()))
     }
 
     /// When a site becomes the active one its Nexus has just started: what was Down before that counts once it is read
@@ -67,7 +74,7 @@ impl PairContext<'_> {
         self.notify(Notice::VerdictChanged { from, to, cause: cause.clone() });
         let (pair, active) = (self.name(), self.durable.role.active_site());
         let site = self.site(active).to_owned();
-        if to == Verdict::ServiceDown && self.durable.open_run().is_some_and(is_planned) {
+        if to == Verdict::ServiceDown && self.durable.open_run().is_some_and(|run| self.interrupts_service(run)) {
             return;
         }
         match to {

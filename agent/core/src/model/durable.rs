@@ -86,6 +86,9 @@ pub struct DurablePair {
     /// A switchover that is to begin later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned: Option<PlannedSwitchover>,
+    /// The notes of a run that has ended without removing its clone: see [`LEFTOVER`](super::run::LEFTOVER).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub leftover: BTreeMap<String, String>,
 }
 
 /// When a switchover is to begin, and on whose word.
@@ -95,6 +98,9 @@ pub struct PlannedSwitchover {
     pub at_wall_ms: i64,
     /// Who has ordered it.
     pub by: String,
+    /// By promote, although the pair takes over on a clone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub promote: bool,
 }
 
 /// What a drill has shown.

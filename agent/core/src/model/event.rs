@@ -255,6 +255,18 @@ pub enum Order {
         /// When, in milliseconds since the Unix epoch; none = now.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         at_wall_ms: Option<i64>,
+        /// By promote, although the pair takes over on a clone.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        promote: bool,
+    },
+    /// Start an isolated Nexus on a snapshot that a return has kept.
+    Inspect {
+        /// Why.
+        reason: String,
+        /// Its name.
+        snapshot: String,
+        /// For how long, in milliseconds.
+        for_ms: u64,
     },
     /// Do not begin the switchover that is planned.
     CancelSwitchover {

@@ -29,11 +29,13 @@ pub enum RunKind {
     SwitchoverByPromote,
     /// The same in the other direction, afterwards.
     ReturnByPromote,
+    /// An isolated Nexus runs on a clone of a snapshot that a return has kept.
+    Inspect,
 }
 
 impl RunKind {
     /// Every kind.
-    pub const ALL: [RunKind; 10] = [
+    pub const ALL: [RunKind; 11] = [
         RunKind::Failover,
         RunKind::Takeover,
         RunKind::Drill,
@@ -44,6 +46,7 @@ impl RunKind {
         RunKind::Reroute,
         RunKind::SwitchoverByPromote,
         RunKind::ReturnByPromote,
+        RunKind::Inspect,
     ];
 
     /// Whether it is a takeover by a promote.
@@ -68,6 +71,12 @@ impl RunKind {
     #[must_use]
     pub fn is_return(self) -> bool {
         matches!(self, RunKind::Return | RunKind::ReturnByPromote)
+    }
+
+    /// Whether it starts an isolated Nexus beside the active one, and removes it again.
+    #[must_use]
+    pub fn is_isolated(self) -> bool {
+        matches!(self, RunKind::Drill | RunKind::Inspect)
     }
 
     /// Whether the images of both sites swap their roles in it.

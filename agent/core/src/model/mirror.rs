@@ -6,7 +6,7 @@ use std::ops::RangeBounds;
 use serde::{Deserialize, Serialize};
 
 use super::names::ImageName;
-use super::recovery::RecoveryPoint;
+use super::recovery::{KeptSnapshot, RecoveryPoint};
 use super::time::signed;
 
 /// What storage by hooks, which has no images that we know of, is called among them: one copy, as of a time.
@@ -50,6 +50,9 @@ pub struct ImageFacts {
     /// The newest recovery point that is complete here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RecoveryPoint>,
+    /// The snapshots that returns have kept, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept: Vec<KeptSnapshot>,
 }
 
 /// When the remote site took its snapshots, recorded while it is up: afterwards nobody can tell.

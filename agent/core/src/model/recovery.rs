@@ -1,4 +1,5 @@
-//! Recovery points: snapshots of Nexus' file system that were synced first, so that a clone of one is a whole Nexus.
+//! Recovery points: snapshots of Nexus' file system that were synced first, so that a clone of one is a whole Nexus. And the
+//! snapshots that a return keeps.
 
 use std::fmt;
 
@@ -36,9 +37,48 @@ impl fmt::Display for RecoveryPoint {
     }
 }
 
+/// All that a site had before a return overwrote its image. Only an operator removes it (X8).
+///
+/// Its name holds time and size, so that they need no state directory and show in `rbd snap ls`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptSnapshot {
+    /// In seconds since the Unix epoch.
+    pub taken_s: u64,
+    /// How much the site had written since the recovery point of the takeover, in MiB. Without that point: all that it had.
+    pub size_mib: u64,
+}
+
+impl KeptSnapshot {
+    const PREFIX: &str = "understudy-kept-";
+
+    /// The one that has this name; none = the snapshot is another one.
+    #[must_use]
+    pub fn named(snapshot: &str) -> Option<Self> {
+        let (taken, size) = snapshot.strip_prefix(Self::PREFIX)?.strip_suffix("MiB")?.split_once('-')?;
+        Some(Self { taken_s: taken.parse().ok()?, size_mib: size.parse().ok()? })
+            .filter(|kept| kept.to_string() == snapshot)
+    }
+}
+
+/// Its name.
+impl fmt::Display for KeptSnapshot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}-{}MiB", Self::PREFIX, self.taken_s, self.size_mib)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_kept_snapshot_is_known_by_its_name_alone() {
+        let kept = KeptSnapshot { taken_s: 1_766_550_000, size_mib: 12 };
+        assert_eq!(KeptSnapshot::named("understudy-kept-1766550000-12MiB"), Some(kept));
+        for other in ["understudy-kept-5", "understudy-kept-+5-1MiB", "understudy-point-5", "understudy-kept-5-xMiB"] {
+            assert_eq!(KeptSnapshot::named(other), None, "{other}");
+        }
+    }
 
     #[test]
     fn a_snapshot_bears_the_time_of_its_point_and_no_other_name_is_taken_for_one() {

@@ -16,7 +16,7 @@ use super::names::ImageName;
 use super::record::Record;
 use super::result::{Failure, FenceOutcome, Finding, StepResult};
 use super::role::Role;
-use super::run::{Authority, Ending, Phase, Run, StepEntry, StepStatus};
+use super::run::{Authority, BY_OUTAGE, Ending, KEEP_IMAGE, LEFT_BY, LEFTOVER, Phase, Run, StepEntry, StepStatus};
 use super::step::Step;
 use super::time::{Now, millis, signed};
 use super::verdict::Verdict;
@@ -59,6 +59,7 @@ impl DurablePair {
             Record::PointArrived { point, .. } => self.point = Some(*point),
             Record::RunEnded { ending, .. } => {
                 self.epoch += 1;
+                self.keep_leftover();
                 if self.run.as_ref().is_none_or(Run::is_moving) {
                     self.end_move(ending);
                 } else if *ending == Ending::Succeeded {
@@ -67,6 +68,10 @@ impl DurablePair {
                 self.apply_to_run(record, at);
             }
             Record::RoleChanged { role, epoch, .. } => {
+                if !matches!(role, Role::Moving { .. }) {
+                    self.half_way = None;
+                }
+                self.at_home &= *role == Role::AtLocal;
                 self.role = role.clone();
                 self.epoch = *epoch;
                 self.role_untold = false;
@@ -147,6 +152,16 @@ impl DurablePair {
                 self.route_skipped = true;
                 self.apply_to_run(record, at);
             }
+            Record::Outcome {
+                step: Step::Clone | Step::Restore | Step::Discard,
+                result: StepResult::Done { .. },
+                ..
+            } => {
+                self.leftover.clear();
+                self.apply_to_run(record, at);
+            }
+            // What the quiesce has noted stays for the next run.
+            Record::Skipped { step: Step::MirrorBack, by, .. } if by == BY_OUTAGE => self.apply_to_run(record, at),
             Record::CopyTrusted { image, .. } => self.interrupted.forget(image),
             Record::Outcome { step: Step::MirrorBack, result: StepResult::Done { .. }, .. }
             | Record::Skipped { step: Step::MirrorBack, .. } => {
@@ -154,6 +169,27 @@ impl DurablePair {
                 self.apply_to_run(record, at);
             }
             _ => self.apply_to_run(record, at),
+        }
+    }
+
+    /// Remembers the clone of a run that ends before it was removed. One that an operator has decided to keep is not touched again.
+    fn keep_leftover(&mut self) {
+        let Some(run) = self.run.as_ref().filter(|_| self.leftover.is_empty()) else { return };
+        let is_left = match run.entry(Step::Discard).map(|entry| &entry.status) {
+            None | Some(StepStatus::Done { .. }) => false,
+            Some(StepStatus::Skipped { by, .. }) => by == BY_OUTAGE,
+            // Until the route of a return is switched, the clone serves users.
+            Some(_) => self.role == Role::AtRemote && run.kind.is_return() && run.is_beyond_return(),
+        };
+        if !is_left {
+            return;
+        }
+        let of_clone =
+            run.notes.iter().filter(|(key, _)| ["clone/", "survey/", "discard/"].iter().any(|of| key.starts_with(of)));
+        self.leftover = of_clone.map(|(key, value)| (key.clone(), value.clone())).collect();
+        self.leftover.insert(LEFT_BY.into(), run.id.to_string());
+        if run.kind.is_return() && !run.is_done(Step::Replicate) {
+            self.leftover.insert(KEEP_IMAGE.into(), "true".into());
         }
     }
 
@@ -184,7 +220,10 @@ impl DurablePair {
             RunKind::Return | RunKind::ReturnByPromote => (self.role, self.role_untold) = (Role::AtRemote, true),
             // What was known of another image says nothing of this one.
             RunKind::Reprotect => self.point = None,
+            // It has found the service on a clone here.
+            RunKind::Stay if self.role != Role::AtLocal => (self.role, self.role_untold) = (Role::AtLocal, true),
             RunKind::Stay
+            | RunKind::Inspect
             | RunKind::Failover
             | RunKind::Takeover
             | RunKind::Switchover
@@ -206,11 +245,13 @@ impl DurablePair {
     pub(crate) fn inherited_notes(&self, kind: RunKind) -> BTreeMap<String, String> {
         // Where the service runs on a clone, the run that has made it says what is to be taken back, or kept.
         if let (RunKind::Return | RunKind::Stay, Some(run)) = (kind, &self.run) {
-            let of_either = |key: &str| key.starts_with("clone/") || key.starts_with("fence/");
+            let of_either = |key: &str| ["clone/", "fence/", "hand-over/frozen"].iter().any(|one| key.starts_with(one));
             let notes = run.notes.iter().filter(|(key, _)| of_either(key));
             return notes.map(|(key, value)| (key.clone(), value.clone())).collect();
         }
-        self.fence_notes.iter().chain(&self.quiesce_notes).map(|(key, value)| (key.clone(), value.clone())).collect()
+        let left = self.leftover.iter().map(|(key, value)| (format!("{LEFTOVER}{key}"), value.clone()));
+        let notes = self.fence_notes.iter().chain(&self.quiesce_notes);
+        notes.map(|(key, value)| (key.clone(), value.clone())).chain(left).collect()
     }
 
     /// What ended the loss window of an open run holds no more: nobody watched the remote site, since the daemon was
@@ -357,12 +398,25 @@ impl DurablePair {
             // Once it has succeeded the clone is a volume like any other.
             RunKind::Stay => !succeeded(run),
             RunKind::Failover | RunKind::Drill | RunKind::Reprotect | RunKind::Reroute => false,
-            RunKind::SwitchoverByPromote | RunKind::ReturnByPromote => false,
+            RunKind::SwitchoverByPromote | RunKind::ReturnByPromote | RunKind::Inspect => false,
         };
         self.role == Role::AtLocal && self.run.as_ref().is_some_and(on_clone)
     }
 
-    /// The same, if it takes the service over.
+    /// Whether it may be so, as far as the journal tells: the step that needs the clone looks at the claim.
+    #[must_use]
+    pub fn may_run_on_a_clone(&self) -> bool {
+        let Some(run) = &self.run else { return true };
+        let succeeded = matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. });
+        match run.kind {
+            _ if self.runs_on_a_clone() => true,
+            RunKind::Takeover | RunKind::Switchover | RunKind::Failover => self.half_way.is_some(),
+            RunKind::Return | RunKind::Stay => !succeeded && !run.is_beyond_return(),
+            _ => false,
+        }
+    }
+
+    /// The open run, if it takes the service over.
     #[must_use]
     pub fn moving_run(&self) -> Option<&Run> {
         self.open_run().filter(|run| run.is_moving())

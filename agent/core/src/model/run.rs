@@ -24,6 +24,22 @@ pub const DAMAGED_POINT: &str = "start/damaged";
 /// The note of a run that must clone an older recovery point than this one.
 pub const OLDER_THAN: &str = "clone/older-than";
 
+/// The note of a run with the snapshot that it clones instead of a recovery point.
+pub const SNAPSHOT: &str = "clone/snapshot";
+
+/// Notes whose keys begin with this are those of an earlier run, whose clone is still there. It has the names that this run needs, so
+/// the first step that makes anything removes it.
+pub const LEFTOVER: &str = "leftover/";
+
+/// Among those: the name of that run.
+pub const LEFT_BY: &str = "run";
+
+/// Among those: its image may hold the only copy of something, and stays (X8).
+pub const KEEP_IMAGE: &str = "keep-image";
+
+/// Who skips a step, or ends a run, that is in the way of a failover.
+pub const BY_OUTAGE: &str = "understudy";
+
 /// A note whose key begins with this holds a number of seconds for which its step may wait, such as the grace period of
 /// a pod. They are added to the step's time limit.
 pub const WAITS: &str = "waits";
@@ -184,6 +200,12 @@ impl Run {
     #[must_use]
     pub fn is_done(&self, step: Step) -> bool {
         matches!(self.entry(step).map(|entry| &entry.status), Some(StepStatus::Done { .. }))
+    }
+
+    /// Whether an earlier release began it as a return that copies files, which cannot see everything.
+    #[must_use]
+    pub fn returns_by_files(&self) -> bool {
+        self.entry(Step::HandOver).is_some() && self.entry(Step::CopyBack).is_none()
     }
 
     /// Whether nobody has said yes yet: it touches nothing of production, and can be thrown away at any time (X3).

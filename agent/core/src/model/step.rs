@@ -49,17 +49,27 @@ pub enum Step {
     Discard,
     /// The read-only mode that the fence has set at the other site ends.
     Unfence,
-    /// Nexus at the other site is up, and takes writes.
+    /// Nexus at the other site is started, and takes writes.
     Home,
-    /// What was uploaded here since the takeover is uploaded there.
+    /// What only the old site has is uploaded to the Nexus that serves users.
     Carry,
-    /// Nexus here becomes read-only, and the rest is carried over.
+    /// Nexus at the other site stops, and a snapshot keeps all that it had.
+    Preserve,
+    /// The image at the other site becomes equal to the clone, while users work.
+    CopyBack,
+    /// Nexus here takes no more writes, and the last changes are copied back.
     HandOver,
+    /// A recovery point with all that the clone has is complete at this site.
+    Replicate,
+    /// Nexus at the other site takes no writes, after a return that was cancelled.
+    Refence,
+    /// Nexus on the clone stays up for a while, so that an operator can read from it.
+    Hold,
     /// The clone gets all data of its own.
     Flatten,
     /// A recovery point of a Nexus that takes no uploads any more, complete at this site.
     LastPoint,
-    /// Which image each site has, and whether this one may be set aside. Only reads.
+    /// Which image each site has, and whether the run can work. Only reads.
     Survey,
     /// Nexus at this site, which nobody uses any more, goes with its volume. The image stays.
     Clear,
@@ -81,7 +91,7 @@ impl Step {
     /// Whether it touches nothing of production, so that it can be called off at any moment.
     #[must_use]
     pub fn is_preparation(self) -> bool {
-        matches!(self, Step::Clone | Step::Start | Step::Check | Step::Survey)
+        matches!(self, Step::Clone | Step::Start | Step::Check | Step::Hold | Step::Survey)
     }
 
     /// Whether the core does it by itself, from fresh readings.
@@ -130,7 +140,12 @@ named! {
     Unfence "unfence",
     Home "home",
     Carry "carry",
+    Preserve "preserve",
+    CopyBack "copy-back",
     HandOver "hand-over",
+    Replicate "replicate",
+    Refence "refence",
+    Hold "hold",
     Flatten "flatten",
     LastPoint "last-point",
     Survey "survey",

@@ -9,6 +9,8 @@ use crate::model::{Ending, Phase, Step};
 impl RunState {
     /// Does whatever the open run asks for now. Called after every event.
     pub(crate) fn drive(&mut self, pair: &mut PairContext<'_>) {
+        self.stop_return_by_files(pair);
+        pair.follow_return();
         self.send_again(pair);
         self.report_waits(pair);
         self.withdraw_promote(pair);

@@ -12,6 +12,7 @@ mod rechecked;
 mod renewed;
 mod results;
 mod resumed;
+mod returning;
 mod state;
 mod stopped;
 mod waiting;

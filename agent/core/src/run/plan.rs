@@ -7,9 +7,10 @@
 use self::Guard::{Fenced, Free, Rechecked, Seen, Verified};
 use self::Part::{Commit, Prepare, Settle, Undo};
 use crate::model::Step::{
-    Bound, Carry, CatchUp, Check, CleanPromote, Clear, Clone, ConsistencyPoint, Copy, Demote, Deploy, Discard, Fence,
-    Flatten, HandOver, Home, LastPoint, MirrorBack, Promote, PromoteRecheck, Quiesce, Recheck, Release, Report,
-    Restore, RollBack, Route, RouteCheck, Start, Stop, Survey, UndoPoint, Unfence, Verify,
+    Bound, Carry, CatchUp, Check, CleanPromote, Clear, Clone, ConsistencyPoint, Copy, CopyBack, Demote, Deploy,
+    Discard, Fence, Flatten, HandOver, Hold, Home, LastPoint, MirrorBack, Preserve, Promote, PromoteRecheck, Quiesce,
+    Recheck, Refence, Release, Replicate, Report, Restore, RollBack, Route, RouteCheck, Start, Stop, Survey, UndoPoint,
+    Unfence, Verify,
 };
 use crate::model::{PlanPolicy, Purpose, Run, RunKind, Step, StepStatus};
 
@@ -120,17 +121,32 @@ const DRILL: &[Row] = &[
     row(Report,           |_| true,         &[Discard],                                    (Settle, Free),       true,  None),
 ];
 
-/// Goes back from a clone. Users stay where they are until the other site has all that is here.
+/// Opens a snapshot that a return has kept.
+#[rustfmt::skip]
+const INSPECT: &[Row] = &[
+    row(Clone,            cloned,           &[],                                           (Prepare, Free),      false, Some(Discard)),
+    row(Start,            cloned,           &[Clone],                                      (Prepare, Free),      false, None),
+    row(Hold,             cloned,           &[Start],                                      (Prepare, Free),      false, None),
+    row(Discard,          cloned,           &[Hold],                                       (Settle, Free),       true,  None),
+    row(Report,           |_| true,         &[Discard],                                    (Settle, Free),       true,  None),
+];
+
+/// Goes back from a clone. Users cannot upload from `hand-over` to `route-0`, which waits until both sites have all of the clone (X8).
 #[rustfmt::skip]
 const RETURN: &[Row] = &[
-    row(Home,             moves_data,       &[],                                           (Commit, Free),       false, None),
-    row(Carry,            moves_data,       &[Home],                                       (Commit, Free),       false, None),
-    row(HandOver,         moves_data,       &[Carry],                                      (Commit, Free),       false, Some(Unfence)),
-    row(Verify,           |_| true,         &[HandOver],                                   (Commit, Free),       false, None),
+    row(Survey,           moves_data,       &[],                                           (Prepare, Free),      false, Some(Refence)),
+    row(Carry,            moves_data,       &[Survey],                                     (Commit, Free),       true,  None),
+    row(Preserve,         moves_data,       &[Carry],                                      (Commit, Free),       false, None),
+    row(CopyBack,         moves_data,       &[Preserve],                                   (Commit, Free),       false, None),
+    row(HandOver,         moves_data,       &[CopyBack],                                   (Commit, Free),       false, Some(Unfence)),
+    row(Home,             moves_data,       &[HandOver],                                   (Commit, Free),       false, None),
+    row(Replicate,        moves_data,       &[HandOver],                                   (Commit, Free),       false, None),
+    row(Verify,           |_| true,         &[Home, Replicate],                            (Commit, Free),       false, None),
     row(Route(0),         |_| true,         &[Verify],                                     (Commit, Verified),   true,  None),
     row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
-    row(Discard,          moves_data,       &[Route(0), RouteCheck],                       (Settle, Free),       true,  None),
+    row(Discard,          moves_data,       &[Verify, Route(0), RouteCheck],               (Settle, Free),       true,  None),
     row(Report,           |_| true,         &[RouteCheck, Discard],                        (Settle, Free),       true,  None),
+    row(Refence,          moves_data,       &[],                                           (Undo, Free),         true,  None),
     row(Unfence,          |_| true,         &[],                                           (Undo, Free),         true,  None),
 ];
 
@@ -226,6 +242,7 @@ impl RunKind {
             RunKind::Failover => FAILOVER,
             RunKind::Takeover => TAKEOVER,
             RunKind::Drill => DRILL,
+            RunKind::Inspect => INSPECT,
             RunKind::Return => RETURN,
             RunKind::Switchover => SWITCHOVER,
             RunKind::Stay => STAY,
@@ -262,7 +279,7 @@ pub fn possible_steps(pair: &PlanPolicy) -> Vec<Step> {
     let kinds = RunKind::ALL.into_iter().filter(|kind| match pair.purpose {
         Purpose::Watch => false,
         Purpose::Route => matches!(kind, RunKind::Reroute | RunKind::Return),
-        Purpose::Failover if kind.swaps_roles() => pair.demotes && pair.clone.is_none(),
+        Purpose::Failover if kind.swaps_roles() => pair.demotes,
         Purpose::Failover => *kind != RunKind::Reroute && (kind.is_failover() || pair.clone.is_some()),
     });
     for step in kinds.flat_map(|kind| kind.steps(pair)) {
@@ -311,14 +328,16 @@ impl Run {
     /// move users would wait for an operator, although the old site can serve them.
     #[must_use]
     pub fn is_cancelled_by(&self, step: Step) -> bool {
-        let planned = self.kind.is_switchover() || self.kind.swaps_roles();
+        let planned = self.kind.is_switchover() || self.kind.swaps_roles() || self.was_begun(HandOver);
         step.is_preparation() || planned && !self.is_beyond_return() && !self.undoes(step)
     }
 
     /// Why the run can not go on, if such a step has failed.
     pub(crate) fn spoilt(&self) -> Option<String> {
         self.steps.iter().find_map(|entry| match &entry.status {
-            StepStatus::Stuck { .. } if entry.step.is_preparation() => Some("it could not be prepared".into()),
+            StepStatus::Stuck { .. } if entry.step.is_preparation() && !self.kind.is_return() => {
+                Some("it could not be prepared".into())
+            }
             StepStatus::Stuck { message, .. } if self.is_cancelled_by(entry.step) => {
                 Some(format!("{} failed: {message}", entry.step))
             }

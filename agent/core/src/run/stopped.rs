@@ -17,6 +17,13 @@ impl RunState {
         }
     }
 
+    /// The steps of such a return have other meanings today. Once its route is begun only steps are left that have not changed.
+    pub(super) fn stop_return_by_files(&mut self, pair: &mut PairContext<'_>) {
+        if pair.durable.open_run().is_some_and(|run| run.returns_by_files() && !run.is_beyond_return()) {
+            self.stop(pair, "an earlier release began it, whose copy could miss data. Run `understudy return` again");
+        }
+    }
+
     /// Ends the run before its point of no return; what it did is taken back first (S6).
     pub(crate) fn stop(&mut self, pair: &mut PairContext<'_>, why: &str) {
         let Some(run) = pair.durable.open_run() else { return };

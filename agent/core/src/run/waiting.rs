@@ -62,7 +62,7 @@ fn report_overdue(pair: &mut PairContext<'_>) {
         Step::Deploy | Step::Start | Step::Release | Step::Home | Step::Stop => plan.ready_within + plan.step_overdue,
         Step::Carry | Step::HandOver | Step::Flatten | Step::LastPoint | Step::Copy => LONG_WORK,
         // They end by themselves when the copy makes no progress.
-        Step::CatchUp | Step::Demote | Step::RollBack => LONG_WORK,
+        Step::CatchUp | Step::Demote | Step::RollBack | Step::Preserve | Step::CopyBack | Step::Replicate => LONG_WORK,
         _ => plan.step_overdue,
     };
     // Only the step knows the pod that it waits for.

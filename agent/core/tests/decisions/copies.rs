@@ -175,7 +175,8 @@ fn no_switchover_promotes_a_copy_in_doubt() {
     world.reload(swapping());
     world.run(10);
 
-    let refusal = world.order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None }).unwrap_err();
+    let refusal =
+        world.order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false }).unwrap_err();
 
     assert!(refusal.why.contains("A copy in doubt"), "{refusal:?}");
 }

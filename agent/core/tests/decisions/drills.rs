@@ -181,7 +181,9 @@ fn the_warnings_of_a_drill_stand_until_the_next_one_succeeds() {
 fn no_drill_begins_by_itself_in_the_hour_before_a_planned_switchover() {
     let mut world = failed();
     let at_wall_ms = Some(world.now.wall_ms + 90 * 60_000);
-    world.order(Order::Switchover { reason: "maintenance".into(), at_wall_ms }).expect("that time is to come");
+    world
+        .order(Order::Switchover { reason: "maintenance".into(), at_wall_ms, promote: false })
+        .expect("that time is to come");
 
     wait(&mut world, 70 * MINUTE);
 
@@ -205,7 +207,7 @@ fn an_outage_is_paged_while_a_drill_is_removed_and_asked_about_as_soon_as_it_is_
 }
 
 #[test]
-fn a_drill_that_cannot_be_removed_is_tried_once_more_in_an_outage_and_never_left_behind() {
+fn a_drill_that_cannot_be_removed_is_tried_once_more_in_an_outage_and_then_left_to_the_failover() {
     let mut world = World::with_a_point(cloning());
     world.order(drill()).expect("all is well");
     world.play_until(Some(Step::Discard));
@@ -219,8 +221,8 @@ fn a_drill_that_cannot_be_removed_is_tried_once_more_in_an_outage_and_never_left
     world.fail(Step::Discard, Failure::Permanent);
     world.run(16);
 
-    assert!(is_stuck(&world, Step::Discard));
-    assert!(world.pages().contains(&PageKind::SiteDown));
+    assert!(world.request().is_some() && is_running(&world, Step::Clone));
+    assert_eq!(world.run_state().notes["leftover/run"], "nexus-1");
 }
 
 #[test]

@@ -220,7 +220,7 @@ fn a_release_beside_a_site_that_is_back_and_refuses_its_fence_is_an_operators() 
 /// A is up, and somebody has ordered that the service moves; the fence has ended.
 fn switching_over(confirmed: bool) -> World {
     let mut world = World::with_a_point(cloning());
-    world.order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None }).expect("A is up");
+    world.order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false }).expect("A is up");
     assert!(is_running(&world, Step::Fence) && matches!(world.durable().role, Role::Moving { .. }));
     if confirmed {
         world.confirm_fence()
@@ -260,7 +260,7 @@ fn what_can_not_be_made_read_only_stays_where_it_is() {
 fn a_planned_switchover_begins_at_its_time_once_and_may_be_dropped() {
     let mut world = World::with_a_point(cloning());
     let at = |world: &World, seconds: i64| Some(world.now.wall_ms + seconds * 1000);
-    let order = |at_wall_ms| Order::Switchover { reason: "tonight".into(), at_wall_ms };
+    let order = |at_wall_ms| Order::Switchover { reason: "tonight".into(), at_wall_ms, promote: false };
     assert!(world.order(order(at(&world, -1))).is_err(), "that time is over");
     world.order(order(at(&world, 20))).expect("A is up");
     world.order(Order::CancelSwitchover { reason: "not tonight".into() }).expect("one is planned");
@@ -281,7 +281,7 @@ fn a_planned_switchover_begins_at_its_time_once_and_may_be_dropped() {
 fn a_planned_switchover_from_a_site_that_is_down_is_told_and_not_begun() {
     let mut world = World::with_a_point(cloning());
     let at_wall_ms = Some(world.now.wall_ms + 10_000);
-    world.order(Order::Switchover { reason: "tonight".into(), at_wall_ms }).expect("A is up");
+    world.order(Order::Switchover { reason: "tonight".into(), at_wall_ms, promote: false }).expect("A is up");
     world.sees = DEAD;
 
     world.run(75);

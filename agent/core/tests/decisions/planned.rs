@@ -24,7 +24,11 @@ fn an_order_that_can_not_begin_names_its_cause_and_begins_nothing() {
         (after(|world| world.missing = vec!["no room".into()]), switchover(None), "gate readiness"),
         (moved_here(cloning()), switchover(None), "is active already"),
         (with_a_point(), Order::CancelSwitchover { reason: "no".into() }, "no switchover is planned"),
-        (with_a_point(), lead_back(), "does not run on a clone"),
+        (
+            after(|world| world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote) })),
+            lead_back(),
+            "does not run on a clone",
+        ),
         (can_not_demote, lead_back(), "fence.demote"),
     ] {
         let before = runs(&world);
@@ -163,7 +167,7 @@ fn a_drill_measures_how_long_nexus_takes_until_it_is_checked() {
 #[test]
 fn a_move_that_is_given_up_half_way_names_the_way_on() {
     for (mut world, order, words) in [
-        (World::with_a_point(cloning()), switchover(None), ["took uploads on the clone", "Delete Nexus and its claim"]),
+        (World::with_a_point(cloning()), switchover(None), ["took uploads on the clone", "`understudy return` or"]),
         (moved_here(cloning()), lead_back(), ["the route began to turn", "`understudy return` tries again"]),
         (moved_here(swapping()), lead_back(), ["the route began to turn", "lead the route there by hand"]),
     ] {
@@ -207,7 +211,7 @@ fn a_pair_has_only_the_steps_of_the_moves_that_it_can_make() {
 
     assert_eq!(has(plan(policy())), [true, false, false, false]);
     assert_eq!(has(plan(swapping())), [true, false, true, true]);
-    assert_eq!(has(PlanPolicy { demotes: true, ..plan(cloning()) }), [true, true, false, true]);
+    assert_eq!(has(PlanPolicy { demotes: true, ..plan(cloning()) }), [true, true, true, true]);
 }
 
 fn drilling() -> Policy {
@@ -243,7 +247,7 @@ fn drill() -> Order {
 }
 
 fn switchover(at_wall_ms: Option<i64>) -> Order {
-    Order::Switchover { reason: "maintenance".into(), at_wall_ms }
+    Order::Switchover { reason: "maintenance".into(), at_wall_ms, promote: false }
 }
 
 fn lead_back() -> Order {

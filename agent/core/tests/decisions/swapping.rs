@@ -16,7 +16,7 @@ fn ordered(kind: RunKind) -> World {
 }
 
 fn switchover() -> Order {
-    Order::Switchover { reason: "maintenance".into(), at_wall_ms: None }
+    Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false }
 }
 
 /// Each step of both directions, with the roles before and after the run.
@@ -84,19 +84,14 @@ fn a_failure_leads_back_by_itself_until_the_route_turns_and_waits_for_an_operato
 }
 
 #[test]
-fn a_site_that_is_lost_in_the_middle_is_failed_over_once_the_way_back_is_skipped() {
+fn a_site_that_is_lost_in_the_middle_is_failed_over_although_the_way_back_is_stuck() {
     let mut world = ordered(RunKind::SwitchoverByPromote);
     world.play_until(Some(Step::Demote));
     world.sees = DEAD;
     world.fail(Step::Demote, Failure::Permanent);
     world.play_until(Some(Step::RollBack));
     world.fail(Step::RollBack, Failure::Permanent);
-    world.run(30);
-    assert!(is_stuck(&world, Step::RollBack) && world.request().is_none());
-
-    let skip = Order::Skip { run: world.run_state().id, step: Step::RollBack, reason: "it burns".into() };
-    world.order(skip).expect("it is stuck");
-    world.run(30);
+    world.run(60);
 
     assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Failover));
     assert_eq!(world.violation(), None);

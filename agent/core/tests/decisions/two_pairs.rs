@@ -135,6 +135,7 @@ fn facts() -> MirrorFacts {
         half_demoted: false,
         id: None,
         recovery: None,
+        kept: Vec::new(),
     };
     MirrorFacts { images: vec![image] }
 }

@@ -64,16 +64,42 @@ pub enum Order {
     /// needs `takeover: clone`.
     #[command(after_help = "Example:\n  understudy drill nexus-ddrs --wait")]
     Drill(Planned),
-    /// Lead users back to the site that the service was taken over from.
+    /// Move the service back to the site that it was taken over from.
     ///
-    /// Nexus there must run again. What was uploaded here since the failover is copied to it first, while users go on working. The clone
-    /// is deleted at the end; what could not be copied is listed before that. After a switchover by promote it is the same move backwards.
-    #[command(after_help = "Example:\n  understudy return nexus-ddrs --reason \"gz is repaired\" --wait")]
-    Return(Planned),
+    /// Nexus there is stopped, and a snapshot keeps all that it had. The blocks that have changed since the takeover are copied to it and
+    /// compared, while users go on working. Uploads are refused while the last ones are copied and Nexus starts there. After a switchover
+    /// by promote it is the same move backwards.
+    #[command(
+        after_help = "Examples:\n  understudy return nexus-ddrs --dry-run\n  understudy return nexus-ddrs --reason \"gz is repaired\" --wait"
+    )]
+    Return {
+        #[command(flatten)]
+        planned: Planned,
+        /// Only show what would happen, how much would be copied, and for how long uploads would be refused.
+        #[arg(long, conflicts_with = "wait")]
+        dry_run: bool,
+    },
+    /// Start an isolated, read-only Nexus on a snapshot that `return` has kept.
+    ///
+    /// `status` lists these snapshots, and shows how to reach that Nexus once it is ready. It is removed after the time, by `abandon`, or
+    /// when an outage is suspected.
+    #[command(
+        after_help = "Example:\n  understudy inspect nexus-ddrs understudy-kept-1798254000-12MiB --for 30m --wait"
+    )]
+    Inspect {
+        #[command(flatten)]
+        planned: Planned,
+        /// The snapshot.
+        snapshot: String,
+        /// For how long it stays open.
+        #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds, default_value = "1h")]
+        for_ms: u64,
+    },
     /// Move the service here while the active site is up, without losing anything.
     ///
-    /// With `takeover: clone` users go on downloading, and can not upload for about a minute. With `takeover: promote` they have no Nexus
-    /// while it stops there and starts here. If Nexus can not be started here, the old one serves again.
+    /// With `takeover: clone` users go on downloading, and cannot upload for about a minute; afterwards the pair has no standby
+    /// until `return`, or `stay` and `reprotect`. By promote they have no Nexus while it stops there and starts here, and the pair stays
+    /// protected. If Nexus can not be started here, the old one serves again.
     #[command(
         after_help = "Examples:\n  understudy switchover nexus-ddrs --reason \"maintenance at gz\" --wait\n  understudy switchover nexus-ddrs --at 22:00\n  understudy switchover nexus-ddrs --cancel"
     )]
@@ -86,6 +112,9 @@ pub enum Order {
         /// Do not begin the one that is planned.
         #[arg(long, conflicts_with_all = ["at_wall_ms", "wait"])]
         cancel: bool,
+        /// Move by promote, although the pair has `takeover: clone`.
+        #[arg(long, conflicts_with = "cancel")]
+        promote: bool,
     },
     /// Keep the service at this site for good.
     ///
@@ -122,7 +151,7 @@ pub enum Order {
     },
     /// Skip a stuck step that you have done by hand.
     #[command(
-        after_help = "Example:\n  understudy skip nexus-ddrs-7 mirror-back --reason \"done by hand\"\n\nThese steps can not be skipped: recheck, fence, consistency-point, quiesce, bound, promote-recheck, promote, clone, start, check, release, last-point, flatten, verify."
+        after_help = "Example:\n  understudy skip nexus-ddrs-7 mirror-back --reason \"done by hand\"\n\nThese steps can not be skipped: recheck, fence, consistency-point, quiesce, bound, promote-recheck, promote, clone, start, check, release, last-point, flatten, survey, preserve, copy-back, hand-over, home, replicate, verify."
     )]
     Skip {
         /// The run.
@@ -231,7 +260,8 @@ impl Order {
         match self {
             Order::Approve { follow, .. } | Order::Failover { follow, .. } => follow.wait,
             Order::Retry { follow, .. } | Order::Skip { follow, .. } => follow.wait,
-            Order::Drill(planned) | Order::Return(planned) | Order::Stay(planned) => planned.follow.wait,
+            Order::Drill(planned) | Order::Stay(planned) => planned.follow.wait,
+            Order::Return { planned, .. } | Order::Inspect { planned, .. } => planned.follow.wait,
             Order::Switchover { planned, .. } | Order::Reprotect { planned, .. } => planned.follow.wait,
             Order::Deny { .. } | Order::Abandon { .. } | Order::Unblock { .. } | Order::TrustCopy { .. } => false,
             Order::Pause { .. } | Order::Resume { .. } => false,

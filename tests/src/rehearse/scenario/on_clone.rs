@@ -60,10 +60,14 @@ pub async fn there_and_back(directory: PathBuf, show: Show) -> anyhow::Result<Ta
     play.stage.world.a.restart().await?;
     play.until("A is seen again", SOON, |r| matches!(r, Record::OldPrimaryReturned { .. })).await?;
     let pair = play.stage.world.plan.name.clone();
+    let (code, said) = play.command(&["return", &pair, "--dry-run"]).await?;
+    ensure!(code == 0 && said.contains("have changed") && said.contains("uploads are refused"), "{said}");
     play.human(&["return", &pair, "--reason", "A is repaired", "--wait"]).await?;
 
     play.until("A is active", SOON, |r| matches!(r, Record::RoleChanged { role: Role::AtRemote, .. })).await?;
     play.route_is_at(Side::A).await?;
+    let (_, status) = play.command(&["status"]).await?;
+    ensure!(status.contains("understudy inspect"), "status names no kept snapshot: {status}");
     for artifact in [ARTIFACT, LATER] {
         ensure!(play.download(artifact).await? == PAYLOAD, "{artifact} did not come back whole");
     }

@@ -31,20 +31,10 @@ pub async fn takeover_on_3_91(directory: PathBuf, show: Show) -> anyhow::Result<
     play.stage.world.a.restart().await?;
     play.until("A is seen again", SOON, |r| matches!(r, Record::OldPrimaryReturned { .. })).await?;
     let pair = play.stage.world.plan.name.clone();
-    let (code, said) = play.command(&["return", &pair, "--reason", "A is repaired", "--wait"]).await?;
-    ensure!(code != 0 && said.contains("no read-only mode"), "a return that would lose uploads: {said}");
-    play.journal.look()?;
-    let run = play.run_id()?;
-    play.human(&["abandon", &run, "--reason", "as it says"]).await?;
-    play.until(
-        "the return has ended",
-        RUN,
-        |r| matches!(r, Record::RunEnded { run: ended, .. } if ended.as_str() == run),
-    )
-    .await?;
-    play.human(&["stay", &pair, "--wait"]).await?;
+    play.human(&["return", &pair, "--reason", "A is repaired", "--wait"]).await?;
+    play.route_is_at(Side::A).await?;
     ensure!(play.download(LAST).await? == PAYLOAD, "{LAST} did not come back");
-    play.route_is_at(Side::B).await?;
+    ensure!(!play.stage.world.b.nexus.is_running().await, "Nexus at B still runs");
     Ok(table)
 }
 

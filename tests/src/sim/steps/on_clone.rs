@@ -1,6 +1,6 @@
 //! Recovery points, and the steps of a Nexus on a clone.
 
-use understudy_core::{Event, Failure, FenceOutcome, Finding, ImagePoint, RecoveryPoint, Step, millis};
+use understudy_core::{Event, Failure, FenceOutcome, Finding, ImagePoint, LEFTOVER, RecoveryPoint, Step, millis};
 
 use super::{Input, Next, Task, Write, done, failed, found};
 use crate::sim::fault::Kind;
@@ -69,6 +69,10 @@ impl Sim<'_> {
             return failed(Failure::Transient, "B's API server does not answer");
         }
         match (step, clone) {
+            (Step::Clone, Some(_)) if task.sent == 0 && has_leftover(task) => {
+                task.sent += 1;
+                Next::Send(Write::Discard)
+            }
             (Step::Clone, Some(clone)) => {
                 let image = self.world.images[0].name.clone();
                 found("cloned", Finding::Cloned(vec![ImagePoint::cloned(image, clone.point)]))
@@ -76,7 +80,10 @@ impl Sim<'_> {
             (Step::Clone, None) if self.world.images[0].point.is_none() => {
                 failed(Failure::Permanent, "there is no recovery point")
             }
-            (Step::Clone, None) => Next::Send(Write::Clone),
+            (Step::Clone, None) => {
+                task.sent += 1;
+                Next::Send(Write::Clone)
+            }
             (Step::Start, Some(clone)) if clone.is_up(t) => done("Nexus runs on the clone"),
             (Step::Start, _) if task.deadline == 0 => {
                 task.deadline = t + millis(self.plot.policy.pairs[0].plan.ready_within);
@@ -166,4 +173,9 @@ impl Sim<'_> {
         }
         Ok(())
     }
+}
+
+/// Whether an earlier run has left its clone, which this one removes first.
+fn has_leftover(task: &Task) -> bool {
+    task.order.notes.keys().any(|key| key.starts_with(LEFTOVER))
 }

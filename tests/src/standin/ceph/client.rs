@@ -4,7 +4,7 @@
 //! model and its answer is printed; while there is none, this process waits, and when it is killed the
 //! model sees the connection end. Out: an exit code. Start at [`cli_main`].
 
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::process::ExitCode;
 
@@ -22,6 +22,8 @@ pub struct Call {
     pub tool: String,
     pub args: Vec<String>,
     pub ceph_args: String,
+    /// Its standard input, if the command reads it.
+    pub input: Vec<u8>,
 }
 
 /// What it says and how it ends.
@@ -65,8 +67,16 @@ pub(super) fn call(args: &[String]) -> io::Result<Reply> {
     let Some(tool) = tool.strip_prefix("standin-").filter(|_| option == "--socket") else {
         return Err(io::Error::other("expected standin-TOOL --socket PATH"));
     };
-    let call =
-        Call { tool: tool.to_owned(), args: rest.to_vec(), ceph_args: std::env::var("CEPH_ARGS").unwrap_or_default() };
+    let mut input = Vec::new();
+    if rest.iter().any(|word| word == "import-diff") {
+        io::stdin().read_to_end(&mut input)?;
+    }
+    let call = Call {
+        tool: tool.to_owned(),
+        args: rest.to_vec(),
+        ceph_args: std::env::var("CEPH_ARGS").unwrap_or_default(),
+        input,
+    };
     let mut stream = UnixStream::connect(socket)?;
     stream.write_all(&serde_json::to_vec(&call)?)?;
     stream.write_all(b"\n")?;

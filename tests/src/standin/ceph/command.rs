@@ -36,7 +36,7 @@ pub(super) async fn run(shared: &Shared, call: Call) -> Output {
         Err(output) => return output,
     };
     let output = match call.tool.as_str() {
-        "rbd" => session.rbd().await,
+        "rbd" => session.rbd(&call.input).await,
         "rados" => session.rados(),
         _ => session.ceph().await,
     };
@@ -182,7 +182,11 @@ impl Session<'_> {
     }
 
     /// Opens the image named at `place` and looks at it.
-    async fn open<T>(&self, place: usize, look: impl FnOnce(&View<'_>, &Image) -> T) -> Result<(String, T), Output> {
+    pub(super) async fn open<T>(
+        &self,
+        place: usize,
+        look: impl FnOnce(&View<'_>, &Image) -> T,
+    ) -> Result<(String, T), Output> {
         let (pool, name, _) = self.line.image(place);
         self.pool(&pool)?;
         self.osd(&format!("error opening image {name}")).await?;
@@ -228,7 +232,7 @@ impl Session<'_> {
         if self.line.json() { print(format!("{json}\n")) } else { print(plain()) }
     }
 
-    async fn rbd(&self) -> Answer {
+    async fn rbd(&self, input: &[u8]) -> Answer {
         let words: Vec<&str> = self.line.words.iter().map(String::as_str).collect();
         tokio::time::sleep(self.shared.timing.read).await;
         match words.as_slice() {
@@ -265,10 +269,7 @@ impl Session<'_> {
                 self.change(&name, |image| image.parent = None);
                 Ok(print(""))
             }
-            ["export", ..] => {
-                let (_, bytes) = self.open(1, |_, image| render::bytes(image)).await?;
-                Ok(print(bytes))
-            }
+            [command @ ("diff" | "export" | "export-diff" | "import-diff"), ..] => self.blocks(command, input).await,
             ["mirror", "image", "status", ..] => {
                 let (name, mut json) = self.open_mirrored(3, |view, image| render::status(view, "", image)).await?;
                 json["name"] = name.into();
@@ -461,7 +462,14 @@ impl Session<'_> {
 
     async fn remove_image(&self) -> Answer {
         self.may_write()?;
-        let (name, in_use) = self.open(1, |_, image| !image.workloads.is_empty()).await?;
+        let (name, (in_use, has_snapshots)) =
+            self.open(1, |_, image| (!image.workloads.is_empty(), !image.snaps.is_empty())).await?;
+        if has_snapshots {
+            return Err(fail(
+                39,
+                "rbd: image has snapshots - these must be deleted with 'rbd snap purge' before the image can be removed.\n",
+            ));
+        }
         if in_use {
             return Err(fail(16, "rbd: error: image still has watchers\n"));
         }
@@ -470,7 +478,7 @@ impl Session<'_> {
         Ok(print(""))
     }
 
-    fn change<T>(&self, name: &str, change: impl FnOnce(&mut Image) -> T) -> Option<T> {
+    pub(super) fn change<T>(&self, name: &str, change: impl FnOnce(&mut Image) -> T) -> Option<T> {
         self.shared.lock().model.at_mut(self.side).images.get_mut(name).map(change)
     }
 

@@ -10,7 +10,9 @@ use std::time::Duration;
 const FLAGS: [&str; 10] =
     ["all", "verbose", "force", "recursive", "no-progress", "pretty-format", "version", "status", "help", "debug"];
 /// Options that take a value. What is in neither list is not recognised, as the real programs do it.
-const VALUES: [&str; 25] = [
+const VALUES: [&str; 27] = [
+    "from-snap",
+    "sparse-size",
     "conf",
     "id",
     "name",

@@ -6,6 +6,7 @@
 //! content is mirrored, rolled back and lost as measured. Start at [`Ceph`].
 
 mod blocklist;
+mod blocks;
 pub mod client;
 mod command;
 mod daemon;

@@ -95,6 +95,8 @@ pub struct Image {
     pub volume: Volume,
     pub snaps: Vec<Snap>,
     pub next_snap: u64,
+    /// The blocks that `import-diff` has written, each after the number of the next snapshot.
+    pub imported: Vec<(u64, usize)>,
     pub sync: Option<Sync>,
     /// What this site's daemon says of it, and what the peer's daemon pushed here.
     pub own_row: Option<Row>,
@@ -127,6 +129,7 @@ impl Image {
             volume,
             snaps: Vec::new(),
             next_snap: 4,
+            imported: Vec::new(),
             sync: None,
             own_row: None,
             peer_row: None,

@@ -3,7 +3,6 @@
 //! In: a [`View`] of one cluster. Out: JSON with the keys and the quirks of 16.2.15. The plain form is
 //! close to the real one where people read it and is not meant for machines.
 
-use std::fmt::Write;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
@@ -107,17 +106,6 @@ fn namespace(mirror: &super::model::Mirror) -> Value {
         namespace["last_copied_object_number"] = json!(mirror.last_copied_object);
     }
     namespace
-}
-
-/// What an OSD read returns: one line for each file with its digest.
-pub(super) fn bytes(image: &Image) -> String {
-    image.volume.read(|content| {
-        content.artifacts.iter().fold(String::new(), |mut text, (path, artifact)| {
-            let digest = artifact.bytes.as_ref().map_or("gone", |_| artifact.digests.sha256.as_str());
-            writeln!(text, "{path} {digest}").expect("writing to a string does not fail");
-            text
-        })
-    })
 }
 
 fn row(row: Option<&Row>, alive: bool) -> (String, String, String) {

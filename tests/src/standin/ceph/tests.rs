@@ -481,7 +481,7 @@ async fn a_program_killed_in_the_middle_of_a_promote_leaves_an_orphan_and_no_pri
     let lab = Lab::in_step().await;
     lab.ceph.kill(Side::A);
     let args = lab.program("mirror image promote --force myblock/nexus-data").split_off(3);
-    let call = Call { tool: "rbd".to_owned(), args, ceph_args: String::new() };
+    let call = Call { tool: "rbd".to_owned(), args, ceph_args: String::new(), input: Vec::new() };
     let mut process = std::os::unix::net::UnixStream::connect(lab.ceph.socket()).unwrap();
     writeln!(process, "{}", serde_json::to_string(&call).unwrap()).unwrap();
     let orphan =
@@ -599,6 +599,7 @@ impl Lab {
             tool: tool.to_owned(),
             args: line.split_whitespace().map(str::to_owned).collect(),
             ceph_args: String::new(),
+            input: Vec::new(),
         };
         command::run(&self.ceph.shared, call).await
     }

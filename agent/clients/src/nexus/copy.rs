@@ -1,0 +1,132 @@
+//! Copies a file from one Nexus to another, in the way that its format takes uploads. Start reading at [`Upload::of`].
+//!
+//! # Source
+//! `service/rest/v1/formats/upload-specs` of Nexus. `docs/compatibility.md` says which formats were tried.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::Method;
+use http::header::CONTENT_TYPE;
+use http_body_util::BodyExt;
+
+use super::{Downloaded, NexusApi, NexusError};
+use crate::http::LONGEST_ANSWER;
+
+/// How a file gets into a hosted repository.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Upload {
+    /// At its path.
+    Put,
+    /// As this field of a form. Nexus derives the path from the content.
+    Form(&'static str),
+    /// Not at all: Nexus generates it from the other files.
+    Generated,
+    /// Only by the client of its format.
+    Unsupported,
+}
+
+impl Upload {
+    /// For the file at `path` of a repository of `format`.
+    #[must_use]
+    pub fn of(format: &str, path: &str) -> Self {
+        let name = path.rsplit('/').next().unwrap_or(path);
+        let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
+        match format {
+            "apt" if ends(&[".deb", ".udeb"]) => Upload::Form("apt.asset"),
+            "npm" if ends(&[".tgz"]) => Upload::Form("npm.asset"),
+            "helm" if name != "index.yaml" => Upload::Form("helm.asset"),
+            "pypi" if ends(&[".asc"]) => Upload::Unsupported,
+            "pypi" if path.starts_with("packages/") => Upload::Form("pypi.asset"),
+            "rubygems" if ends(&[".gem"]) => Upload::Form("rubygems.asset"),
+            "nuget" => Upload::Form("nuget.asset"),
+            "apt" | "npm" | "helm" | "pypi" | "rubygems" => Upload::Generated,
+            "r" if name.starts_with("PACKAGES") => Upload::Generated,
+            "yum" if path.split('/').any(|part| part == "repodata") && !name.contains("comps") => Upload::Generated,
+            "raw" | "maven2" | "r" | "yum" => Upload::Put,
+            _ => Upload::Unsupported,
+        }
+    }
+}
+
+impl NexusApi {
+    /// Copies `REPOSITORY/PATH` from here to `other`, within `within`. It is in no memory as a whole.
+    ///
+    /// - `content`: what a download of it has shown.
+    pub async fn copy_to(
+        &self,
+        other: &NexusApi,
+        artifact: &str,
+        (upload, content): (Upload, &Downloaded),
+        within: Duration,
+    ) -> Result<(), NexusError> {
+        let source = self.downloads.clone().within(within);
+        let (status, headers, body) = source.pass_on(self.of_artifact(Method::GET, artifact)).await?;
+        self.judge(artifact, status, &headers, &[]).await?;
+        let target = other.endpoint.clone().within(within);
+        let Upload::Form(field) = upload else { return other.put(target, artifact, body).await };
+        let repository = artifact.split('/').next().unwrap_or_default();
+        // No file contains its own digest.
+        let boundary = &content.sha256;
+        let request = other
+            .request(Method::POST, "service/rest/v1/components", &[("repository", repository)])
+            .header(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"))
+            .body(form(body, content, field, &file_name(artifact, field)));
+        other.judged(artifact, target.call(request, LONGEST_ANSWER).await?).await.map(drop)
+    }
+}
+
+/// `file` as the only field of a form.
+fn form(file: reqwest::Body, content: &Downloaded, field: &str, name: &str) -> reqwest::Body {
+    let boundary = &content.sha256;
+    let mut head = format!(
+        "--{boundary}\r\nContent-Disposition: form-data; name=\"{field}\"; filename=\"{name}\"\r\n\
+         Content-Type: application/octet-stream\r\n\r\n"
+    );
+    let (mut tail, mut left) = (format!("\r\n--{boundary}--\r\n"), content.bytes);
+    reqwest::Body::wrap(file.map_frame(move |frame| {
+        frame.map_data(|data| {
+            left = left.saturating_sub(data.len() as u64);
+            let tail = if left == 0 { std::mem::take(&mut tail) } else { String::new() };
+            Bytes::from([std::mem::take(&mut head).as_bytes(), &data, tail.as_bytes()].concat())
+        })
+    }))
+}
+
+/// The name of a file in a form, without what would end the header.
+fn file_name(artifact: &str, field: &str) -> String {
+    let name = artifact.rsplit('/').next().unwrap_or_default();
+    let name = name.replace(|letter: char| letter.is_control() || matches!(letter, '"' | '\\'), "_");
+    // The path of a NuGet package is ID/VERSION.
+    if field == "nuget.asset" { format!("{name}.nupkg") } else { name }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn packages_are_uploaded_and_their_indexes_are_left_to_nexus() {
+        for (format, package, upload, index) in [
+            ("apt", "pool/a/a_1_all.deb", Upload::Form("apt.asset"), "dists/stable/InRelease"),
+            ("npm", "@s/a/-/a-1.0.0.tgz", Upload::Form("npm.asset"), "@s/a"),
+            ("helm", "a-1.0.0.tgz", Upload::Form("helm.asset"), "index.yaml"),
+            ("pypi", "packages/a/1/a-1.tar.gz", Upload::Form("pypi.asset"), "simple/a/"),
+            ("yum", "8/a-1.noarch.rpm", Upload::Put, "8/repodata/repomd.xml"),
+        ] {
+            assert_eq!((Upload::of(format, package), Upload::of(format, index)), (upload, Upload::Generated));
+        }
+        assert_eq!(Upload::of("docker", "v2/a/manifests/latest"), Upload::Unsupported);
+    }
+
+    #[tokio::test]
+    async fn a_form_holds_the_file_and_its_name_stays_in_its_header() {
+        let content = Downloaded { bytes: 5, sha256: "ab".into() };
+
+        let body = form("bytes".into(), &content, "apt.asset", &file_name("r/pool/a\"\r\nb.deb", "apt.asset"));
+
+        let expected = "--ab\r\nContent-Disposition: form-data; name=\"apt.asset\"; filename=\"a___b.deb\"\r\n\
+                        Content-Type: application/octet-stream\r\n\r\nbytes\r\n--ab--\r\n";
+        assert_eq!(body.collect().await.unwrap().to_bytes(), expected);
+    }
+}

@@ -1,0 +1,68 @@
+//! An outage comes before the rest of a run: no clean-up and no undo step keeps a failover from being asked for (L4).
+//!
+//! A clone that stays behind is removed by the next run that needs its names: see [`LEFTOVER`](crate::model::LEFTOVER). Start reading
+//! at [`PairContext::yield_to_outage`].
+
+use crate::detect::PairContext;
+use crate::model::{BY_OUTAGE, Ending, PageKind, Phase, Record, Role, Run, RunKind, Site, Step, StepStatus, Verdict};
+use crate::run::RunState;
+
+impl PairContext<'_> {
+    /// Ends the open run if the active site is down, and the run only waits for that site or for a step that has failed.
+    pub(crate) fn yield_to_outage(&mut self, memory: &mut RunState) {
+        if self.watch.verdict != Verdict::SiteDown || self.durable.pause.is_some() || !self.is_led() {
+            return;
+        }
+        let Some(run) = self.durable.open_run() else { return };
+        let why = format!("{} is down", self.site(Site::Remote));
+        match run.phase {
+            Phase::BringingBack { .. } => self.skip_undo(why),
+            Phase::Forward if run.kind == RunKind::Switchover && !run.is_over(Step::LastPoint) => {
+                memory.stop(self, &why)
+            }
+            Phase::Forward if run.kind.is_return() && self.durable.role == Role::AtRemote && is_held_up(run) => {
+                let (pair, id) = (self.name(), run.id.clone());
+                let message = format!("run {id} was ended after its route was switched, because {why}");
+                self.journal(Record::RunEnded {
+                    pair,
+                    run: id,
+                    ending: Ending::Abandoned { by: BY_OUTAGE.into(), reason: why },
+                });
+                self.page(PageKind::Warning, message);
+            }
+            Phase::Forward | Phase::Ended { .. } => {}
+        }
+    }
+
+    fn skip_undo(&mut self, why: String) {
+        let Some(run) = self.durable.open_run() else { return };
+        let Some((_, step)) = run.owed().next().filter(|(_, step)| is_hopeless(run, *step)) else { return };
+        let (id, here, there) = (run.id.clone(), self.site(Site::Local), self.site(Site::Remote));
+        let left = match step {
+            Step::Discard => format!("The next failover or drill removes its clone at {here} first"),
+            Step::Unfence => {
+                format!("If {there} returns without a failover, end the read-only mode of its Nexus, or start it")
+            }
+            Step::MirrorBack => format!("rbd-mirror at {here} may still be stopped: the next failover starts it again"),
+            _ => format!("If {there} returns without a failover, promote its images and start its Nexus"),
+        };
+        let message = format!("run {id}: {step} has failed and is skipped, because {why}. {left}");
+        self.journal(Record::Skipped { pair: self.name(), run: id, step, by: BY_OUTAGE.into(), reason: why });
+        self.page(PageKind::Warning, message);
+    }
+}
+
+/// Whether a return that has switched the route still has a step that needs its destination, or one that is stuck.
+fn is_held_up(run: &Run) -> bool {
+    let goes_on = |step: Step| matches!(step, Step::Discard | Step::Report) && !is_hopeless(run, step);
+    run.is_beyond_return() && run.steps.iter().any(|entry| !entry.status.is_over() && !goes_on(entry.step))
+}
+
+/// A step at this site gets all its attempts. One that needs the site that is down gets one.
+fn is_hopeless(run: &Run, step: Step) -> bool {
+    match run.entry(step).map(|entry| &entry.status) {
+        Some(StepStatus::Stuck { .. }) => true,
+        Some(StepStatus::Waiting { .. }) => matches!(step, Step::Unfence | Step::RollBack),
+        _ => false,
+    }
+}

@@ -1,0 +1,224 @@
+//! A return from a clone: its order of steps, the role, and what an outage does to a run that only cleans up.
+
+use crate::common::*;
+use understudy_core::*;
+
+#[test]
+fn the_old_site_is_active_and_gets_recovery_points_as_soon_as_the_route_is_switched() {
+    let mut world = returning(Step::Route(0));
+    assert_eq!(world.durable().role, Role::AtLocal);
+
+    world.done(Step::Route(0));
+    world.play_until(Some(Step::Discard));
+    world.fail(Step::Discard, Failure::Permanent);
+    world.event(Event::PointTaken { pair: PAIR, problem: None });
+    world.sent.clear();
+    world.run(70);
+
+    assert_eq!((&world.durable().role, world.verdict()), (&Role::AtRemote, Verdict::Up));
+    assert!(world.sent.iter().any(|command| matches!(command, Command::TakePoint { .. })));
+}
+
+#[test]
+fn the_route_waits_for_a_recovery_point_with_the_data_of_the_clone() {
+    let mut world = returning(Step::Home);
+
+    world.done(Step::Home);
+    world.run(5);
+
+    assert!(is_running(&world, Step::Replicate) && !world.run_state().was_begun(Step::Verify));
+}
+
+#[test]
+fn a_failure_while_uploads_are_refused_gives_the_clone_back_and_fences_the_old_site() {
+    let mut world = returning(Step::Home);
+
+    world.fail(Step::Home, Failure::Permanent);
+    world.play_until(None);
+
+    let run = world.run_state();
+    assert!(run.is_done(Step::Refence) && run.is_done(Step::Unfence) && !run.was_begun(Step::Discard));
+    assert!(world.durable().runs_on_a_clone() && world.durable().leftover.is_empty());
+}
+
+#[test]
+fn a_copy_that_fails_waits_for_an_operator_while_users_work() {
+    let mut world = returning(Step::CopyBack);
+
+    world.fail(Step::CopyBack, Failure::Permanent);
+
+    assert!(is_stuck(&world, Step::CopyBack) && ending(&world).is_none());
+}
+
+#[test]
+fn an_outage_behind_the_route_is_asked_about_and_the_next_run_removes_the_old_clone() {
+    for stuck in [Step::RouteCheck, Step::Discard] {
+        let mut world = returning(stuck);
+        let of_return = world.run_state().id;
+        world.fail(stuck, Failure::Permanent);
+        world.run(5);
+
+        world.sees = DEAD;
+        world.run(25);
+
+        assert!(world.request().is_some(), "{stuck}");
+        let notes = world.run_state().notes;
+        assert_eq!(notes.get("leftover/run").map(String::as_str), Some(of_return.as_str()));
+        assert!(!notes.contains_key("leftover/keep-image"));
+        world.done(Step::Clone);
+        assert!(world.durable().leftover.is_empty());
+    }
+}
+
+#[test]
+fn a_switchover_whose_site_goes_down_does_not_wait_to_unfence_it() {
+    let mut world = World::with_a_point(cloning());
+    world
+        .order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false })
+        .expect("it is up");
+    world.confirm_fence();
+    world.sees = DEAD;
+    world.run(25);
+
+    assert!(matches!(world.run_state().phase, Phase::BringingBack { .. }));
+    world.fail(Step::LastPoint, Failure::Transient);
+    world.play_until(Some(Step::Unfence));
+    world.fail(Step::Unfence, Failure::Transient);
+    world.run(25);
+
+    assert!(world.request().is_some());
+}
+
+#[test]
+fn return_and_stay_work_after_an_abandoned_takeover_and_with_a_new_state_directory() {
+    let abandoned = || {
+        let mut world = taking_over(Some(Step::RouteCheck));
+        world.order(Order::Abandon { run: world.run_state().id, reason: "no resolver".into() }).expect("it is open");
+        world.sees = ALIVE;
+        world.run(5);
+        world
+    };
+    for start in [abandoned, || World::healthy(cloning())] {
+        for (order, role) in [(back(), Role::AtRemote), (Order::Stay { reason: "for good".into() }, Role::AtLocal)] {
+            let mut world = start();
+
+            world.order(order).expect("the claim may be on a clone");
+            world.play_until(None);
+
+            assert_eq!((ending(&world), &world.durable().role), (Some(Ending::Succeeded), &role));
+            assert!(world.order(back()).is_err() && world.durable().half_way.is_none());
+        }
+    }
+}
+
+#[test]
+fn a_return_that_finds_no_clone_changes_no_role() {
+    let mut world = World::healthy(cloning());
+    world.order(back()).expect("only the claim can tell");
+
+    world.fail(Step::Survey, Failure::Permanent);
+    world.play_until(None);
+
+    assert!(matches!(ending(&world), Some(Ending::Stopped { why }) if why.contains("it went wrong")));
+    assert_eq!(world.durable().role, Role::AtRemote);
+}
+
+#[test]
+fn a_return_of_an_earlier_release_is_cancelled_or_ends_without_deleting_the_image() {
+    let mut world = by_files(&[Step::Home, Step::Carry]);
+    world.play_until(None);
+    assert!(matches!(ending(&world), Some(Ending::Stopped { why }) if why.contains("earlier release")));
+    assert!(world.run_state().is_done(Step::Unfence) && world.durable().runs_on_a_clone());
+
+    let mut world = by_files(&[Step::Home, Step::Carry, Step::HandOver, Step::Verify, Step::Route(0)]);
+    world.play_until(Some(Step::Discard));
+    world.fail(Step::Discard, Failure::Permanent);
+    world.sees = DEAD;
+    world.run(25);
+    assert!(world.run_state().notes.contains_key("leftover/keep-image"));
+}
+
+#[test]
+fn only_a_kept_snapshot_is_opened_and_that_is_no_drill() {
+    let mut world = World::with_a_point(cloning());
+    let inspect =
+        |snapshot: &str| Order::Inspect { reason: "a file".into(), snapshot: snapshot.into(), for_ms: 3_600_000 };
+    assert!(world.order(inspect("daily")).is_err());
+
+    world.order(inspect("rbd/data@understudy-kept-5-1MiB")).expect("it is one");
+    world.play_until(Some(Step::Hold));
+    world.run(900);
+    assert!(is_running(&world, Step::Hold), "its time limit is the time that was asked for");
+    world.play_until(None);
+
+    assert_eq!(world.run_state().notes[SNAPSHOT], "understudy-kept-5-1MiB");
+    assert_eq!((ending(&world), world.durable().drill), (Some(Ending::Succeeded), None));
+}
+
+fn back() -> Order {
+    Order::Return { reason: "it is repaired".into() }
+}
+
+fn taking_over(until: Option<Step>) -> World {
+    let mut world = World::with_a_point(cloning());
+    world.sees = DEAD;
+    world.run(20);
+    world.approve().expect("the request is good");
+    world.play_until(until);
+    world
+}
+
+/// The service runs on a clone, and the old site is up again.
+fn on_a_clone() -> World {
+    let mut world = taking_over(None);
+    (world.sees, world.standby) = (ALIVE, Reading::Up);
+    world.run(5);
+    world
+}
+
+fn returning(until: Step) -> World {
+    let mut world = on_a_clone();
+    world.order(back()).expect("it runs on a clone");
+    world.play_until(Some(until));
+    world
+}
+
+/// The daemon starts on the journal of a return of commit ca979f2, in which these steps are done and the next one was begun.
+fn by_files(done: &[Step]) -> World {
+    let mut world = on_a_clone();
+    world.order(back()).expect("it runs on a clone");
+    let steps = [
+        Step::Home,
+        Step::Carry,
+        Step::HandOver,
+        Step::Verify,
+        Step::Route(0),
+        Step::RouteCheck,
+        Step::Discard,
+        Step::Report,
+    ];
+    let started = world
+        .journal
+        .iter()
+        .rposition(|(_, record)| matches!(record, Record::RunStarted { .. }))
+        .expect("it has begun");
+    world.journal.truncate(started + 1);
+    let Some((at, Record::RunStarted { pair, run })) = world.journal.last_mut() else { unreachable!() };
+    run.steps = steps
+        .map(|step| StepEntry { step, began: None, unsure: None, unended: false, status: StepStatus::Pending })
+        .into();
+    let (at, pair, id, epoch) = (*at, pair.clone(), run.id.clone(), run.epoch);
+    for step in steps.into_iter().take(done.len() + 1) {
+        let (key, lease_until_ms) = (format!("{id}/{step}"), Some(u64::MAX));
+        world.journal.push((
+            at,
+            Record::Intent { pair: pair.clone(), run: id.clone(), step, attempt: 1, key, epoch, lease_until_ms },
+        ));
+        let result = StepResult::Done { detail: String::new(), finding: Finding::Nothing };
+        let outcome = Record::Outcome { pair: pair.clone(), run: id.clone(), step, attempt: 1, result, again_ms: None };
+        world.journal.extend(done.contains(&step).then_some((at, outcome)));
+    }
+    world.restart();
+    world.run(3);
+    world
+}
