@@ -23,7 +23,7 @@ use crate::fence::workload::site;
 use crate::kube_call::CallFault;
 use crate::restore::compare::differences;
 use crate::volume_replication::object::{Replication, Word, hangs};
-use crate::{bound, deploy, dns_update, hooks_storage, lease, manifest, pods, route_webhook, webhook};
+use crate::{bound, deploy, dns_update, hooks_storage, lease, manifest, pods, route_webhook, switches, webhook};
 
 pub const ALL: &[Boundary] = &[
     Boundary::new("kubernetes", "pods", of_pods),
@@ -40,6 +40,9 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("kubernetes", "refusal", of_refusal),
     Boundary::new("webhook", "switch", of_switch),
     Boundary::new("webhook", "read back", of_read_back),
+    Boundary::new("webhook", "records of external-dns", |body| {
+        switches::external_dns::read_whole(body).map_err(|error| error.whole())
+    }),
     Boundary::new("webhook", "status hook", of_hook),
     Boundary::new("webhook", "age hook", |stdout| {
         let age = hooks_storage::age_in(&String::from_utf8_lossy(stdout));

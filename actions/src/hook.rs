@@ -129,8 +129,10 @@ pub(crate) fn env(words: &Words) -> Vec<(String, String)> {
         ("UNDERSTUDY_KEY", &words.key),
         ("UNDERSTUDY_EPOCH", &words.epoch),
     ]
+    .into_iter()
+    .chain([("UNDERSTUDY_BEFORE", &words.before)].into_iter().filter(|(_, before)| !before.is_empty()))
     .map(|(name, value)| (name.to_owned(), value.clone()))
-    .to_vec()
+    .collect()
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ mod ceph;
 mod clocks;
 mod clone;
 mod exports;
+mod hosts;
 mod looker;
 mod nexus;
 mod nodes;
@@ -19,6 +20,7 @@ mod published;
 mod receivers;
 mod routes;
 mod volumes;
+mod write_back;
 
 use std::time::Duration;
 
@@ -40,8 +42,9 @@ pub async fn all(ctx: &Context) -> Vec<Proof> {
     match ctx.pair.purpose() {
         Purpose::Watch => return receivers::all(ctx).await,
         Purpose::Route => {
-            let (routes, address, receivers) = tokio::join!(routes::all(ctx), address::all(ctx), receivers::all(ctx));
-            return [routes, address, receivers].concat();
+            let (routes, address, lease, receivers) =
+                tokio::join!(routes::all(ctx), address::all(ctx), of_lease(ctx), receivers::all(ctx));
+            return [routes, address, lease, receivers].concat();
         }
         Purpose::Failover => {}
     }

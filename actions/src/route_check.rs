@@ -19,7 +19,7 @@ use tokio::time::{Instant, timeout_at};
 use understudy_clients::dns::{self, Carried, DnsError, Found};
 use understudy_clients::nexus::{NexusApi, NexusError, OpenError};
 use understudy_clients::text::chain;
-use understudy_config::{ConnectTo, Nexus, Place, RouteCheck, RouteTarget};
+use understudy_config::{ConnectTo, Destination, DnsUpdate, Nexus, Place, RouteCheck, RouteTarget, Span};
 
 use crate::looks::Looks;
 use crate::nonce::{self, Nonce};
@@ -70,7 +70,7 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// Whether each server that the step asks knows the name.
 pub(crate) async fn try_out(ctx: &Context) -> Vec<(String, Result<String, StepError>)> {
     let Some(check) = &ctx.pair.route_check else { return Vec::new() };
-    let servers: Vec<SocketAddr> = check.authoritative.iter().chain(&check.resolvers).copied().collect();
+    let servers: BTreeSet<SocketAddr> = check.authoritative.iter().chain(&check.resolvers).copied().collect();
     if servers.is_empty() {
         return Vec::new();
     }
@@ -79,8 +79,8 @@ pub(crate) async fn try_out(ctx: &Context) -> Vec<(String, Result<String, StepEr
         Err(error) => return vec![("route-check".into(), Err(error))],
     };
     let asked = servers.into_iter().map(async |server| {
-        let found = match dns::look_up(server, &name, Carried::ByDatagram, ASK_WITHIN).await {
-            Ok(found) if found.addresses.is_empty() => {
+        let found = match look_up(ctx, server, &name).await {
+            Ok(found) if found.addresses.is_empty() && found.alias.is_none() => {
                 Err(StepError::permanent(format!("it has no address of {name}: correct `name` or the server")))
             }
             Ok(found) => Ok(format!("{name} is {found}")),
@@ -91,11 +91,22 @@ pub(crate) async fn try_out(ctx: &Context) -> Vec<(String, Result<String, StepEr
     join_all(asked).await
 }
 
+/// Asks as a user would. The server of a DNS update is asked with its key, which may select the view of the users.
+pub(crate) async fn look_up(ctx: &Context, server: SocketAddr, name: &Name) -> Result<Found, DnsError> {
+    let has_name = |update: &&DnsUpdate| dns_update::absolute(&update.zone).is_ok_and(|zone| zone.zone_of(name));
+    let update = dns_update::all(ctx).filter(has_name).find(|update| update.server == server);
+    let update = update.map(|update| DnsUpdate { timeout: Span(ASK_WITHIN), ..update.clone() });
+    match update.as_ref().map(dns_update::Server::of) {
+        Some(Ok(signing)) => signing.look_up(name).await,
+        Some(Err(_)) | None => dns::look_up(server, name, Carried::ByDatagram, ASK_WITHIN).await,
+    }
+}
+
 /// What is checked, and the last results.
 struct View<'a> {
     ctx: &'a Context,
     name: Option<Name>,
-    expected: BTreeSet<IpAddr>,
+    expected: Destination,
     authoritative: Vec<Server>,
     resolvers: Vec<Server>,
     nonce: Option<Sought<'a>>,
@@ -123,7 +134,8 @@ struct Sought<'a> {
 impl<'a> View<'a> {
     async fn of(ctx: &'a Context, check: &RouteCheck) -> Result<Self, StepError> {
         let servers = |addresses: &[SocketAddr]| {
-            addresses.iter().map(|address| Server { address: *address, seen: None, ttl: Duration::ZERO }).collect()
+            let first = addresses.iter().enumerate().filter(|(n, address)| !addresses[..*n].contains(address));
+            first.map(|(_, address)| Server { address: *address, seen: None, ttl: Duration::ZERO }).collect()
         };
         let (authoritative, resolvers): (Vec<Server>, Vec<Server>) =
             (servers(&check.authoritative), servers(&check.resolvers));
@@ -146,7 +158,7 @@ impl<'a> View<'a> {
         let nonce = match nexus {
             Some(nexus) => {
                 let proven = name.as_ref().filter(|_| !authoritative.is_empty());
-                Some(Sought::of(ctx, nexus, ways(&nexus.public, proven, &expected)).await?)
+                Some(Sought::of(ctx, nexus, ways(&nexus.public, proven, &expected.addresses)).await?)
             }
             None => None,
         };
@@ -160,7 +172,7 @@ impl<'a> View<'a> {
             let Some(name) = &self.name else { return };
             let authoritative = self.authoritative.iter_mut().filter(|server| !server.shows(expected, true));
             let resolvers = self.resolvers.iter_mut().filter(|server| !server.shows(expected, false));
-            join_all(authoritative.chain(resolvers).map(|server| server.ask(name))).await;
+            join_all(authoritative.chain(resolvers).map(|server| server.ask(self.ctx, name))).await;
         };
         let fetching = async {
             if let Some(sought) = &mut self.nonce {
@@ -236,19 +248,21 @@ impl<'a> View<'a> {
 }
 
 impl Server {
-    async fn ask(&mut self, name: &Name) {
-        let found = dns::look_up(self.address, name, Carried::ByDatagram, ASK_WITHIN).await;
+    async fn ask(&mut self, ctx: &Context, name: &Name) {
+        let found = look_up(ctx, self.address, name).await;
         if let Ok(Found { ttl: Some(ttl), .. }) = &found {
             self.ttl = self.ttl.max(*ttl);
         }
         self.seen = Some(found);
     }
 
-    fn shows(&self, expected: &BTreeSet<IpAddr>, with_authority: bool) -> bool {
-        match &self.seen {
-            Some(Ok(found)) => found.addresses == *expected && (found.authoritative || !with_authority),
-            Some(Err(_)) | None => false,
-        }
+    fn shows(&self, expected: &Destination, with_authority: bool) -> bool {
+        let Some(Ok(found)) = &self.seen else { return false };
+        let is_expected = match &expected.alias {
+            Some(alias) => dns_update::absolute(alias).is_ok_and(|alias| found.aliases.contains(&alias)),
+            None => found.addresses == expected.addresses,
+        };
+        is_expected && (found.authoritative || !with_authority)
     }
 
     fn says(&self) -> String {
@@ -311,7 +325,7 @@ fn ways(public: &Place, proven: Option<&Name>, expected: &BTreeSet<IpAddr>) -> V
     ways
 }
 
-fn name(ctx: &Context, check: &RouteCheck) -> Result<Name, StepError> {
+pub(crate) fn name(ctx: &Context, check: &RouteCheck) -> Result<Name, StepError> {
     let public = ctx.pair.nexus.as_ref().and_then(|nexus| nexus.public.url.domain());
     let text = check.name.as_deref().or(public).ok_or_else(|| {
         StepError::permanent("there is no name to ask for: write `name`, or a public URL with a host name")
@@ -319,24 +333,34 @@ fn name(ctx: &Context, check: &RouteCheck) -> Result<Name, StepError> {
     dns_update::absolute(text)
 }
 
-/// The addresses of the standby site: if none are configured, the target addresses of the DNS update for this name. An
-/// alias of a switched name has the addresses of that name.
-fn expected(ctx: &Context, check: &RouteCheck, name: &Name) -> BTreeSet<IpAddr> {
+/// The records of the standby site: if none are configured, those that the route gives to this name. An alias of a
+/// switched name has the addresses of that name.
+fn expected(ctx: &Context, check: &RouteCheck, name: &Name) -> Destination {
     if !check.expect.is_empty() {
-        return check.expect.iter().copied().collect();
+        return Destination { addresses: check.expect.iter().copied().collect(), alias: None };
     }
-    let updates: Vec<_> = ctx
-        .pair
-        .route
-        .iter()
-        .filter_map(|target| match target {
-            RouteTarget::DnsUpdate(update) => Some(update),
-            RouteTarget::Webhook(_) | RouteTarget::Switch(_) => None,
-        })
-        .collect();
-    let of_name = updates.iter().filter(|update| dns_update::leads(update, name)).flat_map(|update| &update.to);
-    let of_name: BTreeSet<IpAddr> = of_name.copied().collect();
-    if of_name.is_empty() { updates.iter().flat_map(|update| &update.to).copied().collect() } else { of_name }
+    let is_of_name = |target: &&RouteTarget| match target {
+        RouteTarget::DnsUpdate(update) => dns_update::leads(update, name),
+        RouteTarget::Switch(switch) => {
+            switch.with["name"].as_str().is_some_and(|own| dns_update::absolute(own).is_ok_and(|own| own == *name))
+        }
+        RouteTarget::Webhook(_) => false,
+    };
+    let route = || ctx.pair.route.iter();
+    let joined = |one: Destination, other: Destination| Destination {
+        addresses: &one.addresses | &other.addresses,
+        alias: one.alias.or(other.alias),
+    };
+    let of_name = route().filter(is_of_name).filter_map(RouteTarget::destination).reduce(joined);
+    let of_updates = || dns_update::all(ctx).map(DnsUpdate::standby).reduce(joined);
+    let of_any = || route().filter_map(RouteTarget::destination).reduce(joined);
+    // On the way back `expect` is empty, and the value of a program may be just the name of a site.
+    let of_site = || {
+        let of_nexus = ctx.pair.nexus.as_ref().and_then(|nexus| nexus.standby.connect_to);
+        let to = of_nexus.or(ctx.pair.verify.http.as_ref().and_then(|look| look.connect_to))?;
+        ctx.order.kind.is_return().then(|| Destination { addresses: [to.ip].into(), alias: None })
+    };
+    of_name.or_else(of_updates).or_else(of_any).or_else(of_site).unwrap_or_default()
 }
 
 /// The time to live that the name had before the switch, as noted by `dns_update`: a cache that was filled right before

@@ -1,82 +1,108 @@
 //! Switches one target of the route that can be read and set, and reads it back.
 //!
 //! A value that means neither site stops the step before anything is set. After a lost answer the next attempt starts
-//! with a read. Nothing compares between read and set: a second writer in that moment is overwritten.
+//! with a read. The kind gets what was read, and has the other end compare if it can. Start reading at [`run`].
 
 use understudy_clients::text::brief;
 use understudy_config::Switch;
 use understudy_core::Site;
 
 use crate::looks::Looks;
-use crate::switch::Route;
-use crate::{Context, StepDone, StepError, Words, switches};
+use crate::switch::{BEFORE, Reading, Route, Seen, Trial};
+use crate::{Context, StepDone, StepError, switches};
 
 /// Leads the route to the standby site. Safe to repeat.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if the settings are wrong or the value means neither site.
 pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, StepError> {
-    let Switch { kind, from, to, .. } = switch;
-    let (route, words) = made(ctx, switch)?;
-    if !is_switched(ctx, &*route, switch, &words).await? {
-        let permit = ctx.gate.permit().await?;
-        route.set(to, &words, permit, &*ctx.gate).await?;
-        await_done(ctx, &*route, switch, &words).await?;
-        return Ok(StepDone::saying(format!("the route by {kind} led to {from} and leads to {to} now")));
+    let (route, Switch { from, to, .. }) = (made(switch)?, switch);
+    let (name, seen) = (route.name(), route.read(ctx).await?);
+    let has_begun = ctx.noted(BEFORE).is_some();
+    match seen.reading.site {
+        Some(Site::Local) => return Ok(StepDone::saying(format!("{name} leads to {to} already"))),
+        Some(Site::Remote) => {}
+        None if seen.is_partial && has_begun => {}
+        None => return Err(neither(ctx, &*route, switch, &seen)),
     }
-    Ok(StepDone::saying(format!("the route by {kind} leads to {to} already")))
+    if !has_begun && !seen.details.is_null() {
+        ctx.gate.note(BEFORE, seen.details.to_string()).await?;
+    }
+    route.set(ctx, &seen, ctx.gate.permit().await?).await?;
+    await_done(ctx, &*route, switch, &seen).await?;
+    Ok(StepDone::saying(format!("{name} led to {from} and leads to {to} now")))
 }
 
 /// The site to which it leads.
-pub(crate) async fn leads_to(ctx: &Context, switch: &Switch) -> Result<Site, StepError> {
-    let (route, words) = made(ctx, switch)?;
-    Ok(if is_switched(ctx, &*route, switch, &words).await? { Site::Local } else { Site::Remote })
+pub(crate) async fn read(ctx: &Context, switch: &Switch) -> Result<Reading, StepError> {
+    Ok(made(switch)?.read(ctx).await?.reading)
 }
 
-/// Where it leads now.
-pub(crate) async fn try_out(ctx: &Context, switch: &Switch) -> Result<String, StepError> {
-    let Switch { kind, from, to, .. } = switch;
-    let (route, words) = made(ctx, switch)?;
-    match is_switched(ctx, &*route, switch, &words).await? {
-        false => Ok(format!("the route by {kind} leads to {from}")),
-        true => Err(StepError::permanent(format!("the route by {kind} leads to {to} already"))),
+/// Where it leads now, and whether it can be switched.
+pub(crate) async fn try_out(ctx: &Context, switch: &Switch) -> Result<Trial, StepError> {
+    let (route, Switch { from, to, .. }) = (made(switch)?, switch);
+    let (name, seen) = (route.name(), route.read(ctx).await?);
+    match seen.reading.site {
+        Some(Site::Remote) => {}
+        Some(Site::Local) => return Err(StepError::permanent(format!("{name} leads to {to} already"))),
+        None => return Err(neither(ctx, &*route, switch, &seen)),
     }
+    let proven = route.try_out(ctx, &seen).await?.map_or_else(String::new, |proven| format!(", and {proven}"));
+    Ok(Trial { detail: format!("{name} leads to {from}{proven}"), warning: None, reading: seen.reading })
 }
 
-fn made(ctx: &Context, switch: &Switch) -> Result<(Box<dyn Route>, Words), StepError> {
-    let route = switches::make(switch).map_err(|fault| {
-        StepError::permanent(format!("route by {}: {}; {}", switch.kind, fault.message, fault.remedy))
-    })?;
-    Ok((route, Words::of_step(ctx, format!("route of {} to {}", ctx.pair.name, ctx.standby_site()))))
+/// What messages call it.
+pub(crate) fn name(switch: &Switch) -> String {
+    made(switch).map_or_else(|_| format!("the route by {}", switch.kind), |route| route.name())
 }
 
-async fn is_switched(ctx: &Context, route: &dyn Route, switch: &Switch, words: &Words) -> Result<bool, StepError> {
-    let Switch { kind, from, to, .. } = switch;
-    let value = route.read(words).await?;
-    if value != *to && value != *from {
-        return Err(StepError::permanent(format!(
-            "the route by {kind} leads to {:?}, which is neither {} ({from:?}) nor {} ({to:?}): something else changed it; correct it, \
-             then retry",
-            brief(&value),
-            ctx.active_site(),
-            ctx.standby_site()
-        )));
-    }
-    Ok(value == *to)
+fn made(switch: &Switch) -> Result<Box<dyn Route>, StepError> {
+    switches::make(switch)
+        .map_err(|fault| StepError::permanent(format!("route by {}: {}; {}", switch.kind, fault.message, fault.remedy)))
+}
+
+fn neither(ctx: &Context, route: &dyn Route, switch: &Switch, seen: &Seen) -> StepError {
+    let fix = match seen.value.is_empty() {
+        true => "check that it exists, and that its provider may read it",
+        false => "correct `from` and `to`, or the route",
+    };
+    StepError::permanent(format!(
+        "{} leads to {}, which is neither {} ({:?}) nor {} ({:?}): {fix}",
+        route.name(),
+        shown(seen),
+        ctx.active_site(),
+        switch.from,
+        ctx.standby_site(),
+        switch.to
+    ))
+}
+
+fn shown(seen: &Seen) -> String {
+    if seen.value.is_empty() { "nothing".into() } else { brief(&seen.value) }
 }
 
 /// Reads until the value means the standby site, for as long as a call may take.
-async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, words: &Words) -> Result<(), StepError> {
+async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, before: &Seen) -> Result<(), StepError> {
+    // The kind compares with what was there at first, as it does in a later attempt.
+    let mut order = (*ctx.order).clone();
+    order.notes.entry(format!("{}/{BEFORE}", order.step)).or_insert_with(|| before.details.to_string());
+    let ctx = &Context { order: order.into(), ..ctx.clone() };
     let mut looks = Looks::within(switch.timeout.0);
-    while !is_switched(ctx, route, switch, words).await? {
+    loop {
+        let seen = route.read(ctx).await?;
+        match seen.reading.site {
+            Some(Site::Local) => return Ok(()),
+            None if !seen.is_partial => return Err(neither(ctx, route, switch, &seen)),
+            Some(Site::Remote) | None => {}
+        }
+        let (name, value) = (route.name(), shown(&seen));
+        let state = if seen.is_partial { "is only partly switched: it leads" } else { "still leads" };
+        ctx.gate.progress(format!("{name} {state} to {value}"));
         if !looks.next().await {
-            return Err(StepError::unknown(format!(
-                "the route by {} was set and still leads to {} after {:?}",
-                switch.kind, switch.from, switch.timeout.0
-            )));
+            let waited = switch.timeout.0;
+            return Err(StepError::unknown(format!("{name} was set, and after {waited:?} it {state} to {value}")));
         }
     }
-    Ok(())
 }
 
 #[cfg(test)]
@@ -101,6 +127,13 @@ mod tests {
         assert_eq!(first.unwrap().detail, "the route by program led to gz and leads to sh now");
         assert_eq!(second.unwrap().detail, "the route by program leads to sh already");
         assert_eq!((gate.permits(), again.permits()), (1, 0));
+    }
+
+    #[tokio::test]
+    async fn a_program_is_told_what_was_read_without_the_line_of_its_ttl() {
+        let place = place("gz\nttl 600\n", "[ \"$UNDERSTUDY_BEFORE\" = gz ] && echo \"$2\" > value");
+
+        run_in(place.path()).await.0.unwrap();
     }
 
     #[tokio::test]

@@ -105,7 +105,7 @@ async fn check(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<Where, 
     }
     match &read.before {
         Some(before) if !same(&value, before) => Err(StepError::permanent(format!(
-            "{} leads to {:?}, which is neither {} ({before:?}) nor {} ({:?}): something else changed it; correct it, then retry",
+            "{} leads to {:?}, which is neither {} ({before:?}) nor {} ({:?}): correct `before` and `expect`, or the route",
             name(call),
             brief(&value),
             ctx.active_site(),

@@ -3,12 +3,11 @@
 use std::future::ready;
 
 use futures::future::BoxFuture;
-use understudy_config::RouteTarget;
 use understudy_core::{Step, StepResult};
 
 use crate::{
-    Context, StepDone, StepError, bound, deploy, dns_update, failback, fence, on_clone, reprotect, restore,
-    route_check, route_switch, route_webhook, storage, swap, verify,
+    Context, StepDone, StepError, bound, deploy, failback, fence, on_clone, reprotect, restore, route_check,
+    route_step, storage, swap, verify,
 };
 
 /// Runs one attempt of a step. Each step reads before it writes, so a completed step is not repeated.
@@ -78,7 +77,7 @@ async fn lead(ctx: &Context) -> Result<StepDone, StepError> {
     let turned = if ctx.order.kind.is_return() { Some(ctx.turned()?) } else { None };
     let ctx = turned.as_ref().unwrap_or(ctx);
     match ctx.order.step {
-        Step::Route(number) => route(ctx, number).await,
+        Step::Route(number) => route_step::run(ctx, number).await,
         Step::RouteCheck => route_check::run(ctx).await,
         // The step `release` has asked the operator to publish Nexus, and has not waited for it.
         _ if ctx.noted_by(Step::Clone, on_clone::POINT).is_some() && turned.is_none() => tokio::select! {
@@ -86,16 +85,5 @@ async fn lead(ctx: &Context) -> Result<StepDone, StepError> {
             failed = deploy::until_failed(ctx) => Err(failed),
         },
         _ => verify::run(ctx).await,
-    }
-}
-
-async fn route(ctx: &Context, number: u8) -> Result<StepDone, StepError> {
-    match ctx.pair.route.get(usize::from(number)) {
-        Some(RouteTarget::Webhook(target)) => route_webhook::run(ctx, target).await,
-        Some(RouteTarget::DnsUpdate(target)) => dns_update::run(ctx, target).await,
-        Some(RouteTarget::Switch(target)) => route_switch::run(ctx, target).await,
-        None => Err(StepError::permanent(format!(
-            "the settings have no route {number} any more: put it back, then retry, or skip the step"
-        ))),
     }
 }

@@ -7,12 +7,14 @@ use crate::switch::{Kind, Route};
 
 macro_rules! kinds {
     ($($name:ident,)*) => {
-        $(mod $name;)*
+        $(pub(crate) mod $name;)*
         static ALL: &[&Kind] = &[$(&$name::KIND,)*];
     };
 }
 
 kinds! {
+    external_dns,
+    kubernetes,
     program,
 }
 

@@ -9,7 +9,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::Span;
-use crate::settings::{CephAccess, OnClone, SiteParts, Sites, defaults};
+use crate::settings::{CephAccess, OnClone, SiteParts, Sites, Switch, defaults};
 use crate::switched::{self, Place};
 use crate::tree::{Key, Node, Tree};
 use crate::watched;
@@ -309,8 +309,9 @@ fn route(written: &mut Written, pair: &Key, remote: &Site, local: &Site, is_swit
     let (list, other) = (pair.key("route"), pair.key("url"));
     let url = if written.get(&other).is_some() { other } else { pair.key("nexus").key("public").key("url") };
     let host = written.text(&url).and_then(|url| url::Url::parse(url).ok()?.domain().map(str::to_owned));
-    let mut servers = Vec::new();
+    let (mut servers, mut of_other_zones) = (Vec::new(), Vec::new());
     for n in 0..written.get(&list).map_or(0, Tree::len) {
+        switch(written, &list.item(n).key("switch"), [remote, local], host.as_deref().map(|host| (host, &url)));
         let update = list.item(n).key("dns_update");
         if written.get(&update).is_none() {
             continue;
@@ -326,8 +327,12 @@ fn route(written: &mut Written, pair: &Key, remote: &Site, local: &Site, is_swit
         if let Some(Ok(ip)) = written.text(&server).map(str::parse::<IpAddr>) {
             written.correct(&server, Node::from(json!(std::net::SocketAddr::new(ip, 53))));
         }
-        servers.extend(written.text(&server).map(str::to_owned));
+        let zone = written.text(&update.key("zone")).unwrap_or_default().trim_end_matches('.').to_lowercase();
+        let has_host = host.as_ref().is_some_and(|host| format!(".{host}").ends_with(&format!(".{zone}")));
+        if has_host { &mut servers } else { &mut of_other_zones }.extend(written.text(&server).map(str::to_owned));
     }
+    // The server of another zone need not know the public name.
+    let servers = if servers.is_empty() { of_other_zones } else { servers };
     let check = match is_switched {
         true if servers.is_empty() => return,
         true => json!({ "name": host, "authoritative": servers, "nonce_through_public": false }),
@@ -335,5 +340,32 @@ fn route(written: &mut Written, pair: &Key, remote: &Site, local: &Site, is_swit
     };
     if written.get(&url).is_some() {
         written.add(&pair.key("route_check"), check, Origin::Follows(list));
+    }
+}
+
+/// The kinds of `switch` that change DNS records take name and addresses as `dns_update` does.
+///
+/// - `host`: the public name, and the key that it comes from.
+fn switch(written: &mut Written, switch: &Key, [remote, local]: [&Site; 2], host: Option<(&str, &Key)>) {
+    let with = switch.key("with");
+    let changes_records = match written.text(&switch.key("kind")) {
+        Some(Switch::EXTERNAL_DNS) => true,
+        Some(Switch::KUBERNETES) => {
+            let cluster = with.key("cluster");
+            if let Some(site) = [remote, local].iter().find(|site| written.text(&cluster) == Some(&site.name)) {
+                written.correct(&cluster, Node::from(json!(site.called)));
+            }
+            written.text(&with.key("kind")) == Some("DNSEndpoint") && written.get(&with.key("pointer")).is_none()
+        }
+        _ => false,
+    };
+    if !changes_records {
+        return;
+    }
+    for (key, site) in [("from", remote), ("to", local)] {
+        written.add(&switch.key(key), json!(site.address), Origin::Follows(site.key.key("nexus")));
+    }
+    if let Some((host, url)) = host {
+        written.add(&with.key("name"), json!(host), Origin::Follows(url.clone()));
     }
 }

@@ -9,8 +9,8 @@ use serde_json::json;
 use url::Url;
 
 use crate::Span;
-use crate::settings::SiteParts;
-use crate::tree::Key;
+use crate::settings::{SiteParts, Switch};
+use crate::tree::{Key, Tree};
 use crate::watched::{Known, SOON};
 use crate::written::{Origin, Written, Wrong};
 
@@ -27,9 +27,17 @@ pub(crate) struct Place<'a> {
 
 /// Whether `pair` names a route, and nothing of it or of the `sites` has to do with data.
 pub(crate) fn is_switched(written: &Written, pair: &Key, sites: [&SiteParts; 2]) -> bool {
+    let needs_cluster = patches_an_object(written, pair);
     written.get(&pair.key("route")).is_some()
         && OF_DATA.iter().all(|key| written.get(&pair.key(key)).is_none())
-        && sites.iter().all(|site| site.cluster.is_none() && site.ceph.is_none())
+        && sites.iter().all(|site| (site.cluster.is_none() || needs_cluster) && site.ceph.is_none())
+}
+
+/// Whether a target of the route is an object in a cluster.
+fn patches_an_object(written: &Written, pair: &Key) -> bool {
+    let route = pair.key("route");
+    let kind = |n| written.text(&route.item(n).key("switch").key("kind"));
+    (0..written.get(&route).map_or(0, Tree::len)).any(|n| kind(n) == Some(Switch::KUBERNETES))
 }
 
 /// Adds what follows for a pair that [`is_switched`].
@@ -55,6 +63,10 @@ pub(crate) fn complete(written: &mut Written, pair: &Key, [remote, local]: &[Pla
     written.add(&pair.key("hold_down"), json!(Span(SOON)), Origin::Default);
     written.add(&pair.key("storage"), json!("none"), Origin::Default);
     no_loss(written, pair);
+    if patches_an_object(written, pair) {
+        // With a cluster the lease is kept there: in the namespace that the shipped rights allow.
+        written.add(&pair.key("limits").key("lease_namespace"), json!("understudy"), Origin::Default);
+    }
     Ok(())
 }
 

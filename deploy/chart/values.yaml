@@ -14,6 +14,15 @@ nexus:
   apiGroup: operator.alaudadevops.io
   plural: nexuses
 
+# Rights for the route: docs/routes.md.
+route:
+  # The objects that a route of the kind `kubernetes` switches in this cluster, such as
+  # { apiGroup: externaldns.k8s.io, plural: dnsendpoints, namespace: nexus-dr, name: nexus }
+  objects: []
+  # With `install: fence`: lets `understudy preflight` list the Deployments of all namespaces, to find an external-dns that would
+  # write the name back. Deployments may contain secrets in their variables.
+  findExternalDns: false
+
 # The settings of the daemon: `--set-file settings=understudy.yaml`, or a map here. Begin with example-settings.yaml beside this file.
 settings:
 # Or the name of a ConfigMap that has them as `understudy.yaml`.

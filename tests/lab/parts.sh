@@ -8,6 +8,7 @@
 #
 # PART: ceph, routes, alerts, lab, disk, browser, systemd, debootstrap (Debian packages, need root) | node, csi (Debian packages and Go modules) |
 # kwok (Go module) | nexus (Maven) | deny (crates.io) | k8s, helm, nextest (conda-forge if micromamba is there, otherwise from source).
+# providers: the webhook server of external-dns (Go module), and moto with aws (PyPI).
 # UNDERSTUDY_K8S chooses another version of Kubernetes, such as v1.35.0, which is installed beside the first.
 # Everything but Debian's packages goes into ${XDG_CACHE_HOME:-~/.cache}/understudy/PART-VERSION and stays there.
 set -euo pipefail
@@ -20,11 +21,13 @@ NEXUS=3.71.0-06
 DENY=0.20.2
 HELM=4.2.0
 NEXTEST=0.9.132
+EXTERNAL_DNS=v0.22.0 MOTO=5.2.7
 
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/understudy
 k8s_dir=$cache/k8s-$K8S csi_dir=$cache/csi-$CSI_ADDONS-$PROVISIONER nexus_dir=$cache/nexus-$NEXUS deny_dir=$cache/cargo-deny-$DENY
 node_dir=$cache/node-$KUBE_ROUTER-$OPERATOR_SDK kwok_dir=$cache/kwok-$KWOK
+external_dns_dir=$cache/external-dns-$EXTERNAL_DNS moto_dir=$cache/moto-$MOTO
 helm_dir=$cache/helm-$HELM nextest_dir=$cache/cargo-nextest-$NEXTEST
 packages=(ceph-mon ceph-mgr ceph-osd ceph-common rbd-mirror rbd-fuse python3-rbd jq openssl curl util-linux e2fsprogs)
 routes_packages=(bind9 bind9-dnsutils bind9-utils unbound pdns-server pdns-backend-sqlite3 haproxy nginx-light socat procps python3 curl faketime)
@@ -78,6 +81,10 @@ why_not() {
       if [[ "$(cat "$nexus_dir/version.txt" 2>/dev/null)" != "$NEXUS "* ]]; then echo "not installed in $nexus_dir"
       elif p=$(not_found java); then echo "no java"
       elif [ ! -d "$nexus_dir-seed" ]; then echo "no empty data directory beside $nexus_dir"; fi ;;
+    providers)
+      if p=$(not_found curl jq); then echo "no $p"
+      elif [ ! -x "$external_dns_dir/webhook-server" ]; then echo "not built in $external_dns_dir"
+      elif [ ! -e "$moto_dir/installed" ]; then echo "not installed in $moto_dir"; fi ;;
     deny) [ -x "$deny_dir/bin/cargo-deny" ] || echo "not built in $deny_dir" ;;
     nextest) [ -x "$nextest_dir/bin/cargo-nextest" ] || echo "not installed in $nextest_dir" ;;
     helm) [ -x "$helm_dir/bin/helm" ] || echo "not installed in $helm_dir" ;;
@@ -141,6 +148,17 @@ get() {
       if p=$(not_found java jar mvn); then install "$part" "$p" openjdk-17-jdk-headless maven || return 1; fi
       timeout 900 "$here/nexus-lab.sh" install "$nexus_dir" >&2 || return 1
       timeout 400 "$here/nexus-lab.sh" seed "$nexus_dir" >&2 ;;
+    providers)
+      if p=$(not_found curl jq); then install "$part" "$p" curl jq || return 1; fi
+      if [ ! -x "$external_dns_dir/webhook-server" ]; then
+        # Inside the module's own source, so that its go.sum applies.
+        has_go && p=$(go -C "$cache" mod download -json "sigs.k8s.io/external-dns@$EXTERNAL_DNS" | jq -er .Dir) &&
+          CGO_ENABLED=0 timeout 2700 go -C "$p" build -mod=readonly -trimpath -ldflags "-s -w" -o "$external_dns_dir/webhook-server" \
+            "$here/external-dns/main.go" >&2 || return 1
+      fi
+      # The extra `server` would bring what every other service of moto needs.
+      python3 -m venv "$moto_dir" && timeout 900 "$moto_dir/bin/pip" install -q "moto==$MOTO" flask flask-cors awscli >&2 &&
+        touch "$moto_dir/installed" ;;
     deny)
       # Unoptimised: it is built in half the time, and checks this tree in five seconds all the same.
       CARGO_PROFILE_DEV_DEBUG=false CARGO_TARGET_DIR=$cache/cargo-deny-target timeout 1500 cargo install cargo-deny --version "=$DENY" --locked --debug \
@@ -194,6 +212,7 @@ case $verb in
     bad=0; for part in "$@"; do why=$(why_not "$part"); [ -z "$why" ] || { echo "$part: $why"; bad=1; }; done; exit $bad ;;
   versions) versions ;;
   env)
+    echo "export UNDERSTUDY_EXTERNAL_DNS=$external_dns_dir UNDERSTUDY_MOTO=$moto_dir"
     echo "export UNDERSTUDY_LAB=$here KUBE_BIN=$k8s_dir/bin UNDERSTUDY_NODE=$node_dir UNDERSTUDY_KWOK=$kwok_dir UNDERSTUDY_CSI=$csi_dir UNDERSTUDY_NEXUS=$nexus_dir CARGO_DENY=$deny_dir/bin/cargo-deny CARGO_NEXTEST=$nextest_dir/bin/cargo-nextest HELM=$helm_dir/bin/helm CHROMEDRIVER=$(command -v chromedriver)" ;;
   *) sed -n '2,12s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac

@@ -1,7 +1,11 @@
 use std::sync::Arc;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use hickory_proto::op::{Message, OpCode};
 use understudy_core::{Failure, Step};
 
+use super::server::judge;
 use super::*;
 use crate::testing::dns::{NameServer, Wire, key_text, wire};
 use crate::testing::{Gate, context, nobody, pair, secret_file, yaml};
@@ -38,7 +42,18 @@ async fn each_algorithm_and_each_way_to_write_the_name_is_understood() {
         let settings = format!("algorithm: {algorithm}, tsig: 'file:{}',", file.path().display());
         let update = update_at(nobody().await, &settings);
 
-        assert_eq!(plan(&update).unwrap().signer.algorithm().to_name().to_string(), algorithm);
+        assert_eq!(plan(&update).unwrap().server.signer.algorithm().to_name().to_string(), algorithm);
+    }
+}
+
+#[tokio::test]
+async fn a_ttl_is_raised_only_if_the_settings_say_so() {
+    for (old, settings, new) in [(2, "", 2), (0, "", 0), (300, "", 60), (2, "ttl: 90s,", 90)] {
+        let server = NameServer::start(&[A], old).await;
+
+        run_at(server.address, settings).await.0.unwrap();
+
+        assert_eq!(server.records().await, [(B.to_owned(), new)], "{old} {settings}");
     }
 }
 
@@ -54,14 +69,14 @@ async fn both_families_are_switched_and_none_is_left_behind() {
 
 #[tokio::test]
 async fn an_address_that_nobody_configured_stops_the_step() {
-    let server = NameServer::start(&[A, "2001:db8:a::1"], 300).await;
+    let server = NameServer::start(&[A, "10.3.0.20"], 300).await;
 
     let (result, gate) = run_at(server.address, "").await;
 
     let error = result.unwrap_err();
     assert_eq!(error.failure(), Failure::Permanent);
     assert!(
-        error.to_string().contains("leads to 10.1.0.20, 2001:db8:a::1, which is neither gz (10.1.0.20) nor sh"),
+        error.to_string().contains("leads to 10.1.0.20, 10.3.0.20, which is neither gz (10.1.0.20) nor sh"),
         "{error}"
     );
     assert_eq!(gate.permits(), 0);
@@ -77,6 +92,7 @@ async fn an_alias_or_nothing_at_all_stops_the_step() {
 
     assert!(nothing.to_string().contains("leads to nothing"), "{nothing}");
     assert!(alias.to_string().contains("leads to alias of elsewhere.example.org."), "{alias}");
+    assert!(alias.to_string().contains("if this CNAME means gz, write from: [elsewhere.example.org.]"), "{alias}");
 }
 
 #[tokio::test]
@@ -111,7 +127,7 @@ async fn the_right_to_change_the_name_is_tried_without_changing_it() {
     let mine = tried(&key_text()).await;
     let other = tried(&STANDARD.encode("another key of thirty-two bytes!")).await;
 
-    assert_eq!(mine.unwrap(), "nexus.example.net. leads to 10.1.0.20, and the key may change it");
+    assert_eq!(mine.unwrap().detail, "nexus.example.net. leads to 10.1.0.20, and the key may change it");
     assert!(other.unwrap_err().to_string().contains("nexus.example.net. may not be changed"));
     assert_eq!(server.records().await, [(A.to_owned(), 300)]);
 }
@@ -230,8 +246,8 @@ fn every_code_of_a_refusal_is_mapped() {
         (ResponseCode::Refused, "allowed to update this name"),
         (ResponseCode::Refused, "secure updates (GSS-TSIG), as Active Directory does"),
         (ResponseCode::NotZone, "allowed to update this name"),
-        (ResponseCode::NXRRSet, "was changed since it was read"),
-        (ResponseCode::YXRRSet, "was changed since it was read"),
+        (ResponseCode::NXRRSet, "conditions of the update are not met"),
+        (ResponseCode::YXRRSet, "conditions of the update are not met"),
         (ResponseCode::ServFail, "it answered"),
     ];
     for (code, expected) in table {
@@ -259,7 +275,6 @@ fn update_at(server: std::net::SocketAddr, settings: &str) -> DnsUpdate {
         ("name", "name: nexus"),
         ("from", "from: [10.1.0.20]"),
         ("to", "to: [10.2.0.20]"),
-        ("ttl", "ttl: 60s"),
         ("key_name", "key_name: understudy"),
         ("timeout", "timeout: 3s"),
         ("tsig", "tsig: 'env:PATH'"),

@@ -1,58 +1,87 @@
-//! A route that a program switches: `COMMAND get` prints where it leads, `COMMAND set SITE` leads it to SITE.
+//! A route that a program switches: `COMMAND get` prints where it leads, `COMMAND set VALUE` leads it there.
 //!
-//! These are the programs of `deploy/routes`, where the daemon can run them itself.
+//! `set` finds what `get` has printed in `UNDERSTUDY_BEFORE`, so that it can compare. `deploy/routes` has such programs.
+
+use std::time::Duration;
 
 use serde::Deserialize;
+use understudy_clients::text::brief;
 use understudy_config::{CommandHook, Hook, Switch};
 
 use crate::manifest::Fault;
-use crate::switch::{Kind, Route};
-use crate::{Gatekeeper, Later, Permit, StepError, Words, hook};
+use crate::switch::{self, Kind, Reading, Route, Seen};
+use crate::{Context, Later, Permit, StepError, Words, hook};
 
 pub(super) static KIND: Kind = Kind { name: "program", make };
+
+const REMEDY: &str = "write with: { command: [PROGRAM, ARGUMENT, …] }";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct With {
     /// Program and arguments; no shell.
     command: Vec<String>,
+    /// The host names that it moves.
+    #[serde(default)]
+    names: Vec<String>,
 }
 
 struct Program {
-    hook: CommandHook,
+    switch: Switch,
+    with: With,
 }
 
 fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
-    let remedy = || "write with: { command: [PROGRAM, ARGUMENT, …] }".to_owned();
-    let With { command } = serde_json::from_value(switch.with.clone())
-        .map_err(|error| Fault { message: format!("with can not be used: {error}"), remedy: remedy() })?;
-    if command.is_empty() {
-        return Err(Fault { message: "with.command names no program".into(), remedy: remedy() });
+    let with: With = switch::with(switch, REMEDY)?;
+    if with.command.is_empty() {
+        return Err(Fault::new("with.command names no program", REMEDY));
     }
-    Ok(Box::new(Program { hook: CommandHook { command, timeout: switch.timeout } }))
+    Ok(Box::new(Program { switch: switch.clone(), with }))
 }
 
 impl Program {
-    fn with(&self, words: &[&str]) -> Hook {
-        let words = words.iter().map(|word| (*word).to_owned());
-        let command = self.hook.command.iter().cloned().chain(words).collect();
-        Hook::Command(CommandHook { command, timeout: self.hook.timeout })
+    fn hook(&self, arguments: &[&str]) -> Hook {
+        let arguments = arguments.iter().map(|word| (*word).to_owned());
+        let command = self.with.command.iter().cloned().chain(arguments).collect();
+        Hook::Command(CommandHook { command, timeout: self.switch.timeout })
     }
 }
 
+fn words(ctx: &Context) -> Words {
+    Words::of_step(ctx, format!("route of {} to {}", ctx.pair.name, ctx.standby_site()))
+}
+
+/// A program that switches a DNS record may print `ttl SECONDS` in a second line.
+fn value_and_ttl(printed: &str) -> (&str, Option<Duration>) {
+    let both = printed.split_once("\nttl ").and_then(|(value, ttl)| Some((value.trim(), ttl.parse::<u32>().ok()?)));
+    both.map_or((printed, None), |(value, seconds)| (value, Some(Duration::from_secs(seconds.into()))))
+}
+
 impl Route for Program {
-    fn read<'a>(&'a self, words: &'a Words) -> Later<'a, Result<String, StepError>> {
-        Box::pin(async move { Ok(hook::read(&self.with(&["get"]), words).await?.trim().to_owned()) })
+    fn name(&self) -> String {
+        "the route by program".into()
     }
 
-    fn set<'a>(
-        &'a self,
-        to: &'a str,
-        words: &'a Words,
-        permit: Permit,
-        gate: &'a dyn Gatekeeper,
-    ) -> Later<'a, Result<(), StepError>> {
-        Box::pin(async move { hook::write(&self.with(&["set", to]), words, permit, gate).await.map(drop) })
+    fn read<'a>(&'a self, ctx: &'a Context) -> Later<'a, Result<Seen, StepError>> {
+        Box::pin(async move {
+            let printed = hook::read(&self.hook(&["get"]), &words(ctx)).await?;
+            let (value, ttl) = value_and_ttl(printed.trim());
+            let reading = Reading {
+                site: switch::site_of(&self.switch, |meant| meant == value),
+                names: self.with.names.iter().map(|name| switch::host(name)).collect(),
+                ttl,
+            };
+            let Switch { from, to, .. } = &self.switch;
+            let is_partial = value == format!("{from},{to}") || value == format!("{to},{from}");
+            Ok(Seen { value: value.to_owned(), reading, is_partial, details: brief(value).into() })
+        })
+    }
+
+    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a Seen, permit: Permit) -> Later<'a, Result<(), StepError>> {
+        Box::pin(async move {
+            let words = Words { before: seen.value.clone(), ..words(ctx) };
+            hook::write(&self.hook(&["set", &self.switch.to]), &words, permit, &*ctx.gate).await.map(drop)
+        })
     }
 }
 

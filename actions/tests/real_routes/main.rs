@@ -4,12 +4,18 @@
 //! or `curl`. The settings are those of `docs/routes.md`. `tests/run routes` installs the servers. Start reading at
 //! [`bind`].
 
+mod apis;
 mod bind;
+mod daemon;
 mod example;
+mod kubernetes;
 mod power_dns;
+mod providers;
 mod proxies;
 mod proxy;
+mod round_trip;
 mod servers;
 mod steps;
 #[path = "../support/mod.rs"]
 mod support;
+mod zones;

@@ -110,9 +110,25 @@ async fn power_dns_takes_a_dns_update_and_a_second_time_changes_nothing() {
     let first = detail(Update::at(power.server.address).run().await);
     let second = detail(Update::at(power.server.address).run().await);
 
-    assert_eq!(first, "nexus.example.net. led to 10.1.0.20 (ttl 4 s) and leads to 10.2.0.20 (ttl 60 s) now");
+    assert_eq!(first, "nexus.example.net. led to 10.1.0.20 (ttl 4 s) and leads to 10.2.0.20 (ttl 4 s) now");
     assert_eq!(second, "nexus.example.net. leads to 10.2.0.20 already");
     assert_eq!(power.server.addresses(), [B]);
+}
+
+#[tokio::test]
+#[ignore = "needs a real PowerDNS"]
+async fn power_dns_switches_an_alias_and_a_name_of_a_wildcard() {
+    let power = PowerDns::start(&[]).await;
+    let server = power.server.address;
+    overtake(server, &format!("update add *.example.net 4 A {A}\nupdate add www.example.net 4 CNAME gz.example.org"));
+
+    detail(Update { name: "docker", ..Update::at(server) }.run().await);
+    detail(Update { name: "www", from: "gz.example.org", to: "sh.example.org", ..Update::at(server) }.run().await);
+    detail(Update { name: "www", from: "sh.example.org", to: B, ..Update::at(server) }.run().await);
+
+    let addresses =
+        ["docker", "www", "other"].map(|name| crate::servers::dig(server, &format!("{name}.example.net"), "A"));
+    assert_eq!(addresses, [[B], [B], [A]]);
 }
 
 #[tokio::test]

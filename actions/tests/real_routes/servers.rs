@@ -137,10 +137,16 @@ impl NameServer {
     }
 
     async fn named(zone: &str, content: Option<&str>) -> Self {
+        let files = content.map(|content| ("example.net.db", content));
+        Self::with_zones(&format!("zone \"example.net\" {{ {zone} }};"), files.as_slice()).await
+    }
+
+    /// BIND with these statements of zones or views, and these files.
+    pub async fn with_zones(zones: &str, files: &[(&str, &str)]) -> Self {
         let (directory, address) = (directory(), free_address());
         let path = directory.path().display().to_string();
-        if let Some(content) = content {
-            std::fs::write(directory.path().join("example.net.db"), content).unwrap();
+        for (name, content) in files {
+            std::fs::write(directory.path().join(name), content).unwrap();
         }
         let keys = [
             ("understudy", "hmac-sha256", KEY),
@@ -155,7 +161,7 @@ impl NameServer {
                pid-file \"named.pid\"; session-keyfile \"session.key\"; managed-keys-directory \"{path}\"; \
                key-directory \"{path}\"; dnssec-validation no; }};\n{keys}\
              controls {{ inet {control_ip} port {control_port} allow {{ any; }} keys {{ understudy; }}; }};\n\
-             zone \"example.net\" {{ {zone} }};\n",
+             {zones}\n",
             ip = address.ip(),
             port = address.port(),
             keys = keys.concat(),

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use understudy_actions::{Gatekeeper, Later, Permit, StepError, run};
+use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError, run};
 use understudy_config::Pair;
 use understudy_core::{Failure, Step, StepResult};
 
@@ -31,6 +31,7 @@ type Happens = Box<dyn FnOnce() + Send>;
 #[derive(Default)]
 pub struct Gate {
     permits: AtomicU32,
+    notes: Mutex<Vec<(String, String)>>,
     before_the_write: Mutex<Option<Happens>>,
     while_it_waits: Mutex<Option<Happens>>,
 }
@@ -44,6 +45,11 @@ impl Gate {
     /// `happens` when the step first reports that it waits.
     pub fn while_it_waits(happens: impl FnOnce() + Send + 'static) -> Arc<Self> {
         Arc::new(Self { while_it_waits: Mutex::new(Some(Box::new(happens))), ..Self::default() })
+    }
+
+    /// What the step has journaled.
+    pub fn notes(&self) -> Vec<(String, String)> {
+        self.notes.lock().unwrap().clone()
     }
 
     /// How many writes it permitted.
@@ -64,7 +70,8 @@ impl Gatekeeper for Gate {
         Box::pin(async { Ok(Permit::until(tokio::time::Instant::now() + Duration::from_secs(30))) })
     }
 
-    fn note<'a>(&'a self, _: &'a str, _: String) -> Later<'a, Result<(), StepError>> {
+    fn note<'a>(&'a self, key: &'a str, value: String) -> Later<'a, Result<(), StepError>> {
+        self.notes.lock().unwrap().push((key.to_owned(), value));
         Box::pin(async { Ok(()) })
     }
 
@@ -104,7 +111,7 @@ impl Update {
         std::fs::write(secret.path(), key).unwrap();
         let target = format!(
             "route: [{{ dns_update: {{ server: '{server}', zone: example.net, name: {name}, key_name: {key_name}, \
-             algorithm: {algorithm}, from: [{from}], to: [{to}], ttl: 60s, timeout: 3s, tsig: 'file:{}' }} }}]",
+             algorithm: {algorithm}, from: [{from}], to: [{to}], timeout: 3s, tsig: 'file:{}' }} }}]",
             secret.path().display()
         );
         step(Step::Route(0), &target, gate).await
@@ -130,6 +137,11 @@ pub async fn check_nonce(public: SocketAddr, within: &str) -> StepResult {
 
 /// Runs `step` of a pair with `settings`, written as in a file.
 pub async fn step(step: Step, settings: &str, gate: Arc<Gate>) -> StepResult {
+    run(context_of(step, settings, gate)).await
+}
+
+/// The context of that step.
+pub fn context_of(step: Step, settings: &str, gate: Arc<Gate>) -> Context {
     let text = format!(
         "name: nexus\nprobes: []\nsite_down_when: {{ at_least: 1, of: [service] }}\nrpo_max: 15m\nverify: {{}}\n\
          storage: {{ hooks: {{ status: {{ command: {{ command: ['true'] }} }}, \
@@ -138,7 +150,7 @@ pub async fn step(step: Step, settings: &str, gate: Arc<Gate>) -> StepResult {
     let pair: Pair = serde_saphyr::from_str(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     let mut order = order("nexus-1", step);
     order.notes.insert("verify/nonce".into(), NONCE.into());
-    run(context(order, pair, gate)).await
+    context(order, pair, gate)
 }
 
 /// The detail of a successful step.

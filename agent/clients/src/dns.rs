@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use hickory_proto::op::{Message, MessageType, Query, ResponseCode};
-use hickory_proto::rr::{Name, RData, RecordType};
+use hickory_proto::rr::{Name, RData, RecordType, TSigner};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::{Instant, timeout_at};
@@ -51,10 +51,14 @@ pub enum Carried {
 pub struct Found {
     /// All of its addresses, A and AAAA.
     pub addresses: BTreeSet<IpAddr>,
-    /// The shortest time to live among them.
+    /// The shortest time to live in the answer.
     pub ttl: Option<Duration>,
+    /// The times to live of the name's own records, without those of the names that it is an alias of.
+    pub own_ttls: BTreeSet<Duration>,
     /// The name is an alias of this one.
     pub alias: Option<Name>,
+    /// Every name that the answer leads through, `alias` included.
+    pub aliases: BTreeSet<Name>,
     /// Whether the server is authoritative.
     pub authoritative: bool,
 }
@@ -75,9 +79,41 @@ impl std::fmt::Display for Found {
 /// Asks `server` for all addresses of `name`, of both families: an address that is forgotten would still lead to the
 /// old site.
 pub async fn look_up(server: SocketAddr, name: &Name, carried: Carried, within: Duration) -> Result<Found, DnsError> {
+    both_families(server, name, carried, None, within).await
+}
+
+/// The same by TCP, signed with `key`: a server may choose its view by the key, or answer only those who have one.
+pub async fn look_up_signed(
+    server: SocketAddr,
+    name: &Name,
+    key: &TSigner,
+    within: Duration,
+) -> Result<Found, DnsError> {
+    both_families(server, name, Carried::ByTcp, Some(key), within).await
+}
+
+/// Asks `server` by TCP for the records of one type.
+pub async fn records(
+    server: SocketAddr,
+    name: &Name,
+    kind: RecordType,
+    key: Option<&TSigner>,
+    within: Duration,
+) -> Result<Vec<RData>, DnsError> {
+    let answer = ask(server, name, kind, Carried::ByTcp, key, within).await?;
+    Ok(answer.answers.into_iter().filter(|record| record.record_type() == kind).map(|record| record.data).collect())
+}
+
+async fn both_families(
+    server: SocketAddr,
+    name: &Name,
+    carried: Carried,
+    key: Option<&TSigner>,
+    within: Duration,
+) -> Result<Found, DnsError> {
     let (v4, v6) = tokio::try_join!(
-        ask(server, name, RecordType::A, carried, within),
-        ask(server, name, RecordType::AAAA, carried, within),
+        ask(server, name, RecordType::A, carried, key, within),
+        ask(server, name, RecordType::AAAA, carried, key, within),
     )?;
     Ok(found(name, &v4, &v6))
 }
@@ -86,17 +122,20 @@ pub async fn look_up(server: SocketAddr, name: &Name, carried: Carried, within: 
 fn found(name: &Name, v4: &Message, v6: &Message) -> Found {
     let mut found = Found { authoritative: v4.metadata.authoritative && v6.metadata.authoritative, ..Found::default() };
     for record in v4.answers.iter().chain(&v6.answers) {
-        let address = match &record.data {
-            RData::A(address) => IpAddr::V4(address.0),
-            RData::AAAA(address) => IpAddr::V6(address.0),
-            RData::CNAME(target) if record.name == *name => {
-                found.alias = Some(target.0.clone());
-                continue;
+        let is_own = record.name == *name;
+        match &record.data {
+            RData::A(address) => found.addresses.extend([IpAddr::V4(address.0)]),
+            RData::AAAA(address) => found.addresses.extend([IpAddr::V6(address.0)]),
+            RData::CNAME(target) => {
+                found.aliases.insert(target.0.clone());
+                if is_own {
+                    found.alias = Some(target.0.clone());
+                }
             }
             _ => continue,
-        };
-        found.addresses.insert(address);
+        }
         let ttl = Duration::from_secs(record.ttl.into());
+        found.own_ttls.extend(is_own.then_some(ttl));
         found.ttl = Some(found.ttl.map_or(ttl, |shortest| shortest.min(ttl)));
     }
     found
@@ -107,11 +146,16 @@ async fn ask(
     name: &Name,
     kind: RecordType,
     carried: Carried,
+    key: Option<&TSigner>,
     within: Duration,
 ) -> Result<Message, DnsError> {
     let mut question = Message::query();
     question.metadata.recursion_desired = carried == Carried::ByDatagram;
     question.add_query(Query::query(name.clone(), kind));
+    if let Some(key) = key {
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        question.finalize(key, now).map_err(|why| DnsError::NotSent { server, source: io::Error::other(why) })?;
+    }
     let deadline = Instant::now() + within;
     let mut answer = match carried {
         Carried::ByDatagram => by_datagram(server, &question, deadline).await?,
@@ -124,9 +168,15 @@ async fn ask(
 }
 
 fn said_something(server: SocketAddr, name: &Name, answer: Message) -> Result<Message, DnsError> {
+    let is_alias = |answer: &Message| {
+        let first = answer.answers.first().filter(|_| answer.metadata.authoritative);
+        first.is_some_and(|record| record.name == *name && record.record_type() == RecordType::CNAME)
+    };
     match answer.metadata.response_code {
         // An unknown name has no addresses, which is a valid answer.
         ResponseCode::NoError | ResponseCode::NXDomain => Ok(answer),
+        // Some servers refuse to follow an alias into a zone that is not theirs, and still answer with the alias.
+        ResponseCode::Refused | ResponseCode::ServFail if is_alias(&answer) => Ok(answer),
         code => Err(DnsError::Said { server, name: name.clone(), code }),
     }
 }

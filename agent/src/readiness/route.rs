@@ -18,7 +18,7 @@ pub async fn watch(pair: PairId, means: Means, inbox: Inbox) {
     }
     let ctx = means.context();
     loop {
-        let leads = Box::pin(route_seen::leads(&ctx)).await;
+        let leads = Box::pin(route_seen::now(&ctx)).await.leads;
         inbox.event(Event::RouteRead { pair, leads }).await;
         tokio::time::sleep(EVERY).await;
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::lint::{Lint, dns_updates, targets};
 use super::plan::LAST_CALL;
 use super::webhook;
-use crate::{DnsUpdate, Key, Pair, RouteCheck, RouteTarget, RouteWebhook, Span};
+use crate::{DnsUpdate, Key, Pair, RouteCheck, RouteTarget, RouteWebhook, Span, Switch};
 
 /// Caches may keep the old address for the life of the old record.
 const LONG_TTL: Duration = Duration::from_secs(300);
@@ -28,11 +28,17 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
                 let message = format!("from and to are both {:?}", switch.to);
                 lint.error(&at.key("to"), message, "write the value that means the standby site");
             }
+            RouteTarget::Switch(switch) if switch.kind == Switch::KUBERNETES => check_cluster(lint, switch, &at),
             RouteTarget::Switch(_) => {}
         }
     }
     match &pair.route_check {
         Some(check) => check_proof(lint, pair, check, at),
+        None if pair.route.iter().any(is_dns_endpoint) => lint.warn(
+            &at.key("route_check"),
+            "nothing proves that external-dns publishes the DNSEndpoint",
+            "add route_check with name and authoritative",
+        ),
         // What is switched is read back.
         None if !pair.purpose().is_failover() => {}
         None => lint.warn(
@@ -40,6 +46,23 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
             format!("nothing proves from outside that the public name leads to {}", lint.standby()),
             "add route_check",
         ),
+    }
+}
+
+fn is_dns_endpoint(target: &RouteTarget) -> bool {
+    matches!(target, RouteTarget::Switch(switch) if switch.with["kind"] == "DNSEndpoint")
+}
+
+fn check_cluster(lint: &mut Lint<'_>, switch: &Switch, at: &Key) {
+    let (clusters, at) = (&lint.config().clusters, at.key("with").key("cluster"));
+    let is_at_active = switch.with["cluster"] == "primary";
+    let (cluster, key) = if is_at_active { (&clusters.primary, "primary") } else { (&clusters.standby, "standby") };
+    if cluster.is_none() {
+        let message = "the settings do not say how the cluster of this object is reached";
+        lint.error(&at, message, format!("add cluster to its site, or clusters.{key}"));
+    } else if is_at_active {
+        let message = format!("the object is at {}, and cannot be switched while that site is down", lint.active());
+        lint.warn(&at, message, format!("for a failover, use an object at {}", lint.standby()));
     }
 }
 
@@ -67,18 +90,22 @@ fn check_webhook(lint: &mut Lint<'_>, target: &RouteWebhook, at: &Key) {
 }
 
 fn check_update(lint: &mut Lint<'_>, update: &DnsUpdate, at: &Key) {
-    for (key, addresses, site) in [("to", &update.to, lint.standby()), ("from", &update.from, lint.active())] {
-        if addresses.is_empty() {
+    for (key, records, site) in [("to", update.standby(), lint.standby()), ("from", update.active(), lint.active())] {
+        if records.is_empty() {
             let message = format!("there is no address of {site}");
             lint.error(&at.key(key), message, "write at least one");
         }
     }
-    if let Some(both) = update.to.iter().find(|address| update.from.contains(address)) {
+    if let Some(both) = update.standby().values().intersection(&update.active().values()).next() {
         let message = format!("{both} stands in from and in to");
         lint.error(&at.key("to"), message, format!("write only the addresses of {}", lint.standby()));
     }
+    if update.to_alias.as_ref().is_some_and(|alias| alias.eq_ignore_ascii_case(&update.absolute_name())) {
+        let remedy = format!("write the name of the load balancer at {}", lint.standby());
+        lint.error(&at.key("to"), "the name would be an alias of itself", remedy);
+    }
     lint.more_than_zero(&at.key("timeout"), update.timeout);
-    let ttl = update.ttl;
+    let ttl = update.longest_ttl();
     if ttl.0.subsec_nanos() != 0 || ttl.0.as_secs() > u64::from(u32::MAX >> 1) {
         lint.error(&at.key("ttl"), format!("{ttl} is no time to live"), "write whole seconds");
     } else if ttl.0 > LONG_TTL {
@@ -93,11 +120,13 @@ fn check_update(lint: &mut Lint<'_>, update: &DnsUpdate, at: &Key) {
     let name = update.absolute_name();
     if name != zone && !name.ends_with(&format!(".{zone}")) {
         lint.error(&at.key("name"), format!("{name} is not in zone {zone}"), "write a name within the zone");
+    } else if name == zone && update.to_alias.is_some() {
+        lint.error(&at.key("to"), format!("{zone} is the zone itself, which cannot be a CNAME"), "write addresses");
     }
 }
 
 fn check_proof(lint: &mut Lint<'_>, pair: &Pair, check: &RouteCheck, at: &Key) {
-    let longest_ttl = dns_updates(pair, at).map(|(update, _)| update.ttl).max();
+    let longest_ttl = dns_updates(pair, at).map(|(update, _)| update.longest_ttl()).max();
     let at = &at.key("route_check");
     let nonce = check.nonce_through_public && pair.nexus.is_some();
     if check.authoritative.is_empty() && !nonce {
@@ -117,7 +146,7 @@ fn check_proof(lint: &mut Lint<'_>, pair: &Pair, check: &RouteCheck, at: &Key) {
             "add name, or a nexus whose public URL has a host name",
         );
     }
-    if check.expect.is_empty() && longest_ttl.is_none() {
+    if check.expect.is_empty() && pair.route.iter().all(|target| target.destination().is_none()) {
         let message = format!("there is no address of {} to compare with", lint.standby());
         lint.error(&at.key("expect"), message, "write the addresses that the name must lead to");
     }

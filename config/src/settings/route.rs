@@ -1,5 +1,8 @@
 //! Is it the right Nexus, and do users reach it: verify and route.
 
+mod destination;
+mod dns_update;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -7,6 +10,8 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use self::destination::{Destination, RecordValue};
+pub use self::dns_update::DnsUpdate;
 use super::{HttpLook, defaults};
 use crate::{SecretRef, Span};
 
@@ -55,11 +60,31 @@ pub enum RouteTarget {
 }
 
 impl RouteTarget {
+    /// The records that a name has after the switch, if the value that means the standby site can be read as such.
+    #[must_use]
+    pub fn destination(&self) -> Option<Destination> {
+        match self {
+            RouteTarget::DnsUpdate(update) => Some(update.standby()),
+            RouteTarget::Switch(switch) => switch.to.parse().ok(),
+            RouteTarget::Webhook(webhook) => webhook.read.as_ref()?.expect.parse().ok(),
+        }
+    }
+
     /// Has it lead to the active site instead of the standby site.
     pub(super) fn turn(&mut self) -> Result<(), &'static str> {
         match self {
-            RouteTarget::DnsUpdate(update) => std::mem::swap(&mut update.from, &mut update.to),
-            RouteTarget::Switch(switch) => std::mem::swap(&mut switch.from, &mut switch.to),
+            RouteTarget::DnsUpdate(update) => {
+                std::mem::swap(&mut update.from, &mut update.to);
+                std::mem::swap(&mut update.from_alias, &mut update.to_alias);
+            }
+            RouteTarget::Switch(switch) => {
+                std::mem::swap(&mut switch.from, &mut switch.to);
+                // The object stays where it is, and the two clusters trade their roles.
+                if let (Switch::KUBERNETES, Some(with)) = (switch.kind.as_str(), switch.with.as_object_mut()) {
+                    let is_primary = with.get("cluster").is_some_and(|cluster| cluster == "primary");
+                    with.insert("cluster".into(), if is_primary { "standby" } else { "primary" }.into());
+                }
+            }
             RouteTarget::Webhook(webhook) => {
                 let Some(read) = &mut webhook.read else { return Err("nothing reads it back: add read") };
                 let Some(before) = &mut read.before else {
@@ -78,19 +103,28 @@ impl RouteTarget {
 settings! {
     /// A route that is read, set and read back by one of the kinds in `actions/src/switches`.
     pub struct Switch {
-        /// The kind: `program`.
+        /// The kind: `kubernetes`, `external_dns` or `program`.
         pub kind: String,
         /// The value that means the active site; any other value than these two stops the step.
+        #[schemars(default)]
         pub from: String,
         /// The value that means the standby site.
+        #[schemars(default)]
         pub to: String,
-        /// What the kind needs: a `program` its `command`.
-        #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
+        /// What the kind needs: docs/routes.md has the keys of each.
+        #[schemars(default, with = "serde_json::Map<String, serde_json::Value>")]
         pub with: serde_json::Value,
         /// Total time-out of each call.
         #[serde(default = "defaults::call")]
         pub timeout: Span,
     }
+}
+
+impl Switch {
+    /// The kind that patches an object in a cluster.
+    pub const KUBERNETES: &str = "kubernetes";
+    /// The kind that calls a webhook provider of external-dns.
+    pub const EXTERNAL_DNS: &str = "external_dns";
 }
 
 /// A route switched by webhook, and read back.
@@ -211,35 +245,6 @@ settings! {
         /// The value it must have.
         #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
         pub equals: serde_json::Value,
-    }
-}
-
-settings! {
-    /// A signed DNS update (RFC 2136, RFC 8945), only if the record has the old value.
-    pub struct DnsUpdate {
-        /// The zone's primary server.
-        pub server: std::net::SocketAddr,
-        /// The zone.
-        pub zone: String,
-        /// The name, within the zone or absolute.
-        pub name: String,
-        /// The addresses of the standby site; never empty.
-        pub to: Vec<IpAddr>,
-        /// The addresses of the active site; any other value stops the step.
-        pub from: Vec<IpAddr>,
-        /// Time to live of the new record.
-        #[serde(default = "defaults::secs::<60>")]
-        pub ttl: Span,
-        /// Name of the TSIG key.
-        pub key_name: String,
-        /// `hmac-sha256`, `hmac-sha384` or `hmac-sha512`.
-        #[serde(default = "defaults::algorithm")]
-        pub algorithm: String,
-        /// The key, base64.
-        pub tsig: SecretRef,
-        /// Total time-out.
-        #[serde(default = "defaults::call")]
-        pub timeout: Span,
     }
 }
 

@@ -72,6 +72,65 @@ fn another_service_behind_a_load_balancer_is_switched_the_same_way() {
     assert_eq!(loaded.config.pairs[0].name, "www-example-net");
 }
 
+fn with_route(route: &str) -> String {
+    let dns = SWITCH.lines().find_map(|line| line.trim().strip_prefix("route: ")?.split(" #").next()).unwrap();
+    SWITCH.replace(dns, route)
+}
+
+fn errors(loaded: &Loaded) -> Vec<String> {
+    let errors = check_settings(loaded).into_iter().filter(|finding| finding.severity == Severity::Error);
+    errors.map(|finding| finding.to_string()).collect()
+}
+
+#[test]
+fn the_lines_in_the_table_of_the_manual_are_whole_routes_that_can_be_led_back() {
+    let cells =
+        include_str!("../../../docs/routes.md").split("| `- ").skip(1).filter_map(|rest| rest.split('`').next());
+    let targets: Vec<&str> = cells.filter(|target| !target.contains('…')).collect();
+    assert_eq!(targets.len(), 3);
+    for target in targets {
+        let mut text = with_route(&format!("[{{ {target} }}]"));
+        if target.contains("kubernetes") {
+            assert!(errors(&loaded(&text, "sh"))[0].contains("add cluster to its site"));
+            text = text.replace("sh: { nexus", "sh: { cluster: { in_cluster: true }, nexus");
+        }
+
+        let loaded = loaded(&text, "sh");
+
+        let pair = &loaded.config.pairs[0];
+        assert_eq!((errors(&loaded), pair.purpose()), (vec![], Purpose::Route), "{target}");
+        let to = [pair, &pair.turned().unwrap()].map(|pair| pair.route[0].destination().unwrap().to_string());
+        assert_eq!(to, ["10.2.0.20", "10.1.0.20"]);
+        assert_eq!(Config::from_text("again.yaml", &loaded.effective(), []).unwrap().config, loaded.config);
+    }
+}
+
+#[test]
+fn a_cname_stands_alone_and_is_never_the_zone_or_the_name_itself() {
+    let with = |keys: &str| SWITCH.replace("zone: example.net,", &format!("zone: example.net, {keys},"));
+    for (keys, expected) in
+        [("to: [nexus.example.net]", "alias of itself"), ("name: '@', to: [lb.example.org]", "cannot be a CNAME")]
+    {
+        assert!(errors(&loaded(&with(keys), "sh"))[0].contains(expected), "{keys}");
+    }
+    for (keys, expected) in
+        [("to: [lb.example.org, 10.2.0.20]", "must stand alone"), ("to: [10.2.0.300]", "neither an IP address")]
+    {
+        let message = load(&with(keys), "sh").unwrap_err().to_string();
+        assert!(message.contains(expected), "{message}");
+    }
+}
+
+/// The digest of the settings is made from this text.
+#[test]
+fn an_update_without_an_alias_has_the_text_that_it_had_before_there_were_aliases() {
+    let text = format!("{:?}", loaded(SWITCH, "sh").config.pairs[0].route[0]);
+
+    let start = "DnsUpdate(DnsUpdate { server: 10.2.0.53:53, zone: \"example.net\", name: \"nexus.example.net\", to: [10.2.0.20], \
+        from: [10.1.0.20], ttl: Span(60s), key_name: \"understudy\", algorithm: \"hmac-sha256\", tsig: ";
+    assert!(text.starts_with(start) && text.ends_with(", timeout: Span(10s) })"), "{text}");
+}
+
 #[test]
 fn who_names_a_cluster_or_a_loss_has_data_and_must_say_where() {
     for (from, to) in [

@@ -21,6 +21,7 @@ rules:
   - { apiGroups: [""], resources: [pods], verbs: [get, list, watch, delete] }
   - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list] }
   - { apiGroups: [""], resources: [secrets, configmaps], verbs: [get] } # `understudy capture` compares them with what was exported
+  - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list] } # `understudy preflight` checks that all host names move
   # For `takeover: clone`: the pod of Nexus runs `sync` before each recovery point.
   - { apiGroups: [""], resources: [pods/exec], verbs: [get, create] }
   # For `fence: { replication: true }`: csi-addons demotes a volume when its VolumeReplication says so.
