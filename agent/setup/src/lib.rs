@@ -14,6 +14,7 @@ mod pod;
 mod published;
 mod receivers;
 mod rights;
+mod route;
 mod settings;
 mod sites;
 mod takeover;
@@ -21,6 +22,7 @@ mod tsig;
 mod unseen;
 mod workload;
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -28,13 +30,15 @@ use anyhow::{Context as _, Result, bail};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Value;
 use understudy_clients::nexus::{NexusApi, known};
-use understudy_config::{ConnectTo, Credentials, Place, SecretRef};
+use understudy_config::{ConnectTo, Credentials, Destination, Place, SecretRef};
 use url::{Host, Url};
 
 use self::account::Login;
 use self::ask::Person;
 use self::folder::{Folder, Put};
-use self::settings::{DnsUpdate, Settings};
+pub use self::route::RouteKind;
+use self::route::{Offered, Route};
+use self::settings::Settings;
 use self::sites::Site;
 use self::takeover::Takeover;
 use self::tsig::Key;
@@ -66,6 +70,12 @@ pub struct Wanted {
     pub url: Option<Url>,
     pub ca: Option<PathBuf>,
     pub login: Option<Login>,
+    /// How the name is switched; none = ask.
+    pub route: Option<RouteKind>,
+    /// What the name leads to at the standby site, if not to its address.
+    pub route_to: Option<Destination>,
+    /// The webhook provider of external-dns.
+    pub external_dns: Option<Url>,
     pub dns_server: Option<IpAddr>,
     pub tsig: Option<PathBuf>,
     pub notify: Vec<Url>,
@@ -78,7 +88,7 @@ pub struct Wanted {
 
 impl Wanted {
     /// The settings at the standby site, without what only the sites can tell.
-    fn settings(&self, resource: String, url: Url, route: Option<DnsUpdate>) -> Settings {
+    fn settings(&self, resource: String, url: Url, route: &Route) -> Settings {
         let site = |access: &Access| settings::Site { name: access.name.clone(), address: access.address };
         Settings {
             here: self.standby.name.clone(),
@@ -91,7 +101,7 @@ impl Wanted {
             first_drill: self.drill.unwrap_or(false),
             restore: settings::Restore::default(),
             artifact: None,
-            route,
+            route: route.targets.clone(),
             notify: self.notify.clone(),
             rpo_max: self.rpo_max.clone(),
         }
@@ -143,15 +153,21 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
     }
     let takeover = Takeover::of(&workload.object, &parts.pod, &parts.volumes);
     say(&takeover.no_clone.map_or("takeover     on a clone".into(), |why| format!("takeover     by promotion: {why}")));
-    let place = public_place(&active, &workload, &parts, &wanted, say).await?;
+    let (place, other_hosts) = public_place(&active, &workload, &parts, &wanted, say).await?;
     let host = place.url.host_str().unwrap_or_default().to_owned();
     let public = names::addresses(&host).await;
     if wanted.active.address.is_none() {
         wanted.active.address = address_of_active(&place, &public).await;
     }
-    let (route, tsig) = ask(&mut wanted, &host, person, &mut missing, say).await?;
+    let new_endpoint = format!("{}/understudy-{}", workload.namespace, workload.name);
+    let mut offered = Offered { other_hosts, new_endpoint, ..Offered::default() };
+    if let Some(standby) = &standby {
+        offered.look_at(standby).await;
+    }
+    let route = ask(&mut wanted, &host, &offered, person, &mut missing, say).await?;
     let sites: Vec<&Site> = [Some(&active), standby.as_ref()].into_iter().flatten().collect();
-    let accounts = orders::Accounts::of(&sites, &workload)?;
+    let mut accounts = orders::Accounts::of(&sites, &workload)?;
+    accounts.allow_route(&wanted.standby.name, &route.objects());
     wanted.apply = wanted.apply || {
         accounts.lines().iter().for_each(|line| say(line));
         person.agrees("Make these accounts and rights now?")?
@@ -172,7 +188,7 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
     admin.iter().filter_map(|admin| admin.secret.as_deref()).for_each(|name| parts.keep_secret(name));
     nexus_password(&folders, &place, admin.filter(|_| wanted.apply), &mut missing, say).await?;
     exports_key(&folders)?;
-    let mut settings = wanted.settings(resource, place.url.clone(), route);
+    let mut settings = wanted.settings(resource, place.url.clone(), &route);
     settings.images = parts.volumes.iter().map(|volume| format!("{}/{}", volume.pool, volume.image)).collect();
     settings.takeover = takeover;
     if let Some(standby) = &standby {
@@ -184,24 +200,26 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
         for site in &sites {
             missing.extend(accounts.write(site, here, folder, wanted.apply).await?);
         }
-        write(folder, &Settings { here: here.clone(), ..settings.clone() }, &wanted, tsig.as_ref(), say)?;
+        write(folder, &Settings { here: here.clone(), ..settings.clone() }, &wanted, route.key.as_ref(), say)?;
     }
     if !wanted.apply {
         accounts.leave(&wanted.directory)?;
     }
+    leave_endpoint(&route, &wanted)?;
     missing.sort();
     missing.dedup();
     Ok(Made { settings: folders[1].path.join("understudy.yaml"), missing })
 }
 
-/// Asks what no program can know: addresses, the key of the route, and who is told. What nobody answers is missing.
+/// Asks what no program can know: addresses, the route, and who is told. What nobody answers is missing.
 async fn ask(
     wanted: &mut Wanted,
     host: &str,
+    offered: &Offered,
     person: &Person,
     missing: &mut Vec<String>,
     say: &dyn Fn(&str),
-) -> Result<(Option<DnsUpdate>, Option<Key>)> {
+) -> Result<Route> {
     for access in [&mut wanted.active, &mut wanted.standby] {
         if access.address.is_none() {
             let answer = person.text(&format!("The IP address of Nexus at {} itself", access.name))?;
@@ -212,16 +230,7 @@ async fn ask(
             None => missing.push(format!("the address of Nexus at {0}: use --address {0}=IP", access.name)),
         }
     }
-    let (route, tsig) = route(host, wanted, person, say).await?;
-    if route.is_none() {
-        missing.push(format!(
-            "how users are led to {}: add `route` to the settings, see docs/routes.md",
-            wanted.standby.name
-        ));
-    } else if tsig.is_none() {
-        missing
-            .push("the key for DNS updates: use --tsig FILE, or write it into secrets/tsig in both directories".into());
-    }
+    let route = route::choose(host, offered, wanted, person, missing, say).await?;
     if wanted.notify.is_empty() {
         let answer = person.text("The URL of Alertmanager, of a chat room's webhook or of another one, to page you")?;
         wanted.notify.extend(answer.map(|url| url.parse()).transpose()?);
@@ -229,7 +238,7 @@ async fn ask(
     if wanted.notify.is_empty() {
         missing.push("somebody who is told: use --notify URL, or add `notify` to the settings".into());
     }
-    Ok((route, tsig))
+    Ok(route)
 }
 
 /// Writes the settings of a site, and the secrets that they name.
@@ -266,14 +275,14 @@ async fn choose(active: &Site, wanted: &Wanted, person: &Person) -> Result<Workl
     Ok(all.swap_remove(chosen))
 }
 
-/// The public URL, which must lead to a Nexus now.
+/// The public URL, which must lead to a Nexus now, and the other host names.
 async fn public_place(
     active: &Site,
     workload: &Workload,
     parts: &Parts,
     wanted: &Wanted,
     say: &dyn Fn(&str),
-) -> Result<Place> {
+) -> Result<(Place, BTreeSet<String>)> {
     let published = workload.published(&active.cluster, &parts.pod).await?;
     let (url, from) = match &wanted.url {
         Some(url) => (url.clone(), "as given"),
@@ -289,10 +298,8 @@ async fn public_place(
         )
     })?;
     say(&format!("URL          {} ({from}, Nexus {})", place.url, version.as_deref().unwrap_or("behind a proxy")));
-    for host in published.other_hosts(place.url.host_str().unwrap_or_default()) {
-        say(&format!("other name   {host} stays at {} in a failover unless you add it to `route`", active.name));
-    }
-    Ok(place)
+    let others = published.other_hosts(place.url.host_str().unwrap_or_default());
+    Ok((place, others))
 }
 
 /// Where the public name leads now, if Nexus answers there.
@@ -310,28 +317,10 @@ async fn address_of_active(place: &Place, public: &[IpAddr]) -> Option<IpAddr> {
     None
 }
 
-/// The DNS update that moves the public name, and its key.
-async fn route(
-    host: &str,
-    wanted: &Wanted,
-    person: &Person,
-    say: &dyn Fn(&str),
-) -> Result<(Option<DnsUpdate>, Option<Key>)> {
-    let zone = if host.parse::<IpAddr>().is_ok() { None } else { names::zone_of(host).await };
-    let server = wanted.dns_server.or(zone.as_ref().and_then(|zone| zone.server));
-    let (Some(zone), Some(server)) = (zone, server) else { return Ok((None, None)) };
-    say(&format!("name         {host} in the zone {}, changed at {server}", zone.name));
-    let file = match &wanted.tsig {
-        Some(file) => Some(file.clone()),
-        None => person.text("The file with the TSIG key for DNS updates")?.map(PathBuf::from),
-    };
-    let key = file.map(|file| {
-        let text = std::fs::read_to_string(&file).with_context(|| format!("{} can not be read", file.display()))?;
-        Key::read(&text).with_context(|| format!("{} can not be used", file.display()))
-    });
-    let key = key.transpose()?;
-    let (key_name, algorithm) = key.as_ref().map_or((None, None), |key| (key.name.clone(), key.algorithm.clone()));
-    Ok((Some(DnsUpdate { server, zone: zone.name, key_name, algorithm }), key))
+/// Leaves the DNSEndpoint that the route needs as a file. It is never applied: after a failover that would switch the name back.
+fn leave_endpoint(route: &Route, wanted: &Wanted) -> Result<()> {
+    let Some(endpoint) = &route.endpoint else { return Ok(()) };
+    Folder::make(wanted.directory.join("apply"))?.renew("dns-endpoint.yaml", &serde_saphyr::to_string(endpoint)?)
 }
 
 /// The password of the daemon's user in Nexus: the one of before if Nexus takes it, else a new one.

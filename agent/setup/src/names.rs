@@ -1,12 +1,19 @@
-//! The DNS zone of a public name, and the addresses that a name has now.
+//! The DNS zone of a public name, and the records that a name has now.
 //!
 //! In: a name. Out: what the system's resolver says of it. Start reading at [`zone_of`].
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use anyhow::Result;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
+use understudy_clients::dns::{self, Carried};
+use understudy_config::Destination;
+
+/// For a query to a server that was named.
+const WITHIN: Duration = Duration::from_secs(3);
 
 /// A zone, and the server that takes its updates.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,20 +33,71 @@ pub async fn addresses(name: &str) -> Vec<IpAddr> {
     resolver.lookup_ip(name).await.map(|found| found.iter().collect()).unwrap_or_default()
 }
 
-/// The zone that `name` stands in; none if no name server tells.
-pub async fn zone_of(name: &str) -> Option<Zone> {
-    let resolver = resolver().ok()?;
-    let mut zone = Name::from_utf8(name).ok()?;
+/// What a name has now.
+#[derive(Debug, Clone, Default)]
+pub struct Records {
+    /// The target of its CNAME.
+    pub alias: Option<String>,
+    /// Its own, or those that the alias leads to.
+    pub addresses: BTreeSet<IpAddr>,
+}
+
+impl Records {
+    /// Those of the name itself.
+    pub fn own(&self) -> Destination {
+        let addresses = if self.alias.is_some() { BTreeSet::new() } else { self.addresses.clone() };
+        Destination { addresses, alias: self.alias.clone() }
+    }
+}
+
+fn plain(name: &Name) -> String {
+    name.to_ascii().trim_end_matches('.').to_lowercase()
+}
+
+fn absolute(name: &str) -> Option<Name> {
+    Name::from_ascii(format!("{}.", name.trim_end_matches('.'))).ok()
+}
+
+/// The records of `name`, from `server` if that knows it, else from the system's resolver.
+pub async fn records(name: &str, server: Option<IpAddr>) -> Records {
+    let Some(name) = absolute(name) else { return Records::default() };
+    if let Some(server) = server
+        && let Ok(found) = dns::look_up((server, 53).into(), &name, Carried::ByTcp, WITHIN).await
+        && found.authoritative
+    {
+        return Records { alias: found.alias.as_ref().map(plain), addresses: found.addresses };
+    }
+    let (mut records, Ok(resolver)) = (Records::default(), resolver()) else { return Records::default() };
+    for kind in [RecordType::CNAME, RecordType::A, RecordType::AAAA] {
+        let Ok(found) = resolver.lookup(name.clone(), kind).await else { continue };
+        for record in found.answers() {
+            match &record.data {
+                RData::CNAME(alias) if record.name == name => records.alias = Some(plain(&alias.0)),
+                data => records.addresses.extend(data.ip_addr()),
+            }
+        }
+    }
+    records
+}
+
+/// The zone that `name` stands in; none if neither the system's resolver nor `server` tells.
+pub async fn zone_of(name: &str, server: Option<IpAddr>) -> Option<Zone> {
+    let (resolver, mut zone) = (resolver().ok(), absolute(name)?);
     while zone.num_labels() > 1 {
-        let found = resolver.lookup(zone.clone(), RecordType::SOA).await;
-        let answers = found.as_ref().map(|found| found.answers()).unwrap_or_default();
-        let primary = answers.iter().find_map(|record| match &record.data {
-            RData::SOA(soa) => Some(soa.mname.to_utf8()),
-            _ => None,
-        });
-        if let Some(primary) = primary {
-            let server = addresses(&primary).await.first().copied();
-            return Some(Zone { name: zone.to_utf8().trim_end_matches('.').to_owned(), server });
+        if let Some(server) = server {
+            let address = (server, 53).into();
+            let has =
+                async |kind| dns::records(address, &zone, kind, None, WITHIN).await.is_ok_and(|all| !all.is_empty());
+            if has(RecordType::SOA).await && !has(RecordType::CNAME).await {
+                return Some(Zone { name: plain(&zone), server: Some(server) });
+            }
+        }
+        if let Some(resolver) = &resolver
+            && let Ok(found) = resolver.lookup(zone.clone(), RecordType::SOA).await
+            // For an alias the answer may have the SOA of the zone that it points to.
+            && let Some(RData::SOA(soa)) = found.answers().iter().find(|record| record.name == zone).map(|record| &record.data)
+        {
+            return Some(Zone { name: plain(&zone), server: addresses(&soa.mname.to_utf8()).await.first().copied() });
         }
         zone = zone.base_name();
     }

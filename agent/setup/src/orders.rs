@@ -3,6 +3,7 @@
 //! Each site has two in its cluster: one for the daemon that runs there, and one with fewer rights for that of the other site. In Ceph it is
 //! one user. Start reading at [`Accounts`].
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
@@ -33,6 +34,20 @@ impl<'s> Accounts<'s> {
             Ok(OfSite { site, own, other })
         };
         Ok(Self(sites.iter().map(of_site).collect::<Result<_>>()?))
+    }
+
+    /// Adds the rights that the route needs.
+    ///
+    /// - `endpoints`: the DNSEndpoints that it switches, as `NAMESPACE/NAME`, at the site `standby`.
+    pub fn allow_route(&mut self, standby: &str, endpoints: &BTreeSet<&str>) {
+        for OfSite { site, own, other } in &mut self.0 {
+            if !site.external_dns.is_empty() {
+                other.objects.extend(rights::to_find_external_dns(other.subject()));
+            }
+            for object in endpoints.iter().filter(|_| site.name == standby) {
+                other.objects.extend(rights::of_dns_endpoint(object, &[own.subject(), other.subject()]));
+            }
+        }
     }
 
     /// What would be made, for somebody who is asked.

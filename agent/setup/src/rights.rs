@@ -3,7 +3,7 @@
 //! In: the manifests of `deploy/kubernetes`. Out: the same objects with the names of the pair. Pure. Start reading at [`own`].
 
 use anyhow::{Context as _, Result};
-use serde_json::Value;
+use serde_json::{Value, json};
 use understudy_actions::manifest;
 
 use crate::workload::Workload;
@@ -17,6 +17,39 @@ pub struct Account {
     pub secret: String,
     /// The account, its rights, and the Secret.
     pub objects: Vec<Value>,
+}
+
+impl Account {
+    /// As the subject of a binding.
+    pub fn subject(&self) -> Value {
+        let name = self.objects.iter().find(|one| one["kind"] == "ServiceAccount").and_then(name_of);
+        json!({ "kind": "ServiceAccount", "name": name, "namespace": self.namespace })
+    }
+}
+
+/// The right to switch the DNSEndpoint `NAMESPACE/NAME`.
+pub fn of_dns_endpoint(object: &str, subjects: &[Value]) -> [Value; 2] {
+    let (namespace, name) = object.split_once('/').unwrap_or_default();
+    let rule = json!({
+        "apiGroups": ["externaldns.k8s.io"], "resources": ["dnsendpoints"], "resourceNames": [name], "verbs": ["get", "patch"],
+    });
+    granted("Role", &json!({ "name": format!("understudy-route-{name}"), "namespace": namespace }), &rule, subjects)
+}
+
+/// The right by which `preflight` finds an external-dns that would write a name back.
+pub fn to_find_external_dns(subject: Value) -> [Value; 2] {
+    let rule = json!({ "apiGroups": ["apps"], "resources": ["deployments"], "verbs": ["list"] });
+    granted("ClusterRole", &json!({ "name": "understudy-find-external-dns" }), &rule, &[subject])
+}
+
+/// A role of `kind`, and its binding.
+fn granted(kind: &str, metadata: &Value, rule: &Value, subjects: &[Value]) -> [Value; 2] {
+    let (group, version) = ("rbac.authorization.k8s.io", "rbac.authorization.k8s.io/v1");
+    let role = json!({ "apiGroup": group, "kind": kind, "name": metadata["name"] });
+    [
+        json!({ "apiVersion": version, "kind": kind, "metadata": metadata, "rules": [rule] }),
+        json!({ "apiVersion": version, "kind": format!("{kind}Binding"), "metadata": metadata, "roleRef": role, "subjects": subjects }),
+    ]
 }
 
 /// For the daemon at its own site.

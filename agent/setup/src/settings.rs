@@ -5,6 +5,7 @@
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
+use understudy_config::Destination;
 use url::Url;
 
 use crate::receivers;
@@ -24,6 +25,29 @@ pub struct DnsUpdate {
     pub zone: String,
     pub key_name: Option<String>,
     pub algorithm: Option<String>,
+}
+
+/// How a name is switched.
+#[derive(Debug, Clone)]
+pub enum How {
+    DnsUpdate(DnsUpdate),
+    /// `NAMESPACE/NAME`, at the standby site.
+    DnsEndpoint {
+        object: String,
+    },
+    ExternalDns {
+        url: String,
+    },
+}
+
+/// One target of the route.
+#[derive(Debug, Clone)]
+pub struct Target {
+    pub how: How,
+    /// None for the public name.
+    pub name: Option<String>,
+    /// The records of the active and the standby site, unless they are the addresses of `sites`.
+    pub values: Option<[Destination; 2]>,
 }
 
 /// How the standby's storage differs from what the volumes say.
@@ -50,7 +74,7 @@ pub struct Settings {
     pub restore: Restore,
     /// `REPOSITORY/PATH` and its SHA-256.
     pub artifact: Option<(String, String)>,
-    pub route: Option<DnsUpdate>,
+    pub route: Vec<Target>,
     pub notify: Vec<Url>,
     pub rpo_max: String,
 }
@@ -75,6 +99,50 @@ fn remarked(setting: &str, remark: &str) -> String {
 }
 
 impl Settings {
+    /// The targets, each with `here` as the site that it leads to.
+    fn route_lines(&self) -> Vec<String> {
+        match self.route.iter().map(|target| self.target(target)).collect::<Vec<_>>().as_slice() {
+            [] => vec!["    # route: how users are led to the other site; docs/routes.md has examples".into()],
+            [one] => vec![format!("    route: [{one}]")],
+            all => ["    route:".into()].into_iter().chain(all.iter().map(|one| format!("      - {one}"))).collect(),
+        }
+    }
+
+    fn target(&self, Target { how, name, values }: &Target) -> String {
+        let standby = &self.sites[1].name;
+        let [from, to] =
+            if self.here == *standby { [0, 1] } else { [1, 0] }.map(|n| values.as_ref().map(|both| &both[n]));
+        let name = ("name", name.as_deref().map(quoted));
+        let (kind, with) = match how {
+            How::DnsUpdate(DnsUpdate { server, zone, key_name, algorithm }) => {
+                let list = |records: &Destination| {
+                    let values: Vec<String> = records.values().iter().map(|value| quoted(&value.to_string())).collect();
+                    format!("[{}]", values.join(", "))
+                };
+                let update = map(&[
+                    ("server", Some(format!("'{server}'"))),
+                    ("zone", Some(quoted(zone))),
+                    name,
+                    ("from", from.map(list)),
+                    ("to", to.map(list)),
+                    ("key_name", key_name.as_deref().map(quoted)),
+                    ("algorithm", algorithm.as_deref().map(quoted)),
+                    ("tsig", Some("'file:secrets/tsig'".into())),
+                ]);
+                return format!("{{ dns_update: {} }}", update.unwrap_or_default());
+            }
+            How::DnsEndpoint { object } => {
+                let (kind, object) = (("kind", Some("DNSEndpoint".into())), ("object", Some(quoted(object))));
+                ("kubernetes", map(&[kind, object, ("cluster", Some(quoted(standby))), name]))
+            }
+            How::ExternalDns { url } => ("external_dns", map(&[("url", Some(quoted(url))), name])),
+        };
+        let text = |records: &Destination| quoted(&records.to_string());
+        let switch =
+            map(&[("kind", Some(kind.into())), ("with", with), ("from", from.map(text)), ("to", to.map(text))]);
+        format!("{{ switch: {} }}", switch.unwrap_or_default())
+    }
+
     /// How the pair is taken over and drilled, and its time limits.
     fn takeover_lines(&self) -> Vec<String> {
         let mut lines = match self.takeover.no_clone {
@@ -115,7 +183,11 @@ impl Settings {
     pub fn text(&self) -> String {
         let mut text = String::new();
         let mut line = |line: String| writeln!(text, "{line}").expect("a text takes everything");
-        line("# Written by `understudy init`. The same file serves both sites; only `here` differs.".into());
+        let differs = match self.route.iter().any(|target| target.values.is_some()) {
+            true => "`here` and the direction of `route` differ",
+            false => "`here` differs",
+        };
+        line(format!("# Written by `understudy init`. The same file serves both sites; only {differs}."));
         line(
             "# `understudy check --explain` prints all that follows from it; config/example.yaml explains every key."
                 .into(),
@@ -157,19 +229,7 @@ impl Settings {
             line(format!("    verify: {{ artifacts: [{{ path: {}, sha256: {sha256} }}] }}", quoted(path)));
         }
         line(format!("    rpo_max: {:<27} # the greatest loss that is accepted without an override", self.rpo_max));
-        match &self.route {
-            Some(DnsUpdate { server, zone, key_name, algorithm }) => {
-                let update = map(&[
-                    ("server", Some(format!("'{server}'"))),
-                    ("zone", Some(quoted(zone))),
-                    ("key_name", key_name.as_deref().map(quoted)),
-                    ("algorithm", algorithm.as_deref().map(quoted)),
-                    ("tsig", Some("'file:secrets/tsig'".into())),
-                ]);
-                line(format!("    route: [{{ dns_update: {} }}]", update.unwrap_or_default()));
-            }
-            None => line("    # route: how users are led to the other site; docs/routes.md has examples".into()),
-        }
+        self.route_lines().into_iter().for_each(&mut line);
         let notify: Vec<String> = self.notify.iter().enumerate().map(|(n, url)| receivers::written(n, url)).collect();
         if notify.is_empty() {
             line(
@@ -191,6 +251,11 @@ mod tests {
     use crate::pod::tests::pod;
     use crate::takeover::tests::{resource, volume};
 
+    fn by_update() -> How {
+        let (server, zone) = ("10.0.0.53".parse().unwrap(), "example.net".into());
+        How::DnsUpdate(DnsUpdate { server, zone, key_name: None, algorithm: None })
+    }
+
     fn settings() -> Settings {
         let site = |name: &str, address: &str| Site { name: name.into(), address: address.parse().ok() };
         Settings {
@@ -204,12 +269,7 @@ mod tests {
             first_drill: false,
             restore: Restore { pool_id: Some(3), ..Restore::default() },
             artifact: Some(("releases/it's: odd".into(), "ab".repeat(32))),
-            route: Some(DnsUpdate {
-                server: "10.0.0.53".parse().unwrap(),
-                zone: "example.net".into(),
-                key_name: None,
-                algorithm: None,
-            }),
+            route: vec![Target { how: by_update(), name: None, values: None }],
             notify: vec![
                 "http://pager.example.org:9093".parse().unwrap(),
                 "https://hooks.example.org/x".parse().unwrap(),
@@ -234,6 +294,32 @@ mod tests {
         assert_eq!(pair.notify.len(), 2);
         let capture = pair.restore.as_ref().unwrap().capture.as_ref().unwrap();
         assert!(capture.encryption_key.as_ref().unwrap().to_string().ends_with("/secrets/exports"));
+    }
+
+    #[test]
+    fn each_kind_of_route_is_understood_at_both_sites_and_leads_to_the_site_of_its_file() {
+        let endpoint = How::DnsEndpoint { object: "nexus-dr/understudy-nexus".into() };
+        for how in [by_update(), endpoint, How::ExternalDns { url: "http://127.0.0.1:8888".into() }] {
+            let values = Some(["lb-gz.example.org", "10.2.0.20, 10.2.0.21"].map(|site| site.parse().unwrap()));
+            let docker = Target { how: how.clone(), name: Some("docker.example.net".into()), values };
+            let route = vec![Target { how, name: None, values: None }, docker];
+            for (here, expected) in
+                [("sh", ["10.2.0.20", "10.2.0.20, 10.2.0.21"]), ("gz", ["10.1.0.20", "lb-gz.example.org"])]
+            {
+                let loaded = read(&Settings { here: here.into(), route: route.clone(), ..settings() }).unwrap();
+
+                let targets = &loaded.config.pairs[0].route;
+                assert_eq!(Vec::from_iter(targets.iter().map(|one| one.destination().unwrap().to_string())), expected);
+                let mut findings = understudy_config::check_settings(&loaded);
+                findings.retain(|one| one.severity == understudy_config::Severity::Error);
+                assert_eq!(findings, []);
+                for target in targets {
+                    let understudy_config::RouteTarget::Switch(switch) = target else { continue };
+                    assert_eq!(understudy_actions::switches::make(switch).err(), None);
+                    assert_eq!(switch.with["cluster"] == "primary", switch.kind == "kubernetes" && here == "gz");
+                }
+            }
+        }
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! In: kubeconfig and `ceph.conf`. Out: a [`Site`] that answers. Start reading at [`Site::open`].
 
 use anyhow::{Context as _, Result};
+use understudy_actions::external_dns::Instance;
 
 use crate::Access;
 use crate::ceph::Ceph;
@@ -17,6 +18,8 @@ pub struct Site {
     /// None if nobody said how it is reached, and the cluster has no Rook.
     pub ceph: Option<Ceph>,
     pub namespaces: Vec<String>,
+    /// Those that run in its cluster.
+    pub external_dns: Vec<Instance>,
 }
 
 impl Site {
@@ -31,7 +34,10 @@ impl Site {
             Some((conf, keyring)) => Some(Ceph::of_files(conf, keyring.as_deref())),
             None => Ceph::of_rook(&cluster).await?,
         };
-        Ok(Self { name: access.name.clone(), cluster, ceph, namespaces })
+        // It is only offered, so an administrator who may not list them goes on without it.
+        let deployments = cluster.list("/apis/apps/v1/deployments").await.unwrap_or_default();
+        let external_dns = deployments.iter().filter_map(Instance::of).collect();
+        Ok(Self { name: access.name.clone(), cluster, ceph, namespaces, external_dns })
     }
 
     /// What differs at this site for a restored volume.

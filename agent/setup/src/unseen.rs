@@ -5,8 +5,9 @@
 use anyhow::{Result, bail};
 
 use crate::ask::Person;
+use crate::route::Offered;
 use crate::settings::Settings;
-use crate::{Made, Wanted, ask, exports_key, write};
+use crate::{Made, Wanted, ask, exports_key, leave_endpoint, write};
 
 /// Writes settings without a volume, which `understudy check` then asks for.
 ///
@@ -40,13 +41,15 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, why: &anyhow::Error, sa
          docs/by-hand.md"
     )];
     let host = url.host_str().unwrap_or_default().to_owned();
-    let (route, tsig) = ask(&mut wanted, &host, person, &mut missing, say).await?;
-    let settings = wanted.settings(resource, url, route);
+    let offered = Offered { new_endpoint: resource.replace('/', "/understudy-"), ..Offered::default() };
+    let route = ask(&mut wanted, &host, &offered, person, &mut missing, say).await?;
+    let settings = wanted.settings(resource, url, &route);
     let folders = wanted.folders()?;
     exports_key(&folders)?;
     for (folder, access) in folders.iter().zip([&wanted.active, &wanted.standby]) {
-        write(folder, &Settings { here: access.name.clone(), ..settings.clone() }, &wanted, tsig.as_ref(), say)?;
+        write(folder, &Settings { here: access.name.clone(), ..settings.clone() }, &wanted, route.key.as_ref(), say)?;
     }
+    leave_endpoint(&route, &wanted)?;
     Ok(Made { settings: folders[1].path.join("understudy.yaml"), missing })
 }
 
@@ -73,6 +76,9 @@ mod tests {
             url: Some("https://192.0.2.1/".parse().unwrap()),
             ca: None,
             login: None,
+            route: None,
+            route_to: None,
+            external_dns: None,
             dns_server: None,
             tsig: None,
             notify: vec!["http://pager.example.org:9093".parse().unwrap()],

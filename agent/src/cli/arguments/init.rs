@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::Args;
+use understudy_config::Destination;
+use understudy_setup::RouteKind;
 
 pub const INIT: &str = "\
 Examples:
@@ -65,6 +67,15 @@ pub struct Init {
     /// An administrator of Nexus, and a file with the password [default: the Secret whose login works].
     #[arg(long, value_name = "USER=FILE")]
     pub admin: Option<Of<PathBuf>>,
+    /// How the name is switched: dns-update, dns-endpoint, external-dns or later [default: ask; dns-update if nobody is asked].
+    #[arg(long, value_name = "KIND")]
+    pub route: Option<RouteKind>,
+    /// What the name leads to at the standby site: a host name, or addresses with commas between them [default: its --address].
+    #[arg(long, value_name = "NAME|IP,…")]
+    pub route_to: Option<Destination>,
+    /// For --route external-dns: the URL of the webhook provider, as the daemon reaches it [default: port 8888 on loopback].
+    #[arg(long, value_name = "URL")]
+    pub external_dns: Option<url::Url>,
     /// The name server that takes updates of the public name [default: the one that its zone names].
     #[arg(long, value_name = "IP")]
     pub dns_server: Option<IpAddr>,
