@@ -15,7 +15,7 @@
 #      notify: [{ alertmanager: 'http://alertmanager.example.org:9093' }]
 # 3. A complete failover with the data, in 13 lines: config/short.yaml.
 #
-# A duration carries its unit: 250ms, 30s, 5m, 12h. A secret stands here by reference only: file:PATH (readable by the daemon's
+# A duration carries its unit: 250ms, 30s, 5m, 12h, 7d. A secret stands here by reference only: file:PATH (readable by the daemon's
 # user and group alone) or env:NAME. Unknown and duplicate keys are refused. `understudy check FILE` says what is wrong, where, and what to do.
 # On this file it ends with 2 until the files that it names below /etc/understudy are there: secrets, certificates, kubeconfigs, hooks.
 # A variable may lie over a key: UNDERSTUDY__PAIRS__0__HOLD_DOWN=2m stands for pairs[0].hold_down. Its value is YAML.
@@ -256,16 +256,16 @@ pairs:                                 # the protected pairs; one daemon guards 
           server: 10.2.0.53:53         # the zone's primary server; it must work without the active site
           zone: example.net            # the zone
           name: nexus                  # the name, within the zone or absolute
-          to: [10.2.0.20]              # addresses of the standby site
-          from: [10.1.0.20]            # addresses of the active site; any other stops the step
-          ttl: 60s                     # of the new record (default)
+          to: [10.2.0.20]              # addresses of the standby site, or one host name for a CNAME
+          from: [10.1.0.20]            # the same of the active site; any other value stops the step
+          ttl: 60s                     # of the new record (default: that of the old one, but at most 60s)
           key_name: understudy         # name of the TSIG key
           algorithm: hmac-sha256       # hmac-sha256 | hmac-sha384 | hmac-sha512 (default hmac-sha256)
           tsig: file:/etc/understudy/secrets/tsig # the key, base64
           timeout: 10s                 # of the whole exchange (default)
       - switch:                        # anything else that can be read and set
-          kind: program                # COMMAND get prints where the route leads, COMMAND set SITE changes it, as the programs in deploy/routes
-          with: { command: [/etc/understudy/hooks/route] } # what the kind needs: a program its command
+          kind: program                # kubernetes | external_dns | program: COMMAND get prints where the route leads, COMMAND set VALUE changes it
+          with: { command: [/etc/understudy/hooks/route] } # what the kind needs; docs/routes.md has the keys of each
           from: gz                     # the value that means the active site; any other stops the step
           to: sh                       # the value that means the standby site
           timeout: 10s                 # of each call (default)
@@ -273,13 +273,20 @@ pairs:                                 # the protected pairs; one daemon guards 
       name: nexus.example.net          # the name to resolve (default the public URL's host)
       authoritative: ['10.2.0.53:53']  # all of these must answer with the new address
       resolvers: ['192.0.2.53:53', '1.1.1.1:53'] # caches, asked until the TTL ends; those with the old address are named
-      expect: [10.2.0.20]              # addresses of the standby site (default those of dns_update)
+      expect: [10.2.0.20]              # addresses of the standby site (default: the records that the route gives the name)
       nonce_through_public: true       # the artifact that verify uploads must be readable at the public address (default)
       within: 2m                       # time for the whole step (default)
 
-    notify:                            # where pages and questions go; `understudy notify test` tries each
+    notify:                            # who gets alerts and events (docs/alerts.md); `understudy notify test` tries each
       - webhook: { url: 'https://hooks.example.org/pager', secret: 'file:/etc/understudy/secrets/pager' } # the same keys as above; its body may also use {{link}}
-      # - alertmanager: http://alertmanager.example.org:9093 # an alert for each notice, which ends when the service has recovered or the question is closed
+      # - alertmanager: http://alertmanager.example.org:9093 # gets each alert for as long as its cause lasts; a list for a cluster
+      # - alertmanager:                # the same with more than the address
+      #     url: [https://am-0.example.org, https://am-1.example.org] # every member gets every alert
+      #     user: understudy           # basic authentication; headers, secret_headers, ca and proxy are as for a webhook
+      #     password: file:/etc/understudy/secrets/alertmanager
+      #     labels: { team: platform } # added to every alert
+      #     runbook_url: https://wiki.example.org/understudy#{kind} # an annotation; {kind} is the alert's kind
+      #     repeat: 1m                 # how often open alerts are sent again (default)
       # - slack: file:/etc/understudy/secrets/slack # the address of an incoming webhook: Slack, Mattermost, Rocket.Chat
       # - teams: file:/etc/understudy/secrets/teams # the address of a webhook that the app Workflows has made
       # - feishu: { url: 'file:/etc/understudy/secrets/feishu', secret: 'file:/etc/understudy/secrets/feishu-sign' } # a bot; secret only if it checks signatures
@@ -287,6 +294,10 @@ pairs:                                 # the protected pairs; one daemon guards 
       # - wecom: file:/etc/understudy/secrets/wecom # the address of a group robot
       # - pagerduty: file:/etc/understudy/secrets/pagerduty # the integration key; in the EU { key: file:…, url: 'https://events.eu.pagerduty.com/v2/enqueue' }
       # - command: [sendmail, on-call@example.org] # a program that gets the message on standard input
+      #   severity: warning            # beside any receiver: nothing below info (default), warning or critical
+      #   events: [page, recovered]    # beside any receiver: only these of page, recovered, request, request-void, request-answered, verdict, run-started, run-ended
+      #   language: zh                 # beside a chat room or a program: en (default) or zh
+      #   time_zone: Asia/Shanghai     # of the times in their messages (default: UTC); or an offset such as '+08:00'
       # proxy: http://proxy.example.net:3128 beside a url leads there by an HTTP proxy; without it, HTTPS_PROXY and NO_PROXY count where a receiver can not be reached directly.
 
     limits:                            # of the plan's steps

@@ -6,29 +6,35 @@ groups:
   - name: understudy
     rules:
       - alert: UnderstudyGone
-        expr: absent(understudy_blind{job="understudy"})
+        # One that fails its scrape; all; or one of several that has left the targets, as a pod does, for up to half a day.
+        expr: up{job="understudy"} == 0 or on () absent(understudy_blind{job="understudy"}) or on () count(understudy_blind{job="understudy"}) < quantile_over_time(0.5, count(understudy_blind{job="understudy"})[1d:1m])
         for: 5m
         labels: { severity: critical }
-        annotations: { summary: "understudy is down, and nothing watches the active site. Check the daemon at the standby site." }
+        annotations: { summary: "A daemon of understudy is down, and may have been the only one that watches the active site. {{ $labels.instance }}" }
       - alert: UnderstudyBlind
         expr: understudy_blind{job="understudy"} == 1
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "The self-check of understudy fails, and failover is suspended. `understudy status` names the check." }
       - alert: UnderstudySiteDown
-        expr: understudy_verdict{job="understudy",verdict="SiteDown"} == 1
+        expr: understudy_verdict{job="understudy",verdict="SiteDown"} == 1 unless on (pair) understudy_silenced{job="understudy"} == 1
         labels: { severity: critical }
         annotations: { summary: "The active site of {{ $labels.pair }} is down. `understudy why {{ $labels.pair }}` shows what is needed for a failover." }
+      - alert: UnderstudyOutage
+        # What the verdict does not show: a service that is unreachable, or fails by turns.
+        expr: understudy_alerts_open{job="understudy",kind="outage"} > 0 unless on (pair) understudy_verdict{job="understudy",verdict=~"SiteDown|ServiceDown|StorageDown"} == 1
+        labels: { severity: critical }
+        annotations: { summary: "Users of {{ $labels.pair }} are not served. `understudy status {{ $labels.pair }}` shows why." }
       - alert: UnderstudyServiceDown
-        expr: understudy_verdict{job="understudy",verdict="ServiceDown"} == 1 unless on (pair) understudy_role{job="understudy",role="at_b"} == 1
+        expr: understudy_verdict{job="understudy",verdict="ServiceDown"} == 1 unless on (pair) understudy_role{job="understudy",role="at_b"} == 1 unless on (pair) understudy_silenced{job="understudy"} == 1
         labels: { severity: critical }
         annotations: { summary: "Nexus of {{ $labels.pair }} is down. Its site is up, so no failover starts: repair Nexus there." }
       - alert: UnderstudyStorageDown
-        expr: understudy_verdict{job="understudy",verdict="StorageDown"} == 1
+        expr: understudy_verdict{job="understudy",verdict="StorageDown"} == 1 unless on (pair) understudy_silenced{job="understudy"} == 1
         labels: { severity: critical }
         annotations: { summary: "Ceph at the active site of {{ $labels.pair }} is down, and its API server is up. See `understudy why {{ $labels.pair }}`." }
       - alert: UnderstudyStandbyDown
-        expr: understudy_verdict{job="understudy",verdict="ServiceDown"} == 1 and on (pair) understudy_role{job="understudy",role="at_b"} == 1
+        expr: understudy_verdict{job="understudy",verdict="ServiceDown"} == 1 and on (pair) understudy_role{job="understudy",role="at_b"} == 1 unless on (pair) understudy_silenced{job="understudy"} == 1
         labels: { severity: critical }
         annotations: { summary: "Nexus of {{ $labels.pair }} is down at the site that took over. Repair it there: there is no site to fail over to." }
       - alert: UnderstudyOldPrimaryReturned

@@ -1,54 +1,78 @@
-//! Sends notifications: pages, questions, the progress of a run, and the heartbeat whose absence alerts another service
-//! (L3).
+//! Sends one message to one receiver, and the heartbeat whose absence alerts another service (L3).
 //!
-//! In: a receiver and a notice. Out: whether it was delivered, after retries within a limit. No step waits for this.
-//! Start reading at [`send`].
+//! In: a receiver and a [`Message`]. Out: whether it was delivered, and if not, what a retry can achieve. The caller keeps the
+//! order and retries. Start reading at [`send`].
 
+mod alertmanager;
+mod answers;
 mod bodies;
 mod calls;
 mod mail;
+mod message;
 mod pagerduty;
 mod text;
 
 use std::time::Duration;
 
-use backon::{ExponentialBuilder, Retryable};
 use http::Method;
-use serde_json::Value;
-use tokio::time::timeout;
 use understudy_clients::http::{Endpoint, HttpError, LONGEST_ANSWER, Reach, shown};
 use understudy_clients::text::brief;
 use understudy_config::{Heartbeat, Notify, Program, Room, proxy_of_environment};
 use url::Url;
 
+pub use self::answers::rate_limits;
 use self::calls::Call;
-use crate::Words;
+pub use self::message::{AlertState, Message};
+pub use self::pagerduty::incident;
 use crate::hook::{self, ProgramError};
 use crate::webhook::WebhookError;
 
-/// All attempts for one receiver together. A later page would be replaced by the next one.
-const WITHIN: Duration = Duration::from_secs(120);
-
-/// 1 s, 2 s, 4 s … between attempts, up to 15 s, plus a random part of the same length, so that many senders do not
-/// retry at the same moment.
-const BETWEEN: ExponentialBuilder = ExponentialBuilder::new()
-    .with_min_delay(Duration::from_secs(1))
-    .with_max_delay(Duration::from_secs(15))
-    .without_max_times()
-    .with_jitter();
+/// After an answer that may mean a delivery, so that a receiver that did take it is not flooded.
+const AFTER_UNEXPECTED: Duration = Duration::from_secs(120);
 
 /// A slower heartbeat is too late anyway.
 const BEAT_WITHIN: Duration = Duration::from_secs(10);
 
 /// A receiver was not notified.
 #[derive(Debug, thiserror::Error)]
-pub enum Untold {
-    /// It refused, or all attempts failed.
-    #[error("failed to notify {target}")]
-    Failed { target: String, source: NotTaken },
-    /// It took too long.
-    #[error("failed to notify {target} within {WITHIN:?}")]
-    TooLate { target: String },
+#[error("failed to notify {target}")]
+pub struct Untold {
+    target: String,
+    source: NotTaken,
+}
+
+impl Untold {
+    /// Whether the fault may lie in this message, so that the receiver would take another one.
+    #[must_use]
+    pub fn may_be_the_content(&self) -> bool {
+        match &self.source {
+            // `said` begins with the status, unless that was 2xx and the body reported the failure.
+            NotTaken::Call(WebhookError::Refused { said, .. }) => {
+                ["400", "413", "422", "{"].iter().any(|start| said.starts_with(start))
+            }
+            NotTaken::Call(error) => matches!(error, WebhookError::Unexpected { .. } | WebhookError::Conflict { .. }),
+            NotTaken::Program(error) => !error.nothing_was_run(),
+        }
+    }
+
+    /// Whether the receiver may well take it in a moment.
+    #[must_use]
+    pub fn may_pass(&self) -> bool {
+        match &self.source {
+            NotTaken::Call(error) => error.may_pass(),
+            NotTaken::Program(error) => !error.nothing_was_run(),
+        }
+    }
+
+    /// The least time before the next attempt.
+    #[must_use]
+    pub fn retry_after(&self) -> Option<Duration> {
+        match &self.source {
+            NotTaken::Call(WebhookError::Unexpected { .. }) => Some(AFTER_UNEXPECTED),
+            NotTaken::Call(error) => error.retry_after(),
+            NotTaken::Program(_) => None,
+        }
+    }
 }
 
 /// Why an attempt failed.
@@ -62,50 +86,12 @@ pub enum NotTaken {
     Program(#[from] ProgramError),
 }
 
-impl NotTaken {
-    fn may_pass(&self) -> bool {
-        match self {
-            NotTaken::Call(error) => error.may_pass(),
-            NotTaken::Program(error) => !error.nothing_was_run(),
-        }
-    }
-
-    fn retry_after(&self) -> Option<Duration> {
-        match self {
-            NotTaken::Call(error) => error.retry_after(),
-            NotTaken::Program(_) => None,
-        }
-    }
-}
-
-/// Notifies a receiver.
-///
-/// - `words`: fill the bodies; `words.key` is the id of the notice, the same for every attempt, so that a receiver can
-///   drop duplicates.
-/// - `data`: the content of the standard event if the receiver has no body of its own.
+/// Makes one attempt. Returns the beginning of the receiver's answer.
 ///
 /// # Errors
-/// [`Untold`].
-pub async fn send(to: &Notify, words: &Words, data: &Value) -> Result<(), Untold> {
-    // Also after an unknown outcome: the receiver recognizes duplicates by the id.
-    let tries = (|| deliver(to, words, data, proxy_of_environment))
-        .retry(BETWEEN)
-        .when(NotTaken::may_pass)
-        .adjust(|error, pause| pause.map(|pause| pause.max(error.retry_after().unwrap_or_default())));
-    match timeout(WITHIN, tries).await {
-        Ok(Ok(_answer)) => Ok(()),
-        Ok(Err(source)) => Err(Untold::Failed { target: name(to), source }),
-        Err(_elapsed) => Err(Untold::TooLate { target: name(to) }),
-    }
-}
-
-/// Notifies a receiver once. Returns the beginning of its answer.
-///
-/// # Errors
-/// Why it did not take it.
-pub async fn try_out(to: &Notify, words: &Words, data: &Value) -> Result<String, Untold> {
-    let told = deliver(to, words, data, proxy_of_environment).await;
-    told.map_err(|source| Untold::Failed { target: name(to), source })
+/// Why it did not take the message.
+pub async fn send(to: &Notify, message: &Message) -> Result<String, Untold> {
+    deliver(to, message, proxy_of_environment).await.map_err(|source| Untold { target: name(to), source })
 }
 
 /// What a receiver is called in messages: its server, or its program. The rest of an address may be a secret.
@@ -114,7 +100,7 @@ pub fn name(to: &Notify) -> String {
     let of_room = |name: &str, room| calls::address(name, room).map_or_else(|_| name.to_owned(), |url| shown(&url));
     match to {
         Notify::Webhook(hook) => shown(&hook.url),
-        Notify::Alertmanager(url) => shown(url),
+        Notify::Alertmanager(alertmanager) => shown(alertmanager.url()),
         Notify::Slack(room) => of_room("slack", room),
         Notify::Teams(room) => of_room("teams", room),
         Notify::Feishu(room) => of_room("feishu", room),
@@ -134,20 +120,15 @@ pub fn address(room: &Room) -> Result<Url, WebhookError> {
 }
 
 /// Notifies a receiver once; by a proxy if it can not be reached directly and the settings name no other way.
-async fn deliver(
-    to: &Notify,
-    words: &Words,
-    data: &Value,
-    proxy: impl Fn(&Url) -> Option<Url>,
-) -> Result<String, NotTaken> {
+async fn deliver(to: &Notify, words: &Message, proxy: impl Fn(&Url) -> Option<Url>) -> Result<String, NotTaken> {
     if let Notify::Command(Program(hook)) = to {
         let (variables, input) = (mail::variables(words), mail::input(&hook.command, words));
         let said = hook::deliver(hook, words, variables, input).await?;
         return Ok(brief(&said));
     }
     let mut said = String::new();
-    for call in Call::all(to, words, data)? {
-        said = call.make(words, data, &proxy).await?;
+    for call in Call::all(to, words)? {
+        said = call.make(words, &proxy).await?;
     }
     Ok(said)
 }

@@ -7,20 +7,21 @@
 //! serves 200 with a length and no body. Start reading at [`run`].
 
 mod canary;
+mod service;
 
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout, timeout_at};
-use understudy_clients::http::{Endpoint, LONGEST_ANSWER, Reach};
 use understudy_clients::nexus::{
     AT_LIMIT, Again, Downloaded, NamedChecks, NexusApi, NexusError, OpenError, ReadOnly, SystemCheck, Writable, paths,
 };
 use understudy_clients::text::{brief, chain};
-use understudy_config::{HttpLook, Nexus, Place};
+use understudy_config::{Nexus, Place};
 use understudy_core::{Finding, RunKind};
 
+use self::service::answer;
 use crate::kube_watch::LAST_LOOK;
 use crate::looks::Looks;
 use crate::nonce::{self, Nonce};
@@ -179,43 +180,6 @@ pub(crate) async fn api_of(place: &Place, nexus: &Nexus) -> Result<NexusApi, Ste
         OpenError::Http(error) => error.of_read(what()),
         OpenError::Secret(error) => StepError::permanent(what()).because(error),
     })
-}
-
-/// A service other than Nexus, or one more request to Nexus.
-async fn answer(ctx: &Context, look: &HttpLook, deadline: Instant, account: &mut Account) -> Result<(), StepError> {
-    let what = || format!("failed to get {}", look.url.path());
-    let endpoint = Endpoint::open(Reach::from(look), CALL_WITHIN).map_err(|error| error.of_read(what()))?;
-    let mut looks = Looks::until(deadline);
-    loop {
-        let found = endpoint.call(endpoint.request(http::Method::GET), LONGEST_ANSWER).await;
-        let trouble = match found {
-            Ok(answer) => match refusal(look, answer.status, &answer.body) {
-                None => break,
-                Some(trouble) => format!("{} at {}: {trouble}", what(), endpoint.target()),
-            },
-            Err(error) => chain(&error),
-        };
-        ctx.gate.progress(trouble.clone());
-        if !looks.next().await {
-            return Err(StepError::transient(trouble));
-        }
-    }
-    account.items += 1;
-    account.said.push(format!("{} answers as it should", endpoint.target()));
-    Ok(())
-}
-
-/// Limit of one request to a service other than Nexus.
-const CALL_WITHIN: Duration = Duration::from_secs(10);
-
-fn refusal(look: &HttpLook, status: http::StatusCode, body: &[u8]) -> Option<String> {
-    let fits = if look.expect.is_empty() { status.is_success() } else { look.expect.contains(&status.as_u16()) };
-    if !fits {
-        return Some(format!("it answered {status}"));
-    }
-    let expected = look.contains.as_ref()?;
-    let holds = String::from_utf8_lossy(body).contains(expected.as_str());
-    (!holds).then(|| format!("its answer lacks {:?}", brief(expected)))
 }
 
 /// The folder of the pair's canaries and nonces in the canary repository.

@@ -20,6 +20,7 @@ use understudy_core::{
     resume, step,
 };
 use understudy_probes::clock;
+use understudy_words::sites::Sites;
 use understudy_words::text::no_such_pair;
 
 use crate::descriptors;
@@ -236,8 +237,16 @@ impl Core {
         let state = self.state.take().expect("the state is put back after each step");
         let (state, commands) = resume(&self.policy, state, now);
         self.state = Some(state);
+        self.follow_alerts();
         self.carry_out(now, commands);
         Ok(())
+    }
+
+    /// Brings every receiver up to the open alerts.
+    fn follow_alerts(&self) {
+        let pairs = (0..).map(PairId).zip(&self.policy.pairs);
+        let open = pairs.filter_map(|(id, rules)| Some((rules.name.as_str(), &self.state().durable(id)?.alerts[..])));
+        self.notices.follow_all(open);
     }
 
     fn take(&mut self, message: Incoming) {
@@ -372,6 +381,11 @@ impl Core {
             Command::Journal(record) => {
                 self.runner.see(&record);
                 self.notices.see(&record);
+                if let Record::Alerted { pair, .. } | Record::AlertResolved { pair, .. } = &record
+                    && let Some(durable) = self.pair_named(pair.as_str()).and_then(|pair| self.state().durable(pair))
+                {
+                    self.notices.follow(pair.as_str(), &durable.alerts);
+                }
                 if self.has_another_image(&record) {
                     self.reload.notify_one();
                 }
@@ -425,8 +439,8 @@ impl Core {
     /// The part of a reload that goes on beside the loop.
     fn reload_of(&self, path: &Path) -> impl FnOnce() -> anyhow::Result<Fresh> + use<> {
         let (path, before) = (path.to_owned(), self.loaded.clone());
-        let (leases, metrics) = (self.guard.leases(), self.metrics.clone());
-        move || reload::read(&path, &before, &leases, metrics)
+        let leases = self.guard.leases();
+        move || reload::read(&path, &before, &leases)
     }
 
     /// Takes a new configuration, whole or not at all. Running steps keep what they were started with.
@@ -438,7 +452,7 @@ impl Core {
     }
 
     fn follow(&mut self, fresh: Fresh) -> anyhow::Result<()> {
-        let Fresh { loaded, policy, prepared, notices } = fresh;
+        let Fresh { loaded, policy, prepared } = fresh;
         open_run::fits(self.state(), &self.loaded.config, &loaded.config)?;
         let before = Rules::of(&self.loaded, &self.policy);
         self.means = self.guard.follow(prepared, Some(before), Rules::of(&loaded, &policy));
@@ -450,9 +464,10 @@ impl Core {
         self.state = Some(state);
         // Readings of replaced probes are dropped, and one of them may have been a sign of life: no promote begins on such a gap (S2).
         self.runner.withdraw_promotes();
-        self.notices = notices;
+        self.notices.reload(&loaded, Sites::of(&policy));
         self.policy = policy;
         self.loaded = loaded;
+        self.follow_alerts();
         self.carry_out(now, commands);
         Ok(())
     }

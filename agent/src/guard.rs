@@ -38,6 +38,8 @@ const READINESS_APART: Duration = Duration::from_millis(5);
 const READINESS_TOGETHER: u32 = 20;
 /// From the start to the first trial of what a failover needs: a daemon that is started in an outage has better things to do.
 const FIRST_TRIAL: Duration = Duration::from_secs(60);
+/// A probe with a longer period, such as that of a certificate, is also read at the start: its grid may begin an hour later.
+const SELDOM: Duration = Duration::from_secs(60);
 
 /// Everything that runs beside the loop for the pairs as configured.
 pub struct Guard {
@@ -201,7 +203,12 @@ impl Guard {
         for (n, probe) in probes.into_iter().enumerate() {
             let grid = Grid::scattered(probe.period(), place_of(id, n));
             let events = counted(&self.metrics, id, rules, n, rules.probes[n].site);
-            watch.probes.push(self.post(probe, grid, &watch.relieved, events));
+            let post = self.post(probe, grid, &watch.relieved, events);
+            if rules.probes[n].period > SELDOM {
+                let post = post.clone();
+                self.after(READINESS_APART * id.0, async move { post.now.notify_one() });
+            }
+            watch.probes.push(post);
         }
         for (n, witness) in witnesses.into_iter().enumerate() {
             let at = position(n);

@@ -1,19 +1,19 @@
-//! Runs and questions, oldest first, each with its outcome.
+//! Outages, runs and questions, oldest first, each with its outcome.
 //!
 //! In: the journal's entries. Out: one [`Event`] for each.
 
 use serde::Serialize;
-use understudy_core::{Answer, Authority, Ending, PairName, Record};
+use understudy_core::{AlertKind, Answer, Authority, Ending, PairName, Record};
 use understudy_words::text::{Page, between, date_time, duration};
 
 use crate::journal::Entry;
 
-/// A run or a question, and its outcome.
+/// An outage, a run or a question, and its outcome.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Event {
-    /// Name of the run or request.
+    /// Name of the run or request; of an outage, the site that was down.
     pub id: String,
-    /// `run` or `request`.
+    /// `outage`, `run` or `request`.
     pub kind: &'static str,
     /// Of which pair.
     pub pair: PairName,
@@ -21,13 +21,16 @@ pub struct Event {
     pub at_wall_ms: i64,
     /// On whose authority, or who answered.
     pub by: String,
-    /// The outcome: `under way`, `succeeded`, `stopped`, `abandoned`, `open`, `approved`, `denied`, `void`.
+    /// The outcome: `under way`, `succeeded`, `stopped`, `abandoned`, `open`, `approved`, `denied`, `void`, `ongoing`, `resolved`.
     pub outcome: &'static str,
-    /// Why, unless it succeeded or was approved.
+    /// Why, unless it succeeded or was approved; of an outage, its first cause.
     pub why: Option<String>,
     /// How long it took, in milliseconds.
     pub took_ms: Option<u64>,
 }
+
+/// The `kind` of an outage.
+pub const OUTAGE: &str = "outage";
 
 /// All of them in these entries; only those of `pair`, if one is named.
 #[must_use]
@@ -35,6 +38,9 @@ pub fn history(entries: &[Entry], pair: Option<&str>) -> Vec<Event> {
     let mut events: Vec<(Event, understudy_core::Now)> = vec![];
     let ours = |entry: &&Entry| entry.record.pair().is_some_and(|named| pair.is_none_or(|p| named.as_str() == p));
     for entry in entries.iter().filter(ours) {
+        if follow_outage(&mut events, entry) {
+            continue;
+        }
         match begun(entry) {
             Some(event) => events.push((event, entry.at)),
             None => close(&mut events, entry),
@@ -52,7 +58,41 @@ pub fn tells(record: &Record) -> bool {
             | Record::RunEnded { .. }
             | Record::Answered { .. }
             | Record::Voided { .. }
+            | Record::Alerted { .. }
+            | Record::AlertResolved { .. }
     )
+}
+
+/// Takes a record of the alert of an outage; returns whether it is one.
+fn follow_outage(events: &mut Vec<(Event, understudy_core::Now)>, entry: &Entry) -> bool {
+    let is_open =
+        |event: &Event| event.kind == OUTAGE && event.took_ms.is_none() && Some(&event.pair) == entry.record.pair();
+    match &entry.record {
+        Record::Alerted { pair, alert } if alert.kind == AlertKind::Outage => {
+            if !events.iter().rev().any(|(event, _)| is_open(event)) {
+                let event = Event {
+                    id: alert.site.clone(),
+                    kind: OUTAGE,
+                    pair: pair.clone(),
+                    at_wall_ms: alert.since_wall_ms,
+                    by: String::new(),
+                    outcome: "ongoing",
+                    why: Some(alert.cause.clone()),
+                    took_ms: None,
+                };
+                events.push((event, entry.at));
+            }
+            true
+        }
+        Record::AlertResolved { kind: AlertKind::Outage, .. } => {
+            if let Some((event, opened)) = events.iter_mut().rfind(|(event, _)| is_open(event)) {
+                let before_ms = u64::try_from(opened.wall_ms.saturating_sub(event.at_wall_ms)).unwrap_or(0);
+                (event.outcome, event.took_ms) = ("resolved", Some(before_ms + between(*opened, entry.at)));
+            }
+            true
+        }
+        _ => false,
+    }
 }
 
 fn begun(entry: &Entry) -> Option<Event> {
@@ -101,7 +141,7 @@ fn close(events: &mut [(Event, understudy_core::Now)], entry: &Entry) {
 #[must_use]
 pub fn to_text(events: &[Event]) -> String {
     if events.is_empty() {
-        return "no runs and no questions yet\n".into();
+        return "no outages, no runs and no questions yet\n".into();
     }
     let mut rows = vec![["when", "what", "name", "pair", "outcome", "took", "by", ""].map(String::from).to_vec()];
     rows.extend(events.iter().map(|event| {
@@ -137,6 +177,19 @@ mod tests {
             told,
             [("request", "approved", "uid 1000", Some(1000)), ("run", "succeeded", "uid 1000", Some(4000))]
         );
+    }
+
+    #[test]
+    fn an_outage_is_listed_once_from_its_first_failure_to_its_end_with_its_cause() {
+        let alerted = || Record::Alerted { pair: pair(), alert: Box::new(crate::samples::outage()) };
+        let resolved = Record::AlertResolved { pair: pair(), kind: AlertKind::Outage, subject: String::new() };
+        let journal = entries(vec![(at(45_000), alerted()), (at(60_000), alerted()), (at(90_000), resolved)]);
+
+        let events = history(&journal, None);
+
+        let told: Vec<_> = events.iter().map(|e| (e.kind, e.at_wall_ms, e.outcome, e.took_ms)).collect();
+        assert_eq!(told, [(OUTAGE, at(0).wall_ms, "resolved", Some(90_000))]);
+        assert!(to_text(&events).contains("gz is down: the connection is refused"));
     }
 
     #[test]

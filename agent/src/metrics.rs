@@ -1,4 +1,4 @@
-//! Every metric that the daemon has, by its stable name and unit; served as OpenMetrics text.
+//! Every metric that the daemon has, by its stable name and unit; served as OpenMetrics, or in Prometheus' text format.
 //!
 //! In: what happened, from the loop and its tasks, and the [`View`] of the moment of the scrape. Out: [`Metrics::encode`].
 //!
@@ -13,7 +13,7 @@
 //! | `probe_late_total` | `pair`, `probe` | rounds that missed their place in the grid |
 //! | `journal_records_total` | | records appended |
 //! | `journal_flush_seconds` | | how long flushes took (histogram) |
-//! | `notices_total` | `result` | notices sent, by `sent` or `failed` |
+//! | `notices_total` | `result` | attempts to deliver a notice, by `sent` or `failed` |
 //! | `requests_total` | `pair`, `result` | questions by `asked`, `escalated`, `approved`, `denied`, `void` |
 //! | `orders_refused_total` | `pair` | orders and answers that were refused |
 //! | `runs_total` | `pair`, `result` | runs by `started`, `succeeded`, `stopped`, `abandoned` |
@@ -35,6 +35,8 @@
 //! | `readiness_faults` | `pair` | what a failover would stop at, as it was tried last |
 //! | `request_open` | `pair` | 1 while a question waits for an answer |
 //! | `paused`, `blocked` | `pair` | 1 while a pause, a recovery block is in force |
+//! | `silenced` | `pair` | 1 while new alerts are held back |
+//! | `alerts_open` | `pair`, `kind`, `severity` | open alerts that are not silenced; absent while none is open |
 //! | `steps_stuck` | `pair` | steps that wait for an operator now |
 
 mod view;
@@ -224,6 +226,29 @@ impl Metrics {
     }
 }
 
+/// The same series in Prometheus' text format 0.0.4, which names a family as its samples are named, and has no info type.
+#[must_use]
+pub fn as_classic_text(open_metrics: &str) -> String {
+    let mut text = String::with_capacity(open_metrics.len());
+    let mut help = "";
+    for line in open_metrics.lines() {
+        if let Some(described) = line.strip_prefix("# HELP ") {
+            help = described.split_once(' ').map_or("", |(_, help)| help);
+        } else if let Some((name, kind)) = line.strip_prefix("# TYPE ").and_then(|typed| typed.split_once(' ')) {
+            let (suffix, kind) = match kind {
+                "counter" => ("_total", kind),
+                "info" => ("_info", "gauge"),
+                _ => ("", kind),
+            };
+            text += &format!("# HELP {name}{suffix} {help}\n# TYPE {name}{suffix} {kind}\n");
+        } else if !line.starts_with('#') {
+            text += line;
+            text.push('\n');
+        }
+    }
+    text
+}
+
 #[cfg(test)]
 mod tests {
     use understudy_core::{Gate, GateState, Reason};
@@ -274,6 +299,7 @@ mod tests {
         let mut view = view();
         view.pairs[0].gates.push(GateState { gate: Gate::Readiness, open: true, value: String::new() });
         view.pairs[0].drill_status = Some(crate::samples::drill_status(understudy_core::DrillState::Passed));
+        view.pairs[0].alerts.push(crate::samples::outage());
         let text = Metrics::default().encode(&view);
         let rules = include_str!("../../deploy/alerts.yaml");
         let expressions: Vec<&str> = rules.lines().filter_map(|line| line.trim().strip_prefix("expr: ")).collect();
@@ -368,7 +394,10 @@ mod tests {
             metrics.count(&record);
         }
 
-        let text = metrics.encode(&view());
+        let mut view = view();
+        view.pairs[0].alerts.push(crate::samples::outage());
+
+        let text = metrics.encode(&view);
 
         let served: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("# TYPE understudy_")).collect();
         let names = served.iter().filter_map(|line| line.split(' ').next());

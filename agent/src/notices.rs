@@ -1,293 +1,217 @@
-//! Sends notices to operators, beside the event loop: a slow receiver delays nothing (L3).
+//! Keeps every receiver up to date, beside the event loop: a slow receiver delays neither the loop nor another receiver (L4).
+//!
+//! In: the open alerts of each pair, and events. Out: letters in the outbox of each receiver that wants them, which its
+//! [`Courier`] delivers. Start reading at [`Notices::follow`].
 
-use std::collections::HashMap;
+mod chinese;
+mod courier;
+mod event;
+mod shared;
+mod store;
+mod wishes;
+mod wording;
+
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use data_encoding::HEXLOWER;
-use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
-use tokio::sync::mpsc;
-use tokio::task::{JoinHandle, JoinSet};
-use understudy_actions::{Words, notify};
-use understudy_config::{Loaded, Notify, Pair};
-use understudy_core::{Answer, Evidence, Notice, Now, PairName, Record, Request, RunKind, SiteNames};
-use understudy_words::question;
-use understudy_words::sites::{Sites, from};
+use futures::future::join_all;
+use serde_json::json;
+use tokio_util::task::AbortOnDropHandle;
+use understudy_config::{EventName, Loaded, Receiver};
+use understudy_core::{Alert, AlertKind, Answer, News, Notice, Now, PairName, Record};
+use understudy_probes::clock;
+use understudy_words::sites::Sites;
 
-use crate::links::{Links, without_code};
+use self::courier::Courier;
+pub use self::event::evidence_digest;
+use self::event::{Event, body_of};
+use self::shared::Shared;
+use self::store::{Store, name_of_outbox};
+pub use self::wording::test_message;
 use crate::metrics::Metrics;
 
-/// How many notices may wait for one receiver; more are logged and dropped.
-const WAITING: usize = 256;
-/// Notices that are sent to one receiver at the same time.
-const SIDE_BY_SIDE: usize = 16;
-/// How long the last notices may take when the daemon stops.
+/// How long the last letters may take when the daemon stops.
 const DRAIN: Duration = Duration::from_secs(5);
 
-/// That a question was answered.
-const ANSWERED: &str = "request-answered";
+/// The scope of what concerns the daemon and no pair.
+const DAEMON: &str = "";
 
-#[derive(Clone)]
-struct Letter {
-    words: Words,
-    body: Value,
-}
-
-struct Sender {
-    to: Notify,
-    loaded: Arc<Loaded>,
-    metrics: Arc<Metrics>,
-}
-
-/// Sends one notice to one receiver. A repeat is harmless: the id stays the same.
-async fn deliver(Letter { words, body }: Letter, sender: Arc<Sender>) {
-    let told = notify::send(&sender.to, &words, &body).await;
-    let why = told.err().map(|why| without_code(&format!("{:#}", anyhow::Error::from(why)), &words.link));
-    sender.metrics.notified(&notify::name(&sender.to), why.as_deref());
-    let Some(why) = why else { return };
-    tracing::error!(event = words.event, "failed to deliver a notice: {why}");
-    if matches!(words.event.as_str(), "page" | "request") {
-        let words = Words { message: format!("{} ({why})", words.message), ..words };
-        for other in instead_of(&sender.to, &sender.loaded, &words.pair) {
-            // Whoever is asked in another's place is told once.
-            if notify::try_out(other, &words, &body).await.is_ok() {
-                return;
-            }
-        }
-    }
-}
-
-/// Who may be told if the only receiver of a pair can not: those of the other pairs.
-fn instead_of<'l>(failed: &Notify, loaded: &'l Loaded, pair: &str) -> Vec<&'l Notify> {
-    let (own, others): (Vec<&Pair>, Vec<&Pair>) = loaded.config.pairs.iter().partition(|known| known.name == pair);
-    if own.iter().flat_map(|pair| &pair.notify).any(|notify| notify != failed) {
-        return Vec::new();
-    }
-    let mut instead: Vec<&Notify> = Vec::new();
-    for notify in others.into_iter().flat_map(|pair| &pair.notify) {
-        if notify != failed && !instead.contains(&notify) {
-            instead.push(notify);
-        }
-    }
-    instead
-}
-
-/// Sends notices.
+/// Sends alerts and events.
 pub struct Notices {
-    loaded: Arc<Loaded>,
-    /// The place of each pair in the settings.
-    pairs: HashMap<String, usize>,
+    shared: Arc<Shared>,
     sites: Sites,
-    links: Option<Links>,
-    receivers: Vec<Receiver>,
+    /// By the names of their outboxes.
+    desks: BTreeMap<String, Desk>,
+    /// By pair: its place in the settings, and the names of its receivers' outboxes.
+    pairs: HashMap<String, (usize, Vec<String>)>,
 }
 
-/// A receiver with a queue of its own: one that is down does not delay the others.
-struct Receiver {
-    notify: Notify,
-    letters: mpsc::Sender<Letter>,
-    sending: JoinHandle<()>,
-}
-
-impl Receiver {
-    fn new(notify: &Notify, loaded: &Arc<Loaded>, metrics: &Arc<Metrics>) -> Self {
-        let sender = Arc::new(Sender { to: notify.clone(), loaded: loaded.clone(), metrics: metrics.clone() });
-        let (letters, mut waiting) = mpsc::channel::<Letter>(WAITING);
-        let sending = tokio::spawn(async move {
-            // At the same time, so that one that is tried again does not delay later ones.
-            let mut under_way = JoinSet::new();
-            while let Some(letter) = waiting.recv().await {
-                while under_way.len() >= SIDE_BY_SIDE {
-                    under_way.join_next().await;
-                }
-                under_way.spawn(deliver(letter, sender.clone()));
-            }
-            while under_way.join_next().await.is_some() {}
-        });
-        Self { notify: notify.clone(), letters, sending }
-    }
+/// A receiver with its outbox, and the task that empties that.
+struct Desk {
+    receiver: Receiver,
+    store: Arc<Store>,
+    _courier: AbortOnDropHandle<()>,
 }
 
 impl Notices {
-    /// Starts the tasks that send.
+    /// Reads the outboxes, and starts to deliver what they hold.
     #[must_use]
     pub fn new(loaded: &Arc<Loaded>, metrics: Arc<Metrics>) -> Self {
-        let config = &loaded.config;
-        let mut receivers: Vec<Receiver> = Vec::new();
-        for notify in config.pairs.iter().flat_map(|pair| &pair.notify) {
-            if !receivers.iter().any(|known| known.notify == *notify) {
-                receivers.push(Receiver::new(notify, loaded, &metrics));
+        let shared = Arc::new(Shared::new(loaded, metrics));
+        let mut notices = Self { shared, sites: Sites::default(), desks: BTreeMap::new(), pairs: HashMap::new() };
+        notices.reload(loaded, Sites::of(&loaded.policy()));
+        notices
+    }
+
+    /// Takes the receivers of other settings. One with the same address keeps its outbox. Call [`Notices::follow_all`] next.
+    pub fn reload(&mut self, loaded: &Arc<Loaded>, sites: Sites) {
+        let mut before = std::mem::take(&mut self.desks);
+        self.shared.set_settings(loaded);
+        (self.sites, self.pairs) = (sites, HashMap::new());
+        for (n, pair) in loaded.config.pairs.iter().enumerate() {
+            let mut names = Vec::new();
+            for receiver in pair.notify.iter().flat_map(Receiver::each_server) {
+                // The same address may be listed with different wishes.
+                let mut free = (0..).map(|twin| name_of_outbox(&receiver.to, twin));
+                let fits = |name: &String| self.desks.get(name).is_none_or(|desk| desk.receiver == receiver);
+                let name = free.find(fits).expect("the numbers do not end");
+                if !self.desks.contains_key(&name) {
+                    let desk = self.desk(&name, receiver, before.remove(&name));
+                    self.desks.insert(name.clone(), desk);
+                }
+                if !names.contains(&name) {
+                    names.push(name);
+                }
             }
+            self.pairs.insert(pair.name.clone(), (n, names));
         }
-        let pairs = config.pairs.iter().enumerate().map(|(n, pair)| (pair.name.clone(), n)).collect();
-        let links = Links::of(config);
-        Self { loaded: loaded.clone(), pairs, sites: Sites::of(&loaded.policy()), links, receivers }
+        for gone in before.values() {
+            self.shared.metrics.undelivered.set(understudy_actions::notify::name(&gone.receiver.to), None);
+        }
+    }
+
+    fn desk(&self, name: &str, receiver: Receiver, before: Option<Desk>) -> Desk {
+        let store = match before {
+            Some(same) if same.receiver == receiver => return same,
+            Some(other) => other.store,
+            None => Arc::new(Store::open(&self.shared.settings().config.state.file, name)),
+        };
+        let courier = Courier::new(receiver.clone(), store.clone(), self.shared.clone());
+        Desk { receiver, store, _courier: AbortOnDropHandle::new(tokio::spawn(courier.run())) }
+    }
+
+    /// Brings the receivers of `pair` up to its open `alerts`.
+    pub fn follow(&self, pair: &str, alerts: &[Alert]) {
+        let (of_daemon, own): (Vec<Alert>, _) = alerts.iter().cloned().partition(|one| one.kind.is_of_the_daemon());
+        if self.pairs.get(pair).is_some_and(|(n, _)| *n == 0) {
+            self.bring_up_to(DAEMON, of_daemon);
+        }
+        self.bring_up_to(pair, own);
+    }
+
+    /// The same for every pair, after a start or a reload. What a receiver has of a pair that is not its own any more is resolved.
+    pub fn follow_all<'a>(&self, pairs: impl Iterator<Item = (&'a str, &'a [Alert])>) {
+        pairs.for_each(|(pair, alerts)| self.follow(pair, alerts));
+        for (name, desk) in &self.desks {
+            let is_own =
+                |scope: &str| scope == DAEMON || self.pairs.get(scope).is_some_and(|(_, of)| of.contains(name));
+            desk.store.change(|outbox| {
+                let scopes = outbox.announced_alerts().map(|(scope, _)| scope.to_owned());
+                let foreign: Vec<String> = scopes.filter(|scope| !is_own(scope)).collect();
+                foreign.iter().for_each(|scope| _ = outbox.bring_up_to(scope, [], clock::now().wall_ms));
+                !foreign.is_empty()
+            });
+        }
+    }
+
+    fn bring_up_to(&self, scope: &str, alerts: Vec<Alert>) {
+        let wall_ms = clock::now().wall_ms;
+        self.shared.set_has_alerts(scope, !alerts.is_empty());
+        for Desk { receiver, store, .. } in self.desks_of(scope) {
+            let wanted = alerts.iter().filter(|alert| wishes::wants_alert(receiver, alert));
+            store.change(|outbox| outbox.bring_up_to(scope, wanted, wall_ms));
+        }
+    }
+
+    fn desks_of(&self, scope: &str) -> Vec<&Desk> {
+        match self.pairs.get(scope) {
+            Some((_, names)) => names.iter().filter_map(|name| self.desks.get(name)).collect(),
+            None => self.desks.values().collect(),
+        }
     }
 
     /// Sends `notice` of `now` to the receivers of the pair; without a pair to all.
     pub fn send(&self, now: Now, pair: Option<&PairName>, notice: Notice) {
-        let known = pair.and_then(|name| self.pairs.get(name.as_str())).map(|n| &self.loaded.config.pairs[*n]);
-        let (event, mut body) = body_of(&notice, known, self.sites.of_pair(pair), now);
-        body["site"] = json!(self.loaded.config.site);
-        body["pair"] = json!(pair.map(PairName::as_str));
-        if let Some(link) = self.link(pair, &notice) {
-            body["link"] = json!(link);
+        let (scope, loaded, sites) =
+            (pair.map_or(DAEMON, PairName::as_str), self.shared.settings(), self.sites.of_pair(pair));
+        let known = self.pairs.get(scope).map(|(n, _)| &loaded.config.pairs[*n]);
+        let (name, body) = body_of(&notice, known, sites, now);
+        let mut event = self.event(name, scope, body);
+        if let Notice::Request { request, .. } = notice {
+            self.shared.links.iter().for_each(|links| event.body["link"] = json!(links.question(&request)));
+            event.request = Some(Box::new((*request, sites.clone())));
+            self.shared.set_request(scope, event.clone());
         }
-        self.post(known, event, pair.map_or("", PairName::as_str), body);
+        self.post(scope, &event);
     }
 
-    /// Where people see what the notice is about: the page of its pair, or of its question.
-    fn link(&self, pair: Option<&PairName>, notice: &Notice) -> Option<String> {
-        let links = self.links.as_ref()?;
-        match notice {
-            Notice::Request { request, .. } => Some(links.question(request)),
-            _ => pair.map(|pair| links.pair(pair.as_str())),
-        }
-    }
-
-    /// Tells that a question was answered where that is shown, or ends an alert. A webhook gets no notice of this kind.
+    /// Reports that a request was answered.
     pub fn see(&self, record: &Record) {
         let Record::Answered { pair, request, by, answer } = record else { return };
-        let (answer, said) = match answer {
-            Answer::Approved { .. } => ("approved", format!("approved by {by}")),
-            Answer::Denied { reason } => ("denied", format!("rejected by {by}: {reason}")),
+        let (answer, said, reason) = match answer {
+            Answer::Approved { .. } => ("approved", format!("approved by {by}"), None),
+            Answer::Denied { reason } => ("denied", format!("rejected by {by}: {reason}"), Some(reason)),
         };
-        let known = self.pairs.get(pair.as_str()).map(|n| &self.loaded.config.pairs[*n]);
         let message = format!("{pair}: question {request} was {said}");
-        let mut body = json!({ "site": self.loaded.config.site, "pair": pair, "request": request, "answer": answer, "message": message });
-        if let Some(links) = &self.links {
-            body["link"] = json!(links.pair(pair.as_str()));
-        }
-        self.post(known, ANSWERED, pair.as_str(), body);
+        let body = json!({ "request": request, "answer": answer, "by": by, "reason": reason, "message": message });
+        self.post(pair.as_str(), &self.event(EventName::RequestAnswered, pair.as_str(), body));
     }
 
-    /// The journal is broken: the last notice.
+    /// The journal is broken: the last alert. The next start resolves it.
     pub fn page_halted(&self, why: &str) {
-        let body = json!({
-            "site": self.loaded.config.site, "kind": "halted",
-            "message": format!("understudy can not write its journal, so that it starts no failover and no step any more: {why}"),
-        });
-        self.post(None, "page", "", body);
+        let message =
+            format!("understudy can not write its journal, so that it starts no failover and no step any more: {why}");
+        self.post(DAEMON, &self.event(EventName::Page, DAEMON, json!({ "kind": "halted", "message": message })));
+        let alert = Alert::new(AlertKind::Halted, clock::now().wall_ms, message, "understudy journal verify");
+        self.bring_up_to(DAEMON, vec![alert]);
     }
 
-    /// - `to`: whose receivers; none = all.
-    fn post(&self, to: Option<&Pair>, event: &'static str, pair: &str, body: Value) {
-        let letter = Letter { words: words_of(event, pair, &body), body };
-        let told = |receiver: &&Receiver| to.is_none_or(|pair| pair.notify.contains(&receiver.notify));
-        let takes = |receiver: &&Receiver| event != ANSWERED || !matches!(receiver.notify, Notify::Webhook(_));
-        for receiver in self.receivers.iter().filter(told).filter(takes) {
-            if let Err(error) = receiver.letters.try_send(letter.clone()) {
-                tracing::error!("a notice could not be sent: {error}");
-            }
+    /// An event with the fields that all have.
+    fn event(&self, name: EventName, scope: &str, mut body: serde_json::Value) -> Event {
+        body["site"] = json!(self.shared.site);
+        body["pair"] = json!(Some(scope).filter(|scope| *scope != DAEMON));
+        if let Some(link) = self.shared.link_to(scope) {
+            body["link"] = json!(link);
+        }
+        Event::new(name, body)
+    }
+
+    fn post(&self, scope: &str, event: &Event) {
+        let is_urgent = matches!(event.name, EventName::Page | EventName::Request);
+        for desk in self.desks_of(scope).into_iter().filter(|desk| wishes::wants_event(&desk.receiver, event)) {
+            let news = if is_urgent { News::Urgent(event.clone()) } else { News::Progress(event.clone()) };
+            desk.store.change(|outbox| {
+                outbox.enqueue(scope, news, clock::now().wall_ms);
+                true
+            });
         }
     }
 
-    /// Sends what still waits, within a limit.
+    /// Delivers what still waits, within a limit, and stores the rest for the next start.
     pub async fn drain(self) {
-        // Without its letters' end each task ends.
-        let sending = self.receivers.into_iter().map(|Receiver { sending, .. }| sending);
-        if tokio::time::timeout(DRAIN, futures::future::join_all(sending)).await.is_err() {
-            tracing::warn!("notices were still unsent when the daemon stopped");
+        let settled = join_all(self.desks.values().map(|desk| desk.store.settled()));
+        if tokio::time::timeout(DRAIN, settled).await.is_err() {
+            tracing::warn!("notices were still unsent when the daemon stopped: the next start sends them");
+        }
+        let stores: Vec<Arc<Store>> = self.desks.into_values().map(|desk| desk.store).collect();
+        if tokio::time::timeout(DRAIN, join_all(stores.iter().map(Store::save))).await.is_err() {
+            tracing::warn!("the outboxes were not stored in time: the next start may repeat a notice");
         }
     }
 }
 
-/// What templates may use of a new notice. Its key is made here, and stays the same for each receiver and each try.
-pub fn words_of(event: &str, pair: &str, body: &Value) -> Words {
-    let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
-    Words {
-        pair: pair.to_owned(),
-        site: text("site"),
-        key: format!("evt_{}", uuid::Uuid::now_v7()),
-        event: event.to_owned(),
-        message: text("message"),
-        link: text("link"),
-        ..Words::default()
-    }
-}
-
-fn body_of(notice: &Notice, pair: Option<&Pair>, sites: &SiteNames, now: Now) -> (&'static str, Value) {
-    match notice {
-        Notice::Request { request, escalated } => ("request", request_body(request, *escalated, pair, sites, now)),
-        Notice::RequestVoid { request, why } => ("request-void", json!({ "request": request, "message": why })),
-        Notice::Page { kind, message } => ("page", json!({ "kind": kind, "message": message })),
-        Notice::Recovered { message } => ("recovered", json!({ "message": message })),
-        Notice::VerdictChanged { from, to, cause } => {
-            ("verdict", json!({ "from": from, "to": to, "message": format!("{from} → {to}: {cause}") }))
-        }
-        Notice::RunStarted { run, accepted } => {
-            ("run-started", json!({ "run": run, "accepted": accepted, "message": format!("run {run} started") }))
-        }
-        Notice::RunEnded { run, how, succeeded } => {
-            ("run-ended", json!({ "run": run, "succeeded": succeeded, "message": format!("run {run}: {how}") }))
-        }
-    }
-}
-
-fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: &SiteNames, now: Now) -> Value {
-    let (question, approve) = (question::asked(request.question, sites), question::approve(request));
-    let down_for_s = (now.wall_ms - request.evidence.down_since_wall_ms) / 1000;
-    let again = if escalated { "asked again: " } else { "" };
-    let site = from(sites);
-    let loss = match request.kind {
-        RunKind::Reroute => String::new(),
-        _ => format!(" Possible loss: {}.", question::loss(request.bound_at_expiry, request.why_unknown.as_deref())),
-    };
-    let ready = question::readiness(request, request.ready_since_wall_ms, sites)
-        .map_or_else(String::new, |ready| format!(" {ready}"));
-    json!({
-        "request": request.id,
-        "question": question,
-        "escalated": escalated,
-        "verdict": request.evidence.verdict,
-        "evidence_sha256": evidence_digest(&request.evidence),
-        "evidence": request.evidence,
-        "down_for_seconds": down_for_s,
-        "loss_bound": request.bound.to_string(),
-        "loss_bound_at_expiry": request.bound_at_expiry.to_string(),
-        // The mirror knows snapshots and their times, not how much was written since.
-        "loss_in_bytes": format!("unknown: only {site} knows what was written since the last snapshot"),
-        "needs_loss_consent": request.needs_loss_consent,
-        "why_unknown": request.why_unknown,
-        "fences": pair.map(|pair| fences(pair, site)).unwrap_or_default(),
-        "takeover": request.kind,
-        "ready_since_unix_ms": request.ready_since_wall_ms,
-        "if_unfenced": question::if_unfenced(request),
-        "expires_unix_ms": request.expires_wall_ms,
-        "approve": approve,
-        "deny": question::deny(request),
-        "message": format!(
-            "{again}{}: {question} Down for {down_for_s} s.{ready}{loss} To approve: `{approve}`",
-            request.pair
-        ),
-    })
-}
-
-/// How the run will try to fence `site`.
-fn fences(pair: &Pair, site: &str) -> Vec<String> {
-    let mut named = Vec::new();
-    if pair.fence.workload {
-        named.push(format!("delete the workload at {site} (custom resource, pods, volume attachments)"));
-    }
-    if pair.fence.replication {
-        named.push(format!("demote the volumes at {site} with csi-addons"));
-    }
-    if pair.fence.demote.is_some() {
-        named.push(format!("demote the images at {site}"));
-    }
-    if !pair.fence.hooks.is_empty() {
-        named.push(format!("run {} hooks for power or network", pair.fence.hooks.len()));
-    }
-    named
-}
-
-/// A digest of what an approval is bound to: the same while nothing changes.
-#[must_use]
-pub fn evidence_digest(evidence: &Evidence) -> String {
-    let text = serde_json::to_vec(evidence).unwrap_or_default();
-    HEXLOWER.encode(&Sha256::digest(&text))
-}
-
+#[cfg(test)]
+mod delivery_tests;
 #[cfg(test)]
 mod tests;

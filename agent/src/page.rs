@@ -4,6 +4,7 @@
 //! and takes everything that others have said as text: [`maud`] escapes it, and `one_line` shows hidden characters. Nothing here
 //! asks or changes anything; `api` serves it. Start reading at [`overview()`] and [`pair()`].
 
+mod alert;
 mod chart;
 mod entrance;
 mod frame;
@@ -18,6 +19,7 @@ mod run;
 mod standing;
 mod words;
 
+pub use alert::alert_cause;
 pub use entrance::{again, log_in};
 pub use frame::{POLICY, Reader, STILL_POLICY};
 pub use history::past;

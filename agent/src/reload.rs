@@ -14,8 +14,6 @@ use understudy_core::Policy;
 
 use crate::guard::Prepared;
 use crate::lease::Lease;
-use crate::metrics::Metrics;
-use crate::notices::Notices;
 use crate::{check, settings};
 
 /// New settings, ready to use.
@@ -26,8 +24,6 @@ pub struct Fresh {
     pub policy: Policy,
     /// Probes and clients.
     pub prepared: Prepared,
-    /// The receivers of notices.
-    pub notices: Notices,
 }
 
 /// Reads, checks and prepares. Blocks its thread, which must be one of the runtime's for that.
@@ -36,7 +32,7 @@ pub struct Fresh {
 ///
 /// # Errors
 /// Whatever keeps the settings from being used, with its fix.
-pub fn read(path: &Path, before: &Loaded, leases: &[Lease], metrics: Arc<Metrics>) -> anyhow::Result<Fresh> {
+pub fn read(path: &Path, before: &Loaded, leases: &[Lease]) -> anyhow::Result<Fresh> {
     let loaded = Arc::new(settings::load_checked(path)?);
     check::accept_files(&loaded, Some(before))?;
     let mut before = before.config.clone();
@@ -46,6 +42,5 @@ pub fn read(path: &Path, before: &Loaded, leases: &[Lease], metrics: Arc<Metrics
     }
     let policy = loaded.policy();
     let prepared = Handle::current().block_on(Prepared::of(&loaded.config, &policy, leases))?;
-    let notices = Notices::new(&loaded, metrics);
-    Ok(Fresh { loaded, policy, prepared, notices })
+    Ok(Fresh { loaded, policy, prepared })
 }

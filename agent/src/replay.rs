@@ -217,7 +217,8 @@ fn moved(mut event: Event, from: &Policy, to: &Policy) -> Option<Event> {
     Some(event)
 }
 
-/// Whether the core decided this: not what the daemon writes around it, and not refusals.
+/// Whether the core decided this: not what the daemon writes around it, and not refusals. Alerts only report what was decided, and
+/// older recordings have none.
 fn is_decision(record: &Record) -> bool {
     !matches!(
         record,
@@ -232,6 +233,8 @@ fn is_decision(record: &Record) -> bool {
             | Record::ClockError { .. }
             | Record::PointArrived { .. }
             | Record::Exported { .. }
+            | Record::Alerted { .. }
+            | Record::AlertResolved { .. }
     )
 }
 

@@ -78,7 +78,15 @@ pub fn request() -> Request {
         escalated: false,
         kind: RunKind::Failover,
         ready_since_wall_ms: None,
+        route_ttl_s: None,
+        obstacles: vec![],
     }
+}
+
+pub fn outage() -> Alert {
+    let fault = ProbeFault { probe: "web".into(), reason: Reason::Refused, detail: None };
+    let alert = Alert::new(AlertKind::Outage, at(0).wall_ms, format!("gz is down: {fault}"), "understudy status nexus");
+    Alert { site: "gz".into(), faults: vec![fault], ..alert }
 }
 
 pub fn approved() -> Record {
@@ -229,6 +237,10 @@ pub fn every_kind() -> Vec<Record> {
         Record::RouteFollowed { pair: pair(), role: Role::AtLocal, moved: true },
         Record::Led { pair: pair(), epoch: 3 },
         Record::FenceProven { pair: pair(), run: run_id(), proof: FenceProof::Witnessed { witness: "third".into() } },
+        Record::Alerted { pair: pair(), alert: Box::new(outage()) },
+        Record::AlertResolved { pair: pair(), kind: AlertKind::Outage, subject: String::new() },
+        Record::Silenced { pair: pair(), silence: pause.clone() },
+        Record::SilenceEnded { pair: pair(), by: None },
         Record::Paused { pair: pair(), pause },
         Record::Resumed { pair: pair(), by: None },
         Record::Blocked { pair: pair(), until_wall_ms: 1_700_000_000_000 },
@@ -311,6 +323,8 @@ pub fn view() -> View {
             planned: None,
             pause: None,
             blocked_until_wall_ms: None,
+            alerts: vec![],
+            silence: None,
         }],
     }
 }

@@ -1,4 +1,4 @@
-//! Durations with their unit written out: `5s`, `1m 30s`, `250ms`. A bare number is refused.
+//! Durations with their unit written out: `5s`, `1m 30s`, `250ms`, `7d`. A bare number is refused.
 
 use std::fmt;
 use std::time::Duration;
@@ -19,6 +19,13 @@ impl Span {
     #[must_use]
     pub const fn secs(seconds: u64) -> Self {
         Self(Duration::from_secs(seconds))
+    }
+
+    /// What `text` says; a day has 24 hours. None if it is no length of time.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let of_days = || text.parse::<jiff::Span>().ok()?.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).ok();
+        Duration::try_from(text.parse::<jiff::SignedDuration>().ok().or_else(of_days)?).ok().map(Self)
     }
 }
 
@@ -60,8 +67,7 @@ impl Visitor<'_> for Written {
         if let Ok(bare) = text.trim().parse() {
             return self.visit_u64(bare);
         }
-        let parsed: jiff::SignedDuration = text.parse().map_err(|_| refused(text))?;
-        let span = Duration::try_from(parsed).map(Span).map_err(|_| refused(text))?;
+        let span = Span::parse(text).ok_or_else(|| refused(text))?;
         if span > LONGEST {
             return Err(E::custom(format!(
                 "{text:.40} is longer than anything here can last: write at most {LONGEST}"

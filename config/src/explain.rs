@@ -56,6 +56,17 @@ impl Problem {
         Self::at(file, text, at, message, shown)
     }
 
+    /// The first line that is indented with something that only looks like a space.
+    pub(crate) fn of_indentation(file: &str, text: &str) -> Option<Self> {
+        let (spaces, _) = LOOK_ALIKES[0];
+        (1..).zip(text.lines()).find_map(|(line, text)| {
+            let (column, typed) =
+                (1..).zip(text.chars()).find(|(_, c)| *c != ' ').filter(|(_, c)| spaces.contains(c))?;
+            let message = format!("Line {line} has {typed:?} where YAML needs a space: indent it with plain spaces");
+            Some(Self { file: file.to_owned(), at: Some(Position { line, column }), message, snippet: None })
+        })
+    }
+
     /// - `shown`: how many characters after the place may be shown.
     pub(crate) fn at(file: &str, text: &str, at: Option<Position>, mut message: String, shown: usize) -> Self {
         if let Some((line, typed, meant)) = at.and_then(|at| look_alike(text, at)) {

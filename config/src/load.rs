@@ -102,6 +102,18 @@ impl Config {
         text: &str,
         variables: impl IntoIterator<Item = (OsString, OsString)>,
     ) -> Result<Loaded, LoadError> {
+        // YAML takes such a space for the beginning of a key, and the error that follows is about something else.
+        Self::read_text(file, text, variables).map_err(|error| match (error, Problem::of_indentation(file, text)) {
+            (LoadError::File(_), Some(problem)) => LoadError::File(problem),
+            (error, _) => error,
+        })
+    }
+
+    fn read_text(
+        file: &str,
+        text: &str,
+        variables: impl IntoIterator<Item = (OsString, OsString)>,
+    ) -> Result<Loaded, LoadError> {
         let refused = |error: &serde_saphyr::Error| LoadError::File(Problem::of(error, file, text));
         let mut written = Written::new(Tree::read(text).map_err(|error| refused(&error))?);
         let variables = variables::ours(variables)?;

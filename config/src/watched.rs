@@ -85,7 +85,8 @@ pub(crate) fn complete(written: &mut Written, pairs: &[Key], path: &Path) -> Res
         written.resolve_paths_beside(path);
         whole_file(written);
     }
-    watched.into_iter().try_for_each(|pair| complete_pair(written, pair))
+    let mut names = pairs.iter().filter_map(|pair| written.text(&pair.key("name"))).map(str::to_owned).collect();
+    watched.into_iter().try_for_each(|pair| complete_pair(written, pair, &mut names))
 }
 
 fn is_watched(written: &Written, pair: &Key) -> bool {
@@ -109,6 +110,8 @@ pub(crate) struct Known {
     asked: Url,
     /// The roots to trust.
     ca: Option<String>,
+    /// User and password, as they are written.
+    login: [Option<String>; 2],
 }
 
 impl Known {
@@ -123,26 +126,46 @@ impl Known {
             return Err(written.wrong(&other, "url is for a service that is no Nexus: keep url or nexus"));
         }
         let key = if is_nexus { public.key("url") } else { other };
-        let Some(url) = written.text(&key).and_then(|text| Url::parse(text).ok()) else { return Ok(None) };
+        let beside = ["ca", "user", "password"].map(|name| pair.key(name));
+        if let Some(stray) = beside.iter().find(|stray| is_nexus && written.get(stray).is_some()) {
+            return Err(written.wrong(stray, "this belongs to a url of the pair: move it into nexus"));
+        }
+        let Some(text) = written.text(&key) else { return Ok(None) };
+        if !text.contains("://") {
+            return Err(written.wrong(&key, "the address has no scheme: write https:// or http:// before it"));
+        }
+        let url =
+            Url::parse(text).map_err(|error| written.wrong(&key, format!("this is no URL ({error}): correct it")))?;
         let mut asked = url.clone();
         if let (true, Ok(mut path)) = (is_nexus, asked.path_segments_mut()) {
             path.pop_if_empty().extend(["service", "rest", "v1", "status"]);
         }
-        Ok(Some(Self { key, url, asked, ca: written.text(&public.key("ca")).map(str::to_owned) }))
+        let [ca, user, password] = beside.map(|key| written.text(&key).map(str::to_owned));
+        let ca = ca.or_else(|| written.text(&public.key("ca")).map(str::to_owned));
+        Ok(Some(Self { key, url, asked, ca, login: [user, password] }))
     }
 
     /// The name of its host as a pair may be called.
     pub(crate) fn label(&self) -> String {
-        /// As long as the name of a pair may be.
-        const LONGEST: usize = 40;
-        let fits = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
-        let name: String = self.url.host_str().unwrap_or_default().chars().map(fits).take(LONGEST).collect();
-        name.trim_matches('-').to_owned()
+        as_name(self.url.host_str().unwrap_or_default(), LONGEST_NAME)
+    }
+
+    /// A name that is not among `taken`: the first service of a host is called after it, further ones also after port and path.
+    fn free_name(&self, taken: &BTreeSet<String>) -> String {
+        let port = self.url.port().map_or_else(String::new, |port| format!("-{port}"));
+        let full = format!("{}{port}{}", self.url.host_str().unwrap_or_default(), self.url.path());
+        let numbered = (2..).map(|n: u32| format!("{}-{n}", as_name(&full, LONGEST_NAME - 5)));
+        let mut names = [self.label(), as_name(&full, LONGEST_NAME)].into_iter().chain(numbered);
+        names.find(|name| !taken.contains(name)).expect("the numbers do not end")
     }
 
     /// The GET that shows whether it is up; `connect_to` names the site that is asked.
     pub(crate) fn look(&self, connect_to: Option<&str>) -> Value {
-        self.at(&self.asked, connect_to)
+        let mut look = self.at(&self.asked, connect_to);
+        for (key, value) in ["user", "password"].into_iter().zip(&self.login) {
+            value.iter().for_each(|value| look[key] = json!(value));
+        }
+        look
     }
 
     fn at(&self, url: &Url, connect_to: Option<&str>) -> Value {
@@ -164,10 +187,23 @@ impl Known {
     }
 }
 
-fn complete_pair(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
+/// As long as the name of a pair may be.
+const LONGEST_NAME: usize = 40;
+
+fn as_name(text: &str, longest: usize) -> String {
+    let fits = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
+    text.chars().map(fits).take(longest).collect::<String>().trim_matches('-').to_owned()
+}
+
+/// - `names`: of the pairs so far.
+fn complete_pair(written: &mut Written, pair: &Key, names: &mut BTreeSet<String>) -> Result<(), Wrong> {
     let (nexus, list) = (pair.key("nexus"), pair.key("probes"));
     if let Some(known) = Known::of(written, pair)? {
-        written.add(&pair.key("name"), json!(known.label()), Origin::Follows(known.key.clone()));
+        if written.get(&pair.key("name")).is_none() {
+            let name = known.free_name(names);
+            written.add(&pair.key("name"), json!(name), Origin::Follows(known.key.clone()));
+            names.insert(name);
+        }
         written.add(&list, known.probes("web", None), Origin::Follows(known.key));
     }
     if written.get(&list).is_none() {

@@ -15,9 +15,6 @@ pub enum ProbeError {
     /// There are no root certificates to trust.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// Correct `/etc/resolv.conf`, or write addresses (`connect_to`).
-    #[error("failed to read the system's resolver configuration: {0}; write an address instead of a name (connect_to)")]
-    Resolver(String),
     /// Write the secret to the configured place.
     #[error("failed to read a secret")]
     Secret(#[from] understudy_config::SecretError),

@@ -359,7 +359,7 @@ fn destination(host: &Host<&str>, reach: &Reach<'_>, net: &mut Net) -> Result<De
     Ok(match host {
         Host::Ipv4(ip) => Destination::Socket(SocketAddr::from((*ip, port))),
         Host::Ipv6(ip) => Destination::Socket(SocketAddr::from((*ip, port))),
-        Host::Domain(name) => Destination::Name { host: (*name).into(), port, names: net.names()? },
+        Host::Domain(name) => Destination::Name { name: net.name(name), port },
     })
 }
 

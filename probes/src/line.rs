@@ -7,12 +7,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hickory_resolver::TokioResolver;
 use tokio::net::TcpStream;
 use tokio::time::{self, Instant};
 use understudy_core::{Reading, Reason};
 
 use crate::fault::{Fault, Stage};
+use crate::name::Name;
 
 /// Further addresses of a name are not tried.
 const MOST_ADDRESSES: usize = 4;
@@ -23,7 +23,7 @@ pub(crate) enum Destination {
     /// By address.
     Socket(SocketAddr),
     /// By name.
-    Name { host: Box<str>, port: u16, names: Arc<TokioResolver> },
+    Name { name: Arc<Name>, port: u16 },
 }
 
 impl Destination {
@@ -31,25 +31,15 @@ impl Destination {
     pub(crate) async fn connect(&self, patience: Duration) -> Result<TcpStream, Fault> {
         match self {
             Destination::Socket(address) => connect(*address, patience).await,
-            Destination::Name { host, port, names } => {
+            Destination::Name { name, port } => {
                 // On the heap, because it is much larger than what a probe by address needs.
                 Box::pin(async {
-                    let addresses = resolve(names, host, patience / 2).await?;
-                    connect_any(host, &addresses, *port, patience).await
+                    let addresses = name.resolve(patience / 2).await?;
+                    connect_any(&name.host, &addresses, *port, patience).await
                 })
                 .await
             }
         }
-    }
-}
-
-/// The addresses of `name`. A failure or a time-out says nothing about the target.
-async fn resolve(names: &TokioResolver, name: &str, within: Duration) -> Result<Vec<IpAddr>, Fault> {
-    let local = |why: String| Fault::new(Stage::Resolve, Reading::Unknown(Reason::LocalDns), why);
-    match time::timeout(within, names.lookup_ip(name)).await {
-        Ok(Ok(found)) => Ok(found.iter().collect()),
-        Ok(Err(error)) => Err(local(format!("{name}: {error}"))),
-        Err(_elapsed) => Err(local(format!("{name}: no answer from the resolver within {within:?}"))),
     }
 }
 

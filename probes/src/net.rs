@@ -1,46 +1,55 @@
-//! Shared by all connections: trusted roots, each read once, and the resolver of names.
+//! Shared by all connections: trusted roots, each read once, and the names in use.
 //!
 //! A thousand probes that trust the system's roots use one copy of them.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use hickory_resolver::TokioResolver;
 use rustls::ClientConfig;
 use rustls::client::Resumption;
 use understudy_clients::tls;
 
 use crate::ProbeError;
+use crate::name::Name;
 
-/// What connections share. Use one for all.
+/// What connections share. Use one for all; a clone is the same one.
+#[derive(Default, Clone)]
+pub(crate) struct Net(Arc<Mutex<Known>>);
+
 #[derive(Default)]
-pub(crate) struct Net {
+struct Known {
     /// By the file of roots; none = the system's.
     trusted: BTreeMap<Option<PathBuf>, Arc<ClientConfig>>,
-    names: Option<Arc<TokioResolver>>,
+    names: BTreeMap<Box<str>, Weak<Name>>,
 }
 
 impl Net {
     /// A TLS configuration for servers whose certificate is signed by a root in `ca`, or by one of the system's.
     pub(crate) fn trust(&mut self, ca: Option<&Path>) -> Result<Arc<ClientConfig>, ProbeError> {
         let ca = ca.map(Path::to_owned);
-        if let Some(known) = self.trusted.get(&ca) {
+        if let Some(known) = self.known().trusted.get(&ca) {
             return Ok(known.clone());
         }
         let read = Arc::new(for_looks(tls::trust(ca.as_deref())?));
-        self.trusted.insert(ca, read.clone());
+        self.known().trusted.insert(ca, read.clone());
         Ok(read)
     }
 
-    /// Resolves names by the system's configuration. Asynchronous, so that a name server that is down delays nothing else.
-    pub(crate) fn names(&mut self) -> Result<Arc<TokioResolver>, ProbeError> {
-        if let Some(known) = &self.names {
-            return Ok(known.clone());
-        }
-        let resolver = TokioResolver::builder_tokio().and_then(|builder| builder.build());
-        let resolver = resolver.map_err(|error| ProbeError::Resolver(error.to_string()))?;
-        Ok(self.names.insert(Arc::new(resolver)).clone())
+    /// The name `host`, ready to be resolved.
+    pub(crate) fn name(&mut self, host: &str) -> Arc<Name> {
+        let names = &mut self.known().names;
+        names.get(host).and_then(Weak::upgrade).unwrap_or_else(|| {
+            // Redirects may lead to ever new names.
+            names.retain(|_, name| name.strong_count() > 0);
+            let name = Arc::new(Name::new(host));
+            names.insert(host.into(), Arc::downgrade(&name));
+            name
+        })
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use understudy_config::{self as config, Look as Kind, Pair, SelfCheck};
-use understudy_core::{Site, millis};
+use understudy_core::{Purpose, Site, millis};
 
 use crate::ceph::Ceph;
 use crate::dns::Dns;
@@ -124,7 +124,10 @@ impl How {
             Kind::RbdMirror(look) => How::RbdMirror(RbdMirror::new(look, &place.pair("rbd_mirror")?.0.storage)?),
             Kind::Rook(look) => How::Rook(Box::new(Rook::new(look, place, shared).await?)),
             Kind::Ceph(look) => How::Ceph(Ceph::new(look)?),
-            Kind::Http(look) => How::Http(Box::new(Http::new(look, place.connect_within, &mut shared.net)?)),
+            Kind::Http(look) => {
+                let is_only_watched = place.pair.is_some_and(|(pair, _)| pair.purpose() == Purpose::Watch);
+                How::Http(Box::new(Http::new(look, place.connect_within, is_only_watched, &mut shared.net)?))
+            }
             Kind::Tcp(look) => How::Tcp(Tcp::new(look, place.connect_within, &mut shared.net)?),
             Kind::Exec(look) => How::Exec(Exec::new(look)?),
             Kind::Dns(look) => How::Dns(Box::new(Dns::new(look)?)),

@@ -47,7 +47,7 @@ fn destination(address: &str, net: &mut Net) -> Result<Destination, ProbeError> 
     if host.is_empty() || host.contains(['[', ']', ':', '/']) {
         return Err(wrong());
     }
-    Ok(Destination::Name { host: host.into(), port, names: net.names()? })
+    Ok(Destination::Name { name: net.name(host), port })
 }
 
 #[cfg(test)]

@@ -1,18 +1,18 @@
-//! A notice in the format of each chat service, and of an Alertmanager.
+//! A notice in the format of each chat service.
 //!
-//! In: the [`Words`] of the notice. Out: the JSON that the service takes. Fields that a service does not interpret hold the text as
+//! In: the [`Message`]. Out: the JSON that the service takes. Fields that a service does not interpret hold the text as
 //! it is; the others hold it escaped, see [`text`](super::text).
 
 use serde_json::{Value, json};
 
+use super::message::Message;
 use super::text::{cut_bytes, for_markdown, for_slack, heading, label, link, message};
-use crate::Words;
 
 /// The longest text of a group robot of WeCom, in bytes.
 const WECOM_BYTES: usize = 2048;
 
 /// For an incoming webhook of Slack, and of those that take the same.
-pub fn slack(words: &Words) -> Value {
+pub fn slack(words: &Message) -> Value {
     let link = link(words).map(|link| format!("\n<{}|{}>", for_slack(link), label(words)));
     let text = format!("*{}*\n{}{}", for_slack(&heading(words)), for_slack(&message(words)), link.unwrap_or_default());
     // Slack would open each link to show what is there.
@@ -20,7 +20,7 @@ pub fn slack(words: &Words) -> Value {
 }
 
 /// For a webhook of the app Workflows in Teams: a message with one adaptive card.
-pub fn teams(words: &Words) -> Value {
+pub fn teams(words: &Message) -> Value {
     // Text in this block is no markdown.
     let block = |text: String, weight: &str| json!({ "type": "RichTextBlock", "inlines": [{ "type": "TextRun", "text": text, "weight": weight }] });
     let open = |link| json!({ "type": "Action.OpenUrl", "title": label(words), "url": link });
@@ -37,7 +37,7 @@ pub fn teams(words: &Words) -> Value {
 }
 
 /// For a custom bot of Feishu: a card. Its signature is added by the caller.
-pub fn feishu(words: &Words) -> Value {
+pub fn feishu(words: &Message) -> Value {
     let plain = |text: &str| json!({ "tag": "plain_text", "content": text });
     let open = |link| {
         let button = json!({ "tag": "button", "type": "primary", "text": plain(label(words)), "url": link });
@@ -56,7 +56,7 @@ pub fn feishu(words: &Words) -> Value {
 }
 
 /// For a custom robot of DingTalk: a card with a button, or markdown where nothing can be opened.
-pub fn dingtalk(words: &Words) -> Value {
+pub fn dingtalk(words: &Message) -> Value {
     let title = heading(words);
     let text = format!("**{}**\n\n{}", for_markdown(&title), for_markdown(&message(words)));
     match link(words) {
@@ -69,37 +69,14 @@ pub fn dingtalk(words: &Words) -> Value {
 }
 
 /// For a group robot of WeCom: plain text, in which an address can be opened.
-pub fn wecom(words: &Words) -> Value {
+pub fn wecom(words: &Message) -> Value {
     let (title, link) = (heading(words), link(words).map(|link| format!("\n{}: {link}", label(words))));
     let link = link.unwrap_or_default();
     let left = WECOM_BYTES.saturating_sub(title.len() + 1 + link.len());
     json!({ "msgtype": "text", "text": { "content": format!("{title}\n{}{link}", cut_bytes(&message(words), left)) } })
 }
 
-/// For an Alertmanager: each notice is an alert. One that ends something also resolves the alert about it.
-pub fn alertmanager(words: &Words) -> Value {
-    let alert = |event: &str| {
-        let labels = json!({ "alertname": "Understudy", "event": event, "pair": words.pair, "site": words.site });
-        let mut alert = json!({ "labels": labels, "annotations": { "summary": words.message } });
-        if let Some(link) = link(words) {
-            alert["generatorURL"] = json!(link);
-        }
-        alert
-    };
-    let resolved = |event: &str| {
-        let mut alert = alert(event);
-        alert["endsAt"] = json!(jiff::Timestamp::now().to_string());
-        alert
-    };
-    match words.event.as_str() {
-        "recovered" => json!([alert("recovered"), resolved("page")]),
-        "request-void" => json!([alert("request-void"), resolved("request")]),
-        "request-answered" => json!([resolved("request")]),
-        event => json!([alert(event)]),
-    }
-}
-
-fn is_urgent(words: &Words) -> bool {
+fn is_urgent(words: &Message) -> bool {
     matches!(words.event.as_str(), "page" | "request")
 }
 

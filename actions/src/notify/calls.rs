@@ -6,15 +6,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bytes::Bytes;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 use understudy_clients::http::shown;
-use understudy_config::{Notify, Pagerduty, Room, SecretError, Webhook};
+use understudy_config::{Alertmanager, Notify, Pagerduty, Room, SecretError, Webhook};
 use url::Url;
 
-use super::{bodies, pagerduty};
-use crate::Words;
+use super::answers::{Dialect, NoDelivery, asks_for_fewer};
+use super::message::Message;
+use super::{alertmanager, bodies, pagerduty};
 use crate::clock::since_1970;
 use crate::webhook::{self, WebhookError, signature};
 
@@ -25,46 +27,44 @@ const ALERTS: &str = "/api/v2/alerts";
 const WITHIN: Duration = Duration::from_secs(10);
 
 /// One attempt, whatever the receiver's own timeout.
-pub(super) const TRY_WITHIN: Duration = Duration::from_secs(15);
-
-/// Codes by which DingTalk, WeCom and Feishu ask for fewer messages.
-const TOO_MANY: [i64; 4] = [130_101, 410_100, 45_009, 11_232];
+const TRY_WITHIN: Duration = Duration::from_secs(15);
 
 /// One call.
 pub struct Call {
     hook: Webhook,
     /// What is sent; none = what the settings of the webhook say.
     body: Option<Value>,
-    /// Fields of the answer, one of which must be 0; none = its status counts alone.
-    codes: &'static [&'static str],
+    dialect: Dialect,
 }
 
 impl Call {
-    /// Those that tell `to`, in their order. There may be none: not every notice concerns PagerDuty.
+    /// Those that deliver `words` to `to`, in their order.
     ///
     /// # Errors
     /// [`WebhookError::Unusable`] if a secret can not be read or is no address.
-    pub fn all(to: &Notify, words: &Words, data: &Value) -> Result<Vec<Self>, WebhookError> {
+    pub fn all(to: &Notify, words: &Message) -> Result<Vec<Self>, WebhookError> {
         Ok(match to {
-            Notify::Webhook(hook) => vec![Self { hook: (**hook).clone(), body: None, codes: &[] }],
-            Notify::Alertmanager(url) => {
-                let mut url = url.clone();
-                url.set_path(&format!("{}{ALERTS}", url.path().trim_end_matches('/')));
-                vec![Self { hook: post_to(url), body: Some(bodies::alertmanager(words)), codes: &[] }]
+            Notify::Webhook(hook) => {
+                let is_configured = !hook.expect.is_empty() || hook.expect_json.is_some();
+                let dialect = if is_configured { Dialect::Configured } else { Dialect::Status };
+                vec![Self { hook: (**hook).clone(), body: None, dialect }]
             }
-            Notify::Slack(room) => vec![Self::to_room("slack", room, bodies::slack(words), &[])?],
-            Notify::Teams(room) => vec![Self::to_room("teams", room, bodies::teams(words), &[])?],
-            Notify::Wecom(room) => vec![Self::to_room("wecom", room, bodies::wecom(words), &["errcode"])?],
+            Notify::Alertmanager(to) => vec![to_alertmanager(to, words)?],
+            Notify::Slack(room) => vec![Self::to_room("slack", room, bodies::slack(words), Dialect::Status)?],
+            Notify::Teams(room) => vec![Self::to_room("teams", room, bodies::teams(words), Dialect::Status)?],
+            Notify::Wecom(room) => {
+                vec![Self::to_room("wecom", room, bodies::wecom(words), Dialect::Code(&["errcode"]))?]
+            }
             Notify::Dingtalk(room) => vec![to_dingtalk(room, words)?],
             Notify::Feishu(room) => vec![to_feishu(room, words)?],
-            Notify::Pagerduty(service) => to_pagerduty(service, words, data)?,
+            Notify::Pagerduty(service) => to_pagerduty(service, words)?,
             Notify::Command(_) => Vec::new(),
         })
     }
 
-    fn to_room(name: &str, room: &Room, body: Value, codes: &'static [&'static str]) -> Result<Self, WebhookError> {
+    fn to_room(name: &str, room: &Room, body: Value, dialect: Dialect) -> Result<Self, WebhookError> {
         let hook = Webhook { ca: room.ca.clone(), proxy: room.proxy.clone(), ..post_to(address(name, room)?) };
-        Ok(Self { hook, body: Some(body), codes })
+        Ok(Self { hook, body: Some(body), dialect })
     }
 
     /// Makes the call; by `proxy` if it can not be made directly and the settings name no other way. Returns the beginning
@@ -72,45 +72,63 @@ impl Call {
     ///
     /// # Errors
     /// [`WebhookError`].
-    pub async fn make(
-        mut self,
-        words: &Words,
-        data: &Value,
-        proxy: impl Fn(&Url) -> Option<Url>,
-    ) -> Result<String, WebhookError> {
-        match (self.send(words, data).await, proxy(&self.hook.url)) {
+    pub async fn make(mut self, words: &Message, proxy: impl Fn(&Url) -> Option<Url>) -> Result<String, WebhookError> {
+        match (self.send(words).await, proxy(&self.hook.url)) {
             (Err(error), Some(proxy)) if error.nothing_was_sent() && self.hook.proxy.is_none() => {
                 self.hook.proxy = Some(proxy);
-                self.send(words, data).await
+                self.send(words).await
             }
             (told, _) => told,
         }
     }
 
-    async fn send(&self, words: &Words, data: &Value) -> Result<String, WebhookError> {
+    async fn send(&self, words: &Message) -> Result<String, WebhookError> {
         let answer = match &self.body {
-            Some(body) => webhook::post(&self.hook, &words.key, body, TRY_WITHIN).await?,
-            None => webhook::call(&self.hook, words, data.clone(), TRY_WITHIN).await?,
+            Some(body) => webhook::post(&self.hook, &words.key, body, TRY_WITHIN).await,
+            None => webhook::call(&self.hook, words, words.data.clone(), TRY_WITHIN).await,
         };
-        self.judge(&answer)?;
-        Ok(webhook::excerpt(&self.hook, &String::from_utf8_lossy(&answer)))
+        let answer = answer.map_err(|error| match error {
+            WebhookError::Refused { target, said } if asks_for_fewer(&said) => {
+                WebhookError::NotNow { target, said, after: None }
+            }
+            error => error,
+        })?;
+        let answer = String::from_utf8_lossy(&answer);
+        let (target, said) = (shown(&self.hook.url), webhook::excerpt(&self.hook, &answer));
+        match self.dialect.judge(&answer) {
+            Ok(()) => Ok(said),
+            Err(NoDelivery::TooMany) => Err(WebhookError::NotNow { target, said, after: None }),
+            Err(NoDelivery::Failure) => Err(WebhookError::Refused { target, said }),
+            Err(NoDelivery::Foreign) => Err(WebhookError::Unexpected { target, said }),
+            Err(NoDelivery::WebPage) => {
+                let or = if self.body.is_none() { ", or set `expect: [200]` if that is its answer" } else { "" };
+                let said = format!("it answers with a web page: check the address{or}: {said}");
+                Err(WebhookError::Refused { target, said })
+            }
+        }
     }
+}
 
-    /// Chat services say 200 whatever became of the message, and the rest in the body.
-    fn judge(&self, answer: &Bytes) -> Result<(), WebhookError> {
-        if self.codes.is_empty() {
-            return Ok(());
-        }
-        let said = serde_json::from_slice::<Value>(answer).unwrap_or_default();
-        let code = self.codes.iter().find_map(|field| said[field].as_i64());
-        let (target, excerpt) = (shown(&self.hook.url), webhook::excerpt(&self.hook, &String::from_utf8_lossy(answer)));
-        match code {
-            Some(0) => Ok(()),
-            Some(code) if TOO_MANY.contains(&code) => Err(WebhookError::NotNow { target, said: excerpt, after: None }),
-            Some(_) => Err(WebhookError::Refused { target, said: excerpt }),
-            None => Err(WebhookError::Unexpected { target, said: excerpt }),
-        }
+fn to_alertmanager(to: &Alertmanager, words: &Message) -> Result<Call, WebhookError> {
+    let (keys, mut url) = (&to.0, to.url().clone());
+    // People also write the address that they know from `curl`.
+    url.set_path(&format!("{}{ALERTS}", url.path().trim_end_matches('/').trim_end_matches(ALERTS)));
+    let mut hook = Webhook {
+        headers: keys.headers.clone(),
+        secret_headers: keys.secret_headers.clone(),
+        // So that it is hidden where an answer repeats it.
+        secrets: keys.password.iter().map(|password| ("password".to_owned(), password.clone())).collect(),
+        ca: keys.ca.clone(),
+        proxy: keys.proxy.clone(),
+        ..post_to(url)
+    };
+    if let (Some(user), Some(password)) = (&keys.user, &keys.password) {
+        let password = password.read().map_err(|source| unusable("alertmanager", source))?;
+        let login = STANDARD.encode(format!("{user}:{}", password.expose_secret()));
+        // A header of this name is sent as a sensitive one.
+        hook.headers.insert("authorization".into(), format!("Basic {login}"));
     }
+    Ok(Call { hook, body: Some(alertmanager::alerts(to, words, jiff::Timestamp::now())), dialect: Dialect::Status })
 }
 
 /// The address of a chat room.
@@ -146,8 +164,8 @@ fn post_to(url: Url) -> Webhook {
 }
 
 /// The signature stands in the address: of the time in milliseconds and the secret, with the secret as key.
-fn to_dingtalk(room: &Room, words: &Words) -> Result<Call, WebhookError> {
-    let mut call = Call::to_room("dingtalk", room, bodies::dingtalk(words), &["errcode"])?;
+fn to_dingtalk(room: &Room, words: &Message) -> Result<Call, WebhookError> {
+    let mut call = Call::to_room("dingtalk", room, bodies::dingtalk(words), Dialect::Code(&["errcode"]))?;
     if let Some(secret) = secret_of("dingtalk", room)? {
         let time = since_1970().as_millis().to_string();
         let signature = signature(secret.expose_secret(), &format!("{time}\n{}", secret.expose_secret()));
@@ -157,7 +175,7 @@ fn to_dingtalk(room: &Room, words: &Words) -> Result<Call, WebhookError> {
 }
 
 /// The signature stands in the body: of nothing, with the time in seconds and the secret as key.
-fn to_feishu(room: &Room, words: &Words) -> Result<Call, WebhookError> {
+fn to_feishu(room: &Room, words: &Message) -> Result<Call, WebhookError> {
     let mut body = bodies::feishu(words);
     if let Some(secret) = secret_of("feishu", room)? {
         let time = since_1970().as_secs().to_string();
@@ -165,10 +183,10 @@ fn to_feishu(room: &Room, words: &Words) -> Result<Call, WebhookError> {
         body["timestamp"] = json!(time);
     }
     // Older versions said it in the second field.
-    Call::to_room("feishu", room, body, &["code", "StatusCode"])
+    Call::to_room("feishu", room, body, Dialect::Code(&["code", "StatusCode"]))
 }
 
-fn to_pagerduty(service: &Pagerduty, words: &Words, data: &Value) -> Result<Vec<Call>, WebhookError> {
+fn to_pagerduty(service: &Pagerduty, words: &Message) -> Result<Vec<Call>, WebhookError> {
     let key = service.key.read().map_err(|source| unusable("pagerduty", source))?;
     let hook = Webhook {
         ca: service.ca.clone(),
@@ -177,8 +195,11 @@ fn to_pagerduty(service: &Pagerduty, words: &Words, data: &Value) -> Result<Vec<
         secrets: BTreeMap::from([("key".to_owned(), service.key.clone())]),
         ..post_to(service.url.clone())
     };
-    let events = pagerduty::events(words, data, key.expose_secret());
-    Ok(events.into_iter().map(|event| Call { hook: hook.clone(), body: Some(event), codes: &[] }).collect())
+    let events = pagerduty::events(words, key.expose_secret());
+    Ok(events
+        .into_iter()
+        .map(|event| Call { hook: hook.clone(), body: Some(event), dialect: Dialect::Status })
+        .collect())
 }
 
 fn secret_of(name: &str, room: &Room) -> Result<Option<SecretString>, WebhookError> {

@@ -8,8 +8,8 @@ use std::path::Path;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
+use super::message::Message;
 use super::text::{heading, label, link, message};
-use crate::Words;
 
 /// Programs that read an e-mail with its headers.
 const MAILERS: [&str; 2] = ["sendmail", "msmtp"];
@@ -18,7 +18,7 @@ const MAILERS: [&str; 2] = ["sendmail", "msmtp"];
 const WORD: usize = 39;
 
 /// What `command` reads.
-pub fn input(command: &[String], words: &Words) -> Vec<u8> {
+pub fn input(command: &[String], words: &Message) -> Vec<u8> {
     let link = link(words).map(|link| format!("\n{}: {link}\n", label(words))).unwrap_or_default();
     let text = format!("{}\n{link}", message(words));
     let program = command.first().map(Path::new).and_then(Path::file_name);
@@ -30,7 +30,7 @@ pub fn input(command: &[String], words: &Words) -> Vec<u8> {
 }
 
 /// The variables that a program gets beside those of every hook.
-pub fn variables(words: &Words) -> Vec<(String, String)> {
+pub fn variables(words: &Message) -> Vec<(String, String)> {
     [
         ("UNDERSTUDY_EVENT", words.event.clone()),
         ("UNDERSTUDY_SUBJECT", heading(words)),
@@ -60,18 +60,20 @@ fn header(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn words(site: &str) -> Words {
-        Words {
-            pair: "nexus".into(),
-            site: site.into(),
-            event: "request".into(),
-            message: "nexus: Start the failover to sh?".into(),
-            link: "https://dr.example.net/pairs/nexus".into(),
-            ..Words::default()
+    fn words(site: &str) -> Message {
+        Message {
+            words: crate::Words {
+                message: "nexus: Start the failover to sh?".into(),
+                link: "https://dr.example.net/pairs/nexus".into(),
+                ..Default::default()
+            },
+            title: format!("nexus: question (understudy at {site})"),
+            link_text: "Review and answer".into(),
+            ..Message::default()
         }
     }
 
-    fn read(program: &str, words: &Words) -> String {
+    fn read(program: &str, words: &Message) -> String {
         String::from_utf8(input(&[program.to_owned()], words)).unwrap()
     }
 

@@ -1,58 +1,51 @@
-//! Incidents at PagerDuty: opened by pages and questions, and resolved by the notice that ends them.
+//! Incidents at PagerDuty: triggered when an alert opens or changes, and resolved when it ends.
 //!
-//! In: a notice. Out: events for its Events API v2. The `dedup_key` tells incidents apart, so that a repeated event is harmless, and
-//! one outage is one incident whatever is reported about it. Start reading at [`events`].
+//! In: a message. Out: events for its Events API v2. The `dedup_key` tells incidents apart, so that a repeated event is harmless, and
+//! an outage and its approval requests are one incident. Start reading at [`events`].
 
 use serde_json::{Value, json};
+use understudy_core::{Alert, AlertKind};
 
+use super::message::{AlertState, Message};
 use super::text::{cut, label, link, message};
-use crate::Words;
 
 /// The longest summary, in characters.
 const SUMMARY: usize = 1024;
 /// The longest `dedup_key`, in characters.
 const KEY: usize = 255;
 
-/// What of an incident a notice changes.
-enum Change {
-    Opens(String, &'static str),
-    Resolves(String),
-}
-
-/// The events that `words` with its `data` give, in their order; none if nobody has to act and nothing has ended.
-///
-/// - `key`: of the integration.
-pub fn events(words: &Words, data: &Value, key: &str) -> Vec<Value> {
-    let event = |change| match change {
-        Change::Opens(what, severity) => opened(words, data, key, &what, severity),
-        Change::Resolves(what) => {
-            json!({ "routing_key": key, "event_action": "resolve", "dedup_key": dedup_key(words, &what) })
-        }
-    };
-    changes(words, data).into_iter().map(event).collect()
-}
-
-fn changes(words: &Words, data: &Value) -> Vec<Change> {
-    let field = |name: &str| data[name].as_str().unwrap_or_default().to_owned();
-    let outage = || "outage".to_owned();
-    match words.event.as_str() {
-        "request" => vec![Change::Opens(field("request"), "critical")],
-        "request-void" | "request-answered" => vec![Change::Resolves(field("request"))],
-        "page" => vec![match field("kind").as_str() {
-            "service_down" | "standby_down" | "storage_down" | "site_down" => Change::Opens(outage(), "critical"),
-            kind @ ("warning" | "stale_copy") => Change::Opens(kind.to_owned(), "warning"),
-            kind => Change::Opens(kind.to_owned(), "error"),
-        }],
-        "recovered" => vec![Change::Resolves(outage())],
-        "verdict" if data["to"] == "Up" => vec![Change::Resolves(outage())],
-        "run-ended" => vec![Change::Resolves("stuck".to_owned())],
-        // Shows that both work, and leaves nobody with an open incident.
-        "test" => vec![Change::Opens("test".to_owned(), "info"), Change::Resolves("test".to_owned())],
-        _ => Vec::new(),
+/// The incident that an alert belongs to, within its pair.
+#[must_use]
+pub fn incident(alert: &Alert) -> String {
+    match (alert.kind, alert.subject.as_str()) {
+        (AlertKind::Approval, _) => AlertKind::Outage.to_string(),
+        (kind, "") => kind.to_string(),
+        (kind, subject) => format!("{kind}/{subject}"),
     }
 }
 
-fn opened(words: &Words, data: &Value, key: &str, what: &str, severity: &str) -> Value {
+/// The events for `words`, in their order.
+///
+/// - `key`: of the integration.
+pub fn events(words: &Message, key: &str) -> Vec<Value> {
+    let resolve =
+        |what: &str| json!({ "routing_key": key, "event_action": "resolve", "dedup_key": dedup_key(words, what) });
+    match words.alerts.first() {
+        Some(AlertState { alert, ended_wall_ms: Some(_), .. }) => vec![resolve(&incident(alert))],
+        Some(AlertState { alert, .. }) => {
+            let mut event = trigger(words, key, &incident(alert), &alert.severity.to_string());
+            event["payload"]["group"] = json!(alert.kind);
+            event["payload"]["custom_details"]["command"] = json!(alert.command);
+            vec![event]
+        }
+        // Shows that both work, and leaves nobody with an open incident.
+        None if words.event == "test" => vec![trigger(words, key, "test", "info"), resolve("test")],
+        // A page that the receivers of another pair did not take.
+        None => vec![trigger(words, key, "undelivered", "critical")],
+    }
+}
+
+fn trigger(words: &Message, key: &str, what: &str, severity: &str) -> Value {
     let mut event = json!({
         "routing_key": key,
         "event_action": "trigger",
@@ -67,8 +60,8 @@ fn opened(words: &Words, data: &Value, key: &str, what: &str, severity: &str) ->
             "custom_details": { "message": message(words) },
         },
     });
-    for command in ["approve", "deny"].into_iter().filter(|command| data[command].is_string()) {
-        event["payload"]["custom_details"][command] = data[command].clone();
+    for command in ["approve", "deny"].into_iter().filter(|command| words.data[command].is_string()) {
+        event["payload"]["custom_details"][command] = words.data[command].clone();
     }
     if let Some(link) = link(words) {
         event["client_url"] = json!(link);
@@ -77,29 +70,32 @@ fn opened(words: &Words, data: &Value, key: &str, what: &str, severity: &str) ->
     event
 }
 
-fn dedup_key(words: &Words, what: &str) -> String {
+fn dedup_key(words: &Message, what: &str) -> String {
     cut(&format!("understudy/{}/{}/{what}", cut(&words.site, 100), words.pair), KEY)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Words;
 
-    fn told(event: &str, data: Value) -> Vec<Value> {
+    fn of(event: &str, alert: Option<(AlertKind, Option<i64>)>) -> Vec<Value> {
         let message = "Nexus is down. ".repeat(200);
         let words = Words { pair: "nexus".into(), site: "sh".into(), event: event.into(), message, ..Words::default() };
-        events(&words, &data, "k3y")
-    }
-
-    /// What each event does to which incident.
-    fn done(event: &str, data: Value) -> Vec<(String, String)> {
-        let text = |value: &Value| value.as_str().unwrap().to_owned();
-        told(event, data).iter().map(|event| (text(&event["event_action"]), text(&event["dedup_key"]))).collect()
+        let state = |(kind, ended_wall_ms)| AlertState {
+            pair: "nexus".into(),
+            alert: Alert::new(kind, 0, "", "understudy status"),
+            text: String::new(),
+            link: String::new(),
+            ended_wall_ms,
+        };
+        let data = json!({ "approve": "understudy approve nexus-1" });
+        events(&Message { words, data, alerts: alert.map(state).into_iter().collect(), ..Message::default() }, "k3y")
     }
 
     #[test]
     fn an_event_has_every_required_field_within_its_limits() {
-        let event = &told("page", json!({ "kind": "service_down" }))[0];
+        let event = &of("request", Some((AlertKind::Approval, None)))[0];
 
         assert_eq!((&event["routing_key"], &event["event_action"]), (&json!("k3y"), &json!("trigger")));
         let payload = &event["payload"];
@@ -107,30 +103,27 @@ mod tests {
         let summary = payload["summary"].as_str().unwrap();
         assert!(summary.chars().count() == SUMMARY && summary.ends_with("(cut)"), "{summary}");
         assert!(event.get("links").is_none(), "nobody reaches the page");
-        assert_eq!(payload["custom_details"].as_object().unwrap().len(), 1);
-        let question = &told("request", json!({ "request": "nexus-1", "approve": "understudy approve nexus-1" }))[0];
-        assert_eq!(question["payload"]["custom_details"]["approve"], "understudy approve nexus-1");
+        assert_eq!(payload["custom_details"]["approve"], "understudy approve nexus-1");
     }
 
     #[test]
-    fn what_ends_an_outage_or_a_question_resolves_the_same_incident() {
-        let one = |action: &str, what: &str| vec![(action.to_owned(), format!("understudy/sh/nexus/{what}"))];
+    fn an_outage_and_its_request_are_one_incident_and_other_alerts_have_their_own() {
+        for (kind, ended, action, incident) in [
+            (AlertKind::Outage, None, "trigger", "outage"),
+            (AlertKind::Approval, None, "trigger", "outage"),
+            (AlertKind::Outage, Some(1), "resolve", "outage"),
+            (AlertKind::StaleCopy, Some(1), "resolve", "stale_copy"),
+        ] {
+            let event = &of("page", Some((kind, ended)))[0];
 
-        assert_eq!(done("page", json!({ "kind": "storage_down" })), one("trigger", "outage"));
-        assert_eq!(done("recovered", json!({})), one("resolve", "outage"));
-        assert_eq!(done("verdict", json!({ "to": "Up" })), one("resolve", "outage"));
-        assert_eq!(done("verdict", json!({ "to": "Suspect" })), []);
-        assert_eq!(done("request", json!({ "request": "nexus-1" })), one("trigger", "nexus-1"));
-        for end in ["request-void", "request-answered"] {
-            assert_eq!(done(end, json!({ "request": "nexus-1" })), one("resolve", "nexus-1"));
+            assert_eq!(event["event_action"], action);
+            assert_eq!(event["dedup_key"], format!("understudy/sh/nexus/{incident}"));
         }
-        assert_eq!(done("page", json!({ "kind": "stuck" })), one("trigger", "stuck"));
-        assert_eq!(done("run-ended", json!({})), one("resolve", "stuck"));
     }
 
     #[test]
     fn a_test_leaves_no_incident_open() {
-        let actions: Vec<String> = done("test", json!({})).into_iter().map(|(action, _)| action).collect();
+        let actions: Vec<Value> = of("test", None).iter().map(|event| event["event_action"].clone()).collect();
 
         assert_eq!(actions, ["trigger", "resolve"]);
     }

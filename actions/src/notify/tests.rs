@@ -5,11 +5,11 @@ use axum::Router;
 use axum::extract::State;
 use axum::routing::any;
 use http::{HeaderMap, StatusCode};
-use serde_json::json;
-use tokio::time::Instant;
+use serde_json::{Value, json};
 
 use super::*;
-use crate::testing::{nobody, scripted, serve, silent, yaml};
+use crate::Words;
+use crate::testing::{nobody, scripted, serve, yaml};
 use crate::webhook::signature;
 
 #[tokio::test]
@@ -18,7 +18,7 @@ async fn every_receiver_is_told_in_its_own_words() {
     let own = "body: { text: '[{{event}}] {{pair}} at {{site}}: {{message}}' }";
 
     for notify in [to(&standard.url, ""), to(&robot.url, own)] {
-        send(&notify, &words(), &json!({ "kind": "stuck", "message": "step promote is stuck" })).await.unwrap();
+        send(&notify, &Message { data: json!({ "kind": "stuck" }), ..words() }).await.unwrap();
     }
 
     let event = &standard.heard()[0].1;
@@ -31,7 +31,7 @@ async fn every_receiver_is_told_in_its_own_words() {
 async fn a_receiver_that_can_not_be_reached_is_told_by_a_proxy() {
     let (proxy, nobody) = (Receiver::answering([403]).await, nobody().await);
     let at: Url = proxy.url.parse().unwrap();
-    let told = async |url: &str, own: &str| deliver(&to(url, own), &words(), &json!({}), |_| Some(at.clone())).await;
+    let told = async |url: &str, own: &str| deliver(&to(url, own), &words(), |_| Some(at.clone())).await;
 
     let refused = told(&proxy.url, "").await;
     let by_proxy = told(&format!("http://{nobody}/"), "").await;
@@ -47,35 +47,29 @@ async fn a_receiver_that_can_not_be_reached_is_told_by_a_proxy() {
 }
 
 #[tokio::test]
-async fn a_receiver_that_fails_is_told_again_under_the_same_id() {
-    let receiver = Receiver::answering([503, 500]).await;
+async fn a_failure_says_whether_it_may_pass_and_whether_the_message_may_be_at_fault() {
+    for (status, may_pass, content) in [(503, true, false), (429, true, false), (404, false, false), (400, false, true)]
+    {
+        let receiver = Receiver::answering([status]).await;
 
-    send(&to(&receiver.url, ""), &words(), &json!({})).await.unwrap();
+        let untold = send(&to(&receiver.url, ""), &words()).await.unwrap_err();
 
-    let ids: Vec<String> = receiver.heard().into_iter().map(|(id, _)| id).collect();
-    assert_eq!(ids, ["evt_1", "evt_1", "evt_1"]);
+        assert_eq!((untold.may_pass(), untold.may_be_the_content()), (may_pass, content), "{status}");
+    }
 }
 
 #[tokio::test]
-async fn a_refusal_is_not_repeated() {
-    let receiver = Receiver::answering([403, 200]).await;
+async fn feishu_limits_the_rate_with_the_status_400_and_a_login_page_is_no_chat_room() {
+    let secrets = tempfile::tempdir().unwrap();
+    let limit =
+        scripted(b"HTTP/1.1 400 Bad\r\ncontent-length: 38\r\n\r\n{\"code\":9499,\"msg\":\"too many request\"}").await;
+    let page = scripted(b"HTTP/1.1 200 OK\r\ncontent-length: 15\r\n\r\n<!doctype html>").await;
 
-    let told = send(&to(&receiver.url, ""), &words(), &json!({})).await;
+    let limited = send(&room("feishu", secrets.path(), &format!("http://{limit}/"), ""), &words()).await.unwrap_err();
+    let misled = send(&room("slack", secrets.path(), &format!("http://{page}/"), ""), &words()).await.unwrap_err();
 
-    assert!(matches!(told, Err(Untold::Failed { .. })), "{told:?}");
-    assert_eq!(receiver.heard().len(), 1);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_dead_receiver_is_given_up_in_time() {
-    for address in [nobody().await, silent().await] {
-        let began = Instant::now();
-
-        let told = send(&to(&format!("http://{address}/"), ""), &words(), &json!({})).await;
-
-        assert!(matches!(told, Err(Untold::TooLate { .. })), "{told:?}");
-        assert!(began.elapsed() < WITHIN + calls::TRY_WITHIN, "{:?}", began.elapsed());
-    }
+    assert!(limited.may_pass() && !limited.may_be_the_content(), "{limited:?}");
+    assert!(understudy_clients::text::chain(&misled).contains("answers with a web page"), "{misled:?}");
 }
 
 #[tokio::test]
@@ -84,9 +78,9 @@ async fn one_that_says_yes_with_a_wrong_code_in_its_body_was_not_told() {
     let robot =
         format!("http://{}/", scripted(b"HTTP/1.1 200 OK\r\ncontent-length: 18\r\n\r\n{\"errcode\": 93000}").await);
 
-    let told = send(&to(&robot, "expect_json: { pointer: /errcode, equals: 0 }"), &words(), &json!({})).await;
+    let told = send(&to(&robot, "expect_json: { pointer: /errcode, equals: 0 }"), &words()).await;
 
-    assert!(matches!(told, Err(Untold::Failed { .. })), "{told:?}");
+    assert!(told.is_err(), "{told:?}");
 }
 
 #[tokio::test]
@@ -118,7 +112,7 @@ async fn a_chat_room_is_told_at_its_secret_address_and_says_by_a_code_whether_it
         let address = scripted([head.as_bytes(), answer].concat().leak()).await;
         let to = room(kind, secrets.path(), &format!("http://{address}/hook/s3cr3t-t0ken"), "");
 
-        let told = try_out(&to, &words(), &json!({})).await;
+        let told = send(&to, &words()).await;
 
         assert_eq!(told.is_ok(), taken, "{told:?}");
         if let Err(error) = told {
@@ -135,8 +129,8 @@ async fn rooms_that_ask_for_a_signature_get_one_for_each_attempt() {
     let signed = |kind| room(kind, secrets.path(), &room_of_all.url, "SECsigns");
 
     // Its answer has no code, which is no yes; what it was sent counts.
-    drop(try_out(&signed("feishu"), &words(), &json!({})).await);
-    drop(try_out(&signed("dingtalk"), &words(), &json!({})).await);
+    drop(send(&signed("feishu"), &words()).await);
+    drop(send(&signed("dingtalk"), &words()).await);
 
     let heard = room_of_all.heard();
     let time = heard[0].1["timestamp"].as_str().unwrap();
@@ -152,23 +146,21 @@ async fn an_address_that_is_none_is_named_by_its_place_alone() {
     let secrets = tempfile::tempdir().unwrap();
     let to = room("slack", secrets.path(), "s3cr3t-t0ken", "");
 
-    let said = understudy_clients::text::chain(&try_out(&to, &words(), &json!({})).await.unwrap_err());
+    let said = understudy_clients::text::chain(&send(&to, &words()).await.unwrap_err());
 
     assert!(said.contains("/slack is no URL") && !said.contains("s3cr3t"), "{said}");
     assert_eq!(name(&to), "slack");
 }
 
 #[tokio::test]
-async fn pagerduty_hears_of_incidents_alone_and_its_key_is_never_shown() {
+async fn the_key_of_pagerduty_is_never_shown() {
     let (secrets, service) = (tempfile::tempdir().unwrap(), Receiver::answering([202, 202, 400]).await);
     secret(&secrets.path().join("key"), "s3cr3t-k3y");
     let key = secrets.path().join("key");
-    let to: Notify = yaml(&format!("pagerduty: {{ key: 'file:{}', url: '{}' }}", key.display(), service.url));
+    let to = service_of(&format!("pagerduty: {{ key: 'file:{}', url: '{}' }}", key.display(), service.url));
 
-    send(&to, &words(), &json!({ "kind": "stuck" })).await.unwrap();
-    send(&to, &Words { event: "run-started".into(), ..words() }, &json!({})).await.unwrap();
-    send(&to, &Words { event: "recovered".into(), ..words() }, &json!({})).await.unwrap();
-    let refused = send(&to, &words(), &json!({})).await;
+    send(&to, &Message { words: Words { event: "test".into(), ..words().words }, ..words() }).await.unwrap();
+    let refused = send(&to, &words()).await;
 
     let done: Vec<Value> = service.heard().into_iter().map(|(_, event)| event["event_action"].clone()).collect();
     assert_eq!(done, ["trigger", "resolve", "trigger"]);
@@ -178,10 +170,10 @@ async fn pagerduty_hears_of_incidents_alone_and_its_key_is_never_shown() {
 #[tokio::test]
 async fn a_program_gets_the_message_on_standard_input_and_in_its_environment() {
     let script = "test \"$UNDERSTUDY_KEY $UNDERSTUDY_EVENT\" = 'evt_1 page' && cat";
-    let told = |script: &str| yaml::<Notify>(&format!("command: [sh, -c, {script:?}]"));
+    let told = |script: &str| service_of(&format!("command: [sh, -c, {script:?}]"));
 
-    let said = try_out(&told(script), &words(), &json!({})).await.unwrap();
-    let failed = try_out(&told("echo no such user >&2; exit 67"), &words(), &json!({})).await.unwrap_err();
+    let said = send(&told(script), &words()).await.unwrap();
+    let failed = send(&told("echo no such user >&2; exit 67"), &words()).await.unwrap_err();
 
     assert_eq!(said, "step promote is stuck");
     let failed = understudy_clients::text::chain(&failed);
@@ -199,8 +191,8 @@ async fn a_secret_in_a_body_reaches_the_receiver_and_nobody_else() {
     let receiver = Receiver::answering([]).await;
     let echo = scripted(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 22\r\n\r\nno such key s3cr3t-k3y").await;
 
-    send(&to(&receiver.url, &own), &words(), &json!({})).await.unwrap();
-    let refused = send(&to(&format!("http://{echo}/"), &own), &words(), &json!({})).await;
+    send(&to(&receiver.url, &own), &words()).await.unwrap();
+    let refused = send(&to(&format!("http://{echo}/"), &own), &words()).await;
 
     assert_eq!(receiver.heard()[0].1, json!({ "key": "s3cr3t-k3y", "text": "step promote is stuck" }));
     assert!(refused.is_err() && !format!("{refused:?}").contains("s3cr3t"), "{refused:?}");
@@ -212,7 +204,7 @@ fn room(kind: &str, directory: &std::path::Path, address: &str, signs: &str) -> 
     secret(&url, address);
     secret(&key, signs);
     let signed = if signs.is_empty() { String::new() } else { format!(", secret: 'file:{}'", key.display()) };
-    yaml(&format!("{kind}: {{ url: 'file:{}'{signed} }}", url.display()))
+    service_of(&format!("{kind}: {{ url: 'file:{}'{signed} }}", url.display()))
 }
 
 fn secret(path: &std::path::Path, text: &str) {
@@ -221,18 +213,23 @@ fn secret(path: &std::path::Path, text: &str) {
 }
 
 fn to(url: &str, settings: &str) -> Notify {
-    yaml(&format!("webhook: {{ url: '{url}', {settings} }}"))
+    service_of(&format!("webhook: {{ url: '{url}', {settings} }}"))
 }
 
-fn words() -> Words {
-    Words {
+fn service_of(text: &str) -> Notify {
+    yaml::<understudy_config::Receiver>(text).to
+}
+
+fn words() -> Message {
+    let words = Words {
         pair: "nexus".into(),
         site: "standby-b".into(),
         key: "evt_1".into(),
         event: "page".into(),
         message: "step promote is stuck".into(),
         ..Words::default()
-    }
+    };
+    Message { words, ..Message::default() }
 }
 
 type Heard = Vec<(String, Value)>;

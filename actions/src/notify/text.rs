@@ -2,7 +2,7 @@
 //!
 //! What probes, steps and operators have said may hold anything: a link, a mention of a whole room, a tag. It must stay text.
 
-use crate::Words;
+use super::message::Message;
 
 /// Enough for every notice of ours, in characters. The smallest limits are 20 KB for a card of Feishu and 28 KB for one of Teams.
 const LONGEST: usize = 3000;
@@ -14,33 +14,22 @@ const CUT: &str = "… (cut)";
 const BREAK: char = '\u{200b}';
 
 /// What kind of notice it is, and about what.
-pub fn heading(words: &Words) -> String {
-    let what = match words.event.as_str() {
-        "request" => "question",
-        "request-void" => "question closed",
-        "request-answered" => "question answered",
-        "page" => "needs attention",
-        "verdict" => "state changed",
-        "run-started" => "run started",
-        "run-ended" => "run ended",
-        other => other,
-    };
-    let pair = if words.pair.is_empty() { "understudy" } else { &words.pair };
-    cut(&format!("{pair}: {what} (understudy at {})", words.site), 120)
+pub fn heading(message: &Message) -> String {
+    cut(&message.title, 120)
 }
 
 /// The message, without control characters and not longer than any service takes.
-pub fn message(words: &Words) -> String {
+pub fn message(words: &Message) -> String {
     cut(&words.message, LONGEST)
 }
 
 /// What the link is for.
-pub fn label(words: &Words) -> &'static str {
-    if words.event == "request" { "Review and answer" } else { "Open the page" }
+pub fn label(message: &Message) -> &str {
+    &message.link_text
 }
 
 /// The link, if there is one.
-pub fn link(words: &Words) -> Option<&str> {
+pub fn link(words: &Message) -> Option<&str> {
     Some(words.link.as_str()).filter(|link| !link.is_empty())
 }
 

@@ -10,7 +10,7 @@ use futures::future::join_all;
 use http::Method;
 use understudy_clients::http::{Endpoint, HttpError, LONGEST_ANSWER, Reach};
 use understudy_clients::text::chain;
-use understudy_config::Notify;
+use understudy_config::{Notify, Receiver};
 use url::Url;
 
 use super::proof::{Found, Proof};
@@ -19,10 +19,11 @@ use crate::{Context, notify};
 const WITHIN: Duration = Duration::from_secs(10);
 
 pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
-    let tried = ctx.pair.notify.iter().map(async |to| {
+    let receivers: Vec<Receiver> = ctx.pair.notify.iter().flat_map(Receiver::each_server).collect();
+    let tried = receivers.iter().map(async |Receiver { to, .. }| {
         let found = match to {
             Notify::Webhook(hook) => answers(Reach::from(&**hook)).await,
-            Notify::Alertmanager(url) => answers(reach(url, None, None)).await,
+            Notify::Alertmanager(one) => answers(reach(one.url(), one.0.ca.as_deref(), one.0.proxy.as_ref())).await,
             Notify::Slack(room)
             | Notify::Teams(room)
             | Notify::Feishu(room)

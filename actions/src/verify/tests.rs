@@ -350,11 +350,13 @@ async fn an_address_where_nobody_listens_may_still_come_up() {
 #[tokio::test]
 async fn without_a_nexus_a_get_must_answer_as_it_should() {
     let router = axum::Router::new().route("/health", axum::routing::get(|| async { "all is well" }));
+    let router = router.route("/", axum::routing::get(|| async { axum::response::Redirect::to("health") }));
     let url = format!("http://{}", serve(router).await);
     for (settings, expected) in [
         (format!("{{ url: '{url}/health', contains: well }}"), Ok("answers as it should")),
         (format!("{{ url: '{url}/health', contains: ill }}"), Err("its answer lacks \"ill\"")),
         (format!("{{ url: '{url}/health', expect: [204] }}"), Err("it answered 200 OK")),
+        (format!("{{ url: '{url}/', contains: well }}"), Ok("answers as it should")),
         (format!("{{ url: '{url}/missing' }}"), Err("it answered 404 Not Found")),
     ] {
         let pair = pair(&format!("verify: {{ within: 1s, http: {settings} }}"));

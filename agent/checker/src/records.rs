@@ -104,6 +104,10 @@ impl Pair {
             | Record::SwitchoverPlanned { .. }
             | Record::Exported { .. }
             | Record::Refused { .. }
+            | Record::Alerted { .. }
+            | Record::AlertResolved { .. }
+            | Record::Silenced { .. }
+            | Record::SilenceEnded { .. }
             | Record::Recording { .. } => Ok(()),
         }
     }

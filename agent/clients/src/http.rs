@@ -304,6 +304,24 @@ fn bare(error: reqwest::Error) -> Box<dyn std::error::Error + Send + Sync> {
     error.without_url().into()
 }
 
+/// More redirects than this are taken for a loop.
+pub const MOST_REDIRECTS: usize = 10;
+
+/// Where an answer to a request of `from` redirects to, unless its code is one of `expected`.
+#[must_use]
+pub fn redirect(from: &Url, status: StatusCode, headers: &HeaderMap, expected: &[u16]) -> Option<Url> {
+    let is_followed = matches!(status.as_u16(), 301..=303 | 307 | 308) && !expected.contains(&status.as_u16());
+    from.join(&String::from_utf8_lossy(headers.get("location").filter(|_| is_followed)?.as_bytes())).ok()
+}
+
+/// Whether the login for `own` may be sent to `other`: it is the same server, perhaps over TLS.
+#[must_use]
+pub fn shares_login(own: &Url, other: &Url) -> bool {
+    let is_upgrade =
+        other.host() == own.host() && other.scheme() == "https" && (own.port(), other.port()) == (None, None);
+    other.origin() == own.origin() || is_upgrade
+}
+
 /// Scheme, host and port of `url`.
 #[must_use]
 pub fn shown(url: &Url) -> String {

@@ -6,7 +6,7 @@
 //! ```text
 //! step      takes an event, gives commands                      view   the state as people read it
 //! pair      one pair: its parts, side by side
-//! decide    whether a run may start: gates, questions, orders
+//! decide    whether a run may start: gates, questions, orders; the open alerts
 //! run       the plans, and what moves any run forward
 //! detect    from readings to a verdict
 //! model     the types that all of these share
@@ -14,7 +14,7 @@
 //!
 //! Calls run downwards only. Start reading at [`step()`].
 //!
-//! Comments name the safety rule that a line serves: S1 to S12, X1 to X8, L1 to L3. `docs/safety.md` explains each.
+//! Comments name the safety rule that a line serves: S1 to S12, X1 to X8, L1 to L4. `docs/safety.md` explains each.
 
 mod decide;
 mod detect;

@@ -50,6 +50,9 @@ pub(crate) struct Pair<'a> {
 impl Pair<'_> {
     pub fn take(&mut self, event: Event) {
         let context = &mut self.context;
+        if let Event::RouteRead { ttl_s: ttl_s @ Some(_), .. } = event {
+            context.watch.route_ttl_s = ttl_s;
+        }
         match event {
             Event::Read { probe, observation, .. } => context.read(usize::from(probe), observation),
             Event::MirrorRead { probe, started_ms, facts, .. } => {
@@ -122,6 +125,7 @@ impl Pair<'_> {
         if !moves {
             self.decision.decide(&mut self.context);
         }
+        self.context.tend_alerts(self.run);
     }
 
     /// After a start: what was under way goes on; a question that was open is void, since nobody watched meanwhile (S2).

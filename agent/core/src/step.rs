@@ -102,6 +102,16 @@ impl State {
         Record::Snapshot { pairs }
     }
 
+    /// The same state without the alerts and what only they are derived from. It leads to the same decisions.
+    #[must_use]
+    pub fn without_alerts(&self) -> Self {
+        let mut state = self.clone();
+        for pair in &mut state.pairs {
+            (pair.durable.alerts, pair.watch.inputs) = Default::default();
+        }
+        state
+    }
+
     /// What is durable of one pair.
     #[must_use]
     pub fn durable(&self, pair: PairId) -> Option<&DurablePair> {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::decide::{Asking, DrillStatus};
 use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
 use crate::model::{
-    Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now, PairId, Pause,
+    Alert, Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now, PairId, Pause,
     PlannedSwitchover, Policy, Purpose, Reading, RecoveryPoint, Request, Role, Run, RunKind, Site, SiteNames, Verdict,
     WitnessKind, WitnessReport, millis,
 };
@@ -157,6 +157,12 @@ pub struct PairView {
     pub pause: Option<Pause>,
     /// A recovery block in force, until when it would be over, in milliseconds since the Unix epoch.
     pub blocked_until_wall_ms: Option<i64>,
+    /// The open alerts, oldest first. Those of the daemon itself are with the first pair.
+    #[serde(default)]
+    pub alerts: Vec<Alert>,
+    /// A silence in force.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub silence: Option<Pause>,
 }
 
 impl State {
@@ -236,7 +242,7 @@ impl PairView {
             copies_in_doubt: copies_in_doubt(pair),
             bound: pair.bound(),
             clock_error_ms: durable.clock_error_ms,
-            broken: if durable.role == Role::AtRemote { watch.broken.clone() } else { Vec::new() },
+            broken: pair.known_obstacles(),
             gates: gates(pair, Asking::Human { accept_loss_ms: None }),
             automatic: gates(pair, Asking::Automatic),
             would_flip: would_flip(pair),
@@ -250,6 +256,8 @@ impl PairView {
             planned: durable.planned.clone(),
             pause: durable.pause.clone(),
             blocked_until_wall_ms: durable.blocked_until_wall_ms,
+            alerts: durable.alerts.clone(),
+            silence: durable.silence.clone(),
         }
     }
 }
@@ -303,7 +311,7 @@ impl SignalView {
             site: place.map(|(site, ..)| site),
             domain: place.map(|(_, domain, _)| domain),
             votes: place.is_some_and(|(.., votes)| votes),
-            state: signal.state,
+            state: signal.shown_state(),
             for_ms: millis(now.since(signal.since.boot_ms)),
             last: signal.last,
             age_ms: signal.last_started_ms.map(|at| millis(now.since(at))),

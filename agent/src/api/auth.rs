@@ -112,6 +112,8 @@ pub fn role_for(order: &Order) -> ApiRole {
         | Order::Abandon { .. }
         | Order::Pause { .. }
         | Order::Resume
+        | Order::Silence { .. }
+        | Order::EndSilence
         | Order::Unblock
         | Order::TrustCopy { .. } => ApiRole::Operator,
     }

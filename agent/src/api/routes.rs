@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, Extension, Path, Query};
-use axum::http::header::CONTENT_TYPE;
-use axum::http::{HeaderValue, StatusCode};
+use axum::http::header::{ACCEPT, CONTENT_TYPE};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::from_fn;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
@@ -30,6 +30,7 @@ const MAX_BODY_BYTES: usize = 64 * 1024;
 /// Entries that one answer holds at most.
 const MAX_ENTRIES: usize = 1000;
 const OPENMETRICS: HeaderValue = HeaderValue::from_static("application/openmetrics-text; version=1.0.0; charset=utf-8");
+const CLASSIC_METRICS: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 
 /// Everything that is served to `peer`.
 pub fn router(state: Arc<State>, peer: Peer) -> Router {
@@ -69,9 +70,15 @@ async fn ready(state: Shared) -> StatusCode {
     }
 }
 
-async fn metrics(state: Shared) -> Result<impl IntoResponse, Answer> {
+/// Prometheus asks for OpenMetrics by name. Whoever does not, such as `curl | promtool`, expects the older format.
+async fn metrics(state: Shared, headers: HeaderMap) -> Result<impl IntoResponse, Answer> {
     let view = state.view().await?;
-    Ok(([(CONTENT_TYPE, OPENMETRICS)], state.means.metrics.encode(&view)))
+    let text = state.means.metrics.encode(&view);
+    let accepted = headers.get(ACCEPT).and_then(|accepted| accepted.to_str().ok());
+    Ok(match accepted.is_some_and(|accepted| accepted.contains("application/openmetrics-text")) {
+        true => ([(CONTENT_TYPE, OPENMETRICS)], text),
+        false => ([(CONTENT_TYPE, CLASSIC_METRICS)], crate::metrics::as_classic_text(&text)),
+    })
 }
 
 async fn status(state: Shared, _: Known) -> Result<Json<Status>, Answer> {

@@ -141,7 +141,7 @@ pub enum Command {
         /// Print JSON, as the API returns it.
         #[arg(long)]
         json: bool,
-        /// Exit with 5 if an operator should look: a pair is not Up, a question is open, a step is stuck, a self-check fails.
+        /// Exit with 5 if an operator should look: a pair is not Up or has an outage, a question is open, a step is stuck, a self-check fails.
         #[arg(long)]
         exit_code: bool,
     },

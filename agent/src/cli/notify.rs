@@ -1,22 +1,21 @@
 //! `notify test`: a test message to every receiver.
 
 use futures::future::join_all;
-use serde_json::json;
-use understudy_actions::{Words, notify};
-use understudy_config::{Loaded, Notify};
+use understudy_actions::notify;
+use understudy_config::{Loaded, Receiver};
 use understudy_words::text::{Page, say};
 
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::chosen;
 use crate::links::page_of;
-use crate::notices::words_of;
+use crate::notices::test_message;
 
 /// Sends the message to the receivers of `pair`, or of all, and prints what each answers.
 pub async fn test(loaded: &Loaded, pair: Option<&str>) -> Outcome {
     let config = &loaded.config;
-    let mut receivers: Vec<(&str, &Notify)> = Vec::new();
+    let mut receivers: Vec<(&str, Receiver)> = Vec::new();
     for (_, pair) in chosen(config, pair)? {
-        for notify in &pair.notify {
+        for notify in pair.notify.iter().flat_map(Receiver::each_server) {
             if receivers.iter().all(|(_, known)| *known != notify) {
                 receivers.push((&pair.name, notify));
             }
@@ -39,13 +38,9 @@ pub async fn test(loaded: &Loaded, pair: Option<&str>) -> Outcome {
 }
 
 /// A row about a receiver, and whether it took the message.
-async fn tell(site: &str, pair: &str, link: String, to: &Notify) -> (Vec<String>, bool) {
-    let message =
-        format!("{pair}: this is a test of understudy at {site}. Nothing has happened, and nothing is to be done");
-    let body = json!({ "site": site, "pair": pair, "message": message });
-    let words = Words { link, ..words_of("test", pair, &body) };
-    let target = notify::name(to);
-    match notify::try_out(to, &words, &body).await {
+async fn tell(site: &str, pair: &str, link: String, to: Receiver) -> (Vec<String>, bool) {
+    let target = notify::name(&to.to);
+    match notify::send(&to.to, &test_message(&to, site, pair, link)).await {
         Ok(answer) => (vec!["ok".into(), target, answer], true),
         Err(error) => (vec!["FAILED".into(), target, format!("{:#}", anyhow::Error::from(error))], false),
     }

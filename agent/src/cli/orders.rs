@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use understudy_core::{Order, PairName, Phase, Role, RunId};
+use understudy_core::{Order, PairName, PairView, Phase, Purpose, Role, RunId};
 use understudy_words::text::say;
 
 use super::outcome::{Exit, Failure, Outcome};
@@ -59,8 +59,16 @@ async fn scheduled_drill(socket: &Path, pair: &PairName) -> Option<RunId> {
     (run.is_scheduled() && run.phase == Phase::Forward).then_some(run.id)
 }
 
-/// The pairs of an order that names none: all are paused, and those that are paused are resumed.
+/// The pairs of an order that names none: all, or those that have what it ends.
 async fn concerned(socket: &Path, order: &Order) -> Result<Vec<PairName>, Failure> {
-    let all = client::status(socket).await?.view.pairs.into_iter();
-    Ok(all.filter(|pair| *order != Order::Resume || pair.pause.is_some()).map(|pair| pair.name.into()).collect())
+    let all = client::status(socket).await?.view.pairs;
+    // If all are only watched, the refusal says what to do instead.
+    let moves = all.iter().any(|pair| pair.purpose != Purpose::Watch);
+    let concerns = |pair: &PairView| match order {
+        Order::Resume => pair.pause.is_some(),
+        Order::EndSilence => pair.silence.is_some(),
+        Order::Pause { .. } => pair.purpose != Purpose::Watch || !moves,
+        _ => true,
+    };
+    Ok(all.into_iter().filter(concerns).map(|pair| pair.name.into()).collect())
 }

@@ -6,8 +6,10 @@ use anyhow::Context as _;
 use understudy_actions::exports::{in_use, may_read};
 use understudy_actions::images_in_use;
 use understudy_actions::proofs::{self, Found, Proof};
+use understudy_clients::text::chain;
 use understudy_config::{Config, Key, Loaded, Pair, Severity};
-use understudy_core::{Purpose, SiteNames};
+use understudy_core::{ProbeFault, Purpose, Reading, Site, SiteNames};
+use understudy_probes::{Probe, Shared};
 use understudy_words::text::{Page, no_such_pair, say};
 
 use super::outcome::{Exit, Failure, Outcome, print_json};
@@ -75,8 +77,38 @@ async fn of_pair(config: &Config, pair: &Pair, sites: &SiteNames, clients: &Clie
         let why = "the settings name no API server of the standby site: add it".into();
         proofs.push(Proof { name: "clusters.standby".into(), found: Found::Broken(why) });
     }
+    proofs.extend(serves(config, &pair, sites).await);
     let ctx = clients.context(pair, sites, &config.state.file);
     proofs.extend(Box::pin(proofs::all(&ctx)).await);
+    proofs
+}
+
+/// Probes what must serve already: a standby that only a route leads to, or the service that is only watched.
+async fn serves(config: &Config, pair: &Pair, sites: &SiteNames) -> Vec<Proof> {
+    let (settings, site, what) = match pair.purpose() {
+        Purpose::Route => {
+            (&pair.standby_probes, Site::Local, format!("{} would not serve", sites.name(Site::Local, Site::Remote)))
+        }
+        Purpose::Watch => (&pair.probes, Site::Remote, "the daemon would report an outage".to_owned()),
+        Purpose::Failover => return Vec::new(),
+    };
+    let (mut shared, mut proofs) = (Shared::new(), Vec::new());
+    for setting in settings {
+        let seen = match Probe::of_pair(setting, pair, site, config, &mut shared).await {
+            Ok(probe) => Ok(Box::pin(probe.look()).await.observation),
+            Err(error) => Err(chain(&error)),
+        };
+        let found = match seen.map(|seen| (seen.reading, seen.detail)) {
+            Ok((Reading::Up, _)) => Found::Proven("it answers as it should".into()),
+            Ok((Reading::Down(reason) | Reading::Unknown(reason), detail)) => {
+                let why = format!("{what}: {}", ProbeFault { probe: setting.name.clone(), reason, detail });
+                // That a watched service is down does not keep the daemon from doing its work.
+                if site == Site::Local { Found::Broken(why) } else { Found::Warning(why) }
+            }
+            Err(why) => Found::Broken(why),
+        };
+        proofs.push(Proof { name: format!("probe {}", setting.name), found });
+    }
     proofs
 }
 

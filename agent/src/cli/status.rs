@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 use std::path::Path;
 use std::time::Duration;
 
-use understudy_core::{Gate, PairView, Role, Verdict, View};
+use understudy_core::{AlertKind, Gate, PairView, Role, Verdict, View};
 use understudy_words::text::{no_such_pair, say, say_anew};
 
 use super::client;
@@ -70,7 +70,8 @@ fn is_well(pair: &PairView) -> bool {
     let ready = pair.broken.is_empty() && pair.gates.iter().all(|gate| gate.gate != Gate::Readiness || gate.open);
     let standing_by = pair.role == Role::AtRemote;
     let calm = pair.verdict == Verdict::Up && pair.request.is_none() && pair.copies_in_doubt.is_empty();
-    calm && !stuck && !half_way && (ready || !standing_by)
+    let serves = pair.alerts.iter().all(|alert| alert.kind != AlertKind::Outage);
+    calm && serves && !stuck && !half_way && (ready || !standing_by)
 }
 
 #[cfg(test)]

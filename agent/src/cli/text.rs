@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    COPY, DomainState, DrillState, GateState, HoldView, ImageFacts, Mode, Now, PairName, PairView, Phase, Purpose,
-    Role, Run, RunKind, SignalView, Site, Step, StepEntry, StepStatus, Verdict, WitnessKind, WitnessReport,
-    WitnessView,
+    Alert, AlertKind, COPY, DomainState, DrillState, GateState, HoldView, ImageFacts, Mode, Now, PairName, PairView,
+    Phase, Purpose, Role, Run, RunKind, SignalView, Site, Step, StepEntry, StepStatus, Verdict, WitnessKind,
+    WitnessReport, WitnessView,
 };
 use understudy_words::question;
 use understudy_words::sites::{role, short};
@@ -46,7 +46,15 @@ pub fn status_text(status: &Status) -> String {
 fn add_pair(page: &mut Page, pair: &PairView, now: Now, progress: &BTreeMap<Step, String>, exports: Option<&String>) {
     let (verdict, age) = (pair.verdict.to_string().to_uppercase(), duration(pair.verdict_for_ms));
     if pair.purpose == Purpose::Watch {
+        // The verdict is as cautious as a failover needs it. For a watchdog, what users experience counts.
+        let (verdict, age) = match pair.alerts.iter().find(|alert| alert.kind == AlertKind::Outage) {
+            Some(outage) if matches!(pair.verdict, Verdict::Up | Verdict::Suspect) => {
+                ("DOWN".into(), age_of(outage, now))
+            }
+            _ => (verdict, age),
+        };
         page.line(format!("{}  {verdict} for {age}", pair.name));
+        add_alerts(page, pair, now);
         page.table("  ", &signals(pair));
         return page.table("  ", &facts(pair, now, None));
     }
@@ -57,12 +65,33 @@ fn add_pair(page: &mut Page, pair: &PairView, now: Now, progress: &BTreeMap<Step
         role(&pair.sites, &pair.role),
         pair.epoch
     ));
+    add_alerts(page, pair, now);
     page.table("  ", &signals(pair));
     page.table("  ", &facts(pair, now, exports));
     page.add(&question_page(pair, now));
     if let Some(run) = &pair.run {
         add_run(page, pair, run, now, progress);
     }
+}
+
+fn add_alerts(page: &mut Page, pair: &PairView, now: Now) {
+    if let Some(silence) = &pair.silence {
+        let (until, name) = (date_time(silence.until_wall_ms.unwrap_or_default()), &pair.name);
+        let (by, reason) = (&silence.by, &silence.reason);
+        page.line(format!("  SILENCED by {by} ({reason}) until {until}; `understudy silence {name} --end` ends it"));
+    }
+    // The request has its own lines.
+    for alert in pair.alerts.iter().filter(|alert| alert.kind != AlertKind::Approval) {
+        let (kind, severity, age) = (alert.kind, alert.severity, age_of(alert, now));
+        let silenced = if alert.silenced { ", silenced" } else { "" };
+        let text = alert.full_text();
+        let here = format!(" Next: `understudy status {}`", pair.name);
+        page.line(format!("  ALERT {kind} ({severity}, for {age}{silenced}): {}", text.trim_end_matches(&here)));
+    }
+}
+
+fn age_of(alert: &Alert, now: Now) -> String {
+    duration(u64::try_from(now.wall_ms.saturating_sub(alert.since_wall_ms)).unwrap_or(0))
 }
 
 fn signals(pair: &PairView) -> Vec<Vec<String>> {
@@ -229,6 +258,8 @@ pub(super) fn question_page(pair: &PairView, now: Now) -> Page {
         question::readiness(request, ready.map(|at| at.wall_ms), &pair.sites).map(|ready| row("prepared:", ready)),
     );
     rows.extend(request.why_unknown.iter().map(|why| row("loss unknown:", why.clone())));
+    rows.extend(request.obstacles.iter().map(|obstacle| row("WOULD FAIL:", obstacle.clone())));
+    rows.extend(question::caches(request, &pair.sites).map(|caches| row("DNS caches:", caches)));
     rows.push(row("to approve:", question::approve(request)));
     rows.push(row("to deny:", question::deny(request)));
     page.table("    ", &rows);
@@ -466,6 +497,23 @@ mod tests {
             ["NOT DRILLED        the reason (last success: 1970", "the command", "chown took long", "next drill"]
         {
             assert!(overdue.contains(part), "{part} is not in\n{overdue}");
+        }
+    }
+
+    #[test]
+    fn a_status_shows_open_alerts_and_a_silence() {
+        let text = status_text(&status(|pair| {
+            let outage = Alert::new(AlertKind::Outage, at(0).wall_ms, "www is down", "understudy status nexus");
+            (pair.purpose, pair.alerts) = (Purpose::Watch, vec![Alert { silenced: true, ..outage }]);
+            pair.silence = Some(Pause { by: "uid 0".into(), reason: "upgrade".into(), until_wall_ms: Some(0) });
+        }));
+
+        for part in [
+            "nexus  DOWN for 1.0 s\n",
+            "SILENCED by uid 0 (upgrade) until 1970-01-01",
+            "ALERT outage (critical, for 1.0 s, silenced): www is down.\n",
+        ] {
+            assert!(text.contains(part), "{part} is not in\n{text}");
         }
     }
 

@@ -42,6 +42,9 @@ pub fn meant(typed: Typed) -> Result<(Option<String>, Order), String> {
         Typed::TrustCopy { pair, image, reason } => (pair, Order::TrustCopy { image: image.into(), reason }),
         Typed::Pause { pair, for_ms, reason } => return Ok((pair, Order::Pause { for_ms, reason })),
         Typed::Resume { pair } => return Ok((pair, Order::Resume)),
+        Typed::Silence { pair, for_ms, reason, .. } => {
+            return Ok((pair, for_ms.map_or(Order::EndSilence, |for_ms| Order::Silence { for_ms, reason })));
+        }
     };
     Ok((Some(pair), order))
 }
@@ -64,7 +67,7 @@ pub fn orders_in_words(line: &str, pairs: &[PairName]) -> Result<Vec<(PairName, 
     let parsed = Arguments::try_parse_from(std::iter::once("understudy".to_owned()).chain(words));
     let Command::Order(order) = parsed.map_err(|error| first_line(&error.to_string()))?.command else {
         return Err(format!(
-            "{line:?} is not an order: write approve, deny, failover, drill, return, switchover, stay, reprotect, retry, skip, abandon, unblock, trust-copy, pause or resume"
+            "{line:?} is not an order: write approve, deny, failover, drill, return, switchover, stay, reprotect, retry, skip, abandon, unblock, trust-copy, pause, resume or silence"
         ));
     };
     match meant(order)? {

@@ -87,6 +87,13 @@ fn pairs(r: &mut Registry, view: &View) {
     gauge(r, "paused", "Whether a pause is in force", each(|pair| flag(pair.pause.is_some())));
     let blocked = each(|pair| flag(pair.blocked_until_wall_ms.is_some()));
     gauge(r, "blocked", "Whether a recovery block is in force", blocked);
+    gauge(r, "silenced", "Whether new alerts are held back", each(|pair| flag(pair.silence.is_some())));
+    let open = Gauges::default();
+    for (pair, alert) in pairs().flat_map(|pair| pair.alerts.iter().map(move |alert| (pair, alert))) {
+        let of_alert = vec![("kind", alert.kind.to_string()), ("severity", alert.severity.to_string())];
+        open.get_or_create(&[pair_labels(pair), of_alert].concat()).inc_by(flag(!alert.silenced));
+    }
+    r.register("alerts_open", "Open alerts that are not silenced", open);
     gauge(r, "steps_stuck", "Steps that wait for an operator", each(stuck_steps));
 }
 

@@ -3,7 +3,7 @@
 //! `error`: wake someone. `warn`: look at it today. `info`: what happened. `debug`: what has no consequence by itself.
 
 use tracing::{debug, error, info, warn};
-use understudy_core::{Answer, Ending, Record, Role, SiteNames, StepResult, Verdict};
+use understudy_core::{AlertSeverity, Answer, Ending, Record, Role, SiteNames, StepResult, Verdict};
 use understudy_words::sites::{from, role};
 use understudy_words::tell::{proof_words, says_words};
 
@@ -106,6 +106,15 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::OldPrimaryReturned { seen, .. } => {
             error!(pair, cause = seen, "the old site is up again after the failover")
         }
+        Record::Alerted { alert, .. } if alert.severity == AlertSeverity::Critical && !alert.silenced => {
+            error!(pair, kind = %alert.kind, cause = alert.cause, next = alert.command, "alert is open");
+        }
+        Record::Alerted { alert, .. } => {
+            warn!(pair, kind = %alert.kind, cause = alert.cause, next = alert.command, alert.silenced, "alert is open");
+        }
+        Record::AlertResolved { kind, .. } => info!(pair, %kind, "alert is resolved"),
+        Record::Silenced { silence, .. } => info!(pair, by = silence.by, cause = silence.reason, "silenced"),
+        Record::SilenceEnded { by, .. } => info!(pair, by = by.as_deref().unwrap_or("its time"), "silence ended"),
         // The page itself is logged where it is sent.
         Record::Paged { kind, .. } => debug!(pair, ?kind, "an operator is paged"),
         Record::Recording { segment, sha256 } => debug!(segment, sha256, "recording segment closed"),

@@ -1,4 +1,4 @@
-//! The history of a pair: its runs and questions, the newest first, each run with its report.
+//! The history of a pair: its outages, runs and questions, the newest first, each run with its report.
 
 use maud::{Markup, html};
 use understudy_words::text::{date_time, one_line};
@@ -7,7 +7,7 @@ use super::frame::{Reader, Sheet};
 use super::phrases::told;
 use super::run::outcome_tone;
 use super::words::fill;
-use crate::history::Event;
+use crate::history::{Event, OUTAGE};
 
 /// The page with the history of `pair`.
 ///
@@ -30,10 +30,15 @@ pub fn past(pair: &str, events: &[Event], reader: &Reader) -> String {
 fn row(event: &Event, reader: &Reader) -> Markup {
     let language = reader.language;
     let is_run = event.kind == "run";
+    let what = match event.kind {
+        OUTAGE => language.outage(),
+        _ if is_run => language.run(),
+        _ => language.question(),
+    };
     html! {
         li {
             div.line.between {
-                strong { (if is_run { language.run() } else { language.question() }) " " (event.id) }
+                strong { (what) " " (event.id) }
                 span class={ "badge " (outcome_tone(event.outcome).class()) } { (language.outcome(event.outcome)) }
             }
             div.soft.small {

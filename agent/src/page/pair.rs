@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 use understudy_core::{
-    Domain, DomainState, Now, PairName, PairView, Purpose, Reading, Role, Run, SignalView, Site, WitnessKind,
-    WitnessReport, WitnessView,
+    Alert, AlertKind, AlertSeverity, Domain, DomainState, Now, PairName, PairView, Purpose, Reading, Role, Run,
+    SignalView, Site, WitnessKind, WitnessReport, WitnessView,
 };
 use understudy_words::text::{data_words, date_time, one_line};
 
+use super::alert::alert_cause;
 use super::chart::chart;
 use super::frame::{Reader, Sheet};
 use super::overview::notes;
@@ -43,6 +44,11 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, reader: &Reader) 
     let (open, ended): (Vec<&Run>, Vec<&Run>) = pair.run.iter().partition(|run| !run.has_ended());
     parts.extend(open.into_iter().map(shown));
     let mut add = |id: &str, part| parts.push((id.to_owned(), part));
+    // The question stands above.
+    let open: Vec<&Alert> = pair.alerts.iter().filter(|alert| alert.kind != AlertKind::Approval).collect();
+    if !open.is_empty() {
+        add("alerts", alerts(&open, language));
+    }
     // Once it has led to a question or a run, these say more.
     let is_decided = pair.request.is_some() || pair.run.as_ref().is_some_and(|run| !run.has_ended());
     if pair.hold.is_some() && !is_decided {
@@ -86,8 +92,34 @@ fn head(pair: &PairView, standing: &Standing, reader: &Reader) -> Markup {
             @if let Some(pause) = &pair.pause {
                 p { span.badge.warn { (one_line(&fill(language.paused(), &[&pause.by, &pause.reason]))) } }
             }
+            @if let Some(silence) = &pair.silence {
+                @let until = date_time(silence.until_wall_ms.unwrap_or_default());
+                p { span.badge.warn { (one_line(&fill(language.silenced(), &[&silence.by, &until, &silence.reason]))) } }
+            }
             @if let Some(plan) = &pair.planned {
                 p { span.badge.busy { (one_line(&fill(language.planned(), &[&date_time(plan.at_wall_ms), &plan.by]))) } }
+            }
+        }
+    }
+}
+
+fn alerts(open: &[&Alert], language: Language) -> Markup {
+    html! {
+        div.card {
+            h2 { (language.alerts()) }
+            ul.rows {
+                @for alert in open {
+                    li {
+                        div.line.between {
+                            span class=(if alert.severity == AlertSeverity::Critical { "badge bad" } else { "badge warn" }) {
+                                (alert.kind)
+                            }
+                            @if alert.silenced { span.badge { (language.held_back()) } }
+                        }
+                        div { (one_line(&alert_cause(alert, language))) }
+                        div.soft.small { (date_time(alert.since_wall_ms)) ", " code { (one_line(&alert.command)) } }
+                    }
+                }
             }
         }
     }

@@ -60,11 +60,17 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
                 }
             }
             dl.facts {
+                @for obstacle in &request.obstacles {
+                    div { dt { span.badge.bad { (language.would_fail()) } } dd { (one_line(obstacle)) } }
+                }
                 @if let Some(why) = &request.why_unknown {
                     div { dt { (language.loss_unknown()) } dd { (one_line(why)) } }
                 }
                 @if let Some((ready, data)) = prepared(pair, request, reader) {
                     div { dt { (one_line(&ready)) } dd { (data) } }
+                }
+                @if let Some(seconds) = request.route_ttl_s.filter(|seconds| *seconds > 0) {
+                    div { dt { (language.route_ttl()) } dd { (language.length(seconds.saturating_mul(1000))) } }
                 }
                 div { dt { (language.if_approved()) } dd { (one_line(&yes)) } }
                 div { dt { (language.if_rejected()) } dd { (one_line(&no)) } }

@@ -88,9 +88,9 @@ fn mark(class: &str) -> Markup {
 /// The class of a badge for the outcome of a run or a question.
 pub fn outcome_tone(outcome: &str) -> Tone {
     match outcome {
-        "succeeded" | "approved" => Tone::Good,
+        "succeeded" | "approved" | "resolved" => Tone::Good,
         "under way" | "open" => Tone::Busy,
-        "abandoned" => Tone::Bad,
+        "abandoned" | "ongoing" => Tone::Bad,
         _ => Tone::Warn,
     }
 }

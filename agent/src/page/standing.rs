@@ -3,11 +3,12 @@
 //! In: a [`PairView`], as `status` has it. Out: words in the reader's language. Start reading at [`Standing::of`].
 
 use understudy_core::{
-    DrillFailure, DrillObstacle, DrillState, DrillStatus, Gate, Now, PairView, Phase, Purpose, Question, Reading,
-    Request, Role, Run, Site, Verdict, WitnessReport,
+    AlertKind, DrillFailure, DrillObstacle, DrillState, DrillStatus, Gate, Now, PairView, Phase, Purpose, Question,
+    Reading, Request, Role, Run, Site, Verdict, WitnessReport,
 };
 use understudy_words::text::between;
 
+use super::alert::alert_cause;
 use super::phrases::told;
 use super::words::{Language, fill};
 
@@ -68,6 +69,11 @@ fn headline(pair: &PairView, now: Now, language: Language) -> Option<(Tone, Stri
     }
     if matches!(pair.role, Role::Moving { .. }) {
         return Some((Tone::Bad, language.half_way().to_owned()));
+    }
+    // Users may fail where the verdict is in doubt.
+    let outage = pair.alerts.iter().find(|alert| alert.kind == AlertKind::Outage);
+    if let Some(outage) = outage.filter(|_| tone_of(pair.verdict) != Tone::Bad) {
+        return Some((Tone::Bad, alert_cause(outage, language)));
     }
     if pair.verdict != Verdict::Up || pair.role != Role::AtRemote {
         return None;

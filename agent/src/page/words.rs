@@ -150,6 +150,11 @@ texts! {
     ready: "Ready for a failover", "已做好故障切换准备";
     copy_in_doubt: "A copy may lack data", "副本可能缺少数据";
     half_way: "A run was abandoned half-way: an operator must act", "一次运行中途放弃：需要人工处理";
+    alerts: "Open alerts", "未恢复的告警";
+    held_back: "silenced", "已静默";
+    silenced: "Silenced by {0} until {1}: {2}", "已由 {0} 静默至 {1}：{2}";
+    would_fail: "It would fail", "将会失败";
+    outage: "Outage", "故障";
     paused: "Paused by {0}: {1}", "已由 {0} 暂停：{1}";
     // Runs.
     run_failover: "Failover to {0}", "故障切换到 {0}";
@@ -188,6 +193,7 @@ texts! {
     loss_now: "{0} now", "现在：{0}";
     loss_later: "{0} when the question expires", "问题过期时：{0}";
     loss_unknown: "Why the loss is unknown", "丢失量未知的原因";
+    route_ttl: "DNS caches keep the old address for up to", "DNS 缓存保留旧地址的最长时间";
     if_approved: "If you approve", "批准后";
     if_rejected: "If you reject", "拒绝后";
     yes_failover: "{0} is fenced. The copy at {1} is promoted, Nexus starts there, and users are routed to {1}.", "隔离 {0}，提升 {1} 的副本，在 {1} 启动 Nexus，并将用户引导到 {1}。";
@@ -268,7 +274,7 @@ texts! {
     planned: "A switchover is planned for {0}, by {1}", "{1} 已计划在 {0} 切换";
     // History and reports.
     history_of: "History of {0}", "{0} 的历史";
-    no_history: "No runs and no questions yet.", "还没有运行或问题。";
+    no_history: "No outages, no runs and no questions yet.", "还没有故障、运行或问题。";
     question: "Question", "问题";
     run: "Run", "运行";
     report_of: "Report of {0}", "{0} 的报告";
@@ -397,6 +403,8 @@ impl Language {
             "approved" => "已批准",
             "denied" => "已拒绝",
             "void" => "已失效",
+            "ongoing" => "未恢复",
+            "resolved" => "已恢复",
             other => other,
         }
     }

@@ -18,8 +18,8 @@ pub async fn watch(pair: PairId, means: Means, inbox: Inbox) {
     }
     let ctx = means.context();
     loop {
-        let leads = Box::pin(route_seen::now(&ctx)).await.leads;
-        inbox.event(Event::RouteRead { pair, leads }).await;
+        let seen = Box::pin(route_seen::now(&ctx)).await;
+        inbox.event(Event::RouteRead { pair, leads: seen.leads, ttl_s: seen.ttl_s }).await;
         tokio::time::sleep(EVERY).await;
     }
 }

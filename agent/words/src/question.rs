@@ -28,6 +28,14 @@ pub fn readiness(request: &Request, ready_since_wall_ms: Option<i64>, sites: &Si
     })
 }
 
+/// How long users may still be sent to the active site after the switch, if that is known.
+#[must_use]
+pub fn caches(request: &Request, sites: &SiteNames) -> Option<String> {
+    let ttl = request.route_ttl_s.filter(|seconds| *seconds > 0)?;
+    let ttl = if ttl < 120 { format!("{ttl} s") } else { duration(ttl.saturating_mul(1000)) };
+    Some(format!("The DNS TTL is {ttl}: some users are sent to {} for that long after the switch.", from(sites)))
+}
+
 /// What happens if fencing is not confirmed.
 #[must_use]
 pub fn if_unfenced(request: &Request) -> &'static str {

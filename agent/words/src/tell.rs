@@ -97,6 +97,11 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
             format!("{} is up again after the failover: {seen}", sites.remote.as_deref().unwrap_or("the old site"))
         }
         Record::SeenAlive { .. } => format!("{from} was seen healthy for the first time"),
+        Record::Alerted { alert, .. } => format!("alert {}: {}", alert.kind, alert.cause),
+        Record::AlertResolved { kind, .. } => format!("alert {kind} is resolved"),
+        Record::Silenced { silence, .. } => format!("silenced by {}: {}", silence.by, silence.reason),
+        Record::SilenceEnded { by: Some(by), .. } => format!("{by} ended the silence"),
+        Record::SilenceEnded { by: None, .. } => "the silence has expired".into(),
         // A page is shown where it is sent, with its message.
         Record::Ruled { .. }
         | Record::Snapshot { .. }

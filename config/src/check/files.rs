@@ -128,14 +128,21 @@ fn check_pair(files: &mut Files, pair: &Pair, at: &Key) {
         hook(files, of_fence, &at);
     }
     for (notify, at) in at.key("notify").each(&pair.notify) {
-        receiver(files, notify, &at);
+        receiver(files, &notify.to, &at);
     }
 }
 
 fn receiver(files: &mut Files, notify: &Notify, at: &Key) {
     match notify {
         Notify::Webhook(call) => webhook(files, call, &at.key("webhook")),
-        Notify::Alertmanager(_) => {}
+        Notify::Alertmanager(alertmanager) => {
+            let (keys, at) = (&alertmanager.0, at.key("alertmanager"));
+            keys.password.iter().for_each(|password| secret(files, password, &at.key("password")));
+            for (name, value) in &keys.secret_headers {
+                secret(files, value, &at.key("secret_headers").key(name));
+            }
+            certificates(files, &keys.ca, &at);
+        }
         Notify::Slack(of) => room(files, of, &at.key("slack")),
         Notify::Teams(of) => room(files, of, &at.key("teams")),
         Notify::Feishu(of) => room(files, of, &at.key("feishu")),
@@ -201,7 +208,10 @@ fn certificates(files: &mut Files, ca: &Option<PathBuf>, at: &Key) {
 fn look(files: &mut Files, look: &Look, at: &Key) {
     let at = at.key(look.kind());
     match look {
-        Look::Http(http) => certificates(files, &http.ca, &at),
+        Look::Http(http) => {
+            certificates(files, &http.ca, &at);
+            http.password.iter().for_each(|password| secret(files, password, &at.key("password")));
+        }
         Look::Ceph(ceph) => {
             readable(files, &ceph.config, &at.key("config"));
             if let Some(keyring) = &ceph.keyring {

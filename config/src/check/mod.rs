@@ -16,6 +16,7 @@ mod reach;
 mod route;
 mod storage;
 mod trust;
+mod url;
 mod webhook;
 mod witness;
 
@@ -54,9 +55,8 @@ fn settings(lint: &mut Lint<'_>) {
         probes::check(lint, pair, &at);
         quorum::check(lint, pair, &at);
         notify::check(lint, pair, &at);
+        url::check_nexus(lint, pair, &at);
         if pair.purpose() == Purpose::Watch {
-            let public = pair.nexus.as_ref().map(|nexus| &nexus.public.url);
-            public.into_iter().for_each(|url| webhook::check_url(lint, url, &at.key("nexus").key("public").key("url")));
             continue;
         }
         if pair.purpose().is_failover() {

@@ -3,8 +3,11 @@
 use understudy_core::{Mode, Purpose};
 
 use super::lint::Lint;
-use super::webhook;
-use crate::{Key, Notify, Pair, Program, Room};
+use super::{url, webhook};
+use crate::{Alertmanager, EventName, Key, Notify, Pair, Program, Receiver, Room, Span};
+
+/// An alert that is not repeated ends after 15 minutes: two repetitions in a row may fail.
+const LONGEST_REPEAT: Span = Span::secs(300);
 
 pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let list = at.key("notify");
@@ -14,15 +17,63 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     } else if pair.notify.is_empty() && mode != Mode::Observe {
         lint.warn(&list, "nobody is notified or asked", "add notify: [{ webhook: { url: … } }]");
     }
-    for (notify, at) in list.each(&pair.notify) {
-        check_receiver(lint, notify, &at);
+    let pages = |receiver: &Receiver| receiver.wishes.events.as_ref().is_none_or(|all| all.contains(&EventName::Page));
+    if !pair.notify.is_empty() && !pair.notify.iter().any(pages) {
+        lint.warn(&list, "no receiver would hear of an outage", "add page to the events of one");
+    }
+    for (receiver, at) in list.each(&pair.notify) {
+        check_receiver(lint, &receiver.to, &at);
+        check_wishes(lint, receiver, &at);
+    }
+}
+
+fn check_wishes(lint: &mut Lint<'_>, Receiver { to, wishes }: &Receiver, at: &Key) {
+    if wishes.zone().is_none() {
+        let remedy =
+            "write a name such as Asia/Shanghai, which needs the package tzdata, or an offset such as '+08:00'";
+        lint.error(&at.key("time_zone"), "this machine does not know that time zone", remedy);
+    }
+    if matches!(to, Notify::Webhook(_) | Notify::Alertmanager(_) | Notify::Pagerduty(_)) {
+        for (key, _) in [("language", wishes.language.is_some()), ("time_zone", wishes.time_zone.is_some())]
+            .into_iter()
+            .filter(|(_, is_set)| *is_set)
+        {
+            lint.warn(&at.key(key), "only chat rooms and programs have this setting", "remove the key");
+        }
+    }
+}
+
+fn check_alertmanager(lint: &mut Lint<'_>, alertmanager: &Alertmanager, at: &Key) {
+    let keys = &alertmanager.0;
+    let of_url = if alertmanager.is_plain() { at.clone() } else { at.key("url") };
+    for address in &keys.url.0 {
+        let remedy = "write alertmanager: { url: 'https://…', user: NAME, password: 'file:PATH' }";
+        url::check_with_login(lint, address, &of_url, remedy);
+    }
+    url::check_login(lint, keys.user.as_ref(), keys.password.as_ref(), at);
+    keys.proxy.iter().for_each(|proxy| webhook::check_proxy(lint, proxy, &at.key("proxy")));
+    for name in keys.headers.keys().filter(|name| webhook::is_secret_header(name)) {
+        let remedy = "write it below secret_headers, as file:PATH or env:NAME";
+        lint.error(&at.key("headers").key(name), "a secret stands here in clear text", remedy);
+    }
+    for name in keys.labels.keys() {
+        let (at, fits) = (at.key("labels").key(name), |c: char| c.is_ascii_alphanumeric() || c == '_');
+        if Alertmanager::OWN_LABELS.contains(&name.as_str()) {
+            lint.error(&at, format!("the daemon sets the label {name} itself"), "choose another name");
+        } else if !name.chars().all(fits) || name.chars().next().is_none_or(|first| first.is_ascii_digit()) {
+            lint.error(&at, format!("{name:?} cannot be the name of a label"), "write letters, digits and _");
+        }
+    }
+    if !(Span::secs(1)..=LONGEST_REPEAT).contains(&alertmanager.repeat()) {
+        let message = "an alert must be repeated well before it ends by itself, and not all the time";
+        lint.error(&at.key("repeat"), message, format!("write between 1s and {LONGEST_REPEAT}"));
     }
 }
 
 fn check_receiver(lint: &mut Lint<'_>, notify: &Notify, at: &Key) {
     match notify {
         Notify::Webhook(call) => webhook::check_of_notices(lint, call, &at.key("webhook")),
-        Notify::Alertmanager(url) => webhook::check_url(lint, url, &at.key("alertmanager")),
+        Notify::Alertmanager(alertmanager) => check_alertmanager(lint, alertmanager, &at.key("alertmanager")),
         Notify::Feishu(room) => check_room(lint, room, &at.key("feishu")),
         Notify::Dingtalk(room) => check_room(lint, room, &at.key("dingtalk")),
         Notify::Slack(room) => check_unsigned(lint, room, &at.key("slack")),
@@ -78,6 +129,10 @@ mod tests {
             "{ command: [sendmail, on-call@example.org] }",
             "{ command: { command: [mail, on-call], timeout: 10s } }",
             "{ alertmanager: 'http://alertmanager.example.org:9093' }",
+            "{ alertmanager: ['http://one.example.org:9093', 'http://two.example.org:9093'], severity: critical }",
+            "{ alertmanager: { url: 'https://am.example.org', user: sender, password: 'file:am', ca: ca.crt } }",
+            "{ alertmanager: { url: ['https://am.example.org'], labels: { team: ci }, runbook_url: 'https://wiki/{kind}' } }",
+            "{ wecom: 'file:wecom', language: zh, time_zone: '+08:00', events: [page, recovered, run-ended] }",
         ] {
             let loaded = load(&with(receiver)).unwrap_or_else(|error| panic!("{receiver}: {error}"));
             let found: Vec<_> = check_settings(&loaded).into_iter().filter(|f| f.key.contains("notify")).collect();
@@ -87,6 +142,34 @@ mod tests {
 
             assert_eq!(again.config.pairs[0].notify, loaded.config.pairs[0].notify, "{receiver}");
         }
+    }
+
+    #[test]
+    fn a_mistake_in_a_receiver_is_named_by_its_key() {
+        let at = |keys: &str| format!("{{ alertmanager: {{ url: 'https://am.example.org', {keys} }} }}");
+        for (receiver, key) in [
+            ("{ alertmanager: 'https://sender:pw@am.example.org' }".to_owned(), "alertmanager"),
+            (at("user: sender"), "alertmanager.user"),
+            (at("labels: { severity: P1 }"), "alertmanager.labels.severity"),
+            (at("labels: { on-call: ci }"), "alertmanager.labels.on-call"),
+            (at("repeat: 1h"), "alertmanager.repeat"),
+            ("{ wecom: 'file:wecom', time_zone: Peking }".to_owned(), "time_zone"),
+        ] {
+            let found = check_settings(&load(&with(&receiver)).unwrap());
+
+            assert!(found.iter().any(|one| one.key == format!("pairs[0].notify[0].{key}")), "{receiver}: {found:?}");
+        }
+        assert!(refusal(&with(&at("lables: {}"))).contains("did you mean \"labels\""));
+        assert!(refusal(&with("{ slack: 'file:a', teams: 'file:b' }")).contains("several services"));
+    }
+
+    #[test]
+    fn a_receiver_without_the_later_keys_keeps_its_digest() {
+        let loaded = load(&with("{ alertmanager: 'http://am.example.org/' }")).unwrap();
+
+        let url: ::url::Url = "http://am.example.org/".parse().unwrap();
+        assert_eq!(format!("{:?}", loaded.config.pairs[0].notify), format!("[Alertmanager({url:?})]"));
+        assert!(!format!("{:?}", loaded.config).contains("password"));
     }
 
     #[test]

@@ -151,7 +151,11 @@ fn check_look(lint: &mut Lint<'_>, look: &Look, at: &Key) {
             let message = format!("{:?} is not an address", tcp.address);
             lint.error(&at.key("address"), message, "write HOST:PORT, an IPv6 address in brackets");
         }
-        Look::Http(http) => super::webhook::check_url(lint, &http.url, &at.key("url")),
+        Look::Http(http) => {
+            let remedy = "remove it, and write user: NAME and password: file:PATH beside url";
+            super::url::check_with_login(lint, &http.url, &at.key("url"), remedy);
+            super::url::check_login(lint, http.user.as_ref(), http.password.as_ref(), &at);
+        }
         Look::Exec(exec) if exec.command.is_empty() => {
             lint.error(&at.key("command"), "there is no program", "write [PROGRAM, ARGUMENT, …]");
         }

@@ -219,12 +219,18 @@ fn check_needed(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key
     }
     let (receiver, to_receiver) = ("the receiver of notices", "the proxy to that receiver");
     for (notify, at) in at.key("notify").each(&pair.notify) {
-        match notify {
+        match &notify.to {
             Notify::Webhook(call) => {
                 need(Address::of_url(&call.url), at.key("webhook").key("url"), receiver);
                 need(proxy(&call.proxy), at.key("webhook").key("proxy"), to_receiver);
             }
-            Notify::Alertmanager(url) => need(Address::of_url(url), at.key("alertmanager"), receiver),
+            Notify::Alertmanager(cluster) => {
+                // One member elsewhere is enough.
+                if let [only] = &cluster.0.url.0[..] {
+                    need(Address::of_url(only), at.key("alertmanager"), receiver);
+                }
+                need(proxy(&cluster.0.proxy), at.key("alertmanager").key("proxy"), to_receiver);
+            }
             // The address of a chat room is a secret, and its server is rarely at a site.
             Notify::Slack(room)
             | Notify::Teams(room)

@@ -9,7 +9,7 @@ use understudy_core::Domain;
 
 use super::kind::KindLook;
 use super::{defaults, names};
-use crate::{ConnectTo, Span};
+use crate::{ConnectTo, SecretRef, Span};
 
 /// What must work so that the daemon can judge the active site.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
@@ -346,7 +346,7 @@ impl CephLook {
 }
 
 settings! {
-    /// An HTTP GET on a new connection.
+    /// An HTTP GET on a new connection. Redirects are followed unless `expect` names their code.
     pub struct HttpLook {
         /// What to get.
         pub url: url::Url,
@@ -362,6 +362,14 @@ settings! {
         /// PEM file with the roots to trust instead of the system's.
         #[serde(default)]
         pub ca: Option<PathBuf>,
+    }
+    added {
+        /// The user for HTTP basic authentication.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub user: Option<String>,
+        /// That user's password.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub password: Option<SecretRef>,
     }
 }
 

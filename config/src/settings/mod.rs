@@ -18,8 +18,28 @@ macro_rules! settings {
         #[serde(deny_unknown_fields)]
         pub struct $name { $($(#[$fdoc])* pub $field: $type,)* }
     };
+    // The digest of settings is made from `Debug`. Keys that were added later appear in it only where they are set.
+    ($(#[$doc:meta])* pub struct $name:ident { $($(#[$fdoc:meta])* pub $field:ident: $type:ty,)* }
+     added { $($(#[$adoc:meta])* pub $added:ident: $atype:ty,)* }) => {
+        $(#[$doc])*
+        #[derive(Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
+        #[serde(deny_unknown_fields)]
+        pub struct $name { $($(#[$fdoc])* pub $field: $type,)* $($(#[$adoc])* pub $added: $atype,)* }
+
+        impl std::fmt::Debug for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                let mut shown = f.debug_struct(stringify!($name));
+                $(shown.field(stringify!($field), &self.$field);)*
+                $(if self.$added != <$atype>::default() {
+                    shown.field(stringify!($added), &self.$added);
+                })*
+                shown.finish()
+            }
+        }
+    };
 }
 
+mod alertmanager;
 pub(crate) mod defaults;
 mod kind;
 mod login_proxy;
@@ -27,15 +47,18 @@ mod look;
 mod names;
 mod notify;
 mod pair;
+mod receiver;
 mod route;
 mod sites;
 mod storage;
 
+pub use alertmanager::*;
 pub use kind::*;
 pub use login_proxy::*;
 pub use look::*;
 pub use notify::*;
 pub use pair::*;
+pub use receiver::*;
 pub use route::*;
 pub use sites::*;
 pub use storage::*;
@@ -51,7 +74,7 @@ settings! {
         pub sites: Short<Sites>,
         /// Short form: `notify` of each pair that has none of its own.
         #[serde(default, skip_serializing)]
-        pub notify: Short<Vec<Notify>>,
+        pub notify: Short<Vec<Receiver>>,
         /// The name of the site that the daemon runs at.
         pub site: String,
         /// The name of the other site.
@@ -179,7 +202,7 @@ pub struct Doubt {
     pub clock_jump: Span,
     /// Failover stays suspended for this long after a failed self-check, a stall or a jump.
     pub blind_for: Span,
-    /// A suspended failover, or a copy older than `rpo_max`, is paged after this time.
+    /// A failed self-check, a copy older than `rpo_max` or a missing standby is an alert after this time.
     pub page_after: Span,
     /// At most this many automatic failovers over all pairs ...
     pub automatic_max: u32,

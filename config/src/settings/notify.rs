@@ -1,4 +1,4 @@
-//! Where pages and questions go.
+//! The services that alerts and events can go to.
 //!
 //! The address of a chat room lets everybody write there who knows it, so that it stands here by reference, like any secret. Start
 //! reading at [`Notify`].
@@ -9,17 +9,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use super::{CommandHook, Webhook, defaults};
+use super::{Alertmanager, CommandHook, Webhook, defaults};
 use crate::SecretRef;
 
-/// Where pages and questions go: one key of these.
-#[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
+/// The service of a receiver: one key of these.
+#[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Notify {
     /// An HTTP call.
     Webhook(Box<Webhook>),
-    /// The address of an Alertmanager.
-    Alertmanager(Url),
+    /// An Alertmanager.
+    Alertmanager(Box<Alertmanager>),
     /// An incoming webhook of Slack, Mattermost or Rocket.Chat.
     Slack(Room),
     /// A webhook of Microsoft Teams, made with its app Workflows.

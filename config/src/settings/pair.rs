@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use understudy_core::{Domain, Mode, Purpose, WitnessKind};
 
 use super::{
-    Deploy, Fence, Look, Notify, OnClone, Probe, Restore, RouteCheck, RouteTarget, Short, Storage, Takeover, Verify,
+    Deploy, Fence, Look, OnClone, Probe, Receiver, Restore, RouteCheck, RouteTarget, Short, Storage, Takeover, Verify,
     defaults, names,
 };
 use crate::{ConnectTo, SecretRef, Span};
@@ -81,9 +81,9 @@ settings! {
         /// Proof from outside.
         #[serde(default)]
         pub route_check: Option<RouteCheck>,
-        /// Where pages and questions go.
+        /// Who gets alerts and events.
         #[serde(default)]
-        pub notify: Vec<Notify>,
+        pub notify: Vec<Receiver>,
         /// A question can be answered for this long.
         #[serde(default = "defaults::approval")]
         pub approval_ttl: Span,
@@ -93,6 +93,17 @@ settings! {
         /// Limits of the plan's steps.
         #[serde(default)]
         pub limits: Limits,
+    }
+    added {
+        /// Short form: PEM file with the roots to trust for `url` instead of the system's.
+        #[serde(default, skip_serializing)]
+        pub ca: Short<PathBuf>,
+        /// Short form: the user for HTTP basic authentication at `url`.
+        #[serde(default, skip_serializing)]
+        pub user: Short<String>,
+        /// Short form: that user's password.
+        #[serde(default, skip_serializing)]
+        pub password: Short<SecretRef>,
     }
 }
 

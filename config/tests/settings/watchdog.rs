@@ -97,3 +97,51 @@ fn what_is_missing_is_named_with_the_remedy() {
     let nobody = check(&loaded("pairs: [{ url: 'http://10.1.0.20/' }]\n"));
     assert!(nobody[0].to_string().contains("error: pairs[0].notify: nobody would hear of an outage"), "{}", nobody[0]);
 }
+
+#[test]
+fn what_is_pasted_and_cannot_work_is_refused_with_its_cause() {
+    for (pair, cause) in [
+        ("  - url: wiki.example.net", "no scheme"),
+        ("  - nexus: { url: '10.1.0.20:8081' }", "no scheme"),
+        ("\u{a0} - url: 'https://wiki.example.net/'", "plain spaces"),
+        ("\u{3000}- url: 'https://wiki.example.net/'", "plain spaces"),
+        ("  - url: 'https://${HOST}/'", "placeholder"),
+        ("  - url: 'https://ops:secret@wiki.example.net/'", "user: NAME and password"),
+        ("  - { url: 'https://wiki.example.net/', user: ops }", "no password"),
+        (
+            "  - nexus: { url: 'https://example.net/nexus/service/rest/v1/status' }",
+            "address, https://example.net/nexus",
+        ),
+        ("  - nexus: { url: 'https://example.net/repository/npm/' }", "base address, https://example.net"),
+    ] {
+        let said = match load(&format!("pairs:\n{pair}\n{NOTIFY}")) {
+            Ok(loaded) => check(&loaded).iter().flat_map(|found| [&*found.message, &found.remedy]).collect(),
+            Err(error) => error.to_string(),
+        };
+
+        assert!(said.contains(cause), "{pair}: {said}");
+    }
+}
+
+#[test]
+fn a_login_a_private_ca_and_days_are_taken() {
+    let pair = "{ url: 'https://wiki.example.net/', user: ops, password: 'file:wiki', ca: ca.pem }";
+    let seldom = "{ name: b, probes: [{ name: web, tcp: { address: 'b:80' }, period: 7d }] }";
+
+    let pairs = loaded(&format!("pairs: [{pair}, {seldom}]\n{NOTIFY}")).config.pairs;
+
+    let Look::Http(look) = &pairs[0].probes[0].look else { panic!("{:?}", pairs[0].probes) };
+    assert_eq!((look.user.as_deref(), look.ca.as_deref()), (Some("ops"), Some("/etc/understudy/ca.pem".as_ref())));
+    assert_eq!(look.password.as_ref().map(ToString::to_string).as_deref(), Some("file:/etc/understudy/wiki"));
+    assert_eq!(pairs[1].probes[0].period.0, Duration::from_hours(7 * 24));
+}
+
+#[test]
+fn several_services_on_one_host_need_no_names() {
+    let pairs = ["/", "/wiki/", ":8443/", "/wiki/?a"].map(|rest| format!("{{ url: 'https://example.net{rest}' }}"));
+
+    let loaded = loaded(&format!("pairs: [{}]\n{NOTIFY}", pairs.join(", ")));
+
+    let names: Vec<&str> = loaded.config.pairs.iter().map(|pair| pair.name.as_str()).collect();
+    assert_eq!(names, ["example-net", "example-net-wiki", "example-net-8443", "example-net-wiki-2"]);
+}

@@ -141,6 +141,12 @@ impl Default for Books {
             "world L2: the world settles",
             "world L2: a plain failover succeeds",
             "world L2: in auto it needs no human",
+            "world L4: an outage is alerted",
+            "world L4: its alert ends with it",
+            "world L4: two writers are alerted",
+            "world L4: no standby is alerted",
+            "world L4: an old copy is alerted",
+            "world L4: a failed self-check is alerted",
         ];
         Self {
             violation: None,
@@ -187,7 +193,7 @@ impl Sim<'_> {
         }
     }
 
-    fn judge_that(&mut self, check: &'static str, holds: bool, what: impl FnOnce() -> String) {
+    pub(super) fn judge_that(&mut self, check: &'static str, holds: bool, what: impl FnOnce() -> String) {
         *self.books.counts.entry(check).or_default() += 1;
         if !holds {
             self.violate(check, what());
@@ -446,7 +452,7 @@ impl Sim<'_> {
         self.in_sight() && self.world.cr_at_a && !f.on(Kind::NexusDies) && !f.on(Kind::Flaps)
     }
 
-    fn durable(&self) -> Option<&DurablePair> {
+    pub(super) fn durable(&self) -> Option<&DurablePair> {
         self.daemon.state.as_ref().and_then(|state| state.durable(PAIR))
     }
 

@@ -14,6 +14,7 @@ pub mod dice;
 pub mod fault;
 pub mod human;
 pub mod journal;
+pub mod never_silent;
 pub mod plot;
 pub mod run;
 pub mod shell;
@@ -34,6 +35,7 @@ use self::dice::Dice;
 use self::fault::{Fault, Kind, Until, When};
 use self::human::{Act, Pager};
 use self::journal::Journal;
+use self::never_silent::OnCall;
 use self::plot::{FAULTS_END, Plot};
 use self::shell::{Daemon, LeaseAtB};
 use self::steps::{Input, Leave, Promote, Sent, Write};
@@ -174,6 +176,7 @@ pub struct Sim<'p> {
     rival_seen: Option<(u64, Ms)>,
     promotes: Vec<Promote>,
     pager: Pager,
+    on_call: OnCall,
     books: Books,
     tally: Tally,
     stands: Vec<Stand>,
@@ -205,6 +208,7 @@ impl<'p> Sim<'p> {
             rival_seen: None,
             promotes: vec![],
             pager: Pager::default(),
+            on_call: OnCall::new(plot.seed),
             books: Books::default(),
             tally: Tally::new(),
             stands: vec![Stand::ToCome; plot.faults.len()],

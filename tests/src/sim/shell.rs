@@ -22,6 +22,7 @@ use understudy_core::{
 
 use super::fault::Kind;
 use super::journal::{Disk, Journal};
+use super::never_silent::is_about_an_alert;
 use super::steps::Task;
 use super::world::Drift;
 use super::{Ms, Sim, WALL, What};
@@ -235,8 +236,9 @@ impl Sim<'_> {
     fn write_down(&mut self, now: Now, records: Vec<Record>, effect: bool) -> bool {
         let flush = effect || records.iter().any(must_last);
         let (life, last) = (self.daemon.life, records.len() - 1);
+        let has_boundary = flush && !records.iter().all(is_about_an_alert);
         for (n, record) in records.into_iter().enumerate() {
-            if flush && self.boundary(life) {
+            if flush && !is_about_an_alert(&record) && self.boundary(life) {
                 return false;
             }
             self.say(|| {
@@ -264,7 +266,7 @@ impl Sim<'_> {
             }
             self.tell_checker();
         }
-        !(flush && self.boundary(life))
+        !(has_boundary && self.boundary(life))
     }
 
     fn disk(&mut self) -> Disk {
@@ -288,6 +290,7 @@ impl Sim<'_> {
 
     fn act(&mut self, command: Command) {
         match command {
+            Command::Journal(record) if is_about_an_alert(&record) => return,
             Command::Journal(_) => {}
             Command::ProbeNow { .. } => {
                 let life = self.daemon.life;
@@ -315,6 +318,7 @@ impl Sim<'_> {
         self.daemon.seconds += 1;
         self.at(self.world.t + 1_000, What::Second { life });
         self.take(Event::Tick);
+        self.check_alerts();
         let looks: [fn(&mut Self); 2] = [Self::look_at_a, Self::look_around];
         let due = usize::try_from(self.daemon.seconds % 2).unwrap_or_default();
         if self.daemon.life == life {

@@ -83,7 +83,7 @@ impl World {
 
     /// What makes it the same as another.
     pub fn digest(&self) -> u128 {
-        digest(self.now, &[&self.state, &self.checker.knowledge(), &self.around])
+        digest(self.now, &[&self.state.without_alerts(), &self.checker.knowledge(), &self.around])
     }
 
     /// The invariants that were judged by the last move, and how often.

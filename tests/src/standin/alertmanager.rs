@@ -1,12 +1,14 @@
 //! An Alertmanager as far as senders see it.
 //!
-//! In: lists of alerts, unsigned. Out: the summary of each alert that begins, in the order of arrival, and a way to wait for one. Start at
+//! In: lists of alerts, unsigned. Out: the summary of each alert that begins, changes or ends, in the order of arrival, and a way to wait for one. Start at
 //! [`Alertmanager`].
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex};
 
 use http::{Method, StatusCode};
+use jiff::Timestamp;
 use serde_json::Value;
 use tokio::sync::watch;
 
@@ -24,8 +26,25 @@ pub struct Alertmanager {
 
 #[derive(Default)]
 struct Inbox {
+    /// Summaries by labels.
+    open: Mutex<BTreeMap<String, String>>,
     summaries: Mutex<Vec<String>>,
     count: watch::Sender<usize>,
+}
+
+impl Inbox {
+    /// Labels identify an alert. One that is repeated as it was is no news.
+    fn take(&self, alert: &Value) {
+        let (mut open, labels) = (self.open.lock().expect("no panic while held"), alert["labels"].to_string());
+        let summary = alert["annotations"]["summary"].as_str().unwrap_or_default().to_owned();
+        let ends = alert["endsAt"].as_str().and_then(|time| time.parse::<Timestamp>().ok());
+        let news = if ends.is_some_and(|ends| ends <= Timestamp::now()) {
+            open.remove(&labels).map(|_| format!("resolved: {summary}"))
+        } else {
+            (open.insert(labels, summary.clone()).as_ref() != Some(&summary)).then_some(summary)
+        };
+        self.summaries.lock().expect("no panic while held").extend(news);
+    }
 }
 
 impl Alertmanager {
@@ -42,10 +61,7 @@ impl Alertmanager {
                 let Ok(Value::Array(alerts)) = serde_json::from_slice(&body) else {
                     return web::empty(StatusCode::BAD_REQUEST);
                 };
-                // One that ends belongs to an alert that came before.
-                let begun = alerts.iter().filter(|alert| alert["endsAt"].is_null());
-                let summary = |alert: &Value| alert["annotations"]["summary"].as_str().unwrap_or_default().to_owned();
-                inbox.summaries.lock().expect("no panic while held").extend(begun.map(summary));
+                alerts.iter().for_each(|alert| inbox.take(alert));
                 inbox.count.send_modify(|count| *count += 1);
                 web::empty(StatusCode::OK)
             }

@@ -6,14 +6,17 @@ use super::*;
 const FORGED: &str = "<!channel> @all <a href='x'>y</a> [z](https://elsewhere.example) \"quoted\" {{message}}";
 const LINK: &str = "https://dr.example.net/pairs/nexus";
 
-fn words(message: &str, link: &str) -> Words {
-    Words {
-        pair: "nexus".into(),
-        site: "sh".into(),
-        event: "request".into(),
-        message: message.into(),
-        link: link.into(),
-        ..Words::default()
+fn words(message: &str, link: &str) -> Message {
+    Message {
+        words: crate::Words {
+            event: "request".into(),
+            message: message.into(),
+            link: link.into(),
+            ..Default::default()
+        },
+        title: "nexus: question (understudy at sh)".into(),
+        link_text: "Review and answer".into(),
+        ..Message::default()
     }
 }
 
@@ -97,21 +100,4 @@ fn wecom_gets_plain_text_with_the_address() {
 
     let content = format!("nexus: question (understudy at sh)\nx\nReview and answer: {LINK}");
     assert_eq!(body, json!({ "msgtype": "text", "text": { "content": content } }));
-}
-
-#[test]
-fn an_alert_is_as_ever_and_ends_with_what_it_is_about() {
-    let told = |event: &str, link: &str| alertmanager(&Words { event: event.into(), ..words("x", link) });
-    let labels = |event: &str| json!({ "alertname": "Understudy", "event": event, "pair": "nexus", "site": "sh" });
-
-    assert_eq!(told("page", ""), json!([{ "labels": labels("page"), "annotations": { "summary": "x" } }]));
-    assert_eq!(told("page", LINK)[0]["generatorURL"], LINK);
-    for (event, resolves) in [("recovered", "page"), ("request-void", "request"), ("request-answered", "request")] {
-        let alerts = told(event, "");
-        let last = alerts.as_array().unwrap().last().unwrap();
-        assert_eq!(last["labels"], labels(resolves), "{event}");
-        assert!(last["endsAt"].as_str().unwrap().parse::<jiff::Timestamp>().is_ok(), "{event}");
-    }
-    assert_eq!(told("recovered", "")[0], json!({ "labels": labels("recovered"), "annotations": { "summary": "x" } }));
-    assert_eq!(told("request-answered", "").as_array().unwrap().len(), 1, "no new alert");
 }

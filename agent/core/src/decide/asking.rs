@@ -32,6 +32,8 @@ impl PairContext<'_> {
             why_unknown: self.why_unknown(),
             kind: self.durable.moving_run().map_or_else(|| self.way(), |run| run.kind),
             ready_since_wall_ms: self.durable.open_run().and_then(Run::ready_at).map(|ready| ready.wall_ms),
+            route_ttl_s: self.watch.route_ttl_s,
+            obstacles: self.known_obstacles(),
         }
     }
 

@@ -1,15 +1,18 @@
-//! Whether a run may start: gates, questions to operators, and their orders.
+//! Whether a run may start: gates, questions to operators, and their orders. And which alerts are open.
 //!
 //! Start reading at [`DecisionState::decide`].
 
 mod advice;
 mod ahead;
+mod alerting;
+mod alerts;
 mod asking;
 mod clean_up;
 mod drills;
 mod evidence;
 mod gates;
 mod orders;
+mod outage;
 mod planned;
 mod route;
 mod start;

@@ -65,7 +65,13 @@ impl DecisionState {
     }
 
     fn judge(&mut self, run: &mut RunState, pair: &mut PairContext<'_>, by: &str, order: Order) -> Outcome {
-        if pair.is_only_watched() {
+        if pair.is_only_watched() && matches!(order, Order::Pause { .. } | Order::Resume) {
+            let pair = &pair.rules.name;
+            return Err(Refusal::new(format!(
+                "{pair} is only watched, so there is no failover to pause: `understudy silence {pair} --for 2h` keeps planned work quiet"
+            )));
+        }
+        if pair.is_only_watched() && !matches!(order, Order::Silence { .. } | Order::EndSilence) {
             return Err(Refusal::new(format!(
                 "{} is only watched, and its settings name nothing to move: config/short.yaml shows what a failover needs",
                 pair.rules.name
@@ -107,6 +113,8 @@ impl DecisionState {
                 pair.journal(Record::Resumed { pair: pair.name(), by: Some(by.into()) });
                 Ok("resumed".into())
             }
+            Order::Silence { for_ms, reason } => pair.begin_silence(by, for_ms, reason),
+            Order::EndSilence => pair.end_silence(by),
             Order::Unblock => {
                 if pair.durable.blocked_until_wall_ms.is_none() && !pair.durable.denied {
                     return Err(Refusal::new("no recovery block is in force"));
@@ -361,6 +369,8 @@ fn name_of(order: &Order) -> String {
         Order::Abandon { run, .. } => format!("abandon {run}"),
         Order::Pause { .. } => "pause".into(),
         Order::Resume => "resume".into(),
+        Order::Silence { .. } => "silence".into(),
+        Order::EndSilence => "silence --end".into(),
         Order::Unblock => "unblock".into(),
         Order::TrustCopy { image, .. } => format!("trust-copy {image}"),
         Order::Drill { .. } => "drill".into(),

@@ -33,7 +33,8 @@ impl PairContext<'_> {
         let settled = if self.durable.seen_alive { SETTLED } else { Duration::ZERO };
         due(&mut self.watch.alarms.elsewhere, self.now, settled)?;
         if let Some(message) = self.proves_nothing(active) {
-            self.page(PageKind::Warning, message);
+            self.watch.inputs.route = Some(message.clone());
+            self.page_beside_alert(PageKind::Warning, message);
             return None;
         }
         // While something that was prepared here is taken away, each reading asks again.

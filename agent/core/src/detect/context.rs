@@ -57,13 +57,39 @@ impl PairContext<'_> {
         self.out.push(Command::Journal(record));
     }
 
+    /// Sends an event, unless a silence covers it.
     pub fn notify(&mut self, notice: Notice) {
-        self.out.push(Command::Notify { pair: Some(self.name()), notice });
+        use PageKind::{OldPrimaryReturned, ServiceDown, SiteDown, StandbyDown, StorageDown, Stuck};
+        let (of_outage, can_be_silenced) = match &notice {
+            Notice::Page { kind: ServiceDown | StorageDown | SiteDown | StandbyDown, .. } => (true, true),
+            Notice::Page { kind, .. } => (false, !matches!(kind, Stuck | OldPrimaryReturned)),
+            Notice::VerdictChanged { .. } => (false, true),
+            Notice::Request { .. } => (true, false),
+            _ => (false, false),
+        };
+        self.watch.inputs.outage_reported |= of_outage;
+        if !can_be_silenced || self.durable.silence.is_none() {
+            self.out.push(Command::Notify { pair: Some(self.name()), notice });
+        }
     }
 
+    /// Sends a `page` event. A cancelled run and a warning have no state that an alert could follow from, so they become
+    /// an alert of their own.
     pub fn page(&mut self, kind: PageKind, message: impl Into<String>) {
+        let (message, inputs) = (message.into(), &mut self.watch.inputs);
+        if matches!(kind, PageKind::Stopped | PageKind::Warning) {
+            inputs.remarks.push((kind, message.clone()));
+        } else {
+            inputs.pages.retain(|(other, _)| *other != kind);
+            inputs.pages.push((kind, message.clone()));
+        }
+        self.page_beside_alert(kind, message);
+    }
+
+    /// Sends a `page` event about something that has its alert.
+    pub fn page_beside_alert(&mut self, kind: PageKind, message: String) {
         self.out.push(Command::Journal(Record::Paged { pair: Some(self.name()), kind }));
-        self.notify(Notice::Page { kind, message: message.into() });
+        self.notify(Notice::Page { kind, message });
     }
 
     /// Pages once in an episode.

@@ -4,6 +4,7 @@
 
 mod alarms;
 mod context;
+mod experience;
 mod hold_down;
 mod loss;
 mod observations;
@@ -15,6 +16,7 @@ mod self_check;
 mod signal;
 mod standby;
 mod third_site;
+mod usable;
 mod verdict;
 mod warnings;
 mod watch;

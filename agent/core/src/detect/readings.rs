@@ -21,6 +21,7 @@ impl PairContext<'_> {
             let serves = (rules.domain == Domain::Service).then_some(Duration::ZERO);
             self.record_life(seen.started_ms, serves, || format!("probe {}", rules.name));
         }
+        self.count_for_users(probe, &seen);
         let change = self.watch.seen.signals[probe].take(rules.fall, rules.rise, seen, self.now);
         if let Some((from, to)) = change {
             self.record_signal(probe, from, to);

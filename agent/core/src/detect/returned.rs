@@ -56,7 +56,7 @@ impl PairContext<'_> {
     }
 
     /// Since when writes may be taken here, as far as this process knows, in milliseconds of `Now::boot_ms`.
-    fn moved_since(&self) -> Option<u64> {
+    pub(crate) fn moved_since(&self) -> Option<u64> {
         // Who has moved away from a site that is up expects it to be.
         let is_moved_back =
             |run: &Run| run.kind.swaps_roles() || run.entry(Step::CopyBack).is_some() && run.was_begun(Step::Carry);

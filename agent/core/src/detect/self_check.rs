@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::signal::Signal;
-use crate::model::{Command, Notice, Now, Observation, PageKind, Policy, Reading, Record, SelfCheck, millis};
+use crate::model::{
+    Command, Notice, Now, Observation, PageKind, Policy, ProbeFault, Reading, Record, SelfCheck, millis,
+};
 
 /// Why a self-check fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -147,6 +149,24 @@ impl SelfCheckState {
                 format!("self-check {name} is {state}")
             }
         }
+    }
+
+    /// Since when the self-check fails, if it does.
+    pub fn failing_since(&self) -> Option<Now> {
+        self.since
+    }
+
+    /// The doubt as a sentence for an alert.
+    pub fn why_in_full(&self, policy: &Policy) -> String {
+        let fault = self.failing(policy).and_then(|n| match self.signals[n].shown_state() {
+            Reading::Down(reason) | Reading::Unknown(reason) => Some(ProbeFault {
+                probe: policy.self_checks[n].name.clone(),
+                reason,
+                detail: self.signals[n].detail.clone(),
+            }),
+            Reading::Up => None,
+        });
+        fault.map_or_else(|| self.why(policy), |fault| fault.to_string())
     }
 
     /// Whether every self-check that counts was read and Up since `since_ms`.

@@ -94,6 +94,13 @@ impl Signal {
         self.become_(Reading::Unknown(Reason::Stale), now)
     }
 
+    /// Its state for people. One that stays Unknown keeps the reason of its transition, such as that it was not read yet.
+    #[must_use]
+    pub fn shown_state(&self) -> Reading {
+        let is_current = self.state != Reading::Unknown(Reason::Stale);
+        if self.state.is_unknown() && self.last.is_unknown() && is_current { self.last } else { self.state }
+    }
+
     /// Whether there is a reading that began after `since_ms`. One of the same millisecond may have begun before.
     #[must_use]
     pub fn read_since(&self, since_ms: u64) -> bool {

@@ -16,6 +16,8 @@ impl PairContext<'_> {
     /// A probe found something that will fail soon: paged once, and again while nobody acts.
     pub fn take_warning(&mut self, probe: usize, warning: Option<String>) {
         let Some(name) = self.rules.probes.get(probe).map(|probe| probe.name.clone()) else { return };
+        self.watch.inputs.warned.retain(|(other, _)| *other != name);
+        self.watch.inputs.warned.push((name.clone(), warning.clone()));
         let (now, known) = (self.now, &mut self.watch.alarms.warnings);
         let last = known.iter().position(|(other, _)| *other == name);
         let Some(warning) = warning else {
@@ -27,7 +29,7 @@ impl PairContext<'_> {
         }
         known.retain(|(other, _)| *other != name);
         known.push((name.clone(), now));
-        self.page(PageKind::Warning, format!("probe {name}: {warning}"));
+        self.page_beside_alert(PageKind::Warning, format!("probe {name}: {warning}"));
     }
 
     /// What a failover needs was tried. What it would stop at is paged once, and again while nobody acts.
@@ -41,6 +43,7 @@ impl PairContext<'_> {
         if self.durable.role != Role::AtRemote || self.durable.run.as_ref().is_some_and(busy) {
             return;
         }
+        self.watch.inputs.tried = true;
         let told = self.watch.alarms.told_broken.take();
         let known = |fault: &String| {
             told.as_ref().is_some_and(|(known, at)| known.contains(fault) && self.now.since(at.boot_ms) < WARN_AGAIN)
@@ -56,7 +59,7 @@ impl PairContext<'_> {
                 broken.join("; "),
                 self.rules.name
             );
-            self.page(PageKind::Warning, message);
+            self.page_beside_alert(PageKind::Warning, message);
         }
         self.watch.broken = broken;
     }
@@ -95,7 +98,8 @@ impl PairContext<'_> {
         let (now, patience) = (self.now, self.patience());
         let Some(lasted) = due(&mut self.watch.alarms.sightless, now, patience) else { return };
         let unknown = self.watch.seen.quorum(self.rules).filter(|(_, signal)| signal.state.is_unknown());
-        let named: Vec<String> = unknown.map(|(probe, signal)| format!("{} is {}", probe.name, signal.state)).collect();
+        let named: Vec<String> =
+            unknown.map(|(probe, signal)| format!("{} is {}", probe.name, signal.shown_state())).collect();
         let why = if named.is_empty() { "too few domains have a probe".into() } else { named.join(", ") };
         let (site, seconds) = (self.site(Site::Remote), lasted.as_secs());
         let message = format!("An outage of {site} would have gone undetected for the last {seconds} s: {why}");

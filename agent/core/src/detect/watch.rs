@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::alarms::Alarms;
+use super::experience::AlertInputs;
 use super::observations::Observations;
 use crate::model::{Now, PairPolicy, Verdict};
 
@@ -48,6 +49,9 @@ pub(crate) struct WatchState {
     /// What a failover would stop at, as it was tried last.
     #[serde(default)]
     pub broken: Vec<String>,
+    /// The TTL of the route in seconds, as it was read last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub route_ttl_s: Option<u64>,
     /// Until when the lease is ours, in milliseconds of `Now::boot_ms`.
     pub lease_until_ms: Option<u64>,
     /// Who holds the lease, if not we.
@@ -57,6 +61,9 @@ pub(crate) struct WatchState {
     /// Recovery points that this daemon has taken.
     #[serde(default)]
     pub points: Points,
+    /// What alerts are derived from.
+    #[serde(default)]
+    pub inputs: AlertInputs,
     /// What was reported.
     #[serde(flatten)]
     pub alarms: Alarms,
@@ -72,10 +79,12 @@ impl WatchState {
             hold: None,
             missing: None,
             broken: Vec::new(),
+            route_ttl_s: None,
             lease_until_ms: None,
             lease_holder: None,
             role_since_ms: now.boot_ms,
             points: Points::default(),
+            inputs: AlertInputs::default(),
             alarms: Alarms::default(),
         }
     }
@@ -85,6 +94,7 @@ impl WatchState {
     pub fn under(mut self, before: &PairPolicy, rules: &PairPolicy, now: Now) -> Self {
         if (&before.probes, &before.witnesses, &before.aims) != (&rules.probes, &rules.witnesses, &rules.aims) {
             self.seen = Observations::new(rules, now);
+            self.inputs.probes.clear();
             self.hold = None;
         }
         if rules.hold_down < before.hold_down || before.at_least != rules.at_least || before.of != rules.of {

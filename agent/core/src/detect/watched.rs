@@ -1,11 +1,9 @@
-//! A service that is only watched: operators are paged when it is down, and told when it is up again.
+//! A service that is only watched: its verdict is a `page` event. The end is reported with that of the alert.
 //!
 //! Start reading at [`PairContext::report_watched`].
 
-use std::time::Duration;
-
 use super::context::PairContext;
-use crate::model::{Notice, PageKind, Purpose, Site, Verdict};
+use crate::model::{PageKind, Purpose, Site, Verdict};
 
 impl PairContext<'_> {
     /// Whether there is nothing that could be moved.
@@ -13,15 +11,13 @@ impl PairContext<'_> {
         self.rules.plan.purpose == Purpose::Watch
     }
 
-    /// Reports the first verdict of an outage, and its end.
+    /// Reports the first verdict of an outage.
     pub(super) fn report_watched(&mut self, to: Verdict) {
         let kind = match to {
             Verdict::SiteDown => PageKind::SiteDown,
             Verdict::ServiceDown => PageKind::ServiceDown,
             Verdict::StorageDown => PageKind::StorageDown,
-            Verdict::Up => return self.report_recovery(),
-            // Neither a beginning nor an end.
-            Verdict::Suspect | Verdict::Blind => return,
+            Verdict::Up | Verdict::Suspect | Verdict::Blind => return,
         };
         if self.watch.alarms.down_since.is_some() {
             return;
@@ -31,21 +27,5 @@ impl PairContext<'_> {
         let named: Vec<String> = down.map(|(probe, signal)| format!("{} is {}", probe.name, signal.state)).collect();
         let message = format!("{} is down: {}", self.site(Site::Remote), named.join(", "));
         self.page(kind, message);
-    }
-
-    fn report_recovery(&mut self) {
-        let Some(since) = self.watch.alarms.down_since.take() else { return };
-        let lasted = in_words(self.now.since(since.boot_ms));
-        self.notify(Notice::Recovered {
-            message: format!("{} is up again. It was down for {lasted}", self.site(Site::Remote)),
-        });
-    }
-}
-
-fn in_words(time: Duration) -> String {
-    match time.as_secs() {
-        seconds @ 0..120 => format!("{seconds} s"),
-        seconds @ 120..7200 => format!("{} min", seconds / 60),
-        seconds => format!("{} h {} min", seconds / 3600, seconds / 60 % 60),
     }
 }

@@ -52,6 +52,12 @@ pub struct Request {
     /// Since when Nexus is ready on its clone, in milliseconds since the Unix epoch; none = it is not, or there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready_since_wall_ms: Option<i64>,
+    /// How long resolvers may keep the old address after the switch, in seconds, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub route_ttl_s: Option<u64>,
+    /// What the failover is known to stop at, such as a standby that does not serve.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub obstacles: Vec<String>,
 }
 
 /// An answer to a request.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::alert::Alert;
 use super::approval::Request;
 use super::copies::Interrupted;
 use super::drills::Drills;
@@ -89,6 +90,12 @@ pub struct DurablePair {
     /// The notes of a run that has ended without removing its clone: see [`LEFTOVER`](super::run::LEFTOVER).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub leftover: BTreeMap<String, String>,
+    /// The open alerts, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub alerts: Vec<Alert>,
+    /// Who holds new alerts back, why, and until when.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub silence: Option<Pause>,
 }
 
 /// When a switchover is to begin, and on whose word.

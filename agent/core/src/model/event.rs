@@ -89,6 +89,9 @@ pub enum Event {
         pair: PairId,
         /// The site to which it leads; none = to neither, or not each target to the same.
         leads: Option<Site>,
+        /// The longest TTL of its DNS records, in seconds, if a target reports one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        ttl_s: Option<u64>,
     },
     /// What a failover needs was tried.
     Tried {
@@ -229,6 +232,15 @@ pub enum Order {
     },
     /// End the pause.
     Resume,
+    /// Hold new alerts back during planned work.
+    Silence {
+        /// For how long, in milliseconds.
+        for_ms: u64,
+        /// Why.
+        reason: String,
+    },
+    /// End the silence early.
+    EndSilence,
     /// Lift the recovery block.
     Unblock,
     /// A copy that was interrupted was compared with the other site, or copied anew, and is whole.

@@ -2,6 +2,7 @@
 //!
 //! They judge nothing. Only [`DurablePair::apply`] has rules: it is how stored records become state again.
 
+mod alert;
 mod approval;
 mod copies;
 mod drills;
@@ -14,6 +15,7 @@ mod loss;
 mod mirror;
 mod names;
 mod notice;
+mod outbox;
 mod policy;
 mod purpose;
 mod reading;
@@ -28,6 +30,7 @@ mod time;
 mod verdict;
 mod witness;
 
+pub use alert::*;
 pub use approval::*;
 pub use copies::*;
 pub use drills::*;
@@ -40,6 +43,7 @@ pub use loss::*;
 pub use mirror::*;
 pub use names::*;
 pub use notice::*;
+pub use outbox::*;
 pub use policy::*;
 pub use purpose::*;
 pub use reading::*;

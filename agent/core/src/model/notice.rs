@@ -1,4 +1,4 @@
-//! What people are notified of.
+//! Events that receivers are notified of. What is wrong and lasts is an [`Alert`](super::Alert) as well.
 
 use serde::{Deserialize, Serialize};
 
@@ -64,7 +64,7 @@ pub enum Notice {
     },
 }
 
-/// Kinds of pages; each has a section in `docs/on-call.md`.
+/// Kinds of `page` events; each has a row in `docs/on-call.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PageKind {

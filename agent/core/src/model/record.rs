@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::alert::{Alert, AlertKind};
 use super::approval::{Answer, Consent, Request};
 use super::durable::{DurablePair, PlannedSwitchover};
 use super::gate::GateState;
@@ -458,6 +459,37 @@ pub enum Record {
         /// What for.
         kind: PageKind,
     },
+    /// An alert opened, or has other texts from here on.
+    Alerted {
+        /// The pair.
+        pair: PairName,
+        /// The alert as it is now.
+        alert: Box<Alert>,
+    },
+    /// The cause of an alert is over.
+    AlertResolved {
+        /// The pair.
+        pair: PairName,
+        /// The alert's kind.
+        kind: AlertKind,
+        /// The alert's subject.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        subject: String,
+    },
+    /// New alerts are held back from here on.
+    Silenced {
+        /// The pair.
+        pair: PairName,
+        /// Who, why, how long.
+        silence: Pause,
+    },
+    /// The silence ended.
+    SilenceEnded {
+        /// The pair.
+        pair: PairName,
+        /// Who ended it; none = its time is over.
+        by: Option<String>,
+    },
     /// Readings are recorded apart; this is the digest of a finished segment.
     Recording {
         /// The segment's file name.
@@ -521,6 +553,10 @@ impl Record {
             | Record::CopyTrusted { pair, .. }
             | Record::ClockError { pair, .. }
             | Record::SeenAlive { pair }
+            | Record::Alerted { pair, .. }
+            | Record::AlertResolved { pair, .. }
+            | Record::Silenced { pair, .. }
+            | Record::SilenceEnded { pair, .. }
             | Record::OldPrimaryReturned { pair, .. } => Some(pair),
         }
     }

@@ -91,6 +91,15 @@ impl DurablePair {
             }
             Record::Paused { pause, .. } => (self.pause, self.paused_at) = (Some(pause.clone()), Some(at)),
             Record::Resumed { .. } => (self.pause, self.paused_at) = (None, None),
+            Record::Alerted { alert, .. } => {
+                match self.alerts.iter_mut().find(|open| open.is_about(alert.kind, &alert.subject)) {
+                    Some(open) => open.clone_from(alert),
+                    None => self.alerts.push((**alert).clone()),
+                }
+            }
+            Record::AlertResolved { kind, subject, .. } => self.alerts.retain(|open| !open.is_about(*kind, subject)),
+            Record::Silenced { silence, .. } => self.silence = Some(silence.clone()),
+            Record::SilenceEnded { .. } => self.silence = None,
             Record::Blocked { until_wall_ms, .. } => self.blocked_until_wall_ms = Some(*until_wall_ms),
             Record::SwitchoverPlanned { plan, .. } => self.planned.clone_from(plan),
             Record::Unblocked { .. } => (self.blocked_until_wall_ms, self.denied) = (None, false),

@@ -19,6 +19,11 @@ impl RunState {
         self.report_held_up(pair);
     }
 
+    /// Whether the run has waited too long for its lease or for another pair; none = it waits for neither.
+    pub(crate) fn wait_was_reported(&self) -> Option<bool> {
+        [self.unled, self.held_up].into_iter().flatten().map(|(_, reported)| reported).max()
+    }
+
     /// A run that waits for its lease longer than any step may take.
     fn report_unled(&mut self, pair: &mut PairContext<'_>) {
         let led = pair.is_led();

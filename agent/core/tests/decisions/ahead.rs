@@ -186,7 +186,7 @@ fn behind_a_confirmed_fence_a_site_that_is_back_does_not_cancel_the_takeover() {
 #[test]
 fn the_route_of_somebody_else_ends_what_is_prepared_before_the_role_follows() {
     let mut world = prepared();
-    let read = |world: &mut World| world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Local) });
+    let read = |world: &mut World| world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Local), ttl_s: None });
     read(&mut world);
     world.run(61);
 

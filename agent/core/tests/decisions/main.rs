@@ -1,6 +1,7 @@
 //! What the core decides, told as stories in a small world. One program: it links once.
 
 mod ahead;
+mod alerting;
 mod asking;
 mod common;
 mod copies;
@@ -15,6 +16,7 @@ mod fencing;
 mod half_way;
 mod loss;
 mod moved;
+mod never_silent;
 mod on_clone;
 mod planned;
 mod rerouting;

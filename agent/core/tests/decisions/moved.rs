@@ -6,7 +6,7 @@ use understudy_core::*;
 /// The route is read for so many seconds, and leads there.
 fn route_leads(world: &mut World, site: Site, seconds: u64) {
     for _ in 0..seconds / 20 {
-        world.event(Event::RouteRead { pair: PAIR, leads: Some(site) });
+        world.event(Event::RouteRead { pair: PAIR, leads: Some(site), ttl_s: None });
         world.run(20);
     }
 }

@@ -25,7 +25,7 @@ fn an_order_that_can_not_begin_names_its_cause_and_begins_nothing() {
         (moved_here(cloning()), switchover(None), "is active already"),
         (with_a_point(), Order::CancelSwitchover { reason: "no".into() }, "no switchover is planned"),
         (
-            after(|world| world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote) })),
+            after(|world| world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote), ttl_s: None })),
             lead_back(),
             "does not run on a clone",
         ),

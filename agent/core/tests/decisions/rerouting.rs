@@ -3,16 +3,6 @@
 use crate::common::*;
 use understudy_core::*;
 
-/// A pair of which only the route is switched.
-fn routed() -> Policy {
-    let mut policy = policy();
-    let pair = &mut policy.pairs[0];
-    let PlanPolicy { purpose, mirrored, kubernetes, undo_point, .. } = &mut pair.plan;
-    (*purpose, *mirrored, *kubernetes, *undo_point) = (Purpose::Route, false, false, false);
-    (pair.rpo_max, pair.images) = (secs(0), vec![]);
-    policy
-}
-
 /// A is down, and an operator was asked.
 fn asked() -> World {
     let mut world = World::healthy(routed());
@@ -48,6 +38,18 @@ fn a_yes_leads_users_over_and_an_order_leads_them_back() {
     assert_eq!(steps, ["verify", "route-0", "route-1", "route-check", "report"]);
     assert_eq!((ending(&world), world.durable().role.clone()), (Some(Ending::Succeeded), Role::AtRemote));
     assert_eq!(world.violation(), None);
+}
+
+#[test]
+fn the_request_names_the_ttl_that_was_read_last() {
+    let mut world = World::healthy(routed());
+    world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote), ttl_s: Some(86_400) });
+    world.event(Event::RouteRead { pair: PAIR, leads: None, ttl_s: None });
+
+    world.sees = DEAD;
+    world.run(20);
+
+    assert_eq!(world.request().unwrap().route_ttl_s, Some(86_400));
 }
 
 #[test]

@@ -3,17 +3,6 @@
 use crate::common::*;
 use understudy_core::*;
 
-/// Two probes of one service, and nothing that could be moved.
-fn watched() -> Policy {
-    let mut policy = policy();
-    let pair = &mut policy.pairs[0];
-    (pair.plan.purpose, pair.mode) = (Purpose::Watch, Mode::Observe);
-    pair.probes.retain(|probe| probe.votes);
-    pair.probes.iter_mut().for_each(|probe| probe.domain = Domain::Service);
-    (pair.at_least, pair.of) = (1, vec![Domain::Service]);
-    policy
-}
-
 fn told(world: &World) -> Vec<String> {
     let told = world.sent.iter().filter_map(|command| match command {
         Command::Notify { notice, .. } => Some(notice),

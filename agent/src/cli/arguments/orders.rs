@@ -1,8 +1,7 @@
 //! The commands that change something, and their arguments.
 
-use std::time::Duration;
-
 use clap::{Args, Subcommand};
+use understudy_config::Span;
 use understudy_core::{ANY_LOSS, Step};
 
 /// Commands that change something. The daemon decides on each, journals it and answers.
@@ -201,7 +200,7 @@ pub enum Order {
     },
     /// Pause failovers, for example during maintenance.
     ///
-    /// No failover and no new step starts. Probes and pages continue.
+    /// No failover and no new step starts. Probes and alerts continue: `silence` holds alerts back.
     #[command(
         after_help = "Examples:\n  understudy pause nexus-ddrs --for 2h --reason \"network maintenance\"\n  understudy pause --reason \"all pairs, until resume\""
     )]
@@ -220,6 +219,26 @@ pub enum Order {
     Resume {
         /// The pair [default: all paused pairs].
         pair: Option<String>,
+    },
+    /// Hold new alerts back during planned work.
+    ///
+    /// What is still wrong when the silence ends is sent then. Approval requests, stuck runs and a second writer are never held
+    /// back. It does not stop a failover: `pause` does.
+    #[command(
+        after_help = "Examples:\n  understudy silence nexus-ddrs --for 2h --reason \"upgrade\"\n  understudy silence --for 30m            all pairs\n  understudy silence nexus-ddrs --end"
+    )]
+    Silence {
+        /// The pair [default: all pairs].
+        pair: Option<String>,
+        /// For how long, such as 2h.
+        #[arg(long = "for", value_name = "DURATION", value_parser = milliseconds, required_unless_present = "end")]
+        for_ms: Option<u64>,
+        /// Why.
+        #[arg(long, default_value = "no reason given")]
+        reason: String,
+        /// End the silence now.
+        #[arg(long, conflicts_with = "for_ms")]
+        end: bool,
     },
 }
 
@@ -264,7 +283,7 @@ impl Order {
             Order::Return { planned, .. } | Order::Inspect { planned, .. } => planned.follow.wait,
             Order::Switchover { planned, .. } | Order::Reprotect { planned, .. } => planned.follow.wait,
             Order::Deny { .. } | Order::Abandon { .. } | Order::Unblock { .. } | Order::TrustCopy { .. } => false,
-            Order::Pause { .. } | Order::Resume { .. } => false,
+            Order::Pause { .. } | Order::Resume { .. } | Order::Silence { .. } => false,
         }
     }
 }
@@ -289,7 +308,5 @@ fn moment(text: &str) -> Result<i64, String> {
 
 fn milliseconds(text: &str) -> Result<u64, String> {
     let hint = || format!("{text:?} is not a duration: write a number with its unit, such as 90s, 20m or 2h");
-    let parsed: jiff::SignedDuration = text.parse().map_err(|_| hint())?;
-    let parsed = Duration::try_from(parsed).map_err(|_| hint())?;
-    Ok(understudy_core::millis(parsed))
+    Span::parse(text).map(|span| understudy_core::millis(span.0)).ok_or_else(hint)
 }

@@ -43,6 +43,13 @@ pub async fn switch(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
     ];
     let mut short = Short::begin(&directory, FILE, &places, &quick, show).await?;
 
+    sh.kill().await;
+    short.told("The standby sh would not serve").await?;
+    let found = short.human(&["preflight"]).await.err().context("preflight passes without a standby")?;
+    ensure!(found.to_string().contains("sh would not serve: the connection is refused"), "{found}");
+    sh.restart().await?;
+    short.told("resolved: The standby sh").await?;
+
     short.hurt("the service at gz dies");
     gz.kill().await;
     let asked = short.until("an operator is asked", |record| matches!(record, Record::Requested { .. })).await?;

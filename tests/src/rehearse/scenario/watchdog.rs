@@ -27,14 +27,14 @@ pub async fn watchdog(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
 
     short.hurt("Nexus dies");
     nexus.kill().await;
-    short.told(" is down: web is Down(refused)").await?;
+    short.told(" is down: the connection is refused (probe web").await?;
     let status = short.human(&["status"]).await?;
     for word in ["failover", "gate", "loss", "standby"] {
         ensure!(!status.contains(word), "{word:?} is shown, and nothing can be moved:\n{status}");
     }
 
     nexus.restart().await?;
-    short.told(" is up again. It was down for ").await?;
+    short.told("resolved: ").await?;
 
     let told = short.pager.summaries();
     ensure!(told.len() == 2, "more was told than the outage and its end: {told:?}");

@@ -109,3 +109,24 @@ pub fn swapping() -> Policy {
     policy.pairs[0].plan.demotes = true;
     policy
 }
+
+/// Two probes of one service, and nothing that could be moved.
+pub fn watched() -> Policy {
+    let mut policy = policy();
+    let pair = &mut policy.pairs[0];
+    (pair.plan.purpose, pair.mode) = (Purpose::Watch, Mode::Observe);
+    pair.probes.retain(|probe| probe.votes);
+    pair.probes.iter_mut().for_each(|probe| probe.domain = Domain::Service);
+    (pair.at_least, pair.of) = (1, vec![Domain::Service]);
+    policy
+}
+
+/// A pair of which only the route is switched.
+pub fn routed() -> Policy {
+    let mut policy = policy();
+    let pair = &mut policy.pairs[0];
+    let PlanPolicy { purpose, mirrored, kubernetes, undo_point, .. } = &mut pair.plan;
+    (*purpose, *mirrored, *kubernetes, *undo_point) = (Purpose::Route, false, false, false);
+    (pair.rpo_max, pair.images) = (secs(0), vec![]);
+    policy
+}

@@ -1,0 +1,46 @@
+//! What is sent to a receiver, before it has the format of any service.
+
+use std::ops::Deref;
+
+use serde_json::Value;
+use understudy_core::Alert;
+
+use crate::Words;
+
+/// One message.
+#[derive(Debug, Clone, Default)]
+pub struct Message {
+    /// What templates may use. `words.key` is the same for every attempt, so that a receiver can drop duplicates.
+    pub words: Words,
+    /// The content of the standard event of a webhook.
+    pub data: Value,
+    /// The heading in a chat room, and the subject of an e-mail.
+    pub title: String,
+    /// The text of the link.
+    pub link_text: String,
+    /// The alerts that it is about, for services that keep them as state.
+    pub alerts: Vec<AlertState>,
+}
+
+/// An alert as a service is to have it.
+#[derive(Debug, Clone)]
+pub struct AlertState {
+    /// The pair's name; empty for the daemon.
+    pub pair: String,
+    /// The alert.
+    pub alert: Alert,
+    /// Its whole text.
+    pub text: String,
+    /// Where people see it; empty if nowhere.
+    pub link: String,
+    /// When it ended, in milliseconds since the Unix epoch; none = it is open.
+    pub ended_wall_ms: Option<i64>,
+}
+
+impl Deref for Message {
+    type Target = Words;
+
+    fn deref(&self) -> &Words {
+        &self.words
+    }
+}

@@ -1,0 +1,114 @@
+//! Whether users can use the service. This alerts people, and never starts a failover: here an inconclusive reading is a
+//! failure, unless the fault is ours (L4).
+//!
+//! Start reading at [`PairContext::count_for_users`].
+
+use std::time::Duration;
+
+use super::context::PairContext;
+use super::experience::Experience;
+use crate::model::{
+    Domain, Observation, Phase, ProbeFault, ProbePolicy, Purpose, Reading, Reason, Role, Run, Site, Step,
+};
+
+impl PairContext<'_> {
+    /// The site that users are led to. A run switches the route before it ends and changes the role.
+    pub fn serving_site(&self) -> Site {
+        let is_current = |run: &&Run| run.phase == Phase::Forward || matches!(self.durable.role, Role::Moving { .. });
+        let has_switched = |run: &&Run| {
+            let mut routes = run.steps.iter().filter(|entry| matches!(entry.step, Step::Route(_))).peekable();
+            routes.peek().is_some() && routes.all(|entry| entry.status.is_over())
+        };
+        match self.durable.run.as_ref().filter(is_current).filter(has_switched) {
+            Some(run) if run.kind.is_return() => Site::Remote,
+            Some(_) => Site::Local,
+            None => self.durable.role.active_site(),
+        }
+    }
+
+    /// Starts counting anew when users are led to another site: that a standby did not serve says nothing any more.
+    pub fn follow_users(&mut self) {
+        let (serving, inputs) = (Some(self.serving_site()), &mut self.watch.inputs);
+        if std::mem::replace(&mut inputs.serving, serving) != serving {
+            inputs.probes.clear();
+        }
+        inputs.probes.resize_with(self.rules.probes.len(), Experience::default);
+    }
+
+    /// Counts a reading of the `n`th probe.
+    pub(super) fn count_for_users(&mut self, n: usize, seen: &Observation) {
+        let (probe, now) = (&self.rules.probes[n], self.now);
+        if !probe.votes || self.doubts() {
+            return;
+        }
+        let Some(failure) = self.failure_for_users(probe, seen.reading) else { return };
+        let patience = self.patience_of(probe);
+        let Some(experience) = self.watch.inputs.probes.get_mut(n) else { return };
+        let Some(ms) = experience.time_covered(probe, seen.started_ms) else { return };
+        match failure {
+            None => experience.count_success(probe.rise, ms, patience),
+            Some(reason) => {
+                let fault = ProbeFault { probe: probe.name.clone(), reason, detail: seen.detail.clone() };
+                experience.count_failure(fault, ms, patience, now);
+            }
+        }
+    }
+
+    /// Why a user would have failed, if so; none = the reading says nothing about that.
+    fn failure_for_users(&self, probe: &ProbePolicy, reading: Reading) -> Option<Option<Reason>> {
+        let reason = match reading {
+            // These two are successful answers that could not be examined.
+            Reading::Up | Reading::Unknown(Reason::WrongIdentity | Reason::TooLarge) => return Some(None),
+            Reading::Down(reason) => return Some(Some(reason)),
+            Reading::Unknown(Reason::NotYet | Reason::Stale | Reason::Late) => return None,
+            Reading::Unknown(reason) => reason,
+        };
+        let watched = self.rules.plan.purpose == Purpose::Watch;
+        let is_ours =
+            matches!(reason, Reason::LocalFault | Reason::ToolMissing) || !watched && probe.domain != Domain::Service;
+        // Beside a probe that is Up, this is a fault in the settings of the other one, which is reported as `blind`.
+        let may_be_ours = is_ours || !watched || matches!(reason, Reason::Unauthorized | Reason::Forbidden);
+        let mut others = self.watch.seen.voters(self.rules, probe.site).filter(|(other, _)| other.name != probe.name);
+        if may_be_ours && others.any(|(other, signal)| other.domain == Domain::Service && signal.last.is_up()) {
+            return Some(None);
+        }
+        (!is_ours).then_some(Some(reason))
+    }
+
+    /// One round longer than a verdict takes, so that a plain outage is reported once, with its approval request.
+    fn patience_of(&self, probe: &ProbePolicy) -> Duration {
+        let patience = self.rules.hold_down + probe.period * (probe.fall + 1);
+        match self.rules.plan.purpose {
+            Purpose::Watch => patience,
+            Purpose::Route | Purpose::Failover => patience.min(self.policy.blind_page).max(probe.period * probe.fall),
+        }
+    }
+
+    /// The probes of `site` that can vote on a domain that is `wanted`.
+    pub fn experiences(
+        &self,
+        site: Site,
+        wanted: impl Fn(Domain) -> bool + Clone,
+    ) -> impl Iterator<Item = &Experience> + Clone {
+        let all = self.rules.probes.iter().zip(&self.watch.inputs.probes);
+        all.filter(move |(probe, _)| probe.site == site && probe.votes && wanted(probe.domain)).map(|(_, one)| one)
+    }
+
+    /// Why the standby site would not serve, where it runs the service all the time.
+    pub fn standby_fault(&self) -> Option<String> {
+        if self.rules.plan.purpose != Purpose::Route || self.serving_site() != Site::Remote {
+            return None;
+        }
+        let is_down = |one: &&Experience| one.failing || !one.healthy && self.watch.hold.is_some();
+        let fault = self.experiences(Site::Local, |_| true).filter(is_down).find_map(|one| one.fault.as_ref())?;
+        Some(format!("{} would not serve: {fault}", self.site(Site::Local)))
+    }
+
+    /// What a failover is known to stop at.
+    pub fn known_obstacles(&self) -> Vec<String> {
+        if self.durable.role != Role::AtRemote {
+            return Vec::new();
+        }
+        self.standby_fault().into_iter().chain(self.watch.broken.iter().cloned()).collect()
+    }
+}

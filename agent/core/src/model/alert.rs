@@ -1,0 +1,239 @@
+//! Alerts: what is wrong now. One is open for as long as its cause lasts, and outlives a restart (L4).
+//!
+//! To add a kind: a line in the table of [`AlertKind`], a function in `decide/alerts.rs`, a Chinese headline in the agent's
+//! `page/alert.rs`, and a row in `docs/alerts.md`.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::notice::PageKind;
+use super::reading::Reason;
+
+/// How soon somebody must act.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AlertSeverity {
+    /// Never: progress. No alert has it.
+    Info,
+    /// During working hours.
+    Warning,
+    /// Now.
+    Critical,
+}
+
+impl fmt::Display for AlertSeverity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            AlertSeverity::Info => "info",
+            AlertSeverity::Warning => "warning",
+            AlertSeverity::Critical => "critical",
+        })
+    }
+}
+
+macro_rules! kinds {
+    ($($(#[$doc:meta])* $kind:ident = $name:literal, $severity:ident, $page:ident;)*) => {
+        /// What an alert is about.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        pub enum AlertKind {
+            $($(#[$doc])* #[serde(rename = $name)] $kind,)*
+        }
+
+        impl AlertKind {
+            /// Every kind.
+            pub const ALL: &[AlertKind] = &[$(AlertKind::$kind,)*];
+
+            /// Its severity, unless the alert names a lower one.
+            #[must_use]
+            pub fn usual_severity(self) -> AlertSeverity {
+                match self {
+                    $(AlertKind::$kind => AlertSeverity::$severity,)*
+                }
+            }
+
+            /// The kind of the `page` event by which a webhook hears of it.
+            #[must_use]
+            pub fn as_page(self) -> PageKind {
+                match self {
+                    $(AlertKind::$kind => PageKind::$page,)*
+                }
+            }
+        }
+
+        impl fmt::Display for AlertKind {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str(match self {
+                    $(AlertKind::$kind => $name,)*
+                })
+            }
+        }
+    };
+}
+
+kinds! {
+    /// Users are not served.
+    Outage = "outage", Critical, SiteDown;
+    /// An approval request waits for an answer.
+    Approval = "approval", Critical, SiteDown;
+    /// A run needs an operator, or was abandoned half-way.
+    Stuck = "stuck", Critical, Stuck;
+    /// The site that the service has left serves again.
+    OldPrimaryReturned = "old_primary_returned", Critical, OldPrimaryReturned;
+    /// The daemon's self-check fails, so that it reports no outage.
+    SelfCheck = "self_check", Critical, Blind;
+    /// The journal cannot be written, and the daemon ends.
+    Halted = "halted", Critical, Stuck;
+    /// Too many probes are inconclusive for a failover ever to be requested.
+    Blind = "blind", Warning, Blind;
+    /// A failover would not work.
+    NotReady = "not_ready", Warning, Warning;
+    /// A failover would lose more than `rpo_max`.
+    StaleCopy = "stale_copy", Warning, StaleCopy;
+    /// This site is active, and no other one can take over.
+    NoStandby = "no_standby", Warning, Warning;
+    /// The route leads to another site than the active one.
+    RouteMismatch = "route_mismatch", Warning, Warning;
+    /// A probe found something that will fail soon, such as a certificate.
+    ProbeWarning = "probe_warning", Warning, Warning;
+    /// Something happened once that an operator should know of, such as a cancelled run. It ends after an hour.
+    Attention = "attention", Warning, Warning;
+}
+
+impl AlertKind {
+    /// Whether it concerns the daemon and not one pair. The first pair stores it.
+    #[must_use]
+    pub fn is_of_the_daemon(self) -> bool {
+        matches!(self, AlertKind::SelfCheck | AlertKind::Halted)
+    }
+
+    /// Whether a silence covers it. Planned work explains neither a decision that waits nor a risk to the data.
+    #[must_use]
+    pub fn can_be_silenced(self) -> bool {
+        !matches!(self, AlertKind::Approval | AlertKind::Stuck | AlertKind::OldPrimaryReturned | AlertKind::Halted)
+    }
+}
+
+/// An open alert. Within its pair, kind and subject identify it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Alert {
+    /// What it is about.
+    pub kind: AlertKind,
+    /// Tells alerts of one kind apart, such as by a probe's name; often empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub subject: String,
+    /// It never changes while the alert is open.
+    pub severity: AlertSeverity,
+    /// When the cause began, in milliseconds since the Unix epoch.
+    pub since_wall_ms: i64,
+    /// The name of the site that it is about.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub site: String,
+    /// What is wrong, in a sentence.
+    pub cause: String,
+    /// The probes that `cause` names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub faults: Vec<ProbeFault>,
+    /// What that means and what to do; empty where `cause` says it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub advice: String,
+    /// The next command.
+    pub command: String,
+    /// The situation in short. The texts are renewed only when it changes, so that varying details notify nobody.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub state: String,
+    /// Whole weeks that it has been open: each one is a reminder.
+    #[serde(default)]
+    pub weeks: u32,
+    /// It began during a silence that still lasts: no receiver knows of it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub silenced: bool,
+}
+
+/// The `state` of an outage in which some requests succeed.
+pub const INTERMITTENT: &str = "intermittent";
+
+impl Alert {
+    /// An alert with nothing but its cause and the next command.
+    pub fn new(kind: AlertKind, since_wall_ms: i64, cause: impl Into<String>, command: impl Into<String>) -> Self {
+        Self {
+            kind,
+            subject: String::new(),
+            severity: kind.usual_severity(),
+            since_wall_ms,
+            site: String::new(),
+            cause: cause.into(),
+            faults: Vec::new(),
+            advice: String::new(),
+            command: command.into(),
+            state: String::new(),
+            weeks: 0,
+            silenced: false,
+        }
+    }
+
+    /// Whether it has this identity.
+    #[must_use]
+    pub fn is_about(&self, kind: AlertKind, subject: &str) -> bool {
+        self.kind == kind && self.subject == subject
+    }
+
+    /// Cause, advice and command in one text.
+    #[must_use]
+    pub fn full_text(&self) -> String {
+        let mut text = format!("{}.", self.cause.trim_end_matches('.'));
+        if !self.advice.is_empty() {
+            text = format!("{text} {}.", self.advice);
+        }
+        if text.contains(&format!("`{}`", self.command)) { text } else { format!("{text} Next: `{}`", self.command) }
+    }
+}
+
+/// Why a probe fails.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProbeFault {
+    /// Its name.
+    pub probe: String,
+    /// The kind of failure.
+    pub reason: Reason,
+    /// What the probe said, such as a status code.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detail: Option<Box<str>>,
+}
+
+impl fmt::Display for ProbeFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let what = match self.reason {
+            Reason::Refused => "the connection is refused",
+            Reason::Reset => "the connection is closed before an answer",
+            Reason::TimedOut => "there is no answer in time",
+            Reason::ServerError => "the server reports an error",
+            Reason::WrongIdentity => "the answer is not that of the service",
+            Reason::NotWritable => "it takes no writes",
+            Reason::CheckFailed => "a system check fails",
+            Reason::CanaryRefused => "a test upload is refused",
+            Reason::CanaryDamaged => "a test upload does not come back intact",
+            Reason::StorageSilent => "the storage does not answer",
+            Reason::ProgramSaysDown => "the check program reports a failure",
+            Reason::WrongAnswer => "the name does not have the expected address",
+            Reason::Unauthorized => "the login is missing or not accepted",
+            Reason::Forbidden => "access is denied",
+            Reason::Tls => "the TLS connection fails",
+            Reason::LocalDns => "the name cannot be resolved",
+            Reason::Unreachable => "there is no route to the host",
+            Reason::Unparsable => "the answer cannot be understood",
+            Reason::TooLarge => "the answer is too large",
+            Reason::ToolMissing => "the program that it needs is missing",
+            Reason::LocalFault => "this machine lacks a resource",
+            Reason::Starting => "it is still starting",
+            Reason::NotYet | Reason::Stale | Reason::Late => "there is no recent reading",
+            Reason::NoAdvance | Reason::BadSignature | Reason::WitnessBlind | Reason::NoVote | Reason::Unmapped => {
+                "the answer is not the expected one"
+            }
+        };
+        match &self.detail {
+            Some(detail) => write!(f, "{what} (probe {}: {detail})", self.probe),
+            None => write!(f, "{what} (probe {})", self.probe),
+        }
+    }
+}

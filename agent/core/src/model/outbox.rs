@@ -1,0 +1,173 @@
+//! What one receiver still has to be told, and in which order (L4).
+//!
+//! In: the open alerts, events, and the outcome of each delivery. Out: the next [`Letter`]. The shell stores it, so that a
+//! restart neither repeats an alert nor forgets to resolve one. Start reading at [`Outbox::bring_up_to`].
+
+use std::collections::{BTreeMap, VecDeque};
+
+use serde::{Deserialize, Serialize};
+
+use super::alert::Alert;
+
+/// An event is worth delivering for an hour, or while an alert of its pair is open.
+const EVENT_KEPT_MS: i64 = 3_600_000;
+/// An incident that is never resolved hides the next one, so this is tried for a week.
+const RESOLVED_KEPT_MS: i64 = 7 * 24 * 3_600_000;
+/// Beyond so many letters, the oldest that no open alert needs is dropped. It allows three for each of 3,000 pairs.
+const MOST_LETTERS: usize = 10_000;
+/// A letter whose content was rejected so often no longer holds up those about something else.
+const OVERTAKEN_AFTER: u32 = 3;
+
+/// The state of one receiver. `E` is an event as the shell sends it. A scope is a pair's name, or empty for the daemon.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Outbox<E> {
+    /// By scope, the alerts that the receiver has, or will have once the queue is empty.
+    announced: BTreeMap<String, Vec<Alert>>,
+    queue: VecDeque<Letter<E>>,
+    numbered: u64,
+}
+
+/// One delivery that is owed.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Letter<E> {
+    /// Identifies it within its outbox.
+    pub number: u64,
+    /// The pair's name; empty for the daemon.
+    pub scope: String,
+    /// When it was queued, in milliseconds since the Unix epoch.
+    pub wall_ms: i64,
+    /// How often the receiver has rejected its content.
+    pub rejections: u32,
+    /// What it says.
+    pub news: News<E>,
+}
+
+/// What a letter says.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum News<E> {
+    /// An alert is open.
+    Firing(Alert),
+    /// An alert that the receiver has is still open, with other texts.
+    Changed(Alert),
+    /// An alert is over.
+    Resolved(Alert),
+    /// Something happened that somebody must act on.
+    Urgent(E),
+    /// Anything else happened.
+    Progress(E),
+}
+
+impl<E> Letter<E> {
+    /// The alert that it is about.
+    #[must_use]
+    pub fn its_alert(&self) -> Option<&Alert> {
+        match &self.news {
+            News::Firing(alert) | News::Changed(alert) | News::Resolved(alert) => Some(alert),
+            News::Urgent(_) | News::Progress(_) => None,
+        }
+    }
+
+    fn concerns(&self, scope: &str, alert: &Alert) -> bool {
+        self.scope == scope && self.its_alert().is_some_and(|own| own.is_about(alert.kind, &alert.subject))
+    }
+
+    fn fires(&self) -> bool {
+        matches!(self.news, News::Firing(_) | News::Changed(_))
+    }
+}
+
+impl<E> Default for Outbox<E> {
+    fn default() -> Self {
+        Self { announced: BTreeMap::new(), queue: VecDeque::new(), numbered: 0 }
+    }
+}
+
+impl<E> Outbox<E> {
+    /// Queues what brings the receiver from the alerts that it has of `scope` to `open`. Returns whether that is anything.
+    pub fn bring_up_to<'a>(&mut self, scope: &str, open: impl IntoIterator<Item = &'a Alert>, wall_ms: i64) -> bool {
+        let open: Vec<Alert> = open.into_iter().filter(|alert| !alert.silenced).cloned().collect();
+        let (before, numbered) = (self.announced.remove(scope).unwrap_or_default(), self.numbered);
+        let same = |one: &Alert, other: &Alert| {
+            one.is_about(other.kind, &other.subject)
+                && (one.since_wall_ms, one.severity) == (other.since_wall_ms, other.severity)
+        };
+        for over in before.iter().filter(|known| !open.iter().any(|alert| same(alert, known))) {
+            // Nobody is woken for what is over. The resolution is still sent: a delivery that timed out may have arrived.
+            self.queue.retain(|letter| !(letter.fires() && letter.concerns(scope, over)));
+            self.enqueue(scope, News::Resolved(over.clone()), wall_ms);
+        }
+        for alert in open.iter().filter(|alert| !before.contains(alert)) {
+            let unsent = |letter: &Letter<E>| matches!(letter.news, News::Firing(_)) && letter.concerns(scope, alert);
+            let is_known = before.iter().any(|known| same(alert, known)) && !self.queue.iter().any(unsent);
+            self.queue.retain(|letter| !(letter.fires() && letter.concerns(scope, alert)));
+            let news = if is_known { News::Changed(alert.clone()) } else { News::Firing(alert.clone()) };
+            self.enqueue(scope, news, wall_ms);
+        }
+        if !open.is_empty() {
+            self.announced.insert(scope.to_owned(), open);
+        }
+        self.numbered != numbered
+    }
+
+    /// Queues `news` behind everything else.
+    pub fn enqueue(&mut self, scope: &str, news: News<E>, wall_ms: i64) {
+        if self.queue.len() >= MOST_LETTERS {
+            let progress = self.queue.iter().position(|letter| matches!(letter.news, News::Progress(_)));
+            if let Some(oldest) = progress.or_else(|| self.queue.iter().position(|letter| !letter.fires())) {
+                self.queue.remove(oldest);
+            }
+        }
+        self.numbered += 1;
+        self.queue.push_back(Letter { number: self.numbered, scope: scope.to_owned(), wall_ms, rejections: 0, news });
+    }
+
+    /// Drops what is no longer worth delivering, and returns how many letters those were.
+    ///
+    /// - `has_alerts`: whether any alert of a scope is open.
+    pub fn drop_outdated(&mut self, wall_ms: i64, has_alerts: impl Fn(&str) -> bool) -> usize {
+        let before = self.queue.len();
+        self.queue.retain(|letter| {
+            let age_ms = wall_ms.saturating_sub(letter.wall_ms);
+            match letter.news {
+                News::Firing(_) | News::Changed(_) => true,
+                News::Resolved(_) => age_ms < RESOLVED_KEPT_MS,
+                News::Urgent(_) => age_ms < EVENT_KEPT_MS || has_alerts(&letter.scope),
+                News::Progress(_) => age_ms < EVENT_KEPT_MS,
+            }
+        });
+        before - self.queue.len()
+    }
+
+    /// The letter to deliver now: the oldest, unless its content is rejected again and again.
+    #[must_use]
+    pub fn next_letter(&self) -> Option<&Letter<E>> {
+        let waits = |n: usize, letter: &Letter<E>| {
+            let mut earlier = self.queue.range(..n);
+            letter.its_alert().is_some_and(|alert| earlier.any(|earlier| earlier.concerns(&letter.scope, alert)))
+        };
+        let free = || self.queue.iter().enumerate().filter(|(n, letter)| !waits(*n, letter)).map(|(_, letter)| letter);
+        let fresh = free().find(|letter| letter.rejections < OVERTAKEN_AFTER);
+        fresh.or_else(|| free().min_by_key(|letter| letter.rejections))
+    }
+
+    /// The receiver has taken this letter.
+    pub fn mark_delivered(&mut self, number: u64) {
+        self.queue.retain(|letter| letter.number != number);
+    }
+
+    /// The receiver works, and does not take the content of this letter.
+    pub fn mark_rejected(&mut self, number: u64) {
+        self.queue.iter_mut().filter(|letter| letter.number == number).for_each(|letter| letter.rejections += 1);
+    }
+
+    /// Every letter that is owed, oldest first.
+    pub fn waiting_letters(&self) -> impl Iterator<Item = &Letter<E>> {
+        self.queue.iter()
+    }
+
+    /// The alerts that the receiver has or is about to get, each with its scope.
+    pub fn announced_alerts(&self) -> impl Iterator<Item = (&str, &Alert)> {
+        self.announced.iter().flat_map(|(scope, alerts)| alerts.iter().map(move |alert| (scope.as_str(), alert)))
+    }
+}

@@ -1,0 +1,210 @@
+//! What receivers on loopback get.
+
+use std::sync::Mutex;
+
+use axum::http::{StatusCode, Uri};
+use serde_json::Value;
+use tokio::sync::mpsc;
+use understudy_config::Pair;
+use understudy_config::boundary::example;
+use understudy_core::{PageKind, Verdict};
+
+use super::*;
+use crate::samples::{at, outage, pair, request};
+
+/// A receiver that answers with the given codes first, and then takes everything.
+struct Listener {
+    url: String,
+    taken: mpsc::UnboundedReceiver<(String, Value)>,
+}
+
+impl Listener {
+    async fn start(codes: &[u16]) -> Self {
+        let (take, taken) = mpsc::unbounded_channel();
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        let codes = Arc::new(Mutex::new(Vec::from(codes).into_iter()));
+        let answer = async move |uri: Uri, body: String| {
+            let code = codes.lock().unwrap().next();
+            if code.is_none() {
+                _ = take.send((uri.path().to_owned(), serde_json::from_str(&body).unwrap()));
+            }
+            (StatusCode::from_u16(code.unwrap_or(200)).unwrap(), if uri.path() == "/slack" { "ok" } else { "" })
+        };
+        tokio::spawn(async move { axum::serve(listener, axum::Router::new().fallback(answer)).await });
+        Self { url, taken }
+    }
+
+    async fn next(&mut self) -> Value {
+        tokio::time::timeout(Duration::from_secs(20), self.taken.recv()).await.expect("something comes").unwrap().1
+    }
+
+    fn rest(&mut self) -> Vec<(String, Value)> {
+        std::iter::from_fn(|| self.taken.try_recv().ok()).collect()
+    }
+
+    fn webhook(&self) -> Value {
+        json!({ "webhook": { "url": self.url } })
+    }
+}
+
+/// Settings with a state directory of their own. The first pair is `nexus`.
+struct Daemon {
+    loaded: Arc<Loaded>,
+    metrics: Arc<Metrics>,
+    _state: tempfile::TempDir,
+}
+
+impl Daemon {
+    /// - `receivers`: a list for each pair.
+    fn with(receivers: &[Value]) -> Self {
+        let (mut loaded, state) = (example().clone(), tempfile::tempdir().unwrap());
+        loaded.config.state.file = state.path().to_owned();
+        loaded.config.listen.as_mut().unwrap().public_url = Some("https://dr.example.net".parse().unwrap());
+        let model = loaded.config.pairs[0].clone();
+        let pair = |(name, list): (&str, &Value)| Pair {
+            name: name.into(),
+            notify: serde_json::from_value(list.clone()).unwrap(),
+            ..model.clone()
+        };
+        loaded.config.pairs = ["nexus", "other"].into_iter().zip(receivers).map(pair).collect();
+        Self { loaded: Arc::new(loaded), metrics: Arc::default(), _state: state }
+    }
+
+    fn start(&self, alerts: &[Alert]) -> Notices {
+        let notices = Notices::new(&self.loaded, self.metrics.clone());
+        notices.follow_all([("nexus", alerts)].into_iter());
+        notices
+    }
+}
+
+fn page(message: &str) -> Notice {
+    Notice::Page { kind: PageKind::Stuck, message: message.into() }
+}
+
+fn alert(kind: AlertKind) -> Alert {
+    Alert::new(kind, at(0).wall_ms, kind.to_string(), "understudy status nexus")
+}
+
+#[tokio::test]
+async fn a_dead_receiver_keeps_nothing_from_a_living_one() {
+    let mut living = Listener::start(&[]).await;
+    let daemon = Daemon::with(&[json!([{ "webhook": { "url": "http://127.0.0.1:1/" } }, living.webhook()])]);
+    let notices = daemon.start(&[]);
+
+    (0..50).for_each(|n| notices.send(at(0), Some(&pair()), page(&n.to_string())));
+
+    for n in 0..50 {
+        assert_eq!(living.next().await["data"]["message"], n.to_string());
+    }
+}
+
+#[tokio::test]
+async fn what_a_receiver_did_not_take_comes_later_and_in_order_even_after_a_restart() {
+    let mut away = Listener::start(&[503, 429]).await;
+    let daemon = Daemon::with(&[json!([away.webhook()])]);
+    let before = daemon.start(&[]);
+    for message in ["first", "second"] {
+        before.send(at(0), Some(&pair()), page(message));
+    }
+    before.drain().await;
+
+    let _after = daemon.start(&[]);
+
+    assert_eq!(away.next().await["data"]["message"], "first");
+    assert_eq!(away.next().await["data"]["message"], "second");
+}
+
+#[tokio::test]
+async fn what_the_only_receiver_of_a_pair_does_not_take_goes_to_that_of_another_pair() {
+    let (gone, mut living) = (Listener::start(&[410; 100]).await, Listener::start(&[]).await);
+    let daemon = Daemon::with(&[json!([gone.webhook()]), json!([living.webhook()])]);
+    let notices = daemon.start(&[]);
+
+    notices.send(at(0), Some(&pair()), page("act"));
+
+    assert_eq!(living.next().await["data"]["message"], "act");
+    assert!(daemon.metrics.undelivered.all()[gone.url.trim_end_matches('/')].contains("410"));
+}
+
+#[tokio::test]
+async fn a_question_carries_a_link_to_itself_and_any_other_notice_one_to_its_pair() {
+    let mut hook = Listener::start(&[]).await;
+    let daemon = Daemon::with(&[json!([{ "webhook": { "url": hook.url, "body": { "to": "{{link}}" } } }])]);
+    let notices = daemon.start(&[]);
+
+    notices.send(at(0), Some(&pair()), Notice::Request { request: Box::new(request()), escalated: false });
+    notices.send(at(0), Some(&pair()), page("act"));
+
+    let question = hook.next().await["to"].as_str().unwrap().to_owned();
+    assert!(question.starts_with("https://dr.example.net/questions/nexus/nexus-1/1700000900100/"), "{question}");
+    assert_eq!(hook.next().await["to"], "https://dr.example.net/pairs/nexus");
+}
+
+#[tokio::test]
+async fn an_outage_with_its_requests_is_one_incident_that_is_resolved_after_a_restart() {
+    let mut pager = Listener::start(&[]).await;
+    let key = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&key, "key").unwrap();
+    let daemon = Daemon::with(&[json!([{ "pagerduty": { "key": { "file": key.path() }, "url": pager.url } }])]);
+
+    for open in [vec![outage(), alert(AlertKind::Approval)], vec![outage()], vec![outage()], vec![]] {
+        daemon.start(&open).drain().await;
+    }
+
+    let events = pager.rest();
+    let actions: Vec<&Value> = events.iter().map(|(_, event)| &event["event_action"]).collect();
+    assert_eq!(actions, ["trigger", "trigger", "resolve"]);
+    assert!(events.iter().all(|(_, event)| event["dedup_key"] == events[0].1["dedup_key"]));
+}
+
+#[tokio::test]
+async fn a_start_and_good_news_reach_webhooks_only_and_a_receiver_gets_the_severity_it_asks_for() {
+    let mut all = Listener::start(&[]).await;
+    let daemon = Daemon::with(&[json!([
+        all.webhook(),
+        { "alertmanager": all.url, "severity": "critical" },
+        { "slack": { "url": format!("{}slack", all.url) }, "events": ["page"] },
+    ])]);
+    let notices = daemon.start(&[alert(AlertKind::StaleCopy)]);
+
+    notices.send(
+        at(0),
+        Some(&pair()),
+        Notice::VerdictChanged { from: Verdict::Suspect, to: Verdict::Up, cause: "up".into() },
+    );
+    notices.send(at(0), Some(&pair()), Notice::RequestVoid { request: "nexus-1".into(), why: "it is back".into() });
+    notices.drain().await;
+
+    let mut paths: Vec<String> = all.rest().into_iter().map(|(path, _)| path).collect();
+    paths.sort();
+    assert_eq!(paths, ["/", "/", "/slack"]);
+}
+
+#[tokio::test]
+async fn people_read_cause_time_and_next_command_in_their_language_and_time_zone() {
+    let (mut english, mut chinese) = (Listener::start(&[]).await, Listener::start(&[]).await);
+    let daemon = Daemon::with(&[json!([
+        { "slack": { "url": format!("{}slack", english.url) } },
+        { "slack": { "url": format!("{}slack", chinese.url) }, "language": "zh", "time_zone": "+08:00" },
+    ])]);
+    let _notices = daemon.start(&[outage()]);
+
+    let (english, chinese) = (english.next().await.to_string(), chinese.next().await.to_string());
+
+    for part in ["gz is down: the connection is refused", "2023-11-14 22:13:20 UTC", "understudy status nexus"] {
+        assert!(english.contains(part), "{english}");
+    }
+    for part in ["gz 的服务不可用", "2023-11-15 06:13:20 +08:00", "understudy status nexus"] {
+        assert!(chinese.contains(part), "{chinese}");
+    }
+}
+
+#[test]
+fn the_manual_explains_every_kind_of_alert() {
+    let manual = include_str!("../../../docs/alerts.md");
+
+    for kind in AlertKind::ALL {
+        assert!(manual.contains(&format!("| `{kind}` | {} |", kind.usual_severity())), "{kind}");
+    }
+}

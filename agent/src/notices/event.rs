@@ -1,0 +1,137 @@
+//! Events as webhooks get them: their names, severities and fields. Start reading at [`body_of`].
+
+use data_encoding::HEXLOWER;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+use understudy_config::{EventName, Pair};
+use understudy_core::{AlertSeverity, Evidence, Notice, Now, Request, RunKind, SiteNames};
+use understudy_words::question;
+use understudy_words::sites::from;
+
+/// An event, as it waits in an outbox.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Event {
+    pub name: EventName,
+    /// The same for each receiver and each attempt.
+    pub key: String,
+    /// Its fields.
+    pub body: Value,
+    /// The request that it is about, and what its sites are called: people get it in their own language.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<Box<(Request, SiteNames)>>,
+}
+
+impl Event {
+    pub fn new(name: EventName, body: Value) -> Self {
+        Self { name, key: new_key(), body, request: None }
+    }
+
+    /// A field of text; empty if there is none.
+    pub fn text(&self, field: &str) -> &str {
+        self.body[field].as_str().unwrap_or_default()
+    }
+
+    /// What ends something has the severity of what it ends.
+    pub fn severity(&self) -> AlertSeverity {
+        match (self.name, self.text("kind")) {
+            (EventName::Page, "warning" | "stale_copy" | "stopped") => AlertSeverity::Warning,
+            (EventName::Verdict | EventName::RunStarted | EventName::RunEnded, _) => AlertSeverity::Info,
+            _ => AlertSeverity::Critical,
+        }
+    }
+}
+
+/// The id of a new message.
+pub fn new_key() -> String {
+    format!("evt_{}", uuid::Uuid::now_v7())
+}
+
+/// The name of the event for `notice`, and its fields.
+pub fn body_of(notice: &Notice, pair: Option<&Pair>, sites: &SiteNames, now: Now) -> (EventName, Value) {
+    match notice {
+        Notice::Request { request, escalated } => {
+            (EventName::Request, request_body(request, *escalated, pair, sites, now))
+        }
+        Notice::RequestVoid { request, why } => (EventName::RequestVoid, json!({ "request": request, "message": why })),
+        Notice::Page { kind, message } => (EventName::Page, json!({ "kind": kind, "message": message })),
+        Notice::Recovered { message } => (EventName::Recovered, json!({ "message": message })),
+        Notice::VerdictChanged { from, to, cause } => {
+            (EventName::Verdict, json!({ "from": from, "to": to, "message": format!("{from} → {to}: {cause}") }))
+        }
+        Notice::RunStarted { run, accepted } => (
+            EventName::RunStarted,
+            json!({ "run": run, "accepted": accepted, "message": format!("run {run} started") }),
+        ),
+        Notice::RunEnded { run, how, succeeded } => {
+            (EventName::RunEnded, json!({ "run": run, "succeeded": succeeded, "message": format!("run {run}: {how}") }))
+        }
+    }
+}
+
+fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: &SiteNames, now: Now) -> Value {
+    let (question, approve) = (question::asked(request.question, sites), question::approve(request));
+    let down_for_s = (now.wall_ms - request.evidence.down_since_wall_ms) / 1000;
+    let again = if escalated { "asked again: " } else { "" };
+    let site = from(sites);
+    let loss = match request.kind {
+        RunKind::Reroute => String::new(),
+        _ => format!(" Possible loss: {}.", question::loss(request.bound_at_expiry, request.why_unknown.as_deref())),
+    };
+    let ready = question::readiness(request, request.ready_since_wall_ms, sites)
+        .map_or_else(String::new, |ready| format!(" {ready}"));
+    let obstacles: String = request.obstacles.iter().map(|one| format!(" It would fail: {one}.")).collect();
+    let caches = question::caches(request, sites).map_or_else(String::new, |caches| format!(" {caches}"));
+    json!({
+        "request": request.id,
+        "question": question,
+        "escalated": escalated,
+        "verdict": request.evidence.verdict,
+        "evidence_sha256": evidence_digest(&request.evidence),
+        "evidence": request.evidence,
+        "down_for_seconds": down_for_s,
+        "loss_bound": request.bound.to_string(),
+        "loss_bound_at_expiry": request.bound_at_expiry.to_string(),
+        // The mirror knows snapshots and their times, not how much was written since.
+        "loss_in_bytes": format!("unknown: only {site} knows what was written since the last snapshot"),
+        "needs_loss_consent": request.needs_loss_consent,
+        "why_unknown": request.why_unknown,
+        "fences": pair.map(|pair| fences(pair, site)).unwrap_or_default(),
+        "takeover": request.kind,
+        "ready_since_unix_ms": request.ready_since_wall_ms,
+        "obstacles": request.obstacles,
+        "if_unfenced": question::if_unfenced(request),
+        "expires_unix_ms": request.expires_wall_ms,
+        "approve": approve,
+        "deny": question::deny(request),
+        "message": format!(
+            "{again}{}: {question} Down for {down_for_s} s.{ready}{loss}{caches}{obstacles} To approve: `{approve}`",
+            request.pair
+        ),
+    })
+}
+
+/// How the run will try to fence `site`.
+fn fences(pair: &Pair, site: &str) -> Vec<String> {
+    let mut named = Vec::new();
+    if pair.fence.workload {
+        named.push(format!("delete the workload at {site} (custom resource, pods, volume attachments)"));
+    }
+    if pair.fence.replication {
+        named.push(format!("demote the volumes at {site} with csi-addons"));
+    }
+    if pair.fence.demote.is_some() {
+        named.push(format!("demote the images at {site}"));
+    }
+    if !pair.fence.hooks.is_empty() {
+        named.push(format!("run {} hooks for power or network", pair.fence.hooks.len()));
+    }
+    named
+}
+
+/// A digest of what an approval is bound to: the same while nothing changes.
+#[must_use]
+pub fn evidence_digest(evidence: &Evidence) -> String {
+    let text = serde_json::to_vec(evidence).unwrap_or_default();
+    HEXLOWER.encode(&Sha256::digest(&text))
+}

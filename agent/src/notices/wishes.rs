@@ -1,0 +1,66 @@
+//! Which alerts and events a receiver gets: by its kind of service, and by its `severity` and `events`.
+
+use understudy_config::{EventName, Notify, Receiver};
+use understudy_core::{Alert, AlertKind, AlertSeverity};
+
+use super::event::Event;
+
+/// Who or what reads a receiver's messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reader {
+    /// A program that takes events: it gets all of them, and no alerts.
+    Webhook,
+    /// A service that keeps alerts as state: it gets those, and nothing that would fire without a cause.
+    Pager,
+    /// People: they get alerts, approval requests and the progress of runs.
+    People,
+}
+
+impl Reader {
+    pub fn of(to: &Notify) -> Self {
+        match to {
+            Notify::Webhook(_) => Reader::Webhook,
+            Notify::Alertmanager(_) | Notify::Pagerduty(_) => Reader::Pager,
+            Notify::Slack(_)
+            | Notify::Teams(_)
+            | Notify::Feishu(_)
+            | Notify::Dingtalk(_)
+            | Notify::Wecom(_)
+            | Notify::Command(_) => Reader::People,
+        }
+    }
+}
+
+pub fn wants_alert(receiver: &Receiver, alert: &Alert) -> bool {
+    let name = match (Reader::of(&receiver.to), alert.kind) {
+        // The events of a request say more.
+        (Reader::Webhook, _) | (Reader::People, AlertKind::Approval) => return false,
+        (Reader::Pager, AlertKind::Approval) => EventName::Request,
+        (Reader::Pager | Reader::People, _) => EventName::Page,
+    };
+    passes(receiver, name, alert.severity, true)
+}
+
+pub fn wants_event(receiver: &Receiver, event: &Event) -> bool {
+    let by_default = match (Reader::of(&receiver.to), event.name) {
+        // They hear of these by the alerts.
+        (Reader::Pager, _) | (Reader::People, EventName::Page | EventName::Recovered) => return false,
+        // It changes at every start and every hiccup.
+        (Reader::People, EventName::Verdict) => false,
+        // Webhooks never got it.
+        (Reader::Webhook, EventName::RequestAnswered) => false,
+        (Reader::Webhook | Reader::People, _) => true,
+    };
+    passes(receiver, event.name, event.severity(), by_default)
+}
+
+/// A pager always hears of the end. To people, the end of an hour is no news.
+pub fn wants_end(receiver: &Receiver, alert: &Alert) -> bool {
+    Reader::of(&receiver.to) == Reader::Pager
+        || alert.kind != AlertKind::Attention && passes(receiver, EventName::Recovered, alert.severity, true)
+}
+
+fn passes(Receiver { wishes, .. }: &Receiver, name: EventName, severity: AlertSeverity, by_default: bool) -> bool {
+    wishes.severity.is_none_or(|least| severity >= least)
+        && wishes.events.as_ref().map_or(by_default, |events| events.contains(&name))
+}

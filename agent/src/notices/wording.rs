@@ -1,0 +1,203 @@
+//! Makes the message for a letter, in the language and time zone of its receiver. Start reading at [`Wording::message`].
+
+use data_encoding::HEXLOWER;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use serde_json::json;
+use sha2::{Digest, Sha256};
+use understudy_actions::Words;
+use understudy_actions::notify::{self, AlertState, Message};
+use understudy_config::{EventName, NoticeLanguage, Receiver};
+use understudy_core::{Alert, AlertKind, AlertSeverity, Letter, News, Request, RunKind, SiteNames};
+use understudy_words::question;
+use understudy_words::text::duration;
+
+use super::chinese;
+use super::event::{Event, new_key};
+use super::shared::Shared;
+use super::wishes::Reader;
+
+/// How one receiver is addressed.
+pub struct Wording<'a> {
+    shared: &'a Shared,
+    reader: Reader,
+    is_chinese: bool,
+    zone: TimeZone,
+}
+
+impl<'a> Wording<'a> {
+    pub fn of(receiver: &Receiver, shared: &'a Shared) -> Self {
+        let zone = receiver.wishes.zone().unwrap_or(TimeZone::UTC);
+        Self { shared, reader: Reader::of(&receiver.to), is_chinese: is_chinese(receiver), zone }
+    }
+
+    pub fn message(&self, letter: &Letter<Event>) -> Message {
+        match &letter.news {
+            News::Firing(alert) => self.of_alert(&letter.scope, alert, false, None),
+            News::Changed(alert) => self.of_alert(&letter.scope, alert, true, None),
+            News::Resolved(alert) => self.of_alert(&letter.scope, alert, false, Some(letter.wall_ms)),
+            News::Urgent(event) | News::Progress(event) => self.of_event(&letter.scope, event),
+        }
+    }
+
+    /// The same for a receiver that gets it once, because `failed` does not take it.
+    pub fn in_place_of(&self, failed: &Receiver, letter: &Letter<Event>) -> Message {
+        let mut message = Message { alerts: Vec::new(), ..self.message(letter) };
+        let failed = notify::name(&failed.to);
+        message.words.message += &match self.is_chinese {
+            true => format!("（未能通知 {failed}）"),
+            false => format!(" (failed to notify {failed})"),
+        };
+        message
+    }
+
+    /// Alerts for an Alertmanager that has them already.
+    pub fn repetition(&self, alerts: &[AlertState]) -> Message {
+        let words = Words { site: self.shared.site.clone(), key: new_key(), event: "page".into(), ..Words::default() };
+        Message { words, alerts: alerts.to_vec(), ..Message::default() }
+    }
+
+    /// An alert as a pager gets it. That of a request has the request's own text and link.
+    pub fn state(&self, scope: &str, alert: &Alert, ended_wall_ms: Option<i64>) -> AlertState {
+        let (mut alert, pair) = (alert.clone(), scope.to_owned());
+        let (text, link) = match self.request_of(scope, &alert) {
+            Some(event) => {
+                event.text("approve").clone_into(&mut alert.command);
+                (event.text("message").to_owned(), event.text("link").to_owned())
+            }
+            None => (alert.full_text(), self.shared.link_to(scope).unwrap_or_default()),
+        };
+        AlertState { pair, alert, text, link, ended_wall_ms }
+    }
+
+    fn request_of(&self, scope: &str, alert: &Alert) -> Option<Event> {
+        self.shared.request(scope, &alert.state).filter(|_| alert.kind == AlertKind::Approval)
+    }
+
+    fn of_alert(&self, scope: &str, alert: &Alert, changed: bool, ended_wall_ms: Option<i64>) -> Message {
+        let state = self.state(scope, alert, ended_wall_ms);
+        let lasted_ms = ended_wall_ms.map(|end| u64::try_from(end.saturating_sub(alert.since_wall_ms)).unwrap_or(0));
+        let since = self.time(alert.since_wall_ms);
+        let text = match (self.reader, self.is_chinese, lasted_ms) {
+            (Reader::Pager | Reader::Webhook, ..) => state.text.clone(),
+            (Reader::People, true, lasted_ms) => chinese::alert(alert, &since, lasted_ms),
+            (Reader::People, false, None) => format!("{}\nSince {since}.", state.text),
+            (Reader::People, false, Some(ms)) => {
+                format!(
+                    "Resolved after {}. Since {since}, the alert was: {}.",
+                    duration(ms),
+                    alert.cause.trim_end_matches('.')
+                )
+            }
+        };
+        let (name, what) = match (ended_wall_ms, alert.kind, alert.severity) {
+            (Some(_), ..) => (EventName::Recovered, ["resolved", "已恢复"]),
+            (None, AlertKind::Approval, _) => (EventName::Request, ["question", "待审批"]),
+            _ if changed => (EventName::Page, ["alert updated", "告警更新"]),
+            (None, _, AlertSeverity::Critical) => (EventName::Page, ["needs attention", "严重告警"]),
+            (None, _, AlertSeverity::Warning | AlertSeverity::Info) => (EventName::Page, ["warning", "警告"]),
+        };
+        let identity = json!([self.shared.site, scope, alert, ended_wall_ms.is_some()]).to_string();
+        let key = format!("evt_{}", HEXLOWER.encode(&Sha256::digest(identity)[..16]));
+        let data = self.request_of(scope, alert).map_or_else(
+            || json!({ "site": self.shared.site, "pair": scope, "kind": alert.kind.as_page(), "message": text }),
+            |event| event.body,
+        );
+        let words = Words { key, message: text, link: state.link.clone(), ..self.words(scope, name) };
+        Message { alerts: vec![state], data, ..titled(words, what, self.is_chinese) }
+    }
+
+    fn of_event(&self, scope: &str, event: &Event) -> Message {
+        let text = match (self.reader, event.request.as_deref()) {
+            (Reader::People, Some((request, sites))) => self.request(request, sites, event.body["escalated"] == true),
+            (Reader::People, None) if self.is_chinese => chinese::event(event),
+            (Reader::People, None) if event.name == EventName::RequestVoid => {
+                format!("Approval request {} was withdrawn: {}", event.text("request"), event.text("message"))
+            }
+            _ => event.text("message").to_owned(),
+        };
+        let what = match event.name {
+            EventName::Page => ["needs attention", "告警"],
+            EventName::Recovered => ["resolved", "已恢复"],
+            EventName::Request => ["question", "待审批"],
+            EventName::RequestVoid => ["question closed", "审批已撤回"],
+            EventName::RequestAnswered => ["question answered", "审批已答复"],
+            EventName::Verdict => ["state changed", "状态变化"],
+            EventName::RunStarted => ["run started", "运行开始"],
+            EventName::RunEnded => ["run ended", "运行结束"],
+        };
+        let (key, link) = (event.key.clone(), event.text("link").to_owned());
+        let words = Words { key, message: text, link, ..self.words(scope, event.name) };
+        Message { data: event.body.clone(), ..titled(words, what, self.is_chinese) }
+    }
+
+    fn request(&self, request: &Request, sites: &SiteNames, again: bool) -> String {
+        let point = request.evidence.points.iter().filter_map(|point| point.source_time_ms).min();
+        let data = point.filter(|_| request.kind == RunKind::Takeover).map(|ms| self.time(ms));
+        let (down, expires) = (self.time(request.evidence.down_since_wall_ms), self.time(request.expires_wall_ms));
+        if self.is_chinese {
+            return chinese::request(request, sites, again, [&down, &expires], data.as_deref());
+        }
+        let again = if again { "Asked again: " } else { "" };
+        let mut lines = vec![format!("{again}{} Down since {down}.", question::asked(request.question, sites))];
+        let prepared = if request.ready_since_wall_ms.is_some() { "is ready" } else { "is being prepared" };
+        lines.extend(data.map(|data| format!("Nexus {prepared} with the data of {data}.")));
+        if request.kind != RunKind::Reroute {
+            let loss = question::loss(request.bound_at_expiry, request.why_unknown.as_deref());
+            lines.push(format!("Possible loss: {loss}."));
+        }
+        lines.extend(question::caches(request, sites));
+        lines.extend(request.obstacles.iter().map(|one| format!("It would fail: {one}.")));
+        lines.push(format!("To approve, until {expires}: `{}`", question::approve(request)));
+        lines.join("\n")
+    }
+
+    fn words(&self, scope: &str, name: EventName) -> Words {
+        Words {
+            pair: scope.to_owned(),
+            site: self.shared.site.clone(),
+            event: name.as_str().into(),
+            ..Words::default()
+        }
+    }
+
+    fn time(&self, wall_ms: i64) -> String {
+        let time = Timestamp::from_millisecond(wall_ms).unwrap_or_default().to_zoned(self.zone.clone());
+        let format = if time.offset().is_zero() { "%Y-%m-%d %H:%M:%S UTC" } else { "%Y-%m-%d %H:%M:%S %:z" };
+        time.strftime(format).to_string()
+    }
+}
+
+/// The message of `understudy notify test`.
+#[must_use]
+pub fn test_message(to: &Receiver, site: &str, pair: &str, link: String) -> Message {
+    let message = match is_chinese(to) {
+        true => format!("{pair}：这是 {site} 的 understudy 发出的测试消息。没有发生故障，无需处理"),
+        false => {
+            format!("{pair}: this is a test of understudy at {site}. Nothing has happened, and nothing is to be done")
+        }
+    };
+    let data = json!({ "site": site, "pair": pair, "message": message });
+    let (pair, site, event) = (pair.to_owned(), site.to_owned(), "test".to_owned());
+    let words = Words { pair, site, key: new_key(), event, message, link, ..Words::default() };
+    Message { data, ..titled(words, ["test", "测试"], is_chinese(to)) }
+}
+
+fn is_chinese(receiver: &Receiver) -> bool {
+    receiver.wishes.language == Some(NoticeLanguage::Zh) && Reader::of(&receiver.to) == Reader::People
+}
+
+/// - `what`: the kind of message, in English and in Chinese.
+fn titled(words: Words, what: [&str; 2], is_chinese: bool) -> Message {
+    let (pair, site) = (if words.pair.is_empty() { "understudy" } else { &words.pair }, &words.site);
+    let (title, link_text) = match (is_chinese, words.event == EventName::Request.as_str()) {
+        (true, asks) => {
+            (format!("{pair}：{}（understudy，{site}）", what[1]), if asks { "查看并答复" } else { "打开页面" })
+        }
+        (false, asks) => (
+            format!("{pair}: {} (understudy at {site})", what[0]),
+            if asks { "Review and answer" } else { "Open the page" },
+        ),
+    };
+    Message { title, link_text: link_text.into(), words, ..Message::default() }
+}

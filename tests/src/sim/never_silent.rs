@@ -1,0 +1,118 @@
+//! L4: what is wrong in the world for longer than `page_after` is an open alert at the receiver, and ends there.
+//!
+//! The receiver is behind the real outbox, and is away now and then by dice of its own, so that a seed keeps its story. Start
+//! reading at [`Sim::check_alerts`].
+
+use understudy_core::{AlertKind, News, Outbox, Record, Role, millis};
+
+use super::dice::Dice;
+use super::fault::Kind;
+use super::world::Leads;
+use super::{Ms, Sim};
+
+/// What readings, the doubt after a start and the delivery add to `page_after`.
+const LEEWAY: Ms = 12_000;
+const CHECKS: usize = 6;
+
+/// The receiver, and since when each thing is true that it must know of.
+#[derive(Debug)]
+pub struct OnCall {
+    dice: Dice,
+    /// It outlives the daemon, as its file does.
+    outbox: Outbox<()>,
+    open: Vec<(AlertKind, String)>,
+    is_away: bool,
+    since: [Option<Ms>; CHECKS],
+}
+
+impl OnCall {
+    /// A receiver that knows of nothing.
+    #[must_use]
+    pub fn new(seed: u64) -> Self {
+        let dice = Dice::new(seed, 43);
+        Self { dice, outbox: Outbox::default(), open: Vec::new(), is_away: false, since: [None; CHECKS] }
+    }
+
+    /// One second of deliveries. Whether the receiver has everything then.
+    fn deliver(&mut self) -> bool {
+        self.is_away ^= self.dice.chance(if self.is_away { 10 } else { 3 });
+        while let Some(letter) = self.outbox.next_letter().filter(|_| !self.is_away) {
+            if let Some(alert) = letter.its_alert() {
+                self.open.retain(|(kind, subject)| !alert.is_about(*kind, subject));
+                if !matches!(letter.news, News::Resolved(_)) {
+                    self.open.push((alert.kind, alert.subject.clone()));
+                }
+            }
+            if self.dice.chance(20) {
+                // It has arrived, and the answer is lost.
+                return false;
+            }
+            self.outbox.mark_delivered(letter.number);
+        }
+        !self.is_away
+    }
+
+    fn has(&self, kinds: &[AlertKind]) -> bool {
+        self.open.iter().any(|(kind, _)| kinds.contains(kind))
+    }
+}
+
+/// These records pass no boundary: faults that wait for one would come earlier than in the stories of kept seeds.
+#[must_use]
+pub fn is_about_an_alert(record: &Record) -> bool {
+    matches!(record, Record::Alerted { .. } | Record::AlertResolved { .. })
+}
+
+impl Sim<'_> {
+    /// Called each second that the daemon runs.
+    pub(super) fn check_alerts(&mut self) {
+        let wall_ms = self.now().wall_ms;
+        let Some(durable) = self.daemon.state.as_ref().and_then(|state| state.durable(super::shell::PAIR)) else {
+            return;
+        };
+        self.on_call.outbox.bring_up_to("", &durable.alerts, wall_ms);
+        let is_told = self.on_call.deliver();
+        let (t, within) = (self.world.t, millis(self.plot.policy.blind_page) + LEEWAY);
+        for (n, (check, is_true, is_known)) in self.truths().into_iter().enumerate() {
+            let since = &mut self.on_call.since[n];
+            *since = is_true.then(|| since.unwrap_or(t).max(self.daemon.awake_since));
+            if is_told && since.is_some_and(|since| t.saturating_sub(since) > within) {
+                let open = if is_known { Vec::new() } else { self.on_call.open.clone() };
+                self.judge_that(check, is_known, || format!("after {within} ms the receiver has {open:?}"));
+            }
+        }
+    }
+
+    /// For each check: whether the world is so, and whether the receiver knows.
+    fn truths(&self) -> [(&'static str, bool, bool); CHECKS] {
+        let (world, has) = (&self.world, |kinds: &[AlertKind]| self.on_call.has(kinds));
+        let any = |kinds: &[Kind]| kinds.iter().any(|kind| world.faults.on(*kind));
+        let sees = !any(&[Kind::OwnApiDown, Kind::NeutralDown]);
+        let reaches_a = !any(&[Kind::SiteCut, Kind::CutThere, Kind::CutBack]);
+        let a_serves = reaches_a && world.nexus_a_runs() && !any(&[Kind::CephDies]);
+        let a_serves_well = a_serves && !any(&[Kind::Flaps, Kind::SlowNetwork, Kind::ProbeErrors]);
+        // Whoever changes the route behind the daemon's back is not followed in this world.
+        let leads = |to| sees && !self.books.route_moved && world.route == [to; 2];
+        let (at_a, at_b, b_serves) = (leads(Leads::ToA), leads(Leads::ToB), world.nexus_b_serves());
+        let role = self.durable().map(|durable| &durable.role);
+        let rules = &self.plot.policy.pairs[0];
+        let is_old = |upto: Ms| world.t - upto > millis(rules.rpo_max);
+        let is_stale = (rules.plan.mirrored || rules.plan.aged)
+            && role == Some(&Role::AtRemote)
+            && world.images.iter().any(|image| image.whole.last().is_some_and(|copy| is_old(copy.upto)));
+        let on_clone = world.clone.is_some_and(|clone| clone.released) && role == Some(&Role::AtLocal);
+        let outage = has(&[AlertKind::Outage]);
+        [
+            ("world L4: an outage is alerted", at_a && (!a_serves || any(&[Kind::Flaps])) || at_b && !b_serves, outage),
+            ("world L4: its alert ends with it", at_a && a_serves_well && !b_serves || at_b && b_serves, !outage),
+            (
+                "world L4: two writers are alerted",
+                sees && b_serves && a_serves_well && world.a_takes_writes(),
+                has(&[AlertKind::OldPrimaryReturned]),
+            ),
+            ("world L4: no standby is alerted", sees && on_clone, has(&[AlertKind::NoStandby])),
+            ("world L4: an old copy is alerted", at_a && a_serves_well && is_stale, has(&[AlertKind::StaleCopy])),
+            ("world L4: a failed self-check is alerted", !sees, has(&[AlertKind::SelfCheck])),
+        ]
+    }
+}
