@@ -53,7 +53,8 @@ pub(crate) fn unused_keys(config: &Config) -> BTreeSet<Key> {
                 ["clone", "fence", "rpo_max", "skew_max", "takeover", "writeback_window"].map(|key| at.key(key)),
             );
             unused.extend(["canary_repository", "checks"].map(|key| nexus.key(key)));
-            unused.extend(["promote_overdue", "lease_namespace"].map(|key| limits.key(key)));
+            unused.insert(limits.key("promote_overdue"));
+            unused.extend(config.clusters.standby.is_none().then(|| limits.key("lease_namespace")));
         } else if pair.purpose() == Purpose::Watch {
             unused.extend(OF_A_MOVE.map(|key| at.key(key)));
             unused.extend(["primary", "standby", "canary_repository", "checks"].map(|key| nexus.key(key)));

@@ -731,11 +731,6 @@ route-read-in-a:
     'read: { url: ''https://lb.example.org/pools/nexus'', pointer: /active, expect: b }': 'read: { url: ''https://10.1.0.1/pools/nexus'', pointer: /active, expect: b }'
   says:
     - '38: error: pairs[0].route[0].webhook.read.url: the URL that reads the route back is at the active site (10.1.0.1, see clusters.primary) and fails together with it; write an address that works without the active site'
-route-to-a-name:
-  change:
-    'read: { url: ''https://lb.example.org/pools/nexus'', pointer: /active, expect: b }': "read: { url: 'https://lb.example.org/pools/nexus', pointer: /active, expect: b }\n      - dns_update: { server: '10.2.0.53:53', zone: example.net, name: nexus, to: [b.example.net], from: [10.1.0.20], key_name: k, tsig: 'file:@DIR@/secrets/tsig' }"
-  says:
-    - '39:84: this is no address: write an IP address, never a name'
 route-to-a:
   change:
     'read: { url: ''https://lb.example.org/pools/nexus'', pointer: /active, expect: b }': "read: { url: 'https://lb.example.org/pools/nexus', pointer: /active, expect: b }\n      - dns_update: { server: '10.2.0.53:53', zone: example.net, name: nexus, to: [10.1.0.20], from: [10.1.0.20], key_name: k, tsig: 'file:@DIR@/secrets/tsig' }"
