@@ -69,7 +69,8 @@ impl RecordSet {
 
     /// In one spelling.
     fn values(&self) -> BTreeSet<String> {
-        let spelled = |text: &String| text.parse::<RecordValue>().map_or_else(|_| text.clone(), |value| value.to_string());
+        let spelled =
+            |text: &String| text.parse::<RecordValue>().map_or_else(|_| text.clone(), |value| value.to_string());
         self.targets.iter().flatten().map(spelled).collect()
     }
 
@@ -161,13 +162,19 @@ impl Provider {
         Ok(all.into_iter().flatten().filter(is_meant).collect())
     }
 
+    /// The records before the first write of this step. The step may be that of another target.
+    fn first_read(&self, ctx: &Context) -> Vec<RecordSet> {
+        ctx.noted(BEFORE).and_then(|note| self.sets_in(note.as_bytes()).ok()).unwrap_or_default()
+    }
+
     fn seen(&self, sets: &[RecordSet]) -> Seen {
         let [from, to] = [&self.from, &self.to]
             .map(|site| site.values().iter().map(RecordValue::to_string).collect::<BTreeSet<String>>());
         let values: BTreeSet<String> = sets.iter().flat_map(RecordSet::values).collect();
         let site = [(&to, Site::Local), (&from, Site::Remote)].into_iter().find(|(meant, _)| **meant == values);
         let site = site.map(|(_, site)| site);
-        let ttl = sets.iter().filter_map(|set| set.rest.get("recordTTL")?.as_u64()).filter(|seconds| *seconds > 0).max();
+        let ttl =
+            sets.iter().filter_map(|set| set.rest.get("recordTTL")?.as_u64()).filter(|seconds| *seconds > 0).max();
         Seen {
             is_partial: site.is_none() && values.iter().all(|value| from.contains(value) || to.contains(value)),
             value: values.into_iter().collect::<Vec<_>>().join(", "),
@@ -192,7 +199,11 @@ impl Provider {
             if let Some(alias) = &self.to.alias {
                 let types = known().filter(|set| set.points_to_a_name()).map(|set| set.record_type.as_str());
                 let types: Vec<&str> = types.collect();
-                wanted.extend(if types.is_empty() { vec!["CNAME"] } else { types }.into_iter().map(|kind| (kind, vec![alias.clone()])));
+                wanted.extend(
+                    if types.is_empty() { vec!["CNAME"] } else { types }
+                        .into_iter()
+                        .map(|kind| (kind, vec![alias.clone()])),
+                );
             }
             for old in now.iter().filter(|set| set.identifier() == identifier) {
                 match wanted.remove(old.record_type.as_str()) {
@@ -220,14 +231,15 @@ impl Route for Provider {
     fn read<'a>(&'a self, ctx: &'a Context) -> Later<'a, Result<Seen, StepError>> {
         Box::pin(async move {
             let what = format!("failed to read {}", self.with.name);
-            let answer = self.call("records", None, self.timeout, LONGEST_LIST).await.map_err(|error| error.of_read(&what))?;
+            let answer =
+                self.call("records", None, self.timeout, LONGEST_LIST).await.map_err(|error| error.of_read(&what))?;
             if answer.status != StatusCode::OK {
                 return Err(self.refusal(&what, &answer, StepError::transient));
             }
             let sets = self.sets_in(&answer.body)?;
             let mut seen = self.seen(&sets);
             // An identifier that an interrupted attempt has deleted leaves no value by which it would be missed.
-            if first_read(ctx).iter().any(|first| sets.iter().all(|set| set.identifier() != first.identifier())) {
+            if self.first_read(ctx).iter().any(|first| sets.iter().all(|set| set.identifier() != first.identifier())) {
                 seen.is_partial |= seen.reading.site.take().is_some();
             }
             Ok(seen)
@@ -238,7 +250,7 @@ impl Route for Provider {
         Box::pin(async move {
             let what = format!("failed to switch {}", self.with.name);
             let now = Vec::<RecordSet>::deserialize(&seen.details).unwrap_or_default();
-            let changes = json!(self.changes(&now, &first_read(ctx)));
+            let changes = json!(self.changes(&now, &self.first_read(ctx)));
             let within = permit.time_or("the lease leaves no time for the switch")?.min(self.timeout);
             let answer = self.call("records", Some(changes), within, LONGEST_ANSWER).await;
             match answer.map_err(|error| error.of_write(&what))? {
@@ -251,7 +263,8 @@ impl Route for Provider {
     fn try_out<'a>(&'a self, _: &'a Context, _: &'a Seen) -> Later<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async move {
             let what = format!("failed to negotiate with {}", self.address());
-            let answer = self.call("", None, self.timeout, LONGEST_ANSWER).await.map_err(|error| error.of_read(&what))?;
+            let answer =
+                self.call("", None, self.timeout, LONGEST_ANSWER).await.map_err(|error| error.of_read(&what))?;
             if answer.headers.get(header::CONTENT_TYPE).is_none_or(|kind| kind != MEDIA_TYPE) {
                 return Err(StepError::permanent(format!("{what}: it does not answer with {MEDIA_TYPE}")));
             }
@@ -260,18 +273,14 @@ impl Route for Provider {
     }
 }
 
-/// The records before the first write of this step.
-fn first_read(ctx: &Context) -> Vec<RecordSet> {
-    ctx.noted(BEFORE).and_then(|note| serde_json::from_str(note).ok()).unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::testing::yaml;
 
     fn changes(to: &str, now: &Value) -> Value {
-        let switch = format!("{{ kind: external_dns, from: gz.example.net, to: '{to}', with: {{ name: n.example.net }} }}");
+        let switch =
+            format!("{{ kind: external_dns, from: gz.example.net, to: '{to}', with: {{ name: n.example.net }} }}");
         let provider = Provider::of(&yaml(&switch)).unwrap();
         json!(provider.changes(&provider.sets_in(now.to_string().as_bytes()).unwrap(), &[]))
     }

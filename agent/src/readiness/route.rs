@@ -19,7 +19,7 @@ pub async fn watch(pair: PairId, means: Means, inbox: Inbox) {
     let ctx = means.context();
     loop {
         let seen = Box::pin(route_seen::now(&ctx)).await;
-        inbox.event(Event::RouteRead { pair, leads: seen.leads, ttl_s: seen.ttl_s }).await;
+        inbox.event(Event::RouteRead { pair, leads: seen.leads, ttl_s: seen.ttl.map(|ttl| ttl.as_secs()) }).await;
         tokio::time::sleep(EVERY).await;
     }
 }
