@@ -245,7 +245,8 @@ mod tests {
         std::fs::write(&password, "secret").unwrap();
         let url = own.url(("http", "/"));
 
-        let logs_in = made(json!({ "url": url, "user": "ops", "password": { "file": password.path() } }));
+        let logs_in =
+            made(json!({ "url": url, "user": "ops", "password": format!("file:{}", password.path().display()) }));
         let pinned = made(json!({ "url": url, "connect_to": "127.0.0.1" }));
 
         assert_eq!(logs_in.look().await.reading, Up);

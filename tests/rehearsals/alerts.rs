@@ -121,7 +121,7 @@ impl Stack {
                     "probes": probes("web", gz),
                     "standby_probes": probes("web-sh", sh),
                     "hold_down": "1500ms",
-                    "route": [{ "hook": { "command": ["/bin/true"] } }],
+                    "route": [{ "switch": { "kind": "program", "with": { "command": ["/bin/sh", "-c", "echo gz"] }, "from": "gz", "to": "sh" } }],
                 }],
                 "notify": [{ "alertmanager": { "url": format!("http://{alertmanager}"), "repeat": "1s" } }],
             }),

@@ -117,7 +117,7 @@ async fn metrics_are_served_over_tcp_only_where_the_file_says_so() {
     let (status, text) = daemon.plain("/metrics").await;
 
     assert_eq!(status, 200);
-    assert!(text.ends_with("# EOF\n"), "{text}");
+    assert!(text.contains("\nunderstudy_build_info{"), "{text}");
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! What receivers on loopback get.
 
+use std::io::Write;
 use std::sync::Mutex;
 
 use axum::http::{StatusCode, Uri};
@@ -15,6 +16,7 @@ use crate::samples::{at, outage, pair, request};
 /// A receiver that answers with the given codes first, and then takes everything.
 struct Listener {
     url: String,
+    secrets: tempfile::TempDir,
     taken: mpsc::UnboundedReceiver<(String, Value)>,
 }
 
@@ -32,7 +34,7 @@ impl Listener {
             (StatusCode::from_u16(code.unwrap_or(200)).unwrap(), if uri.path() == "/slack" { "ok" } else { "" })
         };
         tokio::spawn(async move { axum::serve(listener, axum::Router::new().fallback(answer)).await });
-        Self { url, taken }
+        Self { url, secrets: tempfile::tempdir().unwrap(), taken }
     }
 
     async fn next(&mut self) -> Value {
@@ -41,6 +43,17 @@ impl Listener {
 
     fn rest(&mut self) -> Vec<(String, Value)> {
         std::iter::from_fn(|| self.taken.try_recv().ok()).collect()
+    }
+
+    /// A reference to a secret with this text.
+    fn secret(&self, text: &str) -> String {
+        let (mut file, path) = tempfile::NamedTempFile::new_in(&self.secrets).unwrap().keep().unwrap();
+        file.write_all(text.as_bytes()).unwrap();
+        format!("file:{}", path.display())
+    }
+
+    fn slack(&self) -> String {
+        self.secret(&format!("{}slack", self.url))
     }
 
     fn webhook(&self) -> Value {
@@ -144,9 +157,7 @@ async fn a_question_carries_a_link_to_itself_and_any_other_notice_one_to_its_pai
 #[tokio::test]
 async fn an_outage_with_its_requests_is_one_incident_that_is_resolved_after_a_restart() {
     let mut pager = Listener::start(&[]).await;
-    let key = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&key, "key").unwrap();
-    let daemon = Daemon::with(&[json!([{ "pagerduty": { "key": { "file": key.path() }, "url": pager.url } }])]);
+    let daemon = Daemon::with(&[json!([{ "pagerduty": { "key": pager.secret("key"), "url": pager.url } }])]);
 
     for open in [vec![outage(), alert(AlertKind::Approval)], vec![outage()], vec![outage()], vec![]] {
         daemon.start(&open).drain().await;
@@ -164,7 +175,7 @@ async fn a_start_and_good_news_reach_webhooks_only_and_a_receiver_gets_the_sever
     let daemon = Daemon::with(&[json!([
         all.webhook(),
         { "alertmanager": all.url, "severity": "critical" },
-        { "slack": { "url": format!("{}slack", all.url) }, "events": ["page"] },
+        { "slack": all.slack(), "events": ["page"] },
     ])]);
     let notices = daemon.start(&[alert(AlertKind::StaleCopy)]);
 
@@ -185,8 +196,8 @@ async fn a_start_and_good_news_reach_webhooks_only_and_a_receiver_gets_the_sever
 async fn people_read_cause_time_and_next_command_in_their_language_and_time_zone() {
     let (mut english, mut chinese) = (Listener::start(&[]).await, Listener::start(&[]).await);
     let daemon = Daemon::with(&[json!([
-        { "slack": { "url": format!("{}slack", english.url) } },
-        { "slack": { "url": format!("{}slack", chinese.url) }, "language": "zh", "time_zone": "+08:00" },
+        { "slack": english.slack() },
+        { "slack": chinese.slack(), "language": "zh", "time_zone": "+08:00" },
     ])]);
     let _notices = daemon.start(&[outage()]);
 

@@ -10,9 +10,9 @@ use super::fault::Kind;
 use super::world::Leads;
 use super::{Ms, Sim};
 
-/// What readings, the doubt after a start and the delivery add to `page_after`.
-const LEEWAY: Ms = 12_000;
-const CHECKS: usize = 6;
+/// What readings, the doubt after a start, a turn of a flapping service and the delivery add to `page_after`.
+const LEEWAY: Ms = 16_000;
+const CHECKS: usize = 8;
 
 /// The receiver, and since when each thing is true that it must know of.
 #[derive(Debug)]
@@ -103,7 +103,14 @@ impl Sim<'_> {
         let on_clone = world.clone.is_some_and(|clone| clone.released) && role == Some(&Role::AtLocal);
         let outage = has(&[AlertKind::Outage]);
         [
-            ("world L4: an outage is alerted", at_a && (!a_serves || any(&[Kind::Flaps])) || at_b && !b_serves, outage),
+            (
+                "world L4: an outage is alerted",
+                at_a && !(reaches_a && world.nexus_a_runs()) || at_b && !b_serves,
+                outage,
+            ),
+            ("world L4: an outage is alerted", at_a && any(&[Kind::Flaps]), outage),
+            // Nexus answers its probe without Ceph. If that of Ceph is inconclusive, the alert is `blind`.
+            ("world L4: an outage is alerted", at_a && any(&[Kind::CephDies]) && !any(&[Kind::ProbeErrors]), outage),
             ("world L4: its alert ends with it", at_a && a_serves_well && !b_serves || at_b && b_serves, !outage),
             (
                 "world L4: two writers are alerted",

@@ -14,6 +14,8 @@ use crate::model::{AlertKind, Now, PageKind, ProbeFault, ProbePolicy, Site, mill
 pub(crate) struct Experience {
     /// Time that failed, less half the time that worked: it grows while more than a third of the readings fail.
     failed_ms: u64,
+    /// For how long `failed_ms` has not been 0.
+    troubled_ms: u64,
     /// Separate runs of failures since `failed_ms` was 0.
     spells: u32,
     /// Consecutive readings that worked, and for how long.
@@ -39,14 +41,16 @@ impl Experience {
     }
 
     /// - `patience`: for how long it must fail.
-    pub fn count_failure(&mut self, fault: ProbeFault, ms: u64, patience: Duration, now: Now) {
+    /// - `at_most`: for how long it may fail by turns, however slowly that adds up.
+    pub fn count_failure(&mut self, fault: ProbeFault, ms: u64, [patience, at_most]: [Duration; 2], now: Now) {
         if self.worked.0 > 0 || self.spells == 0 {
             self.spells = self.spells.saturating_add(1);
         }
         (self.worked, self.healthy, self.fault) = ((0, 0), false, Some(fault));
         self.since.get_or_insert(now);
         self.failed_ms = (self.failed_ms + ms).min(millis(patience));
-        self.failing |= self.failed_ms == millis(patience);
+        self.troubled_ms = self.troubled_ms.saturating_add(ms);
+        self.failing |= self.failed_ms == millis(patience) || self.troubled_ms >= millis(at_most.max(patience));
     }
 
     /// One outage ends with `rise` readings. What failed repeatedly must work for as long as `patience`.
@@ -54,13 +58,14 @@ impl Experience {
         let (readings, worked_ms) = (self.worked.0.saturating_add(1).min(rise), self.worked.1 + ms);
         self.worked = (readings, worked_ms.min(millis(patience)));
         self.failed_ms = self.failed_ms.saturating_sub(ms / 2);
+        self.troubled_ms = self.troubled_ms.saturating_add(ms);
         if self.failed_ms == 0 {
-            self.spells = 0;
+            (self.spells, self.troubled_ms) = (0, 0);
         }
         if readings >= rise && (self.spells <= 1 || worked_ms >= millis(patience)) {
             if self.failing {
                 // One more failed reading is no new outage.
-                self.failed_ms /= 2;
+                (self.failed_ms, self.troubled_ms) = (self.failed_ms / 2, 0);
             }
             (self.failing, self.healthy, self.since, self.fault) = (false, true, None, None);
         }

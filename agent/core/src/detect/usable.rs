@@ -49,7 +49,7 @@ impl PairContext<'_> {
             None => experience.count_success(probe.rise, ms, patience),
             Some(reason) => {
                 let fault = ProbeFault { probe: probe.name.clone(), reason, detail: seen.detail.clone() };
-                experience.count_failure(fault, ms, patience, now);
+                experience.count_failure(fault, ms, [patience, self.policy.blind_page], now);
             }
         }
     }
