@@ -109,7 +109,8 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
         checks.data(&mut account).await?;
     }
     if let Some(look) = &ctx.pair.verify.http {
-        answer(ctx, look, deadline, &mut account).await?;
+        account.said.push(answer(ctx, look, deadline).await?);
+        account.items += 1;
     }
     if account.items == 0 {
         return Err(StepError::permanent(

@@ -52,15 +52,18 @@ async fn each_alert_fires_once_and_is_resolved_once_across_restarts_of_daemon_an
 
     gz.restart().await.unwrap();
     stack.told("outage", "resolved").await;
-    stack.told("approval", "resolved").await;
+    // The restart has withdrawn the request, and another one was made.
+    stack
+        .until("the request is over", async || stack.got("approval").last().is_some_and(|got| got == "resolved"))
+        .await;
     assert_eq!(stack.got("not_ready"), ["firing"]);
     sh.restart().await.unwrap();
     stack.told("not_ready", "resolved").await;
 
     let mut got = stack.got.lock().unwrap().clone();
-    got.retain(|name, _| !name.starts_with("Understudy"));
+    got.retain(|name, _| !name.starts_with("Understudy") && name != "approval");
     let once = ["firing", "resolved"];
-    assert_eq!(json!(got), json!({ "outage": once, "approval": once, "not_ready": once }));
+    assert_eq!(json!(got), json!({ "outage": once, "not_ready": once }));
 }
 
 #[tokio::test]

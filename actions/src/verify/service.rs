@@ -8,20 +8,14 @@ use understudy_clients::http::{Answer, Endpoint, LONGEST_ANSWER, MOST_REDIRECTS,
 use understudy_clients::text::{brief, chain};
 use understudy_config::{HttpLook, SecretRef};
 
-use super::Account;
 use crate::looks::Looks;
 use crate::{Context, Failed, StepError};
 
 /// Limit of one request.
 const CALL_WITHIN: Duration = Duration::from_secs(10);
 
-/// Asks until the answer is as `look` wants it.
-pub(super) async fn answer(
-    ctx: &Context,
-    look: &HttpLook,
-    deadline: Instant,
-    account: &mut Account,
-) -> Result<(), StepError> {
+/// Asks until the answer is as `look` wants it, and says so.
+pub(super) async fn answer(ctx: &Context, look: &HttpLook, deadline: Instant) -> Result<String, StepError> {
     let what = || format!("failed to get {}", look.url.path());
     let endpoint = Endpoint::open(Reach::from(look), CALL_WITHIN).map_err(|error| error.of_read(what()))?;
     let password = look.password.as_ref().map(SecretRef::read).transpose();
@@ -40,9 +34,7 @@ pub(super) async fn answer(
             return Err(StepError::transient(trouble));
         }
     }
-    account.items += 1;
-    account.said.push(format!("{} answers as it should", endpoint.target()));
-    Ok(())
+    Ok(format!("{} answers as it should", endpoint.target()))
 }
 
 /// Follows redirects within the host: another name may lead to the other site.

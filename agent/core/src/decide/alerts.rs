@@ -9,7 +9,7 @@ use super::alerting::Cause;
 use crate::detect::PairContext;
 use crate::model::{
     Alert, AlertKind, AlertSeverity, Domain, GateState, LossBound, Mode, Now, PageKind, ProbeFault, Purpose, Reading,
-    Role, Run, RunKind, Site, StepStatus, millis,
+    Role, Run, Site, StepStatus, millis,
 };
 use crate::run::RunState;
 
@@ -92,7 +92,7 @@ impl PairContext<'_> {
         let alert = |run: &Run, state: String, cause: String| {
             // The page has the advice for this very step.
             let cause = paged.filter(|text| text.starts_with(&format!("run {}", run.id))).map_or(cause, str::to_owned);
-            let harmless = run.kind == RunKind::Drill && !self.is_in_outage();
+            let harmless = run.kind.is_isolated() && !self.is_in_outage();
             let severity = if harmless { AlertSeverity::Warning } else { AlertSeverity::Critical };
             Alert { severity, state, ..self.draft(AlertKind::Stuck, Site::Local, cause, "status") }.into()
         };

@@ -9,14 +9,14 @@ use super::alerting::Cause;
 use super::gates::Asking;
 use crate::detect::PairContext;
 use crate::model::{
-    Alert, AlertKind, Domain, Gate, GateState, INTERMITTENT, Notice, ProbeFault, Reason, Run, Site, Verdict,
+    Alert, AlertKind, Domain, Gate, GateState, INTERMITTENT, Notice, ProbeFault, Reason, Run, Site, Verdict, millis,
 };
 
 impl PairContext<'_> {
     pub(super) fn tend_outage(&mut self) {
         let cause = self.outage();
         match &cause {
-            Cause::Holds(alert) if !self.watch.inputs.outage_reported && self.durable.moving_run().is_none() => {
+            Cause::Holds(alert) if !self.watch.inputs.outage_reported && !self.is_explained_by_a_run(alert) => {
                 self.announce(alert);
                 // A verdict that follows is no second outage.
                 self.watch.alarms.down_since = self.is_only_watched().then_some(self.now);
@@ -34,6 +34,12 @@ impl PairContext<'_> {
         }
         self.watch.inputs.outage_reviewed_ms = self.now.boot_ms;
         self.conclude(AlertKind::Outage, "", cause);
+    }
+
+    /// Whether the events of a run tell webhooks enough. A planned move may be open for hours.
+    fn is_explained_by_a_run(&self, outage: &Alert) -> bool {
+        let is_recent = self.now.wall_ms.abs_diff(outage.since_wall_ms) < millis(self.policy.blind_page);
+        self.durable.moving_run().is_some_and(|run| is_recent || !run.kind.is_switchover() && !run.kind.is_return())
     }
 
     fn outage(&self) -> Cause {
