@@ -8,7 +8,7 @@ use understudy_actions::images_in_use;
 use understudy_actions::proofs::{self, Found, Proof};
 use understudy_clients::text::chain;
 use understudy_config::{Config, Key, Loaded, Pair, Severity};
-use understudy_core::{ProbeFault, Purpose, Reading, Site, SiteNames};
+use understudy_core::{ProbeFault, Purpose, Reading, Reason, Site, SiteNames};
 use understudy_probes::{Probe, Shared};
 use understudy_words::text::{Page, no_such_pair, say};
 
@@ -99,6 +99,7 @@ async fn serves(config: &Config, pair: &Pair, sites: &SiteNames) -> Vec<Proof> {
             Err(error) => Err(chain(&error)),
         };
         let found = match seen.map(|seen| (seen.reading, seen.detail)) {
+            Ok((Reading::Unknown(Reason::NoVote), _)) => continue,
             Ok((Reading::Up, _)) => Found::Proven("it answers as it should".into()),
             Ok((Reading::Down(reason) | Reading::Unknown(reason), detail)) => {
                 let why = format!("{what}: {}", ProbeFault { probe: setting.name.clone(), reason, detail });
