@@ -79,10 +79,14 @@ pub(crate) async fn copy_new_files(ctx: &Context, parted: Timestamp) -> Result<S
     left.sort_unstable();
     let path = ctx.folder_of(ctx.order.run.as_str()).join(LIST);
     save(&path, &left.iter().map(|line| format!("{line}\n")).collect::<String>())?;
-    let mut detail = format!("{copied} files copied to {}, {there} were there already", ctx.active_site());
+    let mut detail = format!("files copied to {}: {copied}, there already: {there}", ctx.active_site());
     if !left.is_empty() {
-        let warning =
-            format!("{} files of {} were not copied: {} lists them", left.len(), ctx.standby_site(), path.display());
+        let warning = format!(
+            "files of {} that were not copied: {}, listed in {}",
+            ctx.standby_site(),
+            left.len(),
+            path.display()
+        );
         detail = format!("{detail}; {warning}");
         ctx.gate.note("warning", warning).await?;
     }

@@ -60,8 +60,11 @@ async fn what_is_new_is_copied_once_and_what_both_have_changed_is_listed() {
     let (first, list) = sites.carry().await;
     let (second, _) = sites.carry().await;
 
-    assert!(first.starts_with("2 files copied to gz, 1 were there already; 1 files of sh were not"), "{first}");
-    assert!(second.starts_with("0 files copied to gz, 3 were there already"), "{second}");
+    assert!(
+        first.starts_with("files copied to gz: 2, there already: 1; files of sh that were not copied: 1"),
+        "{first}"
+    );
+    assert!(second.starts_with("files copied to gz: 0, there already: 3"), "{second}");
     assert_eq!(sites.served("maven-releases/job/feature%2Ffoo 100%.tgz").unwrap(), b"new");
     assert_eq!(sites.served("maven-releases/changed").unwrap(), b"changed at the old site");
     assert_eq!(sites.served("maven-releases/both").unwrap(), b"changed on the clone");

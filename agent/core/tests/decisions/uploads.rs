@@ -1,23 +1,25 @@
 //! A seeded simulation of where uploads are: every kind of run, with outages of either site, failing steps and operators who give up.
 //!
 //! The core orders the steps, and [`Sites`] does to the data what each step does. No acknowledged upload may disappear from the site that
-//! serves users unless a failover has named its loss, and none may be nowhere (X8). `UPLOAD_SEEDS` sets how many seeds are played.
+//! serves users unless a failover has named its loss, and none may be nowhere (X8).
 
 mod sites;
 
 use std::collections::BTreeSet;
 
-use self::sites::{Flaw, Sites};
+use self::sites::{Omitted, Sites};
 use crate::common::*;
 use understudy_core::*;
 
+const SEEDS: u64 = 300;
+
+/// Of each seed.
 const SECONDS: u32 = 400;
 
 #[test]
 fn no_upload_is_lost_beyond_the_loss_that_was_named() {
-    let seeds = std::env::var("UPLOAD_SEEDS").map_or(300, |seeds| seeds.parse().expect("a number"));
     let (mut succeeded, mut interrupted) = (BTreeSet::new(), BTreeSet::new());
-    for seed in 0..seeds {
+    for seed in 0..SEEDS {
         let played = play(seed, None).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
         succeeded.extend(played.succeeded);
         interrupted.extend(played.interrupted);
@@ -34,8 +36,8 @@ fn no_upload_is_lost_beyond_the_loss_that_was_named() {
 
 #[test]
 fn a_return_that_omits_a_part_is_caught() {
-    for flaw in [Flaw::NoLastPass, Flaw::NoKeptSnapshot, Flaw::NoNewPoint] {
-        assert!((0..300).any(|seed| play(seed, Some(flaw)).is_err()), "{flaw:?}");
+    for omitted in [Omitted::LastPass, Omitted::KeptSnapshot, Omitted::NewPoint] {
+        assert!((0..SEEDS).any(|seed| play(seed, Some(omitted)).is_err()), "{omitted:?}");
     }
 }
 
@@ -62,11 +64,11 @@ impl Dice {
     }
 }
 
-fn play(seed: u64, flaw: Option<Flaw>) -> Result<Played, String> {
+fn play(seed: u64, omitted: Option<Omitted>) -> Result<Played, String> {
     let mut policy = cloning();
     policy.pairs[0].plan.demotes = true;
     let (mut world, mut sites, mut dice, mut played) =
-        (World::healthy(policy), Sites::new(flaw), Dice(seed), Played::default());
+        (World::healthy(policy), Sites::new(omitted), Dice(seed), Played::default());
     for _ in 0..SECONDS {
         let open = world.durable().open_run().map(|run| run.kind);
         sites.old_is_up ^= dice.one_in(if sites.old_is_up { 70 } else { 35 });

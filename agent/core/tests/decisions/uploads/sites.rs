@@ -10,10 +10,10 @@ type Uploads = BTreeSet<i64>;
 
 /// A part of a return that is left out, to show that the checks can fail.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Flaw {
-    NoLastPass,
-    NoKeptSnapshot,
-    NoNewPoint,
+pub enum Omitted {
+    LastPass,
+    KeptSnapshot,
+    NewPoint,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -36,7 +36,7 @@ struct Volume {
 
 pub struct Sites {
     pub old_is_up: bool,
-    flaw: Option<Flaw>,
+    omitted: Option<Omitted>,
     /// The image of the old site; none while it is partly overwritten.
     image: Option<Uploads>,
     nexus: Nexus,
@@ -54,11 +54,11 @@ pub struct Sites {
 }
 
 impl Sites {
-    pub fn new(flaw: Option<Flaw>) -> Self {
+    pub fn new(omitted: Option<Omitted>) -> Self {
         let none = Uploads::new;
         Self {
             old_is_up: true,
-            flaw,
+            omitted,
             image: Some(none()),
             nexus: Nexus::Writable,
             copy: Some(none()),
@@ -227,17 +227,22 @@ impl Sites {
             }
             Step::Preserve => {
                 self.nexus = Nexus::Stopped;
-                self.kept.extend(self.image.iter().flatten().filter(|_| self.flaw != Some(Flaw::NoKeptSnapshot)));
+                self.kept.extend(self.image.iter().flatten().filter(|_| self.omitted != Some(Omitted::KeptSnapshot)));
             }
-            Step::CopyBack => self.image = Some(clone.uploads.clone()).filter(|_| self.flaw == Some(Flaw::NoLastPass)),
+            Step::CopyBack => {
+                self.image = Some(clone.uploads.clone()).filter(|_| self.omitted == Some(Omitted::LastPass))
+            }
             Step::HandOver => {
                 clone.nexus = Nexus::ReadOnly;
-                let image =
-                    self.image.take().filter(|_| self.flaw == Some(Flaw::NoLastPass)).unwrap_or(clone.uploads.clone());
+                let image = self
+                    .image
+                    .take()
+                    .filter(|_| self.omitted == Some(Omitted::LastPass))
+                    .unwrap_or(clone.uploads.clone());
                 (self.coming, self.image) = (Some((RecoveryPoint { taken_ms: now_ms }, image.clone())), Some(image));
             }
             Step::Home => self.nexus = Nexus::Writable,
-            Step::Replicate if self.flaw != Some(Flaw::NoNewPoint) => {
+            Step::Replicate if self.omitted != Some(Omitted::NewPoint) => {
                 self.point.clone_from(&self.coming);
                 self.copy.clone_from(&self.image);
             }
