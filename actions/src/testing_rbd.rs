@@ -60,7 +60,9 @@ case "$*" in
   "mirror image demote "*) exists; cp "$dir/demoted.info" "$at/info";;
   "snap create "*) at="$dir/${image%@*}"; name="${image#*@}"; exists
     grep -q "\"$name\"" "$at/snaps" && { echo "rbd: failed to create snapshot: (17) File exists" >&2; exit 17; }
-    sed -i "s|]\$|,{\"id\":90,\"name\":\"$name\",\"namespace\":{\"type\":\"user\"}}]|" "$at/snaps";;
+    sed -i "s|]\$|,{\"id\":90,\"name\":\"$name\",\"namespace\":{\"type\":\"user\"}}]|; s|^\[,|[|" "$at/snaps";;
+  "snap rm "*) at="$dir/${image%@*}"; name="${image#*@}"; exists
+    sed -i "s|{\"id\":90,\"name\":\"$name\",[^}]*}},\?||; s|,]\$|]|" "$at/snaps";;
   "clone "*) set -- $*; at="$dir/$5"; from="$dir/${4%@*}"; name="${4#*@}"
     grep -q "\"$name\"" "$from/snaps" || { echo "rbd: failed to open snapshot: (2) No such file or directory" >&2; exit 2; }
     mkdir "$at"; cp "$dir/cloned.info" "$at/info"; echo "[]" > "$at/snaps";;

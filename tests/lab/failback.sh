@@ -131,6 +131,7 @@ failback_unknown() {
   expect "the clone loses its snapshots" rbd_at b snap purge "$clone"
   strike KILL us/understudy; mv "$LAB/$desk/state" "$LAB/$desk/state-$EPOCHSECONDS"; start_daemon
   soon 60 "a new daemon finds that b is active" is_role at_b
+  soon 120 "and has the lease" seen '.gates[] | select(.gate == "lease") | .open'
   from_record=$(newest)
   expect "a dry run announces a full copy" eval "understudy_ return $pair --dry-run | grep 'of data are copied'"
   expect "the service returns" returns

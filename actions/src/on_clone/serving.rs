@@ -46,8 +46,11 @@ pub(crate) async fn find(ctx: &Context) -> Result<Clone, StepError> {
     // The clone of a return that has succeeded is left read-only or stopped, and its data is old.
     let is_known = Clone::noted(ctx).is_some_and(|noted| noted.image == clone.image)
         || ctx.noted_by(Step::HandOver, FROZEN).is_some();
+    if is_known {
+        return Ok(clone);
+    }
     let nexus = ctx.nexus()?;
-    if !is_known && !matches!(api_of(&nexus.standby, nexus).await?.writable().await, Ok(Writable::Yes)) {
+    if !matches!(api_of(&nexus.standby, nexus).await?.writable().await, Ok(Writable::Yes)) {
         return Err(StepError::permanent(format!(
             "Nexus on the clone at {here} takes no writes, so the service may have returned already. If it has not, start that Nexus or end \
              its read-only mode"

@@ -392,3 +392,48 @@ async fn a_run_that_made_nothing_has_nothing_to_take_away() {
 
     assert_eq!((done.detail.as_str(), site.asked.all().len()), ("nothing was made", 0));
 }
+
+#[tokio::test]
+async fn a_clone_gets_a_snapshot_of_its_first_state_which_goes_with_it() {
+    let site = Site::new();
+
+    make::run(&site.context(Step::Clone)).await.unwrap();
+    make::run(&site.context(Step::Clone)).await.unwrap();
+    discard::run(&site.context(Step::Discard)).await.unwrap();
+
+    let base = format!("{CLONE}@understudy-base-2000");
+    assert_eq!(site.ceph.calls("rbd snap create"), [format!("rbd snap create {base}")]);
+    assert_eq!(site.ceph.calls("rbd snap rm"), [format!("rbd snap rm {base}")]);
+}
+
+#[tokio::test]
+async fn no_attempt_deletes_the_image_of_a_return_that_has_not_replicated_it() {
+    let site = Site::new();
+    make::run(&site.context(Step::Clone)).await.unwrap();
+
+    for attempt in [1, 2] {
+        let mut ctx = site.context(Step::Discard);
+        let order = Arc::make_mut(&mut ctx.order);
+        (order.kind, order.attempt) = (RunKind::Return, attempt);
+        let done = discard::run(&ctx).await.unwrap();
+
+        assert!(done.detail.contains(&format!("the clone {CLONE} at sh is kept")), "{}", done.detail);
+        assert!(site.shelf.at(CLAIM).is_none() && site.ceph.path(CLONE).exists());
+    }
+}
+
+#[tokio::test]
+async fn what_an_earlier_run_has_left_goes_unless_its_image_is_needed() {
+    for keeps in [false, true] {
+        let site = Site::new();
+        make::run(&site.context(Step::Clone)).await.unwrap();
+        let mut ctx = site.context(Step::Restore);
+        let notes = &mut Arc::make_mut(&mut ctx.order).notes;
+        notes.extend(keeps.then(|| ("keep-image".to_owned(), "true".to_owned())));
+        *notes = notes.iter().map(|(key, value)| (format!("leftover/{key}"), value.clone())).collect();
+
+        discard::leftover(&ctx).await.unwrap();
+
+        assert_eq!((site.shelf.at(CLAIM), site.ceph.path(CLONE).exists()), (None, keeps));
+    }
+}

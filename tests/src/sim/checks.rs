@@ -72,6 +72,8 @@ pub struct Books {
     serving_since: Option<Ms>,
     both: bool,
     returned: bool,
+    /// The undo steps that were skipped for an outage. Operators were told what is left.
+    not_undone: Vec<Step>,
 }
 
 /// What keeps the world from its rest: looked for behind every event, told seldom.
@@ -171,6 +173,7 @@ impl Default for Books {
             serving_since: Some(0),
             both: false,
             returned: false,
+            not_undone: Vec::new(),
         }
     }
 }
@@ -236,6 +239,7 @@ impl Sim<'_> {
             {
                 self.tally.meet(DRILLED);
             }
+            Record::Skipped { step, by, .. } if by == understudy_core::BY_OUTAGE => self.books.not_undone.push(*step),
             Record::OldPrimaryReturned { .. } => self.books.returned = true,
             Record::Intent { step, .. } => {
                 self.under_way = Some(UnderWay { step: *step, since: self.boundaries, landed: false });
@@ -551,11 +555,15 @@ impl Sim<'_> {
             }
         }
         if role == Role::AtRemote && stopped && !open {
-            let back = self.world.mirror_runs && !self.world.mirror_refused;
+            let back = self.world.mirror_runs && !self.world.mirror_refused
+                || self.books.not_undone.contains(&Step::MirrorBack);
             self.judge_that("world S6: the mirror is brought back", back, || "rbd-mirror at B was left stopped".into());
         }
         if role == Role::AtRemote && !open {
-            let gone = self.world.clone.is_none() && !self.world.a_frozen;
+            // The next run removes a clone that the journal names as left.
+            let is_left = self.durable().is_some_and(|pair| !pair.leftover.is_empty());
+            let gone = (self.world.clone.is_none() || is_left)
+                && (!self.world.a_frozen || self.books.not_undone.contains(&Step::Unfence));
             self.judge_that("world X3: what was prepared is gone", gone, || {
                 "A is active, and a clone is left at B, or A was left read-only".into()
             });
