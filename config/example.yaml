@@ -1,4 +1,4 @@
-# understudy.yaml: every key, with what it means. This file is the manual, and a test loads it.
+# understudy.yaml: every key of the long form, with what it means (`sites` is in config/short.yaml). This file is the manual, and a test loads it.
 #
 # Start with a short file, one for each use; `understudy init` writes the third. Almost everything below follows from it or has a default.
 # Add keys from here to it where you want a detail. `understudy check --explain` prints all that is in force, with the origin of each value.
@@ -142,7 +142,7 @@ pairs:                                 # the protected pairs; one daemon guards 
     site_down_when:                    # when the whole site counts as down
       at_least: 3                      # this many domains must be Down ...
       of: [service, control_plane, storage] # ... of these
-    hold_down: 90s                     # for this long without a break (default); at least 3 periods of the slowest probe above
+    hold_down: 90s                     # for this long without a break (default; with `sites` and a clone 45s); at least 3 periods of the slowest probe above
     veto_within: 70s                   # an Up reading younger than this blocks it (default a third of hold_down, but as long as a reading stays fresh)
     flap:                              # damping of a target that goes up and down
       changes: 4                       # this many changes of one signal (default) ...
@@ -153,7 +153,7 @@ pairs:                                 # the protected pairs; one daemon guards 
     writeback_window: 35s              # what a snapshot of a running Nexus lacks (default, measured); less only with frozen snapshots, more where the nodes
                                        # of the active site write later than Linux' default: docs/by-hand.md
     skew_max: 60s                      # the snapshots of several images may lie this far apart (default)
-    approval_ttl: 15m                  # a question can be answered for this long (default)
+    approval_ttl: 15m                  # a question can be answered for this long (default; with `sites` at most what rpo_max leaves)
     recovery_block: 12h                # after a failover no automatic one for this long, and then only after `unblock` (default)
 
     storage:                           # the volumes: rbd, volume_replication, or hooks for any other block storage
@@ -307,4 +307,4 @@ pairs:                                 # the protected pairs; one daemon guards 
       promote_overdue: 3m              # a promote that runs longer needs an operator; it is never killed (default)
       lease: 30s                       # how long the lease at the standby site lasts (default)
       lease_margin: 12s                # no write is sent with less left of the lease (default); longer than any call above
-      lease_namespace: default         # the namespace of the lease there (default); must exist before any failover, so not the pair's own
+      lease_namespace: default         # the namespace of the lease there (default; with `sites`: understudy); must exist before any failover, so not the pair's own

@@ -1,7 +1,9 @@
 //! Judges what leads from signals to a verdict: self-checks, votes, signs of life, hold-down (S3, S4, S5), and the return of the old
 //! primary (S12).
 
-use understudy_core::{Domain, PageKind, PairPolicy, Policy, Reading, Record, Role, Speaker, Verdict, WitnessSays};
+use understudy_core::{
+    Domain, PageKind, PairPolicy, Policy, Purpose, Reading, Record, Role, Speaker, Verdict, WitnessSays,
+};
 
 use crate::book::{Kept, between, ms};
 use crate::context::Context;
@@ -76,7 +78,9 @@ impl Pair {
         }
         // Who has moved away from a site that is up expects it to be.
         let planned = self.run.as_ref().is_some_and(RunSoFar::is_switchover);
-        let moved = self.is_moved() && !planned;
+        // Where only the route is switched there is no second writer: the report waits for the end of the run.
+        let reroutes = rules.plan.purpose == Purpose::Route && self.open_run().is_some();
+        let moved = self.is_moved() && !planned && !reroutes;
         let observed = &mut self.observed;
         let slack = context.own.policy().map_or(0, |policy| ms(policy.stall));
         let long = ms(rules.flap.quiet).saturating_add(slack);

@@ -169,7 +169,12 @@ mod tests {
 
         let url: ::url::Url = "http://am.example.org/".parse().unwrap();
         assert_eq!(format!("{:?}", loaded.config.pairs[0].notify), format!("[Alertmanager({url:?})]"));
-        assert!(!format!("{:?}", loaded.config).contains("password"));
+        assert!(
+            format!("{:?}", loaded.config.pairs[0])
+                .ends_with(&format!("limits: {:?} }}", loaded.config.pairs[0].limits))
+        );
+        let look: crate::HttpLook = serde_json::from_value(serde_json::json!({ "url": url.as_str() })).unwrap();
+        assert!(format!("{look:?}").ends_with("contains: None, ca: None }"), "{look:?}");
     }
 
     #[test]

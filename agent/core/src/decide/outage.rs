@@ -1,6 +1,6 @@
 //! The alert that users are not served: why, and what keeps a failover from being requested (L4).
 //!
-//! It follows from the probes of the site that users are led to. A run changes its advice, and a planned move delays it by
+//! It follows from the probes of the site that users are routed to. A run changes its advice, and a planned move delays it by
 //! `page_after` at most; nothing suppresses it but a failed self-check. Start reading at [`PairContext::tend_outage`].
 
 use std::time::Duration;
@@ -9,14 +9,14 @@ use super::alerting::Cause;
 use super::gates::Asking;
 use crate::detect::PairContext;
 use crate::model::{
-    Alert, AlertKind, Domain, Gate, GateState, INTERMITTENT, Notice, ProbeFault, Reason, Run, Site, Verdict, millis,
+    Alert, AlertKind, Domain, Gate, GateState, INTERMITTENT, Notice, ProbeFault, Reason, Run, Site, Verdict,
 };
 
 impl PairContext<'_> {
     pub(super) fn tend_outage(&mut self) {
         let cause = self.outage();
         match &cause {
-            Cause::Holds(alert) if !self.watch.inputs.outage_reported && !self.is_explained_by_a_run(alert) => {
+            Cause::Holds(alert) if !self.watch.inputs.outage_reported && !self.is_told_otherwise(alert) => {
                 self.announce(alert);
                 // A verdict that follows is no second outage.
                 self.watch.alarms.down_since = self.is_only_watched().then_some(self.now);
@@ -36,10 +36,12 @@ impl PairContext<'_> {
         self.conclude(AlertKind::Outage, "", cause);
     }
 
-    /// Whether the events of a run tell webhooks enough. A planned move may be open for hours.
-    fn is_explained_by_a_run(&self, outage: &Alert) -> bool {
-        let is_recent = self.now.wall_ms.abs_diff(outage.since_wall_ms) < millis(self.policy.blind_page);
-        self.durable.moving_run().is_some_and(|run| is_recent || !run.kind.is_switchover() && !run.kind.is_return())
+    /// Whether a verdict is about to tell webhooks, or the events of a run do. A planned move may be open for hours.
+    fn is_told_otherwise(&self, outage: &Alert) -> bool {
+        let lasted = Duration::from_millis(self.now.wall_ms.abs_diff(outage.since_wall_ms));
+        let is_recent = lasted < self.policy.blind_page;
+        self.watch.hold.is_some() && is_recent && lasted < self.rules.hold_down * 2
+            || self.durable.moving_run().is_some_and(|run| is_recent || !is_planned_move(run))
     }
 
     fn outage(&self) -> Cause {
@@ -48,7 +50,7 @@ impl PairContext<'_> {
         let matters =
             |domain| watched || domain == Domain::Service || domain == Domain::Storage && site == Site::Remote;
         let mut probes = self.experiences(site, matters);
-        let is_planned = |run: &Run| (run.kind.is_switchover() || run.kind.is_return()) && run.stuck().next().is_none();
+        let is_planned = |run: &Run| is_planned_move(run) && run.stuck().next().is_none();
         let planned = self.durable.open_run().is_some_and(is_planned);
         let by_verdict = site == self.durable.role.active_site()
             && match self.watch.verdict {
@@ -58,7 +60,11 @@ impl PairContext<'_> {
             };
         let since = probes.clone().filter_map(|one| one.since).min_by_key(|since| since.boot_ms).unwrap_or(self.now);
         let is_expected = planned && self.now.since(since.boot_ms) < self.policy.blind_page;
-        if self.doubts() {
+        // A cancelled move has started the service again, and its probes are about to agree.
+        let is_back = self.durable.run.as_ref().is_some_and(|run| run.has_ended() && is_planned_move(run))
+            && probes.clone().any(|one| one.failing)
+            && probes.clone().all(|one| one.worked.0 > 0);
+        if self.doubts() || is_back {
             return Cause::Undecided;
         }
         if !by_verdict && (is_expected || !probes.clone().any(|one| one.failing)) {
@@ -148,6 +154,10 @@ impl PairContext<'_> {
             format!("{} is up again. It was down for {}", alert.site, in_words(Duration::from_millis(lasted)));
         self.notify(Notice::Recovered { message });
     }
+}
+
+fn is_planned_move(run: &Run) -> bool {
+    run.kind.is_switchover() || run.kind.is_return()
 }
 
 /// What to change if the service works and the probe is set up wrongly.

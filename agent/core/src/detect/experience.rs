@@ -19,7 +19,7 @@ pub(crate) struct Experience {
     /// Separate runs of failures since `failed_ms` was 0.
     spells: u32,
     /// Consecutive readings that worked, and for how long.
-    worked: (u32, u64),
+    pub worked: (u32, u64),
     /// When the last reading that counted began, in milliseconds of `Now::boot_ms`.
     counted_ms: Option<u64>,
     /// The first failure since it was last healthy.
@@ -82,7 +82,7 @@ impl Experience {
 pub(crate) struct AlertInputs {
     /// By the probe's place in the policy.
     pub probes: Vec<Experience>,
-    /// The site that users were led to while those were counted.
+    /// The site that users were routed to while those were counted.
     pub serving: Option<Site>,
     /// Since when the cause of an alert holds that has to last before it is one.
     pub pending: Vec<(AlertKind, Now)>,

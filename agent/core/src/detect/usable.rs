@@ -12,7 +12,7 @@ use crate::model::{
 };
 
 impl PairContext<'_> {
-    /// The site that users are led to. A run switches the route before it ends and changes the role.
+    /// The site that users are routed to. A run switches the route before it ends and changes the role.
     pub fn serving_site(&self) -> Site {
         let is_current = |run: &&Run| run.phase == Phase::Forward || matches!(self.durable.role, Role::Moving { .. });
         let has_switched = |run: &&Run| {
@@ -26,7 +26,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// Starts counting anew when users are led to another site: that a standby did not serve says nothing any more.
+    /// Starts counting anew when users are routed to another site: that a standby did not serve says nothing any more.
     pub fn follow_users(&mut self) {
         let (serving, inputs) = (Some(self.serving_site()), &mut self.watch.inputs);
         if std::mem::replace(&mut inputs.serving, serving) != serving {

@@ -220,10 +220,11 @@ fn a_gate_that_closes_after_a_question_is_paged_although_another_was_before_it()
     world.second();
     assert!(world.request().is_some());
     world.missing = vec!["the pool is full".into()];
-    world.run(7200);
+    world.run(200);
+    assert!(advice(&world).contains("can start: readiness: the pool is full"), "{}", advice(&world));
+    world.run(7000);
 
     assert_eq!(paged(&world, PageKind::SiteDown), 2);
-    assert!(advice(&world).contains("can start: readiness: the pool is full"), "{}", advice(&world));
 }
 
 #[test]

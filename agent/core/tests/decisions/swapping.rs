@@ -75,7 +75,9 @@ fn a_failure_leads_back_by_itself_until_the_route_turns_and_waits_for_an_operato
         }
         world.restart();
         world.play_until(None);
-        assert_eq!(world.pages(), [PageKind::Stuck, PageKind::Stopped], "{kind:?} {step}");
+        // Nexus at this site never answers its probe in this world.
+        let pages: Vec<PageKind> = world.pages().into_iter().filter(|kind| *kind != PageKind::StandbyDown).collect();
+        assert_eq!(pages, [PageKind::Stuck, PageKind::Stopped], "{kind:?} {step}");
         let (run, why) = (world.run_state(), format!("{step} failed: it went wrong"));
         assert_eq!((ending(&world), &world.durable().role), (Some(Ending::Stopped { why }), &before));
         assert_eq!(run.is_done(Step::RollBack), run.was_begun(Step::Stop), "{kind:?} {step}");

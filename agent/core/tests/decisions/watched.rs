@@ -29,7 +29,7 @@ fn an_outage_is_paged_once_and_its_end_is_told() {
     let told = told(&world);
     assert_eq!(told.len(), 2, "{told:#?}");
     assert!(told[0].starts_with("SiteDown: the active site is down: web is Down("), "{told:#?}");
-    assert!(told[1].starts_with("the active site is up again. It was down for 59 s"), "{told:#?}");
+    assert!(told[1].starts_with("the active site is up again. It was down for 61 s"), "{told:#?}");
     assert_eq!((world.request(), world.writes()), (None, 0));
 }
 

@@ -483,16 +483,16 @@ fn a_line_that_is_cut_while_the_witness_sees_a_alive_is_paged_once_and_starts_no
     (world.sees, world.witness) = (DEAD, Says::Up);
 
     world.run(290);
-    assert_eq!(world.pages(), []);
+    assert_eq!(world.pages(), [PageKind::SiteDown], "users at this site are not served");
     world.run(60);
 
-    assert_eq!(world.pages(), [PageKind::Blind]);
+    assert_eq!(world.pages(), [PageKind::SiteDown, PageKind::Blind]);
     assert_eq!((world.verdict(), world.writes()), (Verdict::Suspect, 0));
     (world.sees, world.witness) = (ALIVE, Says::Nothing);
     world.run(10);
     (world.sees, world.witness) = (DEAD, Says::Up);
     world.run(350);
-    assert_eq!(world.pages(), [PageKind::Blind, PageKind::Blind], "another cut is another page");
+    assert_eq!(world.pages(), [PageKind::SiteDown, PageKind::Blind].repeat(2), "another cut is another page");
 }
 
 #[test]
@@ -552,5 +552,6 @@ fn a_copy_that_stays_old_is_not_told_again_after_each_doubt_about_a() {
         world.run(400);
     }
 
-    assert_eq!(world.pages(), [PageKind::StaleCopy]);
+    let of_users = PageKind::ServiceDown;
+    assert_eq!(world.pages(), [PageKind::StaleCopy, of_users, of_users, of_users]);
 }
