@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use understudy_tests::sim::fault::{Fault, Kind, Until, When};
 use understudy_tests::sim::plot::Plot;
 use understudy_tests::sim::run::play_all;
 use understudy_tests::sim::{play, shrink};
@@ -32,6 +33,22 @@ fn no_seed_that_ever_failed_fails_again() {
     }
 }
 
+/// Drawn faults are too short for a copy to stay older than `rpo_max`.
+#[test]
+fn a_mirror_that_stalls_for_minutes_is_alerted() {
+    let stalling = |seed| {
+        let mut plot = Plot::of(seed);
+        plot.faults =
+            vec![Fault { kind: Kind::SyncStalls, begins: When::At(1_000), ends: Until::For(135_000), amount: 0 }];
+        plot
+    };
+
+    let (tally, failed) = play_all(1..=60, stalling);
+
+    assert_eq!(failed, []);
+    assert!(tally.judged["world L4: an old copy is alerted"] > 0);
+}
+
 #[test]
 fn a_seed_always_tells_the_same_story() {
     for seed in [3, 180, 929, 8_632] {
@@ -45,7 +62,7 @@ fn a_seed_always_tells_the_same_story() {
 fn journals_kept_as_bytes_tell_the_story_that_is_told_without_them() {
     for seed in 1..=60 {
         let mut plot = Plot::of(seed);
-        plot.faults.retain(|fault| fault.kind != understudy_tests::sim::fault::Kind::PowerLoss);
+        plot.faults.retain(|fault| fault.kind != Kind::PowerLoss);
         let with = |bytes: bool| {
             let mut plot = plot.clone();
             plot.setting.bytes = bytes;
