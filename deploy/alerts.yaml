@@ -23,6 +23,8 @@ groups:
       - alert: UnderstudyOutage
         # What the verdict does not show: a service that is unreachable, or fails by turns.
         expr: understudy_alerts_open{job="understudy",kind="outage"} > 0 unless on (pair) understudy_verdict{job="understudy",verdict=~"SiteDown|ServiceDown|StorageDown"} == 1
+        # The alert outlives a restart, and the verdict takes a hold-down to come back.
+        for: 5m
         labels: { severity: critical }
         annotations: { summary: "Users of {{ $labels.pair }} are not served. `understudy status {{ $labels.pair }}` shows why." }
       - alert: UnderstudyServiceDown

@@ -224,7 +224,9 @@ async fn receiver(got: Arc<Mutex<BTreeMap<String, Vec<String>>>>) -> Port {
         async move {
             let group: Value = serde_json::from_slice(&web::collect(request.into_body()).await.unwrap()).unwrap();
             for alert in group["alerts"].as_array().unwrap() {
-                let name = alert["labels"]["kind"].as_str().or(alert["labels"]["alertname"].as_str()).unwrap();
+                let labels = &alert["labels"];
+                let name =
+                    labels[if labels["alertname"] == "Understudy" { "kind" } else { "alertname" }].as_str().unwrap();
                 got.lock().unwrap().entry(name.into()).or_default().push(alert["status"].as_str().unwrap().into());
             }
             web::empty(StatusCode::OK)
