@@ -209,8 +209,8 @@ write_takeovers() {
     row("runs"; length),
     row("from the outage until Nexus is ready at B"; cell(.ready)),
     row("**from the approval until users upload to B**"; cell(select(.kind != "alarm") | .first)),
-    row("nobody can upload: on the way to B"; cell(.there)), row("on the way back"; cell(.back)),
-    (("clone", "start", "check", "recheck", "fence", "release", "verify", "route-0", "route-check", "home", "carry", "hand-over", "discard") as $s
+    row("nobody can upload: on the way to B"; cell(.there)),
+    (("clone", "start", "check", "recheck", "fence", "release", "verify", "route-0", "route-check", "discard") as $s
       | row($s; cell(.steps[$s]))),
     row("uploads older than the recovery point / of these not whole at B"; "\(sum(.old)) / \(sum(.lost))"),
     row("uploads to B / of these not whole at A after `return`"; "\(sum(.carried)) / \(sum(.astray))")' "$taken_over" >"$table"

@@ -29,6 +29,9 @@ const COUNTED: [Kind; 9] = [
 /// What the names of recovery points begin with.
 const POINT: &str = "understudy-point-";
 
+/// What the name of the first snapshot of a clone begins with.
+const BASE: &str = "understudy-base-";
+
 /// What the server sets by itself, or what says when and by whom.
 const VOLATILE: [&str; 8] = [
     "uid",
@@ -54,6 +57,8 @@ impl End {
             if effect.starts_with("Snapshot a ") {
                 continue;
             }
+            // The first snapshot of a clone is named after its recovery point.
+            let effect = effect.split_inclusive(BASE).next().unwrap_or(&effect);
             lines.insert(format!("effect {effect}"), count.to_string());
         }
         for side in Side::BOTH {
