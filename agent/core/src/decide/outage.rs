@@ -52,10 +52,12 @@ impl PairContext<'_> {
         let mut probes = self.experiences(site, matters);
         let is_planned = |run: &Run| is_planned_move(run) && run.stuck().next().is_none();
         let planned = self.durable.open_run().is_some_and(is_planned);
+        // Right after a move the verdict still rests on readings from before it.
+        let has_failed = probes.clone().any(|one| one.fault.is_some());
         let by_verdict = site == self.durable.role.active_site()
             && match self.watch.verdict {
-                Verdict::SiteDown | Verdict::StorageDown => true,
-                Verdict::ServiceDown => !planned,
+                Verdict::SiteDown | Verdict::StorageDown => has_failed || site == Site::Remote,
+                Verdict::ServiceDown => has_failed && !planned,
                 Verdict::Up | Verdict::Suspect | Verdict::Blind => false,
             };
         let since = probes.clone().filter_map(|one| one.since).min_by_key(|since| since.boot_ms).unwrap_or(self.now);

@@ -84,6 +84,21 @@ fn a_crash_loop_is_one_outage() {
 }
 
 #[test]
+fn a_switchover_that_ends_before_the_probes_have_followed_it_is_no_outage() {
+    let mut world = World::healthy(swapping());
+    world.order(Order::Switchover { reason: "work".into(), at_wall_ms: None, promote: false }).expect("all is up");
+    world.play_until(Some(Step::Verify));
+    (world.sees.web, world.standby) = (DOWN, DOWN);
+    world.run(5);
+    world.standby = Reading::Up;
+
+    world.play_until(None);
+    world.run(20);
+
+    assert_eq!((open(&world, AlertKind::Outage), outages_resolved(&world), world.pages()), (None, 0, vec![]));
+}
+
+#[test]
 fn a_stuck_run_is_an_alert_beside_the_outage() {
     let mut world = World::half_way(true);
 
