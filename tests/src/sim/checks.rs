@@ -575,7 +575,9 @@ impl Sim<'_> {
         }
         if self.is_plain_in_auto() {
             let orders = self.tally.orders + self.tally.orders_refused;
-            self.judge_that("world L2: in auto it needs no human", role == Role::AtLocal && orders == 0, || {
+            // This one answers the alert of the outage, which may come before the hold-down is complete.
+            let unaided = orders == 0 || self.plot.setting.human == Human::Forces;
+            self.judge_that("world L2: in auto it needs no human", role == Role::AtLocal && unaided, || {
                 format!("A is dead, the witness says so, nothing else is wrong; {orders} orders, and now {role:?}")
             });
         }

@@ -3,7 +3,7 @@
 //! The receiver is behind the real outbox, and is away now and then by dice of its own, so that a seed keeps its story. Start
 //! reading at [`Sim::check_alerts`].
 
-use understudy_core::{AlertKind, News, Outbox, Record, Role, millis};
+use understudy_core::{AlertKind, News, Outbox, Record, Role, Run, Step, millis};
 
 use super::dice::Dice;
 use super::fault::Kind;
@@ -101,6 +101,16 @@ impl Sim<'_> {
             && role == Some(&Role::AtRemote)
             && world.images.iter().any(|image| image.whole.last().is_some_and(|copy| is_old(copy.upto)));
         let on_clone = world.clone.is_some_and(|clone| clone.released) && role == Some(&Role::AtLocal);
+        // A switch of the route whose answer was lost does not end the alert.
+        let run = self.durable().and_then(|durable| durable.run.as_ref());
+        let is_switched =
+            |run: &Run| run.steps.iter().all(|one| !matches!(one.step, Step::Route(_)) || one.status.is_over());
+        let is_served_at_b = at_b && b_serves && (role == Some(&Role::AtLocal) || run.is_some_and(is_switched));
+        // Behind another outage nobody can see that Nexus goes up and down. Each new fault of this kind has its own rhythm.
+        let flaps = any(&[Kind::Flaps])
+            && world.t > world.flap_since + 1_500
+            && reaches_a
+            && !any(&[Kind::SiteDies, Kind::SiteFreezes, Kind::NexusDies]);
         let outage = has(&[AlertKind::Outage]);
         [
             (
@@ -108,10 +118,10 @@ impl Sim<'_> {
                 at_a && !(reaches_a && world.nexus_a_runs()) || at_b && !b_serves,
                 outage,
             ),
-            ("world L4: an outage is alerted", at_a && any(&[Kind::Flaps]), outage),
+            ("world L4: an outage is alerted", at_a && flaps, outage),
             // Nexus answers its probe without Ceph. If that of Ceph is inconclusive, the alert is `blind`.
             ("world L4: an outage is alerted", at_a && any(&[Kind::CephDies]) && !any(&[Kind::ProbeErrors]), outage),
-            ("world L4: its alert ends with it", at_a && a_serves_well && !b_serves || at_b && b_serves, !outage),
+            ("world L4: its alert ends with it", at_a && a_serves_well && !b_serves || is_served_at_b, !outage),
             (
                 "world L4: two writers are alerted",
                 sees && b_serves && a_serves_well && world.a_takes_writes(),

@@ -462,6 +462,7 @@ impl Sim<'_> {
             Step::Fence => self.fence(task),
             Step::ConsistencyPoint => self.consistency_point(task),
             Step::Quiesce => self.quiesce(task),
+            Step::Restore if self.world.clone.is_some() && on_clone::has_leftover(task) => Next::Send(Write::Discard),
             Step::Restore => self.restore(input),
             Step::Bound => self.bound(task),
             Step::Promote => self.promote(task, input),

@@ -286,7 +286,8 @@ pub struct World {
     pub taken_a: Taken,
     /// When B took writes.
     pub taken_b: Taken,
-    flap_since: Ms,
+    /// When Nexus at A began to go up and down.
+    pub flap_since: Ms,
     next_snapshot: u64,
 }
 

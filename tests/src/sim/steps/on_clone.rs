@@ -176,6 +176,6 @@ impl Sim<'_> {
 }
 
 /// Whether an earlier run has left its clone, which this one removes first.
-fn has_leftover(task: &Task) -> bool {
+pub(super) fn has_leftover(task: &Task) -> bool {
     task.order.notes.keys().any(|key| key.starts_with(LEFTOVER))
 }
