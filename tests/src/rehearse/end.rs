@@ -59,6 +59,10 @@ impl End {
             }
             // The first snapshot of a clone is named after its recovery point.
             let effect = effect.split_inclusive(BASE).next().unwrap_or(&effect);
+            // Each attempt of `start` has an init pod and a test policy of its own.
+            let is_init_pod = effect.starts_with("Delete b pods/") && effect.contains("/understudy-");
+            let is_test_policy = effect.starts_with("Delete b networkpolicies/") && effect.ends_with("-test");
+            let count = if is_init_pod || is_test_policy { count.min(1) } else { count };
             lines.insert(format!("effect {effect}"), count.to_string());
         }
         for side in Side::BOTH {
