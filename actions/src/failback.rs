@@ -12,7 +12,7 @@
 //! ```
 //!
 //! The image stays primary and mirrored, so no resync is needed. `docs/decisions/0015-a-return-copies-blocks.md` has the reasons. Start
-//! reading at [`survey`].
+//! reading at `failback/survey.rs`.
 
 pub(crate) mod carry;
 pub(crate) mod copy_back;
