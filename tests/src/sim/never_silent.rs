@@ -1,7 +1,7 @@
 //! L4: what is wrong in the world for longer than `page_after` is an open alert at the receiver, and ends there.
 //!
 //! The receiver is behind the real outbox, and is away now and then by dice of its own, so that a seed keeps its story. Start
-//! reading at [`Sim::check_alerts`].
+//! reading at `Sim::check_alerts`.
 
 use understudy_core::{AlertKind, News, Outbox, Record, Role, Run, Step, millis};
 
