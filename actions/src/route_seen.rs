@@ -1,4 +1,4 @@
-//! To which site users are led now, as far as the route can be read. Start reading at [`now`].
+//! The site that traffic is routed to now, as far as the route can be read. Start reading at [`now`].
 
 use std::time::Duration;
 

@@ -21,7 +21,7 @@ pub(crate) struct Kind {
     pub(crate) make: fn(&Switch) -> Result<Box<dyn Route>, Fault>,
 }
 
-/// Something that leads users to a site, and can be read and set.
+/// Something that routes traffic to a site, and can be read and set.
 pub trait Route: Send + Sync {
     /// What messages call it.
     fn name(&self) -> String;

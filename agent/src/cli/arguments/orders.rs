@@ -98,7 +98,7 @@ pub enum Order {
     ///
     /// With `takeover: clone` users go on downloading, and cannot upload for about a minute; afterwards the pair has no standby
     /// until `return`, or `stay` and `reprotect`. By promote they have no Nexus while it stops there and starts here, and the pair stays
-    /// protected. If Nexus can not be started here, the old one serves again.
+    /// protected. If Nexus cannot be started here, the old one serves again.
     #[command(
         after_help = "Examples:\n  understudy switchover nexus-ddrs --reason \"maintenance at gz\" --wait\n  understudy switchover nexus-ddrs --at 22:00\n  understudy switchover nexus-ddrs --cancel"
     )]
@@ -150,7 +150,7 @@ pub enum Order {
     },
     /// Skip a stuck step that you have done by hand.
     #[command(
-        after_help = "Example:\n  understudy skip nexus-ddrs-7 mirror-back --reason \"done by hand\"\n\nThese steps can not be skipped: recheck, fence, consistency-point, quiesce, bound, promote-recheck, promote, clone, start, check, release, last-point, flatten, survey, preserve, copy-back, hand-over, home, replicate, verify."
+        after_help = "Example:\n  understudy skip nexus-ddrs-7 mirror-back --reason \"done by hand\"\n\nThese steps cannot be skipped: recheck, fence, consistency-point, quiesce, bound, promote-recheck, promote, clone, start, check, release, last-point, flatten, survey, preserve, copy-back, hand-over, home, replicate, verify."
     )]
     Skip {
         /// The run.
