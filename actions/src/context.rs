@@ -1,5 +1,13 @@
 //! What a step works with: its order, the settings, the clients, and the permission to write.
 
+pub(crate) mod check;
+pub(crate) mod clock;
+pub(crate) mod done;
+pub(crate) mod error;
+pub(crate) mod poller;
+pub mod state_file;
+pub(crate) mod under_lease;
+
 use std::future::Future;
 use std::path::PathBuf;
 use std::pin::Pin;
@@ -10,9 +18,9 @@ use tokio::time::Instant;
 use understudy_config::{Limits, Nexus, Pair};
 use understudy_core::{Site, SiteNames, Step, StepOrder, millis};
 
+use self::clock::boot_ms;
 use crate::StepError;
-use crate::bundle::Bundle;
-use crate::clock::boot_ms;
+use crate::manifests::bundle::Bundle;
 
 /// Proof that the lease at the standby site was just read, is ours, and lasts long enough for one write (S1).
 ///

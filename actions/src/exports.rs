@@ -11,8 +11,10 @@
 //! A version is read by the code that reads a user's files: the pair's settings name the version in their place. Start reading at
 //! [`round()`] and [`in_use`].
 
+pub mod capture;
 mod chosen;
 pub(crate) mod drift;
+pub(crate) mod dry_run;
 mod gather;
 mod round;
 mod store;

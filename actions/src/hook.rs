@@ -3,14 +3,18 @@
 //! In: the hook and its [`Words`]. Out: what it printed or answered. A program runs without a shell, with the limits of
 //! [`understudy_clients::process`]. Start reading at [`read`] and [`write()`].
 
+pub(crate) mod template;
+pub mod webhook;
+
 use std::time::Duration;
 
 use serde_json::json;
 use understudy_clients::process::{self, Answer, Call, CallError, Exit, last_words};
 use understudy_config::{CommandHook, Hook, Webhook};
 
-use crate::webhook::{self, WebhookError};
-use crate::{Gatekeeper, Permit, StepError, Words, under_lease};
+use self::webhook::WebhookError;
+use crate::context::under_lease;
+use crate::{Gatekeeper, Permit, StepError, Words};
 
 /// Why a hook that changes something is not run if the lease expires too soon.
 pub(crate) const NO_TIME: &str = "the lease leaves no time for the hook";

@@ -4,85 +4,39 @@
 //! [`StepResult`](understudy_core::StepResult). A step reads and changes the sites; the core decides which step runs
 //! when, and whether it is retried. Start reading at [`run()`].
 
-mod blocklist;
-mod bound;
-pub mod boundary;
-pub mod bundle;
-pub mod capture;
-pub mod ceph_csi;
-mod clean;
-mod clock;
-mod consistency;
 mod context;
-mod copying;
-pub mod custom_resource;
-pub mod demote;
-mod deploy;
-pub mod dns_update;
-mod done;
-mod error;
-mod events;
 pub mod exports;
-pub mod external_dns;
-pub mod failback;
-mod fence;
+pub mod fuzzing;
 pub mod hook;
-mod hooks_storage;
-mod images;
-pub mod images_in_use;
-mod interrupted;
-mod kube_apply;
-mod kube_call;
-mod kube_watch;
-pub mod lease;
-mod looks;
-pub mod manifest;
-mod mirror_back;
-mod nexus_log;
-mod nonce;
+mod k8s;
+mod manifests;
+mod nexus;
 pub mod notify;
-mod on_clone;
-mod pod_shell;
-mod pod_template;
-mod pods;
-mod promote;
-pub mod promote_keeper;
-mod promote_try;
-pub mod proofs;
-mod quiesce;
+pub mod preflight;
 mod rbd;
-mod read_only;
-pub mod recovery_point;
-pub mod references;
-mod reprotect;
-mod restore;
-pub mod route_check;
-pub mod route_seen;
-mod route_step;
-mod route_switch;
-pub mod route_webhook;
-mod run;
-mod sealed;
-mod second_nexus;
-mod snapshots;
-pub mod state_file;
-pub mod storage;
-mod swap;
-mod switch;
-pub mod switches;
-mod template;
-mod under_lease;
-mod undo_point;
-pub mod verify;
-mod volume_replication;
-pub mod webhook;
-mod whole;
+mod steps;
 
+pub use context::done::StepDone;
+pub use context::error::{Failed, StepError};
 pub use context::{Context, Gatekeeper, Later, Permit};
-pub use done::StepDone;
-pub use error::{Failed, StepError};
-pub use run::run;
-pub use template::{Secrets, UnknownVariable, VARIABLES, Words, fill};
+pub use hook::template::{Secrets, UnknownVariable, VARIABLES, Words, fill};
+pub use steps::run;
+
+// What the daemon and `init` use of the private folders.
+pub use self::{
+    context::state_file,
+    exports::capture,
+    k8s::{external_dns, lease},
+    manifests::{bundle, ceph_csi, custom_resource, manifest, references},
+    rbd::{demote, images_in_use, recovery_point},
+    steps::storage::promote_supervisor,
+    steps::{failback, route, storage},
+};
+pub use fuzzing as boundary; // OLD NAME
+pub use preflight as proofs; // OLD NAME
+pub use route::backends as switches; // OLD NAME
+pub use route::current as route_seen; // OLD NAME
+pub use steps::storage::promote_supervisor as promote_keeper; // OLD NAME
 
 #[cfg(test)]
 extern crate self as understudy_actions;

@@ -24,8 +24,8 @@ pub use self::answers::rate_limits;
 use self::calls::Call;
 pub use self::message::{AlertState, Message};
 pub use self::pagerduty::incident;
+use crate::hook::webhook::WebhookError;
 use crate::hook::{self, ProgramError};
-use crate::webhook::WebhookError;
 
 /// After an answer that may mean a delivery, so that a receiver that did take it is not flooded.
 const AFTER_UNEXPECTED: Duration = Duration::from_secs(120);

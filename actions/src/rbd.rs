@@ -1,8 +1,20 @@
 //! What a failed `rbd` or `ceph` means for a step.
 //!
 //! In: an [`RbdError`], or a call that changes something with its [`Permit`]. Out: a [`StepError`] that says whether a
-//! retry is safe. Forced promotes run elsewhere: see [`promote_keeper`](crate::promote_keeper). Start reading at
+//! retry is safe. Forced promotes run elsewhere: see [`promote_keeper`](crate::steps::storage::promote_supervisor). Start reading at
 //! [`change`].
+
+pub(crate) mod blocklist;
+pub(crate) mod copying;
+pub mod demote;
+pub(crate) mod images;
+pub mod images_in_use;
+pub(crate) mod interrupted;
+pub(crate) mod promotable;
+pub(crate) mod quiesce_notes;
+pub mod recovery_point;
+pub(crate) mod snapshots;
+pub(crate) mod verdict;
 
 use understudy_clients::process::{Call, CallError};
 use understudy_clients::rbd::{self, EACCES, EBUSY, EEXIST, EINVAL, ENOENT, EROFS, RbdError};

@@ -7,9 +7,9 @@ use std::fmt::Write;
 
 use crate::Loaded;
 use crate::check::is_secret_header;
-use crate::tree::{Key, Node, Scalar, Tree};
-use crate::watched::unused_keys;
-use crate::written::{Origin, one_line};
+use crate::load::expand::watch_only::unused_keys;
+use crate::load::merged::{Origin, one_line};
+use crate::yaml::tree::{Key, Node, Scalar, Tree};
 use crate::yaml::{escaped, is_escaped};
 
 const HEAD: &str = "\

@@ -3,6 +3,11 @@
 //! The file is read as it is written, `UNDERSTUDY__…` variables are laid over it, and what follows from the short form is added;
 //! the result is read by its types. Start reading at [`Config::load`].
 
+pub(crate) mod document;
+pub(crate) mod expand;
+pub(crate) mod merged;
+pub(crate) mod variables;
+
 use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -10,13 +15,13 @@ use std::path::{Path, PathBuf};
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
-use crate::explain::Problem;
-pub(crate) use crate::text::read_bounded;
-use crate::tree::{Key, Position, Tree};
-use crate::variables::{self, Unfit};
-use crate::written::{Written, Wrong};
+use self::merged::{Written, Wrong};
+use self::variables::Unfit;
+use crate::Config;
+use crate::yaml::explain::Problem;
+pub(crate) use crate::yaml::text::read_bounded;
+use crate::yaml::tree::{Key, Position, Tree};
 use crate::yaml::{MAX_NODES, options};
-use crate::{Config, sites};
 
 /// Settings, and where they came from.
 #[derive(Debug, Clone)]
@@ -119,7 +124,7 @@ impl Config {
         let variables = variables::ours(variables)?;
         variables::lay_over(&mut written, &variables)?;
         let wrong = |wrong: Wrong, written: &Written| LoadError::of(wrong, written, file, text);
-        if let Err(incomplete) = sites::complete(&mut written, Path::new(file)) {
+        if let Err(incomplete) = expand::complete(&mut written, Path::new(file)) {
             // A key that is not known may be the one that is missed.
             let misspelt = written.read::<Config>(&Key::root()).err().filter(|wrong| wrong.shown > 0);
             return Err(wrong(misspelt.unwrap_or(incomplete), &written));

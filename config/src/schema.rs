@@ -4,7 +4,7 @@ use schemars::Schema;
 use serde_json::{Value, json};
 
 use crate::Config;
-use crate::watched::OF_A_MOVE;
+use crate::load::expand::watch_only::OF_A_MOVE;
 
 /// The schema of the whole file, for editors and for `understudy schema`.
 ///

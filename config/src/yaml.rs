@@ -1,5 +1,9 @@
 //! How settings are read as YAML: the rules of the parser, and what it takes at most.
 
+pub(crate) mod explain;
+pub(crate) mod text;
+pub(crate) mod tree;
+
 /// Keys, values, lists and maps in one file of YAML. 3,000 pairs with every setting and every comment of the example have a million.
 pub(crate) const MAX_NODES: usize = 2_000_000;
 

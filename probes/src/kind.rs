@@ -4,9 +4,9 @@ use futures::future::BoxFuture;
 use understudy_config::{KindLook, ProbeKind};
 
 use crate::ProbeError;
-use crate::place::Place;
-use crate::shared::Shared;
-use crate::sight::Sight;
+use crate::context::Place;
+use crate::context::shared::Shared;
+use crate::measurement::Sight;
 
 /// A kind of probe.
 pub(crate) struct Kind {

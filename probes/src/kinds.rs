@@ -1,11 +1,21 @@
 //! The kinds of probes that have one file each. A new one is a file in `kinds/` and a line here.
 
+pub(crate) mod ceph;
+pub(crate) mod dns;
+pub(crate) mod exec;
+pub(crate) mod http;
+pub(crate) mod kubernetes;
+pub(crate) mod nexus;
+pub(crate) mod rbd_mirror;
+pub(crate) mod rook;
+pub(crate) mod tcp;
+
 use understudy_config::{KindLook, ProbeKind, know_probe_kinds};
 
 use crate::ProbeError;
+use crate::context::Place;
+use crate::context::shared::Shared;
 use crate::kind::{Kind, Made};
-use crate::place::Place;
-use crate::shared::Shared;
 
 macro_rules! kinds {
     ($($name:ident,)*) => {

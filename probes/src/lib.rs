@@ -5,43 +5,26 @@
 //! has a table of its readings at the top of its file. Nothing here starts a task. Start reading at [`Probe`], and at
 //! [`watch`] for the time grid.
 
-pub mod boundary;
-mod ceph;
 pub mod clock;
-mod cluster;
-mod dns;
+mod context;
 mod error;
-mod exec;
-mod fault;
-mod grid;
-mod http;
-mod http1;
+pub mod fuzzing;
 mod kind;
 mod kinds;
-mod kubernetes;
-mod line;
-mod look;
-mod name;
+mod measurement;
 mod net;
-mod nexus;
-mod page;
-mod place;
 mod probe;
-mod program;
-mod rbd_mirror;
-mod rook;
-mod shared;
-mod sight;
-mod tcp;
+mod result;
+mod schedule;
 #[cfg(test)]
 mod testing;
-mod tunnel;
 mod witness;
 
+pub use context::shared::Shared;
 pub use error::ProbeError;
-pub use grid::{BootClock, Clock, Grid, Late, Looks, Round, look_now, watch};
+pub use fuzzing as boundary; // OLD NAME
 pub use kinds::make_kinds_known;
-pub use look::Look;
 pub use probe::Probe;
-pub use shared::Shared;
+pub use result::Look;
+pub use schedule::{BootClock, Clock, Grid, Late, Looks, Round, look_now, watch};
 pub use witness::{DomainSeen, SIGNATURE, Testimony, Witness, WitnessLook, is_our_nonce, our_place, sign};

@@ -2,6 +2,14 @@
 //!
 //! A thousand probes that trust the system's roots use one copy of them.
 
+pub(crate) mod body_text;
+pub(crate) mod cluster;
+pub(crate) mod connect;
+pub(crate) mod fault;
+pub(crate) mod http1;
+pub(crate) mod resolve;
+pub(crate) mod tunnel;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -10,8 +18,8 @@ use rustls::ClientConfig;
 use rustls::client::Resumption;
 use understudy_clients::tls;
 
+use self::resolve::Name;
 use crate::ProbeError;
-use crate::name::Name;
 
 /// What connections share. Use one for all; a clone is the same one.
 #[derive(Default, Clone)]

@@ -8,20 +8,20 @@ use std::time::Duration;
 use understudy_config::{self as config, Look as Kind, Pair, SelfCheck};
 use understudy_core::{Purpose, Site, millis};
 
-use crate::ceph::Ceph;
-use crate::dns::Dns;
-use crate::exec::Exec;
-use crate::grid::{Late, Looks};
-use crate::http::Http;
-use crate::kubernetes::Kubernetes;
-use crate::look::Look;
-use crate::nexus::Nexus;
-use crate::place::Place;
-use crate::rbd_mirror::RbdMirror;
-use crate::rook::Rook;
-use crate::shared::Shared;
-use crate::sight::{Sight, answered};
-use crate::tcp::Tcp;
+use crate::context::Place;
+use crate::context::shared::Shared;
+use crate::kinds::ceph::Ceph;
+use crate::kinds::dns::Dns;
+use crate::kinds::exec::Exec;
+use crate::kinds::http::Http;
+use crate::kinds::kubernetes::Kubernetes;
+use crate::kinds::nexus::Nexus;
+use crate::kinds::rbd_mirror::RbdMirror;
+use crate::kinds::rook::Rook;
+use crate::kinds::tcp::Tcp;
+use crate::measurement::{Sight, answered};
+use crate::result::Look;
+use crate::schedule::{Late, Looks};
 use crate::{ProbeError, clock, kind, kinds};
 
 /// A probe of a site. It keeps no connection, no task and no timer.

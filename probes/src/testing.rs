@@ -263,7 +263,7 @@ impl Identity {
 }
 
 /// The reading of a fault, or of an answer if there was no fault.
-pub(crate) fn reading_of<T>(result: Result<T, crate::fault::Fault>) -> Reading {
+pub(crate) fn reading_of<T>(result: Result<T, crate::net::fault::Fault>) -> Reading {
     result.map_or_else(|fault| fault.reading, |_| Reading::Up)
 }
 

@@ -32,11 +32,10 @@ use understudy_config::Witness as Settings;
 use understudy_core::{Domain, Reading, Speaker, WitnessKind, WitnessReport};
 use uuid::Uuid;
 
-use crate::ProbeError;
-use crate::clock;
-use crate::grid::{Late, Looks};
-use crate::http1::{Keep, Target};
-use crate::shared::Shared;
+use crate::context::shared::Shared;
+use crate::net::http1::{Keep, Target};
+use crate::schedule::{Late, Looks};
+use crate::{ProbeError, clock};
 
 /// The header that carries the signature.
 pub const SIGNATURE: &str = "x-understudy-signature";

@@ -10,9 +10,9 @@ use understudy_config::Pair;
 use understudy_core::{RunKind, Step, StepOrder};
 
 use super::store::{Trial, Version, versions, with_version};
-use crate::bundle::Bundle;
-use crate::custom_resource::CustomResource;
-use crate::manifest::Fault;
+use crate::manifests::bundle::Bundle;
+use crate::manifests::custom_resource::CustomResource;
+use crate::manifests::manifest::Fault;
 use crate::{Context, StepError};
 
 /// The note of a run: its name, and that of the version.

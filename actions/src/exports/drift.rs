@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::store::Export;
-use crate::manifest::Manifest;
-use crate::restore::compare::data_of;
+use crate::manifests::compare::data_of;
+use crate::manifests::manifest::Manifest;
 
 /// What has changed from `before` to `now`, a line for each object.
 pub(super) fn between(before: &Export, now: &Export) -> Vec<String> {

@@ -11,14 +11,15 @@ use serde_json::{Value, json};
 use understudy_config::Pair;
 
 use super::store::Export;
-use crate::bundle::{is_made_by_cluster, namespace_of};
-use crate::clean::clean;
-use crate::custom_resource::CustomResource;
-use crate::kube_apply::Object;
-use crate::kube_call::OURS;
-use crate::manifest::{Fault, Manifest};
-use crate::references::{References, is_part_of};
-use crate::{StepError, pods};
+use crate::StepError;
+use crate::k8s::call::OURS;
+use crate::k8s::object::Object;
+use crate::k8s::pods;
+use crate::manifests::bundle::{is_made_by_cluster, namespace_of};
+use crate::manifests::clean::clean;
+use crate::manifests::custom_resource::CustomResource;
+use crate::manifests::manifest::{Fault, Manifest};
+use crate::manifests::references::{References, is_part_of};
 
 const CLAIM: &str = "PersistentVolumeClaim";
 const VOLUME: &str = "PersistentVolume";

@@ -12,10 +12,11 @@ use super::drift::between;
 use super::gather::{Known, gather};
 use super::store::{Export, Store, Trial, Version, versions, with_version};
 use crate::Context;
-use crate::bundle::read_directory;
-use crate::custom_resource::read_resource;
-use crate::manifest::Fault;
-use crate::proofs::{Found, objects};
+use crate::exports::dry_run;
+use crate::manifests::bundle::read_directory;
+use crate::manifests::custom_resource::read_resource;
+use crate::manifests::manifest::Fault;
+use crate::preflight::Found;
 
 /// What a round has come to.
 #[derive(Debug)]
@@ -28,7 +29,7 @@ pub struct Account {
 
 /// Does one round.
 ///
-/// - `ctx`: of [`proofs::context`](crate::proofs::context), with the state directory.
+/// - `ctx`: of [`proofs::context`](crate::preflight::context), with the state directory.
 ///
 /// # Errors
 /// [`Fault`] if the active site can not be read, or the version can not be stored. That the standby site refuses a version is none: it is
@@ -115,7 +116,7 @@ async fn refusal(ctx: &Context) -> Option<String> {
     if let Err(fault) = readable(&ctx.pair) {
         return Some(fault.to_string());
     }
-    let judged = objects::all(ctx).await;
+    let judged = dry_run::all(ctx).await;
     if judged.is_empty() {
         return Some("the settings name no API server of the standby site: add it".into());
     }

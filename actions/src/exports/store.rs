@@ -14,9 +14,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use understudy_config::{Capture, Pair};
 
-use crate::manifest::{Fault, Manifest};
-use crate::sealed::{SealError, check_key, seal};
-use crate::state_file::{PRIVATE, load, replace};
+use crate::context::state_file::{PRIVATE, load, replace};
+use crate::manifests::manifest::{Fault, Manifest};
+use crate::manifests::sealed::{SealError, check_key, seal};
 
 /// Of the files of a version. A newer one is left alone.
 const FORMAT: u32 = 1;

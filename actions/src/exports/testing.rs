@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use understudy_core::{SiteNames, Step};
 
 use super::{Account, InUse, in_use, round};
-use crate::manifest::{Fault, read_file};
+use crate::manifests::manifest::{Fault, read_file};
 use crate::testing::kube::{Reply, Shelf, bundle, manifest, server};
 use crate::testing::{Gate, context, pair};
-use crate::{Context, proofs};
+use crate::{Context, preflight};
 
 pub const NAMESPACE: &str = "/api/v1/namespaces/nexus-dr";
 pub const SECRET: &str = "/api/v1/namespaces/nexus-dr/secrets/root";
@@ -52,7 +52,7 @@ impl Sites {
         });
         let names = SiteNames { remote: Some("gz".into()), local: Some("sh".into()) };
         let pair = Arc::new(pair(&format!("{settings} {deploy}")));
-        let ctx = proofs::context(pair, names, Some(primary), Some(there));
+        let ctx = preflight::context(pair, names, Some(primary), Some(there));
         let ctx = Context { state: elsewhere.path().to_owned(), ..ctx };
         Self { directories: [files, elsewhere], active, standby, ctx, refuses }
     }
@@ -102,7 +102,7 @@ impl Sites {
 
 /// What the version in use holds of Secret `root`.
 pub fn password(used: &InUse) -> Value {
-    let bundle = crate::bundle::Bundle::of(&used.pair).unwrap();
+    let bundle = crate::manifests::bundle::Bundle::of(&used.pair).unwrap();
     let root = bundle.before.iter().find(|item| item.name == "root").unwrap();
     root.object["data"]["password"].clone()
 }

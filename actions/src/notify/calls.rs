@@ -17,8 +17,8 @@ use url::Url;
 use super::answers::{Dialect, NoDelivery, asks_for_fewer};
 use super::message::Message;
 use super::{alertmanager, bodies, pagerduty};
-use crate::clock::since_1970;
-use crate::webhook::{self, WebhookError, signature};
+use crate::context::clock::since_1970;
+use crate::hook::webhook::{self, WebhookError, signature};
 
 /// Where an Alertmanager takes alerts, below its address.
 const ALERTS: &str = "/api/v2/alerts";

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::Words;
+use crate::hook::webhook::signature;
 use crate::testing::{nobody, scripted, serve, yaml};
-use crate::webhook::signature;
 
 #[tokio::test]
 async fn every_receiver_is_told_in_its_own_words() {

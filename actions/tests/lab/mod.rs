@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use rustix::fs::{FlockOperation, flock};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use understudy_actions::promote_keeper::Process;
+use understudy_actions::promote_supervisor::Process;
 use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError};
 use understudy_config::Pair;
 use understudy_core::{

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use understudy_actions::demote::{Verdict, demote_primary};
-use understudy_actions::promote_keeper::keeper_main;
+use understudy_actions::promote_supervisor::keeper_main;
 use understudy_actions::storage;
 use understudy_core::{Failure, Step, StepResult};
 

@@ -131,6 +131,6 @@ async fn the_programs_for_alibaba_and_tencent_switch_every_line_and_finish_after
         assert!(by_a_stranger.contains("leads to 10.1.0.20,10.2.0.20, which is neither"), "{by_a_stranger}");
         assert_eq!(["1", "2", "3"].map(read), [B, B, OTHER]);
         assert_eq!(read("calls").lines().skip(1).collect::<Vec<_>>(), [last_call]);
-        assert_eq!(understudy_actions::route_seen::now(&again).await.ttl, Some(Duration::from_secs(600)));
+        assert_eq!(understudy_actions::route::current::now(&again).await.ttl, Some(Duration::from_secs(600)));
     }
 }

@@ -185,7 +185,8 @@ async fn route_53_goes_there_and_back_through_every_fault() {
     trip.play().await;
 
     let seen =
-        understudy_actions::route_seen::now(&trip.context(RunKind::Failover, Arc::default(), &Gate::default())).await;
+        understudy_actions::route::current::now(&trip.context(RunKind::Failover, Arc::default(), &Gate::default()))
+            .await;
     assert_eq!(seen.ttl.map(|ttl| ttl.as_secs()), Some(ttl.load(Relaxed)));
     (trip.set)(A);
     is_killed_in_both_directions(&trip, None).await;

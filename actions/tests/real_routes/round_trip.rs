@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
-use understudy_actions::proofs::{self, Found};
-use understudy_actions::{Context, route_seen, run};
+use understudy_actions::preflight::{self, Found};
+use understudy_actions::{Context, route, run};
 use understudy_core::{Failure, RunKind, Site, Step};
 
 use crate::steps::{Gate, context_of, detail, failed};
@@ -108,7 +108,7 @@ impl RoundTrip<'_> {
     /// Begins and ends at the active site.
     pub async fn play(&self) {
         let [active, standby, other] = self.values;
-        let tried = proofs::all(&self.context(RunKind::Failover, Arc::default(), &Gate::default())).await;
+        let tried = preflight::all(&self.context(RunKind::Failover, Arc::default(), &Gate::default())).await;
         let route = tried.iter().find(|proof| proof.name == "route-0").unwrap();
         assert!(matches!(route.found, Found::Proven(_)), "{route:?}");
         self.is_at(active, Some(Site::Remote)).await;
@@ -169,7 +169,7 @@ impl RoundTrip<'_> {
 
     /// The server has `value`, and the daemon that follows the route takes it for `site`.
     async fn is_at(&self, value: &str, site: Option<Site>) {
-        let seen = route_seen::now(&self.context(RunKind::Failover, Arc::default(), &Gate::default())).await;
+        let seen = route::current::now(&self.context(RunKind::Failover, Arc::default(), &Gate::default())).await;
         assert_eq!(((self.get)().as_str(), seen.leads), (value, site));
     }
 }
@@ -177,5 +177,5 @@ impl RoundTrip<'_> {
 /// What `preflight` says of the route of `ctx`, a line for each proof.
 pub async fn preflight(mut ctx: Context) -> String {
     Arc::make_mut(&mut ctx.pair).storage = understudy_config::Storage::None;
-    proofs::all(&ctx).await.iter().map(|proof| format!("{}: {:?}\n", proof.name, proof.found)).collect()
+    preflight::all(&ctx).await.iter().map(|proof| format!("{}: {:?}\n", proof.name, proof.found)).collect()
 }

@@ -4,8 +4,8 @@
 //! nothing is changed without an order: `probes` and `actions` interpret the answers, and the core decides when
 //! something is sent. Start reading at [`process`] and [`rbd`].
 
-pub mod boundary;
 pub mod dns;
+pub mod fuzzing;
 pub mod http;
 pub mod kubernetes;
 pub mod nexus;
@@ -22,3 +22,5 @@ pub mod name_server;
 #[cfg(test)]
 #[path = "../tests/support/servers.rs"]
 pub mod servers;
+
+pub use fuzzing as boundary; // OLD NAME

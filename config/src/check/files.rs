@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use secrecy::{ExposeSecret, SecretString};
 
 use super::lint::{Lint, probes, storage_hooks, targets};
-use crate::kubeconfig::Kubeconfig;
+use crate::host::kubeconfig::Kubeconfig;
 use crate::{
     Cluster, CommandHook, Config, Hook, Key, Look, Notify, Pair, Program, Quiesce, Room, RouteTarget, SecretError,
     SecretRef, Takeover, Webhook,
@@ -316,7 +316,7 @@ fn pem(files: &mut Files, path: &Path, what: &'static str, key: &Key) {
     if !files.first_look(what, path) {
         return;
     }
-    match crate::load::read_bounded(path, MAX_PEM_BYTES) {
+    match crate::yaml::text::read_bounded(path, MAX_PEM_BYTES) {
         Ok(text) if text.contains("-----BEGIN ") && text.contains(&format!("{what}-----")) => {}
         Ok(_) => {
             let message = format!("{FILE}{} holds no {what} in PEM", path.display());

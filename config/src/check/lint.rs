@@ -6,8 +6,8 @@ use std::fmt;
 use understudy_core::Purpose;
 
 use super::address::Address;
-use crate::explain::bounded;
-use crate::kubeconfig::Kubeconfig;
+use crate::host::kubeconfig::Kubeconfig;
+use crate::yaml::explain::bounded;
 use crate::{Cluster, Config, DnsUpdate, Hook, Key, Loaded, Pair, Position, Probe, RouteTarget, Span, Storage, Which};
 
 /// How bad it is.

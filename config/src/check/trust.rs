@@ -9,7 +9,7 @@ use rustix::process::geteuid;
 use secrecy::{ExposeSecret, SecretString};
 
 use super::lint::Lint;
-use crate::ownership::{Hand, Who, hands_on, has_others};
+use crate::host::ownership::{Hand, Who, hands_on, has_others};
 use crate::{ApiRole, Key, Token};
 
 /// So many random letters and digits are beyond guessing (95 bits).

@@ -40,24 +40,27 @@ macro_rules! settings {
 }
 
 mod alertmanager;
+pub(crate) mod connect_to;
 pub(crate) mod defaults;
+pub(crate) mod duration;
 mod kind;
 mod login_proxy;
-mod look;
 mod names;
 mod notify;
 mod pair;
+mod probe;
 mod receiver;
 mod route;
+pub(crate) mod secret;
 mod sites;
 mod storage;
 
 pub use alertmanager::*;
 pub use kind::*;
 pub use login_proxy::*;
-pub use look::*;
 pub use notify::*;
 pub use pair::*;
+pub use probe::*;
 pub use receiver::*;
 pub use route::*;
 pub use sites::*;

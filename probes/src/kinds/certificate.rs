@@ -15,12 +15,12 @@ use understudy_clients::http::Reach;
 use understudy_config::{KindLook, ProbeKind};
 use understudy_core::{Domain, Reading, Reason};
 
-use crate::fault::Fault;
-use crate::http1::Target;
+use crate::net::fault::{Fault};
+use crate::net::http1::{Target};
 use crate::kind::{Kind, Looks, Made};
-use crate::place::Place;
-use crate::shared::Shared;
-use crate::sight::Sight;
+use crate::context::{Place};
+use crate::context::shared::{Shared};
+use crate::measurement::{Sight};
 use crate::{ProbeError, clock};
 
 pub(super) static KIND: Kind =

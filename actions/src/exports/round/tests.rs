@@ -2,7 +2,7 @@ use serde_json::json;
 
 use super::super::testing::{NAMESPACE, SECRET, Sites, password};
 use super::*;
-use crate::bundle::Bundle;
+use crate::manifests::bundle::Bundle;
 use crate::testing::secret_file;
 
 #[tokio::test]

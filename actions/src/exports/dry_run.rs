@@ -1,0 +1,84 @@
+//! Each object that a failover makes at the standby site, judged by the API server there without being stored.
+//!
+//! One that exists is compared, as the step does. Start reading at [`all`].
+
+use serde_json::json;
+use understudy_core::RunKind;
+
+use crate::context::check::{Found, Proof};
+use crate::k8s::object::Object;
+use crate::manifests::bundle::{Bundle, Item};
+use crate::manifests::custom_resource::CustomResource;
+use crate::steps::on_clone;
+use crate::steps::workload::deploy;
+use crate::steps::workload::restore::differences;
+use crate::{Context, StepError};
+
+/// What a failover would restore. The files themselves are checked by `understudy check` and the pair's readiness.
+pub(super) fn bundle(ctx: &Context) -> Option<Bundle> {
+    ctx.pair.restore.as_ref()?;
+    if ctx.order.kind == RunKind::Takeover { on_clone::bundle_to_try(ctx) } else { ctx.bundle() }.ok()
+}
+
+pub(crate) async fn all(ctx: &Context) -> Vec<Proof> {
+    let Some(client) = &ctx.standby else { return Vec::new() };
+    let bundle = bundle(ctx);
+    let mut proofs = Vec::new();
+    if let Some(bundle) = &bundle {
+        proofs.extend(of_bundle(ctx, client, bundle).await);
+    }
+    if let Ok(resource) = deploy::load(ctx, bundle.as_ref()) {
+        let tried = deployed(ctx, client, &resource).await;
+        proofs.push(Proof::here(format!("{} {}", resource.kind, resource.name), tried));
+    }
+    proofs
+}
+
+async fn of_bundle(ctx: &Context, client: &kube::Client, bundle: &Bundle) -> Vec<Proof> {
+    let (namespace, site) = (&bundle.namespace, ctx.standby_site());
+    let exists = match Object::core(client, namespace, "Namespace", namespace).get().await {
+        Ok(found) => found.is_some(),
+        Err(error) => return vec![Proof::here(format!("Namespace {namespace}"), Err(error))],
+    };
+    let volumes = bundle.claims.iter().flat_map(|claim| [&claim.volume, &claim.claim]);
+    let mut proofs = Vec::new();
+    for item in bundle.before.iter().chain(volumes) {
+        let name = format!("{} {}", item.kind, item.name);
+        proofs.push(if exists || matches!(item.kind.as_str(), "Namespace" | "PersistentVolume") {
+            Proof::here(name, object(ctx, client, namespace, item).await)
+        } else {
+            let why = format!("namespace {namespace} does not exist at {site} yet: create it, and this is tried, too");
+            Proof::new(name, Found::Untried(why))
+        });
+    }
+    proofs
+}
+
+async fn object(ctx: &Context, client: &kube::Client, namespace: &str, item: &Item) -> Result<String, StepError> {
+    let Item { kind, name, object } = item;
+    let at = Object::core(client, namespace, kind, name);
+    let Some(current) = at.get().await? else {
+        at.try_apply(ctx, object).await?;
+        return Ok("can be created".into());
+    };
+    let differ = differences(kind, object, &json!(current));
+    if differ.is_empty() {
+        return Ok("exists already, and is the same".into());
+    }
+    let site = ctx.standby_site();
+    Err(StepError::permanent(format!(
+        "it exists at {site} already and differs: {}. Correct the bundle, or delete the object if it is a left-over",
+        differ.join("; ")
+    )))
+}
+
+async fn deployed(ctx: &Context, client: &kube::Client, resource: &CustomResource) -> Result<String, StepError> {
+    let at = resource.at(client).await?;
+    let exists = at.get().await?.is_some();
+    if exists && ctx.order.kind == RunKind::Takeover {
+        let site = ctx.standby_site();
+        return Err(StepError::permanent(format!("it exists at {site} already, and no run has made it: delete it")));
+    }
+    at.try_apply(ctx, &resource.object).await?;
+    Ok(if exists { "exists already, and can be changed" } else { "can be created" }.into())
+}

@@ -1,0 +1,11 @@
+//! Kubernetes for the steps: calls with time limits, objects, watches, pods and the lease of a pair.
+
+pub(crate) mod call;
+pub(crate) mod events;
+pub mod external_dns;
+pub mod lease;
+pub(crate) mod object;
+pub(crate) mod pod_shell;
+pub(crate) mod pod_template;
+pub(crate) mod pods;
+pub(crate) mod watch;

@@ -1,0 +1,301 @@
+//! The lease of a pair at the API server of the standby site: only one daemon writes, even if two run with separate
+//! state directories (S1).
+//!
+//! In: calls of the keeper. Out: until when the lease is ours, by our own clock. The lease is taken by compare-and-swap
+//! on the object's resourceVersion. A lease of another holder is taken over only after we have seen it unchanged for
+//! its whole duration by our own clock, because the clocks of two machines can not be compared. The lease contains the
+//! pair's epoch: a new holder raises it, and nothing is written at an epoch that is not in the lease, so two holders
+//! never share one. Start reading at [`LeaseKeeper::turn`].
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+use kube::Api;
+use kube::api::{ObjectMeta, PostParams};
+use tokio::time::{Instant, timeout};
+
+use crate::context::clock::since_boot;
+use crate::k8s::call::{get, judged};
+use crate::{Permit, StepError};
+
+/// Limit of a call: far shorter than a lease.
+const CALL: Duration = Duration::from_secs(4);
+
+/// The annotation that holds the pair's epoch.
+const EPOCH: &str = "understudy/epoch";
+
+/// The name of a pair's lease.
+#[must_use]
+pub fn name(pair: &str) -> String {
+    format!("understudy-{pair}")
+}
+
+/// Has the API server judge a write of the lease, without storing it.
+pub(crate) async fn try_out(client: &kube::Client, namespace: &str, name: &str) -> Result<String, StepError> {
+    let leases: Api<Lease> = Api::namespaced(client.clone(), namespace);
+    let found = get(&leases, "Lease", name).await?;
+    let params = PostParams { dry_run: true, ..PostParams::default() };
+    let tried = match &found {
+        Some(lease) => judged(leases.replace(name, &params, lease)).await,
+        None => {
+            let metadata = ObjectMeta { name: Some(name.to_owned()), ..ObjectMeta::default() };
+            judged(leases.create(&params, &Lease { metadata, spec: None })).await
+        }
+    };
+    match tried {
+        // Another daemon has renewed it since it was read, or another write has used the quota.
+        Err(fault) if fault.code() != Some(409) || found.is_none() && fault.is_conflict() => Err(fault
+            .of_write(format!("lease {name} in namespace {namespace} can not be written: see limits.lease_namespace"))),
+        _ => Ok(format!("{namespace}/{name} can be written")),
+    }
+}
+
+/// The result of a turn.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Turn {
+    /// It is ours until then.
+    Ours {
+        /// By our own clock, counted from before the write was sent.
+        until: Instant,
+        /// The epoch in the lease.
+        epoch: u64,
+    },
+    /// Another daemon holds it.
+    Theirs { holder: String },
+    /// The API server did not answer, or another daemon was faster.
+    Unknown { why: String },
+}
+
+/// Takes and keeps the lease of one pair.
+pub struct LeaseKeeper {
+    /// The client changes after a reload.
+    leases: Mutex<Api<Lease>>,
+    name: String,
+    holder: String,
+    lasts: Duration,
+    boot: fn() -> Duration,
+    state: Mutex<State>,
+    /// Held from a read to the write that depends on it: steps that start at the same time must not overtake each
+    /// other.
+    writing: tokio::sync::Mutex<()>,
+}
+
+#[derive(Default)]
+struct State {
+    /// Until when our last write keeps the lease.
+    until: Option<End>,
+    /// Another holder's lease as first seen: its resourceVersion, and when.
+    seen: Option<(String, Instant)>,
+}
+
+/// An end by two clocks. The clock of tokio's timers stops while the machine is suspended; the lease still expires.
+#[derive(Clone, Copy)]
+struct End {
+    running: Instant,
+    boot: Duration,
+}
+
+impl LeaseKeeper {
+    /// A keeper of the lease `name` in `namespace`.
+    ///
+    /// - `holder`: the same for every process that uses one state directory on one machine, and for no other.
+    #[must_use]
+    pub fn new(client: &kube::Client, namespace: &str, name: String, holder: String, lasts: Duration) -> Self {
+        let leases = Mutex::new(Api::namespaced(client.clone(), namespace));
+        let (state, writing) = (Mutex::default(), tokio::sync::Mutex::default());
+        Self { leases, name, holder, lasts, boot: since_boot, state, writing }
+    }
+
+    /// Continues with another client after its kubeconfig was read again. A lease that we hold stays ours.
+    pub fn go_on_by(&self, client: &kube::Client, namespace: &str) {
+        *self.leases.lock().unwrap_or_else(PoisonError::into_inner) = Api::namespaced(client.clone(), namespace);
+    }
+
+    fn leases(&self) -> Api<Lease> {
+        self.leases.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes or renews the lease, or reports its holder.
+    pub async fn turn(&self) -> Turn {
+        let turn = self.try_turn().await.unwrap_or_else(|why| Turn::Unknown { why });
+        if !matches!(turn, Turn::Ours { .. }) {
+            // Our last write is valid until its end: one lost answer does not end the lease.
+            tracing::debug!(lease = %self.name, ?turn, "lease not renewed");
+        }
+        turn
+    }
+
+    async fn try_turn(&self) -> Result<Turn, String> {
+        let _writing = self.writing.lock().await;
+        let found = self.read().await?;
+        let epoch = match &found {
+            None => 0,
+            Some(lease) if !self.may_write(lease) => return Ok(Turn::Theirs { holder: holder_of(lease).to_owned() }),
+            Some(lease) if holder_of(lease) == self.holder => epoch_of(lease)?,
+            Some(lease) => {
+                let epoch = epoch_of(lease)?;
+                epoch
+                    .checked_add(1)
+                    .ok_or(format!("no epoch follows {epoch}: correct the lease's annotation {EPOCH}"))?
+            }
+        };
+        Ok(Turn::Ours { until: self.write(found.as_ref(), epoch).await?, epoch })
+    }
+
+    async fn read(&self) -> Result<Option<Lease>, String> {
+        call(self.leases().get_opt(&self.name)).await
+    }
+
+    /// Writes the lease as ours, by compare-and-swap on `found`. Returns until when it is ours.
+    async fn write(&self, found: Option<&Lease>, epoch: u64) -> Result<Instant, String> {
+        // The lease counts from before the write is sent, so we never assume that it lasts longer than others do.
+        let (began, boot) = (Instant::now(), (self.boot)());
+        let (params, taken) = (PostParams::default(), self.taken(found, epoch));
+        match found {
+            None => call(self.leases().create(&params, &taken)).await?,
+            Some(_) => call(self.leases().replace(&self.name, &params, &taken)).await?,
+        };
+        let end = End { running: began + self.lasts, boot: boot + self.lasts };
+        *self.lock() = State { until: Some(end), seen: None };
+        Ok(end.running)
+    }
+
+    /// Whether it is ours, free, or was unchanged for its whole duration.
+    fn may_write(&self, lease: &Lease) -> bool {
+        let holder = holder_of(lease);
+        if holder == self.holder || holder.is_empty() {
+            return true;
+        }
+        let version = lease.metadata.resource_version.clone().unwrap_or_default();
+        let seconds = lease.spec.as_ref().and_then(|spec| spec.lease_duration_seconds).unwrap_or(0);
+        let theirs = Duration::from_secs(u64::try_from(seconds).unwrap_or(0)).max(self.lasts);
+        let mut state = self.lock();
+        match &state.seen {
+            Some((seen, since)) if *seen == version => since.elapsed() > theirs,
+            _ => {
+                state.seen = Some((version, Instant::now()));
+                false
+            }
+        }
+    }
+
+    fn taken(&self, before: Option<&Lease>, epoch: u64) -> Lease {
+        let now = MicroTime(k8s_openapi::jiff::Timestamp::now());
+        let spec = before.and_then(|lease| lease.spec.clone()).unwrap_or_default();
+        let same = before.is_some_and(|lease| holder_of(lease) == self.holder);
+        let transitions = spec.lease_transitions.unwrap_or(0);
+        Lease {
+            metadata: ObjectMeta {
+                name: Some(self.name.clone()),
+                resource_version: before.and_then(|lease| lease.metadata.resource_version.clone()),
+                annotations: Some([(EPOCH.to_owned(), epoch.to_string())].into()),
+                ..ObjectMeta::default()
+            },
+            spec: Some(LeaseSpec {
+                holder_identity: Some(self.holder.clone()),
+                lease_duration_seconds: Some(i32::try_from(self.lasts.as_secs().max(1)).unwrap_or(i32::MAX)),
+                acquire_time: if same { spec.acquire_time } else { Some(now.clone()) },
+                renew_time: Some(now),
+                lease_transitions: Some(if same || before.is_none() {
+                    transitions
+                } else {
+                    transitions.saturating_add(1)
+                }),
+                ..LeaseSpec::default()
+            }),
+        }
+    }
+
+    /// Permits one write of `epoch`: the lease was read again, is ours, has that epoch, and lasts longer than `margin`.
+    /// A new epoch is written into the lease first.
+    ///
+    /// # Errors
+    /// [`StepError::NoLease`].
+    pub async fn permit(&self, margin: Duration, epoch: u64) -> Result<Permit, StepError> {
+        let no = |why: String| Err(StepError::NoLease(why));
+        if self.lock().until.is_none() {
+            return no("the lease is not ours".into());
+        }
+        if self.behind(epoch).await.map_err(StepError::NoLease)?.is_some() {
+            let _writing = self.writing.lock().await;
+            // Another step of the same run may have written it meanwhile.
+            if let Some(lease) = self.behind(epoch).await.map_err(StepError::NoLease)?
+                && let Err(why) = self.write(Some(&lease), epoch).await
+            {
+                return no(format!("lease {} does not take epoch {epoch}: {why}", self.name));
+            }
+        }
+        let Some(until) = self.lock().until else { return no("the lease is not ours".into()) };
+        let left =
+            until.running.saturating_duration_since(Instant::now()).min(until.boot.saturating_sub((self.boot)()));
+        if left <= margin {
+            return no(format!("lease {} ends too soon", self.name));
+        }
+        Ok(Permit::until(Instant::now() + left).begun_within(margin))
+    }
+
+    /// Reads the lease again, which must be ours, for an order of `epoch`. Returns it if its epoch is older.
+    async fn behind(&self, epoch: u64) -> Result<Option<Lease>, String> {
+        let name = &self.name;
+        let lease = self.read().await.map_err(|why| format!("lease {name} can not be read: {why}"))?;
+        let lease = lease.ok_or_else(|| format!("lease {name} is gone"))?;
+        let holder = holder_of(&lease);
+        if holder != self.holder {
+            self.lock().until = None;
+            return Err(format!("lease {name} is held by {holder}"));
+        }
+        match epoch_of(&lease)? {
+            known if known > epoch => {
+                Err(format!("lease {name} is at epoch {known}, but this order is of epoch {epoch}"))
+            }
+            known => Ok((known < epoch).then_some(lease)),
+        }
+    }
+
+    /// Releases the lease, so that another daemon need not wait for its end.
+    pub async fn release(&self) {
+        let _writing = self.writing.lock().await;
+        if self.lock().until.take().is_none() {
+            return;
+        }
+        let Ok(Some(mut lease)) = self.read().await else { return };
+        if holder_of(&lease) != self.holder {
+            return;
+        }
+        if let Some(spec) = &mut lease.spec {
+            spec.holder_identity = None;
+        }
+        if call(self.leases().replace(&self.name, &PostParams::default(), &lease)).await.is_err() {
+            tracing::debug!(lease = %self.name, "the lease was not released; it ends by itself");
+        }
+    }
+}
+
+async fn call<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, String> {
+    let answer = timeout(CALL, call).await.map_err(|_| format!("no answer within {CALL:?}"))?;
+    answer.map_err(|error| error.to_string())
+}
+
+/// The fields that are read from a lease; for [`crate::fuzzing`].
+pub(crate) fn read_whole(lease: &Lease) -> Result<(String, u64), String> {
+    Ok((holder_of(lease).to_owned(), epoch_of(lease)?))
+}
+
+fn holder_of(lease: &Lease) -> &str {
+    lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref()).unwrap_or_default()
+}
+
+/// The epoch in the lease; 0 if there is none.
+fn epoch_of(lease: &Lease) -> Result<u64, String> {
+    let Some(text) = lease.metadata.annotations.as_ref().and_then(|all| all.get(EPOCH)) else { return Ok(0) };
+    text.parse().map_err(|_| format!("the lease's annotation {EPOCH} is no number: {text:?}"))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,167 @@
+//! One object at an API server: reads, changes and deletes it, applies it, and checks whether it was stored.
+//!
+//! In: an object. Out: the object as the server stores it. Fields with another owner are never taken over: a conflict
+//! names them. If the answer to an apply was lost, the object is looked up by the annotations that each of our writes
+//! has. Start reading at [`Object::apply`].
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams};
+use kube::{Api, ResourceExt};
+use serde_json::{Value, json};
+
+use crate::k8s::call::{FIELD_MANAGER, OURS, get, judged, merge_patch, only, try_write, write};
+use crate::{Context, StepError};
+
+/// The collection of a kind, cluster-wide or of one namespace.
+pub(crate) fn collection(client: &kube::Client, resource: &ApiResource, namespace: Option<&str>) -> Api<DynamicObject> {
+    match namespace {
+        Some(namespace) => Api::namespaced_with(client.clone(), namespace, resource),
+        None => Api::all_with(client.clone(), resource),
+    }
+}
+
+/// Where an object is, whether it exists or not.
+#[derive(Debug)]
+pub(crate) struct Object {
+    pub(crate) api: Api<DynamicObject>,
+    pub(crate) kind: String,
+    pub(crate) name: String,
+}
+
+/// `KIND NAME`.
+impl fmt::Display for Object {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.kind, self.name)
+    }
+}
+
+impl Object {
+    pub(crate) fn new(client: &kube::Client, resource: &ApiResource, namespace: Option<&str>, name: &str) -> Self {
+        Self { api: collection(client, resource, namespace), kind: resource.kind.clone(), name: name.to_owned() }
+    }
+
+    /// One of the core group. Namespaces and volumes are in no `namespace`.
+    pub(crate) fn core(client: &kube::Client, namespace: &str, kind: &str, name: &str) -> Self {
+        let namespace = (!matches!(kind, "Namespace" | "PersistentVolume")).then_some(namespace);
+        Self::new(client, &ApiResource::from_gvk(&GroupVersionKind::gvk("", "v1", kind)), namespace, name)
+    }
+
+    pub(crate) fn volume(client: &kube::Client, name: &str) -> Self {
+        Self::core(client, "", "PersistentVolume", name)
+    }
+
+    /// Another object of the same collection.
+    pub(crate) fn named(&self, name: &str) -> Self {
+        Self { api: self.api.clone(), kind: self.kind.clone(), name: name.to_owned() }
+    }
+
+    /// Reads it; none if it does not exist.
+    pub(crate) async fn get(&self) -> Result<Option<DynamicObject>, StepError> {
+        get(&self.api, &self.kind, &self.name).await
+    }
+
+    /// Applies `object`, annotated with run and epoch.
+    ///
+    /// # Errors
+    /// [`StepError::Permanent`] if a field has another owner, [`StepError::Unknown`] if it is unknown whether the object
+    /// was stored.
+    pub(crate) async fn apply(&self, ctx: &Context, object: &Value) -> Result<Value, StepError> {
+        let (params, patch) = (PatchParams::apply(FIELD_MANAGER), Patch::Apply(marked(ctx, object)));
+        let what = format!("failed to apply {self}");
+        let error = match try_write(&*ctx.gate, self.api.patch(&self.name, &params, &patch)).await? {
+            Ok(kept) => return Ok(json!(kept)),
+            // Another owner wants a different value; the server's message names field and owner.
+            Err(fault) if fault.is_conflict() => StepError::permanent(what).because(fault),
+            Err(fault) if self.kind == "Secret" => fault.without_content().of_write(what),
+            Err(fault) => fault.of_write(what),
+        };
+        if matches!(error, StepError::Unknown { .. })
+            && let Ok(Some(found)) = self.get().await
+            && marks(ctx).iter().all(|(key, value)| found.annotations().get(key) == Some(value))
+        {
+            return Ok(json!(found));
+        }
+        // Without an answer it may still be stored later: the next attempt reads first.
+        Err(error)
+    }
+
+    /// Has the server judge what [`Object::apply`] would send, without storing it.
+    ///
+    /// # Errors
+    /// [`StepError::Permanent`] with what the server says against it.
+    pub(crate) async fn try_apply(&self, ctx: &Context, object: &Value) -> Result<(), StepError> {
+        let params = PatchParams::apply(FIELD_MANAGER).dry_run();
+        let fault = match judged(self.api.patch(&self.name, &params, &Patch::Apply(marked(ctx, object)))).await {
+            Ok(_) => return Ok(()),
+            Err(fault) if self.kind == "Secret" => fault.without_content(),
+            Err(fault) => fault,
+        };
+        Err(fault.of_write(format!("{} would refuse it", ctx.standby_site())))
+    }
+
+    /// Changes some fields of the `current` object: a merge patch that fails if the object has changed since it was read.
+    ///
+    /// # Errors
+    /// As [`write()`]; an object that changed meanwhile is transient.
+    pub(crate) async fn amend(
+        &self,
+        ctx: &Context,
+        what: &str,
+        current: &Value,
+        mut change: Value,
+    ) -> Result<Value, StepError> {
+        change["metadata"]["resourceVersion"] = current["metadata"]["resourceVersion"].clone();
+        Ok(json!(write(&*ctx.gate, what, merge_patch(&self.api, &self.name, &change)).await?))
+    }
+
+    /// Has a volume outlive its claim.
+    pub(crate) async fn retain(&self, ctx: &Context, current: &Value) -> Result<Value, StepError> {
+        let change = json!({ "spec": { "persistentVolumeReclaimPolicy": "Retain" } });
+        self.amend(ctx, &format!("set the reclaim policy of {self} to Retain"), current, change).await
+    }
+
+    /// Deletes the object that was `found`, once. The next read shows whether it is gone.
+    pub(crate) async fn delete(&self, ctx: &Context, found: &DynamicObject) -> Result<(), StepError> {
+        if found.metadata.deletion_timestamp.is_some() {
+            return Ok(());
+        }
+        ctx.gate.progress(format!("deleting {self}"));
+        match try_write(&*ctx.gate, self.api.delete(&self.name, &only(&found.uid().unwrap_or_default()))).await? {
+            Err(fault) if !matches!(fault.code(), Some(404 | 409)) => {
+                Err(fault.of_write(format!("failed to delete {self}")))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The annotations of each of our writes: its run and epoch.
+pub(crate) fn marks(ctx: &Context) -> BTreeMap<String, String> {
+    [(format!("{OURS}run"), ctx.order.run.to_string()), (format!("{OURS}epoch"), ctx.order.epoch.to_string())].into()
+}
+
+fn marked(ctx: &Context, object: &Value) -> Value {
+    let mut object = object.clone();
+    for (key, value) in marks(ctx) {
+        object["metadata"]["annotations"][key] = json!(value);
+    }
+    object
+}
+
+/// The run that wrote the object, if one of ours did.
+pub(crate) fn run_of(object: &DynamicObject) -> Option<&str> {
+    object.annotations().get(&format!("{OURS}run")).map(String::as_str)
+}
+
+/// The part of an object that somebody wrote, without what its API server added.
+pub(crate) fn written(mut object: Value) -> Value {
+    if let Some(fields) = object.as_object_mut() {
+        fields.remove("status");
+    }
+    if let Some(metadata) = object["metadata"].as_object_mut() {
+        metadata.retain(|key, _| ["name", "namespace", "labels", "annotations"].contains(&key.as_str()));
+    }
+    object
+}

@@ -1,0 +1,92 @@
+//! A script in the pod of Nexus, as `kubectl exec` runs it.
+//!
+//! In: the pods of a namespace, and the claims of Nexus. Out: what the script has written. Start reading at [`Shell::of`].
+
+use k8s_openapi::api::core::v1::{Container, Pod};
+use kube::api::AttachParams;
+use kube::{Api, ResourceExt};
+use tokio::io::AsyncReadExt;
+
+use crate::k8s::call::shortened;
+use crate::k8s::pods;
+use crate::manifests::bundle::Bundle;
+
+/// Where Nexus has its data: `$1` of a script.
+pub(crate) struct Shell<'p> {
+    pub(crate) pod: &'p Pod,
+    pub(crate) container: &'p Container,
+    path: &'p str,
+}
+
+impl<'p> Shell<'p> {
+    /// The running one of `all` that mounts a claim of `bundle`, if there is one.
+    pub(crate) fn of(all: &'p [Pod], bundle: &Bundle) -> Option<Self> {
+        bundle.claims.iter().find_map(|claim| {
+            let pod = all.iter().find(|pod| pods::is_running(pod) && pods::mounts(pod, &claim.claim.name))?;
+            let (container, path) = pods::container_of(pod, &claim.claim.name)?;
+            Some(Self { pod, container, path })
+        })
+    }
+
+    /// Runs `script` to its end, which must be a success, and returns what it has written.
+    ///
+    /// # Errors
+    /// Why that failed.
+    pub(crate) async fn run(&self, client: &kube::Client, script: &str, argument: &str) -> Result<Vec<u8>, String> {
+        let script = wrapped(script);
+        let command = ["sh", "-c", &script, "understudy", self.path, argument];
+        let params =
+            AttachParams { container: Some(self.container.name.clone()), stdin: false, ..AttachParams::default() };
+        let pods: Api<Pod> = Api::namespaced(client.clone(), &self.pod.namespace().unwrap_or_default());
+        let started = pods.exec(&self.pod.name_any(), command, &params).await;
+        let mut process = started.map_err(|error| shortened(&error.to_string()))?;
+        let (mut out, mut err) = (process.stdout().ok_or("no output")?, process.stderr().ok_or("no output")?);
+        let status = process.take_status().ok_or("no status")?;
+        let (mut written, mut words) = (Vec::new(), Vec::new());
+        let (status, ..) = tokio::join!(status, err.read_to_end(&mut words), out.read_to_end(&mut written));
+        match status {
+            Some(status) if status.status.as_deref() == Some("Success") => Ok(written),
+            Some(status) => {
+                let words = String::from_utf8_lossy(&words);
+                Err(shortened(format!("{} {}", status.message.unwrap_or_default(), words.trim()).trim()))
+            }
+            None => Err("the connection ended first".into()),
+        }
+    }
+}
+
+/// `script` with a line on standard error ten times a second: a silent connection is closed after some seconds.
+///
+/// Java is process 1 of the pod and reaps no orphans, so each process here is waited for by its parent. No signal is sent, and a
+/// connection that ends early does not end the shell before its child.
+fn wrapped(script: &str) -> String {
+    format!(
+        "trap '' PIPE\n{{ {script}\n}} &\njob=$!\n\
+         while kill -0 $job 2>/dev/null; do sleep 0.1 2>/dev/null || sleep 1; echo >&2; done\nwait $job"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::process::CommandExt;
+    use std::process::{Command, Stdio};
+
+    use rustix::process::{Pid, test_kill_process_group};
+
+    use super::*;
+
+    #[test]
+    fn a_script_ends_with_its_own_status_and_leaves_no_process() {
+        for (script, code, output) in [("true", 0, ""), ("echo \"$1\" | cat", 0, "/data\n"), ("exit 3", 3, "")] {
+            let mut shell = Command::new("sh");
+            shell.args(["-c", &wrapped(script), "understudy", "/data"]).process_group(0);
+            let child = shell.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+            let group = Pid::from_child(&child);
+
+            let ended = child.wait_with_output().unwrap();
+
+            assert_eq!((ended.status.code(), &*ended.stdout), (Some(code), output.as_bytes()), "{script}");
+            assert!(test_kill_process_group(group).is_err(), "a process of {script} is left");
+        }
+    }
+}

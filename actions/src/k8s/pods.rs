@@ -1,0 +1,136 @@
+//! The pods of a namespace: their state and their claims.
+//!
+//! In: a namespace. Out: its pods, read now. Start reading at [`list`].
+
+use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod, Volume};
+use kube::api::DeleteParams;
+use kube::{Api, ResourceExt};
+
+use crate::k8s::call::{only, shortened, try_write};
+use crate::k8s::watch::Watched;
+use crate::manifests::bundle::Bundle;
+use crate::{Context, StepError};
+
+/// In seconds. With 0 the object would go at once, while its containers still have the volume.
+const SHORT_GRACE: u32 = 1;
+
+/// So many pods are named in a text; the rest are counted.
+const NAMED: usize = 5;
+
+pub(crate) async fn list(client: &kube::Client, namespace: &str) -> Result<Vec<Pod>, StepError> {
+    Ok(Watched::of_namespace(client, "pods", namespace).list().await?.items)
+}
+
+/// Whether it may still run, now or later.
+pub(crate) fn is_living(pod: &Pod) -> bool {
+    !matches!(phase(pod), "Succeeded" | "Failed")
+}
+
+/// Whether its containers run now.
+pub(crate) fn is_running(pod: &Pod) -> bool {
+    phase(pod) == "Running" && pod.metadata.deletion_timestamp.is_none()
+}
+
+/// Whether it runs, and its readiness probes pass.
+pub(crate) fn is_ready(pod: &Pod) -> bool {
+    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    is_running(pod) && conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
+}
+
+/// Whether one of its containers was started, so that its volumes are mounted.
+pub(crate) fn has_started(pod: &Pod) -> bool {
+    let has_run = |one: &ContainerStatus| one.state.as_ref().is_some_and(|state| state.waiting.is_none());
+    containers(pod).any(|one| one.restart_count > 0 || has_run(one))
+}
+
+/// The states of its init containers, then of the others.
+pub(crate) fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
+    pod.status
+        .iter()
+        .flat_map(|status| status.init_container_statuses.iter().chain(&status.container_statuses).flatten())
+}
+
+/// Deletes a pod without its grace period. One that is terminating already is left alone: the kubelet keeps the period that it has
+/// begun with (tried on 1.34).
+pub(crate) async fn kill(ctx: &Context, client: &kube::Client, namespace: &str, pod: &Pod) -> Result<(), StepError> {
+    if pod.metadata.deletion_timestamp.is_some() {
+        return Ok(());
+    }
+    let params = DeleteParams { grace_period_seconds: Some(SHORT_GRACE), ..only(&pod.uid().unwrap_or_default()) };
+    let api: Api<Pod> = Api::namespaced(client.clone(), namespace);
+    match try_write(&*ctx.gate, api.delete(name(pod), &params)).await? {
+        Err(fault) if !matches!(fault.code(), Some(404 | 409)) => {
+            Err(fault.of_write(format!("failed to delete pod {}", name(pod))))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The container that mounts `claim`, and where.
+pub(crate) fn container_of<'a>(pod: &'a Pod, claim: &str) -> Option<(&'a Container, &'a str)> {
+    let spec = pod.spec.as_ref()?;
+    let of_claim =
+        |volume: &&Volume| volume.persistent_volume_claim.as_ref().is_some_and(|source| source.claim_name == claim);
+    let volume = spec.volumes.iter().flatten().find(of_claim)?;
+    spec.containers.iter().find_map(|container| {
+        let mount = container.volume_mounts.iter().flatten().find(|mount| mount.name == volume.name)?;
+        Some((container, mount.mount_path.as_str()))
+    })
+}
+
+/// Those of `all` that mount a claim of `bundle`, and have not ended.
+pub(crate) fn of_nexus<'p>(all: &'p [Pod], bundle: &Bundle) -> impl Iterator<Item = &'p Pod> {
+    all.iter().filter(|pod| is_living(pod) && bundle.claims.iter().any(|claim| mounts(pod, &claim.claim.name)))
+}
+
+pub(crate) fn mounts(pod: &Pod, claim: &str) -> bool {
+    claims(pod).any(|name| name == claim)
+}
+
+pub(crate) fn mounts_a_claim(pod: &Pod) -> bool {
+    claims(pod).next().is_some()
+}
+
+pub(crate) fn claims(pod: &Pod) -> impl Iterator<Item = &str> {
+    let volumes = pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
+    volumes.filter_map(|volume| Some(volume.persistent_volume_claim.as_ref()?.claim_name.as_str()))
+}
+
+pub(crate) fn name(pod: &Pod) -> &str {
+    pod.metadata.name.as_deref().unwrap_or_default()
+}
+
+fn phase(pod: &Pod) -> &str {
+    pod.status.as_ref().and_then(|status| status.phase.as_deref()).unwrap_or("Pending")
+}
+
+/// The state of the pods, on one line.
+pub(crate) fn summary(pods: &[Pod]) -> String {
+    if pods.is_empty() {
+        return "no pod yet".into();
+    }
+    let mut texts: Vec<_> = pods.iter().take(NAMED).map(one).collect();
+    if pods.len() > NAMED {
+        texts.push(format!("{} more", pods.len() - NAMED));
+    }
+    texts.join(", ")
+}
+
+fn one(pod: &Pod) -> String {
+    let state = if pod.metadata.deletion_timestamp.is_some() { "ending" } else { phase(pod) };
+    match trouble(pod) {
+        Some(trouble) => format!("pod {} {state} ({trouble})", name(pod)),
+        None => format!("pod {} {state}", name(pod)),
+    }
+}
+
+/// Why it does not run yet, according to the scheduler or the kubelet.
+fn trouble(pod: &Pod) -> Option<String> {
+    let status = pod.status.as_ref()?;
+    let waiting = containers(pod).filter_map(|one| one.state.as_ref()?.waiting.as_ref()?.reason.clone()).next();
+    let unmet = status.conditions.iter().flatten().find(|condition| condition.status != "True");
+    waiting.or_else(|| unmet.and_then(|condition| condition.reason.clone())).map(|reason| shortened(&reason))
+}
+
+#[cfg(test)]
+mod tests;

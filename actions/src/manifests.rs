@@ -1,0 +1,10 @@
+//! The Kubernetes objects that a run creates at the standby site: how they are read, cleaned, checked and compared.
+
+pub mod bundle;
+pub mod ceph_csi;
+pub(crate) mod clean;
+pub(crate) mod compare;
+pub mod custom_resource;
+pub mod manifest;
+pub mod references;
+pub(crate) mod sealed;

@@ -1,0 +1,251 @@
+//! What the step `deploy` sends: the custom resource for the operator of Nexus, or a Kubernetes workload.
+//!
+//! In: the manifest and the settings of `deploy`. Out: the object, ready to be applied, and its API resource, or a
+//! [`Fault`]. `understudy check`, the readiness of a pair and the step call the same function. The active site has the
+//! same resource under the same name. Start reading at [`CustomResource::of`].
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kube::api::ApiResource;
+use kube::core::GroupVersionKind;
+use kube::discovery::pinned_kind;
+use serde_json::{Map, Value, json};
+use understudy_config::{Deploy, Pair, Restore, Takeover};
+
+use crate::StepError;
+use crate::k8s::call::read;
+use crate::k8s::object::Object;
+use crate::manifests::bundle::{Bundle, check_namespace, namespace_of};
+use crate::manifests::clean::{check_texts, clean};
+use crate::manifests::manifest::{Fault, Manifest, read_sealed};
+
+/// A custom resource, ready to be applied.
+#[derive(Debug, Clone)]
+pub struct CustomResource {
+    pub kind: String,
+    pub name: String,
+    pub namespace: String,
+    /// The whole object, patched for the standby site.
+    pub object: Value,
+    api_version: String,
+    plural: Option<String>,
+    /// File, kind and name.
+    shown: String,
+}
+
+impl CustomResource {
+    /// The custom resource of a pair.
+    ///
+    /// - `bundle`: the objects that are restored before it; its pods must mount their claims.
+    ///
+    /// # Errors
+    /// The first [`Fault`].
+    pub fn of(pair: &Pair, bundle: Option<&Bundle>) -> Result<Self, Fault> {
+        let deploy = pair.deploy.as_ref();
+        let deploy = deploy.ok_or_else(|| Fault::new("the pair has no deploy.manifest", "add it to the settings"))?;
+        let resource = Self::of_manifests(read_resource(pair, deploy)?, deploy, namespace_of(pair)?)?;
+        bundle.map_or(Ok(()), |bundle| resource.check_claims(bundle))?;
+        if pair.takeover == Takeover::Clone && resource.has_external_database() {
+            let message =
+                format!("{} keeps its data in an external database, which two of them would use", resource.shown);
+            return Err(Fault::new(message, "write takeover: promote"));
+        }
+        Ok(resource)
+    }
+
+    /// Cleans and patches the object of the file.
+    pub(crate) fn of_manifests(manifests: Vec<Manifest>, deploy: &Deploy, namespace: &str) -> Result<Self, Fault> {
+        let [manifest] = manifests.as_slice() else {
+            let message = format!("{} holds {} objects", deploy.manifest.display(), manifests.len());
+            let remedy = "keep only the custom resource in it; Secrets and volumes belong in restore.bundle";
+            return Err(Fault::new(message, remedy));
+        };
+        check_namespace(manifest, manifest.namespace(), namespace)?;
+        let mut object = clean(manifest);
+        object["metadata"]["namespace"] = json!(namespace);
+        let named = identity(&object);
+        for patch in &deploy.patch {
+            merge(&mut object, patch);
+        }
+        if identity(&object) != named {
+            let message = format!("{manifest}: deploy.patch changes its apiVersion, kind, name or namespace");
+            return Err(Fault::new(message, "remove them from the patch"));
+        }
+        replace_registries(&mut object, &deploy.image_registry);
+        check_texts(manifest, &object, false)?;
+        let Manifest { api_version, kind, name, .. } = manifest.clone();
+        let (namespace, plural) = (namespace.to_owned(), deploy.plural.clone());
+        let resource = Self { kind, name, namespace, object, api_version, plural, shown: manifest.to_string() };
+        if resource.is_workload() && resource.object.pointer("/spec/replicas") == Some(&json!(0)) {
+            let message = format!("{manifest} has 0 replicas, so Nexus would not start");
+            return Err(Fault::new(message, "write replicas: 1"));
+        }
+        Ok(resource)
+    }
+
+    /// With `statefulset.clustered` the charts of Alauda and Sonatype make the URL of PostgreSQL themselves.
+    fn has_external_database(&self) -> bool {
+        let is_clustered = |values: &Value| values["statefulset"]["clustered"] == true;
+        let spec = &self.object["spec"];
+        is_clustered(spec) || is_clustered(&spec["helmValues"]) || self.object.to_string().contains("jdbc:")
+    }
+
+    /// Whether Kubernetes runs it without an operator: then replicas show whether it is ready, not conditions.
+    pub(crate) fn is_workload(&self) -> bool {
+        self.api_version == "apps/v1" && matches!(self.kind.as_str(), "StatefulSet" | "Deployment")
+    }
+
+    /// Refuses a workload whose pods mount no claim of the bundle: an empty Nexus would start. For a custom resource
+    /// only its operator knows the names of the claims.
+    fn check_claims(&self, bundle: &Bundle) -> Result<(), Fault> {
+        let spec = &self.object["spec"];
+        let items = |pointer: &str| spec.pointer(pointer).and_then(Value::as_array).into_iter().flatten();
+        let mounts = |claim: &str| {
+            let of_template = |template: &Value| {
+                let name = template.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default();
+                let number = claim.strip_prefix(&format!("{name}-{}-", self.name));
+                number.is_some_and(|number| number.parse::<u32>().is_ok())
+            };
+            items("/volumeClaimTemplates").any(of_template)
+                || items("/template/spec/volumes").any(|volume| volume["persistentVolumeClaim"]["claimName"] == claim)
+        };
+        if !self.is_workload() || bundle.claims.iter().any(|pair| mounts(&pair.claim.name)) {
+            return Ok(());
+        }
+        let message = format!("{} mounts no claim of the bundle, so an empty Nexus would start", self.shown);
+        Err(Fault::new(message, "correct its volumes, or export its claims into restore.bundle"))
+    }
+
+    /// Secrets that it uses and that are not in the bundle: this stops no step, but its pods may not start.
+    #[must_use]
+    pub fn warnings(&self, bundle: &Bundle) -> Vec<Fault> {
+        let mut named = BTreeSet::new();
+        secrets_named_in(&self.object, &mut named);
+        let missing = named.into_iter().filter(|name| {
+            let mut secrets = bundle.before.iter().filter(|item| item.kind == "Secret");
+            !secrets.any(|secret| secret.name == *name)
+        });
+        let warn = |name: &str| {
+            let message = format!("{} uses Secret {name}, which is not in the bundle", self.shown);
+            let remedy =
+                format!("add it: kubectl get secret {name} -o yaml, or make sure that it exists at the standby site");
+            Fault::new(message, remedy)
+        };
+        missing.map(warn).collect()
+    }
+
+    /// Where it is at an API server.
+    ///
+    /// # Errors
+    /// [`StepError::Permanent`] if the server does not know the kind.
+    pub(crate) async fn at(&self, client: &kube::Client) -> Result<Object, StepError> {
+        let (group, version) = self.api_version.rsplit_once('/').unwrap_or(("", &self.api_version));
+        let kind = GroupVersionKind::gvk(group, version, &self.kind);
+        let resource = match &self.plural {
+            Some(plural) => ApiResource::from_gvk_with_plural(&kind, plural),
+            None => self.discover(client, &kind).await?,
+        };
+        Ok(Object::new(client, &resource, Some(&self.namespace), &self.name))
+    }
+
+    async fn discover(&self, client: &kube::Client, kind: &GroupVersionKind) -> Result<ApiResource, StepError> {
+        let named = format!("{} of {}", self.kind, self.api_version);
+        let found = async {
+            match pinned_kind(client, kind).await {
+                Ok((resource, _)) => Ok(Some(resource)),
+                Err(kube::Error::Discovery(_)) => Ok(None),
+                Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
+                // Discovery may be forbidden although the resource is allowed.
+                Err(kube::Error::Api(status)) if matches!(status.code, 401 | 403) => {
+                    Ok(Some(ApiResource::from_gvk(kind)))
+                }
+                Err(error) => Err(error),
+            }
+        };
+        let found = read(&format!("find {named} in the API"), found).await?;
+        found.ok_or_else(|| StepError::permanent(format!("the API server does not know {named}: install its operator")))
+    }
+}
+
+/// The custom resource as it was exported.
+pub(crate) fn read_resource(pair: &Pair, deploy: &Deploy) -> Result<Vec<Manifest>, Fault> {
+    read_sealed(&deploy.manifest, pair.restore.as_ref().and_then(Restore::encryption_key))
+}
+
+fn identity(object: &Value) -> [Value; 4] {
+    let at = |pointer: &str| object.pointer(pointer).cloned().unwrap_or_default();
+    [at("/apiVersion"), at("/kind"), at("/metadata/name"), at("/metadata/namespace")]
+}
+
+/// A JSON merge patch.
+///
+/// # Source
+/// RFC 7396, section 2.
+pub(crate) fn merge(target: &mut Value, patch: &Value) {
+    let Value::Object(changes) = patch else {
+        *target = patch.clone();
+        return;
+    };
+    if !target.is_object() {
+        *target = Value::Object(Map::new());
+    }
+    let Value::Object(fields) = target else { return };
+    for (key, change) in changes {
+        if change.is_null() {
+            fields.remove(key);
+        } else {
+            merge(fields.entry(key.clone()).or_insert(Value::Null), change);
+        }
+    }
+}
+
+/// Replaces registries in the names of images.
+pub(crate) fn replace_registries(value: &mut Value, registries: &BTreeMap<String, String>) {
+    match value {
+        Value::String(text) => {
+            // The longest name that matches: `registry.example/team` before `registry.example`.
+            let fits = registries.iter().rev().filter(|(from, _)| is_of_registry(text, from));
+            if let Some((from, to)) = fits.max_by_key(|(from, _)| from.len()) {
+                *text = format!("{to}{}", &text[from.len()..]);
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(|item| replace_registries(item, registries)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| replace_registries(field, registries)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
+/// `registry.example` matches itself and `registry.example/…`, not `registry.example.net/…`.
+fn is_of_registry(text: &str, registry: &str) -> bool {
+    text.strip_prefix(registry).is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || registry.ends_with('/'))
+}
+
+fn secrets_named_in<'a>(value: &'a Value, found: &mut BTreeSet<&'a str>) {
+    let name_in = |reference: &'a Value| reference.get("name").and_then(Value::as_str);
+    match value {
+        Value::Object(fields) => {
+            for (key, field) in fields {
+                let key = key.to_ascii_lowercase();
+                match field {
+                    Value::String(name) if key.ends_with("secretname") || key.ends_with("secret") => {
+                        found.insert(name);
+                    }
+                    Value::Object(_) if key.ends_with("secretref") || key.ends_with("secretkeyref") => {
+                        found.extend(name_in(field));
+                    }
+                    Value::Array(references) if key == "imagepullsecrets" => {
+                        found.extend(references.iter().filter_map(name_in));
+                    }
+                    _ => {}
+                }
+                secrets_named_in(field, found);
+            }
+            found.remove("");
+        }
+        Value::Array(items) => items.iter().for_each(|item| secrets_named_in(item, found)),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests;

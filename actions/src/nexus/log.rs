@@ -1,0 +1,127 @@
+//! Finds faults of Nexus' database and disk in its log.
+//!
+//! In: the pods at the standby site. Out: the message in which H2 reports a damaged file, or the kernel a disk that
+//! takes no writes. A copy of a running Nexus is in the state after a power failure: H2 normally recovers, and if it
+//! does not, only the log says why. With a partly damaged database Nexus may still serve requests. Start reading at
+//! [`trouble`].
+//!
+//! # Source
+//! Nexus 3.71 on a damaged `nexus.mv.db`: H2 2.2 reports `[90030-224]` (`FILE_CORRUPTED_1`), and Nexus exits. The
+//! storage layer below reports `[2.2.224/6]`, `ERROR_FILE_CORRUPT` of H2's `DataUtils`.
+
+use std::time::Duration;
+
+use futures::AsyncReadExt;
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
+use kube::Api;
+use kube::api::LogParams;
+use tokio::time::timeout;
+
+use crate::k8s::call::shortened;
+use crate::k8s::pods;
+
+/// The message is followed by a stack trace and the shutdown of Nexus, of about 300 lines.
+const LAST_LINES: i64 = 1000;
+
+/// Lines of Nexus are shorter than 200 bytes on average.
+const MOST_BYTES: u32 = 256 * 1024;
+
+/// For all logs together. Shorter than the last read of a wait: a kubelet that does not answer delays nothing.
+const WITHIN: Duration = Duration::from_millis(1500);
+
+/// How a message about a damaged database begins.
+pub(crate) const DAMAGED: &str = "the database is damaged";
+
+/// What the operator should do about a damaged database.
+const REMEDY: &str = "what to do: docs/on-call.md, \"A database that came over damaged\"";
+
+/// The same for a disk.
+const REMEDY_OF_A_DISK: &str = "make room or have it checked, delete its pod, then retry";
+
+/// The state of the Nexus whose log is read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Nexus {
+    /// The log before its last restart is ignored: the cause may be fixed.
+    Serves,
+    /// The cause may be in the log before its last restart.
+    Fails,
+}
+
+/// The fault in the log of any pod with a claim: the database is damaged, or the disk took no writes and Nexus exited.
+/// A log that can not be read in time is ignored.
+pub(crate) async fn trouble(
+    site: &str,
+    client: &kube::Client,
+    namespace: &str,
+    pods: &[Pod],
+    nexus: Nexus,
+) -> Option<String> {
+    let api = Api::namespaced(client.clone(), namespace);
+    let trouble = timeout(WITHIN, trouble_in_logs(&api, pods, nexus)).await.ok()??;
+    Some(format!("Nexus at {site}: {trouble}"))
+}
+
+async fn trouble_in_logs(api: &Api<Pod>, pods: &[Pod], nexus: Nexus) -> Option<String> {
+    for pod in pods.iter().filter(|pod| pods::mounts_a_claim(pod)) {
+        for container in statuses(pod) {
+            let before = (nexus == Nexus::Fails && container.restart_count > 0).then_some(true);
+            for previous in before.into_iter().chain([false]) {
+                let log = log(api, pods::name(pod), &container.name, previous).await.unwrap_or_default();
+                let log = String::from_utf8_lossy(&log);
+                // A running Nexus may recover.
+                let of_the_disk = || log.lines().find_map(full_or_read_only).filter(|_| previous || is_over(container));
+                if let Some(found) = log.lines().find_map(damage).or_else(of_the_disk) {
+                    return Some(found);
+                }
+            }
+        }
+    }
+    None
+}
+
+/// The end of a container's log, or of its log before the last restart.
+async fn log(api: &Api<Pod>, pod: &str, container: &str, previous: bool) -> kube::Result<Vec<u8>> {
+    let asked = LogParams {
+        container: Some(container.to_owned()),
+        previous,
+        tail_lines: Some(LAST_LINES),
+        limit_bytes: Some(MOST_BYTES.into()),
+        ..LogParams::default()
+    };
+    let mut log = Vec::new();
+    let stream = api.log_stream(pod, &asked).await?;
+    stream.take(MOST_BYTES.into()).read_to_end(&mut log).await.map_err(kube::Error::ReadEvents)?;
+    Ok(log)
+}
+
+/// Whether a container of the pod has exited, even if it was restarted.
+pub(crate) fn has_ended(pod: &Pod) -> bool {
+    statuses(pod).any(|one| one.restart_count > 0 || is_over(one))
+}
+
+fn is_over(container: &ContainerStatus) -> bool {
+    container.state.as_ref().is_some_and(|state| state.terminated.is_some())
+}
+
+fn statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
+    pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten())
+}
+
+fn damage(line: &str) -> Option<String> {
+    // The message starts with the name of the failure.
+    let at = match () {
+        () if line.contains("[90030-") => line.find("File corrupted while reading record")?,
+        () if line.contains("/6]") => line.find("MVStoreException: ")?,
+        () => return None,
+    };
+    Some(format!("{DAMAGED} ({}): {REMEDY}", shortened(&line[at..])))
+}
+
+/// A copy is as full as its original, and an ext4 with an aborted journal stays read-only.
+fn full_or_read_only(line: &str) -> Option<String> {
+    let words = ["No space left on device", "Read-only file system"].into_iter().find(|words| line.contains(words))?;
+    Some(format!("the volume takes no writes ({words}): {REMEDY_OF_A_DISK}"))
+}
+
+#[cfg(test)]
+mod tests;

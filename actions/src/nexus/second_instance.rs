@@ -1,0 +1,141 @@
+//! Whether a second Nexus may be started on a clone: its licence allows that, and it would share nothing with the active one.
+//!
+//! In: a running Nexus, and its pod. Out: a [`Survey`] of licence, database and blob stores. `preflight` shows it, the step `check` repeats
+//! it on the clone, and no recovery point is taken against it, so that such a Nexus is never started. Start reading at [`survey`].
+
+mod pod;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use understudy_clients::nexus::{Again, BlobStore, Installation, NexusApi, NexusError};
+use understudy_config::Pair;
+
+pub(crate) use self::pod::Layout;
+use crate::context::state_file::{load, save};
+use crate::manifests::bundle::Bundle;
+use crate::steps::workload::verify::api_of;
+
+/// The answer to one question.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Fit {
+    Yes(String),
+    /// What stands against a second Nexus.
+    No(String),
+    /// Nexus answers and does not say, which a retry does not change.
+    Withheld(String),
+    /// It could not be asked.
+    Unknown(String),
+}
+
+#[derive(Debug)]
+pub(crate) struct Survey {
+    pub(crate) licence: Fit,
+    pub(crate) database: Fit,
+    pub(crate) blob_stores: Fit,
+}
+
+/// Asks the Nexus at `site`. Changes nothing.
+///
+/// - `pod`: none if it cannot be read.
+pub(crate) async fn survey(pair: &Pair, site: &str, api: &NexusApi, pod: Option<&Layout>) -> Survey {
+    let (installation, stores) = tokio::join!(api.installation(), blob_stores(api, pod));
+    let blob_stores = stores.unwrap_or_else(|error| match error.again() {
+        Again::Never => {
+            Fit::Withheld(format!("its blob stores cannot be read ({error}): give the login the role nx-admin"))
+        }
+        Again::FewTimes | Again::WhileStarting => Fit::Unknown(format!("its blob stores cannot be read: {error}")),
+    });
+    Survey { licence: licence(pair, site, &installation), database: database(&installation, pod), blob_stores }
+}
+
+/// Why no second Nexus may run beside the active one, if so. What cannot be asked now counts as it was last answered.
+///
+/// - `state`: the state directory.
+pub(crate) async fn refusal(pair: &Pair, site: &str, active: &kube::Client, state: &Path) -> Option<String> {
+    let nexus = pair.nexus.as_ref()?;
+    // With a password that cannot be read, the edition and the pod still tell something.
+    let api = match api_of(&nexus.primary, nexus).await {
+        Ok(api) => api,
+        Err(_) => NexusApi::open(&nexus.primary, None).await.ok()?,
+    };
+    let pod = match Bundle::of(pair) {
+        Ok(bundle) => Layout::read(active, &bundle).await,
+        Err(_) => None,
+    };
+    let Survey { licence, database, blob_stores } = survey(pair, site, &api, pod.as_ref()).await;
+    let path = state.join("second-nexus").join(format!("{}.json", pair.name));
+    let before: BTreeMap<String, String> = load(&path).unwrap_or_default();
+    let mut now = before.clone();
+    for (name, fit) in [("licence", licence), ("database", database), ("blob stores", blob_stores)] {
+        match fit {
+            Fit::Yes(_) => drop(now.remove(name)),
+            Fit::No(why) => drop(now.insert(name.into(), why)),
+            Fit::Withheld(_) | Fit::Unknown(_) => {}
+        }
+    }
+    if now != before
+        && let Err(error) = save(&path, &serde_json::json!(now).to_string())
+    {
+        tracing::warn!(cause = %error.whole(), "failed to store what stands against a second Nexus");
+    }
+    now.into_iter().next().map(|(name, why)| if name == "licence" { why } else { shared(&why) })
+}
+
+/// A [`Fit::No`] of the database or the blob stores, with what follows for a clone.
+pub(crate) fn shared(why: &str) -> String {
+    format!("{why}, so Nexus on a clone would share it with the active one: write takeover: promote")
+}
+
+fn licence(pair: &Pair, site: &str, installation: &Result<Installation, NexusError>) -> Fit {
+    match installation.as_ref().map(|found| found.edition.as_deref()) {
+        _ if pair.clone.licensed => Fit::Yes("the settings confirm that a second instance may run".into()),
+        Ok(Some("PRO")) => Fit::No(format!(
+            "Nexus at {site} is Nexus Pro: ask Sonatype whether a second instance may run for drills and failovers, then write \
+             `clone: {{ licensed: true }}`; until then a failover promotes"
+        )),
+        Ok(Some(edition)) => Fit::Yes(format!("edition {edition}")),
+        Ok(None) => Fit::Withheld(format!(
+            "Nexus at {site} does not show its edition. If it is Nexus Pro, ask Sonatype whether a second instance may run; then, or if it \
+             is another edition, write `clone: {{ licensed: true }}`"
+        )),
+        Err(error) => Fit::Unknown(error.to_string()),
+    }
+}
+
+/// What Nexus reports counts before what its pod suggests: the database may be named in a file of the volume.
+fn database(installation: &Result<Installation, NexusError>, pod: Option<&Layout>) -> Fit {
+    let in_pod = pod.and_then(Layout::external_database);
+    match (installation.as_ref().map(|found| found.uses_postgresql), in_pod) {
+        (Ok(Some(false)), _) => Fit::Yes("it is on the volume".into()),
+        (Ok(Some(true)), _) => Fit::No("the database of Nexus is PostgreSQL, outside the volume".into()),
+        (_, Some(place)) => Fit::No(format!("the database of Nexus is outside the volume ({place} of its pod names it)")),
+        (Ok(None), None) => Fit::Withheld(
+            "Nexus does not show which database it uses: if etc/fabric/nexus-store.properties or etc/nexus.properties names PostgreSQL, \
+             write takeover: promote"
+                .into(),
+        ),
+        (Err(error), None) => Fit::Unknown(error.to_string()),
+    }
+}
+
+async fn blob_stores(api: &NexusApi, pod: Option<&Layout>) -> Result<Fit, NexusError> {
+    let stores = api.blob_stores().await?;
+    // The members of a group are listed, too.
+    if let Some(BlobStore { name, sort }) = stores.iter().find(|store| !matches!(store.sort.as_str(), "File" | "Group"))
+    {
+        return Ok(Fit::No(format!("blob store {name} lies in {sort}")));
+    }
+    let Some(pod) = pod else {
+        return Ok(Fit::Unknown("no running pod of Nexus shows where its volume is mounted".into()));
+    };
+    for BlobStore { name, .. } in stores.iter().filter(|store| store.sort == "File") {
+        if let Some(path) = pod.outside_the_volume(&api.path_of_blob_store(name).await?) {
+            return Ok(Fit::No(format!("blob store {name} lies in {}, outside the volume", path.display())));
+        }
+    }
+    Ok(Fit::Yes("all of them are on the volume".into()))
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,0 +1,74 @@
+//! What the pod of Nexus shows of where its data lies. Start reading at [`Layout::of`].
+
+use std::path::{Component, Path, PathBuf};
+
+use k8s_openapi::api::core::v1::{Container, EnvVar, Pod};
+
+use crate::k8s::pods;
+use crate::manifests::bundle::Bundle;
+
+/// The data directory of the images of Sonatype and Alauda.
+const DATA: &str = "/nexus-data";
+
+/// The container of Nexus.
+pub(crate) struct Layout {
+    container: Container,
+    /// The names of the pod's volumes that are claims of the pair.
+    ours: Vec<String>,
+    data: PathBuf,
+}
+
+impl Layout {
+    /// None if no running pod can be found.
+    pub(crate) async fn read(client: &kube::Client, bundle: &Bundle) -> Option<Self> {
+        let all = pods::list(client, &bundle.namespace).await.ok()?;
+        let claims: Vec<&str> = bundle.claims.iter().map(|one| one.claim.name.as_str()).collect();
+        all.iter().filter(|pod| pods::is_running(pod)).find_map(|pod| Self::of(pod, &claims))
+    }
+
+    /// None unless `pod` mounts one of `claims`.
+    pub(super) fn of(pod: &Pod, claims: &[&str]) -> Option<Self> {
+        let (container, first) = claims.iter().find_map(|claim| pods::container_of(pod, claim))?;
+        let volumes = pod.spec.as_ref()?.volumes.iter().flatten();
+        let ours = volumes.filter(|volume| {
+            volume.persistent_volume_claim.as_ref().is_some_and(|source| claims.contains(&source.claim_name.as_str()))
+        });
+        let named = container.env.iter().flatten().find(|variable| variable.name == "NEXUS_DATA");
+        let is_usual =
+            container.volume_mounts.iter().flatten().any(|mount| Path::new(&mount.mount_path).starts_with(DATA));
+        let data = named.and_then(|variable| variable.value.as_deref()).unwrap_or(if is_usual { DATA } else { first });
+        Some(Self {
+            container: container.clone(),
+            ours: ours.map(|volume| volume.name.clone()).collect(),
+            data: data.into(),
+        })
+    }
+
+    /// The directory of a file blob store, unless it is on a volume of the pair. A relative `path` is below `blobs`.
+    pub(super) fn outside_the_volume(&self, path: &str) -> Option<PathBuf> {
+        let mut directory = PathBuf::new();
+        for part in self.data.join("blobs").join(path).components() {
+            match part {
+                Component::ParentDir => drop(directory.pop()),
+                part => directory.push(part),
+            }
+        }
+        let mounts = self.container.volume_mounts.iter().flatten();
+        let above = mounts.filter(|mount| directory.starts_with(&mount.mount_path));
+        let nearest = above.max_by_key(|mount| Path::new(&mount.mount_path).components().count());
+        (!nearest.is_some_and(|mount| self.ours.contains(&mount.name))).then_some(directory)
+    }
+
+    /// What names an external database, if anything does. Never its URL, which may hold a password.
+    pub(super) fn external_database(&self) -> Option<String> {
+        let names_one = |text: &str| text.split("jdbc:").skip(1).any(|url| !url.starts_with("h2:"));
+        let is_external = |variable: &&EnvVar| match &variable.value {
+            Some(value) => names_one(value),
+            None => variable.name == "NEXUS_DATASTORE_NEXUS_JDBCURL" && variable.value_from.is_some(),
+        };
+        let Container { env, command, args, .. } = &self.container;
+        let in_command = command.iter().chain(args).flatten().any(|word| names_one(word));
+        let variable = env.iter().flatten().find(is_external).map(|variable| format!("the variable {}", variable.name));
+        variable.or_else(|| in_command.then(|| "the command".into()))
+    }
+}

@@ -1,0 +1,168 @@
+//! Whether a machine has the address that users will be led to, and whether it will speak the scheme of the standby's URL.
+//!
+//! No request is sent: a refused connection shows as well that somebody is there, and the answer to the first message of TLS shows what it
+//! speaks. Start reading at [`all`].
+
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use understudy_clients::http::shown;
+use understudy_clients::tls::is_spoken_by;
+use understudy_config::{Nexus, Place};
+
+use crate::Context;
+use crate::context::check::{Found, Proof};
+
+const WITHIN: Duration = Duration::from_secs(3);
+
+pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+    let Some(nexus) = &ctx.pair.nexus else { return Vec::new() };
+    let (standby, port) = (&nexus.standby, port_of(&nexus.standby));
+    let host = standby.url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    let to = standby.connect_to.map_or_else(|| host.to_owned(), |to| to.ip.to_string());
+    let connected = timeout(WITHIN, TcpStream::connect((to, port))).await;
+    let mut connected = connected.unwrap_or_else(|_late| Err(ErrorKind::TimedOut.into()));
+    let scheme = match &mut connected {
+        Ok(stream) => {
+            timeout(WITHIN, is_spoken_by(stream, host)).await.ok().flatten().map(|tls| heard(ctx, standby, tls))
+        }
+        Err(_) => expected(ctx, nexus),
+    };
+    let address =
+        standby.connect_to.map(|to| judged(SocketAddr::new(to.ip, port), ctx.standby_site(), connected.map(drop)));
+    let named = [("address", address), ("scheme", scheme)];
+    named.into_iter().filter_map(|(name, found)| Some(Proof::new(name, found?))).collect()
+}
+
+fn judged(address: SocketAddr, site: &str, connected: io::Result<()>) -> Found {
+    match connected {
+        Ok(()) => Found::Proven(format!("{address} answers")),
+        Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
+            Found::Proven(format!("a machine has {}", address.ip()))
+        }
+        Err(error) => Found::Warning(format!(
+            "no machine answers at {address}, to which a failover leads users: {error}. That is right if a Service at {site} gets the \
+             address only then; else correct the address of Nexus at {site}"
+        )),
+    }
+}
+
+/// Something listens already, such as an ingress controller.
+fn heard(ctx: &Context, standby: &Place, speaks_tls: bool) -> Found {
+    let (site, url, port) = (ctx.standby_site(), shown(&standby.url), port_of(standby));
+    let spoken = if speaks_tls { "https" } else { "http" };
+    if standby.url.scheme() == spoken {
+        return Found::Proven(format!("port {port} at {site} serves {spoken}"));
+    }
+    Found::Broken(format!(
+        "the URL of Nexus at {site} is {url}, but port {port} there serves {spoken}: correct the scheme or the port of nexus.standby"
+    ))
+}
+
+/// Nothing listens before Nexus does. It gets the same resource as at the active site, so it will speak the same, unless that is patched.
+fn expected(ctx: &Context, Nexus { primary, standby, .. }: &Nexus) -> Option<Found> {
+    let (site, active, url, port) = (ctx.standby_site(), ctx.active_site(), shown(&standby.url), port_of(standby));
+    let is_same = ctx.pair.deploy.as_ref().is_some_and(|deploy| deploy.patch.is_empty());
+    let differs = match (primary.url.scheme(), standby.url.scheme()) {
+        ("http", "https") => true,
+        // On another port a proxy may add TLS at the active site alone.
+        ("https", "http") => port == port_of(primary),
+        ("https", "https") => {
+            return Some(Found::Warning(format!(
+                "the URL of Nexus at {site} is {url}, and nothing serves TLS on port {port} there now. Nexus itself serves http: unless \
+                 its resource brings TLS with it, put an ingress controller or load balancer there, or write http in nexus.standby"
+            )));
+        }
+        _ => false,
+    };
+    let why = format!(
+        "the URL of Nexus at {site} is {url}, but the same Nexus serves {} at {active}, and nothing else listens on port {port} at {site}: \
+         correct the scheme of nexus.standby",
+        primary.url.scheme()
+    );
+    differs.then_some(if is_same { Found::Broken(why) } else { Found::Warning(why) })
+}
+
+fn port_of(place: &Place) -> u16 {
+    place.connect_to.and_then(|to| to.port).or(place.url.port_or_known_default()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use understudy_core::SiteNames;
+
+    use super::*;
+    use crate::testing::{nobody, pair, serve, silent};
+
+    #[tokio::test]
+    async fn a_machine_that_refuses_is_there_and_one_that_is_silent_may_not_be() {
+        for address in [nobody().await, silent().await] {
+            let proofs = tried(["http", "http"], address, "").await;
+
+            assert!(matches!(&proofs[..], [Proof { found: Found::Proven(_), .. }]), "{proofs:?}");
+        }
+        let late = judged("192.0.2.1:80".parse().unwrap(), "sh", Err(ErrorKind::TimedOut.into()));
+        assert!(matches!(&late, Found::Warning(why) if why.contains("correct the address of Nexus at sh")), "{late:?}");
+    }
+
+    #[tokio::test]
+    async fn what_listens_already_must_speak_the_scheme_of_the_url() {
+        for (scheme, address, expected) in [
+            ("http", serve(axum::Router::new()).await, "ok"),
+            ("https", serve(axum::Router::new()).await, "broken"),
+            ("https", tls_server().await, "ok"),
+            ("http", tls_server().await, "broken"),
+        ] {
+            assert_eq!(of_scheme(&tried([scheme, scheme], address, "").await), expected, "{scheme}");
+        }
+    }
+
+    #[tokio::test]
+    async fn where_nothing_listens_yet_the_active_site_shows_what_nexus_will_speak() {
+        let (same, patched) = ("deploy: { manifest: /m },", "deploy: { manifest: /m, patch: [{ spec: {} }] },");
+        for (schemes, deploy, expected) in [
+            (["http", "https"], same, "broken"),
+            (["https", "http"], same, "broken"),
+            (["http", "https"], patched, "warning"),
+            (["https", "https"], same, "warning"),
+            (["http", "http"], same, "nothing"),
+        ] {
+            assert_eq!(of_scheme(&tried(schemes, nobody().await, deploy).await), expected, "{schemes:?} {deploy}");
+        }
+    }
+
+    /// Refuses a handshake by an alert, as an ingress controller may for a name that it does not know yet.
+    async fn tls_server() -> SocketAddr {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        tokio::spawn(async move {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            stream.write_all(&[0x15, 3, 3, 0, 2, 2, 40]).await.unwrap();
+            let _ = stream.read_to_end(&mut Vec::new()).await;
+        });
+        address
+    }
+
+    /// - `schemes`: of the active site, and of the standby site.
+    async fn tried(schemes: [&str; 2], address: SocketAddr, more: &str) -> Vec<Proof> {
+        let [primary, standby] =
+            schemes.map(|scheme| format!("{{ url: '{scheme}://nexus', connect_to: '{address}' }}"));
+        let nexus = format!("nexus: {{ primary: {primary}, standby: {standby}, public: {primary} }}, {more}");
+        all(&crate::preflight::context(Arc::new(pair(&nexus)), SiteNames::default(), None, None)).await
+    }
+
+    fn of_scheme(proofs: &[Proof]) -> &'static str {
+        match proofs.iter().find(|proof| proof.name == "scheme").map(|proof| &proof.found) {
+            Some(Found::Proven(_)) => "ok",
+            Some(Found::Broken(_)) => "broken",
+            Some(Found::Warning(_)) => "warning",
+            Some(Found::Untried(_)) | None => "nothing",
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Whether the daemon's users of Ceph may do more than read.
+//!
+//! Each right is tried by taking something away that does not exist: Ceph refuses a user without the right before it looks (Ceph 16). The
+//! right to add to the blocklist can not be tried like that. Start reading at [`all`].
+
+use std::collections::BTreeSet;
+
+use understudy_clients::rbd::{Cli, EACCES, ENOENT, answer, pool_of};
+use understudy_config::Rbd;
+use understudy_core::{ImageName, RunKind};
+use uuid::Uuid;
+
+use crate::Context;
+use crate::context::check::{Found, Proof};
+
+/// From the addresses for documentation: no client has it.
+///
+/// # Source
+/// RFC 5737.
+const NOBODY: &str = "192.0.2.1:0/1";
+
+pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+    let Some(settings) = ctx.pair.storage.rbd() else { return Vec::new() };
+    let cli = Cli::of(settings);
+    let here = match read_only(&cli, settings, ctx.standby_site()).await {
+        Err(fault) => Found::Untried(fault),
+        Ok(Some(why)) => Found::Broken(why),
+        Ok(None) => Found::Proven("the user may change images".into()),
+    };
+    let mut proofs =
+        vec![Proof::new("ceph images", here), Proof::new("ceph blocklist", blocklist(&cli, ctx.standby_site()).await)];
+    if let (RunKind::Takeover, Some(program)) = (ctx.order.kind, ctx.pair.rbd_of_active()) {
+        let cli = Cli::of_rbd(program, settings.timeout.0);
+        let there = match read_only(&cli, settings, ctx.active_site()).await {
+            Err(fault) => Found::Untried(fault),
+            Ok(Some(why)) => Found::Warning(format!("{why}. Until then there are no recovery points")),
+            Ok(None) => Found::Proven("the user may take recovery points".into()),
+        };
+        proofs.push(Proof::new("ceph snapshots", there));
+    }
+    proofs
+}
+
+/// Why the user may not change the images; none if it may.
+async fn read_only(cli: &Cli<'_>, settings: &Rbd, site: &str) -> Result<Option<String>, String> {
+    let images: Vec<ImageName> = settings.images.iter().map(|image| image.as_str().into()).collect();
+    for pool in images.iter().map(pool_of).collect::<BTreeSet<_>>() {
+        let nothing = ImageName::from(format!("{pool}/understudy-{}", Uuid::new_v4()).as_str());
+        match answer(cli.remove(&nothing)).await {
+            Ok(_) => {}
+            Err(error) if error.code() == Some(ENOENT) => {}
+            Err(error) if error.to_string().contains("(1) Operation not permitted") => {
+                return Ok(Some(format!("the user may only read pool {pool} at {site}: give it osd 'profile rbd'")));
+            }
+            Err(error) => return Err(error.to_string()),
+        }
+    }
+    Ok(None)
+}
+
+async fn blocklist(cli: &Cli<'_>, site: &str) -> Found {
+    match answer(cli.blocklist_remove(NOBODY)).await {
+        Ok(_) => Found::Proven(
+            "the user may remove from it; whether it may add to it can not be tried without doing so".into(),
+        ),
+        Err(error) if error.code() == Some(EACCES) => Found::Warning(format!(
+            "the user may not remove from the blocklist of {site}, so that rbd-mirror stays off after a failover: give it mon \
+             'profile rbd, allow r, allow command \"osd blocklist\" with blocklistop=rm'"
+        )),
+        Err(error) => Found::Untried(error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use understudy_config::{Pair, Storage, Takeover};
+    use understudy_core::SiteNames;
+
+    use super::*;
+    use crate::testing::pair;
+    use crate::testing_rbd::Site;
+
+    /// The active site has the same programs.
+    async fn tried(site: &Site) -> Vec<Proof> {
+        let settings = site.settings("");
+        let mut pair: Pair = pair("");
+        pair.clone.rbd = Some(settings.rbd.clone());
+        (pair.storage, pair.takeover) = (Storage::Rbd(settings), Takeover::Clone);
+        let sites = SiteNames { remote: Some("gz".into()), local: Some("sh".into()) };
+        all(&super::super::context(Arc::new(pair), sites, None, None)).await
+    }
+
+    #[tokio::test]
+    async fn rights_are_tried_on_what_does_not_exist() {
+        let site = Site::with(&["rbd/data", "rbd/db"]);
+
+        let proofs = tried(&site).await;
+
+        assert!(proofs.iter().all(|proof| matches!(proof.found, Found::Proven(_))), "{proofs:?}");
+        let calls = site.calls("");
+        assert_eq!(calls.len(), 3, "one for each site and pool, and the blocklist: {calls:?}");
+        assert!(site.path("rbd/data").is_dir() && site.path("rbd/db").is_dir());
+    }
+
+    #[tokio::test]
+    async fn users_that_may_only_read_are_named_with_the_right_to_give() {
+        let site = Site::with(&["rbd/data"]);
+        // As Ceph 16 answers.
+        site.break_call("rm", "echo 'rbd: delete error: (1) Operation not permitted' >&2; exit 1");
+        site.break_call("osd blocklist rm", "echo 'Error EACCES: access denied' >&2; exit 13");
+
+        let proofs = tried(&site).await;
+
+        let [Found::Broken(images), Found::Warning(blocklist), Found::Warning(snapshots)] =
+            [0, 1, 2].map(|n| proofs[n].found.clone())
+        else {
+            panic!("{proofs:?}")
+        };
+        assert_eq!(images, "the user may only read pool rbd at sh: give it osd 'profile rbd'");
+        assert!(blocklist.ends_with("with blocklistop=rm'"), "{blocklist}");
+        assert!(snapshots.starts_with("the user may only read pool rbd at gz"), "{snapshots}");
+    }
+}

@@ -1,0 +1,80 @@
+//! What kind of volume Nexus has, and what kind it would get.
+//!
+//! An encrypted volume cannot be cloned, and a static one can only be mounted. Start reading at [`all`].
+
+use understudy_core::RunKind;
+
+use crate::context::check::{Found, Proof};
+use crate::k8s::object::Object;
+use crate::manifests::bundle::{Bundle, Claim};
+use crate::manifests::ceph_csi::{image_of, is_encrypted, is_static};
+use crate::steps::on_clone::clone::{cloneable, static_because};
+use crate::steps::on_clone::{self, provision};
+use crate::{Context, StepError};
+
+pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+    let (Some(client), Ok(bundle)) = (&ctx.standby, ctx.bundle()) else { return Vec::new() };
+    let mut proofs = Vec::new();
+    if ctx.order.kind == RunKind::Takeover {
+        let found = of_clone(ctx, &bundle).await.unwrap_or_else(|error| Found::Broken(error.whole()));
+        proofs.push(Proof::new("clone", found));
+    } else {
+        proofs.extend(bundle.claims.iter().filter_map(|claim| encrypted(ctx, claim)));
+    }
+    let sites = ctx.primary.iter().map(|client| (client, ctx.active_site())).chain([(client, ctx.standby_site())]);
+    for (client, site) in sites.collect::<Vec<_>>() {
+        proofs.extend(left_static(client, site, &bundle).await);
+    }
+    proofs
+}
+
+async fn of_clone(ctx: &Context, bundle: &Bundle) -> Result<Found, StepError> {
+    let claim = cloneable(bundle)?;
+    let source = ctx.order.images.first().ok_or_else(|| StepError::permanent("there is no image to clone"))?;
+    Ok(match provision::obstacle(ctx, &on_clone::cli(ctx)?, claim, source).await? {
+        None => {
+            Found::Proven("its volume comes from the provisioner; only a drill proves that the driver works".into())
+        }
+        Some(why) => Found::Warning(static_because(ctx, &why)),
+    })
+}
+
+/// ceph-csi stores or salts the passphrase of a volume by its handle, unless all volumes share one.
+///
+/// # Source
+/// ceph-csi, `internal/kms/secretskms.go` and `internal/rbd/encryption.go`.
+fn encrypted(ctx: &Context, Claim { volume, .. }: &Claim) -> Option<Proof> {
+    if !is_encrypted(&volume.object) {
+        return None;
+    }
+    let (name, site) = (&volume.name, ctx.standby_site());
+    let has_own_passphrase = volume.object.pointer("/spec/csi/volumeAttributes/encryptionKMSID").is_some();
+    let has_new_handle = ctx.pair.restore.as_ref().is_some_and(|to| to.cluster_id.is_some() || to.pool_id.is_some());
+    let found = if has_own_passphrase && has_new_handle {
+        Found::Broken(format!(
+            "the passphrase of PersistentVolume {name} belongs to its volumeHandle, which restore.cluster_id and restore.pool_id \
+             change: remove both, and map the ids in the configuration of ceph-csi at {site} instead"
+        ))
+    } else {
+        Found::Warning(format!(
+            "PersistentVolume {name} is encrypted, and whether ceph-csi at {site} has its passphrase cannot be checked: give it the \
+             same key management, and try a switchover"
+        ))
+    };
+    Some(Proof::new("encryption", found))
+}
+
+/// A warning if Nexus at `site` has a static volume that a takeover has made.
+async fn left_static(client: &kube::Client, site: &str, bundle: &Bundle) -> Option<Proof> {
+    let claim = &bundle.claims.first()?.claim;
+    let claim = Object::core(client, &bundle.namespace, &claim.kind, &claim.name).get().await.ok()??;
+    let at = Object::volume(client, claim.data["spec"]["volumeName"].as_str()?);
+    let volume = at.get().await.ok()??.data;
+    let is_ours = is_static(&volume["spec"]) && image_of(&volume)?.starts_with("understudy-");
+    let warning = format!(
+        "{at} at {site} is static: it cannot be expanded, snapshotted or replicated by csi-addons. The next move on a clone gives \
+         Nexus an ordinary volume: `understudy stay` at {site} if that is not done yet, then `reprotect`, `switchover` and `stay` at \
+         the other site"
+    );
+    is_ours.then(|| Proof::new("static volume", Found::Warning(warning)))
+}

@@ -1,0 +1,170 @@
+//! What the settings say of Nexus, compared with the one that is active now, and what that one can do.
+//!
+//! Start reading at [`all`].
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use understudy_clients::nexus::{NamedChecks, NexusApi, ReadOnly, known};
+use understudy_config::{Look, Nexus, NexusLook};
+use understudy_core::{RunKind, SiteNames};
+
+use crate::context::check::{Found, Proof};
+use crate::k8s::call::is_silence;
+use crate::nexus::second_instance::{self, Fit, Layout, Survey, shared};
+use crate::steps::fence::stop;
+use crate::steps::workload::verify::{self, api_of};
+use crate::{Context, StepError};
+
+/// Known artifacts are downloaded, which may take a while.
+const WITHIN: Duration = Duration::from_secs(50);
+
+pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+    let Some(nexus) = &ctx.pair.nexus else { return Vec::new() };
+    // A password that can not be read is a fault of the files.
+    let Ok(api) = api_of(&nexus.primary, nexus).await else { return Vec::new() };
+    let api = api.with_downloads_within(WITHIN);
+    // Messages name the site that is asked.
+    let asked = SiteNames { local: Some(ctx.active_site().to_owned()), remote: Some(ctx.standby_site().to_owned()) };
+    let there = Context { sites: asked, ..ctx.clone() };
+    let tried = verify::settings(&there, nexus, &api, Instant::now() + WITHIN).await;
+    if let Some((_, Err(error))) = tried.iter().find(|(_, tried)| matches!(tried, Err(StepError::Transient { .. }))) {
+        // Once is enough.
+        return vec![Proof::there("nexus", Err(StepError::transient(error.whole())))];
+    }
+    let mut proofs: Vec<Proof> = tried.into_iter().map(|(name, tried)| Proof::there(name, tried)).collect();
+    let is_broken = proofs.iter().any(|proof| matches!(proof.found, Found::Broken(_)));
+    proofs.extend(choice_of_artifacts(ctx, &api).await);
+    let (Some(login), false) = (&nexus.credentials, is_broken) else { return proofs };
+    proofs.push(Proof::new("nexus canaries", canaries(&login.user, &nexus.canary_repository, &api).await));
+    proofs.push(Proof::new("nexus system checks", system_checks(ctx, nexus, &login.user, &api).await));
+    proofs.extend(request_limit(ctx, &api).await);
+    let pod = match (&ctx.primary, ctx.bundle()) {
+        (Some(active), Ok(bundle)) => Layout::read(active, &bundle).await,
+        _ => None,
+    };
+    let survey = second_instance::survey(&ctx.pair, ctx.active_site(), &api, pod.as_ref()).await;
+    if ctx.order.kind == RunKind::Takeover {
+        proofs.push(Proof::new("nexus fence", fence(ctx, &api).await));
+        proofs.extend(for_a_clone(survey));
+    } else {
+        proofs.extend(for_a_promote(survey, ctx.standby_site()));
+    }
+    proofs
+}
+
+/// On a clone is only what lies on the volume.
+fn for_a_clone(Survey { licence, database, blob_stores }: Survey) -> [Proof; 3] {
+    let found = |fit, no: fn(&str) -> String, withheld: fn(String) -> Found| match fit {
+        Fit::Yes(detail) => Found::Proven(detail),
+        Fit::No(why) => Found::Broken(no(&why)),
+        Fit::Withheld(why) => withheld(why),
+        Fit::Unknown(why) => Found::Untried(why),
+    };
+    [
+        Proof::new("nexus licence", found(licence, str::to_owned, Found::Warning)),
+        Proof::new("nexus database", found(database, shared, Found::Warning)),
+        // The step `check` refuses them, too.
+        Proof::new("nexus blob stores", found(blob_stores, shared, Found::Broken)),
+    ]
+}
+
+/// A promote moves only the volumes, too, but only one Nexus runs at a time.
+fn for_a_promote(survey: Survey, site: &str) -> Vec<Proof> {
+    let warning = |(name, fit)| {
+        let Fit::No(why) = fit else { return None };
+        let fix = format!(
+            "a failover does not move it. Replicate it yourself or keep it reachable from {site}, and never accept an unconfirmed fence \
+             while both sites can reach it"
+        );
+        Some(Proof::new(name, Found::Warning(format!("{why}: {fix}"))))
+    };
+    [("nexus database", survey.database), ("nexus blob stores", survey.blob_stores)]
+        .into_iter()
+        .filter_map(warning)
+        .collect()
+}
+
+/// Which fence this Nexus gets in a takeover or switchover.
+async fn fence(ctx: &Context, api: &NexusApi) -> Found {
+    let site = ctx.active_site();
+    match api.read_only().await {
+        Ok(ReadOnly::Absent) => {}
+        Ok(_) => return Found::Proven(format!("Nexus at {site} is made read-only, and goes on serving downloads")),
+        Err(error) => return Found::Untried(error.to_string()),
+    }
+    let absent = format!("Nexus at {site} has no read-only mode");
+    match stop::try_out(ctx).await {
+        Ok(_) => Found::Proven(format!(
+            "{absent}, so it is stopped, and the rights for that exist. A switchover interrupts downloads, too; the way back is `stay`, \
+             `reprotect` and `switchover` instead of `return`"
+        )),
+        Err(error) if is_silence(&error) => Found::Untried(error.whole()),
+        Err(error) if ctx.pair.fence.workload || ctx.pair.fence.hooks.is_empty() => {
+            Found::Broken(format!("{absent}, and cannot be stopped instead: {}", error.whole()))
+        }
+        Err(error) => Found::Warning(format!(
+            "{absent}: a takeover has only fence.hooks, and a switchover cannot stop it: {}",
+            error.whole()
+        )),
+    }
+}
+
+/// Known artifacts that are right today, and may not be in an outage.
+async fn choice_of_artifacts(ctx: &Context, api: &NexusApi) -> Option<Proof> {
+    ctx.pair.verify.artifacts.first()?;
+    let repositories = api.repositories().await.ok()?;
+    let objections = ctx.pair.verify.artifacts.iter().filter_map(|artifact| {
+        let (name, path) = artifact.path.split_once('/')?;
+        let why = known::objection(repositories.iter().find(|one| one.name == name)?, path)?;
+        Some(format!("{} {why}", artifact.path))
+    });
+    let all = objections.collect::<Vec<_>>().join("; ");
+    let fix = "name a released file of a hosted repository under verify.artifacts";
+    (!all.is_empty()).then(|| Proof::new("nexus choice of artifacts", Found::Warning(format!("{all}: {fix}"))))
+}
+
+/// Community Edition counts each request to a repository, also those of the canary probe.
+async fn request_limit(ctx: &Context, api: &NexusApi) -> Option<Proof> {
+    /// PUT, GET and DELETE.
+    const PER_CANARY: u128 = 3;
+    const DAY_MS: u128 = 24 * 3600 * 1000;
+    let probes = ctx.pair.probes.iter().filter(|probe| probe.look == Look::Nexus(NexusLook::Canary));
+    let requests: u128 = probes.map(|probe| PER_CANARY * DAY_MS / probe.period.0.as_millis().max(1)).sum();
+    let is_limited = requests > 0 && api.installation().await.ok()?.edition? == "COMMUNITY";
+    let detail = format!(
+        "Community Edition limits the requests per day, and the canaries of this daemon make {requests}; a longer period of the probe \
+         makes fewer"
+    );
+    is_limited.then(|| Proof::new("nexus request limit", Found::Proven(detail)))
+}
+
+/// What `verify` will do beside reading artifacts.
+async fn canaries(user: &str, canaries: &str, api: &NexusApi) -> Found {
+    match api.may_write(canaries).await {
+        Ok(true) => Found::Proven(format!("{user} may write to {canaries}")),
+        Ok(false) => Found::Broken(format!(
+            "{user} may not write to {canaries}, so that `verify` could not upload its artifact: give it the privilege \
+             nx-repository-view-raw-{canaries}-*"
+        )),
+        Err(error) => Found::Untried(error.to_string()),
+    }
+}
+
+async fn system_checks(ctx: &Context, nexus: &Nexus, user: &str, api: &NexusApi) -> Found {
+    let checks = match api.checks().await {
+        Ok(Some(checks)) => checks,
+        Ok(None) => return Found::Warning(format!("{user} may not read them: give it the privilege nx-metrics-all")),
+        Err(error) => return Found::Untried(error.to_string()),
+    };
+    let named = NamedChecks::of(nexus);
+    let is_probed = ctx.pair.probes.iter().any(|probe| probe.look == Look::Nexus(NexusLook::Checks));
+    match named.missing(&checks) {
+        Some(why) if is_probed => Found::Broken(format!("{why}. Until then the pair is never Up")),
+        Some(why) => Found::Warning(why),
+        None => Found::Proven(named.among(&checks).map(|(name, _)| name).collect::<Vec<_>>().join(", ")),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,137 @@
+//! Whether a node of the standby site can run Nexus, and has its images.
+//!
+//! A pull takes minutes in a failover, and fails if the registry went down with the active site. Start reading at [`all`].
+
+mod fit;
+
+use k8s_openapi::api::core::v1::{Node, NodeSelectorTerm, PodSpec};
+use kube::api::ListParams;
+use kube::{Api, ResourceExt};
+use serde_json::Value;
+
+use crate::Context;
+use crate::context::check::{Found, Proof};
+use crate::exports::dry_run;
+use crate::k8s::call::read;
+use crate::k8s::pods;
+use crate::manifests::bundle::{Bundle, Claim};
+use crate::manifests::custom_resource::{CustomResource, replace_registries};
+use crate::steps::workload::deploy;
+
+pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+    let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };
+    let Ok(resource) = deploy::load(ctx, Some(&bundle)) else { return Vec::new() };
+    let site = ctx.standby_site();
+    let nodes: Api<Node> = Api::all(client.clone());
+    let nodes = match read("list the nodes", nodes.list(&ListParams::default())).await {
+        Ok(nodes) if nodes.items.is_empty() => return vec![untried("nodes", format!("{site} shows no node"))],
+        Ok(nodes) => nodes.items,
+        Err(error) => return vec![untried("nodes", format!("{}: allow it to list nodes at {site}", error.whole()))],
+    };
+    let pod = match of_manifest(&resource) {
+        None => of_active_site(ctx, &bundle).await,
+        pod => pod,
+    };
+    let fitting = match fitting(site, &nodes, &bundle, pod.as_ref()) {
+        Ok(fitting) => fitting,
+        Err(found) => return vec![Proof::new("nodes", found)],
+    };
+    let names: Vec<String> = fitting.iter().map(|node| node.name_any()).collect();
+    let found = Found::Proven(format!("{} may run Nexus", few(&names)));
+    vec![Proof::new("nodes", found), Proof::new("images", images(ctx, &fitting, pod))]
+}
+
+/// The first ones: a site may have a thousand nodes.
+fn few(all: &[String]) -> String {
+    const NAMED: usize = 5;
+    let rest = all.len().saturating_sub(NAMED);
+    let named = all[..all.len() - rest].join(", ");
+    if rest == 0 { named } else { format!("{named}, and {rest} more") }
+}
+
+fn untried(name: &str, why: String) -> Proof {
+    Proof::new(name, Found::Untried(why))
+}
+
+/// What the pods of Nexus ask for.
+struct Wanted {
+    spec: PodSpec,
+    /// Read from the pod at the active site: the other site's may ask for other nodes.
+    is_guess: bool,
+}
+
+fn of_manifest(resource: &CustomResource) -> Option<Wanted> {
+    let template = resource.object.pointer("/spec/template/spec").filter(|_| resource.is_workload())?;
+    Some(Wanted { spec: serde_json::from_value(template.clone()).ok()?, is_guess: false })
+}
+
+/// Only its operator knows what a custom resource becomes.
+async fn of_active_site(ctx: &Context, bundle: &Bundle) -> Option<Wanted> {
+    let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
+    let spec = pods::of_nexus(&all, bundle).next()?.spec.clone()?;
+    Some(Wanted { spec, is_guess: true })
+}
+
+/// The nodes that may run Nexus; at least one.
+fn fitting<'n>(site: &str, nodes: &'n [Node], bundle: &Bundle, pod: Option<&Wanted>) -> Result<Vec<&'n Node>, Found> {
+    let why = |faults: &[String]| format!("no node of {site} can run Nexus: {}", few(faults));
+    let volumes: Vec<(String, Vec<NodeSelectorTerm>)> = bundle.claims.iter().filter_map(affinity).collect();
+    let (mut usable, mut faults) = (Vec::new(), Vec::new());
+    for node in nodes {
+        let fault = fit::unusable(node).or_else(|| {
+            let (volume, _) = volumes.iter().find(|(_, terms)| !fit::matches(node, terms))?;
+            Some(format!("does not match the nodeAffinity of PersistentVolume {volume}"))
+        });
+        match fault {
+            Some(fault) => faults.push(format!("{} {fault}", node.name_any())),
+            None => usable.push(node),
+        }
+    }
+    if usable.is_empty() {
+        return Err(Found::Broken(why(&faults)));
+    }
+    let Some(Wanted { spec, is_guess }) = pod else { return Ok(usable) };
+    usable.retain(|node| match fit::refuses(node, spec) {
+        Some(fault) => {
+            faults.push(format!("{} {fault}", node.name_any()));
+            false
+        }
+        None => true,
+    });
+    match (usable.is_empty(), is_guess) {
+        (false, _) => Ok(usable),
+        (true, false) => Err(Found::Broken(why(&faults))),
+        (true, true) => Err(Found::Untried(format!("{}, if its pod asks for the same there", why(&faults)))),
+    }
+}
+
+fn affinity(claim: &Claim) -> Option<(String, Vec<NodeSelectorTerm>)> {
+    let terms = claim.volume.object.pointer("/spec/nodeAffinity/required/nodeSelectorTerms")?;
+    Some((claim.volume.name.clone(), serde_json::from_value(terms.clone()).ok()?))
+}
+
+/// A kubelet reports only some of its images, so that one which is not seen may be there.
+fn images(ctx: &Context, nodes: &[&Node], pod: Option<Wanted>) -> Found {
+    let Some(Wanted { spec, .. }) = pod else {
+        return Found::Untried(format!("the pod of Nexus at {} can not be read, which names them", ctx.active_site()));
+    };
+    let containers = spec.containers.into_iter().chain(spec.init_containers.into_iter().flatten());
+    let mut wanted: Value = containers.filter_map(|container| container.image).collect();
+    if let Some(deploy) = &ctx.pair.deploy {
+        replace_registries(&mut wanted, &deploy.image_registry);
+    }
+    let wanted: Vec<String> = serde_json::from_value(wanted).unwrap_or_default();
+    let lacks = |node: &Node| wanted.iter().filter(|image| !fit::has_image(node, image)).cloned().collect::<Vec<_>>();
+    let (ready, missing): (Vec<_>, Vec<_>) =
+        nodes.iter().map(|node| (node.name_any(), lacks(node))).partition(|(_, lacks)| lacks.is_empty());
+    if let Some((name, lacks)) = missing.iter().min_by_key(|(_, lacks)| lacks.len()).filter(|_| ready.is_empty()) {
+        return Found::Warning(format!(
+            "no node of {} reports {} (each reports 50 images at most): pull it ahead of time, by `crictl pull` on {name}, for the \
+             registry may be down in an outage",
+            ctx.standby_site(),
+            lacks.join(", "),
+        ));
+    }
+    let names: Vec<String> = ready.into_iter().map(|(name, _)| name).collect();
+    Found::Proven(format!("on {}", few(&names)))
+}

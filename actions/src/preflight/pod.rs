@@ -1,0 +1,107 @@
+//! Whether the API server of the standby site would admit the pods of a failover: quota, limit ranges, pod security, webhooks.
+//!
+//! Only the operator knows what a custom resource becomes, so the pod of the active site is sent instead, as a dry run. Its resource shows
+//! which conditions the operator reports. Start reading at [`all`].
+
+use k8s_openapi::api::core::v1::Pod;
+use serde_json::{Value, json};
+use understudy_core::RunKind;
+
+use crate::context::check::{Found, Proof};
+use crate::exports::dry_run;
+use crate::k8s::call::{is_forbidden, is_silence};
+use crate::k8s::object::Object;
+use crate::k8s::pod_shell::Shell;
+use crate::k8s::pod_template::PodTemplate;
+use crate::k8s::pods;
+use crate::manifests::bundle::Bundle;
+use crate::manifests::custom_resource::{CustomResource, replace_registries};
+use crate::steps::on_clone::init_pod::{self, accepted, remove_fields};
+use crate::steps::on_clone::isolation;
+use crate::steps::workload::deploy;
+use crate::{Context, StepError};
+
+const NAME: &str = "understudy-preflight";
+
+/// What the scheduler and the admission of the active site have added to its pod.
+const ADDED: [&str; 5] = ["nodeName", "priority", "preemptionPolicy", "overhead", "ephemeralContainers"];
+
+pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+    let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };
+    let Ok(resource) = deploy::load(ctx, Some(&bundle)) else { return Vec::new() };
+    let untried = |why: String| vec![Proof::new("pod", Found::Untried(why))];
+    // The proofs of the objects name a namespace that is missing or cannot be read.
+    if !matches!(Object::core(client, "", "Namespace", &bundle.namespace).get().await, Ok(Some(_))) {
+        return untried(format!("namespace {} was not found at {}", bundle.namespace, ctx.standby_site()));
+    }
+    let Some((pod, template)) = of_active_site(ctx, &bundle).await else {
+        return untried(format!("no running pod of Nexus was found at {}", ctx.active_site()));
+    };
+    let at = Object::core(client, &bundle.namespace, "Pod", NAME);
+    let mut proofs = vec![Proof::new("pod", admitted(ctx, accepted(ctx, &at, copy_of(ctx, &pod)).await, true))];
+    if ctx.order.kind == RunKind::Takeover {
+        let init = init_pod::manifest(ctx, NAME, &bundle, &template, &resource);
+        proofs.push(Proof::new("init pod", admitted(ctx, accepted(ctx, &at, init).await, false)));
+        let policies = isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await;
+        let found = match policies {
+            Ok(None) => {
+                Found::Proven("no NetworkPolicy allows traffic of Nexus; only a drill proves the enforcement".into())
+            }
+            Ok(Some(warning)) => Found::Warning(warning),
+            Err(error) => Found::Broken(error.whole()),
+        };
+        proofs.push(Proof::new("isolation", found));
+    } else {
+        proofs.extend(conditions(ctx, &resource).await);
+    }
+    proofs
+}
+
+/// A warning if `deploy` waits for a condition that the operator of the active site does not report at all.
+async fn conditions(ctx: &Context, resource: &CustomResource) -> Option<Proof> {
+    let current = resource.at(ctx.primary.as_ref()?).await.ok()?.get().await.ok()??;
+    let reported = current.data["status"]["conditions"].as_array().filter(|_| !resource.is_workload())?;
+    let mut wanted = ctx.pair.deploy.as_ref()?.conditions.iter();
+    let missing = wanted.find(|wanted| reported.iter().all(|one| one["type"] != **wanted))?;
+    let warning = format!(
+        "the operator at {} reports no condition {missing}. With the same operator at {}, `deploy` would wait for it in vain: remove it \
+         from deploy.conditions",
+        ctx.active_site(),
+        ctx.standby_site()
+    );
+    Some(Proof::new("conditions", Found::Warning(warning)))
+}
+
+async fn of_active_site(ctx: &Context, bundle: &Bundle) -> Option<(Pod, PodTemplate)> {
+    let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
+    let shell = Shell::of(&all, bundle)?;
+    Some((shell.pod.clone(), PodTemplate::of(shell.pod, shell.container)))
+}
+
+/// `pod` as its controller would create it. Its environment is left out: a refusal might repeat a secret from it.
+fn copy_of(ctx: &Context, pod: &Pod) -> Value {
+    let mut spec = pod.spec.clone().unwrap_or_default();
+    for container in spec.containers.iter_mut().chain(spec.init_containers.iter_mut().flatten()) {
+        container.env = None;
+    }
+    let metadata = json!({ "name": NAME, "labels": pod.metadata.labels });
+    let mut copy = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec });
+    remove_fields(&mut copy, &ADDED);
+    if let Some(deploy) = &ctx.pair.deploy {
+        replace_registries(&mut copy, &deploy.image_registry);
+    }
+    copy
+}
+
+/// - `is_of_operator`: whether the operator would create this pod, not the daemon.
+fn admitted(ctx: &Context, tried: Result<Value, StepError>, is_of_operator: bool) -> Found {
+    let is_patched = ctx.pair.deploy.as_ref().is_some_and(|deploy| !deploy.patch.is_empty());
+    match tried {
+        Ok(_) => Found::Proven("the API server would admit it".into()),
+        Err(error) if is_silence(&error) || (is_of_operator && is_forbidden(&error)) => Found::Untried(error.whole()),
+        Err(error) if is_of_operator && is_patched => {
+            Found::Warning(format!("{}, unless deploy.patch changes that in the pod", error.whole()))
+        }
+        Err(error) => Found::Broken(error.whole()),
+    }
+}

@@ -1,0 +1,101 @@
+//! Whether the node ports and host names of Nexus are free at the standby site.
+//!
+//! A prepared Nexus is not published, so a drill does not meet a conflict: it would show only after the fence. Start reading at [`all`].
+
+use std::collections::BTreeSet;
+
+use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::networking::v1::Ingress;
+use kube::{Api, ResourceExt};
+use serde_json::{Value, json};
+
+use crate::context::check::{Found, Proof};
+use crate::k8s::watch::Watched;
+use crate::manifests::custom_resource::CustomResource;
+use crate::manifests::references::is_part_of;
+use crate::steps::workload::deploy;
+use crate::{Context, StepError};
+
+pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+    let (Some(client), Ok(resource)) = (&ctx.standby, deploy::load(ctx, None)) else { return Vec::new() };
+    let wanted = Published::of(&resource.object["spec"]);
+    if wanted.ports.is_empty() && wanted.hosts.is_empty() {
+        return Vec::new();
+    }
+    let site = ctx.standby_site();
+    let found = conflict(client, site, &resource, &wanted).await.unwrap_or_else(|error| {
+        Found::Untried(format!(
+            "{}: allow it to list services and ingresses in all namespaces at {site}",
+            error.whole()
+        ))
+    });
+    vec![Proof::new("ports and hosts", found)]
+}
+
+async fn conflict(
+    client: &kube::Client,
+    site: &str,
+    nexus: &CustomResource,
+    wanted: &Published,
+) -> Result<Found, StepError> {
+    let services = Watched::<Service>::all(Api::all(client.clone()), "the services").list().await?.items;
+    if let Some((port, service)) =
+        taken(&services, nexus, |used| used.ports.intersection(&wanted.ports).next().cloned())
+    {
+        return Ok(Found::Broken(format!(
+            "Service {service} at {site} has node port {port}, which Nexus needs: free it, or change it by deploy.patch"
+        )));
+    }
+    let ingresses = Watched::<Ingress>::all(Api::all(client.clone()), "the ingresses").list().await?.items;
+    Ok(match taken(&ingresses, nexus, |used| used.hosts.intersection(&wanted.hosts).next().cloned()) {
+        // Some controllers merge two of them.
+        Some((host, ingress)) => Found::Warning(format!(
+            "Ingress {ingress} at {site} has the host {host} of Nexus, so that of Nexus may be refused or ignored: remove it"
+        )),
+        None => Found::Proven(format!("nothing else at {site} has them")),
+    })
+}
+
+/// What `shared` finds in the first of `all` that is no part of Nexus, and the name of that object.
+fn taken<K: ResourceExt + serde::Serialize>(
+    all: &[K],
+    nexus: &CustomResource,
+    shared: impl Fn(Published) -> Option<String>,
+) -> Option<(String, String)> {
+    all.iter().find_map(|one| {
+        let (object, namespace) = (json!(one), one.namespace().unwrap_or_default());
+        let is_own = namespace == nexus.namespace && is_part_of(&object, &nexus.name);
+        let shared = shared(Published::of(&object["spec"])).filter(|_| !is_own)?;
+        Some((shared, format!("{namespace}/{}", one.name_any())))
+    })
+}
+
+/// The values of the keys `nodePort` and `host`, at any depth, but not below `enabled: false`.
+#[derive(Debug, Default)]
+struct Published {
+    ports: BTreeSet<String>,
+    hosts: BTreeSet<String>,
+}
+
+impl Published {
+    fn of(spec: &Value) -> Self {
+        let mut found = Self::default();
+        found.add(spec);
+        found
+    }
+
+    fn add(&mut self, value: &Value) {
+        match value {
+            Value::Object(fields) if value["enabled"] != false => {
+                if value["type"] != "ClusterIP" {
+                    let port = &value["nodePort"];
+                    self.ports.extend(port.as_u64().map(|port| port.to_string()).or(port.as_str().map(Into::into)));
+                }
+                self.hosts.extend(value["host"].as_str().map(str::to_owned));
+                fields.values().for_each(|field| self.add(field));
+            }
+            Value::Array(items) => items.iter().for_each(|item| self.add(item)),
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Whether the receivers of pages and questions can be reached.
+//!
+//! Nothing is sent to them: only the root of their server is asked for, whose answer shows that name, way and certificate are right.
+//! `understudy notify test` sends a message. Start reading at [`all`].
+
+use std::path::Path;
+use std::time::Duration;
+
+use futures::future::join_all;
+use http::Method;
+use understudy_clients::http::{Endpoint, HttpError, LONGEST_ANSWER, Reach};
+use understudy_clients::text::chain;
+use understudy_config::{Notify, Receiver};
+use url::Url;
+
+use crate::context::check::{Found, Proof};
+use crate::{Context, notify};
+
+const WITHIN: Duration = Duration::from_secs(10);
+
+pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+    let receivers: Vec<Receiver> = ctx.pair.notify.iter().flat_map(Receiver::each_server).collect();
+    let tried = receivers.iter().map(async |Receiver { to, .. }| {
+        let found = match to {
+            Notify::Webhook(hook) => answers(Reach::from(&**hook)).await,
+            Notify::Alertmanager(one) => answers(reach(one.url(), one.0.ca.as_deref(), one.0.proxy.as_ref())).await,
+            Notify::Slack(room)
+            | Notify::Teams(room)
+            | Notify::Feishu(room)
+            | Notify::Dingtalk(room)
+            | Notify::Wecom(room) => match notify::address(room) {
+                Ok(url) => answers(reach(&url, room.ca.as_deref(), room.proxy.as_ref())).await,
+                Err(error) => Found::Warning(format!("nobody would be told by it: {}", chain(&error))),
+            },
+            Notify::Pagerduty(service) => {
+                answers(reach(&service.url, service.ca.as_deref(), service.proxy.as_ref())).await
+            }
+            Notify::Command(_) => Found::Untried("`understudy notify test` runs it with a message".into()),
+        };
+        Proof::new(format!("receiver {}", notify::name(to)), found)
+    });
+    join_all(tried).await
+}
+
+fn reach<'a>(url: &'a Url, ca: Option<&'a Path>, proxy: Option<&'a Url>) -> Reach<'a> {
+    Reach { url, connect_to: None, ca, proxy }
+}
+
+async fn answers(reach: Reach<'_>) -> Found {
+    match ask(reach).await {
+        // Whatever it says, it is there.
+        Ok(()) | Err(HttpError::TooLong { .. }) => {
+            Found::Proven("it answers; `understudy notify test` shows whether it takes a message".into())
+        }
+        Err(error) => Found::Warning(format!("nobody would be told by it: {}", chain(&error))),
+    }
+}
+
+async fn ask(reach: Reach<'_>) -> Result<(), HttpError> {
+    // A request of the whole URL might count as a message.
+    let mut root = reach.url.clone();
+    root.set_path("/");
+    root.set_query(None);
+    let endpoint = Endpoint::open(Reach { url: &root, ..reach }, WITHIN)?;
+    endpoint.call(endpoint.request(Method::HEAD), LONGEST_ANSWER).await.map(|_| ())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use understudy_core::SiteNames;
+
+    use super::*;
+    use crate::testing::{nobody, pair, scripted};
+
+    #[tokio::test]
+    async fn a_receiver_that_answers_is_told_from_one_that_is_gone() {
+        let there = scripted(b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n").await;
+        let hook =
+            |address: std::net::SocketAddr| format!("{{ webhook: {{ url: 'http://{address}/hook?key=secret' }} }}");
+        let settings = format!("notify: [{}, {}],", hook(there), hook(nobody().await));
+        let ctx = super::super::context(Arc::new(pair(&settings)), SiteNames::default(), None, None);
+
+        let proofs = all(&ctx).await;
+
+        assert!(matches!(&proofs[0].found, Found::Proven(_)), "{proofs:?}");
+        assert!(matches!(&proofs[1].found, Found::Warning(why) if why.contains("refused")), "{proofs:?}");
+        assert!(!format!("{proofs:?}").contains("secret"), "{proofs:?}");
+    }
+}

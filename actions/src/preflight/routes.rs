@@ -1,0 +1,126 @@
+//! Where each target of the route leads now, whether it may be switched, and how soon users would follow.
+//!
+//! Start reading at [`all`].
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use futures::future::join_all;
+use hickory_proto::rr::{RData, RecordType};
+use tokio::time::timeout;
+use understudy_config::{DnsUpdate, RouteTarget, Span};
+
+use super::{hosts, write_back};
+use crate::context::check::{Found, Proof};
+use crate::steps::route::backend::{Reading, Trial};
+use crate::steps::route::{dns_update, route_check, switch, webhook};
+use crate::{Context, StepError};
+
+/// A TTL up to this is never warned of: few DNS services offer less.
+const SHORT_TTL: Duration = Duration::from_secs(60);
+
+/// About what a failover needs after the hold-down to start Nexus.
+const NEXUS_STARTS: Duration = Duration::from_secs(120);
+
+/// For the system's resolver.
+const RESOLVE_WITHIN: Duration = Duration::from_secs(3);
+
+pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+    let (mut proofs, mut readings) = (Vec::new(), Vec::new());
+    for (n, tried) in join_all(ctx.pair.route.iter().map(|target| try_out(ctx, target))).await.into_iter().enumerate() {
+        let name = format!("route-{n}");
+        let mut reading = Reading::default();
+        match tried {
+            Ok(None) => {
+                proofs.push(Proof::new(
+                    name,
+                    Found::Untried("nothing reads it back: add `read`, and it is tried".into()),
+                ));
+            }
+            Ok(Some(trial)) => {
+                let warnings = trial.warning.into_iter().chain(long_ttl(ctx, &trial.reading));
+                proofs.push(Proof::new(&name, Found::Proven(trial.detail)));
+                proofs.extend(warnings.map(|warning| Proof::new(format!("{name} records"), Found::Warning(warning))));
+                reading = trial.reading;
+            }
+            Err(error) => proofs.push(Proof::here(name, Err(error))),
+        }
+        readings.push(reading);
+    }
+    let (servers, hidden, hosts, rivals) = tokio::join!(
+        route_check::try_out(ctx),
+        hidden_primary(ctx),
+        hosts::all(ctx, &readings),
+        write_back::all(ctx, &readings)
+    );
+    proofs.extend(servers.into_iter().map(|(name, tried)| Proof::here(name, tried)));
+    proofs.into_iter().chain(hidden).chain(hosts).chain(rivals).collect()
+}
+
+/// None if nothing reads it.
+async fn try_out(ctx: &Context, target: &RouteTarget) -> Result<Option<Trial>, StepError> {
+    match target {
+        RouteTarget::DnsUpdate(update) => dns_update::try_out(ctx, update).await.map(Some),
+        RouteTarget::Switch(switch) => switch::try_out(ctx, switch).await.map(Some),
+        RouteTarget::Webhook(route) => {
+            let detail = webhook::try_out(ctx, route).await?;
+            Ok(detail.map(|detail| Trial { detail, warning: None, reading: Reading::default() }))
+        }
+    }
+}
+
+/// A TTL that keeps users away for longer than the failover itself.
+fn long_ttl(ctx: &Context, reading: &Reading) -> Option<String> {
+    let start = if ctx.pair.purpose().is_failover() { NEXUS_STARTS } else { Duration::ZERO };
+    let failover = ctx.pair.hold_down.0 + start;
+    let ttl = reading.ttl.filter(|ttl| *ttl > failover.max(SHORT_TTL))?;
+    let name = reading.names.first().map_or("the record", String::as_str);
+    Some(format!(
+        "{name} has a TTL of {}: after a switch, resolvers may send users to {} for that long, while the failover itself takes about {}. \
+         Lower the TTL to 60 s now",
+        Span(ttl),
+        ctx.active_site(),
+        Span(failover)
+    ))
+}
+
+/// Users do not ask a hidden primary, so its answer does not prove that they follow.
+async fn hidden_primary(ctx: &Context) -> Option<Proof> {
+    let check = ctx.pair.route_check.as_ref()?;
+    let name = route_check::name(ctx, check).ok()?;
+    let update = dns_update::all(ctx).find(|update| dns_update::leads(update, &name))?;
+    if check.authoritative.is_empty() || check.authoritative.iter().any(|server| *server != update.server) {
+        return None;
+    }
+    let listed = name_servers(update).await?;
+    if listed.is_empty() || listed.contains(&update.server.ip()) {
+        return None;
+    }
+    let listed: Vec<String> = listed.iter().map(|ip| format!("'{}'", std::net::SocketAddr::new(*ip, 53))).collect();
+    let why = format!(
+        "{} is not in the NS records of {}, so it seems to be a hidden primary. A switch reaches users only when the secondaries have \
+         it: write route_check: {{ authoritative: [{}] }}, without those at {}",
+        update.server,
+        update.zone,
+        listed.join(", "),
+        ctx.active_site()
+    );
+    Some(Proof::new("secondaries", Found::Warning(why)))
+}
+
+/// The addresses of the servers that the zone names.
+async fn name_servers(update: &DnsUpdate) -> Option<BTreeSet<IpAddr>> {
+    let (server, zone) = (dns_update::Server::of(update).ok()?, dns_update::absolute(&update.zone).ok()?);
+    let mut addresses = BTreeSet::new();
+    for record in server.records(&zone, RecordType::NS).await.ok()? {
+        let RData::NS(name) = record else { continue };
+        if zone.zone_of(&name.0) {
+            addresses.extend(server.look_up(&name.0).await.ok()?.addresses);
+        } else {
+            let resolved = timeout(RESOLVE_WITHIN, tokio::net::lookup_host((name.0.to_ascii(), 53))).await;
+            addresses.extend(resolved.ok()?.ok()?.map(|address| address.ip()));
+        }
+    }
+    Some(addresses)
+}

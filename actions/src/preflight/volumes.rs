@@ -1,0 +1,91 @@
+//! Whether ceph-csi at the standby site can mount the volumes of the bundle.
+//!
+//! A volume that is written by hand names a driver, a Ceph cluster and a Secret, and the API server takes any text: only a pod would
+//! notice. The storage classes of the site tell what is known there. Start reading at [`all`].
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::storage::v1::StorageClass;
+use kube::Api;
+use kube::api::ListParams;
+use serde_json::Value;
+
+use crate::Context;
+use crate::context::check::{Found, Proof};
+use crate::exports::dry_run;
+use crate::k8s::call::read;
+
+const NAME: &str = "volumes";
+
+pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+    let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };
+    let site = ctx.standby_site();
+    let classes: Api<StorageClass> = Api::all(client.clone());
+    let classes = match read("list the storage classes", classes.list(&ListParams::default())).await {
+        Ok(classes) => classes.items,
+        Err(error) => {
+            let why = format!("{}: allow it to list storageclasses of storage.k8s.io at {site}", error.whole());
+            return vec![Proof::new(NAME, Found::Untried(why))];
+        }
+    };
+    let faults = bundle.claims.iter().filter_map(|claim| {
+        let csi = claim.volume.object.pointer("/spec/csi")?;
+        Some(format!("PersistentVolume {}: {}", claim.volume.name, fault(csi, &classes, site)?))
+    });
+    let faults: Vec<String> = faults.collect();
+    let found = match faults.is_empty() {
+        true => Found::Proven("a storage class knows the driver, the Ceph cluster and the Secret of each".into()),
+        false => Found::Broken(faults.join("; ")),
+    };
+    vec![Proof::new(NAME, found)]
+}
+
+/// Why no pod could mount the volume.
+fn fault(csi: &Value, classes: &[StorageClass], site: &str) -> Option<String> {
+    let text = |pointer: &str| csi.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+    let driver = text("/driver");
+    let same_driver: Vec<&StorageClass> = classes.iter().filter(|class| class.provisioner == driver).collect();
+    if same_driver.is_empty() {
+        let known = listed(classes.iter().map(|class| class.provisioner.as_str()));
+        return Some(format!(
+            "no storage class at {site} has its driver {driver}, only {known}: correct spec.csi.driver"
+        ));
+    }
+    let cluster = text("/volumeAttributes/clusterID");
+    let same_cluster: Vec<_> =
+        same_driver.iter().filter(|class| of_class(class, "clusterID") == cluster).copied().collect();
+    if !cluster.is_empty() && same_cluster.is_empty() {
+        let known = listed(same_driver.iter().map(|class| of_class(class, "clusterID")));
+        return Some(format!(
+            "no storage class at {site} has its clusterID {cluster}, only {known}: set restore.cluster_id"
+        ));
+    }
+    let secret = (text("/nodeStageSecretRef/namespace"), text("/nodeStageSecretRef/name"));
+    let of_stage = |class: &&StorageClass| {
+        let part = |part| of_class(class, &format!("csi.storage.k8s.io/node-stage-secret-{part}")).to_owned();
+        (part("namespace"), part("name"))
+    };
+    let known: Vec<(String, String)> = same_cluster.iter().map(of_stage).filter(|(_, name)| !name.is_empty()).collect();
+    if known.is_empty() || known.iter().any(|(namespace, name)| (namespace.as_str(), name.as_str()) == secret) {
+        return None;
+    }
+    let known: Vec<String> = known.iter().map(|(namespace, name)| format!("{namespace}/{name}")).collect();
+    Some(format!(
+        "its nodeStageSecretRef is {}/{}, and the storage classes at {site} use {}: correct it in the bundle",
+        secret.0,
+        secret.1,
+        listed(known.iter().map(String::as_str))
+    ))
+}
+
+fn of_class<'a>(class: &'a StorageClass, key: &str) -> &'a str {
+    class.parameters.as_ref().and_then(|all: &BTreeMap<String, String>| all.get(key)).map_or("", String::as_str)
+}
+
+fn listed<'a>(names: impl Iterator<Item = &'a str>) -> String {
+    let names: std::collections::BTreeSet<&str> = names.filter(|name| !name.is_empty()).collect();
+    if names.is_empty() { "none".into() } else { names.into_iter().collect::<Vec<_>>().join(", ") }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,71 @@
+//! Demotes the images of the active site with its own `rbd`, for the fence.
+//!
+//! In: the `rbd` command of the active site. Out: [`Verdict`]. If the site does not answer, this is not an error
+//! but an unconfirmed fence; the core decides what follows. Start reading at [`demote_primary`].
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use understudy_clients::process::Call;
+use understudy_clients::rbd::Cli;
+use understudy_core::ImageName;
+
+use crate::rbd::change;
+pub use crate::rbd::verdict::Verdict;
+use crate::{Context, StepError};
+
+/// One read takes 0.1 s while the site is up. While it is down, the whole failover waits for this timeout.
+const LOOK_WITHIN: Duration = Duration::from_secs(6);
+
+/// Took 0.8 to 3.8 s on an idle cluster of Ceph 16.
+const DEMOTE_WITHIN: Duration = Duration::from_secs(30);
+
+/// Demotes every image of the pair at the active site, and reads its role back.
+///
+/// # Errors
+/// Only if the lease is lost.
+pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<Verdict, StepError> {
+    let cli = Cli::of_rbd(rbd, LOOK_WITHIN);
+    let results = join_all(ctx.order.images.iter().map(|image| demote(ctx, &cli, image))).await;
+    let mut open = Vec::new();
+    for (image, result) in ctx.order.images.iter().zip(results) {
+        match result {
+            Ok(()) => {}
+            Err(error @ StepError::NoLease(_)) => return Err(error),
+            Err(error) => open.push(format!("{image} at {}: {}", ctx.active_site(), error.whole())),
+        }
+    }
+    if ctx.order.images.is_empty() {
+        return Ok(Verdict::Unconfirmed("the pair has no images to demote".into()));
+    }
+    if open.is_empty() {
+        let images = ctx.order.images.iter().map(ImageName::as_str).collect::<Vec<_>>().join(", ");
+        let site = ctx.active_site();
+        return Ok(Verdict::Confirmed(format!("rbd of {site} reports that it is not primary for {images}")));
+    }
+    Ok(Verdict::Unconfirmed(open.join("; ")))
+}
+
+/// The role that is read afterwards counts, even if the demotion failed or timed out.
+pub(crate) async fn demote(ctx: &Context, cli: &Cli<'_>, image: &ImageName) -> Result<(), StepError> {
+    if !is_primary(cli, image).await? {
+        return Ok(());
+    }
+    let permit = ctx.gate.permit().await?;
+    let demoted = change(Call { within: DEMOTE_WITHIN, ..cli.demote(image) }, permit).await;
+    match (is_primary(cli, image).await, demoted) {
+        (Ok(false), _) => Ok(()),
+        (Ok(true), Ok(())) => Err(StepError::permanent("demoted, but it still reports that it is primary")),
+        (Ok(true), Err(error)) | (Err(_), Err(error)) => Err(error),
+        (Err(error), Ok(())) => Err(error),
+    }
+}
+
+async fn is_primary(cli: &Cli<'_>, image: &ImageName) -> Result<bool, StepError> {
+    let mirroring = cli.info(image).await?.mirroring;
+    let mirroring = mirroring.ok_or_else(|| StepError::permanent(format!("{image} is not mirrored")))?;
+    Ok(mirroring.primary)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,71 @@
+//! The snapshots that a return works with. Recovery points and kept snapshots have their names from the core.
+
+use understudy_clients::rbd::Cli;
+use understudy_core::{ImageName, RecoveryPoint};
+
+use crate::context::clock::wall_ms;
+use crate::rbd::change_again;
+use crate::{Gatekeeper, StepError};
+
+/// On a clone, taken before anything has mounted it; the time of its recovery point follows.
+const BASE: &str = "understudy-base-";
+
+/// On a clone and on the image of the old site, for the passes of a return; a time follows.
+const PASS: &str = "understudy-return-";
+
+pub(crate) fn base_of(point: RecoveryPoint) -> String {
+    format!("{BASE}{}", point.taken_ms)
+}
+
+/// The recovery point that the snapshot `name` of a clone equals, if it is a base.
+pub(crate) fn point_of_base(name: &str) -> Option<RecoveryPoint> {
+    Some(RecoveryPoint { taken_ms: name.strip_prefix(BASE)?.parse().ok()? })
+}
+
+/// A new name for a pass. `number` tells apart those of the same millisecond.
+pub(crate) fn new_pass(number: u32) -> String {
+    format!("{PASS}{}-{number}", wall_ms())
+}
+
+/// When the snapshot `name` was named, in milliseconds since the Unix epoch, if it is that of a pass.
+pub(crate) fn time_of_pass(name: &str) -> Option<i64> {
+    name.strip_prefix(PASS)?.split_once('-')?.0.parse().ok()
+}
+
+/// Whether it is a base or that of a pass.
+pub(crate) fn is_temporary(name: &str) -> bool {
+    point_of_base(name).is_some() || time_of_pass(name).is_some()
+}
+
+/// Oldest first.
+pub(crate) async fn names(cli: &Cli<'_>, image: &ImageName) -> Result<Vec<String>, StepError> {
+    Ok(cli.snapshots(image).await?.into_iter().map(|snapshot| snapshot.name).collect())
+}
+
+/// Takes the snapshot unless it exists.
+pub(crate) async fn ensure(
+    cli: &Cli<'_>,
+    image: &ImageName,
+    name: &str,
+    gate: &dyn Gatekeeper,
+) -> Result<(), StepError> {
+    if names(cli, image).await?.iter().any(|known| known == name) {
+        return Ok(());
+    }
+    change_again(cli.take_snapshot(&format!("{image}@{name}")), gate.permit().await?).await
+}
+
+/// Removes the snapshots whose names `goes` chooses.
+pub(crate) async fn remove(
+    cli: &Cli<'_>,
+    image: &ImageName,
+    goes: impl Fn(&str) -> bool,
+    gate: &dyn Gatekeeper,
+) -> Result<(), StepError> {
+    for name in names(cli, image).await? {
+        if goes(&name) {
+            change_again(cli.remove_snapshot(&format!("{image}@{name}")), gate.permit().await?).await?;
+        }
+    }
+    Ok(())
+}

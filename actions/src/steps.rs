@@ -1,0 +1,97 @@
+//! Passes an order to its step.
+
+pub mod failback;
+pub(crate) mod fence;
+pub(crate) mod on_clone;
+pub(crate) mod reprotect;
+pub mod route;
+pub mod storage;
+pub(crate) mod switchover;
+pub(crate) mod workload;
+
+use std::future::ready;
+
+use futures::future::BoxFuture;
+use understudy_core::{Step, StepResult};
+
+use self::route::route_check;
+use self::workload::{bound, deploy, restore, verify};
+use crate::{Context, StepDone, StepError};
+
+/// Runs one attempt of a step. Each step reads before it writes, so a completed step is not repeated.
+pub async fn run(ctx: Context) -> StepResult {
+    match dispatch(&ctx).await {
+        Ok(done) => done.into(),
+        Err(error) => error.into_result(),
+    }
+}
+
+/// Boxed one by one: otherwise the compiler can not prove that all of them are `Send`.
+fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
+    let is_return = ctx.order.kind.is_return();
+    match ctx.order.step {
+        Step::Recheck | Step::PromoteRecheck => {
+            let what = format!("{} is the core's own step: nothing was done", ctx.order.step);
+            Box::pin(ready(Err(StepError::permanent(what))))
+        }
+        Step::Fence => Box::pin(fence::run(ctx)),
+        Step::Restore => Box::pin(async {
+            on_clone::discard::leftover(ctx).await?;
+            restore::run(ctx).await
+        }),
+        Step::Bound => Box::pin(bound::run(ctx)),
+        Step::ConsistencyPoint => Box::pin(storage::consistency_point(ctx)),
+        Step::Quiesce => Box::pin(storage::quiesce(ctx)),
+        Step::Promote => Box::pin(storage::promote(ctx)),
+        Step::UndoPoint => Box::pin(storage::undo_point(ctx)),
+        Step::MirrorBack => Box::pin(storage::mirror_back(ctx)),
+        Step::Deploy => Box::pin(deploy::run(ctx)),
+        Step::Verify | Step::Route(_) | Step::RouteCheck => Box::pin(lead(ctx)),
+        // The agent writes the report from the journal.
+        Step::Report => Box::pin(ready(Ok(StepDone::saying("")))),
+        Step::Clone => Box::pin(on_clone::make::run(ctx)),
+        Step::Start => Box::pin(on_clone::start::run(ctx)),
+        Step::Check => Box::pin(on_clone::check::run(ctx)),
+        Step::Release => Box::pin(on_clone::release::run(ctx)),
+        Step::Discard => Box::pin(on_clone::discard::run(ctx)),
+        Step::LastPoint => Box::pin(on_clone::last::run(ctx)),
+        Step::Flatten => Box::pin(on_clone::keep::run(ctx)),
+        Step::CatchUp => Box::pin(switchover::catch_up(ctx)),
+        Step::Stop => Box::pin(switchover::stop(ctx)),
+        Step::Demote => Box::pin(switchover::demote(ctx)),
+        Step::CleanPromote => Box::pin(switchover::promote(ctx)),
+        Step::RollBack => Box::pin(switchover::roll_back(ctx)),
+        Step::Home if ctx.order.kind.swaps_roles() => Box::pin(switchover::home(ctx)),
+        Step::Survey if is_return => Box::pin(failback::survey::run(ctx)),
+        Step::Carry if is_return => Box::pin(failback::carry::run(ctx)),
+        Step::Preserve => Box::pin(failback::preserve::run(ctx)),
+        Step::CopyBack => Box::pin(failback::copy_back::run(ctx)),
+        Step::HandOver => Box::pin(failback::hand_over::run(ctx)),
+        Step::Home => Box::pin(failback::home::run(ctx)),
+        Step::Replicate => Box::pin(failback::replicate::run(ctx)),
+        Step::Refence => Box::pin(failback::undo::refence(ctx)),
+        Step::Unfence if is_return => Box::pin(failback::undo::unfence(ctx)),
+        Step::Hold => Box::pin(on_clone::hold::run(ctx)),
+        Step::Carry => Box::pin(on_clone::carry::run(ctx)),
+        Step::Survey => Box::pin(reprotect::survey::run(ctx)),
+        Step::Clear => Box::pin(reprotect::clear::run(ctx)),
+        Step::Copy => Box::pin(reprotect::copy::run(ctx)),
+        Step::Unfence => Box::pin(fence::undo::run(ctx)),
+    }
+}
+
+/// Leads users to the site that the run is for, once Nexus there is the right one.
+async fn lead(ctx: &Context) -> Result<StepDone, StepError> {
+    let turned = if ctx.order.kind.is_return() { Some(ctx.turned()?) } else { None };
+    let ctx = turned.as_ref().unwrap_or(ctx);
+    match ctx.order.step {
+        Step::Route(number) => route::run(ctx, number).await,
+        Step::RouteCheck => route_check::run(ctx).await,
+        // The step `release` has asked the operator to publish Nexus, and has not waited for it.
+        _ if ctx.noted_by(Step::Clone, on_clone::POINT).is_some() && turned.is_none() => tokio::select! {
+            verified = verify::run(ctx) => verified,
+            failed = deploy::until_failed(ctx) => Err(failed),
+        },
+        _ => verify::run(ctx).await,
+    }
+}

@@ -1,0 +1,29 @@
+//! A return from a clone: the image of the old site is made equal to the clone, by the blocks that have changed.
+//!
+//! ```text
+//! survey     finds the clone by its claim, and checks both sites
+//! carry      what only the old site has is uploaded to the clone
+//! preserve   Nexus at the old site stops, and a snapshot keeps all that it had
+//! copy-back  passes of changes while users work, each compared (pass, ledger)
+//! hand-over  Nexus on the clone takes no more writes; the last pass, and a recovery point
+//! home       Nexus starts at the old site, on its own claim
+//! replicate  that recovery point is complete at this site
+//! undo       `refence` and `unfence`, if the run is cancelled
+//! ```
+//!
+//! The image stays primary and mirrored, so no resync is needed. `docs/decisions/0015-a-return-copies-blocks.md` has the reasons. Start
+//! reading at `failback/survey.rs`.
+
+pub(crate) mod carry;
+pub(crate) mod copy_back;
+pub(crate) mod hand_over;
+pub(crate) mod home;
+mod ledger;
+mod pass;
+pub(crate) mod preserve;
+pub(crate) mod replicate;
+mod sites;
+pub(crate) mod survey;
+pub(crate) mod unfence;
+
+pub use self::survey::dry_run;

@@ -1,0 +1,57 @@
+//! Step `carry` of a return: what the old site took after the recovery point is uploaded to the clone, as far as that can be done.
+//!
+//! It is never the only copy: the step `preserve` keeps everything. So a Nexus that does not start there is a warning. Start reading at
+//! [`run`].
+
+use jiff::Timestamp;
+use understudy_core::WAITS;
+
+use super::sites::Sites;
+use crate::nexus::read_only;
+use crate::rbd::snapshots;
+use crate::steps::fence::stop;
+use crate::steps::on_clone::carry::{copy_new_files, until_it_answers};
+use crate::steps::switchover::service;
+use crate::{Context, StepDone, StepError};
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError::Transient`] if a site stops answering.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let (sites, from) = (Sites::of(ctx).await?, ctx.turned()?);
+    let there = sites.there.name();
+    let names = snapshots::names(&sites.there.cli(), &sites.image).await?;
+    let overwritten_ms = names.iter().filter_map(|name| snapshots::time_of_pass(name)).max();
+    let parted_ms = overwritten_ms.or(sites.point.map(|point| point.taken_ms));
+    let Some(parted) = parted_ms.and_then(|ms| Timestamp::from_millisecond(ms).ok()) else {
+        return warn(
+            ctx,
+            format!("nothing tells from which recovery point the clone was made, so the last uploads to {there}"),
+        )
+        .await;
+    };
+    if !service::exists(&sites.there).await? {
+        // An image that an earlier return has begun to overwrite must not be mounted.
+        if overwritten_ms.is_some() || stop::was_begun(ctx) {
+            return Ok(StepDone::saying(format!("Nexus at {there} is stopped, and has nothing that the clone lacks")));
+        }
+        service::create(&sites.there).await?;
+    }
+    ctx.gate.note(WAITS, service::within(&sites.there).as_secs().to_string()).await?;
+    let Ok(api) = until_it_answers(&from).await? else {
+        return warn(ctx, format!("Nexus at {there} does not answer, so its last uploads")).await;
+    };
+    // What it took from here on would be missing from the list.
+    if let Err(error @ StepError::NoLease(_)) = read_only::freeze(ctx, &api).await {
+        return Err(error);
+    }
+    copy_new_files(&from, parted).await
+}
+
+async fn warn(ctx: &Context, beginning: String) -> Result<StepDone, StepError> {
+    let warning =
+        format!("{beginning} were neither copied nor listed: they are in the snapshot that the next step keeps");
+    ctx.gate.note("warning", warning.clone()).await?;
+    Ok(StepDone::saying(warning))
+}

@@ -1,0 +1,75 @@
+//! Step `copy-back`: passes of changes to the old site while users work, until little is left for `hand-over`. Start reading at [`run`].
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use understudy_core::Failure;
+
+use super::pass::Passes;
+use super::sites::{Sites, size};
+use crate::rbd::{change_again, snapshots};
+use crate::{Context, StepDone, StepError};
+
+/// A pass that writes no more than this is the last one.
+const LITTLE: u64 = 32 << 20;
+
+/// So is one that takes no longer than this: little was uploaded meanwhile.
+const QUICK: Duration = Duration::from_secs(10);
+
+/// Where users upload as fast as the link copies.
+const MOST_PASSES: u32 = 8;
+
+/// For so long a link that is down, or a mirror that stands still, is waited for. Users are served meanwhile.
+const PATIENCE: Duration = Duration::from_secs(1800);
+
+/// Between two tries.
+const PAUSE: Duration = Duration::from_secs(5);
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError`] if the old site stays away, or its image differs from what was written.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let (sites, mut passes, mut failing_since) = (Sites::of(ctx).await?, Passes::noted(ctx), None);
+    loop {
+        // The snapshot of a pass that is resumed may be old.
+        let (began, is_resumed) = (Instant::now(), passes.open.is_some());
+        match round(ctx, &sites, &mut passes).await {
+            Ok(bytes) => {
+                let is_small = began.elapsed() <= QUICK || bytes <= LITTLE && passes.count > 1;
+                if !is_resumed && (is_small || passes.count >= MOST_PASSES) {
+                    let (bytes, count) = (size(passes.bytes), passes.count);
+                    return Ok(StepDone::saying(format!("{bytes} copied and compared, passes: {count}")));
+                }
+                failing_since = None;
+            }
+            Err(error) if error.failure() == Failure::Permanent => return Err(error),
+            Err(error) => {
+                // A try that has worked for long before it failed begins a new wait.
+                failing_since = failing_since.filter(|_| began.elapsed() < PATIENCE / 2);
+                if failing_since.get_or_insert_with(Instant::now).elapsed() >= PATIENCE {
+                    return Err(error);
+                }
+                // A run that was cancelled or paused waits for nothing.
+                ctx.gate.note("interrupted", error.whole()).await?;
+                ctx.gate.permit().await?;
+                ctx.gate.progress(format!("interrupted, and tried again: {}", error.whole()));
+                sleep(PAUSE).await;
+            }
+        }
+    }
+}
+
+/// A pass, and its way back through rbd-mirror: what is copied now is not waited for while uploads are refused.
+async fn round(ctx: &Context, sites: &Sites, passes: &mut Passes) -> Result<u64, StepError> {
+    let bytes = passes.run(ctx, sites).await?;
+    let (local, remote, equal) = (sites.here.cli(), sites.there.cli(), passes.equal.clone().unwrap_or_default());
+    change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;
+    sites.until_mirrored(&equal, PATIENCE).await?;
+    let is_older = |name: &str| snapshots::time_of_pass(name).is_some() && name != equal;
+    tokio::try_join!(
+        snapshots::remove(&local, &sites.clone, is_older, &*ctx.gate),
+        snapshots::remove(&remote, &sites.image, is_older, &*ctx.gate)
+    )?;
+    Ok(bytes)
+}

@@ -1,0 +1,71 @@
+//! Step `hand-over`: Nexus on the clone takes no more writes, and the last changes are copied. Then the image of the old site equals the
+//! clone, and gets a recovery point. Start reading at [`run`].
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+use understudy_clients::nexus::{NexusApi, ReadOnly};
+use understudy_core::{RecoveryPoint, UNTOLD_MS};
+
+use super::pass::Passes;
+use super::sites::{Sites, size};
+use crate::context::clock::wall_ms;
+use crate::nexus::read_only::{self, FROZEN};
+use crate::rbd::{change_again, recovery_point, snapshots};
+use crate::steps::switchover::service;
+use crate::steps::workload::verify::api_of;
+use crate::{Context, StepDone, StepError};
+
+/// The note that Nexus on the clone is stopped, because it cannot be made read-only.
+pub(super) const STOPPED: &str = "stopped";
+
+/// The note with the recovery point.
+pub(super) const POINT: &str = "point";
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError`] if writes cannot be stopped, or the pass fails.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let (sites, mut passes, nexus) = (Sites::of(ctx).await?, Passes::noted(ctx), ctx.nexus()?);
+    // Somebody may have ended the read-only mode since an earlier attempt has begun it.
+    if passes.open.is_some() {
+        passes.run(ctx, &sites).await?;
+    }
+    let api = api_of(&nexus.standby, nexus).await?;
+    let is_frozen = stop_writes(ctx, &sites, &api).await?;
+    let point = RecoveryPoint { taken_ms: wall_ms() };
+    let bytes = passes.run(ctx, &sites).await?;
+    if is_frozen && !matches!(read_only::state(&api).await?, ReadOnly::Frozen { .. }) {
+        return Err(StepError::transient(format!("somebody has ended the read-only mode at {}", sites.here.name())));
+    }
+    sites.confirm_stopped().await?;
+    let remote = sites.there.cli();
+    snapshots::ensure(&remote, &sites.image, &point.to_string(), &*ctx.gate).await?;
+    change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;
+    ctx.gate.note(POINT, point.to_string()).await?;
+    Ok(StepDone::saying(format!(
+        "{} at {} equals the clone; the last {} were copied and compared",
+        sites.image,
+        sites.there.name(),
+        size(bytes)
+    )))
+}
+
+/// Afterwards the clone holds all that Nexus has acknowledged. Returns whether it is read-only, and not stopped.
+async fn stop_writes(ctx: &Context, sites: &Sites, api: &NexusApi) -> Result<bool, StepError> {
+    let here = sites.here.name();
+    if ctx.noted(STOPPED).is_none() {
+        if read_only::state(api).await? != ReadOnly::Absent {
+            ctx.gate.note(FROZEN, format!("Nexus at {here}")).await?;
+            read_only::freeze(ctx, api).await?;
+            // Its database writes what was acknowledged to its file within this time.
+            sleep(Duration::from_millis(UNTOLD_MS)).await;
+            recovery_point::sync_pod(&ctx.bundle()?, here, ctx.standby()?).await?;
+            return Ok(true);
+        }
+        service::keep(&sites.here).await?;
+        ctx.gate.note(STOPPED, format!("Nexus at {here}")).await?;
+    }
+    service::stop(&sites.here).await.map(|_| false)
+}

@@ -1,0 +1,219 @@
+//! One pass of a return: the image of the old site becomes equal to a new snapshot of the clone, and is compared.
+//!
+//! The first pass writes every byte that either site has changed since the recovery point. Each later one writes what the clone has changed
+//! since the pass before. Afterwards both images have a snapshot of the same name, with the same content. Start reading at
+//! [`Passes::run`].
+
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::time::Instant;
+use understudy_clients::rbd;
+use understudy_clients::rbd::blocks::Blocks;
+use understudy_clients::rbd_diff::{Diff, total, union};
+use understudy_core::Step;
+
+use super::ledger::{Comparison, Entry, Ledger};
+use super::sites::{Sites, size};
+use crate::context::under_lease;
+use crate::rbd::{change_again, snapshots};
+use crate::{Context, StepError};
+
+/// One call of `rbd` writes about so many bytes. They are in memory, and an interruption costs no more than these.
+const BATCH: usize = 32 << 20;
+
+/// The note of [`Passes`].
+const NOTE: &str = "passes";
+
+/// How far a return is.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Passes {
+    /// The newest snapshot that is equal at both sites.
+    pub equal: Option<String>,
+    /// The pass that was begun and is not compared yet.
+    pub open: Option<Pass>,
+    /// How many are complete.
+    pub count: u32,
+    /// How many bytes they have written.
+    pub bytes: u64,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Pass {
+    /// Of its snapshots.
+    name: String,
+    /// The snapshot of the old site's image before it.
+    since: String,
+}
+
+impl Passes {
+    /// As this step, or else `copy-back`, has left them.
+    pub fn noted(ctx: &Context) -> Self {
+        let note = ctx.noted(NOTE).or_else(|| ctx.noted_by(Step::CopyBack, NOTE));
+        note.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+    }
+
+    /// Completes the open pass, or makes a new one. Returns how many bytes it has written.
+    ///
+    /// # Errors
+    /// [`StepError::Permanent`] if the images differ afterwards. The next pass is a first one then.
+    pub async fn run(&mut self, ctx: &Context, sites: &Sites) -> Result<u64, StepError> {
+        // Reading may take long between two writes, and must end when the run does.
+        let ended =
+            under_lease::hold(&*ctx.gate, ctx.gate.permit().await?, "the copy", self.complete(ctx, sites)).await?;
+        ended.unwrap_or_else(|why| Err(StepError::NoLease(why)))
+    }
+
+    async fn complete(&mut self, ctx: &Context, sites: &Sites) -> Result<u64, StepError> {
+        let (local, remote, gate) = (sites.here.cli(), sites.there.cli(), &*ctx.gate);
+        sites.confirm_stopped().await?;
+        let pass = self.begin(ctx).await?;
+        let path = ctx.folder_of(ctx.order.run.as_str()).join(format!("{}.blocks", pass.name));
+        let mut ledger = Ledger::open(&path).map_err(unwritable(&path))?;
+        if !snapshots::names(&remote, &sites.image).await?.contains(&pass.name) {
+            if self.equal.is_none() {
+                snapshots::ensure(&remote, &sites.image, &pass.since, gate).await?;
+            }
+            snapshots::ensure(&local, &sites.clone, &pass.name, gate).await?;
+            let (blocks, bytes) = self.source(ctx, sites, &pass, &ledger).await?;
+            let progress = Progress::new(ctx, format!("pass {}: copied", self.count + 1), bytes, ledger.bytes);
+            copy(ctx, sites, blocks, (&mut ledger, &path), &progress).await?;
+            snapshots::ensure(&remote, &sites.image, &pass.name, gate).await?;
+        }
+        let progress = Progress::new(ctx, format!("pass {}: compared", self.count + 1), Some(ledger.bytes), 0);
+        let compared = compare(sites, &pass, &path, &progress).await?;
+        *self = match compared {
+            Ok(()) => {
+                Self { equal: Some(pass.name), open: None, count: self.count + 1, bytes: self.bytes + ledger.bytes }
+            }
+            Err(_) => Self { equal: None, open: None, ..*self },
+        };
+        gate.note(NOTE, json!(self).to_string()).await?;
+        // Nothing reads it again.
+        drop(std::fs::remove_file(&path));
+        compared.map(|()| ledger.bytes).map_err(|why| {
+            StepError::permanent(format!(
+                "{} at {} differs from what was written to it: {why}. Make sure that nothing there has it mounted; the next attempt copies \
+                 all changes again",
+                sites.image,
+                sites.there.name()
+            ))
+        })
+    }
+
+    async fn begin(&mut self, ctx: &Context) -> Result<Pass, StepError> {
+        if let Some(pass) = &self.open {
+            return Ok(pass.clone());
+        }
+        let since = self.equal.clone().unwrap_or_else(|| snapshots::new_pass(0));
+        let pass = Pass { name: snapshots::new_pass(self.count + 1), since };
+        ctx.gate.note(NOTE, json!(Self { open: Some(pass.clone()), ..self.clone() }).to_string()).await?;
+        Ok(self.open.insert(pass).clone())
+    }
+
+    /// The blocks to write, and the size of the whole pass if that is known.
+    async fn source(
+        &self,
+        ctx: &Context,
+        sites: &Sites,
+        pass: &Pass,
+        ledger: &Ledger,
+    ) -> Result<(Blocks, Option<u64>), StepError> {
+        let (local, remote, snapshot) = (sites.here.cli(), sites.there.cli(), format!("{}@{}", sites.clone, pass.name));
+        let (clone, image) = tokio::try_join!(local.info(&sites.clone), remote.info(&sites.image))?;
+        // The claim was expanded here.
+        if image.size < clone.size {
+            change_again(remote.grow(&sites.image, clone.size), ctx.gate.permit().await?).await?;
+        }
+        if let Some(equal) = &self.equal {
+            return Ok((local.read_changes(&snapshot, equal)?, None));
+        }
+        ctx.gate.progress("reading what has changed at both sites".into());
+        let extents = sites.difference(Some(&pass.name), Some(&pass.since)).await?.extents;
+        let rest = union(extents, ledger.end, u64::MAX);
+        let bytes = ledger.bytes + total(&rest);
+        Ok((local.read_extents(&snapshot, rest)?, Some(bytes)))
+    }
+}
+
+async fn copy(
+    ctx: &Context,
+    sites: &Sites,
+    mut blocks: Blocks,
+    (ledger, path): (&mut Ledger, &Path),
+    progress: &Progress<'_>,
+) -> Result<(), StepError> {
+    let (mut diff, mut entries, resumed_at) = (Diff::default(), Vec::new(), ledger.end);
+    loop {
+        let block = blocks.next().await?;
+        if let Some(block) = block.as_ref().filter(|block| !block.bytes.is_empty() && block.extent().end() > resumed_at)
+        {
+            diff.push(block);
+            entries.push(Entry::of(block));
+        }
+        if diff.size() >= BATCH || block.is_none() && !entries.is_empty() {
+            ctx.gate.permit().await?.time_or("the lease leaves no time for the copy")?;
+            let written = rbd::answer(sites.there.cli().write(&sites.image, std::mem::take(&mut diff))).await;
+            written.map_err(|error| {
+                StepError::unknown(format!("failed to write to {}", sites.there.name())).because(error)
+            })?;
+            ledger.append(&std::mem::take(&mut entries)).map_err(unwritable(path))?;
+        }
+        progress.show(ledger.bytes);
+        if block.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+/// Reads back all that has changed at the old site during the pass. Inside: what differs.
+async fn compare(
+    sites: &Sites,
+    pass: &Pass,
+    path: &Path,
+    progress: &Progress<'_>,
+) -> Result<Result<(), String>, StepError> {
+    let mut blocks = sites.there.cli().read_changes(&format!("{}@{}", sites.image, pass.name), &pass.since)?;
+    let (mut comparison, mut bytes) = (Comparison::open(path).map_err(unwritable(path))?, 0);
+    while let Some(block) = blocks.next().await? {
+        if let Err(why) = comparison.take(&block) {
+            return Ok(Err(why));
+        }
+        bytes += block.extent().length;
+        progress.show(bytes);
+    }
+    Ok(comparison.finish())
+}
+
+fn unwritable(path: &Path) -> impl FnOnce(std::io::Error) -> StepError {
+    let path = PathBuf::from(path);
+    move |error| StepError::NotNoted(format!("{}: {error}", path.display()))
+}
+
+/// Shows how much is done, and how long the rest will take at the rate so far.
+struct Progress<'a> {
+    ctx: &'a Context,
+    what: String,
+    all: Option<u64>,
+    /// How much was done when this attempt began.
+    before: u64,
+    began: Instant,
+}
+
+impl<'a> Progress<'a> {
+    fn new(ctx: &'a Context, what: String, all: Option<u64>, before: u64) -> Self {
+        Self { ctx, what, all, before, began: Instant::now() }
+    }
+
+    fn show(&self, done: u64) {
+        let rest = self.all.map(|all| {
+            let spent = self.began.elapsed().as_secs().saturating_mul(all.saturating_sub(done));
+            let left = spent
+                .checked_div(done - self.before)
+                .map(|seconds| format!(", about {} min left", seconds.div_ceil(60)));
+            format!(" of {}{}", size(all.max(done)), left.unwrap_or_default())
+        });
+        self.ctx.gate.progress(format!("{} {}{}", self.what, size(done), rest.unwrap_or_default()));
+    }
+}

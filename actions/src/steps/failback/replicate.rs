@@ -1,0 +1,38 @@
+//! Step `replicate`: the recovery point with all that the clone has is complete at this site. From then on the old site can be lost again
+//! at any moment, and the clone is no longer needed (X8).
+
+use std::time::Duration;
+
+use understudy_core::Step;
+
+use super::hand_over::POINT;
+use super::sites::Sites;
+use crate::rbd::{change_again, snapshots};
+use crate::steps::on_clone::discard::REPLICATED;
+use crate::{Context, StepDone, StepError};
+
+/// Uploads are refused meanwhile, so a mirror that stands still for this long cancels the return.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError::Permanent`] if the point does not arrive.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let sites = Sites::of(ctx).await?;
+    let point = ctx
+        .noted_by(Step::HandOver, POINT)
+        .ok_or_else(|| StepError::permanent("hand-over has noted no recovery point"))?;
+    sites.until_mirrored(point, PATIENCE).await?;
+    // A forced promote in the middle of a copy falls back by one mirror snapshot, which must not be one of an unfinished pass (S8).
+    let (remote, marker) = (sites.there.cli(), snapshots::new_pass(0));
+    snapshots::ensure(&remote, &sites.image, &marker, &*ctx.gate).await?;
+    change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;
+    sites.until_mirrored(&marker, PATIENCE).await?;
+    ctx.gate.note(REPLICATED, point.to_owned()).await?;
+    Ok(StepDone::saying(format!(
+        "{}@{point} has all data of the clone, and is complete at {}",
+        sites.image,
+        sites.here.name()
+    )))
+}

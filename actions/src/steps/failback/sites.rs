@@ -1,0 +1,113 @@
+//! The two ends of a return, and what differs between their images. Start reading at [`Sites::of`].
+
+use std::time::Duration;
+
+use understudy_clients::rbd_diff::{Extent, total, union};
+use understudy_clients::rbd_output::complete;
+use understudy_core::{ImageName, RecoveryPoint};
+
+use crate::rbd::snapshots;
+use crate::steps::fence::workload::site_of;
+use crate::steps::on_clone::Clone;
+use crate::steps::switchover::side::Side;
+use crate::{Context, StepError};
+
+pub(super) struct Sites {
+    /// The site that serves from the clone.
+    pub here: Side,
+    /// The old site.
+    pub there: Side,
+    pub clone: ImageName,
+    /// The image of the old site. Its copy here has the same name.
+    pub image: ImageName,
+    /// What the clone was made of, if anything still tells.
+    pub point: Option<RecoveryPoint>,
+}
+
+/// Where the image of the old site may differ from the clone.
+pub(super) struct Difference {
+    pub extents: Vec<Extent>,
+    /// How many of these bytes the old site has written.
+    pub written_there: u64,
+    /// Why it is all data of both images, and not what has changed.
+    pub is_everything: Option<String>,
+}
+
+impl Sites {
+    /// Those of a run whose `survey` is done.
+    pub async fn of(ctx: &Context) -> Result<Self, StepError> {
+        Self::with(ctx, &Clone::of(ctx)?).await
+    }
+
+    pub async fn with(ctx: &Context, clone: &Clone) -> Result<Self, StepError> {
+        let ((here, there), clone) = (Side::both(ctx)?, clone.image()?.clone());
+        let [image] = &ctx.order.images[..] else {
+            return Err(StepError::permanent("only a pair with one image returns from a clone"));
+        };
+        let base = snapshots::names(&here.cli(), &clone).await?.iter().find_map(|name| snapshots::point_of_base(name));
+        Ok(Self { here, there, clone, image: image.clone(), point: base.or_else(|| Clone::noted_point(ctx)) })
+    }
+
+    /// The difference between the two images as they are, or as they are in these snapshots.
+    pub async fn difference(&self, of_clone: Option<&str>, of_image: Option<&str>) -> Result<Difference, StepError> {
+        let (local, remote) = (self.here.cli(), self.there.cli());
+        let (at_clone, at_image) =
+            tokio::try_join!(snapshots::names(&local, &self.clone), snapshots::names(&remote, &self.image))?;
+        let base = self.point.map(snapshots::base_of).filter(|name| at_clone.contains(name));
+        let point = self.point.map(|point| point.to_string()).filter(|name| at_image.contains(name));
+        let is_everything = match (&base, &point) {
+            (None, _) => Some("the clone has no snapshot of its first state".to_owned()),
+            (_, None) => Some(format!("the recovery point of the clone is gone at {}", self.there.name())),
+            _ => None,
+        };
+        let at =
+            |image: &ImageName, name: Option<&str>| name.map_or(image.to_string(), |name| format!("{image}@{name}"));
+        let (clone, image) = (at(&self.clone, of_clone), at(&self.image, of_image));
+        let base = base.filter(|_| is_everything.is_none());
+        // What the old site has not written since the point it shares with the first state of the clone.
+        let (ours, theirs, info) = tokio::try_join!(
+            local.changed(&clone, base.as_deref()),
+            remote.changed(&image, point.as_deref()),
+            local.info(&self.clone)
+        )?;
+        let written_there = total(&theirs);
+        let mut extents = [ours, theirs].concat();
+        if is_everything.is_some() && point.is_some() {
+            extents.extend(remote.changed(&image, None).await?);
+        }
+        Ok(Difference { extents: union(extents, 0, info.size), written_there, is_everything })
+    }
+
+    /// Refuses if anything at the old site may have its image mounted.
+    pub async fn confirm_stopped(&self) -> Result<(), StepError> {
+        let site = site_of(&self.here.ctx).await?;
+        let Some(left) = site.look().await?.left(&site) else { return Ok(()) };
+        Err(StepError::permanent(format!(
+            "Nexus at {} was started while its image is being overwritten: {left}. Suspend what creates it, such as Argo CD, and \
+             delete it",
+            self.there.name()
+        )))
+    }
+
+    /// Waits until the snapshot `name` of the image is complete here, as long as the copy makes progress within `patience`.
+    pub async fn until_mirrored(&self, name: &str, patience: Duration) -> Result<(), StepError> {
+        let left = || async {
+            let all = self.here.cli().snapshots(&self.image).await?;
+            let newest = all.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref());
+            let object = newest.filter(|copy| !copy.complete).and_then(|copy| copy.last_copied_object_number);
+            let state = object.map_or("it has not begun".into(), |object| format!("it is at object {object}"));
+            let is_here = complete(&all).any(|known| known == name);
+            Ok((!is_here).then(|| {
+                format!("waiting for rbd-mirror to copy {}@{name} to {}: {state}", self.image, self.here.name())
+            }))
+        };
+        self.here.until_within(patience, left).await
+    }
+}
+
+/// A number of bytes for people.
+pub(super) fn size(bytes: u64) -> String {
+    let (unit, name) = if bytes < 1 << 30 { (1 << 20, "MiB") } else { (1 << 30, "GiB") };
+    let tenths = bytes.saturating_mul(10).div_ceil(unit);
+    format!("{}.{} {name}", tenths / 10, tenths % 10)
+}

@@ -1,0 +1,170 @@
+//! Step `survey` of a return, and `return --dry-run`: finds the clone, and checks all that can be checked before Nexus at the old site is
+//! stopped. It changes nothing at either site. Start reading at [`run`].
+
+use std::sync::Arc;
+
+use k8s_openapi::api::core::v1::Pod;
+use understudy_clients::nexus::ReadOnly;
+use understudy_clients::rbd::blocks::SCAN_WITHIN;
+use understudy_clients::rbd::{self, beside};
+use understudy_clients::rbd_diff::{Diff, total};
+use understudy_core::{RunKind, StepOrder, WAITS};
+
+use super::sites::{Difference, Sites, size};
+use crate::k8s::pods;
+use crate::nexus::read_only;
+use crate::steps::fence::stop::refuse_claims_that_go_with_it;
+use crate::steps::fence::workload::copy_path;
+use crate::steps::on_clone::{Clone, serving};
+use crate::steps::reprotect::image_at;
+use crate::steps::switchover::service;
+use crate::steps::switchover::side::Side;
+use crate::steps::workload::verify::api_of;
+use crate::{Context, StepDone, StepError};
+
+/// What the last pass, `verify` and the route add to the start of Nexus, in seconds.
+const BESIDE_START: i64 = 20;
+
+struct Survey {
+    clone: Clone,
+    sites: Sites,
+    difference: Difference,
+    /// What is known of the free space.
+    room: String,
+    /// What users will notice.
+    interruption: String,
+}
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError::Permanent`] with what an operator has to do first.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    ctx.gate.note(WAITS, SCAN_WITHIN.as_secs().to_string()).await?;
+    let Survey { clone, sites, difference, room, interruption } = survey(ctx).await?;
+    let empty = sites.there.cli().write(&sites.image, Diff::default());
+    ctx.gate.permit().await?;
+    // An empty diff changes nothing.
+    rbd::answer(empty).await.map_err(|error| {
+        let what =
+            format!("`rbd import-diff` must work at {}; through `kubectl exec` it needs `-i`", sites.there.name());
+        StepError::permanent(what).because(error)
+    })?;
+    service::remember(&sites.there, &copy_path(ctx, &clone.run)).await?;
+    clone.note(ctx).await?;
+    Ok(StepDone::saying(format!("{}; {room}; {interruption}", amount(&difference))))
+}
+
+/// What a return would do now, a line for each part.
+///
+/// # Errors
+/// What stands against it.
+pub async fn dry_run(ctx: Context) -> Result<Vec<String>, StepError> {
+    let ctx = Context { order: Arc::new(StepOrder { kind: RunKind::Return, ..(*ctx.order).clone() }), ..ctx };
+    let Survey { sites, difference, room, interruption, .. } = survey(&ctx).await?;
+    let (here, there, Sites { clone, image, .. }) = (sites.here.name(), sites.there.name(), &sites);
+    Ok(vec![
+        format!("1. Uploads that only {there} has are copied to {here}. Those that cannot be copied are listed."),
+        format!("2. Nexus at {there} stops. A snapshot keeps all that {image} has now, until you remove it."),
+        format!(
+            "3. {image} at {there} is overwritten from {clone}, while users work: {}; {room}.",
+            amount(&difference)
+        ),
+        "   The same amount is read back for the comparison, and copied once more by rbd-mirror.".into(),
+        format!("4. While the last changes are copied and Nexus starts at {there}, {interruption}."),
+        format!("5. The route is switched when {here} has a recovery point with all data. Then the clone is deleted."),
+    ])
+}
+
+async fn survey(ctx: &Context) -> Result<Survey, StepError> {
+    ctx.turned()?;
+    let clone = serving::find(ctx).await?;
+    let sites = Sites::with(ctx, &clone).await?;
+    refuse_other_image(ctx, &sites).await?;
+    refuse_claims_that_go_with_it(ctx).await?;
+    service::may_stop(&sites.there).await?;
+    ctx.gate.progress("reading what has changed at both sites".into());
+    let difference = sites.difference(None, None).await?;
+    let bytes = total(&difference.extents);
+    let room = [room(&sites.there, &sites, bytes).await?, room(&sites.here, &sites, bytes).await?].join(", ");
+    let interruption = interruption(ctx, &sites).await?;
+    Ok(Survey { clone, sites, difference, room, interruption })
+}
+
+fn amount(difference: &Difference) -> String {
+    let bytes = size(total(&difference.extents));
+    match &difference.is_everything {
+        None => format!("{bytes} have changed"),
+        Some(why) => format!("all {bytes} of data are copied, because {why}"),
+    }
+}
+
+/// Nexus at the old site must start on the image that is overwritten, and that image must be mirrored to this site.
+async fn refuse_other_image(ctx: &Context, sites: &Sites) -> Result<(), StepError> {
+    let (image, there) = (&sites.image, sites.there.name());
+    let why = match image_at(ctx, ctx.primary()?, &ctx.bundle()?).await? {
+        None => format!("Nexus has no volume at {there}"),
+        Some(used) if used != *image => format!("Nexus at {there} uses {used}, and no longer {image}"),
+        Some(_) => {
+            let (local, remote) = (sites.here.cli(), sites.there.cli());
+            let (copy, original) = tokio::try_join!(local.info(image), remote.info(image))?;
+            match (original.mirroring, copy.mirroring) {
+                (Some(original), Some(copy))
+                    if original.primary && !copy.primary && original.global_id == copy.global_id =>
+                {
+                    return Ok(());
+                }
+                _ => format!("{image} is no longer mirrored from {there} to {}", sites.here.name()),
+            }
+        }
+    };
+    let (pair, here) = (&ctx.pair.name, sites.here.name());
+    Err(StepError::permanent(format!(
+        "{why}. To go back, run `understudy stay {pair}` at {here}, then `understudy reprotect {pair}` and `understudy switchover {pair}` \
+         at {there}"
+    )))
+}
+
+/// Both pools keep the old content beside the new one, because of the kept snapshot.
+async fn room(side: &Side, sites: &Sites, bytes: u64) -> Result<String, StepError> {
+    let (site, own) = (side.name(), side.ctx.pair.storage.rbd().filter(|_| side.is_local).map(|rbd| rbd.ceph.clone()));
+    let ceph = own.or_else(|| beside(&side.rbd, "ceph")).unwrap_or_default();
+    let data_pool = side.cli().info(&sites.image).await?.data_pool;
+    let in_pool = data_pool.map_or(sites.image.clone(), |pool| format!("{pool}/data").into());
+    match side.cli().with_ceph(&ceph).room(&in_pool).await {
+        Ok(free) if free < bytes => Err(StepError::permanent(format!(
+            "the pool at {site} has {} free, and the return needs {}: free space there",
+            size(free),
+            size(bytes)
+        ))),
+        Ok(free) => Ok(format!("{} are free at {site}", size(free))),
+        Err(_) => Ok(format!("the free space at {site} is unknown (`ceph df` does not work)")),
+    }
+}
+
+/// Nexus needs about as long to start at the old site as it did here.
+async fn interruption(ctx: &Context, sites: &Sites) -> Result<String, StepError> {
+    let (nexus, bundle) = (ctx.nexus()?, ctx.bundle()?);
+    let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
+    let pod = pods::of_nexus(&all, &bundle).next();
+    let about = |more: i64| match pod.and_then(seconds_to_start) {
+        Some(start) => format!("about {} s", start + BESIDE_START + more),
+        None => "as long as Nexus needs to start".into(),
+    };
+    let api = api_of(&nexus.standby, nexus).await?;
+    if matches!(read_only::state(&api).await, Ok(ReadOnly::Frozen { .. } | ReadOnly::Off | ReadOnly::ByTask)) {
+        return Ok(format!("uploads are refused for {}, and downloads go on", about(0)));
+    }
+    refuse_claims_that_go_with_it(&sites.there.ctx).await?;
+    let grace = pod.and_then(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).unwrap_or_default();
+    Ok(format!("Nexus is unavailable for {}, because it cannot be made read-only", about(grace)))
+}
+
+/// None if it is not ready, or has become so again after a restart.
+fn seconds_to_start(pod: &Pod) -> Option<i64> {
+    let status = pod.status.as_ref().filter(|_| pods::containers(pod).all(|one| one.restart_count == 0))?;
+    let ready = status.conditions.iter().flatten().find(|one| one.type_ == "Ready" && one.status == "True")?;
+    let seconds = ready.last_transition_time.as_ref()?.0.as_second() - status.start_time.as_ref()?.0.as_second();
+    // A probe that failed for a while moves that time, too.
+    (0..3600).contains(&seconds).then_some(seconds)
+}

@@ -1,0 +1,220 @@
+//! Step `fence`: prevents the active site from writing, as far as it can still be reached.
+//!
+//! In: the parts in the pair's `fence`: the workload, a demotion by csi-addons or by `rbd`, hooks for power or network.
+//! Out: a [`FenceOutcome`] within a bounded time. If the site does not answer, the step does not fail: the fence is
+//! unconfirmed, and the core decides what follows (S6). Only what was read back is confirmed. Start reading at [`run`].
+
+pub(crate) mod freeze;
+mod replication;
+pub(crate) mod stop;
+pub(crate) mod unfence;
+pub(crate) mod workload;
+
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout};
+use understudy_config::{Fence, Hook, Nexus, Pair, Storage, VolumeReplication};
+use understudy_core::{FenceOutcome, Finding, RunKind};
+
+use crate::context::clock::wall_ms;
+use crate::rbd::demote::demote_primary;
+use crate::rbd::verdict::Verdict;
+use crate::{Context, StepDone, StepError, Words, hook};
+
+/// The limit for the whole fence, if none is configured: during an outage a longer wait for the active site only delays
+/// the failover.
+const WITHIN: Duration = Duration::from_secs(20);
+
+/// One way to prevent the active site from writing. Any one is enough, unless the site itself shows that it still
+/// writes.
+enum Part<'a> {
+    /// Of a takeover on a clone.
+    ReadOnly(&'a Nexus),
+    /// Of a switchover: read-only, or else stopped gracefully.
+    Lossless(&'a Nexus),
+    Workload,
+    Replication(&'a VolumeReplication),
+    Demote(&'a [String]),
+    Hook(&'a Hook),
+}
+
+/// Runs every part in the order of the settings, each with its share of the remaining time.
+///
+/// # Errors
+/// Only if the lease is lost or the journal is not writable.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let parts = match ctx.order.kind {
+        RunKind::Takeover => parts_for_clone(&ctx.pair),
+        // A site that is up is not forced.
+        RunKind::Switchover => ctx.pair.nexus.iter().map(Part::Lossless).collect(),
+        _ => parts(&ctx.pair),
+    };
+    let deadline = Instant::now() + ctx.pair.fence.within.map_or(WITHIN, |within| within.0);
+    let mut tally = Tally::default();
+    for (number, part) in parts.iter().enumerate() {
+        // The missing writes exist only at the active site: a power hook would make them unreachable.
+        if tally.incomplete.is_some() {
+            break;
+        }
+        // Nothing is deleted where Nexus itself has stopped to write.
+        if ctx.order.kind == RunKind::Takeover && tally.is_confirmed() {
+            break;
+        }
+        let to_come = u32::try_from(parts.len() - number).unwrap_or(u32::MAX);
+        let share = deadline.saturating_duration_since(Instant::now()) / to_come;
+        let done = match part {
+            // If a volume is in use, its last writes would be missing.
+            Part::Replication(_) if !tally.is_confirmed() => Ok(Verdict::Unconfirmed(format!(
+                "volumes of {}: not demoted, because its workload may still run",
+                ctx.active_site()
+            ))),
+            part => carry_out(ctx, part, share).await,
+        };
+        match done {
+            Ok(verdict) => tally.add(verdict),
+            // It is unknown what the standby site lacks, so this part is retried.
+            Err(error) if matches!(part, Part::Replication(_)) => return Err(error),
+            // One confirmed part is enough, even if the next one could not run.
+            Err(error) if tally.is_confirmed() => tally.add(Verdict::Unconfirmed(error.whole())),
+            Err(error) => return Err(error),
+        }
+    }
+    if tally.is_contradicted() && workload::is_gone(ctx, deadline).await {
+        tally.no_longer_shown();
+    }
+    let outcome = tally.outcome();
+    let detail = match &outcome {
+        FenceOutcome::Confirmed { how, .. } => how.clone(),
+        FenceOutcome::Unconfirmed { why } => format!("not confirmed: {why}"),
+    };
+    Ok(StepDone::finding(detail, Finding::Fence(outcome)))
+}
+
+fn parts(pair: &Pair) -> Vec<Part<'_>> {
+    let Fence { workload, replication, demote, hooks, .. } = &pair.fence;
+    let workload = workload.then_some(Part::Workload);
+    let replication = match &pair.storage {
+        Storage::VolumeReplication(settings) if *replication => Some(Part::Replication(settings)),
+        _ => None,
+    };
+    let demote = demote.as_deref().map(Part::Demote);
+    workload.into_iter().chain(replication).chain(demote).chain(hooks.iter().map(Part::Hook)).collect()
+}
+
+/// A clone takes nothing from the old site, whose images therefore keep their role: an operator can go back to them.
+fn parts_for_clone(pair: &Pair) -> Vec<Part<'_>> {
+    let read_only = pair.nexus.as_ref().map(Part::ReadOnly);
+    let workload = pair.fence.workload.then_some(Part::Workload);
+    read_only.into_iter().chain(workload).chain(pair.fence.hooks.iter().map(Part::Hook)).collect()
+}
+
+async fn carry_out(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Verdict, StepError> {
+    match part {
+        Part::ReadOnly(nexus) => Ok(freeze::freeze(ctx, nexus).await?.unwrap_or_else(|| {
+            let fix = if ctx.pair.fence.workload { "" } else { ": set fence.workload to have it stopped instead" };
+            Verdict::Unconfirmed(format!("Nexus at {} has no read-only mode{fix}", ctx.active_site()))
+        })),
+        // After a restart of the daemon Nexus may not answer any more.
+        Part::Lossless(_) if stop::was_begun(ctx) => stop::gracefully(ctx).await,
+        Part::Lossless(nexus) => match freeze::freeze(ctx, nexus).await? {
+            Some(verdict) => Ok(verdict),
+            None => stop::gracefully(ctx).await,
+        },
+        Part::Workload => workload::stop(ctx, Instant::now() + share).await,
+        Part::Replication(settings) => replication::demote(ctx, settings, Instant::now() + share).await,
+        Part::Demote(rbd) => {
+            ctx.gate.progress(format!("demoting the images at {}", ctx.active_site()));
+            timeout(share, demote_primary(ctx, rbd)).await.unwrap_or_else(|_late| Ok(late("the demotion", share)))
+        }
+        Part::Hook(hook) => ask(ctx, hook, share).await,
+    }
+}
+
+async fn ask(ctx: &Context, hook: &Hook, share: Duration) -> Result<Verdict, StepError> {
+    let name = match hook {
+        Hook::Command(command) => format!("hook {}", command.command.first().map_or("(empty)", String::as_str)),
+        Hook::Webhook(call) => format!("webhook to {}", call.url.host_str().unwrap_or("(no host)")),
+    };
+    ctx.gate.progress(format!("asking {name}"));
+    let permit = ctx.gate.permit().await?;
+    let words = Words::of_step(ctx, format!("fence {}", ctx.active_site()));
+    // If its caller is dropped, a program is killed with all its children.
+    match timeout(share, hook::write(hook, &words, permit, &*ctx.gate)).await {
+        Ok(Ok(_)) => Ok(Verdict::Said(format!("{name} reported that {} is fenced", ctx.active_site()))),
+        Ok(Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_)))) => Err(error),
+        Ok(Err(error)) => Ok(Verdict::Unconfirmed(error.whole())),
+        Err(_late) => Ok(late(&name, share)),
+    }
+}
+
+fn late(what: &str, share: Duration) -> Verdict {
+    Verdict::Unconfirmed(format!("{what} did not end within {:.1} s", share.as_secs_f64()))
+}
+
+/// The results so far.
+#[derive(Default)]
+struct Tally {
+    confirmed: Vec<String>,
+    /// When the first part was confirmed: from then on the active site writes nothing.
+    at_wall_ms: Option<i64>,
+    open: Vec<String>,
+    read_back: bool,
+    shown: bool,
+    incomplete: Option<String>,
+}
+
+impl Tally {
+    fn add(&mut self, verdict: Verdict) {
+        self.read_back |= matches!(verdict, Verdict::Confirmed(_));
+        self.shown |= matches!(verdict, Verdict::Shown(_));
+        match verdict {
+            Verdict::Confirmed(how) | Verdict::Said(how) => {
+                self.at_wall_ms.get_or_insert_with(wall_ms);
+                self.confirmed.push(how);
+            }
+            Verdict::Unconfirmed(why) | Verdict::Shown(why) => self.open.push(why),
+            Verdict::Incomplete(why) => self.incomplete = Some(why),
+        }
+    }
+
+    /// Whether a hook reports success, but everything read at the active site contradicts it.
+    fn is_contradicted(&self) -> bool {
+        self.at_wall_ms.is_some() && self.shown && !self.read_back
+    }
+
+    /// The contradiction has ended by now, perhaps because of the hook, at an unknown time.
+    fn no_longer_shown(&mut self) {
+        (self.shown, self.at_wall_ms) = (false, Some(wall_ms()));
+    }
+
+    fn is_confirmed(&self) -> bool {
+        self.at_wall_ms.is_some() && !self.is_contradicted()
+    }
+
+    fn outcome(self) -> FenceOutcome {
+        if let Some(why) = self.incomplete {
+            return FenceOutcome::Unconfirmed { why };
+        }
+        let open = self.open.join("; ");
+        match self.at_wall_ms {
+            Some(_) if self.is_contradicted() => {
+                FenceOutcome::Unconfirmed { why: format!("{open} (although {})", self.confirmed.join("; ")) }
+            }
+            Some(at_wall_ms) if open.is_empty() => {
+                FenceOutcome::Confirmed { how: self.confirmed.join("; "), at_wall_ms }
+            }
+            Some(at_wall_ms) => {
+                let how = format!("{} (but: {open})", self.confirmed.join("; "));
+                FenceOutcome::Confirmed { how, at_wall_ms }
+            }
+            None if open.is_empty() => {
+                let why = "the pair's settings name no fence: set fence.workload, fence.demote or fence.hooks".into();
+                FenceOutcome::Unconfirmed { why }
+            }
+            None => FenceOutcome::Unconfirmed { why: open },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

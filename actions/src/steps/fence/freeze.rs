@@ -1,0 +1,36 @@
+//! Makes the Nexus of the active site read-only.
+//!
+//! This is the whole fence of a takeover on a clone, where Nexus answers and has that mode: it stays so over a restart, nothing is deleted,
+//! and it is taken back with one call. Start reading at [`freeze`].
+
+use understudy_clients::nexus::{NexusApi, ReadOnly};
+use understudy_config::Nexus;
+
+use crate::nexus::read_only::{self, FROZEN};
+use crate::rbd::verdict::Verdict;
+use crate::{Context, StepError};
+
+/// Has it take no more writes, and reads that back. None if it has no read-only mode: nothing was done then.
+///
+/// # Errors
+/// Only if the lease is lost or the journal is not writable.
+pub(crate) async fn freeze(ctx: &Context, nexus: &Nexus) -> Result<Option<Verdict>, StepError> {
+    let site = ctx.active_site();
+    let confirmed = || Ok(Some(Verdict::Confirmed(format!("Nexus at {site} is read-only"))));
+    let unconfirmed = |why: &str| Ok(Some(Verdict::Unconfirmed(format!("Nexus at {site}: {why}"))));
+    let Ok(api) = NexusApi::open(&nexus.primary, nexus.credentials.as_ref()).await else {
+        return unconfirmed("its login can not be read");
+    };
+    match read_only::state(&api).await {
+        Ok(ReadOnly::Absent) => return Ok(None),
+        Ok(ReadOnly::Frozen { .. }) => return confirmed(),
+        Ok(ReadOnly::Off | ReadOnly::ByTask) => {}
+        Err(error) => return unconfirmed(&error.whole()),
+    }
+    ctx.gate.note(FROZEN, format!("Nexus at {site}")).await?;
+    match read_only::freeze(ctx, &api).await {
+        Ok(()) => confirmed(),
+        Err(error @ StepError::NoLease(_)) => Err(error),
+        Err(error) => unconfirmed(&error.whole()),
+    }
+}

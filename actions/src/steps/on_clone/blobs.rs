@@ -1,0 +1,167 @@
+//! What was uploaded here, as the blob store of Nexus tells it: beside each content a small file says whose it is.
+//!
+//! Nexus itself lists ten files at a time, and that takes the longer the more there are: 45 s for 3,000 files, measured. Its list is read
+//! only where this one can not be had. In: since when. Out: the files by repository. Start reading at [`since`].
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use tokio::time::timeout;
+use understudy_clients::nexus::{Asset, Checksum};
+
+use crate::Context;
+use crate::k8s::pod_shell::Shell;
+use crate::k8s::pods;
+
+/// Some hundred thousand files.
+const WITHIN: Duration = Duration::from_secs(300);
+
+/// What ends a list that is whole.
+const END: &str = "#end\n";
+
+/// `$2`: a number of minutes. Only root may read `lost+found`, and `tmp$…` belongs to uploads that are under way.
+const LIST: &str = r#"find "$1" -path "$1/lost+found" -prune -o \
+    -path '*/content/*' -name '*.properties' ! -name 'tmp$*' -mmin "-$2" -exec cat {} + && echo '#end'"#;
+
+/// By repository. Some of them may be older, and some deleted since.
+pub(super) type Files = BTreeMap<String, Vec<Asset>>;
+
+/// Whether it is one of the daemon's own.
+pub(super) fn is_canary(file: &Asset) -> bool {
+    file.path.starts_with("understudy/")
+}
+
+/// Which files were written here since the data parted from that of the other site.
+///
+/// # Errors
+/// Why the blob store can not be read.
+pub(super) async fn since(ctx: &Context, parted: Timestamp) -> Result<Files, String> {
+    let bundle = ctx.bundle().map_err(|error| error.to_string())?;
+    let client = ctx.standby().map_err(|error| error.to_string())?;
+    let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
+    let shell = Shell::of(&all, &bundle).ok_or("no pod of Nexus runs here")?;
+    let minutes = Timestamp::now().duration_since(parted).as_mins() + 2;
+    let listed = timeout(WITHIN, shell.run(client, LIST, &minutes.to_string())).await;
+    let listed = listed.map_err(|_late| format!("its blob store was not listed within {WITHIN:?}"))??;
+    let text = String::from_utf8(listed).map_err(|error| error.to_string())?;
+    let files = read(&text).ok_or("its blob store is not as expected")?;
+    // A probe uploads one all the time. Without it this is not where uploads go.
+    let canaries = files.get(&ctx.nexus().map_err(|error| error.to_string())?.canary_repository);
+    match canaries.is_some_and(|files| files.iter().any(is_canary)) {
+        true => Ok(files),
+        false => Err("its blob store is not on the volume of Nexus".into()),
+    }
+}
+
+/// Reads files of Java's `Properties`, one after the other. Each begins with a comment. None = something is not as expected.
+fn read(text: &str) -> Option<Files> {
+    let text = text.strip_suffix(END)?;
+    // An older content of the same file may still be there.
+    let mut newest = BTreeMap::<(String, String), (Timestamp, Option<String>)>::new();
+    let mut lines = text.lines().peekable();
+    while let Some(line) = lines.next() {
+        if !line.starts_with('#') {
+            return None;
+        }
+        let mut fields = BTreeMap::new();
+        while let Some(line) = lines.next_if(|line| !line.starts_with('#')) {
+            let (key, value) = line.split_once('=')?;
+            fields.insert(key, value);
+        }
+        if fields.is_empty() || fields.get("deleted") == Some(&"true") {
+            continue;
+        }
+        let file = (plain(fields.get("@Bucket.repo-name")?)?, plain(fields.get("@BlobStore.blob-name")?)?);
+        let created = Timestamp::from_millisecond(fields.get("creationTime")?.parse().ok()?).ok()?;
+        let content = (created, fields.get("sha1").map(|&sha1| sha1.to_owned()));
+        let known = newest.entry(file).or_insert_with(|| content.clone());
+        if known.0 < content.0 {
+            *known = content;
+        }
+    }
+    let mut files = Files::new();
+    for ((repository, path), (created, sha1)) in newest {
+        let path = path.trim_start_matches('/').to_owned();
+        let checksum = Checksum { sha1, sha256: None };
+        let file = Asset { path, checksum, last_modified: None, blob_created: Some(created) };
+        files.entry(repository).or_default().push(file);
+    }
+    Some(files)
+}
+
+/// A value without the escapes of Java's `Properties`.
+fn plain(value: &str) -> Option<String> {
+    let mut units = Vec::new();
+    let mut rest = value.chars();
+    while let Some(letter) = rest.next() {
+        let letter = match letter {
+            '\\' => rest.next()?,
+            letter => {
+                units.extend_from_slice(letter.encode_utf16(&mut [0; 2]));
+                continue;
+            }
+        };
+        match letter {
+            'u' => units.push(u16::from_str_radix(rest.as_str().get(..4)?, 16).ok().filter(|_| rest.nth(3).is_some())?),
+            't' => units.push(0x09),
+            'n' => units.push(0x0a),
+            'f' => units.push(0x0c),
+            'r' => units.push(0x0d),
+            letter if letter.is_alphanumeric() => return None,
+            letter => units.extend_from_slice(letter.encode_utf16(&mut [0; 2])),
+        }
+    }
+    String::from_utf16(&units).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// As Nexus 3.71 writes them.
+    fn blob(repository: &str, path: &str, created: i64, sha1: &str, more: &str) -> String {
+        format!(
+            "#2026-12-24 06:45:15,514+0000\n#Thu Dec 24 06:45:15 UTC 2026\n{more}sha1={sha1}\n@BlobStore.blob-name={path}\nsize=18\n\
+             creationTime={created}\n@Bucket.repo-name={repository}\n@BlobStore.content-type=text/plain\n"
+        )
+    }
+
+    #[test]
+    fn each_file_has_its_newest_content_and_deleted_ones_are_left_out() {
+        let text = [
+            blob("releases", "/a\\:b/\\u00e4 \\ud83d\\ude00\\t", 5, "aa", ""),
+            blob("releases", "/twice", 7, "new", ""),
+            blob("releases", "/twice", 6, "old", ""),
+            blob("releases", "/gone", 9, "cc", "deleted=true\n"),
+            blob("maven", "org/x.jar", 9, "dd", ""),
+            END.into(),
+        ]
+        .concat();
+
+        let files = read(&text).unwrap();
+
+        let told = |repository: &str| -> Vec<(String, String)> {
+            files[repository].iter().map(|file| (file.path.clone(), file.checksum.sha1.clone().unwrap())).collect()
+        };
+        assert_eq!(told("releases"), [("a:b/ä 😀\t".into(), "aa".into()), ("twice".into(), "new".into())]);
+        assert_eq!((told("maven"), files.len()), (vec![("org/x.jar".into(), "dd".into())], 2));
+        assert!(read(END).unwrap().is_empty());
+    }
+
+    #[test]
+    fn a_list_that_is_cut_off_or_not_understood_is_none_at_all() {
+        let whole = blob("releases", "/a", 5, "aa", "");
+        for text in [
+            String::new(),
+            whole.clone(),
+            format!("{whole}creationTime\n{END}"),
+            format!("x=1\n{whole}{END}"),
+            format!("{}{END}", whole.replace("@Bucket.repo-name=releases\n", "")),
+            format!("{}{END}", whole.replace("/a", "/\\u00")),
+            format!("{}{END}", whole.replace("/a", "/\\q")),
+        ] {
+            assert!(read(&text).is_none(), "{text}");
+        }
+    }
+}

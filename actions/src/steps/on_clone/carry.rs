@@ -1,0 +1,255 @@
+//! Step `carry`: what was uploaded to a site after the sites parted is uploaded to the one that serves users.
+//!
+//! In: both Nexus, and the time at which their data parted. Out: each new file is there too, and a download of it has the same SHA-256. What
+//! cannot be copied is listed in a file of the run; it stays in the image or snapshot that the run keeps. Safe to repeat. Start reading at
+//! [`copy_new_files`].
+
+use std::time::Duration;
+
+use futures::{StreamExt, stream};
+use jiff::{SignedDuration, Timestamp};
+use understudy_clients::nexus::copy::Upload;
+use understudy_clients::nexus::{Asset, Downloaded, Known, NexusApi, NexusError, Repository};
+
+use super::blobs;
+use crate::context::poller::Looks;
+use crate::context::state_file::save;
+use crate::context::under_lease;
+use crate::steps::reprotect::apart;
+use crate::steps::workload::verify::api_of;
+use crate::{Context, StepDone, StepError};
+
+/// A blob is created a moment before the database has its file, and the clock of Nexus is read in whole seconds. A file of these seconds
+/// that the other site lacks is copied, although somebody may have deleted it there.
+const SLACK: SignedDuration = SignedDuration::from_secs(5);
+
+/// One file: some gigabytes over a slow link.
+const FILE_WITHIN: Duration = Duration::from_secs(3600);
+
+/// So many files are copied at a time.
+const AT_ONCE: usize = 8;
+
+/// The file of the run that lists what was not copied.
+const LIST: &str = "only-at-the-old-site.txt";
+
+/// The step in a reprotect.
+///
+/// # Errors
+/// [`StepError`] if one of the two does not answer.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let parted = match apart::since(ctx).await? {
+        Ok(parted) => parted,
+        Err(nothing) => return Ok(StepDone::saying(nothing)),
+    };
+    until_it_answers(ctx).await?.map_err(|error| {
+        let site = ctx.standby_site();
+        let what =
+            format!("Nexus at {site} does not answer. To do without the uploads that only it has, stop it, then retry");
+        StepError::permanent(what).because(error)
+    })?;
+    copy_new_files(ctx, parted).await
+}
+
+/// Nexus at the standby site of `ctx`, which may still be starting. Inside: why it has not answered in time.
+pub(crate) async fn until_it_answers(ctx: &Context) -> Result<Result<NexusApi, NexusError>, StepError> {
+    let (nexus, site) = (ctx.nexus()?, ctx.standby_site());
+    let within = ctx.pair.deploy.as_ref().map_or(ctx.pair.verify.within, |deploy| deploy.ready_within).0;
+    let (api, mut looks) = (api_of(&nexus.standby, nexus).await?, Looks::within(within));
+    while let Err(error) = api.repositories().await {
+        ctx.gate.progress(format!("waiting for Nexus at {site}, which may have uploads that nobody else has"));
+        // A run that was cancelled gets none.
+        ctx.gate.permit().await?;
+        if !looks.next().await {
+            return Ok(Err(error));
+        }
+    }
+    Ok(Ok(api))
+}
+
+/// Copies from the standby site of `ctx` to its active site, for as long as we hold the lease.
+///
+/// # Errors
+/// [`StepError::Transient`] if one of the two does not answer.
+pub(crate) async fn copy_new_files(ctx: &Context, parted: Timestamp) -> Result<StepDone, StepError> {
+    let nexus = ctx.nexus()?;
+    let (from, to) = (api_of(&nexus.standby, nexus).await?, api_of(&nexus.primary, nexus).await?);
+    let (from, to) = (from.with_downloads_within(FILE_WITHIN), to.with_downloads_within(FILE_WITHIN));
+    let carrier = Carrier { ctx, from, to, parted };
+    let carried = under_lease::hold(&*ctx.gate, ctx.gate.permit().await?, "the files", carrier.carry()).await?;
+    let Sum { copied, there, mut left } = carried.unwrap_or_else(|why| Err(StepError::NoLease(why)))?;
+    left.sort_unstable();
+    let path = ctx.folder_of(ctx.order.run.as_str()).join(LIST);
+    save(&path, &left.iter().map(|line| format!("{line}\n")).collect::<String>())?;
+    let mut detail = format!("files copied to {}: {copied}, there already: {there}", ctx.active_site());
+    if !left.is_empty() {
+        let warning = format!(
+            "files of {} that were not copied: {}, listed in {}",
+            ctx.standby_site(),
+            left.len(),
+            path.display()
+        );
+        detail = format!("{detail}; {warning}");
+        ctx.gate.note("warning", warning).await?;
+    }
+    Ok(StepDone::saying(detail))
+}
+
+#[derive(Default)]
+struct Sum {
+    copied: usize,
+    /// Those that the other site had already.
+    there: usize,
+    /// Those that were not copied, each with the reason.
+    left: Vec<String>,
+}
+
+/// What became of a file.
+enum Outcome {
+    Copied,
+    IsThere,
+    /// Nexus generates it, or it was deleted.
+    NotNeeded,
+    /// Not copied, and why.
+    Left(String),
+}
+
+struct Carrier<'a> {
+    ctx: &'a Context,
+    from: NexusApi,
+    to: NexusApi,
+    /// By our own clock.
+    parted: Timestamp,
+}
+
+impl Carrier<'_> {
+    async fn carry(&self) -> Result<Sum, StepError> {
+        let all = self.from.repositories().await.map_err(failed("list repositories"))?;
+        let (canaries, mut sum) = (&self.ctx.nexus()?.canary_repository, Sum::default());
+        let (parted_there, parted_here) = (self.parted_by(&self.from).await?, self.parted_by(&self.to).await?);
+        let mut blobs = blobs::since(self.ctx, self.parted).await;
+        if let Err(why) = &blobs {
+            tracing::warn!(cause = %why, "Nexus lists its files itself, which takes long if there are many");
+        }
+        for repository in all.iter().filter(|repository| repository.sort == "hosted") {
+            let mut new = match &mut blobs {
+                Ok(blobs) => blobs.remove(&repository.name).unwrap_or_default(),
+                Err(_) => self.listed(repository, parted_there).await?,
+            };
+            // A download touches the files of a blob, so their age says nothing.
+            new.retain(|asset| {
+                is_new(asset, parted_there) && (repository.name != *canaries || !blobs::is_canary(asset))
+            });
+            let take = |asset: Asset| async move {
+                let path = format!("{}/{}", repository.name, asset.path);
+                self.take(&path, Upload::of(&repository.format, &asset.path), &asset, parted_here)
+                    .await
+                    .map(|end| (path, end))
+            };
+            let mut files = stream::iter(new).map(take).buffer_unordered(AT_ONCE);
+            while let Some(taken) = files.next().await {
+                match taken? {
+                    (_, Outcome::Copied) => sum.copied += 1,
+                    (_, Outcome::IsThere) => sum.there += 1,
+                    (_, Outcome::NotNeeded) => {}
+                    (path, Outcome::Left(why)) => sum.left.push(format!("{}: {why}", on_one_line(&path))),
+                }
+                let Sum { copied, there, left } = &sum;
+                self.ctx.gate.progress(format!("{copied} files copied, {there} were there, {} are left", left.len()));
+            }
+        }
+        Ok(sum)
+    }
+
+    /// When the sites parted, by the clock of `api`.
+    async fn parted_by(&self, api: &NexusApi) -> Result<Timestamp, StepError> {
+        let theirs = api.date().await.map_err(failed("read the time of Nexus"))?;
+        let ahead = theirs.map(|theirs| theirs.duration_since(Timestamp::now())).unwrap_or_default();
+        Ok(self.parted.saturating_add(ahead).unwrap_or(self.parted))
+    }
+
+    /// The new files of `repository`, from Nexus' own list.
+    async fn listed(&self, repository: &Repository, parted: Timestamp) -> Result<Vec<Asset>, StepError> {
+        let (mut found, mut next, mut seen) = (Vec::new(), None, 0);
+        loop {
+            let page = self.from.page_of_assets(&repository.name, next.as_deref()).await;
+            let (assets, token) = page.map_err(failed("list files"))?;
+            seen += assets.len();
+            found.extend(assets.into_iter().filter(|asset| is_new(asset, parted)));
+            self.ctx.gate.progress(format!("{}: {seen} files read, {} are new", repository.name, found.len()));
+            if token.is_none() {
+                return Ok(found);
+            }
+            next = token;
+        }
+    }
+
+    /// - `parted`: by the clock of the destination.
+    async fn take(&self, path: &str, upload: Upload, asset: &Asset, parted: Timestamp) -> Result<Outcome, StepError> {
+        if upload == Upload::Generated {
+            return Ok(Outcome::NotNeeded);
+        }
+        match self.to.known(path).await.map_err(failed("look for a file"))? {
+            // After a crash Nexus may report the right checksum of a file whose content is lost.
+            Some(Known { sha1: Some(sha1), .. }) if Some(&sha1) == asset.checksum.sha1.as_ref() => {
+                if content(&self.to, path).await?.is_ok() {
+                    return Ok(Outcome::IsThere);
+                }
+            }
+            Some(Known { last_modified, .. }) if last_modified.is_none_or(|at| at >= parted) => {
+                return Ok(Outcome::Left("it was changed at both sites".into()));
+            }
+            Some(_) | None => {}
+        }
+        let original = match content(&self.from, path).await? {
+            Ok(original) => original,
+            Err(outcome) => return Ok(outcome),
+        };
+        if upload == Upload::Unsupported {
+            return Ok(Outcome::Left("only the client of its format can upload it".into()));
+        }
+        match self.from.copy_to(&self.to, path, (upload, &original), FILE_WITHIN).await {
+            Ok(()) if content(&self.to, path).await?.is_ok_and(|copy| copy == original) => Ok(Outcome::Copied),
+            Ok(()) => Ok(Outcome::Left("it was uploaded, but a download of this path differs".into())),
+            // Nexus answers 500 to a package that it cannot parse.
+            Err(NexusError::Said { status, said, .. }) if status.as_u16() <= 500 => {
+                Ok(Outcome::Left(format!("it was refused with {status}{said}")))
+            }
+            Err(error) => Err(failed("copy a file")(error)),
+        }
+    }
+}
+
+fn is_new(asset: &Asset, parted: Timestamp) -> bool {
+    asset.blob_created.or(asset.last_modified).is_none_or(|at| parted.duration_since(at) <= SLACK)
+}
+
+/// Downloads a file. Inside: what it means if that is not possible.
+async fn content(api: &NexusApi, path: &str) -> Result<Result<Downloaded, Outcome>, StepError> {
+    // A connection that ends early looks like lost content, but not twice.
+    let downloaded = match api.download(path, u64::MAX).await {
+        Err(NexusError::Broken { .. }) => api.download(path, u64::MAX).await,
+        downloaded => downloaded,
+    };
+    Ok(match downloaded {
+        Ok(content) => Ok(content),
+        Err(NexusError::Said { status: http::StatusCode::NOT_FOUND, .. }) => Err(Outcome::NotNeeded),
+        Err(NexusError::Broken { .. }) => Err(Outcome::Left("its content was lost in the outage".into())),
+        Err(NexusError::Said { status, .. }) if status.as_u16() <= 500 => {
+            Err(Outcome::Left(format!("its download fails with {status}")))
+        }
+        Err(error) => return Err(failed("download a file")(error)),
+    })
+}
+
+fn on_one_line(path: &str) -> String {
+    path.chars()
+        .map(|letter| if letter.is_control() { letter.escape_default().to_string() } else { letter.to_string() })
+        .collect()
+}
+
+fn failed(what: &'static str) -> impl Fn(NexusError) -> StepError {
+    move |error| StepError::transient(format!("failed to {what}")).because(error)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,69 @@
+//! Step `check`: has the clone the right data, and does it share none with the active site? Asked inside the pod, since nobody else reaches
+//! it.
+//!
+//! In: the Nexus that the step `start` has started. Out: its identity, repositories and known artifacts are right, and it is read-only if
+//! it has such a mode. Nothing is uploaded. Start reading at [`run`].
+
+use tokio::time::{Instant, timeout_at};
+use understudy_clients::nexus::{NexusApi, ReadOnly};
+
+use super::Clone;
+use super::inside::Inside;
+use crate::nexus::second_instance::{self, Fit, Layout, shared};
+use crate::steps::workload::verify;
+use crate::{Context, StepDone, StepError};
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError::Permanent`] if something is wrong that waiting does not fix.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let within = ctx.pair.verify.within.0;
+    let deadline = Instant::now() + within;
+    let look = async {
+        let bundle = Clone::of(ctx)?.bundle(ctx)?;
+        let inside = Inside::open(ctx, ctx.standby()?, &bundle, within).await?;
+        let pod = Layout::read(ctx.standby()?, &bundle).await;
+        of_nexus(ctx, &inside.api, pod.as_ref(), deadline).await
+    };
+    let late = |_| StepError::transient(format!("the clone was not checked within {within:?}"));
+    timeout_at(deadline, look).await.map_err(late)?.map(StepDone::saying)
+}
+
+/// The checks of the Nexus behind `api`.
+pub(crate) async fn of_nexus(
+    ctx: &Context,
+    api: &NexusApi,
+    pod: Option<&Layout>,
+    deadline: Instant,
+) -> Result<String, StepError> {
+    let said = verify::look(ctx, ctx.nexus()?, api, deadline).await?;
+    refuse_shared(ctx, api, pod).await?;
+    Ok(format!("{said}; {}", protection(api).await?))
+}
+
+/// The old Nexus would go on with files that this one deletes.
+async fn refuse_shared(ctx: &Context, api: &NexusApi, pod: Option<&Layout>) -> Result<(), StepError> {
+    let survey = second_instance::survey(&ctx.pair, ctx.standby_site(), api, pod).await;
+    match (survey.database, survey.blob_stores) {
+        (Fit::No(why), _) | (_, Fit::No(why)) => Err(StepError::permanent(shared(&why))),
+        (_, Fit::Withheld(why)) => Err(StepError::permanent(format!("Nexus on the clone: {why}"))),
+        (_, Fit::Unknown(why)) => Err(StepError::transient(format!("Nexus on the clone: {why}"))),
+        // A Nexus that has started without any network has its database with it.
+        (_, Fit::Yes(_)) => Ok(()),
+    }
+}
+
+/// What keeps it from changing anything until it is released.
+async fn protection(api: &NexusApi) -> Result<&'static str, StepError> {
+    let unread = |error| StepError::transient("failed to ask whether the clone is read-only").because(error);
+    match api.read_only().await.map_err(unread)? {
+        ReadOnly::Frozen { .. } => Ok("read-only"),
+        ReadOnly::Absent => Ok("this Nexus has no read-only mode, so only its isolation keeps users and mail away"),
+        ReadOnly::ByTask => Err(StepError::transient("Nexus on the clone is read-only only for one of its tasks")),
+        ReadOnly::Off => Err(StepError::permanent(
+            "Nexus on the clone takes writes and runs its tasks: it did not find db/frozen.marker. Check that its data directory is on the \
+             volume of the pair",
+        )),
+    }
+}

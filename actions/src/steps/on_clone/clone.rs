@@ -1,0 +1,240 @@
+//! Step `clone`: a clone of the newest recovery point, with Secrets, a volume and a claim of its own.
+//!
+//! In: the mirrored image at the standby site, whatever the active site does. Out: the claim is Bound to the clone. Each name is noted
+//! before the thing is made. Start reading at [`run`].
+
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::time::Instant;
+use understudy_clients::rbd::Cli;
+use understudy_clients::rbd_output::{Snapshot, complete, recovery_points};
+use understudy_core::{Finding, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint, RunKind, SNAPSHOT};
+
+use super::provision::{self, Provisioned, exists_already};
+use super::{Clone, IMAGE, NAME, POINT, RUN, VOLUME, cli, discard, objects};
+use crate::context::poller::Looks;
+use crate::k8s::events;
+use crate::k8s::object::Object;
+use crate::manifests::bundle::{Bundle, Claim};
+use crate::manifests::ceph_csi::is_encrypted;
+use crate::rbd::images::exists;
+use crate::rbd::{change, change_again, snapshots};
+use crate::steps::workload::{bound, restore};
+use crate::{Context, StepDone, StepError};
+
+/// In an outage the provisioner is waited for no longer than this. It needs about a second.
+const PROVISIONER_WITHIN: Duration = Duration::from_secs(30);
+
+/// Left on an image by csi-addons at a demotion, and copied by `rbd clone`. On the clone it would make a later resync do nothing.
+///
+/// # Source
+/// ceph-csi, `ResyncVolume` in `internal/csi-addons/rbd/replication.go`.
+const DEMOTED_AT: &str = ".rbd.image.creation_time";
+
+/// How long a copy that was under way when the site went down may take. Its storage may still be up.
+const ARRIVES_WITHIN: Duration = Duration::from_secs(30);
+/// One that stands still for so long does not arrive.
+const STANDS_STILL: Duration = Duration::from_secs(3);
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError::Permanent`] if there is no recovery point, or an object of another kind has the name of one of ours.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    discard::leftover(ctx).await?;
+    let cli = cli(ctx)?;
+    let [source] = &ctx.order.images[..] else {
+        return Err(StepError::permanent("only a pair with one image can be cloned: set takeover: promote"));
+    };
+    let exported = ctx.bundle()?;
+    let claim = cloneable(&exported)?;
+    let mut clone = match Clone::noted(ctx) {
+        Some(clone) => clone,
+        None => {
+            // Without a point nothing is made.
+            arrived(ctx, &cli, source).await?;
+            chosen(ctx, &cli, source).await?;
+            begin(ctx, &cli, &exported, claim, source).await?
+        }
+    };
+    restore::put(ctx, &exported.without_claims()).await?;
+    if clone.image.is_none() {
+        choose_volume(ctx, &cli, &mut clone, &exported, claim, source).await?;
+    }
+    let image = clone.image()?;
+    let is_made = exists(&cli, image).await? && cli.info(image).await?.is_clone;
+    let snapshot = match ctx.noted(POINT) {
+        Some(snapshot) if is_made => snapshot.to_owned(),
+        // One that was noted may have expired since.
+        _ => make(ctx, &cli, source, &clone).await?,
+    };
+    let point = RecoveryPoint::named(&snapshot);
+    if let Some(point) = point {
+        // Without it a return could not tell what has changed. Nothing has mounted the clone yet.
+        snapshots::ensure(&cli, image, &snapshots::base_of(point), &*ctx.gate).await?;
+    }
+    let bundle = clone.bundle(ctx)?;
+    match &clone.provisioned {
+        Some(volume) => adjust(ctx, &cli, volume).await?,
+        None => drop(restore::put(ctx, &bundle).await?),
+    }
+    bound::wait(ctx, &bundle).await?;
+    let finding =
+        point.map_or(Finding::Nothing, |point| Finding::Cloned(vec![ImagePoint::cloned(source.clone(), point)]));
+    Ok(StepDone::finding(format!("{image} holds {source}@{snapshot}"), finding))
+}
+
+/// The claim of `bundle`, if a clone of its volume can be mounted.
+pub(crate) fn cloneable(bundle: &Bundle) -> Result<&Claim, StepError> {
+    let [claim] = &bundle.claims[..] else {
+        return Err(StepError::permanent("only a pair with one claim can be cloned: set takeover: promote"));
+    };
+    if is_encrypted(&claim.volume.object) {
+        return Err(StepError::permanent(format!(
+            "PersistentVolume {} is encrypted, and ceph-csi would not find its passphrase for a clone: set takeover: promote",
+            claim.volume.name
+        )));
+    }
+    Ok(claim)
+}
+
+/// Notes that this run makes a clone. From then on what has its mark and its names counts as its own, so none of that may exist yet:
+/// a daemon with a new state directory numbers its runs from the beginning.
+async fn begin(
+    ctx: &Context,
+    cli: &Cli<'_>,
+    bundle: &Bundle,
+    Claim { claim, .. }: &Claim,
+    source: &ImageName,
+) -> Result<Clone, StepError> {
+    let clone = Clone::new(ctx);
+    let (at, image) =
+        (Object::core(ctx.standby()?, &bundle.namespace, &claim.kind, &claim.name), clone.static_image(source));
+    if at.get().await?.is_some() {
+        return Err(exists_already(ctx, &at));
+    }
+    if exists(cli, &image).await? {
+        return Err(exists_already(ctx, &image));
+    }
+    ctx.gate.note(RUN, clone.run.clone()).await?;
+    ctx.gate.note(NAME, clone.name.clone()).await?;
+    Ok(clone)
+}
+
+/// Gives `clone` a volume of the provisioner, or else the name of a static one: in an outage that is better than none.
+async fn choose_volume(
+    ctx: &Context,
+    cli: &Cli<'_>,
+    clone: &mut Clone,
+    bundle: &Bundle,
+    claim: &Claim,
+    source: &ImageName,
+) -> Result<(), StepError> {
+    let is_outage = ctx.order.kind == RunKind::Takeover;
+    let configured = ctx.pair.restore.as_ref().map_or(PROVISIONER_WITHIN, |restore| restore.bound_within.0);
+    let within = if is_outage { configured.min(PROVISIONER_WITHIN) } else { configured };
+    let why = match provision::obstacle(ctx, cli, claim, source).await? {
+        Some(why) => why,
+        None => {
+            if let Some(volume) = provision::claim(ctx, cli, bundle, claim, source, within).await? {
+                ctx.gate.note(VOLUME, json!(volume).to_string()).await?;
+                (clone.image, clone.provisioned) = (Some(volume.image.clone()), Some(volume));
+                return Ok(());
+            }
+            let event = events::about_claim(ctx.standby()?, &bundle.namespace, &claim.claim.name).await;
+            let why =
+                format!("the provisioner made no volume within {within:?}: {}", event.as_deref().unwrap_or("no event"));
+            if !is_outage {
+                return Err(StepError::permanent(why));
+            }
+            why
+        }
+    };
+    objects::delete_claim(ctx, clone, bundle, claim, &mut Looks::within(PROVISIONER_WITHIN)).await?;
+    ctx.gate.note("warning-static", static_because(ctx, &why)).await?;
+    let image = clone.static_image(source);
+    ctx.gate.note(IMAGE, image.to_string()).await?;
+    clone.image = Some(image);
+    Ok(())
+}
+
+pub(crate) fn static_because(ctx: &Context, why: &str) -> String {
+    format!(
+        "a clone at {} gets a static volume, which cannot be expanded, snapshotted or replicated by csi-addons, because {why}",
+        ctx.standby_site()
+    )
+}
+
+async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &Clone) -> Result<String, StepError> {
+    let image = clone.image()?;
+    if let Some(volume) = &clone.provisioned {
+        provision::vacate(ctx, cli, volume).await?;
+    }
+    let point = chosen(ctx, cli, source).await?;
+    // Otherwise all data would go into the pool that is meant for metadata.
+    let of_class = clone.provisioned.as_ref().and_then(|volume| volume.csi["volumeAttributes"]["dataPool"].as_str());
+    let data_pool = match of_class {
+        Some(pool) => Some(pool.to_owned()),
+        None => cli.info(source).await?.data_pool,
+    };
+    ctx.gate.note(POINT, point.clone()).await?;
+    ctx.gate.progress(format!("cloning {source}@{point}"));
+    let call = cli.clone_snapshot(&format!("{source}@{point}"), image, data_pool.as_deref());
+    change(call, ctx.gate.permit().await?).await?;
+    Ok(point)
+}
+
+/// The name of the snapshot to clone: the one that an operator has named, or the newest recovery point.
+async fn chosen(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<String, StepError> {
+    let all = cli.snapshots(source).await?;
+    match ctx.order.notes.get(SNAPSHOT) {
+        None => Ok(newest_usable(ctx, source, &recovery_points(&all))?.to_string()),
+        Some(named) if complete(&all).any(|name| name == named) => Ok(named.clone()),
+        Some(named) => Err(StepError::permanent(format!("{source}@{named} is not complete at {}", ctx.standby_site()))),
+    }
+}
+
+fn newest_usable(ctx: &Context, source: &ImageName, points: &[RecoveryPoint]) -> Result<RecoveryPoint, StepError> {
+    let damaged = ctx.order.notes.get(OLDER_THAN).and_then(|name| RecoveryPoint::named(name));
+    let usable = damaged.and_then(|damaged| points.iter().position(|point| *point == damaged)).unwrap_or(points.len());
+    points[..usable].last().copied().ok_or_else(|| {
+        let which = if damaged.is_some() { "older" } else { "complete" };
+        StepError::permanent(format!("there is no {which} recovery point of {source} at {}", ctx.standby_site()))
+    })
+}
+
+/// Makes the clone what ceph-csi takes the image of `volume` for. Safe to repeat.
+async fn adjust(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -> Result<(), StepError> {
+    let image = &volume.image;
+    // The claim was expanded after the recovery point.
+    if cli.info(image).await?.size < volume.size {
+        change_again(cli.grow(image, volume.size), ctx.gate.permit().await?).await?;
+    }
+    if cli.has_metadata(image, DEMOTED_AT).await? {
+        change(cli.remove_metadata(image, DEMOTED_AT), ctx.gate.permit().await?).await?;
+    }
+    Ok(())
+}
+
+/// Waits for a recovery point that is on its way: each is a minute's uploads.
+async fn arrived(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<(), StepError> {
+    let (mut looks, mut seen, mut moved) = (Looks::within(ARRIVES_WITHIN), None, Instant::now());
+    loop {
+        let snapshots = cli.snapshots(source).await?;
+        let copied = under_way(&snapshots);
+        if copied != seen {
+            (seen, moved) = (copied, Instant::now());
+        }
+        if copied.is_none() || moved.elapsed() >= STANDS_STILL || !looks.next().await {
+            return Ok(());
+        }
+        ctx.gate.progress("waiting for a newer recovery point that is being copied".into());
+    }
+}
+
+/// How many objects of the copy that is under way are here, if there is one.
+fn under_way(snapshots: &[Snapshot]) -> Option<u64> {
+    let newest = snapshots.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref())?;
+    (newest.is_copy() && !newest.complete).then(|| newest.last_copied_object_number.unwrap_or_default())
+}

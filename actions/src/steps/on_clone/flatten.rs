@@ -1,0 +1,101 @@
+//! Step `flatten`: copies the rest of the data into the clone, while Nexus serves from it.
+//!
+//! In: the clone of the takeover. Out: it depends on no other image, so that the copy of the old site may be made anew. It is safe to
+//! interrupt and to repeat: what was copied stays. ceph-csi mounts no image that another client has open, so the copy pauses while a pod
+//! is replaced. Start reading at [`run`].
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::Pod;
+use tokio::time::timeout;
+use understudy_core::Step;
+
+use super::{Clone, cli, serving};
+use crate::context::under_lease;
+use crate::k8s::pods;
+use crate::k8s::watch::Watched;
+use crate::manifests::bundle::Bundle;
+use crate::nexus::read_only::{self, FROZEN};
+use crate::rbd::snapshots;
+use crate::steps::workload::verify::api_of;
+use crate::{Context, StepDone, StepError};
+
+/// A terabyte takes two hours (measured: 6 s for each GiB).
+const WITHIN: Duration = Duration::from_secs(24 * 3600);
+
+/// A pod that has not mounted the volume by then waits for something else.
+const LONGEST_PAUSE: Duration = Duration::from_secs(1800);
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError::Unknown`] if it was cut off.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let (cli, clone) = (cli(ctx)?, clone(ctx).await?);
+    let (image, bundle) = (clone.image()?, clone.bundle(ctx)?);
+    // A return that was abandoned has left it so.
+    if ctx.noted_by(Step::HandOver, FROZEN).is_some() {
+        let nexus = ctx.nexus()?;
+        read_only::release(ctx, &api_of(&nexus.standby, nexus).await?).await?;
+    }
+    // A snapshot would go on needing the other image.
+    snapshots::remove(&cli, image, snapshots::is_temporary, &*ctx.gate).await?;
+    let watched = Watched::of_namespace(ctx.standby()?, "pods", &bundle.namespace);
+    while cli.info(image).await?.is_clone {
+        ctx.gate.progress(format!("copying the rest of the data into {image}"));
+        let flatten = under_lease::run(&*ctx.gate, ctx.gate.permit().await?, cli.flatten(image, WITHIN));
+        // Dropping the call kills `rbd`.
+        let ended = tokio::select! {
+            ended = flatten => Some(ended?),
+            () = until(&watched, |all| is_replaced(all, &bundle)) => None,
+        };
+        match ended {
+            Some(Err(error)) => return Err(StepError::unknown("failed to copy the data").because(error)),
+            Some(Ok(_)) if cli.info(image).await?.is_clone => {
+                return Err(StepError::transient(format!("{image} still needs the image that it was cloned from")));
+            }
+            Some(Ok(_)) => {}
+            None => {
+                ctx.gate.progress("paused until the new pod of Nexus has mounted the volume".into());
+                let mounted = until(&watched, |all| has_mounted(all, &bundle));
+                timeout(LONGEST_PAUSE, mounted).await.map_err(|_late| {
+                    StepError::transient(format!(
+                        "the copy is paused, and no pod has mounted {image} within {LONGEST_PAUSE:?}"
+                    ))
+                })?;
+            }
+        }
+    }
+    Ok(StepDone::saying(format!("{image} has all its data of its own")))
+}
+
+/// The one that the journal names, if it is flattened already; else the one that the claim is on.
+async fn clone(ctx: &Context) -> Result<Clone, StepError> {
+    if let Some(noted) = Clone::noted(ctx)
+        && let Some(image) = &noted.image
+        && cli(ctx)?.info(image).await.is_ok_and(|info| !info.is_clone)
+    {
+        return Ok(noted);
+    }
+    let found = serving::find(ctx).await?;
+    found.note(ctx).await.map(|()| found)
+}
+
+/// Returns when the pods are as `wanted`. An API server that does not answer is asked again.
+async fn until(watched: &Watched<Pod>, wanted: impl Fn(&[Pod]) -> bool) {
+    loop {
+        match watched.list().await {
+            Ok(seen) if wanted(&seen.items) => return,
+            seen => watched.changed(&seen.map(|seen| seen.version).unwrap_or_default()).await,
+        }
+    }
+}
+
+/// Whether a pod of Nexus is terminating, or waits for the volume.
+fn is_replaced(all: &[Pod], bundle: &Bundle) -> bool {
+    pods::of_nexus(all, bundle).next().is_some() && !has_mounted(all, bundle)
+}
+
+fn has_mounted(all: &[Pod], bundle: &Bundle) -> bool {
+    pods::of_nexus(all, bundle).any(|pod| pod.metadata.deletion_timestamp.is_none() && pods::has_started(pod))
+}

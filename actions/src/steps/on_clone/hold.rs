@@ -1,0 +1,41 @@
+//! Step `hold`: the isolated Nexus on a kept snapshot stays up, so that an operator can read from it.
+
+use std::time::Duration;
+
+use kube::ResourceExt;
+use tokio::time::sleep;
+use understudy_core::WAITS;
+
+use super::Clone;
+use super::inside::port_of;
+use crate::context::clock::wall_ms;
+use crate::k8s::pod_shell::Shell;
+use crate::k8s::pods;
+use crate::{Context, StepDone, StepError};
+
+/// The note of when it ends, in milliseconds since the Unix epoch.
+const UNTIL: &str = "until";
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError::Transient`] if the pod is gone.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let bundle = Clone::of(ctx)?.bundle(ctx)?;
+    let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
+    let shell = Shell::of(&all, &bundle).ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
+    let number = |key| ctx.noted(key).and_then(|text| text.parse::<i64>().ok());
+    let until_ms = number(UNTIL).unwrap_or_else(|| wall_ms() + number(WAITS).unwrap_or_default() * 1000);
+    ctx.gate.note(UNTIL, until_ms.to_string()).await?;
+    let left = Duration::from_millis(u64::try_from(until_ms - wall_ms()).unwrap_or(0));
+    let (namespace, pod, port) = (&bundle.namespace, shell.pod.name_any(), port_of(shell.container));
+    ctx.gate.progress(format!(
+        "open for {} min: run `kubectl -n {namespace} port-forward pod/{pod} 8081:{port}` at {}, then use http://localhost:8081. \
+         `understudy abandon {} --reason done` ends it",
+        left.as_secs().div_ceil(60),
+        ctx.standby_site(),
+        ctx.order.run
+    ));
+    sleep(left).await;
+    Ok(StepDone::saying("the time is over"))
+}

@@ -1,0 +1,260 @@
+//! The init pod: it mounts the clone before Nexus does, proves that the network isolates it, and makes it read-only.
+//!
+//! A Nexus that starts with `db/frozen.marker` takes no writes, runs no task and sends no mail until it is released. A request after
+//! its start would be too late: overdue tasks run 4 s before it answers (measured on 3.71).
+//!
+//! In: the [`PodTemplate`] of the active site, so that this pod runs wherever Nexus can, and under the same policies. Out: the marker is
+//! written, and the pod is gone. Start reading at [`run`].
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
+use kube::Api;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::isolation::{self, CONNECTS, TEST_LABEL};
+use super::{Clone, objects};
+use crate::context::poller::Looks;
+use crate::k8s::call::shortened;
+use crate::k8s::object::Object;
+use crate::k8s::pod_template::PodTemplate;
+use crate::k8s::watch::{Watched, look_until};
+use crate::k8s::{events, pods};
+use crate::manifests::bundle::Bundle;
+use crate::manifests::custom_resource::{CustomResource, replace_registries};
+use crate::{Context, StepError};
+
+/// The image may have to be pulled first.
+const WITHIN: Duration = Duration::from_secs(240);
+
+/// For the deletion of the pod, whose grace period is a second.
+const GONE_WITHIN: Duration = Duration::from_secs(60);
+
+/// Exit codes of the scripts. Any other is that of a program in them.
+const NO_NEXUS: i32 = 65;
+const NOT_ISOLATED: i32 = 66;
+const NO_TOOL: i32 = 67;
+const NO_CONNECTION: i32 = 68;
+
+/// The first container ends once a connection works. Without that, a connection that fails later would prove nothing.
+const CONNECT: &str = r#"end=$(($(date +%s) + LIMIT))
+until connects; do [ "$(date +%s)" -lt $end ] || exit 68; pause; done"#;
+
+/// The second container waits until two connections in a row fail: an enforcer needs up to 7 s to apply a change (measured on
+/// kube-router under load). The folder of Nexus is the volume itself, or one in it.
+const MARK: &str = r#"cd "$DATA" || exit
+for data in . ./*; do [ ! -d "$data/db" ] || break; done
+[ -d "$data/db" ] || exit 65
+end=$(($(date +%s) + LIMIT))
+while connects || connects; do [ "$(date +%s)" -lt $end ] || exit 66; pause; done
+printf %s "$MARKER" >"$data/db/frozen.marker" || exit
+# Only this file system: another one on the node may hang.
+sync -f "$data" 2>/dev/null || sync"#;
+
+/// How long each container waits for the network, in seconds.
+const LIMIT: &str = "45";
+
+/// Runs the pod to its end, and deletes it. Each attempt starts a new pod: the test needs this process from beginning to end.
+///
+/// # Errors
+/// [`StepError::Permanent`] if the volume holds no Nexus, or the isolation is not proven.
+pub(super) async fn run(
+    ctx: &Context,
+    clone: &Clone,
+    bundle: &Bundle,
+    template: &PodTemplate,
+    resource: &CustomResource,
+) -> Result<(), StepError> {
+    let client = ctx.standby()?;
+    let at = Object::core(client, &bundle.namespace, "Pod", &clone.name);
+    let mut pod = accepted(ctx, &at, manifest(ctx, &clone.name, bundle, template, resource)).await?;
+    ctx.gate.note("waits-init-pod", WITHIN.as_secs().to_string()).await?;
+    loop {
+        objects::delete_and_wait(ctx, &at, clone, &mut Looks::within(GONE_WITHIN)).await?;
+        isolation::allow_test(ctx, clone, bundle).await?;
+        ctx.gate.progress(format!("pod {} tests the isolation and makes the clone read-only", clone.name));
+        at.apply(ctx, &pod).await?;
+        let is_placed = !pod["spec"]["nodeSelector"].is_null() || !pod["spec"]["affinity"].is_null();
+        match wait(ctx, clone, bundle, is_placed).await? {
+            Ended::Done => break,
+            // The nodes of this site have other labels than those of the active one.
+            Ended::Unschedulable => remove_fields(&mut pod, &["nodeSelector", "affinity"]),
+        }
+    }
+    // It has the labels of Nexus, and counts towards a quota of objects.
+    objects::delete_and_wait(ctx, &at, clone, &mut Looks::within(GONE_WITHIN)).await.map(drop)
+}
+
+/// `pod` as the API server accepts it, by a dry run. The chart may create the service account only later, and this site may lack the
+/// priority class: then it goes without them.
+///
+/// # Errors
+/// What the server says against it.
+pub(crate) async fn accepted(ctx: &Context, at: &Object, mut pod: Value) -> Result<Value, StepError> {
+    // An existing pod of the same name would make this an update, of which the server allows few.
+    let mut probe = pod.clone();
+    let probe_at = at.named(&format!("{}-dry-run", at.name));
+    probe["metadata"]["name"] = json!(probe_at.name);
+    if probe_at.try_apply(ctx, &probe).await.is_err() {
+        for pod in [&mut pod, &mut probe] {
+            remove_fields(pod, &["serviceAccountName", "serviceAccount", "priorityClassName"]);
+        }
+        probe_at.try_apply(ctx, &probe).await?;
+    }
+    Ok(pod)
+}
+
+pub(crate) fn remove_fields(pod: &mut Value, fields: &[&str]) {
+    if let Some(spec) = pod["spec"].as_object_mut() {
+        spec.retain(|key, _| !fields.contains(&key.as_str()));
+    }
+}
+
+enum Ended {
+    Done,
+    Unschedulable,
+}
+
+/// Waits for the pod. When its first container has connected, the exception from the isolation is taken away.
+async fn wait(ctx: &Context, clone: &Clone, bundle: &Bundle, is_placed: bool) -> Result<Ended, StepError> {
+    let (client, name) = (ctx.standby()?, &clone.name);
+    let watched = Watched::<Pod>::one(Api::namespaced(client.clone(), &bundle.namespace), format!("pod {name}"), name);
+    let (deadline, mut is_allowed) = (Instant::now() + WITHIN, true);
+    loop {
+        let Ok(seen) = look_until(ctx, deadline, watched.list()).await? else {
+            watched.changed("").await;
+            continue;
+        };
+        let status = seen.items.first().and_then(|pod| pod.status.clone()).unwrap_or_default();
+        let (first, second) = (ended(&status.init_container_statuses), ended(&status.container_statuses));
+        // The second container has judged the network while it was still allowed to connect.
+        if is_allowed && second.is_some_and(|end| matches!(end.exit_code, 0 | NOT_ISOLATED)) {
+            return Err(StepError::transient("the test of the isolation was interrupted"));
+        }
+        if let Some(failed) = first.into_iter().chain(second).find(|end| end.exit_code != 0) {
+            return Err(refusal(ctx, failed));
+        }
+        if is_allowed && first.is_some() {
+            isolation::end_test(ctx, clone, bundle).await?;
+            is_allowed = false;
+        }
+        if second.is_some() {
+            return Ok(Ended::Done);
+        }
+        if is_placed && status.conditions.iter().flatten().any(|one| one.reason.as_deref() == Some("Unschedulable")) {
+            return Ok(Ended::Unschedulable);
+        }
+        if Instant::now() >= deadline {
+            let (state, warning) = (pods::summary(&seen.items), events::last_warning(client, &bundle.namespace).await);
+            return Err(StepError::permanent(format!(
+                "the clone was not made read-only within {WITHIN:?}: {state}{warning}"
+            )));
+        }
+        watched.changed(&seen.version).await;
+    }
+}
+
+/// How our container ended. Others may have been injected.
+fn ended(containers: &Option<Vec<ContainerStatus>>) -> Option<&ContainerStateTerminated> {
+    let ours = containers.iter().flatten().find(|one| matches!(one.name.as_str(), "connect" | "mark"))?;
+    ours.state.as_ref()?.terminated.as_ref()
+}
+
+fn refusal(ctx: &Context, end: &ContainerStateTerminated) -> StepError {
+    let site = ctx.standby_site();
+    StepError::permanent(match end.exit_code {
+        NO_NEXUS => "the clone holds no Nexus: it has no folder db".to_owned(),
+        NOT_ISOLATED => isolation::not_enforced(site),
+        NO_TOOL => "the isolation cannot be tested: the image of Nexus has none of curl, bash and nc".to_owned(),
+        NO_CONNECTION => format!(
+            "the isolation cannot be tested: a pod at {site} cannot connect to the Service kubernetes even while a NetworkPolicy allows \
+             it. Allow that connection, or set takeover: promote"
+        ),
+        code => {
+            let message = end.message.as_deref().or(end.reason.as_deref()).unwrap_or_default();
+            format!("the clone could not be made read-only: exit {code}: {}", shortened(message))
+        }
+    })
+}
+
+/// What Nexus shows as the reason.
+fn marker(ctx: &Context) -> String {
+    let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.000Z").to_string();
+    let reason = format!("prepared by understudy, run {}", ctx.order.run);
+    json!({ "reason": reason, "frozenAt": now, "frozenBy": "understudy", "frozenByIp": "127.0.0.1" }).to_string()
+}
+
+/// The pod. It asks for the resources of Nexus, and so fits every quota and limit range that Nexus fits.
+pub(crate) fn manifest(
+    ctx: &Context,
+    name: &str,
+    bundle: &Bundle,
+    template: &PodTemplate,
+    resource: &CustomResource,
+) -> Value {
+    let claim = bundle.claims.first().map_or("", |claim| claim.claim.name.as_str());
+    let env = [("MARKER", marker(ctx)), ("LIMIT", LIMIT.into()), ("DATA", "/nexus-data".into())];
+    let env = env.map(|(name, value)| json!({ "name": name, "value": value }));
+    let container = |name: &str, script: &str| {
+        json!({
+            "name": name,
+            "image": template.image,
+            "imagePullPolicy": template.pull_policy,
+            "securityContext": template.security,
+            "resources": template.resources,
+            "command": ["sh", "-c", format!("{CONNECTS}\n{script}")],
+            "env": env,
+            "volumeMounts": [{ "name": "data", "mountPath": "/nexus-data" }],
+            "terminationMessagePolicy": "FallbackToLogsOnError",
+        })
+    };
+    let mut labels = template.labels.clone();
+    labels.insert(TEST_LABEL.into(), "true".into());
+    let mut security = template.pod_security.clone();
+    if !security["fsGroup"].is_null() {
+        // Otherwise the kubelet changes the owner of every file.
+        security["fsGroupChangePolicy"] = json!("OnRootMismatch");
+    }
+    // The manifest for this site goes before the pod of the other one.
+    let placed = |key: &str, known: &Value| find(&resource.object["spec"], key).unwrap_or(known).clone();
+    let mut pod = json!({
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": { "name": name, "labels": labels },
+        "spec": {
+            "restartPolicy": "Never",
+            "terminationGracePeriodSeconds": 1,
+            "automountServiceAccountToken": false,
+            "serviceAccountName": template.service_account,
+            "priorityClassName": template.priority_class,
+            "securityContext": security,
+            "imagePullSecrets": template.pull_secrets,
+            "tolerations": placed("tolerations", &template.tolerations),
+            "nodeSelector": placed("nodeSelector", &template.node_selector),
+            "affinity": placed("affinity", &template.affinity),
+            "volumes": [{ "name": "data", "persistentVolumeClaim": { "claimName": claim } }],
+            "initContainers": [container("connect", CONNECT)],
+            "containers": [container("mark", MARK)],
+        },
+    });
+    // As for Nexus: the registry of the site that is lost does not answer.
+    if let Some(deploy) = &ctx.pair.deploy {
+        replace_registries(&mut pod, &deploy.image_registry);
+    }
+    pod
+}
+
+/// The first map or list that is called `key` and is not empty, at any depth.
+fn find<'v>(value: &'v Value, key: &str) -> Option<&'v Value> {
+    let fields = value.as_object()?;
+    let is_set = |found: &&Value| match found {
+        Value::Object(map) => !map.is_empty(),
+        Value::Array(list) => !list.is_empty(),
+        _ => false,
+    };
+    fields.get(key).filter(is_set).or_else(|| fields.values().find_map(|field| find(field, key)))
+}
+
+#[cfg(test)]
+mod tests;

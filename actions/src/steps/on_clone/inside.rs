@@ -1,0 +1,96 @@
+//! Nexus in its pod, reached through the API server: while it is prepared nothing else leads there.
+//!
+//! In: the claim that the pod mounts. Out: a [`NexusApi`] whose connections are forwarded into the pod, as `kubectl port-forward` does it.
+//! The way is open as long as [`Inside`] lives. Start reading at [`Inside::open`].
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::{Container, Pod};
+use kube::{Api, ResourceExt};
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinHandle;
+use understudy_clients::nexus::NexusApi;
+use understudy_config::{ConnectTo, Place};
+
+use crate::k8s::pod_shell::Shell;
+use crate::k8s::pods;
+use crate::manifests::bundle::Bundle;
+use crate::steps::workload::verify::api_of;
+use crate::{Context, StepError};
+
+/// Where Nexus listens if its container does not say.
+const PORT: u16 = 8081;
+
+/// A way into a pod.
+pub(crate) struct Inside {
+    pub(crate) api: NexusApi,
+    forwards: JoinHandle<()>,
+}
+
+impl Drop for Inside {
+    fn drop(&mut self) {
+        self.forwards.abort();
+    }
+}
+
+impl Inside {
+    /// Opens a way to the Nexus that mounts a claim of `bundle`.
+    ///
+    /// # Errors
+    /// [`StepError::Transient`] if there is no such pod.
+    pub(crate) async fn open(
+        ctx: &Context,
+        client: &kube::Client,
+        bundle: &Bundle,
+        downloads: Duration,
+    ) -> Result<Self, StepError> {
+        let nexus = ctx.nexus()?;
+        let all = pods::list(client, &bundle.namespace).await?;
+        let shell = Shell::of(&all, bundle).ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
+        let (pod, port) = (shell.pod.name_any(), port_of(shell.container));
+        let failed =
+            |error: std::io::Error| StepError::transient(format!("failed to open a way into pod {pod}: {error}"));
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(failed)?;
+        let address = listener.local_addr().map_err(failed)?;
+        let forwards = tokio::spawn(forward(listener, Api::namespaced(client.clone(), &bundle.namespace), pod, port));
+        let mut url = nexus.standby.url.clone();
+        // In its pod Nexus speaks without TLS.
+        let _ = url.set_scheme("http");
+        let _ = url.set_port(None);
+        let place =
+            Place { url, connect_to: Some(ConnectTo { ip: address.ip(), port: Some(address.port()) }), ca: None };
+        Ok(Self { api: api_of(&place, nexus).await?.with_downloads_within(downloads), forwards })
+    }
+}
+
+pub(super) fn port_of(container: &Container) -> u16 {
+    let ports = container.ports.iter().flatten();
+    let port = ports.clone().find(|port| port.container_port == i32::from(PORT)).or_else(|| ports.clone().next());
+    port.and_then(|port| u16::try_from(port.container_port).ok()).unwrap_or(PORT)
+}
+
+/// Each connection gets a stream of its own into the pod.
+async fn forward(listener: TcpListener, pods: Api<Pod>, pod: String, port: u16) {
+    while let Ok((connection, _)) = listener.accept().await {
+        let (pods, pod) = (pods.clone(), pod.clone());
+        tokio::spawn(async move {
+            if let Err(error) = carry(connection, &pods, &pod, port).await {
+                tracing::debug!(pod, cause = %error, "a connection into the pod ended");
+            }
+        });
+    }
+}
+
+async fn carry(
+    mut connection: TcpStream,
+    pods: &Api<Pod>,
+    pod: &str,
+    port: u16,
+) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    let mut forwarder = pods.portforward(pod, &[port]).await?;
+    let mut stream = forwarder.take_stream(port).ok_or("the port was not forwarded")?;
+    copy_bidirectional(&mut connection, &mut stream).await?;
+    Ok(())
+}

@@ -1,0 +1,56 @@
+//! Step `last-point`: a recovery point of a Nexus that takes no uploads any more, complete at the standby site. Nothing is lost by what
+//! follows.
+//!
+//! Start reading at [`run`].
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+use understudy_clients::rbd_output::recovery_points;
+use understudy_core::{RecoveryPoint, UNTOLD_MS};
+
+use super::cli;
+use crate::context::clock::wall_ms;
+use crate::context::poller::Looks;
+use crate::rbd::recovery_point;
+use crate::steps::fence::stop;
+use crate::{Context, StepDone, StepError};
+
+/// One minute's uploads are copied within this, also over a slow line.
+const WITHIN: Duration = Duration::from_secs(900);
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError`] if it can not be taken, or does not arrive in time.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let [image] = &ctx.order.images[..] else {
+        return Err(StepError::permanent("only a pair with one image can be cloned"));
+    };
+    let site = ctx.active_site();
+    let active = ctx.primary()?;
+    let is_stopped = stop::was_begun(ctx);
+    if !is_stopped {
+        // The database of Nexus tells the file within this what was acknowledged.
+        sleep(Duration::from_millis(UNTOLD_MS)).await;
+    }
+    let point = RecoveryPoint { taken_ms: wall_ms() };
+    ctx.gate.progress(format!("taking the last recovery point at {site}"));
+    if is_stopped {
+        // No pod is left to sync, and none is needed: the volume was unmounted.
+        stop::confirm(ctx).await?;
+        recovery_point::snapshot(&ctx.pair, site, point, &*ctx.gate).await?;
+    } else {
+        recovery_point::take(&ctx.pair, site, active, &ctx.state, point, &*ctx.gate).await?;
+    }
+    let (cli, mut looks) = (cli(ctx)?, Looks::within(WITHIN));
+    while recovery_points(&cli.snapshots(image).await?).last() != Some(&point) {
+        ctx.gate.progress(format!("copying the last uploads to {}", ctx.standby_site()));
+        // A run that was cancelled gets none.
+        ctx.gate.permit().await?;
+        if !looks.next().await {
+            return Err(StepError::transient(format!("{image}@{point} did not arrive within {WITHIN:?}")));
+        }
+    }
+    Ok(StepDone::saying(format!("{image}@{point} holds everything, and is complete at {}", ctx.standby_site())))
+}

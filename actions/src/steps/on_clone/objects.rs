@@ -1,0 +1,70 @@
+//! Deletes the objects that were made for a clone. An object without the mark of the clone's run is never deleted (X3).
+
+use kube::api::DynamicObject;
+use serde_json::json;
+
+use super::{Clone, provision};
+use crate::context::poller::Looks;
+use crate::k8s::object::{Object, run_of};
+use crate::k8s::pods;
+use crate::manifests::bundle::{Bundle, Claim};
+use crate::{Context, StepError};
+
+/// Deletes an object if it has the mark of the clone's run. Returns whether there was one.
+pub(super) async fn delete(ctx: &Context, object: &Object, clone: &Clone) -> Result<bool, StepError> {
+    let Some(found) = object.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(false) };
+    object.delete(ctx, &found).await.map(|()| true)
+}
+
+/// The same, and waits until it is gone. Returns how many objects that were.
+pub(super) async fn delete_and_wait(
+    ctx: &Context,
+    object: &Object,
+    clone: &Clone,
+    looks: &mut Looks,
+) -> Result<usize, StepError> {
+    let mut gone = 0;
+    while delete(ctx, object, clone).await? {
+        gone = 1;
+        if !looks.next().await {
+            return Err(StepError::transient(format!("{object} was deleted and is still there: check its finalizers")));
+        }
+    }
+    Ok(gone)
+}
+
+/// Deletes the claim if it is ours, once no pod mounts it. Returns how many objects that were.
+pub(super) async fn delete_claim(
+    ctx: &Context,
+    clone: &Clone,
+    bundle: &Bundle,
+    Claim { claim, .. }: &Claim,
+    looks: &mut Looks,
+) -> Result<usize, StepError> {
+    let client = ctx.standby()?;
+    let at = Object::core(client, &bundle.namespace, &claim.kind, &claim.name);
+    let Some(found) = at.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(0) };
+    while let Some(pod) = pods::list(client, &bundle.namespace).await?.iter().find(|pod| pods::mounts(pod, &claim.name))
+    {
+        if !looks.next().await {
+            return Err(StepError::transient(format!("pod {} still has {at}", pods::name(pod))));
+        }
+    }
+    if clone.image.is_none() {
+        release_unused(ctx, &found).await?;
+    }
+    delete_and_wait(ctx, &at, clone, looks).await
+}
+
+/// Decides what becomes of a volume that never got the clone. One that was made for `claim` is empty, and goes with it. Any other was
+/// there before and may hold data: it must outlive the claim, whatever its reclaim policy was.
+async fn release_unused(ctx: &Context, claim: &DynamicObject) -> Result<(), StepError> {
+    let Some(name) = claim.data["spec"]["volumeName"].as_str() else { return Ok(()) };
+    let at = Object::volume(ctx.standby()?, name);
+    let Some(volume) = at.get().await? else { return Ok(()) };
+    if claim.metadata.uid.as_deref().is_some_and(|uid| name.ends_with(uid)) {
+        provision::give_back(ctx, &at, &json!(volume)).await
+    } else {
+        at.retain(ctx, &json!(volume)).await.map(drop)
+    }
+}

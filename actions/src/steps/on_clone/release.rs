@@ -1,0 +1,31 @@
+//! Step `release`: Nexus on the clone takes writes, and may be reached.
+//!
+//! In: a Nexus that is ready, and a site that can not write any more. Out: the read-only mode is over, the custom resource is as it is
+//! deployed elsewhere, and the pod is isolated no longer. Each part is safe to repeat. Start reading at [`run`].
+
+use std::time::Duration;
+
+use super::inside::Inside;
+use super::{Clone, isolation, objects};
+use crate::k8s::object::Object;
+use crate::nexus::read_only;
+use crate::steps::workload::deploy;
+use crate::{Context, StepDone, StepError};
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError`] if one of the parts could not be done.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let (client, clone) = (ctx.standby()?, Clone::of(ctx)?);
+    let bundle = clone.bundle(ctx)?;
+    let resource = deploy::load(ctx, Some(&bundle))?;
+    let inside = Inside::open(ctx, client, &bundle, Duration::ZERO).await?;
+    read_only::release(ctx, &inside.api).await?;
+    let publish = async { resource.at(client).await?.apply(ctx, &resource.object).await };
+    let [policy, _] = isolation::policies(client, &bundle, &clone);
+    tokio::try_join!(publish, objects::delete(ctx, &policy, &clone))?;
+    // A run that an earlier release began still has its init pod.
+    objects::delete(ctx, &Object::core(client, &bundle.namespace, "Pod", &clone.name), &clone).await?;
+    Ok(StepDone::saying(format!("Nexus on {} takes writes", clone.image()?)))
+}

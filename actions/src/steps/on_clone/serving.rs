@@ -1,0 +1,60 @@
+//! Finds the clone that serves users by its claim, whatever the journal knows: it may be new, or end with a run that was abandoned.
+
+use serde_json::json;
+use understudy_clients::nexus::Writable;
+use understudy_clients::rbd::pool_of;
+use understudy_core::{ImageName, Step};
+
+use super::provision::Provisioned;
+use super::{Clone, cli, isolation};
+use crate::k8s::object::run_of;
+use crate::manifests::ceph_csi::image_of;
+use crate::nexus::read_only::FROZEN;
+use crate::steps::reprotect::claim_and_volume;
+use crate::steps::workload::verify::api_of;
+use crate::{Context, StepError};
+
+/// The clone that the claim of Nexus at this site is bound to.
+///
+/// # Errors
+/// [`StepError::Permanent`] if there is none, or nothing shows that it is the one that serves users.
+pub(crate) async fn find(ctx: &Context) -> Result<Clone, StepError> {
+    let (client, bundle, here) = (ctx.standby()?, ctx.bundle()?, ctx.standby_site());
+    let refusal = |why: &str| StepError::permanent(format!("the service does not run on a clone at {here}: {why}"));
+    let (Some((_, claim)), Some((at, volume))) = claim_and_volume(client, &bundle).await? else {
+        return Err(refusal("Nexus has no volume there"));
+    };
+    let (run, volume) = (run_of(&claim).ok_or_else(|| refusal("understudy did not make its claim"))?, json!(volume));
+    let name = image_of(&volume).ok_or_else(|| refusal("its volume names no image of Ceph"))?;
+    let image: ImageName = format!("{}/{name}", ctx.order.images.first().map_or("rbd", pool_of)).into();
+    let info = cli(ctx)?.info(&image).await?;
+    if !info.is_clone || info.mirroring.is_some() {
+        return Err(refusal(&format!("{image} is an ordinary image")));
+    }
+    let csi = volume["spec"]["csi"].clone();
+    let mut clone = Clone::named(ctx, run);
+    if csi["volumeAttributes"]["staticVolume"] == "true" {
+        clone.name = name;
+    } else {
+        clone.provisioned = Some(Provisioned { name: at.name, csi, image: image.clone(), size: info.size });
+    }
+    clone.image = Some(image);
+    let [policy, _] = isolation::policies(client, &bundle, &clone);
+    if policy.get().await?.is_some() {
+        return Err(refusal(&format!("run {run} has prepared one, which is still isolated and has never served")));
+    }
+    // The clone of a return that has succeeded is left read-only or stopped, and its data is old.
+    let is_known = Clone::noted(ctx).is_some_and(|noted| noted.image == clone.image)
+        || ctx.noted_by(Step::HandOver, FROZEN).is_some();
+    if is_known {
+        return Ok(clone);
+    }
+    let nexus = ctx.nexus()?;
+    if !matches!(api_of(&nexus.standby, nexus).await?.writable().await, Ok(Writable::Yes)) {
+        return Err(StepError::permanent(format!(
+            "Nexus on the clone at {here} takes no writes, so the service may have returned already. If it has not, start that Nexus or end \
+             its read-only mode"
+        )));
+    }
+    Ok(clone)
+}

@@ -1,0 +1,94 @@
+//! Step `start`: starts Nexus on the clone, read-only and isolated, and waits until it is ready.
+//!
+//! In: the claim of the step `clone`. Out: the pod of Nexus is ready, and cannot be reached from outside. An object of somebody else with
+//! the same name is never changed. Start reading at [`run`].
+
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
+use understudy_core::Step;
+
+use super::private::{published, unpublished};
+use super::{Clone, POINT, init_pod, isolation, ownership};
+use crate::k8s::object::run_of;
+use crate::k8s::pod_shell::Shell;
+use crate::k8s::pod_template::{PodTemplate, layout};
+use crate::k8s::pods;
+use crate::manifests::bundle::Bundle;
+use crate::nexus::log::DAMAGED;
+use crate::steps::workload::deploy::{self, Ready};
+use crate::{Context, StepDone, StepError};
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError::Permanent`] if Nexus does not become ready, is not isolated, or something would publish it.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let (client, clone) = (ctx.standby()?, Clone::of(ctx)?);
+    let (bundle, template) = (clone.bundle(ctx)?, PodTemplate::read(&ctx.state, &ctx.pair)?);
+    let mut resource = deploy::load(ctx, Some(&bundle))?;
+    resource.object = unpublished(&resource.object, &ctx.pair.clone.private);
+    let nexus = resource.at(client).await?;
+    let found = nexus.get().await?;
+    if found.as_ref().is_some_and(|found| run_of(found) != Some(&clone.run)) {
+        let site = ctx.standby_site();
+        return Err(StepError::permanent(format!(
+            "{nexus} exists at {site} already, and this run did not make it: delete it"
+        )));
+    }
+    isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await?;
+    isolation::apply(ctx, &clone, &bundle).await?;
+    // If an earlier attempt has created Nexus, the init pod had succeeded.
+    if found.is_none() {
+        init_pod::run(ctx, &clone, &bundle, &template, &resource).await?;
+    }
+    let ready = match deploy::until_ready(ctx, &resource, Some(&bundle), Ready::Isolated).await {
+        // Nothing is wrong with an older recovery point.
+        Err(error) if error.whole().contains(DAMAGED) => {
+            let point = ctx.noted_by(Step::Clone, POINT).unwrap_or_default();
+            ctx.gate.note("damaged", point.to_owned()).await?;
+            return Err(error);
+        }
+        ready => ready?,
+    };
+    inspect(ctx, &bundle, &template).await?;
+    Ok(StepDone::saying(format!("{}; isolated", ready.detail)))
+}
+
+/// Checks the pod that the chart has really made, and notes what an operator should know about it.
+async fn inspect(ctx: &Context, bundle: &Bundle, template: &PodTemplate) -> Result<(), StepError> {
+    let client = ctx.standby()?;
+    let all = pods::list(client, &bundle.namespace).await?;
+    let shell = Shell::of(&all, bundle).ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
+    let pod = shell.pod;
+    let is_on_host_network = PodTemplate::of(pod, shell.container).host_network;
+    let (unlisted, (), exposed) = tokio::try_join!(
+        isolation::check_others(ctx, &bundle.namespace, pod.labels(), is_on_host_network),
+        isolation::repeat_test(ctx, &shell),
+        published(client, &bundle.namespace, pod.labels()),
+    )?;
+    if let Some(what) = exposed {
+        return Err(StepError::permanent(format!(
+            "{what} publishes the prepared Nexus: switch it off by clone.private, a merge patch for deploy.manifest"
+        )));
+    }
+    let warnings = [("policies", unlisted), ("restart", restart(ctx, pod, template)), ("chown", ownership::cost(pod))];
+    for (key, warning) in warnings {
+        if let Some(warning) = warning {
+            ctx.gate.note(&format!("warning-{key}"), warning).await?;
+        }
+    }
+    Ok(())
+}
+
+/// A warning if `clone.private` seems to change the pod: taking that back would restart Nexus after the approval.
+fn restart(ctx: &Context, pod: &Pod, template: &PodTemplate) -> Option<String> {
+    let is_patched = ctx.pair.clone.private.as_object().is_some_and(|patch| !patch.is_empty());
+    let (here, there) = (layout(pod), &template.layout);
+    (is_patched && !there.is_empty() && here != *there).then(|| {
+        format!(
+            "the prepared pod has other containers or ports ({here}) than the one at {} ({there}). If clone.private causes that, the \
+             approval restarts Nexus: remove it there, or move it to deploy.patch",
+            ctx.active_site()
+        )
+    })
+}

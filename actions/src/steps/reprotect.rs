@@ -1,0 +1,103 @@
+//! A site whose service has moved away for good stands by again: what it has is set aside, and it gets a new copy.
+//!
+//! ```text
+//! survey   survey   which image Nexus uses at each site; nothing goes on before an operator has named the one that is set aside
+//! carry             what only this site has is uploaded to the active one (`on_clone/carry.rs`)
+//! clear    clear    Nexus here goes, with its claim and its volume. The image stays, and is mirrored no more
+//! copy     copy     the image of the active site is mirrored, until its copy here is complete
+//! ```
+//!
+//! "Here" is the site of this daemon. Nothing is deleted that holds data. The names of the images come from the claims, and
+//! [`images_in_use`](crate::rbd::images_in_use) keeps them for the daemon. Start reading at [`image_at`].
+
+pub(crate) mod apart;
+pub(crate) mod clear;
+pub(crate) mod copy;
+pub(crate) mod survey;
+
+use kube::api::DynamicObject;
+use serde_json::json;
+use understudy_clients::rbd::{Cli, pool_of};
+use understudy_config::{Rbd, Storage};
+use understudy_core::{ImageName, Step};
+
+use crate::k8s::object::Object;
+use crate::manifests::bundle::{Bundle, Claim};
+use crate::manifests::ceph_csi::image_of;
+use crate::{Context, StepError};
+
+const CLAIM: &str = "PersistentVolumeClaim";
+
+/// Notes of `survey`: the image that Nexus uses at the active site, and the one that it used here.
+const THERE: &str = "there";
+const HERE: &str = "here";
+
+/// What `survey` has noted.
+fn surveyed(ctx: &Context, key: &str) -> Option<ImageName> {
+    ctx.noted_by(Step::Survey, key).map(ImageName::from)
+}
+
+fn image_there(ctx: &Context) -> Result<ImageName, StepError> {
+    surveyed(ctx, THERE)
+        .ok_or_else(|| StepError::permanent("the journal does not say which image the active site uses"))
+}
+
+fn storage(ctx: &Context) -> Result<&Rbd, StepError> {
+    match &ctx.pair.storage {
+        Storage::Rbd(rbd) => Ok(rbd),
+        Storage::VolumeReplication(_) => Err(StepError::permanent(format!(
+            "csi-addons makes the new copy: set `replicationState: resync` in the VolumeReplication at {}",
+            ctx.standby_site()
+        ))),
+        Storage::Hooks(_) | Storage::None => Err(StepError::permanent("a new copy needs storage: { rbd: … }")),
+    }
+}
+
+/// The `rbd` of the active site.
+fn active(ctx: &Context) -> Result<Cli<'_>, StepError> {
+    let program = ctx.pair.rbd_of_active().ok_or_else(|| {
+        StepError::permanent(format!("nothing names the rbd of {}: write clone.rbd", ctx.active_site()))
+    })?;
+    Ok(Cli::of_rbd(program, storage(ctx)?.timeout.0))
+}
+
+fn only_claim(bundle: &Bundle) -> Result<&Claim, StepError> {
+    match &bundle.claims[..] {
+        [claim] => Ok(claim),
+        _ => Err(StepError::permanent(
+            "only a pair with one volume gets a new copy by itself: see `rbd mirror image resync`",
+        )),
+    }
+}
+
+/// An object that exists, as it was read.
+type Found = Option<(Object, DynamicObject)>;
+
+async fn find(at: Object) -> Result<Found, StepError> {
+    Ok(at.get().await?.map(|found| (at, found)))
+}
+
+/// The claim of Nexus at a site and its volume, as far as they exist.
+pub(crate) async fn claim_and_volume(client: &kube::Client, bundle: &Bundle) -> Result<(Found, Found), StepError> {
+    let claim = find(Object::core(client, &bundle.namespace, CLAIM, &only_claim(bundle)?.claim.name)).await?;
+    let volume = match claim.as_ref().and_then(|(_, claim)| claim.data["spec"]["volumeName"].as_str()) {
+        Some(name) => find(Object::volume(client, name)).await?,
+        None => None,
+    };
+    Ok((claim, volume))
+}
+
+/// The image of Nexus at a site; none if it has no volume there.
+pub(crate) async fn image_at(
+    ctx: &Context,
+    client: &kube::Client,
+    bundle: &Bundle,
+) -> Result<Option<ImageName>, StepError> {
+    let (_, Some((at, volume))) = claim_and_volume(client, bundle).await? else { return Ok(None) };
+    let name = image_of(&json!(volume)).ok_or_else(|| StepError::permanent(format!("{at} names no image of Ceph")))?;
+    let pool = ctx.order.images.first().map_or("rbd", pool_of);
+    Ok(Some(format!("{pool}/{name}").into()))
+}
+
+#[cfg(test)]
+mod tests;

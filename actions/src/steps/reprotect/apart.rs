@@ -1,0 +1,28 @@
+//! Since when this site may have uploads that the active one lacks. Only reads.
+//!
+//! Start reading at [`since`].
+
+use jiff::Timestamp;
+use understudy_clients::rbd::Cli;
+use understudy_core::RecoveryPoint;
+
+use super::{HERE, storage, surveyed};
+use crate::k8s::pods;
+use crate::{Context, StepError};
+
+/// The time of the oldest recovery point on the image of this site: the active one began from that or a later one.
+///
+/// # Errors
+/// [`StepError`] if that can not be read. Inside: why there is nothing to compare.
+pub(crate) async fn since(ctx: &Context) -> Result<Result<Timestamp, String>, StepError> {
+    let (site, bundle) = (ctx.standby_site(), ctx.bundle()?);
+    let Some(here) = surveyed(ctx, HERE) else { return Ok(Err(format!("{site} has nothing of its own"))) };
+    let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
+    if !all.iter().any(|pod| bundle.claims.iter().any(|one| pods::mounts(pod, &one.claim.name))) {
+        return Ok(Err(format!("Nexus at {site} does not run, so that nothing was looked for that only {here} has")));
+    }
+    let snapshots = Cli::of(storage(ctx)?).snapshots(&here).await?;
+    let oldest = snapshots.iter().filter_map(|snapshot| RecoveryPoint::named(&snapshot.name)).min();
+    let oldest = oldest.and_then(|point| Timestamp::from_millisecond(point.taken_ms).ok());
+    Ok(oldest.ok_or_else(|| format!("{here} has no recovery point, so that nobody knows which of its files are new")))
+}

@@ -1,0 +1,124 @@
+//! Step `clear`: Nexus at this site goes, with its claim and its volume, so that a takeover finds their names free. The image stays.
+//!
+//! In: what `survey` has found here. Out: nothing here writes to the image any more, and no other site has a copy of it. Safe to repeat:
+//! what is gone is not looked for again. Start reading at [`run`].
+
+use std::time::Duration;
+
+use kube::ResourceExt;
+use kube::api::DynamicObject;
+use serde_json::json;
+use tokio::time::Instant;
+use understudy_clients::rbd::Cli;
+use understudy_core::ImageName;
+
+use super::{Found, HERE, claim_and_volume, find, image_there, storage, surveyed};
+use crate::context::poller::Looks;
+use crate::context::state_file::save;
+use crate::k8s::object::Object;
+use crate::manifests::bundle::Bundle;
+use crate::rbd::change;
+use crate::rbd::images::exists;
+use crate::rbd::verdict::Verdict;
+use crate::steps::fence::workload;
+use crate::steps::storage::volume_replication::object::{OWNER, resource};
+use crate::{Context, StepDone, StepError};
+
+/// Nexus is given time to stop, and its node time to release the volume.
+const WITHIN: Duration = Duration::from_secs(100);
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError::Transient`] while Nexus still runs, or something uses the image.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let Some(here) = surveyed(ctx, HERE) else {
+        return Ok(StepDone::saying(format!("{} has nothing of its own", ctx.standby_site())));
+    };
+    let bundle = ctx.bundle()?;
+    stop(ctx).await?;
+    remove_objects(ctx, &bundle).await?;
+    let kept = set_aside(ctx, &here).await?;
+    Ok(StepDone::saying(format!("Nexus at {} is gone; its data stays on {kept}", ctx.standby_site())))
+}
+
+async fn stop(ctx: &Context) -> Result<(), StepError> {
+    match workload::stop(&ctx.with_sites_swapped(), Instant::now() + WITHIN).await? {
+        Verdict::Confirmed(_) => Ok(()),
+        Verdict::Said(why) | Verdict::Shown(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
+            Err(StepError::transient(format!("Nexus at {} is not proven to be stopped: {why}", ctx.standby_site())))
+        }
+    }
+}
+
+/// Removes claim and volume. The volume is made to outlive that in Ceph first.
+async fn remove_objects(ctx: &Context, bundle: &Bundle) -> Result<(), StepError> {
+    let client = ctx.standby()?;
+    let mut looks = Looks::within(WITHIN);
+    loop {
+        let (claim, volume) = claim_and_volume(client, bundle).await?;
+        if let Some((at, volume)) = &volume {
+            keep(ctx, &at.kind, volume)?;
+            if volume.data["spec"]["persistentVolumeReclaimPolicy"] != "Retain" {
+                at.retain(ctx, &json!(volume)).await?;
+                continue;
+            }
+        }
+        let Some((at, claim)) = claim else { return Ok(()) };
+        keep(ctx, &at.kind, &claim)?;
+        match replication_of(client, bundle, &claim).await? {
+            // csi-addons needs both until it has disabled the mirror.
+            Some((at, replication)) => at.delete(ctx, &replication).await?,
+            None => {
+                // The volume goes with its claim: the API server protects it until then.
+                if let Some((at, volume)) = &volume {
+                    at.delete(ctx, volume).await?;
+                }
+                at.delete(ctx, &claim).await?;
+            }
+        }
+        if !looks.next().await {
+            return Err(StepError::transient(format!("{at} is still there after {WITHIN:?}")));
+        }
+    }
+}
+
+/// The object by which csi-addons mirrors the volume of `claim`, if there is one. It holds the claim back.
+async fn replication_of(client: &kube::Client, bundle: &Bundle, claim: &DynamicObject) -> Result<Found, StepError> {
+    let Some(name) = claim.annotations().get(OWNER) else { return Ok(None) };
+    find(Object::new(client, &resource(), Some(&bundle.namespace), name)).await
+}
+
+/// Writes an object down that is about to be deleted: with it the old Nexus can be started again.
+fn keep(ctx: &Context, kind: &str, object: &DynamicObject) -> Result<(), StepError> {
+    let path = ctx.folder_of(ctx.order.run.as_str()).join(format!("{kind}.json"));
+    if path.exists() {
+        return Ok(());
+    }
+    save(&path, &json!(object).to_string())
+}
+
+/// Has the image mirrored no more, and leaves its name to the new copy where that needs it. Returns how it is called now.
+async fn set_aside(ctx: &Context, here: &ImageName) -> Result<ImageName, StepError> {
+    let cli = Cli::of(storage(ctx)?);
+    let needs_name = image_there(ctx)? == *here;
+    let aside = if needs_name { format!("{here}-before-{}", ctx.order.run).into() } else { here.clone() };
+    let mut looks = Looks::within(WITHIN);
+    while exists(&cli, here).await? {
+        match cli.info(here).await?.mirroring {
+            // An earlier attempt has made way, and this is the new copy already; or this one was demoted, and keeps its name.
+            Some(mirroring) if !mirroring.primary => return Ok(aside),
+            Some(_) => change(cli.disable_mirroring(here), ctx.gate.permit().await?).await?,
+            None if !needs_name => return Ok(aside),
+            None if cli.watchers(here).await?.is_empty() => {
+                change(cli.rename(here, &aside), ctx.gate.permit().await?).await?;
+                return Ok(aside);
+            }
+            None => {}
+        }
+        if !looks.next().await {
+            return Err(StepError::transient(format!("{here} is still in use after {WITHIN:?}")));
+        }
+    }
+    Ok(aside)
+}

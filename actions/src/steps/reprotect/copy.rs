@@ -1,0 +1,100 @@
+//! Step `copy`: the image that the active site uses is mirrored to this one, until its copy is complete.
+//!
+//! In: what `survey` has found there. Out: a complete copy here, and the daemon knows its name. Start reading at [`run`].
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use understudy_clients::rbd::Cli;
+use understudy_core::ImageName;
+
+use super::{active, image_there, storage};
+use crate::context::poller::Looks;
+use crate::rbd::images::{exists, read};
+use crate::rbd::{change_again, images_in_use};
+use crate::{Context, StepDone, StepError};
+
+/// A terabyte over a line of 100 Mbit/s.
+const WITHIN: Duration = Duration::from_secs(24 * 3600);
+
+/// rbd-mirror looks for new images every 30 s.
+const BEGINS_WITHIN: Duration = Duration::from_secs(180);
+
+const GIB: f64 = 1_073_741_824.0;
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError::Permanent`] if there is no room, or no copy begins.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let (there, local, remote) = (image_there(ctx)?, Cli::of(storage(ctx)?), active(ctx)?);
+    let began = Instant::now();
+    if !exists(&local, &there).await? {
+        check_room(ctx, &local, &remote, &there).await?;
+    }
+    if remote.info(&there).await?.mirroring.is_none() {
+        ctx.gate.progress(format!("enabling the mirror of {there} at {}", ctx.active_site()));
+        change_again(remote.enable_mirroring(&there), ctx.gate.permit().await?).await?;
+    }
+    until_complete(ctx, &local, &there, began).await?;
+    let written = images_in_use::write(&ctx.state, &ctx.pair, std::slice::from_ref(&there));
+    written.map_err(|error| StepError::NotNoted(format!("the image in use: {error}")))?;
+    let (site, took) = (ctx.standby_site(), began.elapsed().as_secs());
+    Ok(StepDone::saying(format!("{site} has a complete copy of {there} after {took} s")))
+}
+
+async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began: Instant) -> Result<(), StepError> {
+    let (site, mut looks) = (ctx.standby_site(), Looks::within(WITHIN));
+    loop {
+        let mut said = format!("waiting until rbd-mirror at {site} begins to copy {image}");
+        let mut is_there = false;
+        if exists(local, image).await? {
+            let info = local.info(image).await?;
+            // It is there a moment before it is mirrored.
+            if info.mirroring.is_some() {
+                let (_, facts) = read(local, image, None).await?;
+                if facts.primary {
+                    return Err(StepError::permanent(format!("{image} is primary at {site}, too: it is no copy")));
+                }
+                if facts.newest_complete.is_some() {
+                    return Ok(());
+                }
+                is_there = facts.syncing.is_some();
+                if let Some((copied, of)) = facts.progress.filter(|(copied, _)| *copied > 0) {
+                    said = format!("{copied} of {of} objects copied{}", left(began.elapsed(), copied, of));
+                }
+            }
+        }
+        if !is_there && began.elapsed() > BEGINS_WITHIN {
+            return Err(StepError::permanent(format!(
+                "rbd-mirror at {site} has not begun to copy {image}: see that it runs, and that it knows {} as a peer (`rbd mirror pool \
+                 status`), then retry",
+                ctx.active_site()
+            )));
+        }
+        ctx.gate.progress(said);
+        if !looks.next().await {
+            return Err(StepError::transient(format!("{image} was not copied within {WITHIN:?}")));
+        }
+    }
+}
+
+/// How long the rest takes if it goes on like this.
+fn left(elapsed: Duration, copied: u64, of: u64) -> String {
+    let rest = elapsed.as_secs().saturating_mul(of.saturating_sub(copied)) / copied;
+    if rest < 60 { ", less than a minute left".into() } else { format!(", about {} min left", rest.div_ceil(60)) }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "they are only shown")]
+async fn check_room(ctx: &Context, local: &Cli<'_>, remote: &Cli<'_>, image: &ImageName) -> Result<(), StepError> {
+    let (room, used) = (local.room(image).await?, remote.used(image).await?);
+    if used < room {
+        return Ok(());
+    }
+    let [needs, has] = [used, room].map(|bytes| bytes as f64 / GIB);
+    Err(StepError::permanent(format!(
+        "{image} takes {needs:.1} GiB, and its pool at {} has room for {has:.1} GiB: delete what nobody needs there, such as the image that \
+         was set aside, then retry",
+        ctx.standby_site()
+    )))
+}

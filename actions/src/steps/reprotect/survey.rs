@@ -1,0 +1,78 @@
+//! Step `survey`: which image Nexus uses at each site, and whether the one here may be set aside. Only reads.
+//!
+//! Start reading at [`run`].
+
+use understudy_clients::rbd::Cli;
+use understudy_core::{ImageName, SET_ASIDE};
+
+use super::{HERE, THERE, active, image_at, storage};
+use crate::rbd::images::exists;
+use crate::{Context, StepDone, StepError};
+
+/// Runs the step.
+///
+/// # Errors
+/// [`StepError::Permanent`] with what an operator has to do or to say first.
+pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let (bundle, local) = (ctx.bundle()?, Cli::of(storage(ctx)?));
+    let (site, elsewhere) = (ctx.standby_site(), ctx.active_site());
+    let there = image_at(ctx, ctx.primary()?, &bundle).await?.ok_or_else(|| {
+        StepError::permanent(format!(
+            "no volume of Nexus was found at {elsewhere}: is that the site that users are led to?"
+        ))
+    })?;
+    let info = active(ctx)?.info(&there).await?;
+    if info.is_clone {
+        let pair = &ctx.pair.name;
+        let why = format!("{there} at {elsewhere} still needs the image that it was cloned from");
+        return Err(StepError::permanent(format!("{why}: say `understudy stay {pair}` at {elsewhere} first")));
+    }
+    if info.mirroring.is_some_and(|mirroring| !mirroring.primary) {
+        return Err(StepError::permanent(format!(
+            "{there} at {elsewhere} is a copy itself, so that there is nothing to copy"
+        )));
+    }
+    let here = match image_at(ctx, ctx.standby()?, &bundle).await? {
+        Some(image) if exists(&local, &image).await? => Some(image),
+        // Without a claim the image that is mirrored under the same name may still lie there.
+        _ if exists(&local, &there).await? => Some(there.clone()),
+        _ => None,
+    };
+    ctx.gate.note(THERE, there.to_string()).await?;
+    let Some(here) = here else {
+        return Ok(StepDone::saying(format!("{elsewhere} uses {there}; {site} has no volume of Nexus")));
+    };
+    let is_copy = local.info(&here).await?.mirroring.is_some_and(|mirroring| !mirroring.primary);
+    if is_copy && here == there {
+        return follows(ctx, &local, &here).await;
+    }
+    if ctx.order.notes.get(SET_ASIDE).map(String::as_str) != Some(here.as_str()) {
+        return Err(StepError::permanent(format!(
+            "{site} has data of its own on {here}, which would no longer be used; the image is kept. If nobody needs it: \
+             `understudy reprotect {} --set-aside {here}`",
+            ctx.pair.name
+        )));
+    }
+    ctx.gate.note(HERE, here.to_string()).await?;
+    Ok(StepDone::saying(format!("{elsewhere} uses {there}; {here} at {site} is set aside")))
+}
+
+/// A copy that follows the active site needs nothing. One that does not is copied anew only by Ceph itself.
+async fn follows(ctx: &Context, local: &Cli<'_>, image: &ImageName) -> Result<StepDone, StepError> {
+    let (status, _) = local.status(image).await?;
+    if status.replay.is_some() {
+        return Ok(StepDone::saying(format!(
+            "{image} at {} is a copy that follows {}",
+            ctx.standby_site(),
+            ctx.active_site()
+        )));
+    }
+    Err(StepError::permanent(format!(
+        "{image} at {site} is a copy that does not follow {}: {} ({}). `rbd mirror image resync {image}` at {site} deletes it and copies \
+         it anew; then order this again",
+        ctx.active_site(),
+        status.state,
+        status.description,
+        site = ctx.standby_site(),
+    )))
+}

@@ -1,0 +1,34 @@
+//! The step `route-N`: switches one target of the route. If it fails while users are split between the sites, its
+//! message says which name leads where.
+
+pub(crate) mod backend;
+pub mod backends;
+pub mod current;
+pub mod dns_update;
+pub mod route_check;
+pub(crate) mod switch;
+pub mod webhook;
+
+use understudy_config::RouteTarget;
+
+use crate::{Context, StepDone, StepError};
+
+pub(crate) async fn run(ctx: &Context, number: u8) -> Result<StepDone, StepError> {
+    let mut result = match ctx.pair.route.get(usize::from(number)) {
+        Some(RouteTarget::Webhook(target)) => webhook::run(ctx, target).await,
+        Some(RouteTarget::DnsUpdate(target)) => dns_update::run(ctx, target).await,
+        Some(RouteTarget::Switch(target)) => switch::run(ctx, target).await,
+        None => Err(StepError::permanent(format!(
+            "the settings have no route {number} any more: put it back, then retry, or skip the step"
+        ))),
+    };
+    // The targets are switched in order, so nothing has moved while the first one fails.
+    if let Err(StepError::Transient { what, .. } | StepError::Unknown { what, .. } | StepError::Permanent { what, .. }) =
+        &mut result
+        && number > 0
+        && let Some(account) = current::account(ctx).await
+    {
+        *what = format!("the route is only partly switched ({account}): {what}");
+    }
+    result
+}

@@ -1,0 +1,88 @@
+//! The interface of a kind of `switch`, and what reading or trying any target of a route gives.
+
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use understudy_config::Switch;
+use understudy_core::Site;
+
+use crate::manifests::manifest::Fault;
+use crate::{Context, Later, Permit, StepError};
+
+/// The key of the note that has [`Seen::details`] from before the first write.
+pub(crate) const BEFORE: &str = "before";
+
+/// A kind of route.
+pub(crate) struct Kind {
+    /// Its name in the settings.
+    pub(crate) name: &'static str,
+    /// Makes a route of its settings.
+    pub(crate) make: fn(&Switch) -> Result<Box<dyn Route>, Fault>,
+}
+
+/// Something that routes traffic to a site, and can be read and set.
+pub trait Route: Send + Sync {
+    /// What messages call it.
+    fn name(&self) -> String;
+
+    /// Reads where it leads.
+    fn read<'a>(&'a self, ctx: &'a Context) -> Later<'a, Result<Seen, StepError>>;
+
+    /// Leads it to the standby site. If the other end can compare, only while it still has what was `seen`.
+    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a Seen, permit: Permit) -> Later<'a, Result<(), StepError>>;
+
+    /// Tries [`Route::set`] without changing anything, as far as that is possible. Returns what this has proven.
+    fn try_out<'a>(&'a self, _: &'a Context, _: &'a Seen) -> Later<'a, Result<Option<&'static str>, StepError>> {
+        Box::pin(async { Ok(None) })
+    }
+}
+
+/// What a [`Route`] has read.
+#[derive(Debug, Default)]
+pub struct Seen {
+    /// The value, as the settings would have it.
+    pub(crate) value: String,
+    /// Its site is none if the value is neither `from` nor `to`.
+    pub(crate) reading: Reading,
+    /// Whether it is what a switch in several writes leaves if it is interrupted.
+    pub(crate) is_partial: bool,
+    /// What `set` needs of the answer. No secrets: it is journaled.
+    pub(crate) details: Value,
+}
+
+/// Where a target of any kind leads.
+#[derive(Debug, Default, Clone)]
+pub(crate) struct Reading {
+    pub(crate) site: Option<Site>,
+    /// The host names that it moves, in lower case; empty = unknown.
+    pub(crate) names: Vec<String>,
+    /// How long resolvers may keep the old answer, if that is known.
+    pub(crate) ttl: Option<Duration>,
+}
+
+/// A target that can be switched.
+#[derive(Debug)]
+pub(crate) struct Trial {
+    pub(crate) detail: String,
+    /// What the operator should change nevertheless.
+    pub(crate) warning: Option<String>,
+    pub(crate) reading: Reading,
+}
+
+/// The site whose value in the settings `is_there`.
+pub(crate) fn site_of(switch: &Switch, is_there: impl Fn(&str) -> bool) -> Option<Site> {
+    [(&switch.to, Site::Local), (&switch.from, Site::Remote)]
+        .into_iter()
+        .find_map(|(value, site)| is_there(value).then_some(site))
+}
+
+/// The keys under `with`.
+pub(crate) fn with<T: DeserializeOwned>(switch: &Switch, remedy: &str) -> Result<T, Fault> {
+    T::deserialize(&switch.with).map_err(|error| Fault::new(format!("with cannot be used: {error}"), remedy))
+}
+
+/// A host name in lower case, without a final dot.
+pub(crate) fn host(name: &str) -> String {
+    name.trim_end_matches('.').to_ascii_lowercase()
+}

@@ -1,0 +1,86 @@
+//! The site that traffic is routed to now, as far as the route can be read. Start reading at [`now`].
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::time::timeout;
+use understudy_clients::http::shown;
+use understudy_config::{Pair, RouteTarget};
+use understudy_core::Site;
+
+use crate::Context;
+use crate::steps::route::backend::Reading;
+use crate::steps::route::{dns_update, switch, webhook};
+
+/// The message of a failed step does not wait longer for the other targets.
+const ACCOUNT_WITHIN: Duration = Duration::from_secs(3);
+
+/// What the targets that can be read say together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Overall {
+    /// The site to which every target leads; none = to neither, not to the same, or one does not answer.
+    pub leads: Option<Site>,
+    /// The longest TTL that a target reports.
+    pub ttl: Option<Duration>,
+}
+
+/// Whether anything shows where the route of `pair` leads.
+#[must_use]
+pub fn is_readable(pair: &Pair) -> bool {
+    pair.route.iter().any(can_be_read)
+}
+
+fn can_be_read(target: &RouteTarget) -> bool {
+    !matches!(target, RouteTarget::Webhook(route) if route.read.is_none())
+}
+
+/// Reads every target that can be read.
+pub async fn now(ctx: &Context) -> Overall {
+    let all = readings(ctx).await;
+    let leads = all.iter().map(|one| one.site).reduce(|one, other| one.filter(|_| one == other)).flatten();
+    Overall { leads, ttl: all.iter().filter_map(|one| one.ttl).max() }
+}
+
+/// Where each of these targets leads.
+pub(crate) async fn each(ctx: &Context) -> Vec<Option<Site>> {
+    readings(ctx).await.into_iter().map(|one| one.site).collect()
+}
+
+/// Which name leads where, if the targets do not all lead to the active site.
+pub(crate) async fn account(ctx: &Context) -> Option<String> {
+    let read = |target| async move { timeout(ACCOUNT_WITHIN, of(ctx, target)).await.unwrap_or_default() };
+    let all = join_all(ctx.pair.route.iter().map(read)).await;
+    let said = ctx.pair.route.iter().zip(&all).map(|(target, reading)| {
+        let name = if reading.names.is_empty() { name(target) } else { reading.names.join(", ") };
+        match reading.site {
+            Some(Site::Local) => format!("{name} leads to {}", ctx.standby_site()),
+            Some(Site::Remote) => format!("{name} leads to {}", ctx.active_site()),
+            None => format!("{name} leads to neither site, or cannot be read"),
+        }
+    });
+    all.iter().any(|one| one.site != Some(Site::Remote)).then(|| said.collect::<Vec<_>>().join("; "))
+}
+
+fn name(target: &RouteTarget) -> String {
+    match target {
+        RouteTarget::DnsUpdate(update) => update.absolute_name(),
+        RouteTarget::Webhook(route) => shown(&route.call.url),
+        RouteTarget::Switch(switch) => switch::name(switch),
+    }
+}
+
+async fn readings(ctx: &Context) -> Vec<Reading> {
+    join_all(ctx.pair.route.iter().filter(|target| can_be_read(target)).map(|target| of(ctx, target))).await
+}
+
+async fn of(ctx: &Context, target: &RouteTarget) -> Reading {
+    let read = match target {
+        RouteTarget::DnsUpdate(update) => dns_update::read(ctx, update).await,
+        RouteTarget::Switch(switch) => switch::read(ctx, switch).await,
+        RouteTarget::Webhook(route) => {
+            let Some(read) = &route.read else { return Reading::default() };
+            webhook::leads_to(ctx, &route.call, read).await.map(|site| Reading { site, ..Reading::default() })
+        }
+    };
+    read.unwrap_or_default()
+}

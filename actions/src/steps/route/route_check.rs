@@ -1,0 +1,379 @@
+//! Proves from outside that the public name leads to the standby site.
+//!
+//! In: authoritative servers, resolvers, the public address, and the nonce artifact that `verify` has uploaded at the
+//! standby site. Out: the step is done when every authoritative server answers with exactly the addresses of the
+//! standby site, and the nonce comes back through the public address: in everything else a copy of Nexus equals its
+//! original. If Nexus took no nonce, that is said instead.
+//!
+//! Then caching resolvers are checked until the old answer's time to live is over. One that still returns the
+//! old address by then is named, and fails the step only if it has kept the answer for longer than allowed. Start
+//! reading at [`run`].
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use futures::future::{join_all, try_join_all};
+use hickory_proto::rr::Name;
+use tokio::time::{Instant, timeout_at};
+use understudy_clients::dns::{self, Carried, DnsError, Found};
+use understudy_clients::nexus::{NexusApi, NexusError, OpenError};
+use understudy_clients::text::chain;
+use understudy_config::{ConnectTo, Destination, DnsUpdate, Nexus, Place, RouteCheck, RouteTarget, Span};
+
+use crate::context::poller::Looks;
+use crate::nexus::nonce::{self, Nonce};
+use crate::steps::route::dns_update;
+use crate::{Context, Failed, StepDone, StepError};
+
+/// Limit of one query.
+const ASK_WITHIN: Duration = Duration::from_secs(3);
+
+/// A cache counts whole seconds, at both ends.
+const SLACK: Duration = Duration::from_secs(2);
+
+/// Checks from outside until the route is proven, and then the caches until the old answer must have expired. Changes
+/// nothing.
+///
+/// # Errors
+/// [`StepError::Transient`] if it was not proven in time, [`StepError::Permanent`] if there is nothing to prove it by.
+pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
+    let Some(check) = &ctx.pair.route_check else {
+        return Err(StepError::permanent("the settings have no route_check any more: put it back, or skip the step"));
+    };
+    let mut view = View::of(ctx, check).await?;
+    let deadline = Instant::now() + check.within.0;
+    let mut looks = Looks::until(deadline);
+    loop {
+        // Each result is kept separately, so a check that hangs does not affect the others.
+        let _ = timeout_at(deadline, view.look()).await;
+        let (missing, waited_for) = (view.missing(), view.waited_for());
+        if let Some(outlived) = view.outlived() {
+            return Err(StepError::transient(outlived));
+        }
+        if missing.is_empty() && waited_for.is_empty() {
+            return Ok(StepDone::saying(view.account()));
+        }
+        ctx.gate.progress([missing.clone(), waited_for].concat().join("; "));
+        if !looks.next().await {
+            return match missing.is_empty() {
+                true => Ok(StepDone::saying(view.account())),
+                false => Err(StepError::transient(format!(
+                    "the route is not proven after {:?}: {}",
+                    check.within.0,
+                    missing.join("; ")
+                ))),
+            };
+        }
+    }
+}
+
+/// Whether each server that the step asks knows the name.
+pub(crate) async fn try_out(ctx: &Context) -> Vec<(String, Result<String, StepError>)> {
+    let Some(check) = &ctx.pair.route_check else { return Vec::new() };
+    let servers: BTreeSet<SocketAddr> = check.authoritative.iter().chain(&check.resolvers).copied().collect();
+    if servers.is_empty() {
+        return Vec::new();
+    }
+    let name = match name(ctx, check) {
+        Ok(name) => name,
+        Err(error) => return vec![("route-check".into(), Err(error))],
+    };
+    let asked = servers.into_iter().map(async |server| {
+        let found = match look_up(ctx, server, &name).await {
+            Ok(found) if found.addresses.is_empty() && found.alias.is_none() => {
+                Err(StepError::permanent(format!("it has no address of {name}: correct `name` or the server")))
+            }
+            Ok(found) => Ok(format!("{name} is {found}")),
+            Err(error) => Err(StepError::transient(chain(&error))),
+        };
+        (format!("name server {server}"), found)
+    });
+    join_all(asked).await
+}
+
+/// Asks as a user would. The server of a DNS update is asked with its key, which may select the view of the users.
+pub(crate) async fn look_up(ctx: &Context, server: SocketAddr, name: &Name) -> Result<Found, DnsError> {
+    let has_name = |update: &&DnsUpdate| dns_update::absolute(&update.zone).is_ok_and(|zone| zone.zone_of(name));
+    let update = dns_update::all(ctx).filter(has_name).find(|update| update.server == server);
+    let update = update.map(|update| DnsUpdate { timeout: Span(ASK_WITHIN), ..update.clone() });
+    match update.as_ref().map(dns_update::Server::of) {
+        Some(Ok(signing)) => signing.look_up(name).await,
+        Some(Err(_)) | None => dns::look_up(server, name, Carried::ByDatagram, ASK_WITHIN).await,
+    }
+}
+
+/// What is checked, and the last results.
+struct View<'a> {
+    ctx: &'a Context,
+    name: Option<Name>,
+    expected: Destination,
+    authoritative: Vec<Server>,
+    resolvers: Vec<Server>,
+    nonce: Option<Sought<'a>>,
+    began: Instant,
+    /// The longest time for which any cache may keep the old answer.
+    old_ttl: Duration,
+}
+
+struct Server {
+    address: SocketAddr,
+    seen: Option<Result<Found, DnsError>>,
+    /// The longest time to live of an answer with other addresses.
+    ttl: Duration,
+}
+
+/// The nonce artifact, through the public address.
+struct Sought<'a> {
+    nexus: &'a Nexus,
+    /// One for each way to reach it.
+    ways: Vec<NexusApi>,
+    nonce: Nonce,
+    seen: Option<Result<bool, NexusError>>,
+}
+
+impl<'a> View<'a> {
+    async fn of(ctx: &'a Context, check: &RouteCheck) -> Result<Self, StepError> {
+        let servers = |addresses: &[SocketAddr]| {
+            let first = addresses.iter().enumerate().filter(|(n, address)| !addresses[..*n].contains(address));
+            first.map(|(_, address)| Server { address: *address, seen: None, ttl: Duration::ZERO }).collect()
+        };
+        let (authoritative, resolvers): (Vec<Server>, Vec<Server>) =
+            (servers(&check.authoritative), servers(&check.resolvers));
+        let refused = nonce::was_refused(&ctx.order);
+        let nexus = ctx.pair.nexus.as_ref().filter(|_| check.nonce_through_public && !refused);
+        if authoritative.is_empty() && nexus.is_none() && !refused {
+            return Err(StepError::permanent(
+                "there is nothing that proves the route: name `authoritative` servers, or let the nonce come back",
+            ));
+        }
+        let by_name = !authoritative.is_empty() || !resolvers.is_empty();
+        let name = if by_name { Some(name(ctx, check)?) } else { None };
+        let expected = name.as_ref().map(|name| expected(ctx, check, name)).unwrap_or_default();
+        if by_name && expected.is_empty() {
+            return Err(StepError::permanent(format!(
+                "`expect` is empty: write the addresses of {}",
+                ctx.standby_site()
+            )));
+        }
+        let nonce = match nexus {
+            Some(nexus) => {
+                let proven = name.as_ref().filter(|_| !authoritative.is_empty());
+                Some(Sought::of(ctx, nexus, ways(&nexus.public, proven, &expected.addresses)).await?)
+            }
+            None => None,
+        };
+        Ok(Self { ctx, name, expected, authoritative, resolvers, nonce, began: Instant::now(), old_ttl: old_ttl(ctx) })
+    }
+
+    /// Checks everything that has not led to the standby site yet.
+    async fn look(&mut self) {
+        let expected = &self.expected;
+        let asking = async {
+            let Some(name) = &self.name else { return };
+            let authoritative = self.authoritative.iter_mut().filter(|server| !server.shows(expected, true));
+            let resolvers = self.resolvers.iter_mut().filter(|server| !server.shows(expected, false));
+            join_all(authoritative.chain(resolvers).map(|server| server.ask(self.ctx, name))).await;
+        };
+        let fetching = async {
+            if let Some(sought) = &mut self.nonce {
+                sought.fetch().await;
+            }
+        };
+        tokio::join!(asking, fetching);
+    }
+
+    /// The missing parts of the proof, as text.
+    fn missing(&self) -> Vec<String> {
+        let mut missing: Vec<String> = self
+            .authoritative
+            .iter()
+            .filter(|server| !server.shows(&self.expected, true))
+            .map(|server| format!("authoritative server {} {}", server.address, server.says()))
+            .collect();
+        missing.extend(self.nonce.as_ref().and_then(Sought::complaint));
+        missing
+    }
+
+    /// The caches that may still hold the old answer, as text. One that does not answer is not waited for.
+    fn waited_for(&self) -> Vec<String> {
+        let followed = self.resolvers.iter().filter(|server| self.lags(server));
+        followed.map(|server| format!("resolver {} {}", server.address, server.says())).collect()
+    }
+
+    /// Whether it answers with other addresses than expected. A server without any address has no old answer.
+    fn lags(&self, server: &Server) -> bool {
+        matches!(&server.seen, Some(Ok(found)) if !found.addresses.is_empty()) && !server.shows(&self.expected, false)
+    }
+
+    /// A resolver that kept the old answer for longer than allowed. The route was switched before this step started.
+    fn outlived(&self) -> Option<String> {
+        let late = self.resolvers.iter().find(|server| {
+            let ttl = server.ttl.max(self.old_ttl);
+            self.lags(server) && self.began.elapsed() > ttl + SLACK
+        })?;
+        Some(format!(
+            "resolver {} {}, although that answer expires after {} s: another server still returns it",
+            late.address,
+            late.says(),
+            late.ttl.max(self.old_ttl).as_secs()
+        ))
+    }
+
+    /// The results for the report.
+    fn account(&self) -> String {
+        let mut said = vec![];
+        if !self.authoritative.is_empty() {
+            let all: Vec<String> = self.authoritative.iter().map(|server| server.address.to_string()).collect();
+            said.push(format!("{} answered with the address of {}", all.join(", "), self.ctx.standby_site()));
+        }
+        if let Some(sought) = &self.nonce {
+            said.push(format!("the nonce came back through {}", sought.nexus.public.url));
+        }
+        if nonce::was_refused(&self.ctx.order) {
+            let site = self.ctx.standby_site();
+            said.push(format!(
+                "Nexus took no artifact that shows which site answers: see for yourself that users reach {site}"
+            ));
+        }
+        for server in &self.resolvers {
+            let said_now = if server.shows(&self.expected, false) {
+                format!("answers with the address of {}", self.ctx.standby_site())
+            } else {
+                server.says()
+            };
+            said.push(format!("resolver {} {said_now}", server.address));
+        }
+        said.join("; ")
+    }
+}
+
+impl Server {
+    async fn ask(&mut self, ctx: &Context, name: &Name) {
+        let found = look_up(ctx, self.address, name).await;
+        if let Ok(Found { ttl: Some(ttl), .. }) = &found {
+            self.ttl = self.ttl.max(*ttl);
+        }
+        self.seen = Some(found);
+    }
+
+    fn shows(&self, expected: &Destination, with_authority: bool) -> bool {
+        let Some(Ok(found)) = &self.seen else { return false };
+        let is_expected = match &expected.alias {
+            Some(alias) => dns_update::absolute(alias).is_ok_and(|alias| found.aliases.contains(&alias)),
+            None => found.addresses == expected.addresses,
+        };
+        is_expected && (found.authoritative || !with_authority)
+    }
+
+    fn says(&self) -> String {
+        match &self.seen {
+            Some(Ok(found)) => {
+                let ttl = found.ttl.map_or(String::new(), |ttl| format!(" for {} s more", ttl.as_secs()));
+                let authority = if found.authoritative { "" } else { ", without authority" };
+                format!("answers with {found}{ttl}{authority}")
+            }
+            Some(Err(error)) => format!("does not tell: {}", chain(error)),
+            None => "was not asked".into(),
+        }
+    }
+}
+
+impl<'a> Sought<'a> {
+    async fn of(ctx: &Context, nexus: &'a Nexus, ways: Vec<Place>) -> Result<Self, StepError> {
+        let what = || "failed to prepare calls of the public address".to_owned();
+        let nonce = Nonce::noted(&ctx.order)?
+            .filter(|nonce| ctx.order.nonce.as_ref().is_none_or(|path| *path == nonce.path))
+            .ok_or_else(|| StepError::permanent("verify left no nonce artifact in this run: retry it"))?;
+        let opening = ways.iter().map(|way| NexusApi::open(way, nexus.credentials.as_ref()));
+        let ways = try_join_all(opening).await.map_err(|error| match error {
+            OpenError::Http(error) => error.of_read(what()),
+            OpenError::Secret(error) => StepError::permanent(what()).because(error),
+        })?;
+        Ok(Self { nexus, ways, nonce, seen: None })
+    }
+
+    /// One way after another, until the artifact came back; each on a new connection.
+    async fn fetch(&mut self) {
+        for way in &self.ways {
+            if !matches!(self.seen, Some(Ok(true))) {
+                self.seen = Some(way.content(&self.nonce.path).await.map(|content| content == self.nonce.content));
+            }
+        }
+    }
+
+    fn complaint(&self) -> Option<String> {
+        let public = &self.nexus.public.url;
+        match &self.seen {
+            Some(Ok(true)) => None,
+            Some(Ok(false)) => Some(format!("the nonce that came back through {public} has different content")),
+            Some(Err(error)) => Some(format!("the nonce did not come back through {public}: {}", chain(error))),
+            None => Some("the nonce was not asked for".into()),
+        }
+    }
+}
+
+/// How the public address is reached. If its name is `proven` by authoritative servers, first at each address that they
+/// must return: our own resolver is asked last, because it may return the old address for as long as its time to live.
+fn ways(public: &Place, proven: Option<&Name>, expected: &BTreeSet<IpAddr>) -> Vec<Place> {
+    let host = public.url.domain().and_then(|host| dns_update::absolute(host).ok());
+    let mut ways = vec![];
+    if public.connect_to.is_none() && host.is_some() && host.as_ref() == proven {
+        let at = |ip: &IpAddr| Place { connect_to: Some(ConnectTo { ip: *ip, port: None }), ..public.clone() };
+        ways.extend(expected.iter().map(at));
+    }
+    ways.push(public.clone());
+    ways
+}
+
+pub(crate) fn name(ctx: &Context, check: &RouteCheck) -> Result<Name, StepError> {
+    let public = ctx.pair.nexus.as_ref().and_then(|nexus| nexus.public.url.domain());
+    let text = check.name.as_deref().or(public).ok_or_else(|| {
+        StepError::permanent("there is no name to ask for: write `name`, or a public URL with a host name")
+    })?;
+    dns_update::absolute(text)
+}
+
+/// The records of the standby site: if none are configured, those that the route gives to this name. An alias of a
+/// switched name has the addresses of that name.
+fn expected(ctx: &Context, check: &RouteCheck, name: &Name) -> Destination {
+    if !check.expect.is_empty() {
+        return Destination { addresses: check.expect.iter().copied().collect(), alias: None };
+    }
+    let is_of_name = |target: &&RouteTarget| match target {
+        RouteTarget::DnsUpdate(update) => dns_update::leads(update, name),
+        RouteTarget::Switch(switch) => {
+            switch.with["name"].as_str().is_some_and(|own| dns_update::absolute(own).is_ok_and(|own| own == *name))
+        }
+        RouteTarget::Webhook(_) => false,
+    };
+    let route = || ctx.pair.route.iter();
+    let joined = |one: Destination, other: Destination| Destination {
+        addresses: &one.addresses | &other.addresses,
+        alias: one.alias.or(other.alias),
+    };
+    let of_name = route().filter(is_of_name).filter_map(RouteTarget::destination).reduce(joined);
+    let of_updates = || dns_update::all(ctx).map(DnsUpdate::standby).reduce(joined);
+    let of_any = || route().filter_map(RouteTarget::destination).reduce(joined);
+    // On the way back `expect` is empty, and the value of a program may be just the name of a site.
+    let of_site = || {
+        let of_nexus = ctx.pair.nexus.as_ref().and_then(|nexus| nexus.standby.connect_to);
+        let to = of_nexus.or(ctx.pair.verify.http.as_ref().and_then(|look| look.connect_to))?;
+        ctx.order.kind.is_return().then(|| Destination { addresses: [to.ip].into(), alias: None })
+    };
+    of_name.or_else(of_updates).or_else(of_any).or_else(of_site).unwrap_or_default()
+}
+
+/// The time to live that the name had before the switch, as noted by `dns_update`: a cache that was filled right before
+/// the switch keeps the old answer for so long.
+fn old_ttl(ctx: &Context) -> Duration {
+    let notes = ctx.pair.route.iter().enumerate().filter_map(|(number, target)| match target {
+        RouteTarget::DnsUpdate(_) => ctx.order.notes.get(&format!("route-{number}/before")),
+        RouteTarget::Webhook(_) | RouteTarget::Switch(_) => None,
+    });
+    let seconds = notes.filter_map(|note| note.split_whitespace().nth(1)?.parse().ok()).max();
+    Duration::from_secs(seconds.unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,181 @@
+//! Switches one target of the route that can be read and set, and reads it back.
+//!
+//! A value that means neither site stops the step before anything is set. After a lost answer the next attempt starts
+//! with a read. The kind gets what was read, and has the other end compare if it can. Start reading at [`run`].
+
+use understudy_clients::text::brief;
+use understudy_config::Switch;
+use understudy_core::Site;
+
+use crate::context::poller::Looks;
+use crate::steps::route::backend::{BEFORE, Reading, Route, Seen, Trial};
+use crate::steps::route::backends;
+use crate::{Context, StepDone, StepError};
+
+/// Leads the route to the standby site. Safe to repeat.
+///
+/// # Errors
+/// [`StepError::Permanent`] if the settings are wrong or the value means neither site.
+pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, StepError> {
+    let (route, Switch { from, to, .. }) = (made(switch)?, switch);
+    let (name, seen) = (route.name(), route.read(ctx).await?);
+    let has_begun = ctx.noted(BEFORE).is_some();
+    match seen.reading.site {
+        Some(Site::Local) => return Ok(StepDone::saying(format!("{name} leads to {to} already"))),
+        Some(Site::Remote) => {}
+        None if seen.is_partial && has_begun => {}
+        None => return Err(neither(ctx, &*route, switch, &seen)),
+    }
+    if !has_begun && !seen.details.is_null() {
+        ctx.gate.note(BEFORE, seen.details.to_string()).await?;
+    }
+    route.set(ctx, &seen, ctx.gate.permit().await?).await?;
+    await_done(ctx, &*route, switch, &seen).await?;
+    Ok(StepDone::saying(format!("{name} led to {from} and leads to {to} now")))
+}
+
+/// The site to which it leads.
+pub(crate) async fn read(ctx: &Context, switch: &Switch) -> Result<Reading, StepError> {
+    Ok(made(switch)?.read(ctx).await?.reading)
+}
+
+/// Where it leads now, and whether it can be switched.
+pub(crate) async fn try_out(ctx: &Context, switch: &Switch) -> Result<Trial, StepError> {
+    let (route, Switch { from, to, .. }) = (made(switch)?, switch);
+    let (name, seen) = (route.name(), route.read(ctx).await?);
+    match seen.reading.site {
+        Some(Site::Remote) => {}
+        Some(Site::Local) => return Err(StepError::permanent(format!("{name} leads to {to} already"))),
+        None => return Err(neither(ctx, &*route, switch, &seen)),
+    }
+    let proven = route.try_out(ctx, &seen).await?.map_or_else(String::new, |proven| format!(", and {proven}"));
+    Ok(Trial { detail: format!("{name} leads to {from}{proven}"), warning: None, reading: seen.reading })
+}
+
+/// What messages call it.
+pub(crate) fn name(switch: &Switch) -> String {
+    made(switch).map_or_else(|_| format!("the route by {}", switch.kind), |route| route.name())
+}
+
+fn made(switch: &Switch) -> Result<Box<dyn Route>, StepError> {
+    backends::make(switch)
+        .map_err(|fault| StepError::permanent(format!("route by {}: {}; {}", switch.kind, fault.message, fault.remedy)))
+}
+
+fn neither(ctx: &Context, route: &dyn Route, switch: &Switch, seen: &Seen) -> StepError {
+    let fix = match seen.value.is_empty() {
+        true => "check that it exists, and that its provider may read it",
+        false => "correct `from` and `to`, or the route",
+    };
+    StepError::permanent(format!(
+        "{} leads to {}, which is neither {} ({:?}) nor {} ({:?}): {fix}",
+        route.name(),
+        shown(seen),
+        ctx.active_site(),
+        switch.from,
+        ctx.standby_site(),
+        switch.to
+    ))
+}
+
+fn shown(seen: &Seen) -> String {
+    if seen.value.is_empty() { "nothing".into() } else { brief(&seen.value) }
+}
+
+/// Reads until the value means the standby site, for as long as a call may take.
+async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, before: &Seen) -> Result<(), StepError> {
+    // The kind compares with what was there at first, as it does in a later attempt.
+    let mut order = (*ctx.order).clone();
+    order.notes.entry(format!("{}/{BEFORE}", order.step)).or_insert_with(|| before.details.to_string());
+    let ctx = &Context { order: order.into(), ..ctx.clone() };
+    let mut looks = Looks::within(switch.timeout.0);
+    loop {
+        let seen = route.read(ctx).await?;
+        match seen.reading.site {
+            Some(Site::Local) => return Ok(()),
+            None if !seen.is_partial => return Err(neither(ctx, route, switch, &seen)),
+            Some(Site::Remote) | None => {}
+        }
+        let (name, value) = (route.name(), shown(&seen));
+        let state = if seen.is_partial { "is only partly switched: it leads" } else { "still leads" };
+        ctx.gate.progress(format!("{name} {state} to {value}"));
+        if !looks.next().await {
+            let waited = switch.timeout.0;
+            return Err(StepError::unknown(format!("{name} was set, and after {waited:?} it {state} to {value}")));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::PermissionsExt;
+    use std::path::Path;
+    use std::sync::Arc;
+
+    use understudy_core::{Failure, Step};
+
+    use super::*;
+    use crate::testing::{Gate, context, pair, yaml};
+
+    #[tokio::test]
+    async fn a_program_switches_the_route_once_and_it_is_read_back() {
+        let place = place("gz", "echo \"$2\" > value");
+
+        let (first, gate) = run_in(place.path()).await;
+        let (second, again) = run_in(place.path()).await;
+
+        assert_eq!(first.unwrap().detail, "the route by program led to gz and leads to sh now");
+        assert_eq!(second.unwrap().detail, "the route by program leads to sh already");
+        assert_eq!((gate.permits(), again.permits()), (1, 0));
+    }
+
+    #[tokio::test]
+    async fn a_program_is_told_what_was_read_without_the_line_of_its_ttl() {
+        let place = place("gz\nttl 600\n", "[ \"$UNDERSTUDY_BEFORE\" = gz ] && echo \"$2\" > value");
+
+        run_in(place.path()).await.0.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_value_that_means_neither_site_stops_the_step_before_anything_is_set() {
+        let place = place("maintenance", "echo \"$2\" > value");
+
+        let (result, gate) = run_in(place.path()).await;
+
+        assert_eq!(result.unwrap_err().failure(), Failure::Permanent);
+        assert_eq!(gate.permits(), 0);
+    }
+
+    #[tokio::test]
+    async fn a_program_that_says_yes_and_does_nothing_is_found_out() {
+        let place = place("gz", "true");
+
+        let error = run_in(place.path()).await.0.unwrap_err();
+
+        assert_eq!(error.failure(), Failure::Unknown);
+        assert!(error.to_string().contains("still leads to gz"), "{error}");
+    }
+
+    /// A program that keeps the route in a file.
+    fn place(value: &str, set: &str) -> tempfile::TempDir {
+        let place = tempfile::tempdir().unwrap();
+        fs::write(place.path().join("value"), value).unwrap();
+        let program = place.path().join("route");
+        let text =
+            format!("#!/bin/sh\ncd {}\ncase $1 in get) cat value ;; set) {set} ;; esac\n", place.path().display());
+        fs::write(&program, text).unwrap();
+        fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+        place
+    }
+
+    async fn run_in(place: &Path) -> (Result<StepDone, StepError>, Arc<Gate>) {
+        let command = place.join("route");
+        let switch = yaml::<Switch>(&format!(
+            "{{ kind: program, from: gz, to: sh, timeout: 1s, with: {{ command: ['{}'] }} }}",
+            command.display()
+        ));
+        let gate = Arc::<Gate>::default();
+        (run(&context(pair(""), Step::Route(0), &gate), &switch).await, gate)
+    }
+}

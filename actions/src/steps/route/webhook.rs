@@ -1,0 +1,205 @@
+//! Switches one target of the route by a webhook, as compare-and-set on the value read before.
+//!
+//! In: the call that switches and the one that reads. Out: the step is done when the value read back means the standby
+//! site. A value that means neither site stops the step: something else changes the route. After a lost answer the
+//! outcome is unknown, and the next attempt starts with a read; if no read is configured, an operator must check. Only
+//! the receiver can compare between read and write: the standard event contains the value that was read (`before`) and
+//! the new one (`to`), and the receiver answers 409 or 412 if `before` is no longer current. Start reading at [`run`].
+
+use http::{Method, StatusCode};
+use serde_json::{Value, json};
+use understudy_clients::http::{Answer, Endpoint, LONGEST_ANSWER, Reach, shown};
+use understudy_clients::text::brief;
+use understudy_config::{ReadBack, RouteWebhook, Webhook};
+use understudy_core::{SentUnread, Site};
+
+use crate::context::poller::Looks;
+use crate::hook::webhook::{self, WebhookError};
+use crate::{Context, Failed, StepDone, StepError, Words};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Where {
+    Standby,
+    /// To the active site, with the value that was read: it may be switched.
+    Active(String),
+}
+
+/// Switches `route` and reads it back. Safe to repeat: a route that already leads to the standby site is not changed,
+/// and every attempt has the same idempotency key.
+///
+/// # Errors
+/// [`StepError::Permanent`] if the value means neither site, the receiver refuses, or the outcome is unknown and can
+/// not be read.
+pub async fn run(ctx: &Context, route: &RouteWebhook) -> Result<StepDone, StepError> {
+    let Some(read) = &route.read else { return run_unread(ctx, &route.call).await };
+    let before = match check(ctx, &route.call, read).await? {
+        Where::Standby => {
+            return Ok(StepDone::saying(format!("{} leads to {} already", name(&route.call), read.expect)));
+        }
+        Where::Active(before) => before,
+    };
+    apply(ctx, &route.call, Some((&before, &read.expect))).await?;
+    await_done(ctx, &route.call, read).await?;
+    Ok(StepDone::saying(format!("{} led to {} and leads to {} now", name(&route.call), brief(&before), read.expect)))
+}
+
+/// The site to which it leads; none = the settings do not say which value means the active one.
+pub(crate) async fn leads_to(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<Option<Site>, StepError> {
+    Ok(match check(ctx, call, read).await? {
+        Where::Standby => Some(Site::Local),
+        Where::Active(_) => read.before.as_ref().map(|_| Site::Remote),
+    })
+}
+
+/// Where it leads now; none if nothing reads it.
+pub(crate) async fn try_out(ctx: &Context, route: &RouteWebhook) -> Result<Option<String>, StepError> {
+    let Some(read) = &route.read else { return Ok(None) };
+    match check(ctx, &route.call, read).await? {
+        Where::Active(value) => Ok(Some(format!("{} leads to {}", name(&route.call), brief(&value)))),
+        Where::Standby => Err(StepError::permanent(format!(
+            "{} leads to {} already, and not to {}",
+            name(&route.call),
+            ctx.standby_site(),
+            ctx.active_site()
+        ))),
+    }
+}
+
+/// The answer to the switch must prove the result, by `expect` and `expect_json` of the call. A missing answer is never
+/// followed by a second switch: only an operator can check the result of the first one (S10).
+async fn run_unread(ctx: &Context, call: &Webhook) -> Result<StepDone, StepError> {
+    let attempt = ctx.order.attempt;
+    let note = |what: SentUnread| ctx.gate.note(SentUnread::KEY, what.to_string());
+    if ctx.noted(SentUnread::KEY).is_some_and(|known| SentUnread::needs_a_human(known, attempt)) {
+        note(SentUnread::Told { attempt }).await?;
+        return Err(unread(ctx, call, "the daemon ended before it had the answer".into()));
+    }
+    note(SentUnread::UnderWay).await?;
+    match apply(ctx, call, None).await {
+        Ok(said) => Ok(StepDone::saying(format!("switched by {}, which answered {said}", name(call)))),
+        Err(error @ StepError::Unknown { .. }) => {
+            note(SentUnread::Told { attempt }).await?;
+            Err(unread(ctx, call, Box::new(error)))
+        }
+        Err(error) => {
+            note(SentUnread::Refused).await?;
+            Err(error)
+        }
+    }
+}
+
+fn unread(ctx: &Context, call: &Webhook, why: Box<dyn std::error::Error + Send + Sync>) -> StepError {
+    let what = format!(
+        "it is unknown whether {} has switched the route, because no `read` is configured: check where it leads, then `skip` this \
+         step if that is {}, else `retry` it",
+        name(call),
+        ctx.standby_site()
+    );
+    StepError::permanent(what).because(why)
+}
+
+async fn check(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<Where, StepError> {
+    let value = value_of(call, read).await?;
+    if same(&value, &read.expect) {
+        return Ok(Where::Standby);
+    }
+    match &read.before {
+        Some(before) if !same(&value, before) => Err(StepError::permanent(format!(
+            "{} leads to {:?}, which is neither {} ({before:?}) nor {} ({:?}): correct `before` and `expect`, or the route",
+            name(call),
+            brief(&value),
+            ctx.active_site(),
+            ctx.standby_site(),
+            read.expect
+        ))),
+        _ => Ok(Where::Active(value)),
+    }
+}
+
+/// Whether `value` equals the configured one; lists and objects are compared as JSON.
+fn same(value: &str, meant: &str) -> bool {
+    let whole = |text| serde_json::from_str(text).ok().filter(|value: &Value| value.is_array() || value.is_object());
+    value == meant || whole(value).is_some_and(|value| whole(meant) == Some(value))
+}
+
+/// Sends the switch, and returns the answer.
+///
+/// - `change`: the value that was read and the new one, if a read is configured.
+async fn apply(ctx: &Context, call: &Webhook, change: Option<(&str, &str)>) -> Result<String, StepError> {
+    let (before, to) = change.unzip();
+    let value = |value: Option<&str>| value.unwrap_or_default().to_owned();
+    let message = format!("route of {} to {}", ctx.pair.name, ctx.standby_site());
+    let words = Words { before: value(before), to: value(to), ..Words::of_step(ctx, message) };
+    let data = json!({
+        "run": words.run, "step": words.step, "epoch": ctx.order.epoch, "message": words.message, "before": before, "to": to,
+    });
+    let left =
+        ctx.gate.permit().await?.time_or("no time is left for the switch: the lease ends, or verify is too old")?;
+    let answer = webhook::call(call, &words, data, left).await.map_err(|error| {
+        let what = format!("failed to switch the route by {}", name(call));
+        match error {
+            // Nothing was changed, and the next attempt starts with a read.
+            WebhookError::Conflict { .. } if change.is_some() => StepError::transient(what).because(error),
+            error => error.of_write(what),
+        }
+    })?;
+    Ok(match webhook::excerpt(call, &String::from_utf8_lossy(&answer)) {
+        empty if empty.is_empty() => "yes".into(),
+        said => said,
+    })
+}
+
+/// Reads until the value means the standby site, for as long as the call itself may take.
+async fn await_done(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<(), StepError> {
+    let mut looks = Looks::within(call.timeout.0);
+    loop {
+        let Where::Active(value) = check(ctx, call, read).await? else { return Ok(()) };
+        ctx.gate.progress(format!("{} still leads to {value}", name(call)));
+        if !looks.next().await {
+            return Err(StepError::unknown(format!(
+                "{} took the switch and still leads to {value} after {:?}",
+                name(call),
+                call.timeout.0
+            )));
+        }
+    }
+}
+
+/// The value that shows where the route leads.
+async fn value_of(call: &Webhook, read: &ReadBack) -> Result<String, StepError> {
+    let what = || format!("failed to read the route at {}", shown(&read.url));
+    let reach = Reach { url: &read.url, connect_to: None, ca: call.ca.as_deref(), proxy: call.proxy.as_ref() };
+    let endpoint = Endpoint::open(reach, call.timeout.0).map_err(|error| error.of_read(what()))?;
+    let mut request = endpoint.request(Method::GET);
+    // Only the server that receives the switch also receives its secrets.
+    if read.url.origin() == call.url.origin() {
+        request = request.headers(webhook::own_headers(call).map_err(|error| error.of_read(what()))?);
+    }
+    let Answer { status, body, .. } =
+        endpoint.call(request, LONGEST_ANSWER).await.map_err(|error| error.of_read(what()))?;
+    match status {
+        StatusCode::OK => {}
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
+            return Err(StepError::permanent(format!("{}: it answered {status}", what())));
+        }
+        _ => return Err(StepError::transient(format!("{}: it answered {status}", what()))),
+    }
+    value_in(&body, read, what)
+}
+
+/// The value in the body of an answer.
+pub(crate) fn value_in(body: &[u8], read: &ReadBack, what: impl Fn() -> String) -> Result<String, StepError> {
+    let answer: Value = serde_json::from_slice(body).map_err(|source| StepError::transient(what()).because(source))?;
+    match answer.pointer(&read.pointer) {
+        Some(Value::String(value)) => Ok(value.clone()),
+        Some(value) => Ok(value.to_string()),
+        None => Err(StepError::permanent(format!("{}: its answer has no {}", what(), read.pointer))),
+    }
+}
+
+fn name(call: &Webhook) -> String {
+    shown(&call.url)
+}
+
+#[cfg(test)]
+mod tests;

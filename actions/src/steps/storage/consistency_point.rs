@@ -1,0 +1,49 @@
+//! Reads at the standby site which snapshot of each image a forced promote would keep. This can not be read afterwards.
+//!
+//! In: the pair's images. Out: [`Finding::Mirror`]; the core decides which snapshot counts and whether the loss is
+//! acceptable. The step only reads, and first waits for a copy that can still complete. Start reading at [`run`].
+
+use understudy_clients::rbd::Cli;
+use understudy_config::Rbd;
+use understudy_core::{Finding, ImageFacts, MirrorFacts};
+
+use crate::rbd::images::{look_at_all, orphan};
+use crate::rbd::{copying, promotable};
+use crate::{Context, StepDone, StepError};
+
+/// Reads every image of the pair.
+///
+/// # Errors
+/// [`StepError::Permanent`] if a forced promote of an image did not finish, or an answer can not be parsed.
+pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
+    let cli = Cli::of(settings);
+    copying::wait(ctx, &cli, copying::Patience::of(ctx)).await?;
+    let images = look_at_all(&cli, &ctx.order.images).await?;
+    if images.is_empty() {
+        return Err(StepError::permanent("the pair has no images: name them in storage.rbd.images"));
+    }
+    if let Some(orphaned) = images.iter().find(|facts| facts.orphan) {
+        return Err(StepError::permanent(orphan(&orphaned.image)));
+    }
+    promotable::check_all(ctx, &cli, &images).await?;
+    let detail = images.iter().map(sentence).collect::<Vec<_>>().join("; ");
+    Ok(StepDone::finding(detail, Finding::Mirror(MirrorFacts { images })))
+}
+
+fn sentence(facts: &ImageFacts) -> String {
+    let image = &facts.image;
+    let newest = facts.newest_complete.map_or("none".into(), |id| id.to_string());
+    match (facts.primary, facts.syncing, facts.progress) {
+        (true, ..) => format!("{image} is primary already"),
+        (false, None, _) => format!("{image} is in sync at snapshot {newest}"),
+        (false, Some(id), Some((copied, of))) => format!(
+            "{image} is in the middle of a sync: {copied} of {of} objects of snapshot {id}, newest whole snapshot {newest}"
+        ),
+        (false, Some(id), None) => {
+            format!("{image} is in the middle of a sync of snapshot {id}, newest whole snapshot {newest}")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

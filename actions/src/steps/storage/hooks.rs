@@ -1,0 +1,261 @@
+//! Storage that is promoted by hooks of the user.
+//!
+//! The status hook prints `primary`, `secondary` or `unknown`; its output after the promote decides. A promote hook
+//! that is a command runs like a forced promote: as a separate process that is never killed, so its timeout does not
+//! apply. A webhook has its timeout. The promote hook must make sure that the copy can be promoted and that nothing
+//! replicates into it meanwhile.
+//!
+//! The age hook reports the age of the copy. If it does not, the run continues: the possible loss is then unknown, and
+//! the core knows whether that was accepted.
+//!
+//! In: the hooks. Out: the copy's age, and the standby site primary according to the status hook. Start reading at
+//! [`promote`].
+
+use std::time::Duration;
+
+use understudy_config::{Hook, StorageHooks, Webhook};
+use understudy_core::{COPY, Failure, Finding, ImageFacts, MirrorFacts};
+
+use crate::context::poller::Looks;
+use crate::steps::storage::promote_attempt::{Promote, Subject, by_what_was_begun, in_time};
+use crate::{Context, StepDone, StepError, Words, hook};
+
+/// The note that holds the attempt in which the promote webhook was called, or was about to be.
+const ASKED: &str = "asked";
+
+/// The value of that note if no call has had an effect.
+const IN_VAIN: &str = "in vain";
+
+/// An age hook that reports no age is asked again for so long.
+const AGE_WITHIN: Duration = Duration::from_secs(10);
+
+/// Older than any copy.
+const OLDEST: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
+
+/// How long the status may lag behind the promote.
+const LAG: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 30 });
+
+/// Makes the standby site primary, unless the status hook reports that it already is.
+///
+/// # Errors
+/// [`StepError`] if the status hook does not report that afterwards.
+pub(crate) async fn promote(ctx: &Context, hooks: &StorageHooks) -> Result<StepDone, StepError> {
+    let words = Words::of_step(ctx, format!("promote the storage of {} at {}", ctx.pair.name, ctx.standby_site()));
+    match &hooks.promote {
+        Hook::Command(command) => {
+            let subject = Volumes { status: &hooks.status, command: &command.command, words: &words };
+            let promote = Promote { ctx, subject };
+            let done = by_command(&promote).await.map_err(|error| {
+                // If this is unknown, it counts as started.
+                by_what_was_begun(promote.may_have_begun().unwrap_or(true), error)
+            })?;
+            Ok(StepDone::saying(done))
+        }
+        Hook::Webhook(call) => by_webhook(ctx, hooks, call, &words).await,
+    }
+}
+
+async fn by_command(promote: &Promote<'_, Volumes<'_>>) -> Result<String, StepError> {
+    if let Some(done) = promote.settle().await? {
+        return Ok(done);
+    }
+    in_time(promote.ctx)?;
+    promote.prepare().await?.send()?.finish().await
+}
+
+async fn by_webhook(
+    ctx: &Context,
+    hooks: &StorageHooks,
+    promote: &Webhook,
+    words: &Words,
+) -> Result<StepDone, StepError> {
+    let asked = ctx.noted(ASKED).filter(|known| *known != IN_VAIN);
+    let begun = |error| by_what_was_begun(asked.is_some(), error);
+    if is_primary(&hooks.status, words).await.map_err(begun)? {
+        return Ok(StepDone::saying("the status hook says primary"));
+    }
+    let attempt = ctx.order.attempt.to_string();
+    // The daemon stopped during this attempt. Only an operator's retry calls the webhook again.
+    if asked == Some(attempt.as_str()) {
+        return was_asked(hooks, words).await;
+    }
+    in_time(ctx).map_err(begun)?;
+    ctx.gate.note(ASKED, attempt).await.map_err(begun)?;
+    let doubt = match call(ctx, promote, words).await {
+        Ok(()) => StepError::unknown("the promote hook succeeded, yet the status hook does not say primary"),
+        Err(NotDone::Unclear(error)) => error,
+        Err(NotDone::NotCalled(error)) => {
+            // If this can not be noted, the webhook counts as called, and the status hook is asked first.
+            if let Err(unnoted) = ctx.gate.note(ASKED, asked.unwrap_or(IN_VAIN).to_owned()).await {
+                tracing::warn!(%unnoted, "the promote webhook was not called, which could not be noted");
+            }
+            return Err(begun(error));
+        }
+    };
+    match becomes_primary(&hooks.status, words).await? {
+        true => Ok(StepDone::saying("promoted by webhook; the status hook says primary")),
+        false => Err(doubt),
+    }
+}
+
+/// Why the promote webhook did not succeed.
+enum NotDone {
+    /// Nothing was sent.
+    NotCalled(StepError),
+    /// It was sent. Whatever the answer is, such as an unexpected 202, a promote may have started.
+    Unclear(StepError),
+}
+
+/// Calls the promote webhook, unless the attempt was cancelled or is too late by now: the note and the lease took some
+/// time.
+async fn call(ctx: &Context, promote: &Webhook, words: &Words) -> Result<(), NotDone> {
+    let permit = ctx.gate.permit().await.map_err(NotDone::NotCalled)?;
+    in_time(ctx).map_err(NotDone::NotCalled)?;
+    let left = permit.time_or(hook::NO_TIME).map_err(NotDone::NotCalled)?;
+    hook::webhook(promote, words, left).await.map(drop).map_err(|error| match error.nothing_was_sent() {
+        true => NotDone::NotCalled(error.of_write(words.message.as_str())),
+        false => NotDone::Unclear(error.of_write(words.message.as_str())),
+    })
+}
+
+/// Reads the age of the copy.
+///
+/// # Errors
+/// [`StepError::Permanent`] if there is no age hook.
+pub(crate) async fn consistency_point(ctx: &Context, hooks: &StorageHooks) -> Result<StepDone, StepError> {
+    let Some(age) = &hooks.age else {
+        let what =
+            "storage by hooks has no consistency point without `age`: the settings changed while the run was under way";
+        return Err(StepError::permanent(what));
+    };
+    let words = Words::of_step(ctx, format!("how old is the copy of {} at {}?", ctx.pair.name, ctx.standby_site()));
+    let mut looks = Looks::within(AGE_WITHIN);
+    loop {
+        let error = match copy_age(age, &words).await {
+            Ok(facts) => return Ok(StepDone::finding(sentence(&facts), Finding::Mirror(facts))),
+            Err(error) => error,
+        };
+        if error.failure() == Failure::Permanent || !looks.next().await {
+            let detail = format!("the age of the copy is unknown: {}", error.whole());
+            return Ok(StepDone::finding(detail, Finding::Mirror(copy_as_of(None))));
+        }
+    }
+}
+
+fn sentence(facts: &MirrorFacts) -> String {
+    let as_of = facts.images.iter().find_map(|copy| jiff::Timestamp::from_millisecond(copy.source_time_ms?).ok());
+    as_of.map_or_else(|| "the time of the copy is unknown".into(), |as_of| format!("the copy is as of {as_of:.0}"))
+}
+
+/// The copy at the standby site according to the age hook. Its time is the time before the hook ran minus the age, and
+/// minus one second, because a hook may round down to whole seconds: the result is never too late.
+///
+/// # Errors
+/// [`StepError`] if the hook reports no age.
+pub async fn copy_age(age: &Hook, words: &Words) -> Result<MirrorFacts, StepError> {
+    let asked_ms = jiff::Timestamp::now().as_millisecond();
+    let age = age_in(&hook::read(age, words).await?)? + Duration::from_secs(1);
+    Ok(copy_as_of(i64::try_from(age.as_millis()).ok().map(|age_ms| asked_ms - age_ms)))
+}
+
+/// The age in the output of an age hook.
+pub(crate) fn age_in(said: &str) -> Result<Duration, StepError> {
+    let text = said.trim().trim_matches('"');
+    let seconds = text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok()).flatten();
+    seconds.map(Duration::from_secs).filter(|age| *age <= OLDEST).ok_or_else(|| {
+        let said: String = said.chars().take(40).collect();
+        StepError::permanent(format!("the age hook said {said:?}: it must say whole seconds, such as 75"))
+    })
+}
+
+/// Snapshots have numbers; a copy without numbers is identified by its time.
+fn copy_as_of(as_of_ms: Option<i64>) -> MirrorFacts {
+    let copy = ImageFacts {
+        image: COPY.into(),
+        primary: false,
+        newest_complete: as_of_ms.and_then(|ms| u64::try_from(ms).ok()),
+        syncing: None,
+        progress: None,
+        source_time_ms: as_of_ms,
+        orphan: false,
+        peer_primary: false,
+        half_demoted: false,
+        id: None,
+        recovery: None,
+        kept: Vec::new(),
+    };
+    MirrorFacts { images: vec![copy] }
+}
+
+async fn was_asked(hooks: &StorageHooks, words: &Words) -> Result<StepDone, StepError> {
+    if becomes_primary(&hooks.status, words).await? {
+        return Ok(StepDone::saying("promoted by webhook before the agent ended; the status hook says primary"));
+    }
+    let what = "the promote webhook was called before the agent ended, yet the status hook does not say primary";
+    Err(StepError::unknown(what))
+}
+
+/// All volumes that the hooks manage.
+struct Volumes<'a> {
+    status: &'a Hook,
+    command: &'a [String],
+    words: &'a Words,
+}
+
+impl Subject for Volumes<'_> {
+    fn name(&self) -> &str {
+        "storage"
+    }
+
+    fn words(&self) -> Vec<String> {
+        self.command.to_vec()
+    }
+
+    fn env(&self) -> Vec<(String, String)> {
+        hook::env(self.words)
+    }
+
+    async fn is_primary(&self) -> Result<bool, StepError> {
+        is_primary(self.status, self.words).await
+    }
+
+    async fn becomes_primary(&self) -> Result<bool, StepError> {
+        becomes_primary(self.status, self.words).await
+    }
+}
+
+async fn is_primary(status: &Hook, words: &Words) -> Result<bool, StepError> {
+    said_primary(&hook::read(status, words).await?)
+}
+
+/// Whether the output of a status hook means that the standby site is primary.
+pub(crate) fn said_primary(said: &str) -> Result<bool, StepError> {
+    match said.trim().trim_matches('"') {
+        "primary" => Ok(true),
+        "secondary" | "unknown" => Ok(false),
+        _ => {
+            let said: String = said.chars().take(40).collect();
+            Err(StepError::permanent(format!(
+                "the status hook said {said:?}: it must say primary, secondary or unknown"
+            )))
+        }
+    }
+}
+
+async fn becomes_primary(status: &Hook, words: &Words) -> Result<bool, StepError> {
+    let mut looks = Looks::within(LAG);
+    loop {
+        match is_primary(status, words).await {
+            Ok(true) => return Ok(true),
+            Ok(false) => {}
+            Err(error) if error.failure() == Failure::Transient => {}
+            Err(error) => return Err(error),
+        }
+        if !looks.next().await {
+            return is_primary(status, words).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,63 @@
+//! Restores the local rbd-mirror to its state before the quiesce, and adds the schedule for the way back.
+//!
+//! It runs after the promote, and when a run is cancelled before it. In: the notes of the step `quiesce`. Out: our
+//! addresses removed from the blocklist, rbd-mirror started again, Rook's operator enabled again, and a schedule of
+//! mirror snapshots on a promoted image. Each part reads first, so it is safe to repeat. Start reading at [`run`].
+
+use futures::future::try_join_all;
+use understudy_clients::rbd::Cli;
+use understudy_config::Rbd;
+use understudy_core::ImageName;
+
+use crate::rbd::interrupted::note_what_a_late_stop_left;
+use crate::rbd::quiesce_notes::has_begun;
+use crate::rbd::{blocklist, change};
+use crate::steps::storage::promote_attempt::none_is_at_work;
+use crate::steps::storage::quiesce;
+use crate::{Context, StepDone, StepError};
+
+/// Reverts the step `quiesce`.
+///
+/// # Errors
+/// [`StepError`] if something can not be reverted now.
+pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
+    none_is_at_work(ctx)?;
+    let cli = Cli::of(settings);
+    if has_begun(ctx) {
+        note_what_a_late_stop_left(ctx, &cli).await?;
+    }
+    // First, because rbd-mirror could not connect otherwise.
+    let lifted = blocklist::lift(ctx, &cli).await?;
+    let started = quiesce::start_again(ctx, settings).await?;
+    quiesce::let_operator_in(ctx, settings).await?;
+    let mut detail = format!("{lifted} addresses off the blocklist; {started}");
+    if let Some(interval) = &settings.schedule {
+        let scheduled = try_join_all(ctx.order.images.iter().map(|image| schedule(ctx, &cli, image, interval))).await?;
+        let scheduled: Vec<String> = scheduled.into_iter().flatten().collect();
+        if !scheduled.is_empty() {
+            detail.push_str(&format!("; mirror snapshots each {interval} of {}", scheduled.join(", ")));
+        }
+    }
+    Ok(StepDone::saying(detail))
+}
+
+/// Adds the schedule to an image that is primary at this site. If the run was cancelled before the promote, no image
+/// is, and nothing is added.
+pub(crate) async fn schedule(
+    ctx: &Context,
+    cli: &Cli<'_>,
+    image: &ImageName,
+    interval: &str,
+) -> Result<Option<String>, StepError> {
+    let primary = cli.info(image).await?.mirroring.is_some_and(|mirroring| mirroring.primary);
+    if !primary {
+        return Ok(None);
+    }
+    if !cli.schedule(image).await?.iter().any(|known| known == interval) {
+        change(cli.add_schedule(image, interval), ctx.gate.permit().await?).await?;
+    }
+    Ok(Some(image.to_string()))
+}
+
+#[cfg(test)]
+mod tests;

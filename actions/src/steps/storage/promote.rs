@@ -1,0 +1,206 @@
+//! Promotes all images of the pair at the standby site, by force.
+//!
+//! This is the point of no return. First the promotes of earlier attempts are waited for and checked
+//! ([`promote_try`](crate::steps::storage::promote_attempt)). Then *all* remaining images are checked: no client has them open, no
+//! unfinished promote has touched them, their snapshots are those of the consistency point, and the order's
+//! preconditions are recent. Only then all of them are promoted at the same time: each needs four commits of Ceph's
+//! monitor, which they share.
+//!
+//! In: the images, and their consistency points. Out: every image primary, or which one is not. Start reading at
+//! [`run`].
+
+use futures::future::{join_all, try_join_all};
+use understudy_clients::rbd::Cli;
+use understudy_clients::rbd_output::is_left_by_a_demotion;
+use understudy_config::Rbd;
+use understudy_core::{ImageFacts, ImageName, ImagePoint};
+
+use crate::rbd::blocklist::{self, Open};
+use crate::rbd::images::{self, all, patiently};
+use crate::rbd::promotable;
+use crate::steps::storage::promote_attempt::{
+    Promote, Ready, Started, Subject, begin_together, by_what_was_begun, in_time,
+};
+use crate::{Context, StepDone, StepError};
+
+/// Promotes every image that is not primary.
+///
+/// # Errors
+/// [`StepError::NotBegun`] and [`StepError::Refused`] as long as no attempt of the run has started a promote.
+/// [`StepError::Permanent`] if an operator must act: the images that could be promoted are promoted.
+pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
+    let cli = Cli::of(settings);
+    let image = |image| Promote { ctx, subject: Image { cli, image } };
+    let promotes: Vec<Promote<'_, Image<'_>>> = ctx.order.images.iter().map(image).collect();
+    promote_all(ctx, &promotes).await.map_err(|error| {
+        // If this is unknown, it counts as started.
+        by_what_was_begun(promotes.iter().any(|promote| promote.may_have_begun().unwrap_or(true)), error)
+    })
+}
+
+async fn promote_all(ctx: &Context, promotes: &[Promote<'_, Image<'_>>]) -> Result<StepDone, StepError> {
+    if promotes.is_empty() {
+        return Err(StepError::permanent("the pair has no images: name them in storage.rbd.images"));
+    }
+    let settled = all(join_all(promotes.iter().map(Promote::settle)).await)?;
+    let left = promotes.iter().zip(&settled).filter(|(_, settled)| settled.is_none()).map(|(promote, _)| promote);
+    let left: Vec<_> = left.collect();
+    let mut ready = Vec::new();
+    if !left.is_empty() {
+        in_time(ctx)?;
+        all(join_all(left.iter().map(|promote| promote.subject.check(ctx))).await)?;
+        in_time(ctx)?;
+        // All or none: every check happens before the first promote starts.
+        ready = all(join_all(left.iter().map(|promote| promote.prepare())).await)?;
+        begin_together(&mut ready)?;
+    }
+    let started: Vec<_> = ready.into_iter().map(Ready::send).collect();
+    let ended = all(join_all(started.into_iter().map(finish)).await)?;
+    Ok(StepDone::saying(settled.into_iter().flatten().chain(ended).collect::<Vec<_>>().join("; ")))
+}
+
+async fn finish(started: Result<Started<'_, Image<'_>>, StepError>) -> Result<String, StepError> {
+    started?.finish().await
+}
+
+/// An image of the pair.
+pub(crate) struct Image<'a> {
+    /// The programs of the standby site.
+    pub(crate) cli: Cli<'a>,
+    pub(crate) image: &'a ImageName,
+}
+
+/// The state of an image.
+pub(crate) enum Seen {
+    /// It is primary, and its promote is complete.
+    Primary,
+    /// It is a copy, and no promote has touched it.
+    Copy(ImageFacts),
+    /// Neither of the two, with the reason.
+    Unclean(String),
+}
+
+impl Subject for Image<'_> {
+    fn name(&self) -> &str {
+        self.image.as_str()
+    }
+
+    fn words(&self) -> Vec<String> {
+        self.cli.promote_words(self.image)
+    }
+
+    /// The other conditions of an image that is not primary are checked by [`Image::check`] before its promote.
+    async fn is_primary(&self) -> Result<bool, StepError> {
+        let info = patiently(|| self.cli.info(self.image)).await?;
+        if info.mirroring.is_some_and(|mirroring| mirroring.primary) { self.becomes_primary().await } else { Ok(false) }
+    }
+
+    async fn becomes_primary(&self) -> Result<bool, StepError> {
+        match self.look_patiently().await? {
+            Seen::Primary => Ok(true),
+            Seen::Copy(_) => Ok(false),
+            Seen::Unclean(why) => Err(StepError::permanent(why)),
+        }
+    }
+}
+
+impl Image<'_> {
+    /// Checks whether the image may be promoted, right before the promote.
+    pub(crate) async fn check(&self, ctx: &Context) -> Result<(), StepError> {
+        let images = std::slice::from_ref(self.image);
+        let (open, seen) = tokio::try_join!(patiently(|| blocklist::opened(&self.cli, images)), self.look_patiently())?;
+        let facts = match seen {
+            Seen::Copy(facts) => facts,
+            // Something else has promoted it since the last check.
+            Seen::Primary => {
+                return Err(StepError::permanent(format!("{} was promoted by something else", self.image)));
+            }
+            Seen::Unclean(why) => return Err(StepError::permanent(why)),
+        };
+        if !open.is_empty() {
+            return Err(still_open(&open));
+        }
+        promotable::check(ctx, &self.cli, &facts).await?;
+        let point = ctx.order.points.iter().find(|point| point.image == *self.image).ok_or_else(|| {
+            StepError::permanent(format!("nothing was promoted: no consistency point of {} was read", self.image))
+        })?;
+        match same_copy(point, &facts) {
+            // If we have demoted the active site, its last snapshot may arrive after the consistency point was read. If
+            // only some images are demoted, the others are older, and the loss that was approved does not cover that.
+            Err(_) if facts.newest_complete > point.newest_complete && self.are_all_demoted(ctx).await? => Ok(()),
+            same => same,
+        }
+    }
+
+    async fn are_all_demoted(&self, ctx: &Context) -> Result<bool, StepError> {
+        let images = ctx.order.images.iter().map(|image| async move {
+            let image = Image { cli: self.cli, image };
+            // An earlier attempt has promoted it, after the same checks.
+            let is_primary = matches!(image.look_patiently().await?, Seen::Primary);
+            Ok::<bool, StepError>(
+                is_primary || is_left_by_a_demotion(&patiently(|| image.cli.snapshots(image.image)).await?),
+            )
+        });
+        Ok(try_join_all(images).await?.into_iter().all(|demoted| demoted))
+    }
+
+    /// Reads the image, again if a read failed temporarily.
+    pub(crate) async fn look_patiently(&self) -> Result<Seen, StepError> {
+        patiently(|| self.look()).await
+    }
+
+    async fn look(&self) -> Result<Seen, StepError> {
+        let (info, facts) = images::read(&self.cli, self.image, None).await?;
+        if facts.orphan {
+            return Ok(Seen::Unclean(images::orphan(self.image)));
+        }
+        if !facts.primary {
+            return Ok(Seen::Copy(facts));
+        }
+        let image = self.image;
+        match () {
+            // Half of a demotion remains below an image that an operator has repaired and promoted by hand: this loss
+            // was accepted explicitly.
+            () if facts.syncing.is_some() && !facts.half_demoted => Ok(Seen::Unclean(format!(
+                "{image} is reported as primary, but a sync is still running: check `rbd snap ls --all {image}`"
+            ))),
+            // Seen on Ceph 16: a promote that was killed in its last second leaves an image that is reported as primary
+            // but refuses every write; a second `promote --force` reports that it is primary already.
+            () if info.non_primary => Ok(Seen::Unclean(format!(
+                "{image} is reported as primary, but is read-only because its promote did not finish: an operator may run \
+                 `rbd mirror image demote {image}` and promote it by force again"
+            ))),
+            () => Ok(Seen::Primary),
+        }
+    }
+}
+
+/// A forced promote hangs while another client has the image open.
+pub(crate) fn still_open(open: &[Open]) -> StepError {
+    StepError::permanent(format!(
+        "nothing was promoted: still open: {}; a forced promote would hang: stop it, then retry \
+         (Ceph forgets a killed client after about 30 s)",
+        blocklist::list(open)
+    ))
+}
+
+/// Only the copy that was approved is promoted.
+fn same_copy(point: &ImagePoint, facts: &ImageFacts) -> Result<(), StepError> {
+    let (then, now) = ((point.newest_complete, point.mid_sync), (facts.newest_complete, facts.syncing.is_some()));
+    if then == now {
+        return Ok(());
+    }
+    let say = |(newest, mid_sync): (Option<u64>, bool)| {
+        let newest = newest.map_or("none".into(), |id| id.to_string());
+        format!("newest whole snapshot {newest}, {}", if mid_sync { "in the middle of a sync" } else { "in step" })
+    };
+    Err(StepError::permanent(format!(
+        "nothing was promoted: the copy of {} changed since it was read: then {}, now {}; abandon this run and start a new one",
+        facts.image,
+        say(then),
+        say(now)
+    )))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,404 @@
+//! Runs a promote at most once, and finds its result after any crash.
+//!
+//! For each thing to promote, its [`Subject`], in this order:
+//!
+//! 1. It is completely primary: done, by an earlier attempt or by an operator.
+//! 2. An earlier attempt still runs: wait for it without limit.
+//! 3. An earlier attempt has run and the subject is not primary: notify an operator. Only a retry that is ordered after
+//!    that continues.
+//! 4. Start its promote as a separate process ([`promote_keeper`](crate::steps::storage::promote_supervisor)) and wait for it. The state of
+//!    the storage afterwards counts, not the exit code.
+//!
+//! Each attempt has its own [`Folder`], `runs/RUN/promote-SUBJECT-NUMBER` in the state directory. If keeper and promote
+//! were both killed without a result, it is unknown whether the promote had any effect. A subject that is not primary
+//! then also needs an operator, whose retry starts a new attempt.
+//!
+//! Start reading at [`Promote::settle`], [`Promote::prepare`] and [`Ready::send`].
+
+use std::ffi::OsStr;
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use tokio::process::{Child, Command};
+use tokio::time::{self, Instant};
+use understudy_core::Failure;
+
+use crate::context::clock::boot_ms;
+use crate::steps::storage::promote_supervisor::{Ended, Ending, Folder, KEEPER_COMMAND, Process, State};
+use crate::{Context, StepError};
+
+/// Between two checks of the folder of a running promote: the shortest first, then doubled each time. The end of our
+/// own keeper is noticed at once.
+const PAUSES: [Duration; 2] = [Duration::from_millis(5), Duration::from_millis(50)];
+
+/// From starting the first keeper to the last keeper's own check of the clock.
+const TO_BEGIN_MS: u64 = 500;
+
+/// The prefix of each attempt's folder.
+const PREFIX: &str = "promote-";
+
+pub(crate) trait Subject: Send + Sync {
+    fn name(&self) -> &str;
+
+    /// Program and arguments that promote it.
+    fn words(&self) -> Vec<String>;
+
+    fn env(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
+
+    /// Whether it is primary now. An error if this is unknown.
+    fn is_primary(&self) -> impl Future<Output = Result<bool, StepError>> + Send;
+
+    /// Whether its promote, which has ended, made it primary.
+    fn becomes_primary(&self) -> impl Future<Output = Result<bool, StepError>> + Send {
+        self.is_primary()
+    }
+}
+
+/// The promote of one subject.
+pub(crate) struct Promote<'a, S> {
+    pub ctx: &'a Context,
+    pub subject: S,
+}
+
+/// No promote starts if its preconditions were checked too long ago: the daemon may have been down for an hour since
+/// the order (S2).
+///
+/// # Errors
+/// [`StepError::NotBegun`], which [`by_what_was_begun`] corrects if an attempt has started.
+pub(crate) fn in_time(ctx: &Context) -> Result<(), StepError> {
+    match ctx.order.start_before_ms {
+        Some(limit) if boot_ms() >= limit => Err(StepError::NotBegun("its last recheck is too old".into())),
+        _ => Ok(()),
+    }
+}
+
+/// Refuses while any promote runs, of any run and subject: an abandoned run may have left one, and it would never end
+/// beside a restarted rbd-mirror (S9).
+///
+/// # Errors
+/// [`StepError::Transient`] while one runs: it may end by itself.
+pub(crate) fn none_is_at_work(ctx: &Context) -> Result<(), StepError> {
+    let find = || -> io::Result<Option<(PathBuf, Option<Process>)>> {
+        for run in run_folders(ctx)? {
+            for entry in fs::read_dir(run)? {
+                let entry = entry?;
+                if !entry.file_name().as_encoded_bytes().starts_with(PREFIX.as_bytes()) {
+                    continue;
+                }
+                if let State::Running(process) = Folder::at(entry.path()).state()? {
+                    return Ok(Some((entry.path(), process)));
+                }
+            }
+        }
+        Ok(None)
+    };
+    match find() {
+        Ok(None) => Ok(()),
+        Ok(Some((folder, process))) => Err(StepError::transient(format!(
+            "a promote is still running{}, see {}: rbd-mirror must not start before it ends; wait for it or end it, then \
+             retry",
+            pid_of(process),
+            folder.display()
+        ))),
+        Err(source) => Err(StepError::permanent("failed to find out whether a promote is at work").because(source)),
+    }
+}
+
+/// The folders of all runs that have started a promote.
+fn run_folders(ctx: &Context) -> io::Result<Vec<PathBuf>> {
+    match fs::read_dir(ctx.state.join("runs")) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        entries => entries?.map(|entry| Ok(entry?.path())).collect(),
+    }
+}
+
+fn pid_of(process: Option<Process>) -> String {
+    process.map_or_else(String::new, |process| format!(", process {}", process.pid))
+}
+
+/// An attempt without a promote allows the run to be cancelled only if no attempt of the run has started one. Then the
+/// core probes the active site again, or an operator first checks what prevents the promote (S2, S7).
+pub(crate) fn by_what_was_begun(begun: bool, error: StepError) -> StepError {
+    let whole = error.whole();
+    let why = whole.strip_prefix("nothing was promoted: ").unwrap_or(&whole).to_owned();
+    match (error.failure(), begun) {
+        (Failure::NotBegun | Failure::Refused, true) => StepError::permanent(
+            "nothing more was promoted: the checks before the promotion failed or expired; a retry probes the active site first",
+        ),
+        (_, true) => error,
+        (Failure::Permanent | Failure::Refused, false) => StepError::Refused(why),
+        (Failure::Transient | Failure::Unknown | Failure::NotBegun, false) => StepError::NotBegun(why),
+    }
+}
+
+/// A promote that may start; only its keeper is missing.
+pub(crate) struct Ready<'a, S> {
+    promote: &'a Promote<'a, S>,
+    folder: Folder,
+    start_before_ms: u64,
+}
+
+/// The permission that expires first counts for all, because half a pair is worse than none. Keepers that are started
+/// together check the clock within less than [`TO_BEGIN_MS`].
+///
+/// # Errors
+/// [`StepError::NotBegun`] if it has expired: the lease was slow to read.
+pub(crate) fn begin_together<S>(ready: &mut [Ready<'_, S>]) -> Result<(), StepError> {
+    let Some(first) = ready.iter().map(|ready| ready.start_before_ms).min() else { return Ok(()) };
+    if boot_ms() + TO_BEGIN_MS >= first {
+        return Err(StepError::NotBegun("the write permission expired before every image had one".into()));
+    }
+    ready.iter_mut().for_each(|ready| ready.start_before_ms = first);
+    Ok(())
+}
+
+impl<'a, S: Subject> Ready<'a, S> {
+    /// Starts the keeper.
+    pub(crate) fn send(self) -> Result<Started<'a, S>, StepError> {
+        let (ctx, subject) = (self.promote.ctx, &self.promote.subject);
+        let said =
+            fs::File::create(self.folder.path().join("keeper.stderr")).map_or_else(|_| Stdio::null(), Stdio::from);
+        let keeper = Command::from(understudy_config::program(&ctx.program))
+            .args([OsStr::new(KEEPER_COMMAND), OsStr::new("--dir"), self.folder.path().as_os_str()])
+            .args(["--start-before", &self.start_before_ms.to_string(), "--"])
+            .args(subject.words())
+            .envs(subject.env())
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(said)
+            .spawn()
+            .map_err(|source| {
+                StepError::permanent(format!("nothing was promoted: failed to start {}", ctx.program.display()))
+                    .because(source)
+            })?;
+        Ok(Started { promote: self.promote, folder: self.folder, keeper })
+    }
+}
+
+/// A promote whose keeper was started.
+pub(crate) struct Started<'a, S> {
+    promote: &'a Promote<'a, S>,
+    folder: Folder,
+    keeper: Child,
+}
+
+impl<S: Subject> Started<'_, S> {
+    /// Waits for its end, without limit.
+    pub(crate) async fn finish(self) -> Result<String, StepError> {
+        self.promote.attend(&self.folder, Some(self.keeper)).await
+    }
+}
+
+impl<'a, S: Subject> Promote<'a, S> {
+    /// Waits for earlier attempts and checks their results. `Some`: the subject is primary. `None`: a promote may
+    /// start, if nothing else prevents it.
+    pub(crate) async fn settle(&self) -> Result<Option<String>, StepError> {
+        for folder in self.folders()? {
+            if let Some(done) = self.settle_one(&folder).await? {
+                return Ok(Some(done));
+            }
+        }
+        if self.subject.is_primary().await? {
+            return Ok(Some(format!("{} is primary", self.name())));
+        }
+        self.is_alone()?;
+        Ok(None)
+    }
+
+    /// Waits until no attempt of this run is at work, and none can still start, whatever became of them.
+    pub(crate) async fn come_to_rest(&self) -> Result<(), StepError> {
+        for folder in self.folders()? {
+            match self.state(&folder)? {
+                State::Untouched if self.close(&folder)? => {}
+                State::Untouched | State::Running(_) => drop(self.wait(&folder, None).await?),
+                State::Closed | State::Ended(_) | State::Died(_) => {}
+            }
+        }
+        self.is_alone()
+    }
+
+    /// No promote of this subject from another run may still run: an abandoned run leaves its promote behind, and two
+    /// at once were never tested (S10).
+    fn is_alone(&self) -> Result<(), StepError> {
+        for run in run_folders(self.ctx).map_err(|source| self.unreadable(&self.ctx.state, source))? {
+            for folder in self.folders_of(&run)? {
+                let State::Running(process) = self.state(&folder)? else { continue };
+                let (pid, at) = (pid_of(process), folder.path().display());
+                return Err(StepError::permanent(format!(
+                    "nothing was promoted: a promote of {} still runs{pid}, see {at}; it is not killed, and no second one is started",
+                    self.name()
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether any attempt of this run may have started a promote of this subject. Only then the run can not be
+    /// cancelled any more. This also closes the folder for a keeper that has not started yet.
+    pub(crate) fn may_have_begun(&self) -> Result<bool, StepError> {
+        for folder in self.folders()? {
+            match self.state(&folder)? {
+                State::Untouched if !self.close(&folder)? => return Ok(true),
+                State::Untouched | State::Closed | State::Ended(Ended { ending: Ending::NotRun { .. }, .. }) => {}
+                State::Running(_) | State::Ended(_) | State::Died(_) => return Ok(true),
+            }
+        }
+        Ok(false)
+    }
+
+    async fn settle_one(&self, folder: &Folder) -> Result<Option<String>, StepError> {
+        match self.state(folder)? {
+            // Its keeper may still start: close the folder before another keeper is started.
+            State::Untouched if self.close(folder)? => Ok(None),
+            State::Closed | State::Ended(Ended { ending: Ending::NotRun { .. }, .. }) => Ok(None),
+            State::Untouched | State::Running(_) => self.attend(folder, None).await.map(Some),
+            State::Ended(_) | State::Died(_) if self.is_spent(folder)? => Ok(None),
+            State::Ended(_) | State::Died(_) => self.attend(folder, None).await.map(Some),
+        }
+    }
+
+    /// Whether an operator was notified of the end of this attempt before ordering the present one.
+    fn is_spent(&self, folder: &Folder) -> Result<bool, StepError> {
+        let judged = folder.judged().map_err(|source| self.unreadable(folder.path(), source))?;
+        Ok(judged.is_some_and(|attempt| attempt < self.ctx.order.attempt))
+    }
+
+    /// Prepares the start of a keeper; this does not start a promote.
+    pub(crate) async fn prepare(&'a self) -> Result<Ready<'a, S>, StepError> {
+        let folder = self.folder(self.folders()?.len() + 1);
+        folder.create().map_err(|source| {
+            StepError::transient(format!("nothing was promoted: failed to make {}", folder.path().display()))
+                .because(source)
+        })?;
+        let left = self.ctx.gate.permit().await?.to_begin();
+        let leave_ends = boot_ms() + u64::try_from(left.as_millis()).unwrap_or(u64::MAX / 2);
+        // Whatever delays the daemon or the keeper from now on: neither the lease nor the order's preconditions may
+        // have expired (S1, S2).
+        let start_before_ms = self.ctx.order.start_before_ms.unwrap_or(u64::MAX).min(leave_ends);
+        Ok(Ready { promote: self, folder, start_before_ms })
+    }
+
+    /// Waits for the end of an attempt, without limit, and checks the state of the storage.
+    async fn attend(&self, folder: &Folder, keeper: Option<Child>) -> Result<String, StepError> {
+        let how = self.wait(folder, keeper).await?;
+        if let Some(Ended { ending: Ending::NotRun { again, .. }, .. }) = &how {
+            let what = format!("the promote of {} {}", self.name(), text(how.as_ref()));
+            return Err(if *again { StepError::transient(what) } else { StepError::permanent(what) });
+        }
+        let why = match self.subject.becomes_primary().await {
+            Ok(true) => return Ok(format!("{} is primary: its promote {}", self.name(), text(how.as_ref()))),
+            Ok(false) => "it is not primary".into(),
+            Err(error) => error.whole(),
+        };
+        // From now on only an operator continues. This is on disk before the notification.
+        folder.judge(self.ctx.order.attempt).map_err(|source| self.unreadable(folder.path(), source))?;
+        Err(StepError::permanent(format!("the promote of {} {}: {why}", self.name(), text(how.as_ref()))))
+    }
+
+    /// The result of the attempt; none if it left none.
+    async fn wait(&self, folder: &Folder, mut keeper: Option<Child>) -> Result<Option<Ended>, StepError> {
+        let began = Instant::now();
+        let mut noted = false;
+        let [mut pause, longest] = PAUSES;
+        loop {
+            // Checked before the folder, so that the keeper's last write is seen.
+            let keeper_left = keeper.as_mut().map(|keeper| keeper.try_wait().ok().flatten());
+            match self.state(folder)? {
+                State::Ended(ended) => return Ok(Some(ended)),
+                State::Died(_) => return Ok(None),
+                State::Running(Some(process)) if !noted => {
+                    noted = true;
+                    let note = serde_json::json!({ "folder": folder.path(), "process": process }).to_string();
+                    // The folder has the same information, synced. The promote runs, and is waited for even if this can
+                    // not be journaled.
+                    if let Err(error) = self.ctx.gate.note(self.name(), note).await {
+                        tracing::warn!(subject = self.name(), %error, "the running promote could not be journaled");
+                    }
+                }
+                State::Running(_) => {}
+                State::Closed => return Err(StepError::transient(self.kept_out(folder))),
+                State::Untouched => {
+                    if let Some(Some(status)) = keeper_left {
+                        return Err(StepError::permanent(format!("{} ({status})", self.kept_out(folder))));
+                    }
+                }
+            }
+            self.ctx.gate.progress(format!("promoting {} for {} s", self.name(), began.elapsed().as_secs()));
+            match &mut keeper {
+                Some(keeper) if keeper_left == Some(None) => drop(time::timeout(pause, keeper.wait()).await),
+                _ => time::sleep(pause).await,
+            }
+            pause = longest.min(2 * pause);
+        }
+    }
+
+    fn kept_out(&self, folder: &Folder) -> String {
+        let said = fs::read(folder.path().join("keeper.stderr")).unwrap_or_default();
+        format!("the promote of {} was not started: {}", self.name(), understudy_clients::process::last_words(&said))
+    }
+
+    fn name(&self) -> &str {
+        self.subject.name()
+    }
+
+    /// The folders of all attempts so far, the oldest first.
+    fn folders(&self) -> Result<Vec<Folder>, StepError> {
+        self.folders_of(&self.run_folder())
+    }
+
+    /// The same for the run whose promotes are in `run`.
+    fn folders_of(&self, run: &Path) -> Result<Vec<Folder>, StepError> {
+        let mut folders = Vec::new();
+        while folders.len() < usize::from(u16::MAX) {
+            let folder = self.folder_of(run, folders.len() + 1);
+            match folder.path().try_exists() {
+                Ok(true) => folders.push(folder),
+                Ok(false) => break,
+                Err(source) => return Err(self.unreadable(folder.path(), source)),
+            }
+        }
+        Ok(folders)
+    }
+
+    pub(crate) fn folder(&self, number: usize) -> Folder {
+        self.folder_of(&self.run_folder(), number)
+    }
+
+    fn folder_of(&self, run: &Path, number: usize) -> Folder {
+        Folder::at(run.join(format!("{PREFIX}{}-{number}", as_file_name(self.name()))))
+    }
+
+    fn run_folder(&self) -> PathBuf {
+        self.ctx.state.join("runs").join(as_file_name(self.ctx.order.run.as_str()))
+    }
+
+    fn state(&self, folder: &Folder) -> Result<State, StepError> {
+        folder.state().map_err(|source| self.unreadable(folder.path(), source))
+    }
+
+    fn close(&self, folder: &Folder) -> Result<bool, StepError> {
+        folder.close().map_err(|source| self.unreadable(folder.path(), source))
+    }
+
+    /// Whether a promote runs must never be guessed.
+    fn unreadable(&self, folder: &Path, source: io::Error) -> StepError {
+        let what =
+            format!("failed to read {}, which shows whether a promote of {} runs", folder.display(), self.name());
+        StepError::permanent(what).because(source)
+    }
+}
+
+fn text(ended: Option<&Ended>) -> String {
+    ended.map_or_else(|| "ended together with its keeper, and its result is unknown".into(), Ended::to_string)
+}
+
+/// A name as part of a path, with everything escaped that could lead elsewhere.
+pub(crate) fn as_file_name(name: &str) -> String {
+    let safe = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    name.bytes().map(|byte| if safe(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
+}

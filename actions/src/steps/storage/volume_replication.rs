@@ -1,0 +1,628 @@
+//! Lets csi-addons promote the pair's images at the standby site: by a VolumeReplication for each claim that asks for
+//! `primary`.
+//!
+//! Once an object asks for `primary`, this can not be undone: csi-addons promotes, and uses force as soon as Ceph
+//! refuses. So this write is the promote, and needs all checks of a forced promote before it: csi-addons runs
+//! (otherwise it carries out the order whenever it is back, even if the active site is up again by then), no client has
+//! an image open, the copy is the one that was read, and the recheck is recent.
+//!
+//! It never creates a second object for a claim, and never deletes one: csi-addons ignores the second, but switches the
+//! replication off when it is deleted.
+//!
+//! After the write the step waits without limit and repeats nothing. An object without news is reported as hanging.
+//! csi-addons retries at intervals that grow to 17 minutes; when an operator has fixed the cause and orders a retry, a
+//! meaningless change of the spec triggers it at once.
+//!
+//! In: the claims and their objects. Out: every image primary, according to both `rbd` and csi-addons: if both sites
+//! are primary, both objects look healthy. Start reading at [`run`].
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures::future::join_all;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::Api;
+use kube::api::{DynamicObject, PostParams};
+use serde_json::{Value, json};
+use tokio::time::{self, Instant};
+use understudy_clients::rbd::Cli;
+use understudy_config::{ReplicatedVolume, VolumeReplication};
+use understudy_core::ImageName;
+
+use self::liveness::{Life, life};
+use self::object::{OWNER, Replication, Word, classes, hangs, resource};
+use crate::context::poller::Looks;
+use crate::k8s::call::{CallFault, get, merge_patch, send};
+use crate::k8s::object::{Object, collection, marks};
+use crate::k8s::watch::Watched;
+use crate::manifests::bundle::AUTO_RESYNC;
+use crate::manifests::ceph_csi::image_of;
+use crate::rbd::images::{all, patiently};
+use crate::rbd::{blocklist, promotable};
+use crate::steps::storage::promote::{Image, Seen, still_open};
+use crate::steps::storage::promote_attempt::{by_what_was_begun, in_time};
+use crate::{Context, StepDone, StepError};
+
+pub(crate) mod existing;
+mod liveness;
+pub(crate) mod object;
+pub(crate) mod readiness;
+
+/// How often a conflicting write is retried: csi-addons rewrites the object of a copy every 30 s.
+const WRITES: u32 = 5;
+
+/// How long the step checks whether a write without an answer was stored.
+const LANDS: Duration = Duration::from_secs(10);
+
+/// How long the step waits for what.
+#[derive(Debug, Clone, Copy)]
+struct Patience {
+    /// For news of an object. ceph-csi kills a hanging promote after 120 s.
+    news: Duration,
+    /// For a failure to pass: a restarted sidecar is reached again after 15 s, and in 30 s csi-addons tries a dozen
+    /// times.
+    failure: Duration,
+    /// For `rbd` to agree after csi-addons has reported the volume as primary.
+    lag: Duration,
+    /// For a client that has an image open before the write: ceph-csi opens it for a moment to inspect it.
+    open: Duration,
+}
+
+const PATIENCE: Patience = Patience {
+    news: Duration::from_secs(130),
+    failure: Duration::from_secs(30),
+    lag: Duration::from_secs(10),
+    open: Duration::from_secs(10),
+};
+
+/// Asks for every image to be primary, and waits until it is.
+///
+/// # Errors
+/// [`StepError::NotBegun`] and [`StepError::Refused`] as long as the run has written nothing, [`StepError::Permanent`]
+/// if an operator must act.
+pub(crate) async fn run(ctx: &Context, settings: &VolumeReplication) -> Result<StepDone, StepError> {
+    run_with(ctx, settings, PATIENCE).await
+}
+
+async fn run_with(ctx: &Context, settings: &VolumeReplication, patience: Patience) -> Result<StepDone, StepError> {
+    let noted = ctx.order.images.iter().any(|image| ctx.noted(image.as_str()).is_some());
+    let desk = Desk::at(ctx, settings, patience).map_err(|error| by_what_was_begun(noted, error))?;
+    match desk.promote().await {
+        Ok(done) => Ok(done),
+        Err(error) => {
+            let begun = noted || desk.sent.load(Ordering::Relaxed) || desk.has_order().await;
+            Err(by_what_was_begun(begun, error))
+        }
+    }
+}
+
+/// Refuses while csi-addons still has an order to promote a copy, from any run: it retries without end and uses force.
+/// If rbd-mirror has started a sync by then, the promote hangs and leaves a partial copy (S6).
+///
+/// # Errors
+/// [`StepError::Permanent`] if there is such an order, with the way to revoke it.
+pub(crate) async fn no_order_is_left(ctx: &Context, settings: &VolumeReplication) -> Result<(), StepError> {
+    Desk::at(ctx, settings, PATIENCE)?.no_order_is_left().await
+}
+
+/// A claim, its object, and their image.
+struct Volume<'a> {
+    claim: &'a str,
+    object: &'a str,
+    image: &'a ImageName,
+}
+
+/// What to do about a volume.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Move {
+    /// Everything reports it as primary.
+    Settled,
+    /// The order exists: wait for it.
+    Follow,
+    /// There is no object.
+    Create,
+    /// Its object asks for something else: change it.
+    Turn,
+    /// An earlier attempt gave the order without success so far, or this very change was interrupted: trigger
+    /// csi-addons.
+    Nudge,
+}
+
+impl Move {
+    fn writes(&self) -> bool {
+        self.begins() || *self == Move::Nudge
+    }
+
+    /// Whether csi-addons has no order yet. An existing order is carried out whatever the checks find.
+    fn begins(&self) -> bool {
+        matches!(self, Move::Create | Move::Turn)
+    }
+}
+
+/// What the step needs for every volume.
+struct Desk<'a> {
+    ctx: &'a Context,
+    settings: &'a VolumeReplication,
+    patience: Patience,
+    client: &'a kube::Client,
+    namespace: &'a str,
+    objects: Api<DynamicObject>,
+    cli: Cli<'a>,
+    /// Whether this attempt has sent any write.
+    sent: AtomicBool,
+}
+
+impl<'a> Desk<'a> {
+    fn at(ctx: &'a Context, settings: &'a VolumeReplication, patience: Patience) -> Result<Self, StepError> {
+        let client = ctx.standby()?;
+        let namespace =
+            ctx.pair.namespace.as_deref().ok_or_else(|| StepError::permanent("the pair has no namespace"))?;
+        Ok(Self {
+            ctx,
+            settings,
+            patience,
+            client,
+            namespace,
+            objects: collection(client, &resource(), Some(namespace)),
+            cli: Cli::of(&settings.rbd),
+            sent: AtomicBool::new(false),
+        })
+    }
+
+    async fn promote(&self) -> Result<StepDone, StepError> {
+        let (volumes, moves) = self.prepare().await?;
+        let outcomes = volumes.iter().zip(moves).map(|(volume, chosen)| self.carry_out(volume, chosen));
+        Ok(StepDone::saying(all(join_all(outcomes).await)?.join("; ")))
+    }
+
+    /// Decides what to do about each volume, and checks that it may be done; notes what will be written.
+    async fn prepare(&self) -> Result<(Vec<Volume<'_>>, Vec<Move>), StepError> {
+        let volumes = self.volumes().await?;
+        let moves = all(join_all(volumes.iter().map(|volume| self.choose(volume))).await)?;
+        if moves.iter().any(Move::writes) {
+            in_time(self.ctx)?;
+            self.may_write(&volumes, &moves).await?;
+            in_time(self.ctx)?;
+        }
+        for (volume, chosen) in volumes.iter().zip(&moves) {
+            // Nothing was sent before this note; after it this is uncertain. The core counts the note as the promote of
+            // this run.
+            if !chosen.writes() && self.asked(volume).is_some() {
+                continue;
+            }
+            match self.ctx.gate.note(volume.image.as_str(), self.ctx.order.attempt.to_string()).await {
+                // A volume that is already primary needs no permission.
+                Err(error) if !chosen.writes() => {
+                    tracing::warn!(%error, image = %volume.image, "not journaled as promoted")
+                }
+                noted => noted?,
+            }
+        }
+        Ok((volumes, moves))
+    }
+
+    /// The attempt of this run that last ordered the promote of a volume, or was about to.
+    fn asked(&self, volume: &Volume<'_>) -> Option<&str> {
+        self.ctx.noted(volume.image.as_str())
+    }
+
+    /// Every claim with its image, and every image with its claim.
+    async fn volumes(&self) -> Result<Vec<Volume<'_>>, StepError> {
+        let volumes = all(join_all(self.settings.volumes.iter().map(|volume| self.volume(volume))).await)?;
+        let images = &self.ctx.order.images;
+        if images.is_empty() {
+            return Err(StepError::permanent(
+                "the pair has no images: name them in storage.volume_replication.rbd.images",
+            ));
+        }
+        match images.iter().find(|image| !volumes.iter().any(|volume| volume.image == *image)) {
+            None => Ok(volumes),
+            Some(image) => {
+                let what =
+                    format!("no claim of the pair leads to {image}: name it in storage.volume_replication.volumes");
+                Err(StepError::permanent(what))
+            }
+        }
+    }
+
+    async fn volume(&self, volume: &'a ReplicatedVolume) -> Result<Volume<'_>, StepError> {
+        let (claim, object, site) = (volume.claim.as_str(), volume.object(), self.ctx.standby_site());
+        let claims: Api<PersistentVolumeClaim> = Api::namespaced(self.client.clone(), self.namespace);
+        let found = patiently(|| get(&claims, "PersistentVolumeClaim", claim)).await?;
+        let found = found.ok_or_else(|| StepError::permanent(format!("claim {claim} does not exist at {site}")))?;
+        let phase = found.status.as_ref().and_then(|status| status.phase.as_deref()).unwrap_or("Pending");
+        if phase != "Bound" || found.metadata.deletion_timestamp.is_some() {
+            let state = if phase == "Bound" { "being deleted" } else { phase };
+            return Err(StepError::permanent(format!(
+                "claim {claim} is {state} at {site}: csi-addons would ignore it"
+            )));
+        }
+        if let Some(why) = owned_by_another(&found, object, site) {
+            return Err(StepError::permanent(why));
+        }
+        let name = found.spec.and_then(|spec| spec.volume_name).unwrap_or_default();
+        let at = Object::volume(self.client, &name);
+        let found = patiently(|| at.get()).await?;
+        let leads_to = found.and_then(|found| image_of(&json!(found)));
+        let leads_to = leads_to.ok_or_else(|| {
+            StepError::permanent(format!("the image of claim {claim} is unknown: its volume {name} does not name one"))
+        })?;
+        let is_it = |image: &&ImageName| image.as_str().rsplit('/').next() == Some(leads_to.as_str());
+        let image = self.ctx.order.images.iter().find(is_it).ok_or_else(|| {
+            StepError::permanent(format!("claim {claim} leads to image {leads_to}, which the pair does not promote"))
+        })?;
+        Ok(Volume { claim, object, image })
+    }
+
+    fn image<'v>(&'v self, volume: &Volume<'v>) -> Image<'v> {
+        Image { cli: self.cli, image: volume.image }
+    }
+
+    async fn all_objects(&self) -> Result<impl Iterator<Item = Replication>, StepError> {
+        let what = format!("the VolumeReplications of namespace {}", self.namespace);
+        let all = Watched::all(self.objects.clone(), what);
+        Ok(patiently(|| all.list()).await?.items.into_iter().map(Replication::from))
+    }
+
+    /// Whether csi-addons has an order to promote a copy. If this can not be read, it is checked again before
+    /// rbd-mirror starts.
+    async fn has_order(&self) -> bool {
+        matches!(self.no_order_is_left().await, Err(StepError::Permanent { .. }))
+    }
+
+    async fn no_order_is_left(&self) -> Result<(), StepError> {
+        for object in self.all_objects().await?.filter(Replication::asks_for_primary) {
+            let of_pair = self.settings.volumes.iter().find(|volume| object.claim() == Some(&volume.claim));
+            let Some(volume) = of_pair else { continue };
+            let is_primary = match self.volume(volume).await {
+                Ok(volume) => matches!(self.image(&volume).look_patiently().await?, Seen::Primary),
+                // The order takes effect once the claim is repaired.
+                Err(StepError::Permanent { .. }) => false,
+                Err(error) => return Err(error),
+            };
+            if !is_primary {
+                return Err(StepError::permanent(format!(
+                    "VolumeReplication {} at {} still asks for primary, and its image is a copy: csi-addons may promote it by force at any \
+                     moment, and no rbd-mirror may run then; set its replicationState to secondary, wait until its state is \
+                     Secondary, then retry",
+                    object.name(),
+                    self.ctx.standby_site()
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// The object of a volume, after a check that it is the only one.
+    async fn object(&self, volume: &Volume<'_>) -> Result<Option<Replication>, StepError> {
+        let (ours, others): (Vec<_>, Vec<_>) =
+            self.all_objects().await?.partition(|object| object.name() == volume.object);
+        if let Some(other) = others.iter().find(|other| other.claim() == Some(volume.claim)) {
+            return Err(StepError::permanent(second(
+                volume.claim,
+                other.name(),
+                volume.object,
+                self.ctx.standby_site(),
+            )));
+        }
+        let Some(ours) = ours.into_iter().next() else { return Ok(None) };
+        let name = ours.name();
+        if ours.is_going() {
+            return Err(StepError::permanent(format!(
+                "VolumeReplication {name} is being deleted at {}, which switches the replication off: check `rbd info {}`",
+                self.ctx.standby_site(),
+                volume.image
+            )));
+        }
+        if ours.claim() != Some(volume.claim) {
+            let of = ours.claim().unwrap_or("a group");
+            return Err(StepError::permanent(format!(
+                "VolumeReplication {name} is of {of}, not of claim {}",
+                volume.claim
+            )));
+        }
+        Ok(Some(ours))
+    }
+
+    async fn choose(&self, volume: &Volume<'_>) -> Result<Move, StepError> {
+        let Some(object) = self.object(volume).await? else { return Ok(Move::Create) };
+        let seen = self.image(volume).look_patiently().await?;
+        let asked_now = self.asked(volume) == Some(&self.ctx.order.attempt.to_string());
+        Ok(match (object.word(), seen) {
+            _ if !object.asks_for_primary() => Move::Turn,
+            // An interrupted trigger. If it stayed like this, the next planned move would destroy the healthy copy.
+            _ if object.is_auto_resync() => Move::Nudge,
+            (Word::Promoted, Seen::Primary) => Move::Settled,
+            (Word::Promoted, Seen::Copy(_) | Seen::Unclean(_)) => Move::Follow,
+            _ if asked_now => Move::Follow,
+            _ => Move::Nudge,
+        })
+    }
+
+    /// Whether csi-addons may get the order: it runs, and no client would collide with its promote.
+    async fn may_write(&self, volumes: &[Volume<'_>], moves: &[Move]) -> Result<(), StepError> {
+        match life(self.client, &self.settings.leases, self.ctx.standby_site()).await {
+            Life::Alive => {}
+            Life::Silent(why) => return Err(StepError::permanent(format!("nothing was promoted: {why}"))),
+            // A missing right must not prevent a failover.
+            Life::Unknown(why) => self.ctx.gate.progress(format!("it is unknown whether csi-addons runs: {why}")),
+        }
+        let written = volumes.iter().zip(moves).filter(|(_, chosen)| chosen.writes());
+        all(join_all(written.map(|(volume, chosen)| self.may_promote(volume, *chosen))).await)?;
+        Ok(())
+    }
+
+    async fn may_promote(&self, volume: &Volume<'_>, chosen: Move) -> Result<(), StepError> {
+        let image = self.image(volume);
+        match image.look_patiently().await? {
+            Seen::Primary => return Ok(()),
+            // It is not triggered if that would do harm. Before a first order more is checked, below.
+            Seen::Copy(facts) if !chosen.begins() => promotable::check(self.ctx, &self.cli, &facts).await?,
+            Seen::Copy(_) | Seen::Unclean(_) => {}
+        }
+        let began = Instant::now();
+        loop {
+            let open = patiently(|| blocklist::opened(&self.cli, std::slice::from_ref(volume.image))).await?;
+            match open {
+                open if open.is_empty() => break,
+                open if began.elapsed() >= self.patience.open => return Err(still_open(&open)),
+                open => self.ctx.gate.progress(format!("still open: {}", blocklist::list(&open))),
+            }
+            time::sleep(Duration::from_millis(250)).await;
+        }
+        // If csi-addons has already tried, it has changed the image, and continues whatever the checks find (S8).
+        if chosen.begins() { image.check(self.ctx).await } else { Ok(()) }
+    }
+
+    async fn carry_out(&self, volume: &Volume<'_>, chosen: Move) -> Result<String, StepError> {
+        let primary = json!({ "replicationState": "primary", "autoResync": false });
+        match chosen {
+            Move::Settled => return Ok(self.is_primary(volume)),
+            Move::Follow => {}
+            Move::Create => self.create(volume).await?,
+            Move::Turn => self.change(volume, &primary).await?,
+            Move::Nudge => {
+                // csi-addons ignores this field for a volume that is ordered to be primary.
+                self.change(volume, &json!({ "autoResync": true })).await?;
+                self.change(volume, &primary).await?;
+            }
+        }
+        self.follow(volume).await
+    }
+
+    async fn create(&self, volume: &Volume<'_>) -> Result<(), StepError> {
+        let (name, what) = (volume.object, format!("failed to create VolumeReplication {}", volume.object));
+        let object = primary(self.ctx, self.settings, volume.claim, name);
+        let fault = match self.send(self.objects.create(&PostParams::default(), &object)).await? {
+            Ok(_) => return Ok(()),
+            Err(fault) if fault.is_conflict() => {
+                let what = format!("VolumeReplication {name} was just created by something else: check it, then retry");
+                return Err(StepError::permanent(what));
+            }
+            Err(fault) => fault.of_write(what),
+        };
+        self.landed(volume, &json!({ "replicationState": "primary" }), fault).await
+    }
+
+    /// Changes the spec, if the object is unchanged since it was last read.
+    async fn change(&self, volume: &Volume<'_>, spec: &Value) -> Result<(), StepError> {
+        let (name, what) = (volume.object, format!("failed to change VolumeReplication {}", volume.object));
+        for _ in 0..WRITES {
+            let Some(current) = self.object(volume).await? else {
+                return Err(StepError::permanent(format!("VolumeReplication {name} was deleted")));
+            };
+            let change = json!({
+                "metadata": { "resourceVersion": current.version(), "annotations": marks(self.ctx) },
+                "spec": spec,
+            });
+            match self.send(merge_patch(&self.objects, name, &change)).await? {
+                Ok(_) => return Ok(()),
+                // It was changed since it was read, usually by csi-addons itself.
+                Err(fault) if fault.code() == Some(409) => {}
+                Err(fault) => return self.landed(volume, spec, fault.of_write(what)).await,
+            }
+        }
+        Err(StepError::transient(format!("{what}: it changed at every try")))
+    }
+
+    /// Sends one write, unless it is too late: the permit may have taken some time.
+    async fn send<T>(&self, call: impl Future<Output = kube::Result<T>>) -> Result<Result<T, CallFault>, StepError> {
+        let permit = self.ctx.gate.permit().await?;
+        in_time(self.ctx)?;
+        self.sent.store(true, Ordering::Relaxed);
+        send(permit, call).await
+    }
+
+    /// Checks whether a write without an answer was stored.
+    async fn landed(&self, volume: &Volume<'_>, spec: &Value, error: StepError) -> Result<(), StepError> {
+        if !matches!(error, StepError::Unknown { .. }) {
+            return Err(error);
+        }
+        let mut looks = Looks::within(LANDS);
+        loop {
+            if self.object(volume).await.is_ok_and(|found| found.is_some_and(|found| found.has(spec))) {
+                return Ok(());
+            }
+            if !looks.next().await {
+                return Err(error);
+            }
+        }
+    }
+
+    fn is_primary(&self, volume: &Volume<'_>) -> String {
+        format!("{} is primary, by rbd and by VolumeReplication {}", volume.image, volume.object)
+    }
+
+    /// Waits until csi-addons and `rbd` both report primary, or csi-addons reports a failure.
+    async fn follow(&self, volume: &Volume<'_>) -> Result<String, StepError> {
+        let watched = Watched::one(self.objects.clone(), format!("VolumeReplication {}", volume.object), volume.object);
+        let mut wait = Wait { began: Instant::now(), news: Instant::now(), version: String::new(), since: None };
+        loop {
+            let version = match watched.list().await {
+                Ok(seen) => {
+                    let Some(object) = seen.items.into_iter().next().map(Replication::from) else {
+                        return Err(StepError::permanent(format!(
+                            "VolumeReplication {} is gone, which switches the replication off: look at `rbd info {}` at both sites",
+                            volume.object, volume.image
+                        )));
+                    };
+                    if let Some(primary) = self.judge(volume, &object, &mut wait).await? {
+                        return Ok(primary);
+                    }
+                    seen.version
+                }
+                Err(error @ StepError::Permanent { .. }) => return Err(error),
+                Err(error) => {
+                    self.ctx.gate.progress(error.whole());
+                    String::new()
+                }
+            };
+            if wait.news.elapsed() >= self.patience.news {
+                self.tell_hanging(volume, &wait).await;
+            }
+            watched.changed(&version).await;
+        }
+    }
+
+    async fn judge(
+        &self,
+        volume: &Volume<'_>,
+        object: &Replication,
+        wait: &mut Wait,
+    ) -> Result<Option<String>, StepError> {
+        wait.hear(object);
+        let name = volume.object;
+        match object.word() {
+            Word::Promoted => match self.image(volume).look_patiently().await? {
+                Seen::Primary => {
+                    let mut said = self.is_primary(volume);
+                    said.push_str(&format!(" after {:.1} s", wait.began.elapsed().as_secs_f64()));
+                    if object.is_auto_resync() {
+                        said.push_str(&format!("; it has {AUTO_RESYNC}"));
+                    }
+                    return Ok(Some(said));
+                }
+                Seen::Copy(_) if wait.lasts(Word::Promoted) >= self.patience.lag => {
+                    return Err(StepError::permanent(format!(
+                        "VolumeReplication {name} says Promoted, and rbd says that {} is a copy: it was demoted without \
+                         csi-addons, which promotes only volumes that it does not report as Primary; set its replicationState to secondary, \
+                         wait until its state is Secondary, then retry",
+                        volume.image
+                    )));
+                }
+                Seen::Unclean(why) if wait.lasts(Word::Promoted) >= self.patience.lag => {
+                    return Err(StepError::permanent(format!("VolumeReplication {name} says Promoted, but {why}")));
+                }
+                Seen::Copy(_) | Seen::Unclean(_) => {}
+            },
+            Word::Failed(why) => {
+                let lasts = wait.lasts(Word::Failed(String::new()));
+                self.ctx.gate.progress(format!("csi-addons tries again by itself: {why}"));
+                if lasts >= self.patience.failure && !hangs(&why) {
+                    return Err(StepError::permanent(format!(
+                        "csi-addons could not make {} primary: {why}; it keeps trying at growing intervals: fix the cause, then \
+                         retry, which triggers VolumeReplication {name} of class {}",
+                        volume.image,
+                        object.class()
+                    )));
+                }
+            }
+            Word::Silent | Word::Other(_) => {
+                wait.since = None;
+                let seconds = wait.began.elapsed().as_secs();
+                self.ctx.gate.progress(format!("csi-addons promotes {} for {seconds} s", volume.image));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn tell_hanging(&self, volume: &Volume<'_>, wait: &Wait) {
+        let who = match life(self.client, &self.settings.leases, self.ctx.standby_site()).await {
+            Life::Alive => {
+                format!(
+                    "csi-addons is running, so its promote hangs: make sure that no rbd-mirror at {} uses the image",
+                    self.ctx.standby_site()
+                )
+            }
+            Life::Silent(why) | Life::Unknown(why) => why,
+        };
+        let role = match self.image(volume).look_patiently().await {
+            Ok(Seen::Primary) => "rbd says primary",
+            Ok(Seen::Copy(_)) => "rbd says that it is a copy",
+            Ok(Seen::Unclean(_)) => "rbd shows the mark of a promote that did not finish",
+            Err(_) => "rbd does not say what it is",
+        };
+        let text = format!(
+            "hanging: no news of VolumeReplication {} for {} s, {role} of {}; {who}; nothing is repeated",
+            volume.object,
+            wait.news.elapsed().as_secs(),
+            volume.image
+        );
+        tracing::warn!(object = volume.object, image = %volume.image, "{text}");
+        self.ctx.gate.progress(text);
+    }
+}
+
+/// The state of an object during the wait.
+struct Wait {
+    began: Instant,
+    /// When the object changed last.
+    news: Instant,
+    version: String,
+    /// What it reports, and since when without interruption.
+    since: Option<(std::mem::Discriminant<Word>, Instant)>,
+}
+
+impl Wait {
+    fn hear(&mut self, object: &Replication) {
+        if self.version != object.version() {
+            self.version = object.version().to_owned();
+            self.news = Instant::now();
+        }
+    }
+
+    /// How long the object has been reporting this kind of state.
+    fn lasts(&mut self, word: Word) -> Duration {
+        let kind = std::mem::discriminant(&word);
+        match self.since {
+            Some((same, since)) if same == kind => since.elapsed(),
+            _ => {
+                self.since = Some((kind, Instant::now()));
+                Duration::ZERO
+            }
+        }
+    }
+}
+
+/// A new object that asks for the volume of `claim` to be primary.
+pub(crate) fn primary(ctx: &Context, settings: &VolumeReplication, claim: &str, name: &str) -> DynamicObject {
+    let mut object = DynamicObject::new(name, &resource());
+    object.metadata.namespace.clone_from(&ctx.pair.namespace);
+    object.metadata.annotations = Some(marks(ctx));
+    object.data(json!({
+        "spec": {
+            "volumeReplicationClass": settings.class,
+            "replicationState": "primary",
+            "autoResync": false,
+            "dataSource": { "apiGroup": "", "kind": "PersistentVolumeClaim", "name": claim },
+        },
+    }))
+}
+
+/// Why csi-addons would ignore our object: the claim belongs to another one.
+fn owned_by_another(claim: &PersistentVolumeClaim, object: &str, site: &str) -> Option<String> {
+    let name = claim.metadata.name.as_deref().unwrap_or_default();
+    let owner = claim.metadata.annotations.as_ref().and_then(|all| all.get(OWNER));
+    owner.filter(|owner| !owner.is_empty() && *owner != object).map(|owner| second(name, owner, object, site))
+}
+
+/// A second object for a claim is refused: deleting it would switch the replication off, even if it was never accepted.
+fn second(claim: &str, has: &str, ours: &str, site: &str) -> String {
+    format!(
+        "claim {claim} already has VolumeReplication {has} at {site}, and a second one, {ours}, is never created: write `name: {has}` in \
+         storage.volume_replication.volumes; if {has} does not exist, remove the annotation {OWNER} from the claim"
+    )
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,216 @@
+//! Demotes and promotes the images of either site, and waits for their copies. Nothing here uses force.
+//!
+//! Where the claims have VolumeReplications, csi-addons changes the roles: it would undo what `rbd` did. The snapshots at both sites
+//! decide in any case. Start reading at [`until_complete`].
+
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use tokio::time::timeout;
+use understudy_core::{Failure, ImageName, Step};
+
+use super::addons::{self, Wanted};
+use super::newest::Newest;
+use super::side::Side;
+use crate::StepError;
+use crate::context::poller::Looks;
+use crate::rbd::images::patiently;
+use crate::rbd::{change_again, demote};
+use crate::steps::storage::promote::Image;
+use crate::steps::storage::promote_attempt::{Promote, Subject};
+use crate::steps::storage::volume_replication::existing::of_claims;
+
+/// rbd-mirror keeps an image locked for a second or two after it has copied a demotion, and Ceph refuses a promote meanwhile.
+const LOCKED: Duration = Duration::from_secs(10);
+
+/// Takes a mirror snapshot, and waits until it is copied and the way back is open.
+pub(super) async fn catch_up(from: &Side, to: &Side) -> Result<(), StepError> {
+    let by_addons = !of_claims(&from.ctx).await?.is_empty();
+    for image in &from.ctx.order.images {
+        let taken = change_again(from.cli().mirror_snapshot(image), from.ctx.gate.permit().await?).await;
+        let (source, copy) = both(from, to, image).await?;
+        let (Newest::Primary(wanted), Newest::Copy { .. } | Newest::Demoted(_)) = (source, copy) else {
+            let is = words(image, (from, source), (to, copy));
+            return Err(StepError::permanent(format!("{is}: `understudy reprotect` makes a site a standby again")));
+        };
+        // Where csi-addons demotes, our user of Ceph needs no right to write.
+        if let (Err(error), false) = (taken, by_addons) {
+            if error.failure() == Failure::Transient {
+                return Err(error);
+            }
+            let what = format!("no snapshot can be taken at {}: fence.demote needs a user who may write", from.name());
+            return Err(StepError::permanent(what).because(error));
+        }
+        to.until(|| behind(from, to, image, wanted)).await?;
+    }
+    Ok(())
+}
+
+async fn behind(from: &Side, to: &Side, image: &ImageName, wanted: u64) -> Result<Option<String>, StepError> {
+    // Ceph shows no status to a user who may only read, so that of the other site is taken from ours.
+    let (status, _) = if to.is_local { to } else { from }.cli().status(image).await?;
+    let states = |side: &Side| if side.is_local { std::slice::from_ref(&status.state) } else { &status.peer_states };
+    for (side, needed) in [(to, "up+replaying"), (from, "up+stopped")] {
+        if !states(side).iter().any(|state| state == needed) {
+            let (site, is) = (side.name(), states(side).first().map_or("nothing", String::as_str));
+            return Ok(Some(format!(
+                "rbd-mirror must run at both sites: {site} reports {is} for {image}, not {needed}"
+            )));
+        }
+    }
+    let copy = newest(to, image).await?;
+    let arrived = matches!(copy, Newest::Copy { of, partly, .. } if of > wanted || of == wanted && partly.is_none());
+    Ok((!arrived).then(|| format!("{image}: {} {copy}, and needs snapshot {wanted}", to.name())))
+}
+
+/// Demotes the images of `side`.
+pub(super) async fn demote(side: &Side) -> Result<(), StepError> {
+    if addons::ask(side, Wanted::Secondary).await? {
+        return Ok(());
+    }
+    for image in &side.ctx.order.images {
+        demote::demote(&side.ctx, &side.cli(), image).await?;
+    }
+    Ok(())
+}
+
+/// Waits until `to` has all that `from` has written, and `from` can write no more (S6).
+pub(super) async fn until_complete(from: &Side, to: &Side) -> Result<(), StepError> {
+    until(from, to, |source, copy| copy.has_all_of(source)).await
+}
+
+/// Waits until `follower` copies what was promoted at `side`. A demotion before that would never be copied.
+pub(super) async fn until_followed(side: &Side, follower: &Side) -> Result<(), StepError> {
+    for image in &side.ctx.order.images {
+        let hangs = |_| {
+            StepError::permanent(format!("the promote of {image} at {} still runs, and is not killed", side.name()))
+        };
+        timeout(side.ctx.limits().promote_overdue.0, promote_of(side, image).come_to_rest()).await.map_err(hangs)??;
+    }
+    let follows = |source, copy| !matches!(source, Newest::Primary(_)) || matches!(copy, Newest::Copy { .. });
+    until(side, follower, follows).await
+}
+
+/// Refuses if something else than this run has promoted an image at `side`, or may have.
+pub(super) async fn is_untouched(side: &Side, origin: &Side) -> Result<(), StepError> {
+    for image in &side.ctx.order.images {
+        let own = patiently(|| newest(origin, image)).await?;
+        let untouched = match patiently(|| newest(side, image)).await {
+            Ok(other) => own.has_all_of(other),
+            // A daemon at that site may have taken over on its complete copy: our lease only excludes those of our own site (S1).
+            Err(unread) if !side.is_local && matches!(own, Newest::Demoted(_)) => {
+                let (there, here) = (side.name(), origin.name());
+                let what = format!(
+                    "{there} may have taken over, and its Ceph does not answer. Retry when it does; or make sure that no Nexus runs at \
+                     {there}, run `rbd mirror image promote {image}` at {here}, then retry"
+                );
+                return Err(StepError::permanent(what).because(unread));
+            }
+            Err(_) => matches!(own, Newest::Primary(_) | Newest::Demoted(_)),
+        };
+        if !untouched {
+            return Err(StepError::permanent(format!(
+                "{image} was promoted at {} by something else: compare `rbd snap ls --all {image}` at both sites",
+                side.name()
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Promotes the images of `side`. The caller has checked that they hold all data.
+pub(super) async fn promote(side: &Side) -> Result<(), StepError> {
+    let images = &side.ctx.order.images;
+    for image in images {
+        until_unlocked(side, image).await?;
+    }
+    let by_addons = match addons::ask(side, Wanted::Primary).await {
+        // A csi-addons that is down has demoted nothing, and need not be back before Nexus is.
+        Err(StepError::Permanent { .. }) if side.ctx.order.step == Step::RollBack && stays_primary(side).await? => true,
+        asked => asked?,
+    };
+    for image in images {
+        let (promote, mut tries) = (promote_of(side, image), Looks::within(LOCKED));
+        promote.come_to_rest().await?;
+        // Only a promote that has ended and left a clean copy is repeated (S10).
+        while !promote.subject.is_primary().await? {
+            if by_addons {
+                return Err(StepError::transient(format!(
+                    "csi-addons reports {} as primary, and rbd does not",
+                    promote.subject.name
+                )));
+            }
+            match promote.prepare().await?.send()?.finish().await {
+                Err(refused) if !tries.next().await => return Err(refused),
+                _ => {}
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Whether every image is primary, and no object asks for anything else.
+async fn stays_primary(side: &Side) -> Result<bool, StepError> {
+    let newest = try_join_all(side.ctx.order.images.iter().map(|image| newest(side, image))).await?;
+    let wanted = of_claims(&side.ctx).await?.iter().all(|object| object.asks_for_primary());
+    Ok(wanted && newest.iter().all(|newest| matches!(newest, Newest::Primary(_))))
+}
+
+/// csi-addons answers a refusal with force, so that it is not asked too early.
+async fn until_unlocked(side: &Side, image: &ImageName) -> Result<(), StepError> {
+    let mut looks = Looks::within(LOCKED);
+    if matches!(newest(side, image).await?, Newest::Copy { .. }) {
+        while !side.cli().watchers(image).await?.is_empty() && looks.next().await {}
+    }
+    Ok(())
+}
+
+async fn until(from: &Side, to: &Side, holds: fn(Newest, Newest) -> bool) -> Result<(), StepError> {
+    for image in &from.ctx.order.images {
+        let left = || async {
+            let (source, copy) = both(from, to, image).await?;
+            let is = words(image, (from, source), (to, copy));
+            Ok((!holds(source, copy)).then(|| format!("{is}; waiting for rbd-mirror at {}", to.name())))
+        };
+        to.until(left).await?;
+    }
+    Ok(())
+}
+
+async fn both(one: &Side, other: &Side, image: &ImageName) -> Result<(Newest, Newest), StepError> {
+    tokio::try_join!(newest(one, image), newest(other, image))
+}
+
+async fn newest(side: &Side, image: &ImageName) -> Result<Newest, StepError> {
+    let unread = |error| StepError::transient(format!("failed to read {image} at {}", side.name())).because(error);
+    Ok(Newest::of(&side.cli().snapshots(image).await.map_err(unread)?))
+}
+
+fn words(image: &ImageName, (one, is): (&Side, Newest), (other, has): (&Side, Newest)) -> String {
+    format!("{image}: {} {is}, and {} {has}", one.name(), other.name())
+}
+
+fn promote_of<'a>(side: &'a Side, image: &'a ImageName) -> Promote<'a, Demoted<'a>> {
+    let subject = Demoted { name: format!("{image} at {}", side.name()), image: Image { cli: side.cli(), image } };
+    Promote { ctx: &side.ctx, subject }
+}
+
+/// An image that is promoted without force, in a process that outlives the daemon.
+struct Demoted<'a> {
+    name: String,
+    image: Image<'a>,
+}
+
+impl Subject for Demoted<'_> {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn words(&self) -> Vec<String> {
+        self.image.cli.clean_promote_words(self.image.image)
+    }
+
+    async fn is_primary(&self) -> Result<bool, StepError> {
+        self.image.becomes_primary().await
+    }
+}

@@ -1,0 +1,68 @@
+//! Checks a service other than Nexus, or sends one more request to Nexus.
+
+use std::time::Duration;
+
+use secrecy::{ExposeSecret, SecretString};
+use tokio::time::Instant;
+use understudy_clients::http::{Answer, Endpoint, LONGEST_ANSWER, MOST_REDIRECTS, Reach, redirect, shares_login};
+use understudy_clients::text::{brief, chain};
+use understudy_config::{HttpLook, SecretRef};
+
+use crate::context::poller::Looks;
+use crate::{Context, Failed, StepError};
+
+/// Limit of one request.
+const CALL_WITHIN: Duration = Duration::from_secs(10);
+
+/// Asks until the answer is as `look` wants it, and says so.
+pub(super) async fn answer(ctx: &Context, look: &HttpLook, deadline: Instant) -> Result<String, StepError> {
+    let what = || format!("failed to get {}", look.url.path());
+    let endpoint = Endpoint::open(Reach::from(look), CALL_WITHIN).map_err(|error| error.of_read(what()))?;
+    let password = look.password.as_ref().map(SecretRef::read).transpose();
+    let password = password.map_err(|error| StepError::permanent(what()).because(error))?;
+    let mut looks = Looks::until(deadline);
+    loop {
+        let trouble = match get(look, &endpoint, password.as_ref()).await {
+            Ok(answer) => match refusal(look, &answer) {
+                None => break,
+                Some(trouble) => format!("{} at {}: {trouble}", what(), endpoint.target()),
+            },
+            Err(why) => why,
+        };
+        ctx.gate.progress(trouble.clone());
+        if !looks.next().await {
+            return Err(StepError::transient(trouble));
+        }
+    }
+    Ok(format!("{} answers as it should", endpoint.target()))
+}
+
+/// Follows redirects within the host: another name may lead to the other site.
+async fn get(look: &HttpLook, first: &Endpoint, password: Option<&SecretString>) -> Result<Answer, String> {
+    let (mut url, mut later, mut redirects) = (look.url.clone(), None, 0);
+    loop {
+        let endpoint = later.as_ref().unwrap_or(first);
+        let mut request = endpoint.request(http::Method::GET);
+        if let Some(user) = look.user.as_ref().filter(|_| shares_login(&look.url, &url)) {
+            request = request.basic_auth(user, password.map(ExposeSecret::expose_secret));
+        }
+        let answer = endpoint.call(request, LONGEST_ANSWER).await.map_err(|error| chain(&error))?;
+        match redirect(&url, answer.status, &answer.headers, &look.expect) {
+            Some(to) if to.host() == look.url.host() && redirects < MOST_REDIRECTS => url = to,
+            _ => return Ok(answer),
+        }
+        later =
+            Some(Endpoint::open(Reach { url: &url, ..Reach::from(look) }, CALL_WITHIN).map_err(|error| chain(&error))?);
+        redirects += 1;
+    }
+}
+
+fn refusal(look: &HttpLook, Answer { status, body, .. }: &Answer) -> Option<String> {
+    let fits = if look.expect.is_empty() { status.is_success() } else { look.expect.contains(&status.as_u16()) };
+    if !fits {
+        return Some(format!("it answered {status}"));
+    }
+    let expected = look.contains.as_ref()?;
+    let holds = String::from_utf8_lossy(body).contains(expected.as_str());
+    (!holds).then(|| format!("its answer lacks {:?}", brief(expected)))
+}

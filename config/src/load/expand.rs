@@ -1,0 +1,373 @@
+//! What follows from the short form: from two sites and `here`, everything that the full form says of the active and the standby site.
+//!
+//! In: settings as they were written. Out: the same with keys of the full form added, each where nothing is written. The other
+//! site than `here` is the active one, `primary` in the full form. Start reading at [`complete`].
+
+pub(crate) mod route_only;
+pub(crate) mod watch_only;
+
+use std::net::IpAddr;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use self::route_only::Place;
+use crate::Span;
+use crate::load::merged::{Origin, Written, Wrong};
+use crate::settings::{CephAccess, OnClone, SiteParts, Sites, Switch, defaults};
+use crate::yaml::tree::{Key, Node, Tree};
+
+/// A site with its key in the file.
+struct Site {
+    name: String,
+    key: Key,
+    parts: SiteParts,
+    /// What the full form calls it.
+    called: &'static str,
+    /// The address of its Nexus.
+    address: IpAddr,
+}
+
+impl Site {
+    fn place(&self) -> Place<'_> {
+        Place { name: &self.name, address: self.key.key("nexus") }
+    }
+}
+
+/// Adds to `written`, which stands in the file `path`, what follows from it.
+///
+/// # Errors
+/// If the short form is not complete, or says something else than the full form.
+pub(crate) fn complete(written: &mut Written, path: &Path) -> Result<(), Wrong> {
+    let root = Key::root();
+    let list = root.key("pairs");
+    let pairs: Vec<Key> = (0..written.get(&list).map_or(0, Tree::len)).map(|n| list.item(n)).collect();
+    for pair in &pairs {
+        short_keys(written, pair)?;
+    }
+    let (here, sites) = (root.key("here"), root.key("sites"));
+    if written.get(&sites).is_none() {
+        return match written.get(&here) {
+            Some(_) => Err(written.wrong(&here, "here names one of two sites, and the file has none: add sites")),
+            None => {
+                pairs.iter().for_each(|pair| route_only::no_loss(written, pair));
+                watch_only::complete(written, &pairs, path)
+            }
+        };
+    }
+    let directory = written.resolve_paths_beside(path);
+    let (remote, local) = two_sites(written, &here, &sites)?;
+    whole_file(written, &here, &remote, &local)?;
+    for pair in &pairs {
+        let is_switched = route_only::is_switched(written, pair, [&remote.parts, &local.parts]);
+        if is_switched {
+            let places = [remote.place(), local.place()];
+            route_only::complete(written, pair, &places)?;
+            route_only::self_checks(written, pair, &places[1]);
+        } else if written.get(&pair.key("url")).is_some() {
+            let message = "url is for a service of which only a route is switched: write nexus: { url: … } where its data moves, too";
+            return Err(written.wrong(&pair.key("url"), message));
+        } else {
+            objects(written, pair, &directory, &local);
+        }
+        places(written, pair, [&remote, &local]);
+        storage(written, pair, &remote, &local)?;
+        probes(written, pair, [&remote, &local])?;
+        patience(written, pair);
+        loss(written, pair)?;
+        route(written, pair, &remote, &local, is_switched);
+    }
+    Ok(())
+}
+
+/// The short keys of a pair, which need no sites.
+fn short_keys(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
+    written.copy(&pair.key("notify"), &Key::root().key("notify"));
+    let nexus = pair.key("nexus");
+    let resource = nexus.key("resource");
+    if let Some(text) = written.text(&resource).map(str::to_owned) {
+        let Some((namespace, name)) =
+            text.split_once('/').filter(|(space, name)| !space.is_empty() && !name.is_empty())
+        else {
+            return Err(written.wrong(&resource, "write the custom resource of Nexus as NAMESPACE/NAME"));
+        };
+        written.add(&pair.key("namespace"), json!(namespace), Origin::Follows(resource.clone()));
+        written.add(&pair.key("name"), json!(name), Origin::Follows(resource));
+    }
+    written.same(&nexus.key("public").key("url"), &nexus.key("url"))?;
+    written.same(&nexus.key("public").key("ca"), &nexus.key("ca"))?;
+    let credentials = nexus.key("credentials");
+    written.same(&credentials.key("password"), &nexus.key("password"))?;
+    written.same(&credentials.key("user"), &nexus.key("user"))?;
+    if written.get(&credentials).is_some() && written.get(&nexus.key("password")).is_some() {
+        written.add(&credentials.key("user"), json!("admin"), Origin::Default);
+    }
+    Ok(())
+}
+
+/// The other site and the one that the daemon runs at.
+fn two_sites(written: &Written, here: &Key, list: &Key) -> Result<(Site, Site), Wrong> {
+    let sites: Sites = written.read(list)?;
+    let names: Vec<&str> = sites.keys().map(String::as_str).collect();
+    let [one, two] = names[..] else {
+        let message = match names.len() {
+            0 | 1 => "two sites belong here: add the other one".to_owned(),
+            more => format!("{more} sites stand here: keep two; at a third place run `understudy witness`"),
+        };
+        return Err(written.wrong(list, message));
+    };
+    let is_name = |name: &&str| !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c));
+    if let Some(name) = names.iter().find(|name| !is_name(name)) {
+        let message = format!("{name:?} can not be the name of a site: use letters, digits, - and _");
+        return Err(written.wrong(&list.key(name), message));
+    }
+    if written.get(here).is_none() {
+        let message = format!("at which site does this daemon run? Write here: {one} or here: {two}, or use --here");
+        return Err(written.wrong(list, message));
+    }
+    let local: String = written.read(here)?;
+    let remote = match local.as_str() {
+        name if name == one => two,
+        name if name == two => one,
+        other => return Err(written.wrong(here, format!("{other:?} is none of the sites: write {one} or {two}"))),
+    };
+    let site = |name: &str, called| {
+        let (key, parts) = (list.key(name), sites[name].clone());
+        let Some(nexus) = parts.nexus else {
+            let message = format!("{key} has no address: add nexus: IP, the address of Nexus at {name} itself");
+            return Err(written.wrong(&key, message));
+        };
+        Ok(Site { name: name.to_owned(), key, parts, called, address: nexus.ip })
+    };
+    Ok((site(remote, "primary")?, site(&local, "standby")?))
+}
+
+fn whole_file(written: &mut Written, here: &Key, remote: &Site, local: &Site) -> Result<(), Wrong> {
+    let root = Key::root();
+    written.same(&root.key("site"), here)?;
+    written.add(&root.key("other_site"), json!(remote.name), Origin::Follows(remote.key.clone()));
+    written.add(&root.key("mode"), json!("confirm"), Origin::Default);
+    written.add(&root.key("state").key("file"), json!("/var/lib/understudy"), Origin::Default);
+    for site in [remote, local] {
+        written.same(&root.key("clusters").key(site.called), &site.key.key("cluster"))?;
+    }
+    if local.parts.cluster.is_some() {
+        let own_api = json!([{ "name": format!("{}-api", local.name), "kubernetes": "standby" }]);
+        written.add(&root.key("self_checks"), own_api, Origin::Follows(local.key.key("cluster")));
+    }
+    Ok(())
+}
+
+/// The objects to restore and to deploy lie beside the settings, named after the pair.
+fn objects(written: &mut Written, pair: &Key, directory: &Path, local: &Site) {
+    // As the shipped rights of the daemon have it.
+    written.add(&pair.key("limits").key("lease_namespace"), json!("understudy"), Origin::Default);
+    let name = written.text(&pair.key("name")).map(str::to_owned);
+    let Some(text) = name.filter(|_| local.parts.cluster.is_some()) else { return };
+    written.add(&pair.key("restore").key("bundle"), json!(directory.join(&text)), Origin::Default);
+    let manifest = directory.join(format!("{text}.yaml"));
+    written.add(&pair.key("deploy").key("manifest"), json!(manifest), Origin::Default);
+}
+
+/// Each site's own way to Nexus: the public URL at the site's address.
+fn places(written: &mut Written, pair: &Key, sites: [&Site; 2]) {
+    let nexus = pair.key("nexus");
+    if written.get(&nexus).is_none() {
+        return;
+    }
+    for site in sites {
+        let place = nexus.key(site.called);
+        if written.get(&place.key("url")).is_none() {
+            written.copy(&place.key("url"), &nexus.key("public").key("url"));
+            written.copy(&place.key("ca"), &nexus.key("public").key("ca"));
+            written.copy(&place.key("connect_to"), &site.key.key("nexus"));
+        }
+    }
+    written.add(&pair.key("verify"), json!({}), Origin::Default);
+}
+
+fn storage(written: &mut Written, pair: &Key, remote: &Site, local: &Site) -> Result<(), Wrong> {
+    let storage = pair.key("storage");
+    if written.get(&storage).is_none() {
+        let message =
+            "storage is missing: add storage: { rbd: { images: [POOL/IMAGE] } } with the image of each volume";
+        return Err(written.wrong(pair, message));
+    }
+    let rbd = rbd(written, pair);
+    if let (Some(rbd), Some(ceph)) = (&rbd, &local.parts.ceph) {
+        for program in ["rbd", "ceph"] {
+            written.add(&rbd.key(program), command(program, ceph), Origin::Follows(local.key.key("ceph")));
+        }
+    }
+    let fence = pair.key("fence");
+    if remote.parts.cluster.is_some() && written.get(&pair.key("deploy")).is_some() {
+        written.add(&fence.key("workload"), json!(true), Origin::Follows(remote.key.key("cluster")));
+    }
+    // What csi-addons promotes it demotes, too.
+    if let (Some(ceph), true) = (&remote.parts.ceph, rbd == Some(storage.key("rbd"))) {
+        written.add(&fence.key("demote"), command("rbd", ceph), Origin::Follows(remote.key.key("ceph")));
+    }
+    Ok(())
+}
+
+/// Where the images of the pair stand.
+fn rbd(written: &Written, pair: &Key) -> Option<Key> {
+    let storage = pair.key("storage");
+    let keys = [storage.key("rbd"), storage.key("volume_replication").key("rbd")];
+    keys.into_iter().find(|key| written.get(key).is_some())
+}
+
+fn command(program: &str, ceph: &CephAccess) -> Value {
+    let mut words = vec![program.to_owned(), "--conf".to_owned(), ceph.config.display().to_string()];
+    words.extend(ceph.user.iter().flat_map(|user| ["--name".to_owned(), user.clone()]));
+    words.extend(ceph.keyring.iter().flat_map(|keyring| ["--keyring".to_owned(), keyring.display().to_string()]));
+    json!(words)
+}
+
+/// The probes of both sites, and what counts as the loss of the active one.
+fn probes(written: &mut Written, pair: &Key, [remote, local]: [&Site; 2]) -> Result<(), Wrong> {
+    let pool = rbd(written, pair).and_then(|rbd| {
+        let first = written.text(&rbd.key("images").item(0))?;
+        Some(first.split_once('/')?.0.to_owned())
+    });
+    let has_nexus = written.get(&pair.key("nexus")).is_some();
+    for (site, list) in [(remote, &pair.key("probes")), (local, &pair.key("standby_probes"))] {
+        if written.get(list).is_some() {
+            continue;
+        }
+        let mut probes = probes_of(site, has_nexus, pool.as_deref());
+        if let Some(pool) = pool.as_ref().filter(|_| site.called == "primary") {
+            probes.push(("ceph", json!({ "name": "mirror", "rbd_mirror": { "pool": pool } })));
+        }
+        let url = written.text(&pair.key("nexus").key("public").key("url"));
+        if site.called == "primary" && url.is_some_and(|url| url.starts_with("https:")) {
+            probes.push(("nexus", json!({ "name": "certificate", "kind": "certificate", "period": "1h" })));
+        }
+        let (parts, probes): (Vec<&str>, Vec<Value>) = probes.into_iter().unzip();
+        written.add(list, json!(probes), Origin::Follows(site.key.clone()));
+        for (n, part) in parts.into_iter().enumerate() {
+            written.attribute(&list.item(n), Origin::Follows(site.key.key(part)));
+        }
+    }
+    watch_only::all_must_agree(written, pair).map(drop)
+}
+
+/// The probes of a site, each with the part of the site that it follows from.
+fn probes_of(site: &Site, has_nexus: bool, pool: Option<&str>) -> Vec<(&'static str, Value)> {
+    let Site { name, parts, called, .. } = site;
+    let mut probes = Vec::new();
+    if has_nexus {
+        // All of a site's probes must agree that it is lost, so that the slowest of them decides how soon somebody is asked.
+        let slow = |what: &str, look: &str, period: &str| json!({ "name": format!("{name}-{what}"), "nexus": look, "period": period, "timeout": "8s", "fall": 2 });
+        let status = json!({ "name": format!("{name}-nexus"), "nexus": "status" });
+        let deep = [slow("health", "checks", "10s"), slow("canary", "canary", "15s")];
+        probes.extend([status].into_iter().chain(deep).map(|probe| ("nexus", probe)));
+    }
+    if parts.cluster.is_some() {
+        probes.push(("cluster", json!({ "name": format!("{name}-api"), "kubernetes": called })));
+    }
+    if let (Some(CephAccess { config, user, keyring }), Some(pool)) = (&parts.ceph, pool) {
+        let mut ceph = json!({ "config": config, "pool": pool });
+        user.iter().for_each(|user| ceph["user"] = json!(user));
+        keyring.iter().for_each(|keyring| ceph["keyring"] = json!(keyring));
+        let probe =
+            json!({ "name": format!("{name}-ceph"), "ceph": ceph, "period": "10s", "timeout": "8s", "fall": 2 });
+        probes.push(("ceph", probe));
+    }
+    probes
+}
+
+/// A false alarm costs little where nothing is promoted, so that a shorter hold-down will do: three rounds of the slowest probe.
+fn patience(written: &mut Written, pair: &Key) {
+    let takeover = pair.key("takeover");
+    if written.text(&takeover) == Some("clone") {
+        written.add(&pair.key("hold_down"), json!("45s"), Origin::Follows(takeover));
+    }
+}
+
+/// A question expires before the loss that it names is greater than `rpo_max`.
+fn loss(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
+    let rpo_max = pair.key("rpo_max");
+    written.add(&rpo_max, json!("30m"), Origin::Default);
+    let time =
+        |key: Key, default: Span| written.get(&key).map_or(Ok(default), |_| written.read(&key)).map(|span| span.0);
+    let mut lacking = time(pair.key("hold_down"), defaults::hold_down())?;
+    lacking += time(pair.key("writeback_window"), defaults::writeback())?;
+    if written.text(&pair.key("takeover")) == Some("clone") {
+        // The newest recovery point may be as old as that when the site is lost.
+        lacking += time(pair.key("clone").key("every"), OnClone::default().every)?;
+    }
+    let most = Span(time(rpo_max.clone(), Span::secs(0))?.saturating_sub(lacking));
+    if most < defaults::approval() && !most.0.is_zero() {
+        written.add(&pair.key("approval_ttl"), json!(most), Origin::Follows(rpo_max));
+    }
+    Ok(())
+}
+
+/// DNS records change from the address of one site to that of the other, and are looked up afterwards.
+///
+/// - `is_switched`: whether nothing else is moved. A load balancer is read back, and needs no further proof then.
+fn route(written: &mut Written, pair: &Key, remote: &Site, local: &Site, is_switched: bool) {
+    let (list, other) = (pair.key("route"), pair.key("url"));
+    let url = if written.get(&other).is_some() { other } else { pair.key("nexus").key("public").key("url") };
+    let host = written.text(&url).and_then(|url| url::Url::parse(url).ok()?.domain().map(str::to_owned));
+    let (mut servers, mut of_other_zones) = (Vec::new(), Vec::new());
+    for n in 0..written.get(&list).map_or(0, Tree::len) {
+        switch(written, &list.item(n).key("switch"), [remote, local], host.as_deref().map(|host| (host, &url)));
+        let update = list.item(n).key("dns_update");
+        if written.get(&update).is_none() {
+            continue;
+        }
+        for (key, site) in [("from", remote), ("to", local)] {
+            written.add(&update.key(key), json!([site.address]), Origin::Follows(site.key.key("nexus")));
+        }
+        if let Some(host) = &host {
+            written.add(&update.key("name"), json!(host), Origin::Follows(url.clone()));
+        }
+        written.add(&update.key("key_name"), json!("understudy"), Origin::Default);
+        let server = update.key("server");
+        if let Some(Ok(ip)) = written.text(&server).map(str::parse::<IpAddr>) {
+            written.correct(&server, Node::from(json!(std::net::SocketAddr::new(ip, 53))));
+        }
+        let zone = written.text(&update.key("zone")).unwrap_or_default().trim_end_matches('.').to_lowercase();
+        let has_host = host.as_ref().is_some_and(|host| format!(".{host}").ends_with(&format!(".{zone}")));
+        if has_host { &mut servers } else { &mut of_other_zones }.extend(written.text(&server).map(str::to_owned));
+    }
+    // The server of another zone need not know the public name.
+    let servers = if servers.is_empty() { of_other_zones } else { servers };
+    let check = match is_switched {
+        true if servers.is_empty() => return,
+        true => json!({ "name": host, "authoritative": servers, "nonce_through_public": false }),
+        false => json!({ "authoritative": servers }),
+    };
+    if written.get(&url).is_some() {
+        written.add(&pair.key("route_check"), check, Origin::Follows(list));
+    }
+}
+
+/// The kinds of `switch` that change DNS records take name and addresses as `dns_update` does.
+///
+/// - `host`: the public name, and the key that it comes from.
+fn switch(written: &mut Written, switch: &Key, [remote, local]: [&Site; 2], host: Option<(&str, &Key)>) {
+    let with = switch.key("with");
+    let changes_records = match written.text(&switch.key("kind")) {
+        Some(Switch::EXTERNAL_DNS) => true,
+        Some(Switch::KUBERNETES) => {
+            let cluster = with.key("cluster");
+            if let Some(site) = [remote, local].iter().find(|site| written.text(&cluster) == Some(&site.name)) {
+                written.correct(&cluster, Node::from(json!(site.called)));
+            }
+            written.text(&with.key("kind")) == Some("DNSEndpoint") && written.get(&with.key("pointer")).is_none()
+        }
+        _ => false,
+    };
+    if !changes_records {
+        return;
+    }
+    for (key, site) in [("from", remote), ("to", local)] {
+        written.add(&switch.key(key), json!(site.address), Origin::Follows(site.key.key("nexus")));
+    }
+    if let Some((host, url)) = host {
+        written.add(&with.key("name"), json!(host), Origin::Follows(url.clone()));
+    }
+}

@@ -1,0 +1,94 @@
+//! What follows for a pair whose users are led to another site, and nothing else: the addresses of both sites and a route are enough.
+//!
+//! In: settings as they were written. Out: the same with keys of the full form added, each where nothing is written. Start reading
+//! at [`complete`].
+
+use std::net::{IpAddr, SocketAddr};
+
+use serde_json::json;
+use url::Url;
+
+use crate::Span;
+use crate::load::expand::watch_only::{Known, SOON};
+use crate::load::merged::{Origin, Written, Wrong};
+use crate::settings::{SiteParts, Switch};
+use crate::yaml::tree::{Key, Tree};
+
+/// What is said of a pair only if its data moves, too.
+const OF_DATA: [&str; 9] =
+    ["clone", "deploy", "fence", "restore", "rpo_max", "skew_max", "storage", "takeover", "writeback_window"];
+
+/// A site as this form needs it.
+pub(crate) struct Place<'a> {
+    pub(crate) name: &'a str,
+    /// Where the address of its service stands.
+    pub(crate) address: Key,
+}
+
+/// Whether `pair` names a route, and nothing of it or of the `sites` has to do with data.
+pub(crate) fn is_switched(written: &Written, pair: &Key, sites: [&SiteParts; 2]) -> bool {
+    let needs_cluster = patches_an_object(written, pair);
+    written.get(&pair.key("route")).is_some()
+        && OF_DATA.iter().all(|key| written.get(&pair.key(key)).is_none())
+        && sites.iter().all(|site| (site.cluster.is_none() || needs_cluster) && site.ceph.is_none())
+}
+
+/// Whether a target of the route is an object in a cluster.
+fn patches_an_object(written: &Written, pair: &Key) -> bool {
+    let route = pair.key("route");
+    let kind = |n| written.text(&route.item(n).key("switch").key("kind"));
+    (0..written.get(&route).map_or(0, Tree::len)).any(|n| kind(n) == Some(Switch::KUBERNETES))
+}
+
+/// Adds what follows for a pair that [`is_switched`].
+///
+/// # Errors
+/// If nothing says what users know.
+pub(crate) fn complete(written: &mut Written, pair: &Key, [remote, local]: &[Place<'_>; 2]) -> Result<(), Wrong> {
+    let Some(known) = Known::of(written, pair)? else {
+        let message = "nothing says what users know: add url: 'https://…', or nexus: { url: 'https://…' }";
+        return Err(written.wrong(pair, message));
+    };
+    written.add(&pair.key("name"), json!(known.label()), Origin::Follows(known.key.clone()));
+    for (list, place) in [("probes", remote), ("standby_probes", local)] {
+        let probes = known.probes(place.name, written.text(&place.address));
+        // One certificate is shown at both sites.
+        let probes = if list == "probes" { probes } else { json!([probes[0]]) };
+        written.add(&pair.key(list), probes, Origin::Follows(place.address.clone()));
+    }
+    // Nobody is led to a site that does not serve.
+    let look = known.look(written.text(&local.address));
+    written.add(&pair.key("verify"), json!({ "http": look }), Origin::Follows(local.address.clone()));
+    written.add(&pair.key("site_down_when"), json!({ "at_least": 1, "of": ["service"] }), Origin::Default);
+    written.add(&pair.key("hold_down"), json!(Span(SOON)), Origin::Default);
+    written.add(&pair.key("storage"), json!("none"), Origin::Default);
+    no_loss(written, pair);
+    if patches_an_object(written, pair) {
+        // With a cluster the lease is kept there: in the namespace that the shipped rights allow.
+        written.add(&pair.key("limits").key("lease_namespace"), json!("understudy"), Origin::Default);
+    }
+    Ok(())
+}
+
+/// Where no data moves none is lost.
+pub(crate) fn no_loss(written: &mut Written, pair: &Key) {
+    if written.text(&pair.key("storage")) == Some("none") {
+        written.add(&pair.key("rpo_max"), json!("0s"), Origin::Default);
+    }
+}
+
+/// What shows that this machine is not cut off itself: the service at its own site answers, or whoever is paged.
+pub(crate) fn self_checks(written: &mut Written, pair: &Key, local: &Place<'_>) {
+    let of = |key: &Key| Url::parse(written.text(key)?).ok();
+    let port_of = |url: Url| Some((url.host_str()?.to_owned(), url.port_or_known_default()?));
+    let own = of(&pair.key("verify").key("http").key("url")).and_then(port_of).map_or(443, |(_, port)| port);
+    let address = written.text(&local.address).unwrap_or_default();
+    let address = address.parse::<IpAddr>().map_or(address.to_owned(), |ip| SocketAddr::new(ip, own).to_string());
+    let mut checks = vec![json!({ "name": local.name, "tcp": { "address": address } })];
+    let notify = pair.key("notify").item(0);
+    let receiver = of(&notify.key("alertmanager")).or_else(|| of(&notify.key("webhook").key("url")));
+    if let Some((host, port)) = receiver.and_then(port_of) {
+        checks.push(json!({ "name": "receiver", "tcp": { "address": format!("{host}:{port}") } }));
+    }
+    written.add(&Key::root().key("self_checks"), json!(checks), Origin::Follows(local.address.clone()));
+}

@@ -1,0 +1,236 @@
+//! What follows for a pair that is only watched: the address of a web service is enough.
+//!
+//! In: settings as they were written. Out: the same with keys of the full form added, each where nothing is written. Start reading
+//! at [`complete`].
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use understudy_core::Purpose;
+use url::Url;
+
+use crate::load::merged::{Origin, Written, Wrong};
+use crate::settings::Probe;
+use crate::yaml::tree::Key;
+use crate::{Config, Span};
+
+/// So long a service is down before anybody is paged, or three rounds of its slowest probe: a false alarm costs a look.
+pub(crate) const SOON: Duration = Duration::from_secs(30);
+
+/// What is said of a pair only if something of it can be moved.
+pub(crate) const OF_A_MOVE: [&str; 16] = [
+    "approval_ttl",
+    "clone",
+    "deploy",
+    "fence",
+    "limits",
+    "recovery_block",
+    "restore",
+    "route",
+    "route_check",
+    "rpo_max",
+    "skew_max",
+    "standby_probes",
+    "storage",
+    "takeover",
+    "verify",
+    "writeback_window",
+];
+
+/// The keys that have no effect where nothing is moved, or only a route, so that nobody needs to see them.
+pub(crate) fn unused_keys(config: &Config) -> BTreeSet<Key> {
+    let (root, mut unused) = (Key::root(), BTreeSet::new());
+    if config.pairs.iter().all(|pair| pair.purpose() == Purpose::Watch) {
+        let doubt = root.key("doubt");
+        unused.extend([root.key("mode"), doubt.key("automatic_max"), doubt.key("automatic_window")]);
+    }
+    for (pair, at) in root.key("pairs").each(&config.pairs) {
+        let (nexus, limits) = (at.key("nexus"), at.key("limits"));
+        if pair.purpose() == Purpose::Route {
+            unused.extend(
+                ["clone", "fence", "rpo_max", "skew_max", "takeover", "writeback_window"].map(|key| at.key(key)),
+            );
+            unused.extend(["canary_repository", "checks"].map(|key| nexus.key(key)));
+            unused.insert(limits.key("promote_overdue"));
+            unused.extend(config.clusters.standby.is_none().then(|| limits.key("lease_namespace")));
+        } else if pair.purpose() == Purpose::Watch {
+            unused.extend(OF_A_MOVE.map(|key| at.key(key)));
+            unused.extend(["primary", "standby", "canary_repository", "checks"].map(|key| nexus.key(key)));
+        }
+    }
+    unused
+}
+
+/// Adds what follows to every pair that is only watched, and to the file if it has no other.
+///
+/// - `path`: where the file lies.
+///
+/// # Errors
+/// If nothing says what is to be watched.
+pub(crate) fn complete(written: &mut Written, pairs: &[Key], path: &Path) -> Result<(), Wrong> {
+    // Short keys and a route, but nothing says from where to where.
+    let lost = |pair: &&Key| {
+        let nexus = pair.key("nexus");
+        let is_short = written.get(&pair.key("url")).is_some()
+            || written.get(&nexus.key("url")).is_some() && written.get(&nexus.key("primary")).is_none();
+        is_short && written.get(&pair.key("route")).is_some()
+    };
+    if let Some(pair) = pairs.iter().find(lost) {
+        let message = "a route leads from one site to another, and the file names none: add here and sites, as in config/switch.yaml";
+        return Err(written.wrong(&pair.key("route"), message));
+    }
+    let watched: Vec<&Key> = pairs.iter().filter(|pair| is_watched(written, pair)).collect();
+    if !watched.is_empty() && watched.len() == pairs.len() {
+        written.resolve_paths_beside(path);
+        whole_file(written);
+    }
+    let mut names = pairs.iter().filter_map(|pair| written.text(&pair.key("name"))).map(str::to_owned).collect();
+    watched.into_iter().try_for_each(|pair| complete_pair(written, pair, &mut names))
+}
+
+fn is_watched(written: &Written, pair: &Key) -> bool {
+    written.get(pair).is_some() && OF_A_MOVE.iter().all(|key| written.get(&pair.key(key)).is_none())
+}
+
+fn whole_file(written: &mut Written) {
+    let root = Key::root();
+    written.add(&root.key("site"), json!("watchdog"), Origin::Default);
+    written.add(&root.key("mode"), json!("observe"), Origin::Default);
+    written.add(&root.key("state").key("file"), json!("/var/lib/understudy"), Origin::Default);
+    written.add(&root.key("self_checks"), json!([]), Origin::Default);
+}
+
+/// What users know of a service.
+pub(crate) struct Known {
+    /// Where its address stands.
+    pub(crate) key: Key,
+    pub(crate) url: Url,
+    /// What is asked to see whether it is up. A Nexus behind a proxy may have no header of its own left, so that its answer counts alone.
+    asked: Url,
+    /// The roots to trust.
+    ca: Option<String>,
+    /// User and password, as they are written.
+    login: [Option<String>; 2],
+}
+
+impl Known {
+    /// Of `pair`; none if neither `url` nor `nexus` says it.
+    ///
+    /// # Errors
+    /// If both do.
+    pub(crate) fn of(written: &Written, pair: &Key) -> Result<Option<Self>, Wrong> {
+        let (other, public) = (pair.key("url"), pair.key("nexus").key("public"));
+        let is_nexus = written.get(&pair.key("nexus")).is_some();
+        if is_nexus && written.get(&other).is_some() {
+            return Err(written.wrong(&other, "url is for a service that is no Nexus: keep url or nexus"));
+        }
+        let key = if is_nexus { public.key("url") } else { other };
+        let beside = ["ca", "user", "password"].map(|name| pair.key(name));
+        if let Some(stray) = beside.iter().find(|stray| is_nexus && written.get(stray).is_some()) {
+            return Err(written.wrong(stray, "this belongs to a url of the pair: move it into nexus"));
+        }
+        let Some(text) = written.text(&key) else { return Ok(None) };
+        if !text.contains("://") {
+            return Err(written.wrong(&key, "the address has no scheme: write https:// or http:// before it"));
+        }
+        let url =
+            Url::parse(text).map_err(|error| written.wrong(&key, format!("this is no URL ({error}): correct it")))?;
+        let mut asked = url.clone();
+        if let (true, Ok(mut path)) = (is_nexus, asked.path_segments_mut()) {
+            path.pop_if_empty().extend(["service", "rest", "v1", "status"]);
+        }
+        let [ca, user, password] = beside.map(|key| written.text(&key).map(str::to_owned));
+        let ca = ca.or_else(|| written.text(&public.key("ca")).map(str::to_owned));
+        Ok(Some(Self { key, url, asked, ca, login: [user, password] }))
+    }
+
+    /// The name of its host as a pair may be called.
+    pub(crate) fn label(&self) -> String {
+        as_name(self.url.host_str().unwrap_or_default(), LONGEST_NAME)
+    }
+
+    /// A name that is not among `taken`: the first service of a host is called after it, further ones also after port and path.
+    fn free_name(&self, taken: &BTreeSet<String>) -> String {
+        let port = self.url.port().map_or_else(String::new, |port| format!("-{port}"));
+        let full = format!("{}{port}{}", self.url.host_str().unwrap_or_default(), self.url.path());
+        let numbered = (2..).map(|n: u32| format!("{}-{n}", as_name(&full, LONGEST_NAME - 5)));
+        let mut names = [self.label(), as_name(&full, LONGEST_NAME)].into_iter().chain(numbered);
+        names.find(|name| !taken.contains(name)).expect("the numbers do not end")
+    }
+
+    /// The GET that shows whether it is up; `connect_to` names the site that is asked.
+    pub(crate) fn look(&self, connect_to: Option<&str>) -> Value {
+        let mut look = self.at(&self.asked, connect_to);
+        for (key, value) in ["user", "password"].into_iter().zip(&self.login) {
+            value.iter().for_each(|value| look[key] = json!(value));
+        }
+        look
+    }
+
+    fn at(&self, url: &Url, connect_to: Option<&str>) -> Value {
+        let mut look = json!({ "url": url });
+        connect_to.iter().for_each(|address| look["connect_to"] = json!(address));
+        self.ca.iter().for_each(|ca| look["ca"] = json!(ca));
+        look
+    }
+
+    /// Its probes at one address.
+    pub(crate) fn probes(&self, name: &str, connect_to: Option<&str>) -> Value {
+        let mut probes = vec![json!({ "name": name, "http": self.look(connect_to) })];
+        if self.url.scheme() == "https" {
+            let mut kind = self.at(&self.url, connect_to);
+            kind["name"] = json!("certificate");
+            probes.push(json!({ "name": "certificate", "kind": kind, "period": "1h" }));
+        }
+        json!(probes)
+    }
+}
+
+/// As long as the name of a pair may be.
+const LONGEST_NAME: usize = 40;
+
+fn as_name(text: &str, longest: usize) -> String {
+    let fits = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
+    text.chars().map(fits).take(longest).collect::<String>().trim_matches('-').to_owned()
+}
+
+/// - `names`: of the pairs so far.
+fn complete_pair(written: &mut Written, pair: &Key, names: &mut BTreeSet<String>) -> Result<(), Wrong> {
+    let (nexus, list) = (pair.key("nexus"), pair.key("probes"));
+    if let Some(known) = Known::of(written, pair)? {
+        if written.get(&pair.key("name")).is_none() {
+            let name = known.free_name(names);
+            written.add(&pair.key("name"), json!(name), Origin::Follows(known.key.clone()));
+            names.insert(name);
+        }
+        written.add(&list, known.probes("web", None), Origin::Follows(known.key));
+    }
+    if written.get(&list).is_none() {
+        let message = "nothing says what to watch: add url: 'https://…', or nexus: { url: 'https://…' }";
+        return Err(written.wrong(pair, message));
+    }
+    for site in ["primary", "standby"] {
+        written.copy(&nexus.key(site), &nexus.key("public"));
+    }
+    let slowest = all_must_agree(written, pair)?.iter().map(|probe| probe.period.0).max().unwrap_or_default();
+    written.add(&pair.key("hold_down"), json!(Span(SOON.max(3 * slowest))), Origin::Default);
+    for (key, nothing) in
+        [("storage", json!("none")), ("rpo_max", json!("0s")), ("verify", json!({})), ("route", json!([]))]
+    {
+        written.add(&pair.key(key), nothing, Origin::Default);
+    }
+    Ok(())
+}
+
+/// Has the active site count as down when all domains are that a probe can report Down. Returns those probes.
+pub(crate) fn all_must_agree(written: &mut Written, pair: &Key) -> Result<Vec<Probe>, Wrong> {
+    let list = pair.key("probes");
+    let mut voters: Vec<Probe> = written.read(&list)?;
+    voters.retain(Probe::votes);
+    let domains: BTreeSet<String> = voters.iter().map(|probe| probe.speaks_about().to_string()).collect();
+    let all = json!({ "at_least": domains.len(), "of": domains });
+    written.add(&pair.key("site_down_when"), all, Origin::Follows(list));
+    Ok(voters)
+}

@@ -1,0 +1,258 @@
+//! Settings put together from the file, from variables, and from what follows from both, with the origin of each.
+//!
+//! In: the [`Tree`] of the file, and values to lay over it or to add where nothing is written. Out: settings by their types
+//! ([`Written::read`]), and for each key the place that it comes from.
+
+use std::collections::BTreeMap;
+use std::fmt::{Arguments, Write};
+use std::path::{Path, PathBuf};
+
+use serde::de::DeserializeOwned;
+
+use crate::yaml::tree::{Key, Node, Position, Scalar, Tree};
+use crate::yaml::{explain, options};
+
+/// Settings with their origins.
+#[derive(Debug, Clone)]
+pub(crate) struct Written {
+    tree: Tree,
+    /// Of what the file does not have as it stands here.
+    origins: BTreeMap<Key, Origin>,
+    is_changed: bool,
+}
+
+/// Where a setting comes from, if not from the file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// From this variable, or argument of the command line.
+    Given(String),
+    /// It follows from this key.
+    Follows(Key),
+    /// It is so where nobody says otherwise.
+    Default,
+}
+
+/// What is wrong with a setting.
+#[derive(Debug)]
+pub(crate) struct Wrong {
+    pub(crate) key: Key,
+    pub(crate) at: Position,
+    pub(crate) message: String,
+    /// How many characters after the place may be shown.
+    pub(crate) shown: usize,
+}
+
+impl Written {
+    pub(crate) fn new(tree: Tree) -> Self {
+        Self { tree, origins: BTreeMap::new(), is_changed: false }
+    }
+
+    /// Whether it is no longer what the file says.
+    pub(crate) fn is_changed(&self) -> bool {
+        self.is_changed
+    }
+
+    pub(crate) fn tree(&self) -> &Tree {
+        &self.tree
+    }
+
+    pub(crate) fn get(&self, key: &Key) -> Option<&Tree> {
+        self.tree.get(key)
+    }
+
+    pub(crate) fn text(&self, key: &Key) -> Option<&str> {
+        self.get(key)?.text()
+    }
+
+    /// Lays `value` over what is written at `key`; of a map only the keys that it has.
+    pub(crate) fn lay_over(&mut self, key: &Key, value: Tree, given_by: &str) {
+        match (self.get(key).map(|known| &known.node), value.node) {
+            (Some(Node::Map(_)), Node::Map(entries)) => {
+                entries.into_iter().for_each(|entry| self.lay_over(&key.key(&entry.key), entry.value, given_by));
+            }
+            (_, node) => self.set(key, node, Origin::Given(given_by.to_owned())),
+        }
+    }
+
+    /// Adds `value` at `key` if nothing is written there, nor anything else than a map around it.
+    pub(crate) fn add(&mut self, key: &Key, value: impl Into<Node>, origin: Origin) {
+        if self.get(key).is_none() && self.has_room(key) {
+            self.set(key, value.into(), origin);
+        }
+    }
+
+    /// Says more exactly where a part of what was added comes from.
+    pub(crate) fn attribute(&mut self, key: &Key, origin: Origin) {
+        self.origins.insert(key.clone(), origin);
+    }
+
+    /// Adds what stands at `source` at `key`, too, if nothing is written there.
+    pub(crate) fn copy(&mut self, key: &Key, source: &Key) {
+        if let Some(value) = self.get(source).cloned() {
+            self.add(key, value.node, Origin::Follows(source.clone()));
+        }
+    }
+
+    /// Has at `key` what stands at `source`.
+    ///
+    /// # Errors
+    /// If something else is written there: one fact has one place.
+    pub(crate) fn same(&mut self, key: &Key, source: &Key) -> Result<(), Wrong> {
+        match (self.get(key), self.get(source)) {
+            (Some(known), Some(value)) if known != value => {
+                Err(self.wrong(key, format!("{key} and {source} contradict each other: remove {key}")))
+            }
+            _ => {
+                self.copy(key, source);
+                Ok(())
+            }
+        }
+    }
+
+    /// Puts `value` in the place of what is written at `key` and means the same.
+    pub(crate) fn correct(&mut self, key: &Key, value: Node) {
+        let at = self.tree.place(key);
+        self.tree.set(key, value, at);
+        self.is_changed = true;
+    }
+
+    /// Has every relative path begin at the directory of `file`, which is returned.
+    pub(crate) fn resolve_paths_beside(&mut self, file: &Path) -> PathBuf {
+        let file = std::path::absolute(file).ok();
+        let directory = file.and_then(|file| Some(file.parent()?.to_owned())).unwrap_or_default();
+        resolve(&mut self.tree, "", &directory);
+        self.is_changed = true;
+        directory
+    }
+
+    fn has_room(&self, key: &Key) -> bool {
+        let Some(around) = key.parent() else { return false };
+        match self.get(&around) {
+            Some(tree) => matches!(tree.node, Node::Map(_)),
+            None => self.has_room(&around),
+        }
+    }
+
+    fn set(&mut self, key: &Key, value: Node, origin: Origin) {
+        let at = match &origin {
+            Origin::Follows(source) => self.tree.place(source),
+            Origin::Given(_) | Origin::Default => self.tree.place(key),
+        };
+        self.tree.set(key, value, at);
+        self.origins.insert(key.clone(), origin);
+        self.is_changed = true;
+    }
+
+    /// Where `key` is written: what follows from another key is corrected there.
+    pub(crate) fn written_at<'a>(&'a self, key: &'a Key) -> &'a Key {
+        match self.origin(key) {
+            Some(Origin::Follows(source)) => self.written_at(source),
+            Some(Origin::Given(_) | Origin::Default) | None => key,
+        }
+    }
+
+    /// Where `key` comes from, if it does not stand in the file.
+    pub(crate) fn origin(&self, key: &Key) -> Option<&Origin> {
+        self.origins.get(key).or_else(|| self.origin(&key.parent()?))
+    }
+
+    /// The variable that `key` comes from in the end.
+    pub(crate) fn given_by(&self, key: &Key) -> Option<&str> {
+        match self.origin(key)? {
+            Origin::Given(name) => Some(name),
+            Origin::Follows(source) => self.given_by(source),
+            Origin::Default => None,
+        }
+    }
+
+    pub(crate) fn wrong(&self, key: &Key, message: impl Into<String>) -> Wrong {
+        let name = self.get(key).and_then(|_| key.name());
+        let shown = name.map_or(0, |name| name.chars().count());
+        Wrong { key: key.clone(), at: self.tree.place(key), message: message.into(), shown }
+    }
+
+    /// What stands at `key`, by its type.
+    ///
+    /// # Errors
+    /// What is wrong with it, and the key.
+    pub(crate) fn read<T: DeserializeOwned>(&self, key: &Key) -> Result<T, Wrong> {
+        let Some(tree) = self.get(key) else { return Err(self.wrong(key, format!("{key} is missing: add it"))) };
+        // The parser's errors name a line; with one value in each line it is that of a key.
+        serde_saphyr::from_str_with_options(&in_lines(tree), options()).map_err(|error| {
+            let explain::Fault { at, message, shown } = explain::Fault::of(&error);
+            let (key, at) = at_line(tree, key, at.map_or(1, |at| at.line));
+            Wrong { key, at, message, shown }
+        })
+    }
+}
+
+/// The keys whose values are paths.
+const PATHS: [&str; 9] = ["bundle", "ca", "certificate", "config", "file", "key", "keyring", "kubeconfig", "manifest"];
+
+/// The keys with texts of others, which are none of our paths.
+const NOT_OURS: [&str; 6] = ["body", "equals", "headers", "image_registry", "patch", "private"];
+
+fn resolve(tree: &mut Tree, key: &str, directory: &Path) {
+    match &mut tree.node {
+        Node::Scalar(Scalar::Text(text)) => match text.strip_prefix("file:") {
+            Some(path) => *text = format!("file:{}", directory.join(path).display()),
+            // Where a secret may stand, too, it may be in a variable.
+            None if PATHS.contains(&key) && !text.starts_with("env:") => {
+                *text = directory.join(&*text).display().to_string()
+            }
+            None => {}
+        },
+        Node::Scalar(_) => {}
+        Node::List(items) => items.iter_mut().for_each(|item| resolve(item, "", directory)),
+        Node::Map(entries) => entries
+            .iter_mut()
+            .filter(|entry| !NOT_OURS.contains(&entry.key.as_str()))
+            .for_each(|entry| resolve(&mut entry.value, &entry.key, directory)),
+    }
+}
+
+/// `tree` as JSON with each key and each value in a line of its own.
+fn in_lines(tree: &Tree) -> String {
+    let mut text = String::new();
+    lines(tree, &Key::root(), "", &mut |line, _, _| writeln!(text, "{line}").expect("a text takes everything"));
+    text
+}
+
+/// `tree` as it may stand behind a key.
+pub(crate) fn one_line(tree: &Tree) -> String {
+    in_lines(tree).replace(":\n", ": ").replace('\n', "")
+}
+
+/// What [`in_lines`] wrote into line `wanted`, counted from 1: its key, and where that stands in the file.
+fn at_line(tree: &Tree, key: &Key, wanted: u64) -> (Key, Position) {
+    let (mut number, mut found) = (0, (key.clone(), tree.at));
+    lines(tree, key, "", &mut |_, key, at| {
+        number += 1;
+        if number == wanted {
+            found = (key.clone(), at);
+        }
+    });
+    found
+}
+
+/// Gives each line of [`in_lines`] to `line`, with its key and the place of that.
+fn lines(tree: &Tree, key: &Key, before: &str, line: &mut impl FnMut(Arguments<'_>, &Key, Position)) {
+    let comma = |n| if n == 0 { "" } else { "," };
+    match &tree.node {
+        Node::Scalar(scalar) => line(format_args!("{before}{scalar}"), key, tree.at),
+        Node::List(items) => {
+            line(format_args!("{before}["), key, tree.at);
+            items.iter().enumerate().for_each(|(n, item)| lines(item, &key.item(n), comma(n), line));
+            line(format_args!("]"), key, tree.at);
+        }
+        Node::Map(entries) => {
+            line(format_args!("{before}{{"), key, tree.at);
+            for (n, entry) in entries.iter().enumerate() {
+                let key = key.key(&entry.key);
+                line(format_args!("{}{}:", comma(n), Scalar::Text(entry.key.clone())), &key, entry.at);
+                lines(&entry.value, &key, "", line);
+            }
+            line(format_args!("}}"), key, tree.at);
+        }
+    }
+}

@@ -1,0 +1,293 @@
+//! Sends a GET to any HTTP service. Domain: `service`, unless another one is configured.
+//!
+//! | outcome | reading |
+//! |---|---|
+//! | a code of `expect` (any 2xx if left out), and the text of `contains` is in the first 64 KiB of the body | Up |
+//! | such a code, and the text is not in the body | Down(WrongIdentity) |
+//! | such a code, and the text is not in the first 64 KiB of a longer body | Unknown(TooLarge) |
+//! | such a code, and a compression other than gzip and deflate | Unknown(WrongIdentity) |
+//! | 401 | Unknown(Unauthorized) |
+//! | 403 | Unknown(Forbidden) |
+//! | 5xx | Down(ServerError) |
+//! | a redirect whose code is not in `expect` | the reading of where it leads; see [`Http::follow`] |
+//! | any other code | Unknown(Unmapped) |
+//! | no answer within the time-out | Down(TimedOut) |
+//! | no complete answer | as [`crate::net::fault`] lists |
+
+use std::time::Duration;
+
+use http::header::{ACCEPT_ENCODING, AUTHORIZATION};
+use http::{HeaderValue, StatusCode};
+use understudy_clients::http::{MOST_REDIRECTS, Reach, redirect, shares_login};
+use understudy_config::HttpLook;
+use understudy_core::{Reading, Reason};
+use url::Url;
+
+use crate::ProbeError;
+use crate::measurement::Sight;
+use crate::net::Net;
+use crate::net::body_text::{Search, search};
+use crate::net::http1::{Answer, Call, Keep, Target};
+
+/// An HTTP service.
+pub(crate) struct Http {
+    target: Target,
+    call: Call,
+    look: HttpLook,
+    net: Net,
+    /// Whether no reading of it can start a failover.
+    is_only_watched: bool,
+}
+
+impl Http {
+    pub(crate) fn new(
+        look: &HttpLook,
+        connect_within: Duration,
+        is_only_watched: bool,
+        net: &mut Net,
+    ) -> Result<Self, ProbeError> {
+        let target = Target::new(&Reach::from(look), connect_within, net)?;
+        let mut call = target.call(if look.contains.is_some() { Keep::Beginning } else { Keep::Nothing })?;
+        if look.contains.is_some() {
+            call.headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
+        }
+        if let (Some(user), Some(password)) = (&look.user, &look.password) {
+            call = call.with_user(user, &password.read()?)?;
+        }
+        Ok(Self { target, call, look: look.clone(), net: net.clone(), is_only_watched })
+    }
+
+    pub(crate) async fn look(&self) -> Sight {
+        match self.target.send(&self.call).await {
+            Ok(answer) => match self.redirect(&self.look.url, &answer) {
+                None => self.judge(&answer),
+                // On the heap, because most probes never need it.
+                Some(to) => Box::pin(self.follow(to)).await,
+            },
+            Err(fault) => fault.into(),
+        }
+    }
+
+    fn redirect(&self, from: &Url, answer: &Answer) -> Option<Url> {
+        redirect(from, answer.status, &answer.headers, &self.look.expect)
+    }
+
+    /// The reading of where a redirect leads. The site has answered, so a failure there does not count towards a
+    /// failover (S4): it is Unknown, which still alerts.
+    async fn follow(&self, to: Url) -> Sight {
+        let host = to.host_str().unwrap_or_default().to_owned();
+        let sight = self.arrive(to).await;
+        let detail = || format!("redirected to {host}: {}", sight.detail.as_deref().unwrap_or_default());
+        match sight.reading {
+            Reading::Up => sight,
+            Reading::Down(_) if !self.is_only_watched => Sight::unknown(Reason::Unmapped, detail()),
+            reading => Sight::of(reading, detail()),
+        }
+    }
+
+    async fn arrive(&self, mut to: Url) -> Sight {
+        for _ in 0..MOST_REDIRECTS {
+            // `connect_to` picks one site's server. Another name may lead to the other site.
+            if self.look.connect_to.is_some() && to.host() != self.look.url.host() {
+                return Sight::unknown(Reason::Unmapped, "not followed with connect_to; name the code in `expect`");
+            }
+            let (target, call) = match self.hop(&to) {
+                Ok(hop) => hop,
+                Err(error) => return Sight::unknown(Reason::Unmapped, error.to_string()),
+            };
+            match target.send(&call).await {
+                Ok(answer) => match self.redirect(&to, &answer) {
+                    Some(next) => to = next,
+                    None => return self.judge(&answer),
+                },
+                Err(fault) => return fault.into(),
+            }
+        }
+        Sight::unknown(Reason::Unmapped, "the redirects do not end; if they need cookies, name the code in `expect`")
+    }
+
+    fn hop(&self, to: &Url) -> Result<(Target, Call), ProbeError> {
+        let reach = Reach { url: to, ..Reach::from(&self.look) };
+        let target = Target::new(&reach, self.target.connect_within, &mut self.net.clone())?;
+        let mut call = target.call(self.call.keep)?;
+        let login = shares_login(&self.look.url, to).then_some(AUTHORIZATION);
+        for name in login.into_iter().chain([ACCEPT_ENCODING]) {
+            call.headers.extend(self.call.headers.get(&name).map(|value| (name.clone(), value.clone())));
+        }
+        Ok((target, call))
+    }
+
+    fn judge(&self, answer: &Answer) -> Sight {
+        let code = answer.status;
+        let expect = &self.look.expect;
+        let expected = if expect.is_empty() { code.is_success() } else { expect.contains(&code.as_u16()) };
+        if expected {
+            return self.judge_body(answer);
+        }
+        match code {
+            StatusCode::UNAUTHORIZED => Sight::unknown(Reason::Unauthorized, "401"),
+            StatusCode::FORBIDDEN => Sight::unknown(Reason::Forbidden, "403"),
+            _ if code.is_server_error() => Sight::down(Reason::ServerError, code.as_str()),
+            _ => Sight::unknown(Reason::Unmapped, format!("{} is not expected", code.as_str())),
+        }
+    }
+
+    fn judge_body(&self, answer: &Answer) -> Sight {
+        let Some(text) = &self.look.contains else { return Sight::up() };
+        match search(answer, text) {
+            Search::Found => Sight::up(),
+            Search::Missing => Sight::down(Reason::WrongIdentity, "the expected text is not in the answer"),
+            Search::Cut => Sight::unknown(Reason::TooLarge, "the expected text is not in the first 64 KiB"),
+            Search::Unreadable => Sight::unknown(Reason::WrongIdentity, "the answer cannot be uncompressed"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+
+    use serde_json::json;
+    use understudy_core::Reading::{self, Down, Unknown, Up};
+
+    use super::*;
+    use crate::testing::{PATIENCE, Reply, Server, Then, nobody};
+
+    #[tokio::test]
+    async fn each_code_has_its_reading() {
+        let table = [
+            (200, Up),
+            (204, Up),
+            (301, Unknown(Reason::Unmapped)),
+            (307, Unknown(Reason::Unmapped)),
+            (400, Unknown(Reason::Unmapped)),
+            (401, Unknown(Reason::Unauthorized)),
+            (403, Unknown(Reason::Forbidden)),
+            (404, Unknown(Reason::Unmapped)),
+            (429, Unknown(Reason::Unmapped)),
+            (500, Down(Reason::ServerError)),
+            (502, Down(Reason::ServerError)),
+            (503, Down(Reason::ServerError)),
+        ];
+        for (code, reading) in table {
+            let server = Server::saying(Reply::of(code, &[], "hello")).await;
+
+            assert_eq!(look(&server, &[], None).await, reading, "{code}");
+        }
+    }
+
+    #[tokio::test]
+    async fn only_the_codes_that_are_expected_are_up() {
+        let moved = Server::saying(Reply::of(301, &[], "")).await;
+        let fine = Server::saying(Reply::of(200, &[], "")).await;
+
+        assert_eq!(look(&moved, &[301, 302], None).await, Up);
+        assert_eq!(look(&fine, &[301, 302], None).await, Unknown(Reason::Unmapped));
+    }
+
+    #[tokio::test]
+    async fn an_answer_without_our_text_is_not_ours() {
+        let server = Server::saying(Reply::of(200, &[], "Welcome to nginx!")).await;
+
+        assert_eq!(look(&server, &[], Some("to nginx")).await, Up);
+        assert_eq!(look(&server, &[], Some("Nexus")).await, Down(Reason::WrongIdentity));
+    }
+
+    #[tokio::test]
+    async fn a_text_that_may_come_later_in_a_huge_answer_is_no_proof() {
+        let huge = format!("HTTP/1.1 200 OK\r\n\r\nfirst{}", "x".repeat(1024 * 1024));
+        let server = Server::saying(Reply::raw(huge, Then::Hang)).await;
+
+        assert_eq!(look(&server, &[], Some("first")).await, Up);
+        assert_eq!(look(&server, &[], Some("last")).await, Unknown(Reason::TooLarge));
+        assert_eq!(look(&server, &[], None).await, Up, "the code alone is enough where no text is asked for");
+    }
+
+    #[tokio::test]
+    async fn without_an_answer_the_fault_decides() {
+        let garbage = Server::saying(Reply::raw("\r\n\u{0}\u{0}\r\n", Then::Close)).await;
+        let silent = Server::saying(Reply::raw("", Then::Reset)).await;
+        let url = format!("http://{}/", nobody().await).parse().unwrap();
+
+        assert_eq!(look(&garbage, &[], None).await, Unknown(Reason::Unparsable));
+        assert_eq!(look(&silent, &[], None).await, Down(Reason::Reset));
+        assert_eq!(http(url, &[], None).look().await.reading, Down(Reason::Refused));
+    }
+
+    #[tokio::test]
+    async fn a_redirect_is_followed_and_a_failure_behind_it_starts_no_failover() {
+        let server = Server::with(|asked| match asked.path.as_str() {
+            "/health" => Reply::of(302, &[("location", "login?next=1")], ""),
+            "/login?next=1" => Reply::of(200, &[], "Sign in"),
+            "/broken" => Reply::of(301, &[("location", "/503")], ""),
+            "/503" => Reply::of(503, &[], ""),
+            _ => Reply::of(307, &[("location", "/loop")], ""),
+        })
+        .await;
+        let at = |path| http(server.url(("http", path)), &[], None);
+
+        assert_eq!(look(&server, &[], Some("Sign in")).await, Up);
+        assert_eq!(look(&server, &[302], Some("Sign in")).await, Down(Reason::WrongIdentity), "it was followed");
+        assert_eq!(at("/loop").look().await.reading, Unknown(Reason::Unmapped));
+        assert_eq!(at("/broken").look().await.reading, Unknown(Reason::Unmapped));
+        assert_eq!(Http { is_only_watched: true, ..at("/broken") }.look().await.reading, Down(Reason::ServerError));
+    }
+
+    #[tokio::test]
+    async fn the_login_stays_with_its_server_and_connect_to_with_its_name() {
+        let other = Server::saying(Reply::of(200, &[], "")).await;
+        let away = format!("http://localhost:{}/", other.address.port());
+        let own = Server::with(move |asked| {
+            Reply::of(302, &[("location", if asked.path == "/" { "/next" } else { &away })], "")
+        })
+        .await;
+        let password = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&password, "secret").unwrap();
+        let url = own.url(("http", "/"));
+
+        let logs_in =
+            made(json!({ "url": url, "user": "ops", "password": format!("file:{}", password.path().display()) }));
+        let pinned = made(json!({ "url": url, "connect_to": "127.0.0.1" }));
+
+        assert_eq!(logs_in.look().await.reading, Up);
+        assert!(own.asked().iter().all(|asked| asked.header("authorization") == Some("Basic b3BzOnNlY3JldA==")));
+        assert_eq!(pinned.look().await.reading, Unknown(Reason::Unmapped));
+        assert_eq!(other.asked().iter().map(|asked| asked.header("authorization")).collect::<Vec<_>>(), [None]);
+    }
+
+    #[tokio::test]
+    async fn the_text_is_found_in_a_compressed_page_and_in_another_character_set() {
+        let gbk = encoding_rs::GBK.encode("<meta charset='gb2312'>欢迎").0.into_owned();
+        let gzip = |bytes: &[u8]| {
+            let mut packed = Vec::new();
+            flate2::read::GzEncoder::new(bytes, flate2::Compression::fast()).read_to_end(&mut packed).unwrap();
+            packed
+        };
+        let table = [
+            (("content-type", "text/html"), gbk.clone(), Up),
+            (("content-type", "text/plain; charset=GBK"), gbk[23..].to_vec(), Up),
+            (("content-type", "text/html; charset=ISO-8859-1"), "欢迎".into(), Up),
+            (("content-encoding", "gzip"), gzip(&gbk), Up),
+            (("content-encoding", "gzip"), gzip(b"other"), Down(Reason::WrongIdentity)),
+            (("content-encoding", "gzip"), gzip(&vec![0; 1 << 20]), Unknown(Reason::TooLarge)),
+            (("content-encoding", "br"), vec![1, 2, 3], Unknown(Reason::WrongIdentity)),
+        ];
+        for (header, body, reading) in table {
+            let server = Server::saying(Reply::of(200, &[header], body)).await;
+
+            assert_eq!(look(&server, &[], Some("欢迎")).await, reading, "{header:?}");
+        }
+    }
+
+    async fn look(server: &Server, expect: &[u16], contains: Option<&str>) -> Reading {
+        http(server.url(("http", "/health")), expect, contains).look().await.reading
+    }
+
+    fn http(url: Url, expect: &[u16], contains: Option<&str>) -> Http {
+        made(json!({ "url": String::from(url), "expect": expect, "contains": contains }))
+    }
+
+    fn made(look: serde_json::Value) -> Http {
+        Http::new(&serde_json::from_value(look).unwrap(), PATIENCE, false, &mut Net::default()).unwrap()
+    }
+}

@@ -1,0 +1,196 @@
+//! Canaries: small artifacts that a probe writes and reads back. After a failover they show how much was replicated.
+//!
+//! Each probe writes the next of [`SLOTS`] paths in turn, below `understudy/PAIR/` of the canary repository (at the
+//! standby site below `understudy-at-b/PAIR/`), in a separate folder for each daemon and probe, so that no two of them
+//! write the same path. The oldest canary is deleted before its path is used again, because a repository may forbid
+//! overwriting; if a path is still in use (400), it is deleted and written once more. The content is different every
+//! time, so that an old copy is not mistaken for a new canary.
+//!
+//! A Nexus at the limit of its licence takes no new artifact, which is no outage: then the last canary that it took is read.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::CONTENT_TYPE;
+use http::{HeaderValue, Method, StatusCode};
+use understudy_clients::nexus::paths::encoded;
+use understudy_clients::nexus::{AT_LIMIT, Whose, causes_of_refused_upload, is_at_limit, lacks_eula};
+use understudy_config::Nexus as Settings;
+use understudy_core::{Reason, Site, millis};
+use uuid::Uuid;
+
+use super::server::{Server, success, whose, with_login};
+use crate::measurement::Sight;
+use crate::net::fault::{Fault, Stage};
+use crate::net::http1::{Answer, Call, Keep, Target};
+use crate::{ProbeError, clock};
+
+/// So many canaries are kept: at a period of 30 s, those of the last half hour, far more than any acceptable loss.
+const SLOTS: u64 = 64;
+
+/// What each canary begins with.
+const BEGINNING: &str = "understudy canary\n";
+
+/// The folder of all canaries that are written at `site`. After a failover, the canaries in the folder of the active
+/// site are those that were replicated.
+pub(super) fn folder_of(site: Site) -> &'static str {
+    match site {
+        Site::Remote => "understudy",
+        Site::Local => "understudy-at-b",
+    }
+}
+
+/// The canaries of one probe.
+pub(super) struct Canaries {
+    /// The template of PUT, GET and DELETE for each path, which lacks the number.
+    template: Call,
+    instance: String,
+    /// Continues with the number that it would have without restarts of the daemon.
+    next: AtomicU64,
+    /// The last one that Nexus took.
+    last: AtomicU64,
+    /// Whether Nexus takes no more.
+    at_limit: AtomicBool,
+}
+
+impl Canaries {
+    pub(super) fn new(
+        target: &Target,
+        folder: &str,
+        instance: &str,
+        period: Duration,
+        settings: &Settings,
+    ) -> Result<Self, ProbeError> {
+        let path = encoded(&format!("repository/{folder}/{instance}/canary-"));
+        let template = with_login(target.call_below(Method::GET, &path, Keep::Beginning)?, settings)?;
+        let first = clock::now().wall_ms.unsigned_abs() / millis(period).max(1);
+        Ok(Self {
+            template,
+            instance: instance.to_owned(),
+            next: AtomicU64::new(first),
+            last: AtomicU64::new(first.wrapping_sub(1)),
+            at_limit: AtomicBool::new(false),
+        })
+    }
+
+    /// Writes one and reads it back.
+    pub(super) async fn look(&self, nexus: &Server) -> Result<Sight, Sight> {
+        let number = self.next.fetch_add(1, Ordering::Relaxed);
+        let body = self.body(number);
+        let put = self.put(number, body.clone());
+        let (mut answer, error_ms) = nexus.ask(&put).await?;
+        if answer.status == StatusCode::BAD_REQUEST {
+            // The path was in use, after a restart or a failed probe, and the repository forbids overwriting. It is
+            // ours and may be deleted, even if a proxy hides the header.
+            self.remove(&nexus.target, number).await?;
+            answer = nexus.ask(&put).await?.0;
+        }
+        if answer.status == StatusCode::NOT_FOUND && whose(&answer) == Whose::Other {
+            // Behind a proxy that hides the header, a missing repository looks like a missing Nexus.
+            nexus.is_there().await?;
+            return Err(no_repository());
+        }
+        if is_at_limit(answer.status, &answer.body) {
+            return self.read_last(nexus).await.map(|sight| Sight { clock_error_ms: error_ms, ..sight });
+        }
+        judge_put(&answer)?;
+        nexus.is_ours(&answer).await?;
+        judge_get(nexus.ask(&self.call(Method::GET, number)).await.map(|(answer, _)| answer), &body)?;
+        self.last.store(number, Ordering::Relaxed);
+        let warning = self.at_limit.swap(false, Ordering::Relaxed).then_some(None);
+        Ok(Sight { clock_error_ms: error_ms, warning, ..Sight::up() })
+    }
+
+    /// Reads the last canary that Nexus took, and warns that it takes no more.
+    async fn read_last(&self, nexus: &Server) -> Result<Sight, Sight> {
+        self.at_limit.store(true, Ordering::Relaxed);
+        let warned = |sight| Sight { detail: Some(AT_LIMIT.into()), warning: Some(Some(AT_LIMIT.into())), ..sight };
+        let last = self.last.load(Ordering::Relaxed);
+        let (answer, _) = nexus.ask(&self.call(Method::GET, last)).await?;
+        if answer.status == StatusCode::NOT_FOUND && whose(&answer) == Whose::Nexus {
+            // After a restart the last one may be that whose path was freed: the next look reads the one before.
+            self.last.store(last.wrapping_sub(1), Ordering::Relaxed);
+            return Err(warned(Sight::unknown(Reason::Forbidden, AT_LIMIT)));
+        }
+        success(&answer, Reason::ServerError)?;
+        match whose(&answer) {
+            Whose::Nexus => nexus.is_ours(&answer).await?,
+            // A download has a body, so that it cannot show who is behind a proxy.
+            Whose::Jetty | Whose::Other => nexus.is_there().await?,
+        }
+        match answer.body.starts_with(BEGINNING.as_bytes()) {
+            true => Ok(warned(Sight::up())),
+            false => Err(warned(Sight::unknown(Reason::Forbidden, AT_LIMIT))),
+        }
+    }
+
+    /// Deletes the canary whose path is next. It may be missing. Where Nexus takes no new one, the old ones are kept.
+    pub(super) async fn remove_oldest(&self, target: &Target) -> Result<(), Fault> {
+        if self.at_limit.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        self.remove(target, self.next.load(Ordering::Relaxed)).await
+    }
+
+    async fn remove(&self, target: &Target, number: u64) -> Result<(), Fault> {
+        target.send(&self.call(Method::DELETE, number)).await.map(|_answer| ())
+    }
+
+    fn body(&self, number: u64) -> Bytes {
+        let written = jiff::Timestamp::now();
+        let nonce = Uuid::new_v4();
+        let Self { instance, .. } = self;
+        format!("{BEGINNING}of {instance}\nnumber {number}\nwritten {written}\nnonce {nonce}\n").into()
+    }
+
+    fn put(&self, number: u64, body: Bytes) -> Call {
+        let mut call = self.call(Method::PUT, number);
+        // As a form, a large one fails in Nexus 3.71.
+        call.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+        call.body = body;
+        call
+    }
+
+    fn call(&self, method: Method, number: u64) -> Call {
+        self.template.further(method, number % SLOTS)
+    }
+}
+
+pub(crate) fn judge_put(answer: &Answer) -> Result<(), Sight> {
+    if answer.status.is_server_error() && whose(answer) == Whose::Nexus {
+        return Err(Sight::down(Reason::CanaryRefused, format!("{} to the PUT of a canary", answer.status.as_u16())));
+    }
+    if answer.status == StatusCode::NOT_FOUND && whose(answer) == Whose::Nexus {
+        return Err(no_repository());
+    }
+    let reason = if answer.status == StatusCode::FORBIDDEN { Reason::Forbidden } else { Reason::Unmapped };
+    match causes_of_refused_upload(answer.status) {
+        Some(causes) if answer.status.is_client_error() && !lacks_eula(answer.status, &answer.body) => {
+            Err(Sight::unknown(reason, format!("{} to the PUT of a canary: {causes}", answer.status.as_u16())))
+        }
+        _ => success(answer, Reason::CanaryRefused),
+    }
+}
+
+fn no_repository() -> Sight {
+    Sight::unknown(Reason::Unmapped, "there is no canary repository: create a raw hosted one")
+}
+
+pub(crate) fn judge_get(answer: Result<Answer, Fault>, written: &Bytes) -> Result<(), Sight> {
+    let damaged = |how: String| Err(Sight::down(Reason::CanaryDamaged, how));
+    let answer = match answer {
+        Ok(answer) => answer,
+        // Its length was sent, but its content is lost.
+        Err(fault) if fault.stage == Stage::Body => return damaged(format!("it broke off: {}", fault.detail)),
+        Err(fault) => return Err(fault.into()),
+    };
+    match (answer.status, whose(&answer)) {
+        (StatusCode::NOT_FOUND, Whose::Nexus) => return damaged("404 right after it was acknowledged".into()),
+        _ => success(&answer, Reason::ServerError)?,
+    }
+    if answer.body == written && !answer.cut {
+        return Ok(());
+    }
+    damaged(format!("{} bytes came back, and not those that were written", answer.body.len()))
+}
