@@ -20,7 +20,6 @@ use understudy_core::{Site, SiteNames, Step, StepOrder, millis};
 
 use self::clock::boot_ms;
 use crate::StepError;
-use crate::manifests::bundle::Bundle;
 
 /// Proof that the lease at the standby site was just read, is ours, and lasts long enough for one write (S1).
 ///
@@ -164,11 +163,6 @@ impl Context {
 
     pub(crate) fn nexus(&self) -> Result<&Nexus, StepError> {
         self.pair.nexus.as_ref().ok_or_else(|| StepError::permanent("the pair has no nexus: add it to the settings"))
-    }
-
-    /// The pair's bundle, read now.
-    pub(crate) fn bundle(&self) -> Result<Bundle, StepError> {
-        Bundle::of(&self.pair).map_err(|fault| fault.of_setting("restore.bundle"))
     }
 
     /// Where the files of `run` are kept.

@@ -28,6 +28,7 @@ use understudy_config::Storage;
 use understudy_core::Purpose;
 
 use crate::Context;
+use crate::exports::dry_run;
 use crate::k8s::lease;
 use crate::steps::storage::{self, volume_replication};
 
@@ -51,7 +52,7 @@ pub async fn all(ctx: &Context) -> Vec<Proof> {
     let parts: Vec<(&str, BoxFuture<'_, Vec<Proof>>)> = vec![
         ("storage", Box::pin(images(ctx))),
         ("ceph", Box::pin(ceph::all(ctx))),
-        ("objects", Box::pin(objects::all(ctx))),
+        ("objects", Box::pin(dry_run::all(ctx))),
         ("exports", Box::pin(exports::all(ctx))),
         ("volumes", Box::pin(volumes::all(ctx))),
         ("nodes", Box::pin(nodes::all(ctx))),
@@ -95,7 +96,7 @@ async fn images(ctx: &Context) -> Vec<Proof> {
 
 /// An object that asks csi-addons for the opposite of what `rbd` would do. A switchover leaves one at the site that had one.
 async fn rival(ctx: &Context) -> Option<Proof> {
-    let objects = volume_replication::found::of_claims(ctx).await.ok()?;
+    let objects = volume_replication::existing::of_claims(ctx).await.ok()?;
     let (name, site) = (objects.iter().find(|object| !object.asks_for_primary())?.name(), ctx.standby_site());
     let fault = format!(
         "VolumeReplication {name} at {site} asks for a copy, so csi-addons may demote the image after `rbd` has promoted it: write \

@@ -4,3 +4,4 @@ pub(crate) mod kubeconfig;
 pub(crate) mod ownership;
 pub(crate) mod program;
 pub(crate) mod proxy;
+pub(crate) mod site;

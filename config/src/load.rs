@@ -18,6 +18,7 @@ use sha2::{Digest, Sha256};
 use self::merged::{Written, Wrong};
 use self::variables::Unfit;
 use crate::Config;
+use crate::host::site::{HERE, site};
 use crate::yaml::explain::Problem;
 pub(crate) use crate::yaml::text::read_bounded;
 use crate::yaml::tree::{Key, Position, Tree};
@@ -82,8 +83,8 @@ impl Config {
     /// # Errors
     /// [`LoadError`], which names the place and the remedy.
     pub fn load(path: &Path) -> Result<Loaded, LoadError> {
-        let given = variables::site().map(|site| (variables::HERE.into(), site.into()));
-        let others = std::env::vars_os().filter(|(name, _)| given.is_none() || name != variables::HERE);
+        let given = site().map(|site| (HERE.into(), site.into()));
+        let others = std::env::vars_os().filter(|(name, _)| given.is_none() || name != HERE);
         Self::load_with(path, others.chain(given.clone()))
     }
 

@@ -1,4 +1,4 @@
-//! No two files of a product crate import each other, also not by way of others; and in the core calls run downwards.
+//! The files of a product crate have no import cycles, and its top-level modules import only those below them.
 //!
 //! Read as text: `use` lines and paths in the code are followed to the file that defines what they name. Tests are left out.
 
@@ -22,6 +22,13 @@ const CRATES: [&str; 10] = [
 
 /// The parts of the core, from below.
 const STOREYS: [&str; 7] = ["model", "detect", "run", "decide", "pair", "step", "view"];
+
+/// The top-level modules of the other layered crates, lowest first. `docs/architecture.md` shows the same order.
+const LAYERS: [(&str, &str); 3] = [
+    ("actions", "context hook k8s manifests nexus rbd notify steps exports preflight fuzzing"),
+    ("config", "yaml host settings load schema reload policy check effective fuzzing"),
+    ("probes", "error clock measurement schedule result net context kind kinds probe witness fuzzing"),
+];
 
 /// Files and folders that hold what only tests use.
 const TESTS: [&str; 5] = ["tests", "testing", "testing_rbd", "samples", "support"];
@@ -52,6 +59,25 @@ fn the_core_calls_downwards_only() {
         assert!(storey(to) <= storey(from), "{from:?} uses {to:?}");
     }
     assert_eq!(arrows.keys().find_map(|start| way_back(&arrows, start)), None);
+}
+
+#[test]
+fn top_level_modules_import_downwards_only() {
+    let upward = LAYERS.iter().flat_map(|(name, layers)| {
+        Crate::read(name).upward_imports(layers).into_iter().map(move |import| format!("{name}: {import}"))
+    });
+
+    assert_eq!(upward.collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn an_upward_import_is_found() {
+    let files = [("", "pub use high::Two;"), ("low", "use crate::Two;\npub struct One;"), ("high", "pub struct Two;")];
+    let files = files.map(|(name, text)| (name.split_whitespace().map(str::to_owned).collect(), text.to_owned()));
+    let example = Crate { files: files.into() };
+
+    assert_eq!(example.upward_imports("low high"), ["low uses high"]);
+    assert_eq!(example.upward_imports("high low"), [""; 0]);
 }
 
 #[test]
@@ -100,6 +126,21 @@ impl Crate {
             all.filter(|to| to != from && !to.is_empty()).collect()
         };
         self.files.keys().filter(|module| !module.is_empty()).map(|from| (from.clone(), used(from))).collect()
+    }
+
+    /// The imports that go against the order of `layers`, which lists every top-level module, lowest first.
+    fn upward_imports(&self, layers: &str) -> Vec<String> {
+        let level = |module: &Module| {
+            let found = layers.split(' ').position(|layer| layer == module[0]);
+            found.unwrap_or_else(|| panic!("add {} to LAYERS", module[0]))
+        };
+        let mut upward = Vec::new();
+        for (from, used) in self.arrows() {
+            let own = level(&from);
+            let above = used.iter().filter(|to| level(to) > own);
+            upward.extend(above.map(|to| format!("{} uses {}", from.join("/"), to.join("/"))));
+        }
+        upward
     }
 
     /// Adds the calls of methods that one file alone defines.

@@ -27,17 +27,17 @@ pub enum Found {
 }
 
 impl Proof {
-    pub(super) fn new(name: impl Into<String>, found: Found) -> Self {
+    pub(crate) fn new(name: impl Into<String>, found: Found) -> Self {
         Self { name: name.into(), found }
     }
 
     /// - `tried`: at this site, which must answer.
-    pub(super) fn here(name: impl Into<String>, tried: Result<String, StepError>) -> Self {
+    pub(crate) fn here(name: impl Into<String>, tried: Result<String, StepError>) -> Self {
         Self::new(name, tried.map_or_else(|error| Found::Broken(error.whole()), Found::Proven))
     }
 
     /// - `tried`: at the other site. Its silence is for the probes to judge.
-    pub(super) fn there(name: impl Into<String>, tried: Result<String, StepError>) -> Self {
+    pub(crate) fn there(name: impl Into<String>, tried: Result<String, StepError>) -> Self {
         let found = match tried {
             Ok(detail) => Found::Proven(detail),
             Err(error @ StepError::Permanent { .. }) => Found::Broken(error.whole()),

@@ -15,9 +15,9 @@ use crate::k8s::call::get;
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{files_of, namespace_of};
 use crate::manifests::clean::clean;
+use crate::manifests::compare::differences;
 use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::manifest::{Fault, Manifest, read_file};
-use crate::steps::workload::restore::differences;
 
 /// An object that is not any more as it was exported.
 #[derive(Debug, Clone, PartialEq)]

@@ -8,14 +8,14 @@ use understudy_core::RunKind;
 use crate::context::check::{Found, Proof};
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Item};
+use crate::manifests::compare::differences;
 use crate::manifests::custom_resource::CustomResource;
 use crate::steps::on_clone;
 use crate::steps::workload::deploy;
-use crate::steps::workload::restore::differences;
 use crate::{Context, StepError};
 
 /// What a failover would restore. The files themselves are checked by `understudy check` and the pair's readiness.
-pub(super) fn bundle(ctx: &Context) -> Option<Bundle> {
+pub(crate) fn bundle(ctx: &Context) -> Option<Bundle> {
     ctx.pair.restore.as_ref()?;
     if ctx.order.kind == RunKind::Takeover { on_clone::bundle_to_try(ctx) } else { ctx.bundle() }.ok()
 }

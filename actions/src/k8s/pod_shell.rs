@@ -9,7 +9,6 @@ use tokio::io::AsyncReadExt;
 
 use crate::k8s::call::shortened;
 use crate::k8s::pods;
-use crate::manifests::bundle::Bundle;
 
 /// Where Nexus has its data: `$1` of a script.
 pub(crate) struct Shell<'p> {
@@ -19,11 +18,11 @@ pub(crate) struct Shell<'p> {
 }
 
 impl<'p> Shell<'p> {
-    /// The running one of `all` that mounts a claim of `bundle`, if there is one.
-    pub(crate) fn of(all: &'p [Pod], bundle: &Bundle) -> Option<Self> {
-        bundle.claims.iter().find_map(|claim| {
-            let pod = all.iter().find(|pod| pods::is_running(pod) && pods::mounts(pod, &claim.claim.name))?;
-            let (container, path) = pods::container_of(pod, &claim.claim.name)?;
+    /// The running one of `all` that mounts one of `claims`, if there is one.
+    pub(crate) fn of<'c>(all: &'p [Pod], mut claims: impl Iterator<Item = &'c str>) -> Option<Self> {
+        claims.find_map(|claim| {
+            let pod = all.iter().find(|pod| pods::is_running(pod) && pods::mounts(pod, claim))?;
+            let (container, path) = pods::container_of(pod, claim)?;
             Some(Self { pod, container, path })
         })
     }

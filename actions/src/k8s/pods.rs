@@ -8,7 +8,6 @@ use kube::{Api, ResourceExt};
 
 use crate::k8s::call::{only, shortened, try_write};
 use crate::k8s::watch::Watched;
-use crate::manifests::bundle::Bundle;
 use crate::{Context, StepError};
 
 /// In seconds. With 0 the object would go at once, while its containers still have the volume.
@@ -76,11 +75,6 @@ pub(crate) fn container_of<'a>(pod: &'a Pod, claim: &str) -> Option<(&'a Contain
         let mount = container.volume_mounts.iter().flatten().find(|mount| mount.name == volume.name)?;
         Some((container, mount.mount_path.as_str()))
     })
-}
-
-/// Those of `all` that mount a claim of `bundle`, and have not ended.
-pub(crate) fn of_nexus<'p>(all: &'p [Pod], bundle: &Bundle) -> impl Iterator<Item = &'p Pod> {
-    all.iter().filter(|pod| is_living(pod) && bundle.claims.iter().any(|claim| mounts(pod, &claim.claim.name)))
 }
 
 pub(crate) fn mounts(pod: &Pod, claim: &str) -> bool {

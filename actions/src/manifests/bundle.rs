@@ -6,12 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
 use understudy_config::{Pair, Rbd, Restore, Storage};
 
+use crate::k8s::pods;
 use crate::manifests::ceph_csi::{handle_of_image, image_of};
 use crate::manifests::clean::{check_texts, clean, volume_for_standby};
 use crate::manifests::manifest::{Fault, Manifest, read_sealed};
+use crate::{Context, StepError};
 
 /// With more files it is most likely the wrong directory.
 const MAX_FILES: usize = 256;
@@ -112,7 +115,23 @@ impl Claim {
     }
 }
 
+impl Context {
+    /// Reads the pair's bundle from its files.
+    pub(crate) fn bundle(&self) -> Result<Bundle, StepError> {
+        Bundle::of(&self.pair).map_err(|fault| fault.of_setting("restore.bundle"))
+    }
+}
+
 impl Bundle {
+    pub(crate) fn claim_names(&self) -> impl Iterator<Item = &str> {
+        self.claims.iter().map(|claim| claim.claim.name.as_str())
+    }
+
+    /// The pods among `all` that mount one of the claims and have not terminated.
+    pub(crate) fn pods<'p>(&self, all: &'p [Pod]) -> impl Iterator<Item = &'p Pod> {
+        all.iter().filter(|pod| pods::is_living(pod) && self.claim_names().any(|claim| pods::mounts(pod, claim)))
+    }
+
     /// The bundle of a pair, read, checked and cleaned.
     ///
     /// # Errors

@@ -14,7 +14,7 @@ use understudy_config::Pair;
 pub(crate) use self::pod::Layout;
 use crate::context::state_file::{load, save};
 use crate::manifests::bundle::Bundle;
-use crate::steps::workload::verify::api_of;
+use crate::nexus::api_of;
 
 /// The answer to one question.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use understudy_clients::http::time_in;
 
 use crate::Context;
 use crate::context::check::{Found, Proof};
-use crate::steps::workload::verify::api_of;
+use crate::nexus::api_of;
 
 /// Clocks that NTP keeps are far closer.
 const SMALL: SignedDuration = SignedDuration::from_secs(5);

@@ -11,9 +11,10 @@ use understudy_core::{RunKind, SiteNames};
 
 use crate::context::check::{Found, Proof};
 use crate::k8s::call::is_silence;
+use crate::nexus::api_of;
 use crate::nexus::second_instance::{self, Fit, Layout, Survey, shared};
 use crate::steps::fence::stop;
-use crate::steps::workload::verify::{self, api_of};
+use crate::steps::workload::verify;
 use crate::{Context, StepError};
 
 /// Known artifacts are downloaded, which may take a while.

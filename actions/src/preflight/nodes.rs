@@ -68,7 +68,7 @@ fn of_manifest(resource: &CustomResource) -> Option<Wanted> {
 /// Only its operator knows what a custom resource becomes.
 async fn of_active_site(ctx: &Context, bundle: &Bundle) -> Option<Wanted> {
     let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
-    let spec = pods::of_nexus(&all, bundle).next()?.spec.clone()?;
+    let spec = bundle.pods(&all).next()?.spec.clone()?;
     Some(Wanted { spec, is_guess: true })
 }
 

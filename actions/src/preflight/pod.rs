@@ -74,7 +74,7 @@ async fn conditions(ctx: &Context, resource: &CustomResource) -> Option<Proof> {
 
 async fn of_active_site(ctx: &Context, bundle: &Bundle) -> Option<(Pod, PodTemplate)> {
     let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
-    let shell = Shell::of(&all, bundle)?;
+    let shell = Shell::of(&all, bundle.claim_names())?;
     Some((shell.pod.clone(), PodTemplate::of(shell.pod, shell.container)))
 }
 

@@ -45,7 +45,7 @@ impl Site {
     }
 
     async fn tried(&self) -> Vec<Proof> {
-        objects::all(&self.ctx).await
+        dry_run::all(&self.ctx).await
     }
 }
 

@@ -107,7 +107,7 @@ pub(crate) async fn sync_pod(bundle: &Bundle, site: &str, client: &kube::Client)
 }
 
 fn shell<'p>(all: &'p [Pod], bundle: &Bundle, site: &str) -> Result<Shell<'p>, StepError> {
-    Shell::of(all, bundle)
+    Shell::of(all, bundle.claim_names())
         .ok_or_else(|| StepError::transient(format!("no running pod at {site} mounts the claim of Nexus")))
 }
 

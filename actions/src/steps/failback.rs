@@ -21,6 +21,7 @@ pub(crate) mod home;
 mod ledger;
 mod pass;
 pub(crate) mod preserve;
+pub(crate) mod refence;
 pub(crate) mod replicate;
 mod sites;
 pub(crate) mod survey;

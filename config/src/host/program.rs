@@ -9,7 +9,7 @@ use std::ffi::OsStr;
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
-use crate::load::variables::{HERE, site};
+use crate::host::site::{HERE, site};
 
 /// The variables that settings have named as the place of a secret since this process began. One that is named no more after a
 /// reload is still kept back: it still holds the secret.

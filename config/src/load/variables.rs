@@ -5,30 +5,14 @@
 
 use std::collections::HashMap;
 use std::ffi::OsString;
-use std::sync::OnceLock;
 
 use ::config::{Environment, Source};
 
+use crate::host::site::HERE;
 use crate::load::merged::Written;
 use crate::yaml::tree::{Key, Position, Tree};
 
 const PREFIX: &str = "UNDERSTUDY__";
-
-/// Names the site that the daemon runs at, whatever the file says.
-pub(crate) const HERE: &str = "UNDERSTUDY_HERE";
-
-/// As [`run_at`] was told.
-static SITE: OnceLock<String> = OnceLock::new();
-
-/// Has this process and the programs that it starts run at `site`, as `UNDERSTUDY_HERE` does. The first call counts.
-pub fn run_at(site: &str) {
-    SITE.get_or_init(|| site.to_owned());
-}
-
-/// The site that [`run_at`] named.
-pub(crate) fn site() -> Option<&'static str> {
-    SITE.get().map(String::as_str)
-}
 
 /// One variable of ours.
 #[derive(Debug, Clone)]

@@ -4,7 +4,7 @@ use understudy_core::StepResult;
 
 use super::super::testing::{SECRET, Sites, password};
 use super::*;
-use crate::steps;
+use crate::run;
 
 fn noted_by(gate: &crate::testing::Gate, step: Step) -> BTreeMap<String, String> {
     gate.notes().into_iter().map(|(key, value)| (format!("{step}/{key}"), value)).collect()

@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use understudy_core::{Failure, FenceOutcome, Finding, RunKind, Step};
 
+use crate::nexus::api_of;
 use crate::nexus::read_only;
 use crate::nexus::second_instance::tests::{layout, pod};
 use crate::preflight::Found;
 use crate::steps::fence;
 use crate::steps::on_clone::check;
-use crate::steps::workload::verify::api_of;
 use crate::testing::kube::{Ledger, Reply, Shelf, bundle, manifest, server};
 use crate::testing::nexus::{FakeNexus, sha256};
 use crate::testing::{Gate, context, pair, secret_file};
@@ -36,7 +36,7 @@ async fn the_fence_makes_nexus_read_only_where_it_can_and_stops_it_elsewhere_and
             assert!(matches!(outcome, FenceOutcome::Confirmed { .. }), "{kind:?} {server}: {outcome:?}");
             assert_eq!((site.nexus.inside().frozen.is_some(), site.shelf.at(NEXUS).is_some()), (has_mode, has_mode));
             for _ in 0..2 {
-                fence::undo::run(&site.context(kind, Step::Unfence)).await.unwrap();
+                fence::unfence::run(&site.context(kind, Step::Unfence)).await.unwrap();
             }
             assert_eq!(site.nexus.inside().frozen, None);
             assert_eq!(site.shelf.at(NEXUS).unwrap()["spec"], json!({ "externalURL": "http://nexus" }));

@@ -10,10 +10,10 @@ use understudy_core::{RecoveryPoint, UNTOLD_MS};
 use super::pass::Passes;
 use super::sites::{Sites, size};
 use crate::context::clock::wall_ms;
+use crate::nexus::api_of;
 use crate::nexus::read_only::{self, FROZEN};
 use crate::rbd::{change_again, recovery_point, snapshots};
 use crate::steps::switchover::service;
-use crate::steps::workload::verify::api_of;
 use crate::{Context, StepDone, StepError};
 
 /// The note that Nexus on the clone is stopped, because it cannot be made read-only.

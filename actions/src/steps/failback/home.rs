@@ -5,10 +5,10 @@ use tokio::time::{Instant, timeout_at};
 use understudy_clients::nexus::{NexusApi, Writable};
 
 use crate::context::poller::Looks;
+use crate::nexus::api_of;
 use crate::nexus::read_only::release;
 use crate::steps::switchover::service;
 use crate::steps::switchover::side::Side;
-use crate::steps::workload::verify::api_of;
 use crate::{Context, StepDone, StepError};
 
 /// Runs the step.

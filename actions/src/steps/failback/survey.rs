@@ -12,6 +12,7 @@ use understudy_core::{RunKind, StepOrder, WAITS};
 
 use super::sites::{Difference, Sites, size};
 use crate::k8s::pods;
+use crate::nexus::api_of;
 use crate::nexus::read_only;
 use crate::steps::fence::stop::refuse_claims_that_go_with_it;
 use crate::steps::fence::workload::copy_path;
@@ -19,7 +20,6 @@ use crate::steps::on_clone::{Clone, serving};
 use crate::steps::reprotect::image_at;
 use crate::steps::switchover::service;
 use crate::steps::switchover::side::Side;
-use crate::steps::workload::verify::api_of;
 use crate::{Context, StepDone, StepError};
 
 /// What the last pass, `verify` and the route add to the start of Nexus, in seconds.
@@ -146,7 +146,7 @@ async fn room(side: &Side, sites: &Sites, bytes: u64) -> Result<String, StepErro
 async fn interruption(ctx: &Context, sites: &Sites) -> Result<String, StepError> {
     let (nexus, bundle) = (ctx.nexus()?, ctx.bundle()?);
     let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
-    let pod = pods::of_nexus(&all, &bundle).next();
+    let pod = bundle.pods(&all).next();
     let about = |more: i64| match pod.and_then(seconds_to_start) {
         Some(start) => format!("about {} s", start + BESIDE_START + more),
         None => "as long as Nexus needs to start".into(),

@@ -8,8 +8,8 @@ use understudy_core::Step;
 
 use super::stop;
 use crate::context::poller::Looks;
+use crate::nexus::api_of;
 use crate::nexus::read_only::{self, FROZEN};
-use crate::steps::workload::verify::api_of;
 use crate::{Context, StepDone, StepError};
 
 /// So long the step waits for a Nexus that it has started. After that the probes report it.

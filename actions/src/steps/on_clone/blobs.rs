@@ -40,7 +40,7 @@ pub(super) async fn since(ctx: &Context, parted: Timestamp) -> Result<Files, Str
     let bundle = ctx.bundle().map_err(|error| error.to_string())?;
     let client = ctx.standby().map_err(|error| error.to_string())?;
     let all = pods::list(client, &bundle.namespace).await.map_err(|error| error.to_string())?;
-    let shell = Shell::of(&all, &bundle).ok_or("no pod of Nexus runs here")?;
+    let shell = Shell::of(&all, bundle.claim_names()).ok_or("no pod of Nexus runs here")?;
     let minutes = Timestamp::now().duration_since(parted).as_mins() + 2;
     let listed = timeout(WITHIN, shell.run(client, LIST, &minutes.to_string())).await;
     let listed = listed.map_err(|_late| format!("its blob store was not listed within {WITHIN:?}"))??;

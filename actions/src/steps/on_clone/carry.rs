@@ -15,8 +15,8 @@ use super::blobs;
 use crate::context::poller::Looks;
 use crate::context::state_file::save;
 use crate::context::under_lease;
+use crate::nexus::api_of;
 use crate::steps::reprotect::apart;
-use crate::steps::workload::verify::api_of;
 use crate::{Context, StepDone, StepError};
 
 /// A blob is created a moment before the database has its file, and the clock of Nexus is read in whole seconds. A file of these seconds

@@ -18,11 +18,11 @@ use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::manifests::references::is_part_of;
+use crate::nexus::api_of;
 use crate::nexus::read_only;
 use crate::rbd::images::exists;
 use crate::rbd::{change_again, snapshots};
 use crate::steps::workload::deploy;
-use crate::steps::workload::verify::api_of;
 use crate::{Context, StepDone, StepError};
 
 /// The pod is stopped within seconds, and its volume is released half a minute after that at the latest.
@@ -171,7 +171,7 @@ async fn stop_nexus(ctx: &Context, clone: &Clone, bundle: &Bundle) -> Result<usi
 /// The pods of the Nexus `name` that mount its claim.
 async fn pods_of(client: &kube::Client, bundle: &Bundle, name: &str) -> Result<Vec<Pod>, StepError> {
     let all = pods::list(client, &bundle.namespace).await?;
-    Ok(pods::of_nexus(&all, bundle).filter(|pod| is_part_of(&json!(pod), name)).cloned().collect())
+    Ok(bundle.pods(&all).filter(|pod| is_part_of(&json!(pod), name)).cloned().collect())
 }
 
 /// Deletes the clone. One that is mirrored, or in use, is somebody's data.

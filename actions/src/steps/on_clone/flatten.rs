@@ -15,9 +15,9 @@ use crate::context::under_lease;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
+use crate::nexus::api_of;
 use crate::nexus::read_only::{self, FROZEN};
 use crate::rbd::snapshots;
-use crate::steps::workload::verify::api_of;
 use crate::{Context, StepDone, StepError};
 
 /// A terabyte takes two hours (measured: 6 s for each GiB).
@@ -93,9 +93,9 @@ async fn until(watched: &Watched<Pod>, wanted: impl Fn(&[Pod]) -> bool) {
 
 /// Whether a pod of Nexus is terminating, or waits for the volume.
 fn is_replaced(all: &[Pod], bundle: &Bundle) -> bool {
-    pods::of_nexus(all, bundle).next().is_some() && !has_mounted(all, bundle)
+    bundle.pods(all).next().is_some() && !has_mounted(all, bundle)
 }
 
 fn has_mounted(all: &[Pod], bundle: &Bundle) -> bool {
-    pods::of_nexus(all, bundle).any(|pod| pod.metadata.deletion_timestamp.is_none() && pods::has_started(pod))
+    bundle.pods(all).any(|pod| pod.metadata.deletion_timestamp.is_none() && pods::has_started(pod))
 }

@@ -23,7 +23,8 @@ const UNTIL: &str = "until";
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let bundle = Clone::of(ctx)?.bundle(ctx)?;
     let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
-    let shell = Shell::of(&all, &bundle).ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
+    let shell = Shell::of(&all, bundle.claim_names())
+        .ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
     let number = |key| ctx.noted(key).and_then(|text| text.parse::<i64>().ok());
     let until_ms = number(UNTIL).unwrap_or_else(|| wall_ms() + number(WAITS).unwrap_or_default() * 1000);
     ctx.gate.note(UNTIL, until_ms.to_string()).await?;

@@ -17,7 +17,7 @@ use understudy_config::{ConnectTo, Place};
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
-use crate::steps::workload::verify::api_of;
+use crate::nexus::api_of;
 use crate::{Context, StepError};
 
 /// Where Nexus listens if its container does not say.
@@ -48,7 +48,8 @@ impl Inside {
     ) -> Result<Self, StepError> {
         let nexus = ctx.nexus()?;
         let all = pods::list(client, &bundle.namespace).await?;
-        let shell = Shell::of(&all, bundle).ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
+        let shell = Shell::of(&all, bundle.claim_names())
+            .ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
         let (pod, port) = (shell.pod.name_any(), port_of(shell.container));
         let failed =
             |error: std::io::Error| StepError::transient(format!("failed to open a way into pod {pod}: {error}"));

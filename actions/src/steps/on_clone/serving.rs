@@ -9,9 +9,9 @@ use super::provision::Provisioned;
 use super::{Clone, cli, isolation};
 use crate::k8s::object::run_of;
 use crate::manifests::ceph_csi::image_of;
+use crate::nexus::api_of;
 use crate::nexus::read_only::FROZEN;
 use crate::steps::reprotect::claim_and_volume;
-use crate::steps::workload::verify::api_of;
 use crate::{Context, StepError};
 
 /// The clone that the claim of Nexus at this site is bound to.

@@ -58,7 +58,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 async fn inspect(ctx: &Context, bundle: &Bundle, template: &PodTemplate) -> Result<(), StepError> {
     let client = ctx.standby()?;
     let all = pods::list(client, &bundle.namespace).await?;
-    let shell = Shell::of(&all, bundle).ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
+    let shell = Shell::of(&all, bundle.claim_names())
+        .ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
     let pod = shell.pod;
     let is_on_host_network = PodTemplate::of(pod, shell.container).host_network;
     let (unlisted, (), exposed) = tokio::try_join!(

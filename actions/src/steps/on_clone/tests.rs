@@ -112,8 +112,8 @@ fn bind(shelf: &Shelf, mut claim: serde_json::Value) {
 async fn the_clone_takes_the_place_of_the_empty_image_of_a_provisioned_volume() {
     let site = Site::with_provisioner();
 
-    let done = make::run(&site.context(Step::Clone)).await.unwrap();
-    make::run(&site.context(Step::Clone)).await.unwrap();
+    let done = clone::run(&site.context(Step::Clone)).await.unwrap();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
 
     assert_eq!(done.detail, format!("{NEW_IMAGE} holds rbd/data@understudy-point-2000"));
     let mut changes = site.ceph.calls("r");
@@ -135,9 +135,9 @@ async fn the_clone_takes_the_place_of_the_empty_image_of_a_provisioned_volume() 
 async fn a_step_that_failed_after_the_empty_image_was_removed_goes_on_from_there() {
     let site = Site::with_provisioner();
     site.ceph.break_call("clone", r#"rm "$dir/break-clone"; exit 110"#);
-    make::run(&site.context(Step::Clone)).await.unwrap_err();
+    clone::run(&site.context(Step::Clone)).await.unwrap_err();
 
-    let done = make::run(&site.context(Step::Clone)).await.unwrap();
+    let done = clone::run(&site.context(Step::Clone)).await.unwrap();
 
     assert!(done.detail.starts_with(NEW_IMAGE), "{}", done.detail);
     assert_eq!(site.ceph.calls("rbd rm").len(), 1);
@@ -152,7 +152,7 @@ async fn an_image_that_may_hold_data_is_never_removed_for_a_clone() {
         let site = Site::with_provisioner();
         site.ceph.write(file, text);
 
-        let error = make::run(&site.context(Step::Clone)).await.unwrap_err();
+        let error = clone::run(&site.context(Step::Clone)).await.unwrap_err();
 
         assert!(error.whole().contains("is in use, mirrored or not empty"), "{file}: {}", error.whole());
         assert_eq!(site.ceph.calls("rbd rm"), Vec::<String>::new(), "{file}");
@@ -167,7 +167,7 @@ async fn an_existing_volume_that_the_claim_was_bound_to_outlives_the_claim() {
     site.shelf.put(NEW_VOLUME, volume.clone());
     site.shelf.put("/api/v1/persistentvolumes/older", volume);
 
-    let error = make::run(&site.context(Step::Clone)).await.unwrap_err();
+    let error = clone::run(&site.context(Step::Clone)).await.unwrap_err();
     discard::run(&site.context(Step::Discard)).await.unwrap();
 
     assert!(error.whole().starts_with("the claim was bound to PersistentVolume older"), "{}", error.whole());
@@ -182,7 +182,7 @@ async fn a_claim_of_an_earlier_run_with_the_same_name_is_neither_used_nor_delete
     let marks = json!({ "understudy/run": "nexus-7-failover" });
     site.shelf.put(CLAIM, json!({ "metadata": { "name": "data", "annotations": marks }, "status": {} }));
 
-    let error = make::run(&site.context(Step::Clone)).await.unwrap_err();
+    let error = clone::run(&site.context(Step::Clone)).await.unwrap_err();
     let done = discard::run(&site.context(Step::Discard)).await.unwrap();
 
     assert!(error.whole().starts_with("PersistentVolumeClaim data exists at sh already"), "{}", error.whole());
@@ -198,7 +198,7 @@ async fn a_provisioner_that_hangs_fails_a_drill_and_does_not_stop_a_takeover() {
         let mut ctx = site.context(Step::Clone);
         Arc::make_mut(&mut ctx.order).kind = kind;
 
-        let said = make::run(&ctx).await.map_or_else(|error| error.whole(), |done| done.detail);
+        let said = clone::run(&ctx).await.map_or_else(|error| error.whole(), |done| done.detail);
 
         let expected = if kind == RunKind::Drill { "the provisioner made no volume within 1s" } else { CLONE };
         assert!(said.starts_with(expected), "{said}");
@@ -208,7 +208,7 @@ async fn a_provisioner_that_hangs_fails_a_drill_and_does_not_stop_a_takeover() {
 #[tokio::test]
 async fn a_provisioned_volume_is_given_back_only_after_its_pod_and_its_image_are_gone() {
     let site = Site::with_provisioner();
-    make::run(&site.context(Step::Clone)).await.unwrap();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
     let volumes = json!([{ "name": "d", "persistentVolumeClaim": { "claimName": "data" } }]);
     let metadata = json!({ "name": "nexus-0", "labels": { "app.kubernetes.io/instance": "nexus-ddrs" } });
     let marks = json!({ "understudy/run": "nexus-7-failover" });
@@ -233,7 +233,7 @@ async fn a_provisioned_volume_is_given_back_only_after_its_pod_and_its_image_are
 #[tokio::test]
 async fn the_copy_pauses_while_a_pod_waits_for_the_volume() {
     let site = Site::with_provisioner();
-    make::run(&site.context(Step::Clone)).await.unwrap();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
     let volumes = json!([{ "name": "d", "persistentVolumeClaim": { "claimName": "data" } }]);
     let mut pod = json!({ "metadata": { "name": "nexus-0" }, "spec": { "containers": [], "volumes": volumes } });
     site.shelf.put(POD, pod.clone());
@@ -251,7 +251,7 @@ async fn the_copy_pauses_while_a_pod_waits_for_the_volume() {
         site.shelf.put(POD, pod);
     };
 
-    let (done, ()) = tokio::join!(keep::run(&ctx), kubelet);
+    let (done, ()) = tokio::join!(flatten::run(&ctx), kubelet);
 
     assert_eq!(done.unwrap().detail, format!("{NEW_IMAGE} has all its data of its own"));
 }
@@ -265,7 +265,7 @@ async fn a_clone_that_an_earlier_release_has_noted_is_discarded() {
             ctx.sites.local.clone_from(&local);
             ctx
         };
-        make::run(&named(Step::Clone)).await.unwrap();
+        clone::run(&named(Step::Clone)).await.unwrap();
         let mut ctx = named(Step::Discard);
         let image = ctx.noted_by(Step::Clone, IMAGE).unwrap().to_owned();
         let notes = notes.iter().copied().chain([("image", image.as_str())]);
@@ -282,8 +282,8 @@ async fn a_clone_that_an_earlier_release_has_noted_is_discarded() {
 async fn without_a_storage_class_the_clone_gets_a_static_volume() {
     let site = Site::new();
 
-    let done = make::run(&site.context(Step::Clone)).await.unwrap();
-    make::run(&site.context(Step::Clone)).await.unwrap();
+    let done = clone::run(&site.context(Step::Clone)).await.unwrap();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
 
     assert_eq!(done.detail, format!("{CLONE} holds rbd/data@understudy-point-2000"));
     assert_eq!(
@@ -309,7 +309,7 @@ async fn a_newer_point_that_is_being_copied_is_waited_for_while_the_copy_goes_on
             goes_on(&site.ceph, &snapshots);
         }
 
-        let done = make::run(&site.context(Step::Clone)).await.unwrap();
+        let done = clone::run(&site.context(Step::Clone)).await.unwrap();
 
         assert_eq!(done.detail, format!("{CLONE} holds rbd/data@understudy-point-{cloned}"));
     }
@@ -324,8 +324,8 @@ async fn where_a_point_was_damaged_the_one_before_it_is_cloned() {
         ctx
     };
 
-    let none = make::run(&with("understudy-point-1000")).await.unwrap_err();
-    let done = make::run(&with("understudy-point-2000")).await.unwrap();
+    let none = clone::run(&with("understudy-point-1000")).await.unwrap_err();
+    let done = clone::run(&with("understudy-point-2000")).await.unwrap();
 
     assert!(none.whole().starts_with("there is no older recovery point of rbd/data"), "{}", none.whole());
     assert_eq!(done.detail, format!("{CLONE} holds rbd/data@understudy-point-1000"));
@@ -337,7 +337,7 @@ async fn an_image_that_another_daemon_has_made_is_not_taken_for_the_clone() {
     std::fs::create_dir_all(site.ceph.path(CLONE)).unwrap();
     site.ceph.write(&format!("{CLONE}/info"), &crate::testing_rbd::info(false, false));
 
-    let error = make::run(&site.context(Step::Clone)).await.unwrap_err();
+    let error = clone::run(&site.context(Step::Clone)).await.unwrap_err();
 
     assert!(error.whole().ends_with("exists at sh already, and this run did not make it"), "{}", error.whole());
 }
@@ -347,7 +347,7 @@ async fn without_a_complete_point_nothing_is_made() {
     let site = Site::new();
     site.ceph.write("rbd/data/snaps", r#"[{"id":6,"name":"understudy-point-3000","namespace":{"type":"user"}}]"#);
 
-    let error = make::run(&site.context(Step::Clone)).await.unwrap_err();
+    let error = clone::run(&site.context(Step::Clone)).await.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Permanent);
     assert_eq!(
@@ -361,7 +361,7 @@ async fn what_was_made_goes_and_what_was_there_before_stays() {
     let site = Site::new();
     let before = json!({ "metadata": { "name": "root", "uid": "u" }, "data": { "password": "eHh4" } });
     site.shelf.put(SECRET, before.clone());
-    make::run(&site.context(Step::Clone)).await.unwrap();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
 
     let done = discard::run(&site.context(Step::Discard)).await.unwrap();
     let again = discard::run(&site.context(Step::Discard)).await.unwrap();
@@ -375,7 +375,7 @@ async fn what_was_made_goes_and_what_was_there_before_stays() {
 #[tokio::test]
 async fn a_clone_that_is_mirrored_by_now_is_somebodys_data_and_stays() {
     let site = Site::new();
-    make::run(&site.context(Step::Clone)).await.unwrap();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
     site.ceph.write(&format!("{CLONE}/info"), &crate::testing_rbd::info(true, true));
 
     let error = discard::run(&site.context(Step::Discard)).await.unwrap_err();
@@ -397,8 +397,8 @@ async fn a_run_that_made_nothing_has_nothing_to_take_away() {
 async fn a_clone_gets_a_snapshot_of_its_first_state_which_goes_with_it() {
     let site = Site::new();
 
-    make::run(&site.context(Step::Clone)).await.unwrap();
-    make::run(&site.context(Step::Clone)).await.unwrap();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
     discard::run(&site.context(Step::Discard)).await.unwrap();
 
     let base = format!("{CLONE}@understudy-base-2000");
@@ -409,7 +409,7 @@ async fn a_clone_gets_a_snapshot_of_its_first_state_which_goes_with_it() {
 #[tokio::test]
 async fn no_attempt_deletes_the_image_of_a_return_that_has_not_replicated_it() {
     let site = Site::new();
-    make::run(&site.context(Step::Clone)).await.unwrap();
+    clone::run(&site.context(Step::Clone)).await.unwrap();
 
     for attempt in [1, 2] {
         let mut ctx = site.context(Step::Discard);
@@ -426,7 +426,7 @@ async fn no_attempt_deletes_the_image_of_a_return_that_has_not_replicated_it() {
 async fn what_an_earlier_run_has_left_goes_unless_its_image_is_needed() {
     for keeps in [false, true] {
         let site = Site::new();
-        make::run(&site.context(Step::Clone)).await.unwrap();
+        clone::run(&site.context(Step::Clone)).await.unwrap();
         let mut ctx = site.context(Step::Restore);
         let notes = &mut Arc::make_mut(&mut ctx.order).notes;
         notes.extend(keeps.then(|| ("keep-image".to_owned(), "true".to_owned())));

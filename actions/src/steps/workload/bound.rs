@@ -15,7 +15,7 @@ use crate::k8s::events;
 use crate::k8s::object::Object;
 use crate::k8s::watch::{Watched, look_until};
 use crate::manifests::bundle::{Bundle, Claim};
-use crate::steps::workload::restore::differences;
+use crate::manifests::compare::differences;
 use crate::{Context, StepDone, StepError};
 
 /// A claim that binds without a nudge has done so by then: 0.05 to 0.1 s, measured on 1.36.

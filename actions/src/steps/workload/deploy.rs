@@ -135,7 +135,7 @@ impl Wait<'_> {
             let unread = |why| Reading { state: State::NotYet(why), pods: Vec::new(), versions: Default::default() };
             let Reading { state, pods, versions } =
                 look_until(self.ctx, deadline, self.read()).await?.unwrap_or_else(unread);
-            let nexus = self.bundle.and_then(|bundle| pods::of_nexus(&pods, bundle).next());
+            let nexus = self.bundle.and_then(|bundle| bundle.pods(&pods).next());
             if let Some(pod) = nexus.filter(|_| !matches!(state, State::Ready(_))) {
                 let allowed = startup.deadline(pod, within).unwrap_or(began + within);
                 if allowed > noted {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Claim, Item};
-pub(crate) use crate::manifests::compare::differences;
+use crate::manifests::compare::differences;
 use crate::{Context, StepDone, StepError};
 
 /// Objects written at the same time.

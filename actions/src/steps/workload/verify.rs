@@ -15,18 +15,18 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout, timeout_at};
 use understudy_clients::nexus::{
-    AT_LIMIT, Again, Downloaded, NamedChecks, NexusApi, NexusError, OpenError, ReadOnly, SystemCheck, Writable, paths,
+    AT_LIMIT, Again, Downloaded, NamedChecks, NexusApi, NexusError, ReadOnly, SystemCheck, Writable, paths,
 };
 use understudy_clients::text::{brief, chain};
-use understudy_config::{Nexus, Place};
+use understudy_config::Nexus;
 use understudy_core::{Finding, RunKind};
 
 use self::service::answer;
 use crate::context::poller::Looks;
 use crate::k8s::pods;
 use crate::k8s::watch::LAST_LOOK;
-use crate::nexus::log;
 use crate::nexus::nonce::{self, Nonce};
+use crate::nexus::{api_of, log};
 use crate::{Context, Failed, StepDone, StepError};
 
 /// How often a missing artifact or answer is requested.
@@ -174,15 +174,6 @@ pub(crate) async fn settings(
 async fn open(nexus: &Nexus, deadline: Instant) -> Result<NexusApi, StepError> {
     let api = api_of(&nexus.standby, nexus).await?;
     Ok(api.with_downloads_within(deadline.saturating_duration_since(Instant::now())))
-}
-
-/// The Nexus at `place`, with the pair's login. Nothing is sent yet.
-pub(crate) async fn api_of(place: &Place, nexus: &Nexus) -> Result<NexusApi, StepError> {
-    let what = || format!("failed to prepare calls of Nexus at {}", place.url);
-    NexusApi::open(place, nexus.credentials.as_ref()).await.map_err(|error| match error {
-        OpenError::Http(error) => error.of_read(what()),
-        OpenError::Secret(error) => StepError::permanent(what()).because(error),
-    })
 }
 
 /// The folder of the pair's canaries and nonces in the canary repository.

@@ -14,11 +14,11 @@ use crate::testing::{Gate, context, pair, yaml};
 pub(in crate::steps::fence) const OBJECT: &str =
     "/apis/replication.storage.openshift.io/v1alpha1/namespaces/nexus-dr/volumereplications/data";
 pub(in crate::steps::fence) const PRIMARY: &str =
-    include_str!("../../../tests/fixtures/csi-addons/01-primary-promoted-no-sync-yet.yaml");
+    include_str!("../../../../tests/fixtures/csi-addons/01-primary-promoted-no-sync-yet.yaml");
 pub(in crate::steps::fence) const DEMOTED: &str =
-    include_str!("../../../tests/fixtures/csi-addons/10-planned-A-demoted-first-pass.yaml");
+    include_str!("../../../../tests/fixtures/csi-addons/10-planned-A-demoted-first-pass.yaml");
 pub(in crate::steps::fence) const SETTLED: &str =
-    include_str!("../../../tests/fixtures/csi-addons/46-failback-A-ready.yaml");
+    include_str!("../../../../tests/fixtures/csi-addons/46-failback-A-ready.yaml");
 /// The storage of a pair with that volume.
 pub(in crate::steps::fence) const REPLICATED: &str =
     "volume_replication: { class: rbd, volumes: [{ claim: data }], rbd: { images: [rbd/data] } }";

@@ -535,7 +535,7 @@ impl Bench {
 
     /// The object of a healthy copy.
     pub(super) fn standby(&self, more: impl FnOnce(&mut Value)) {
-        let text = include_str!("../../tests/fixtures/csi-addons/02-secondary-standby-degraded.yaml");
+        let text = include_str!("../../../../tests/fixtures/csi-addons/02-secondary-standby-degraded.yaml");
         let mut object: Value = serde_saphyr::from_str(&text.replace("data1", "data")).unwrap();
         object["metadata"]["resourceVersion"] = json!("5");
         more(&mut object);

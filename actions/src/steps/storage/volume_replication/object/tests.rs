@@ -4,7 +4,7 @@ use super::*;
 
 macro_rules! recorded {
     ($name:literal) => {
-        read(include_str!(concat!("../../../tests/fixtures/csi-addons/", $name, ".yaml")))
+        read(include_str!(concat!("../../../../../tests/fixtures/csi-addons/", $name, ".yaml")))
     };
 }
 

@@ -1,0 +1,19 @@
+//! The site that this process runs at, if the command line or the environment overrides `here`.
+
+use std::sync::OnceLock;
+
+/// Names the site that the daemon runs at, whatever the file says.
+pub(crate) const HERE: &str = "UNDERSTUDY_HERE";
+
+/// The argument of [`run_at`].
+static SITE: OnceLock<String> = OnceLock::new();
+
+/// Sets the site for this process and the programs that it starts, like `UNDERSTUDY_HERE`. Only the first call counts.
+pub fn run_at(site: &str) {
+    SITE.get_or_init(|| site.to_owned());
+}
+
+/// The site that [`run_at`] named.
+pub(crate) fn site() -> Option<&'static str> {
+    SITE.get().map(String::as_str)
+}
