@@ -13,15 +13,15 @@ use understudy_config::boundary::{Boundary, Read, example, parts, said};
 use understudy_core::{Command, Event, Now, PairId, Policy, Record, State, Ticket, resume, step};
 use understudy_scenario::{Story, file};
 
-use crate::api::auth::{bearer, role_for};
-use crate::bodies::{Ordered, Status};
 use crate::cli::text::status_text;
-use crate::history::history;
-use crate::journal::line::{self, Link};
-use crate::journal::segment::{self, Segment};
-use crate::journal::{Entry, JournalError};
-use crate::recording;
-use crate::report::report;
+use crate::http::api::auth::{bearer, role_for};
+use crate::http::bodies::{Ordered, Status};
+use crate::store::history::history;
+use crate::store::journal::line::{self, Link};
+use crate::store::journal::segment::{self, Segment};
+use crate::store::journal::{Entry, JournalError};
+use crate::store::recording;
+use crate::store::report::report;
 
 /// All of this crate.
 pub const ALL: &[Boundary] = &[

@@ -39,9 +39,9 @@ use understudy_scenario::forecast::forecast;
 use understudy_words::sites;
 use understudy_words::text::{Page, duration, say};
 
-use crate::api::SOCKET;
-use crate::check::check;
-use crate::watcher::Watcher;
+use crate::daemon::check::check;
+use crate::daemon::watcher::Watcher;
+use crate::http::api::SOCKET;
 
 /// The binary `understudy`.
 #[must_use]

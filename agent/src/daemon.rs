@@ -3,6 +3,14 @@
 //! In: [`Incoming`] messages. Out: records in the journal, then steps, notices, answers. The loop makes no choice of its
 //! own: every `if` about the health of a site is in `understudy_core`. Start reading at [`Daemon::run`].
 
+pub mod check;
+pub mod open_run;
+pub mod points;
+pub mod reload;
+pub mod runner;
+pub mod settings;
+pub mod watcher;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,21 +31,20 @@ use understudy_probes::clock;
 use understudy_words::sites::Sites;
 use understudy_words::text::no_such_pair;
 
-use crate::descriptors;
-use crate::guard::{Guard, Prepared, Rules};
-use crate::handle::Ask;
-use crate::heart::Heart;
-use crate::inbox::{Inbox, Incoming};
-use crate::journal::{Journal, JournalError, earlier};
-use crate::means::Means;
-use crate::metrics::Metrics;
+use self::reload::Fresh;
+use self::runner::{Progress, Runner};
+use self::watcher::Watcher;
+use crate::monitor::guard::{Guard, Prepared, Rules};
 use crate::notices::Notices;
-use crate::observe::Observer;
-use crate::open_run;
-use crate::recording::Recorder;
-use crate::reload::{self, Fresh};
-use crate::runner::{Progress, Runner};
-use crate::watcher::Watcher;
+use crate::process::descriptors;
+use crate::process::heart::Heart;
+use crate::resources::handle::Ask;
+use crate::resources::inbox::{Inbox, Incoming};
+use crate::resources::means::Means;
+use crate::store::journal::{Journal, JournalError, earlier};
+use crate::store::recording::Recorder;
+use crate::telemetry::metrics::Metrics;
+use crate::telemetry::observe::Observer;
 
 /// Time between two ticks. The policy's `stall`, after which a pause of the daemon is noticed, is far longer.
 const TICK: Duration = Duration::from_millis(250);

@@ -6,6 +6,7 @@
 mod chinese;
 mod courier;
 mod event;
+pub mod links;
 mod shared;
 mod store;
 mod wishes;
@@ -24,12 +25,11 @@ use understudy_probes::clock;
 use understudy_words::sites::Sites;
 
 use self::courier::Courier;
-pub use self::event::evidence_digest;
 use self::event::{Event, body_of};
 use self::shared::Shared;
 use self::store::{Store, name_of_outbox};
 pub use self::wording::test_message;
-use crate::metrics::Metrics;
+use crate::telemetry::metrics::Metrics;
 
 /// How long the last letters may take when the daemon stops.
 const DRAIN: Duration = Duration::from_secs(5);

@@ -330,9 +330,14 @@ pub fn view() -> View {
 }
 
 /// Records as entries of a journal, numbered from 1.
-pub fn entries(records: Vec<(Now, Record)>) -> Vec<crate::journal::Entry> {
-    let entry =
-        |(seq, (at, record))| crate::journal::Entry { seq, at, record, hash: String::new(), prev: String::new() };
+pub fn entries(records: Vec<(Now, Record)>) -> Vec<crate::store::journal::Entry> {
+    let entry = |(seq, (at, record))| crate::store::journal::Entry {
+        seq,
+        at,
+        record,
+        hash: String::new(),
+        prev: String::new(),
+    };
     (1..).zip(records).map(entry).collect()
 }
 

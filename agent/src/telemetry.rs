@@ -1,7 +1,12 @@
 //! Logs to standard error, traces to an OTLP collector if one is configured.
 //!
 //! In: [`Telemetry`] of the settings. Out: the process' one subscriber, and a [`Traces`] to be shut down at the end.
-//! Metrics are in [`metrics`](crate::metrics).
+//! Metrics are in [`metrics`](crate::telemetry::metrics).
+
+pub mod board;
+pub mod metrics;
+pub mod observe;
+pub mod recent;
 
 use std::future::Future;
 use std::io::IsTerminal;
@@ -169,8 +174,8 @@ mod tests {
     use tokio::sync::mpsc;
 
     use super::*;
-    use crate::observe::Observer;
     use crate::samples::failover;
+    use crate::telemetry::observe::Observer;
 
     #[tokio::test]
     async fn a_plan_is_exported_as_a_trace_with_a_span_for_each_step() {

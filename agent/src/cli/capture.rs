@@ -17,8 +17,8 @@ use understudy_words::text::{Page, duration, say};
 use super::client;
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::{chosen, follow_images};
-use crate::exported::{captures, named, shown};
-use crate::guard::Clients;
+use crate::monitor::guard::Clients;
+use crate::resources::exported::{captures, named, shown};
 
 /// Shows what has changed at the active site since the export, and stores it unless that is not wanted.
 pub async fn capture(mut loaded: Loaded, socket: &Path, pair: Option<&str>, dry_run: bool, lists: bool) -> Outcome {

@@ -17,7 +17,7 @@ use understudy_words::text::one_line;
 
 use super::outcome::{Exit, Failure};
 use super::peer;
-use crate::bodies::{Ordered, Status};
+use crate::http::bodies::{Ordered, Status};
 
 /// Longer than the daemon's own limits.
 const PATIENCE: Duration = Duration::from_secs(25);

@@ -7,7 +7,7 @@ use understudy_words::text::{Page, say};
 
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::chosen;
-use crate::links::page_of;
+use crate::notices::links::page_of;
 use crate::notices::test_message;
 
 /// Sends the message to the receivers of `pair`, or of all, and prints what each answers.

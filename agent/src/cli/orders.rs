@@ -8,7 +8,7 @@ use understudy_words::text::say;
 use super::outcome::{Exit, Failure, Outcome};
 use super::typed::meant;
 use super::{arguments, client, wait};
-use crate::bodies::Ordered;
+use crate::http::bodies::Ordered;
 
 /// Gives the order, prints the answer, and follows the run if that was asked for.
 pub async fn give(socket: &Path, typed: arguments::Order) -> Outcome {

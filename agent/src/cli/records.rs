@@ -11,18 +11,19 @@ use understudy_words::tell::sentence;
 use understudy_words::text::{Page, date_time, say, say_json, say_line};
 
 use super::outcome::{Exit, Failure, Outcome, print, print_json};
-use crate::journal::{self, Entry, JournalError};
-use crate::page::{Language, report_file};
-use crate::recording::compare;
-use crate::report::Outcome as RunOutcome;
+use crate::http::page::report_file;
+use crate::i18n::Language;
+use crate::store::journal::{self, Entry, JournalError};
+use crate::store::recording::compare;
+use crate::store::report::Outcome as RunOutcome;
 
 /// How many records are shown that led to a broken rule.
 const LEAD: usize = 10;
 
 /// `history`.
 pub fn history(directory: &Path, pair: Option<&str>, json: bool) -> Outcome {
-    let decisions = read_some(directory, crate::history::tells)?;
-    print(json, &crate::history::history(&decisions, pair), |events| crate::history::to_text(events))
+    let decisions = read_some(directory, crate::store::history::tells)?;
+    print(json, &crate::store::history::history(&decisions, pair), |events| crate::store::history::to_text(events))
 }
 
 /// `report`; as a page if `html` names its language.
@@ -31,7 +32,7 @@ pub fn report(directory: &Path, run: Option<RunId>, html: Option<&str>, json: bo
         Some(run) => Failure::usage(format!("the journal has no run {run}: `understudy history` lists all of them")),
         None => Failure::usage(format!("the journal in {} has no run yet", directory.display())),
     };
-    let report = crate::report::read(directory, run.as_ref()).map_err(failed)?.ok_or_else(unknown)?;
+    let report = crate::store::report::read(directory, run.as_ref()).map_err(failed)?.ok_or_else(unknown)?;
     print(json, &report, |report| match html {
         Some(_) => report_file(report, Language::of(html, None)),
         None => report.to_text(),

@@ -6,7 +6,7 @@ use understudy_core::Policy;
 use understudy_words::text::{Page, date_time};
 
 use super::outcome::{Exit, Failure, Outcome, print};
-use crate::replay::{Replayed, Side, replay as play};
+use crate::store::replay::{Replayed, Side, replay as play};
 
 /// How many differences are listed; `--json` prints all of them.
 const SHOWN: usize = 200;

@@ -12,13 +12,16 @@ use understudy_config::{Config, Loaded};
 use understudy_core::Mode;
 
 use super::outcome::{Exit, Failure, Outcome};
-use crate::api::{Api, Means};
+use crate::daemon::check;
+use crate::daemon::settings;
+use crate::daemon::watcher::Watcher;
 use crate::daemon::{Daemon, Ended, Start};
-use crate::handle::{Handle, Unheard, channel};
-use crate::metrics::Metrics;
-use crate::shutdown::Signals;
-use crate::watcher::Watcher;
-use crate::{check, notify_systemd, settings, telemetry};
+use crate::http::api::{Api, Means};
+use crate::process::notify_systemd;
+use crate::process::shutdown::Signals;
+use crate::resources::handle::{Handle, Unheard, channel};
+use crate::telemetry;
+use crate::telemetry::metrics::Metrics;
 
 /// How long tasks are waited for that do not stop at once, such as a name that is being resolved.
 const LEFTOVERS: Duration = Duration::from_secs(1);

@@ -10,7 +10,7 @@ use understudy_words::text::{no_such_pair, say, say_anew};
 use super::client;
 use super::outcome::{Exit, Failure, Outcome, print};
 use super::text::{status_text, why_text};
-use crate::bodies::Status;
+use crate::http::bodies::Status;
 
 /// Time between two updates of `--watch`.
 const LOOK: Duration = Duration::from_millis(500);

@@ -12,7 +12,7 @@ use understudy_words::sites::{role, short};
 use understudy_words::tell::ending_words;
 use understudy_words::text::{Page, bar, between, copy_words, data_words, date_time, duration, ended_at, time_of_day};
 
-use crate::bodies::Status;
+use crate::http::bodies::Status;
 
 /// Width of a progress bar.
 const BAR: usize = 20;

@@ -12,7 +12,7 @@ use understudy_words::text::{Page, duration, say, say_line};
 use super::client;
 use super::outcome::{Exit, Failure, Outcome};
 use super::text::question_page;
-use crate::bodies::Status;
+use crate::http::bodies::Status;
 
 /// Time between two questions to the daemon.
 const LOOK: Duration = Duration::from_millis(300);

@@ -154,7 +154,7 @@ async fn a_reload_may_mend_a_value_of_an_open_run_and_not_change_its_plan() {
     };
     with(ROUTE);
     let (mut journal, _) = Journal::open(&trial.dir.path().join("state"), 1 << 20).unwrap();
-    let plan = &crate::settings::load_checked(&trial.path()).unwrap().policy().pairs[0].plan;
+    let plan = &crate::daemon::settings::load_checked(&trial.path()).unwrap().policy().pairs[0].plan;
     let steps = possible_steps(plan).into_iter();
     let steps = steps
         .map(|step| StepEntry { step, began: None, unsure: None, unended: false, status: StepStatus::Pending })
@@ -346,7 +346,7 @@ pairs:
     async fn try_open(&self, metrics: Arc<Metrics>, watcher: Watcher) -> anyhow::Result<(Daemon, mpsc::Sender<Ask>)> {
         let (handle, asks) = mpsc::channel(4);
         let start = Start {
-            loaded: Arc::new(crate::settings::load_checked(&self.path()).unwrap()),
+            loaded: Arc::new(crate::daemon::settings::load_checked(&self.path()).unwrap()),
             path: self.path(),
             program: "/bin/true".into(),
             asks,

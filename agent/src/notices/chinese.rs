@@ -5,8 +5,8 @@ use understudy_core::{Alert, AlertKind, Question, Request, RunKind, SiteNames};
 use understudy_words::question;
 
 use super::event::Event;
-use crate::page::Language::Chinese;
-use crate::page::alert_cause;
+use crate::i18n::Language::Chinese;
+use crate::i18n::alert_cause;
 
 /// An alert that began at `since`; a resolved one if it has `lasted_ms`.
 pub fn alert(alert: &Alert, since: &str, lasted_ms: Option<u64>) -> String {

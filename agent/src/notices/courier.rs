@@ -18,7 +18,7 @@ use super::shared::Shared;
 use super::store::Store;
 use super::wishes::wants_end;
 use super::wording::Wording;
-use crate::links::without_code;
+use crate::notices::links::without_code;
 
 /// The time between two attempts begins with this, and doubles up to the second.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));

@@ -1,13 +1,13 @@
 //! Events as webhooks get them: their names, severities and fields. Start reading at [`body_of`].
 
-use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 use understudy_config::{EventName, Pair};
-use understudy_core::{AlertSeverity, Evidence, Notice, Now, Request, RunKind, SiteNames};
+use understudy_core::{AlertSeverity, Notice, Now, Request, RunKind, SiteNames};
 use understudy_words::question;
 use understudy_words::sites::from;
+
+use crate::store::evidence::evidence_digest;
 
 /// An event, as it waits in an outbox.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -127,11 +127,4 @@ fn fences(pair: &Pair, site: &str) -> Vec<String> {
         named.push(format!("run {} hooks for power or network", pair.fence.hooks.len()));
     }
     named
-}
-
-/// A digest of what an approval is bound to: the same while nothing changes.
-#[must_use]
-pub fn evidence_digest(evidence: &Evidence) -> String {
-    let text = serde_json::to_vec(evidence).unwrap_or_default();
-    HEXLOWER.encode(&Sha256::digest(&text))
 }

@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use understudy_config::Loaded;
 
 use super::event::Event;
-use crate::links::Links;
-use crate::metrics::Metrics;
+use crate::notices::links::Links;
+use crate::telemetry::metrics::Metrics;
 
 /// What a message is made of, beside its letter.
 pub struct Shared {

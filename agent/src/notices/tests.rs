@@ -5,6 +5,7 @@ use understudy_core::{LossBound, Question, Reading, Request};
 
 use super::*;
 use crate::samples::{at, evidence, request, sites};
+use crate::store::evidence::evidence_digest;
 
 fn pair() -> Pair {
     example().config.pairs[0].clone()

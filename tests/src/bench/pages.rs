@@ -1,6 +1,6 @@
 //! Whether the web page answers at once with many pairs and many viewers, and whether they delay decisions.
 //!
-//! In: the real daemon in a process of its own, and viewers who leave a page open, as `agent/src/page/live.js` reads it again. Out: how
+//! In: the real daemon in a process of its own, and viewers who leave a page open, as `agent/src/http/page/live.js` reads it again. Out: how
 //! long one more visitor waits, and the event loop's longest pause. Start at [`rows`].
 
 use std::time::{Duration, Instant};

@@ -1,0 +1,47 @@
+//! Reads changed settings without stopping the event loop: for thousands of pairs, or large bundles, that takes seconds.
+//!
+//! In: the file, and the settings in force. Out: [`Fresh`] settings with everything that is made of them, or why the old ones stay.
+//! The loop then applies them. Start reading at [`read()`].
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::bail;
+use tokio::runtime::Handle;
+use understudy_actions::images_in_use;
+use understudy_config::{Loaded, reload_allowed};
+use understudy_core::Policy;
+
+use crate::daemon::check;
+use crate::daemon::settings;
+use crate::monitor::guard::Prepared;
+use crate::resources::lease::Lease;
+
+/// New settings, ready to use.
+pub struct Fresh {
+    /// As they were read.
+    pub loaded: Arc<Loaded>,
+    /// The core's policy.
+    pub policy: Policy,
+    /// Probes and clients.
+    pub prepared: Prepared,
+}
+
+/// Reads, checks and prepares. Blocks its thread, which must be one of the runtime's for that.
+///
+/// - `before`, `leases`: the settings that are in force, and the leases of their pairs, which are kept.
+///
+/// # Errors
+/// Whatever keeps the settings from being used, with its fix.
+pub fn read(path: &Path, before: &Loaded, leases: &[Lease]) -> anyhow::Result<Fresh> {
+    let loaded = Arc::new(settings::load_checked(path)?);
+    check::accept_files(&loaded, Some(before))?;
+    let mut before = before.config.clone();
+    images_in_use::allow(&mut before, &loaded.config)?;
+    if let Err(needs_restart) = reload_allowed(&before, &loaded.config) {
+        bail!("restart the daemon to change these settings: {}", needs_restart.join(", "));
+    }
+    let policy = loaded.policy();
+    let prepared = Handle::current().block_on(Prepared::of(&loaded.config, &policy, leases))?;
+    Ok(Fresh { loaded, policy, prepared })
+}

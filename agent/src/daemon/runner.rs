@@ -1,0 +1,485 @@
+//! Runs the steps that the core orders, each as a task of its own, and reports how they ended.
+
+use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures::FutureExt;
+use jiff::Timestamp;
+use tokio::task::AbortHandle;
+use tracing::Instrument;
+use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError, exports};
+use understudy_core::{
+    Event, Failure, Finding, PairId, PairName, Record, RecoveryPoint, RunId, Step, StepOrder, StepResult,
+};
+use understudy_probes::clock;
+
+use crate::daemon::points;
+use crate::resources::access::Access;
+use crate::resources::inbox::Inbox;
+use crate::resources::means::Means;
+use crate::store::journal::earlier::Sound;
+use crate::store::report;
+use crate::telemetry::board::Board;
+
+/// A promote begins within milliseconds after its permit. If it takes longer it asks again, since the active site may be back (S2).
+const PROMPTLY: Duration = Duration::from_secs(2);
+
+/// How far each running step is, in its own words.
+pub type Progress = Arc<Board<(PairId, Step)>>;
+
+/// Starts steps. A new try of a step ends the old one, which at most still waits for an answer.
+pub struct Runner {
+    state: PathBuf,
+    program: PathBuf,
+    inbox: Inbox,
+    halted: Arc<AtomicBool>,
+    sound: Sound,
+    progress: Progress,
+    tasks: BTreeMap<(PairId, Step), AbortHandle>,
+    leaves: BTreeMap<(PairId, Step), Leave>,
+}
+
+/// Permission of a try to write: until the run stops or ends, or an operator must act on the step.
+struct Leave {
+    run: RunId,
+    withdrawn: Arc<AtomicBool>,
+}
+
+impl Runner {
+    /// A runner that reports to `inbox`.
+    ///
+    /// - `program`: this program, which keeps promotes as a process of its own.
+    /// - `halted`: once set, no step writes any more.
+    /// - `sound`: no step writes before the whole journal has been checked.
+    #[must_use]
+    pub fn new(state: PathBuf, program: PathBuf, inbox: Inbox, halted: Arc<AtomicBool>, sound: Sound) -> Self {
+        let (progress, tasks, leaves) = (Arc::new(Board::new()), BTreeMap::new(), BTreeMap::new());
+        Self { state, program, inbox, halted, sound, progress, tasks, leaves }
+    }
+
+    /// The progress of all running steps.
+    #[must_use]
+    pub fn progress(&self) -> Progress {
+        self.progress.clone()
+    }
+
+    /// Begins a try of a step, within `span`.
+    ///
+    /// - `began`: when its run did.
+    pub fn start(&mut self, pair: PairId, means: &Means, order: StepOrder, began: Timestamp, span: tracing::Span) {
+        let key = (pair, order.step);
+        if let Some(earlier) = self.tasks.remove(&key) {
+            earlier.abort();
+        }
+        let order = Arc::new(order);
+        let gate = StepGate {
+            pair,
+            order: order.clone(),
+            access: self.access(means),
+            withdrawn: self.give_leave(pair, &order),
+            progress: self.progress.clone(),
+        };
+        let ctx = Context {
+            order: order.clone(),
+            pair: means.pair.clone(),
+            sites: means.sites.clone(),
+            primary: means.primary.clone(),
+            standby: means.standby.clone(),
+            state: self.state.clone(),
+            program: self.program.clone(),
+            gate: Arc::new(gate),
+        };
+        let (inbox, progress, sound) = (self.inbox.clone(), self.progress.clone(), self.sound.clone());
+        let task = async move {
+            let result = match order.step {
+                Step::Report => reported(&ctx).await,
+                _ => {
+                    // Before the step's limits count: checking years of a journal may take longer than they are.
+                    ctx.gate.progress("waiting until the whole journal has been checked".into());
+                    sound.is_known().await;
+                    match exports::of_run(ctx, began).await {
+                        Ok(ctx) => run_guarded(ctx).await,
+                        Err(error) => error.into_result(),
+                    }
+                }
+            };
+            progress.set(key, None);
+            let (run, step, attempt) = (order.run.clone(), order.step, order.attempt);
+            inbox.event(Event::StepEnded { pair, run, step, attempt, result }).await;
+        };
+        self.tasks.insert(key, tokio::spawn(task.instrument(span)).abort_handle());
+    }
+
+    /// Takes a recovery point. It is no step: nothing waits for it.
+    pub fn take_point(&self, pair: PairId, point: RecoveryPoint, epoch: u64, means: &Means) {
+        tokio::spawn(points::take(pair, point, epoch, means.clone(), self.access(means)));
+    }
+
+    fn access(&self, means: &Means) -> Access {
+        let (inbox, lease) = (self.inbox.clone(), means.lease.clone());
+        Access { inbox, lease, halted: self.halted.clone(), sound: self.sound.clone() }
+    }
+
+    fn give_leave(&mut self, pair: PairId, order: &StepOrder) -> Arc<AtomicBool> {
+        let withdrawn = Arc::new(AtomicBool::new(false));
+        let leave = Leave { run: order.run.clone(), withdrawn: withdrawn.clone() };
+        self.leaves.insert((pair, order.step), leave);
+        withdrawn
+    }
+
+    /// Withdraws the write permission of every try that a record ends while its task still runs: a late write must not undo what
+    /// was done since. The task ends by itself when it asks to write (S1, S6).
+    pub fn see(&mut self, record: &Record) {
+        let (run, step) = match record {
+            Record::Stuck { run, step, .. } | Record::Skipped { run, step, .. } => (run, Some(*step)),
+            Record::RunStopping { run, .. } | Record::RunEnded { run, .. } => (run, None),
+            _ => return,
+        };
+        let ended =
+            self.leaves.iter().filter(|((_, s), leave)| leave.run == *run && step.is_none_or(|step| step == *s));
+        ended.for_each(|(_, leave)| leave.withdrawn.store(true, Ordering::Release));
+    }
+
+    /// Withdraws the write permission of the current try of `step`. The step itself reports what it has begun.
+    pub fn withdraw(&mut self, pair: PairId, step: Step) {
+        if let Some(leave) = self.leaves.get(&(pair, step)) {
+            leave.withdrawn.store(true, Ordering::Release);
+        }
+    }
+
+    /// Withdraws the permission to begin any promote: its checks have to be repeated.
+    pub fn withdraw_promotes(&mut self) {
+        let promotes = self.leaves.iter().filter(|((_, step), _)| *step == Step::Promote);
+        promotes.for_each(|(_, leave)| leave.withdrawn.store(true, Ordering::Release));
+    }
+
+    /// Ends every task. After the next start each step first reads what was already done.
+    pub fn stop(&mut self) {
+        for task in std::mem::take(&mut self.tasks).into_values() {
+            task.abort();
+        }
+    }
+}
+
+/// The one step that is about the journal, and not about a site.
+async fn reported(ctx: &Context) -> StepResult {
+    let (state, pair, run) = (ctx.state.clone(), PairName::from(ctx.pair.name.as_str()), ctx.order.run.clone());
+    let written = tokio::task::spawn_blocking(move || report::file::write(&state, &pair, &run, clock::now())).await;
+    match written {
+        Ok(Ok(path)) => StepResult::Done { detail: path.display().to_string(), finding: Finding::Nothing },
+        Ok(Err(error)) => StepResult::Failed { failure: Failure::Transient, message: error.to_string() },
+        Err(error) => StepResult::Failed { failure: Failure::Unknown, message: error.to_string() },
+    }
+}
+
+/// A step that panics has an unknown result; the daemon continues.
+async fn run_guarded(ctx: Context) -> StepResult {
+    match AssertUnwindSafe(understudy_actions::run(ctx)).catch_unwind().await {
+        Ok(result) => result,
+        Err(_) => StepResult::Failed {
+            failure: Failure::Unknown,
+            message: "the step ended with a bug in understudy: see the log".into(),
+        },
+    }
+}
+
+struct StepGate {
+    pair: PairId,
+    order: Arc<StepOrder>,
+    access: Access,
+    withdrawn: Arc<AtomicBool>,
+    progress: Progress,
+}
+
+impl StepGate {
+    /// Whether this try may write at all, whoever holds the lease.
+    fn is_open(&self) -> Result<(), StepError> {
+        self.access.is_open()?;
+        if self.withdrawn.load(Ordering::Acquire) {
+            return Err(StepError::NoLease(
+                "attempt cancelled: the run was stopped, or an operator must act on this step".into(),
+            ));
+        }
+        Ok(())
+    }
+}
+
+impl Gatekeeper for StepGate {
+    fn permit(&self) -> Later<'_, Result<Permit, StepError>> {
+        Box::pin(async {
+            self.is_open()?;
+            let mut permit = self.access.permit(self.order.epoch).await?;
+            if self.order.step == Step::Promote {
+                // The time counts from here, before the wait below.
+                permit = permit.begun_within(PROMPTLY);
+            } else if let Some(end) = self.order.start_before_ms {
+                // A permit without time left is refused where it is used.
+                permit = permit.begun_within(Duration::from_millis(end.saturating_sub(clock::now().boot_ms)));
+            }
+            // Events that arrived meanwhile may cancel this try.
+            self.access.judged().await?;
+            self.is_open()?;
+            Ok(permit)
+        })
+    }
+
+    fn note<'a>(&'a self, key: &'a str, value: String) -> Later<'a, Result<(), StepError>> {
+        Box::pin(async move {
+            let noted =
+                self.access.inbox.note(self.pair, self.order.run.clone(), self.order.step, key.to_owned(), value);
+            match noted.await {
+                Ok(true) => Ok(()),
+                Ok(false) => Err(StepError::NotNoted("the run was paused or stopped".into())),
+                Err(stopping) => Err(StepError::NotNoted(stopping.to_string())),
+            }
+        })
+    }
+
+    fn progress(&self, text: String) {
+        tracing::debug!(step = %self.order.step, "{text}");
+        self.progress.set((self.pair, self.order.step), Some(text));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::{Json, Router, routing};
+    use serde_json::{Value, json};
+    use tokio::net::TcpListener;
+    use tokio::sync::{Notify, mpsc};
+    use understudy_actions::lease::{LeaseKeeper, Turn};
+    use understudy_core::{Ending, RunKind};
+
+    use super::*;
+    use crate::resources::inbox::Incoming;
+    use crate::resources::lease::Lease;
+
+    const PAIR: PairId = PairId(0);
+
+    #[tokio::test]
+    async fn a_try_that_is_over_for_the_core_gets_no_leave_to_write_any_more() {
+        let (run, pair) = (RunId::from("nexus-1"), || "nexus".into());
+        let (step, message, by) = (Step::Quiesce, || "late".to_owned(), || "anna".to_owned());
+        for record in [
+            Record::Stuck { pair: pair(), run: run.clone(), step, message: message() },
+            Record::Skipped { pair: pair(), run: run.clone(), step, by: by(), reason: message() },
+            Record::RunStopping { pair: pair(), run: run.clone(), why: message() },
+            Record::RunEnded { pair: pair(), run: run.clone(), ending: Ending::Stopped { why: message() } },
+        ] {
+            let mut runner = runner();
+            let gate = gate(&mut runner, &run, step);
+            assert!(gate.permit().await.is_ok());
+
+            runner.see(&record);
+
+            assert!(gate.permit().await.is_err(), "{record:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn nothing_gets_leave_to_write_where_an_earlier_part_of_the_journal_is_damaged() {
+        let mut runner = runner();
+        runner.sound = Sound::of(false);
+
+        assert!(gate(&mut runner, &RunId::from("nexus-1"), Step::Fence).permit().await.is_err());
+    }
+
+    /// A is back, and the loop has not come to it yet: it hung, or its disk did.
+    #[tokio::test]
+    async fn nothing_gets_leave_to_write_before_what_was_seen_is_judged() {
+        let run = RunId::from("nexus-1");
+        let (mut runner, mut messages) = runner_of_a_slow_loop();
+        let promote = gate(&mut runner, &run, Step::Promote);
+        runner.inbox.event(Event::Tick).await;
+
+        let judges = async {
+            while let Some(message) = messages.recv().await {
+                match message {
+                    Incoming::Judge { reply } => reply.send(()).unwrap(),
+                    _ => runner.withdraw(PAIR, Step::Promote),
+                }
+            }
+        };
+        let leave = tokio::select! {
+            biased;
+            leave = promote.permit() => leave,
+            () = judges => panic!("the loop ended"),
+        };
+
+        assert!(leave.is_err());
+    }
+
+    #[tokio::test]
+    async fn leave_to_write_ends_with_what_the_order_rests_on() {
+        let run = RunId::from("nexus-1");
+        let mut runner = runner();
+        let mut route = gate(&mut runner, &run, Step::Route(0));
+        let ends = |gate: &mut StepGate, at: u64| {
+            let order = StepOrder { start_before_ms: Some(at), ..(*gate.order).clone() };
+            gate.order = order.into();
+        };
+
+        ends(&mut route, clock::now().boot_ms + 5_000);
+        assert!(route.permit().await.unwrap().to_begin() <= Duration::from_secs(5));
+
+        ends(&mut route, clock::now().boot_ms);
+        assert!(route.permit().await.unwrap().remaining().is_zero());
+    }
+
+    #[tokio::test]
+    async fn a_promote_begins_promptly_or_asks_again() {
+        let run = RunId::from("nexus-1");
+        let mut runner = runner();
+        let (promote, restore) = (gate(&mut runner, &run, Step::Promote), gate(&mut runner, &run, Step::Restore));
+
+        assert!(promote.permit().await.unwrap().to_begin() <= PROMPTLY);
+        assert!(restore.permit().await.unwrap().to_begin() > PROMPTLY);
+    }
+
+    #[tokio::test]
+    async fn a_try_that_is_called_off_gets_no_leave_to_write_any_more_and_no_other_step_loses_its_own() {
+        let run = RunId::from("nexus-1");
+        let mut runner = runner();
+        let (promote, restore) = (gate(&mut runner, &run, Step::Promote), gate(&mut runner, &run, Step::Restore));
+
+        runner.withdraw(PAIR, Step::Promote);
+
+        assert!(promote.permit().await.is_err());
+        assert!(restore.permit().await.is_ok());
+        assert!(gate(&mut runner, &run, Step::Promote).permit().await.is_ok(), "the next try is another");
+    }
+
+    #[tokio::test]
+    async fn promotes_of_all_pairs_are_called_off_together_and_nothing_else_is() {
+        let run = RunId::from("nexus-1");
+        let mut runner = runner();
+        let (promote, restore) = (gate(&mut runner, &run, Step::Promote), gate(&mut runner, &run, Step::Restore));
+
+        runner.withdraw_promotes();
+
+        assert!(promote.permit().await.is_err());
+        assert!(restore.permit().await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn what_is_called_off_while_the_lease_is_read_gets_no_leave_either() {
+        let run = RunId::from("nexus-1");
+        for halts in [false, true] {
+            let (lease, read, answer) = slow_lease().await;
+            let mut runner = runner();
+            let mut promote = gate(&mut runner, &run, Step::Promote);
+            promote.access.lease = lease;
+
+            let meanwhile = async {
+                read.notified().await;
+                match halts {
+                    true => runner.halted.store(true, Ordering::Release),
+                    false => runner.withdraw(PAIR, Step::Promote),
+                }
+                answer.notify_one();
+            };
+            let (leave, ()) = tokio::join!(promote.permit(), meanwhile);
+
+            assert!(leave.is_err(), "halted: {halts}");
+        }
+    }
+
+    #[tokio::test]
+    async fn another_step_another_run_and_the_next_try_keep_their_leave() {
+        let (run, other) = (RunId::from("nexus-1"), RunId::from("nexus-2"));
+        let mut runner = runner();
+        let kept = [gate(&mut runner, &run, Step::Restore), gate(&mut runner, &other, Step::Fence)];
+        gate(&mut runner, &run, Step::Quiesce);
+
+        runner.see(&Record::Stuck {
+            pair: "nexus".into(),
+            run: run.clone(),
+            step: Step::Quiesce,
+            message: "late".into(),
+        });
+        let next = gate(&mut runner, &run, Step::Quiesce);
+
+        for gate in kept.iter().chain([&next]) {
+            assert!(gate.permit().await.is_ok(), "{}", gate.order.step);
+        }
+    }
+
+    /// A lease of ours at an API server that tells when it is read, and answers when it is told to.
+    async fn slow_lease() -> (Lease, Arc<Notify>, Arc<Notify>) {
+        let (read, answer) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+        let (reads, answers) = (read.clone(), answer.clone());
+        let get = async move || {
+            reads.notify_one();
+            answers.notified().await;
+            let annotations = json!({ "understudy/epoch": "1" });
+            Json(json!({ "metadata": { "annotations": annotations }, "spec": { "holderIdentity": "we" } }))
+        };
+        let put = async |lease: Json<Value>| lease;
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
+        let router = Router::new().fallback_service(routing::get(get).put(put));
+        tokio::spawn(async move { axum::serve(listener, router).await });
+        let client = kube::Client::try_from(kube::Config::new(url)).unwrap();
+        let name = "understudy-nexus".to_owned();
+        let keeper = LeaseKeeper::new(&client, "understudy", name, "we".into(), Duration::from_secs(600));
+        answer.notify_one();
+        assert!(matches!(keeper.turn().await, Turn::Ours { .. }));
+        read.notified().await;
+        (Lease::AtB { keeper: Arc::new(keeper), margin: Duration::ZERO }, read, answer)
+    }
+
+    /// Of a loop that judges at once.
+    fn runner() -> Runner {
+        let (runner, mut messages) = runner_of_a_slow_loop();
+        tokio::spawn(async move {
+            while let Some(message) = messages.recv().await {
+                if let Incoming::Judge { reply } = message {
+                    reply.send(()).unwrap();
+                }
+            }
+        });
+        runner
+    }
+
+    fn runner_of_a_slow_loop() -> (Runner, mpsc::Receiver<Incoming>) {
+        let (inbox, messages) = Inbox::new();
+        let (state, program) = (std::env::temp_dir(), "understudy".into());
+        let runner = Runner::new(state, program, inbox, Arc::default(), Sound::of(true));
+        (runner, messages)
+    }
+
+    fn gate(runner: &mut Runner, run: &RunId, step: Step) -> StepGate {
+        let order = StepOrder {
+            run: run.clone(),
+            kind: RunKind::Failover,
+            step,
+            attempt: 1,
+            epoch: 1,
+            key: format!("{run}/{step}"),
+            resumed: false,
+            images: vec![],
+            points: vec![],
+            nonce: None,
+            notes: BTreeMap::new(),
+            bound: None,
+            start_before_ms: None,
+            other_storage_up: false,
+        };
+        StepGate {
+            pair: PAIR,
+            access: Access {
+                inbox: runner.inbox.clone(),
+                lease: Lease::Directory { lasts: Duration::from_secs(15) },
+                halted: runner.halted.clone(),
+                sound: runner.sound.clone(),
+            },
+            withdrawn: runner.give_leave(PAIR, &order),
+            progress: runner.progress(),
+            order: Arc::new(order),
+        }
+    }
+}

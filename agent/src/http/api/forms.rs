@@ -1,0 +1,225 @@
+//! What the page's forms send: log-in, log-out, and the answer to a question.
+//!
+//! | path | does |
+//! |---|---|
+//! | `POST /pairs/PAIR/answer` | approves or rejects the open question, by the order that the API takes |
+//! | `POST /login` | begins a session for the holder of a token |
+//! | `POST /logout` | ends it |
+//!
+//! Each form carries a field that only our own pages can have given it. Start reading at [`answer`].
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use axum::extract::Path;
+use axum::http::StatusCode;
+use axum::http::header::{LOCATION, SET_COOKIE};
+use axum::response::{IntoResponse, Response};
+use understudy_core::{LossBound, Order, PairName, PairView, Request};
+use understudy_words::question::{Consents, accepted_loss};
+
+use super::auth::{Caller, holder, seal};
+use super::cookies;
+use super::places::Whole;
+use super::sessions::LASTS;
+use super::state::{Shared, State, note_forged, pair_of};
+use super::visitor::{Browser, Visitor, html};
+use crate::http::page::{log_in, note};
+use crate::i18n::Language;
+use crate::notices::links::QUESTIONS;
+
+/// What a reject without a word says in the journal.
+const NO_REASON: &str = "no reason given";
+
+/// The fields of a form.
+pub struct Fields(BTreeMap<String, String>);
+
+impl Fields {
+    pub fn read(body: &[u8]) -> Self {
+        Self(url::form_urlencoded::parse(body).into_owned().collect())
+    }
+
+    fn get(&self, name: &str) -> &str {
+        self.0.get(name).map_or("", |value| value.trim())
+    }
+}
+
+/// Answers the open question of a pair in the visitor's name.
+pub async fn answer(
+    state: Shared,
+    Visitor { caller, browser }: Visitor,
+    Path(name): Path<String>,
+    Whole(body): Whole,
+) -> Result<Response, Response> {
+    let sorry = |answer| browser.sorry(answer, "/");
+    let view = state.view().await.map_err(sorry)?;
+    let pair = pair_of(&view, &name).map_err(sorry)?;
+    let back = format!("/pairs/{}", pair.name);
+    give(&state, &browser, caller, pair, &Fields::read(&body), &back).await?;
+    Ok(see(&browser.reader.link(&back)))
+}
+
+/// Gives the order of a form about the open question of `pair`.
+///
+/// - `back`: the page that the form stands on.
+///
+/// # Errors
+/// A page that says why nothing was changed.
+pub async fn give(
+    state: &State,
+    browser: &Browser,
+    caller: Caller,
+    pair: &PairView,
+    fields: &Fields,
+    back: &str,
+) -> Result<(), Response> {
+    let language = browser.reader.language;
+    let refuse = |status, (what, why): (&str, &str)| html(status, note(what, why, Some(back), &browser.reader));
+    if !browser.cookies.fits(fields.get("form")) {
+        return Err(refuse(StatusCode::FORBIDDEN, (language.old_form(), language.old_form_how())));
+    }
+    let open = pair.request.as_ref().filter(|request| request.id.as_str() == fields.get("request"));
+    let closed = || refuse(StatusCode::CONFLICT, (language.closed(), language.closed_how()));
+    let order = order_of(fields, open.ok_or_else(closed)?, language)
+        .map_err(|why| refuse(StatusCode::BAD_REQUEST, (language.missing(), why)))?;
+    let given = state.order(caller, PairName::from(pair.name.as_str()), order).await;
+    given.map(drop).map_err(|answer| browser.sorry(answer, back))
+}
+
+/// What the form orders, or which consent it lacks.
+fn order_of(fields: &Fields, request: &Request, language: Language) -> Result<Order, &'static str> {
+    let (request_id, reason) = (request.id.clone(), fields.get("reason").to_owned());
+    match fields.get("answer") {
+        "approve" => {}
+        "reject" if reason.is_empty() => return Ok(Order::Deny { request: request_id, reason: NO_REASON.into() }),
+        "reject" => return Ok(Order::Deny { request: request_id, reason }),
+        _ => return Err(language.old_form_how()),
+    }
+    let asked = Consents::of(request);
+    // Offered with the first question, so that a site that is surely down needs one answer, and not two.
+    let consents = Consents { unfenced: asked.unfenced || fields.get("unfenced") == "yes", ..asked };
+    if consents.reason() && reason.is_empty() {
+        return Err(language.missing_reason());
+    }
+    let accept_loss_ms = match consents.loss.map(accepted_loss) {
+        Some((word, _)) if !fields.get("loss").eq_ignore_ascii_case(&word) => return Err(language.missing_loss()),
+        accepted => accepted.map(|(_, ms)| ms),
+    };
+    Ok(Order::Approve {
+        request: request_id,
+        accept_unfenced: consents.unfenced.then(|| reason.clone()),
+        accept_loss_ms,
+        reason: (consents.loss == Some(LossBound::Infinite)).then_some(reason),
+    })
+}
+
+/// Begins a session for the holder of a token.
+pub async fn enter(state: Shared, browser: Browser, Whole(body): Whole) -> Response {
+    let (fields, reader) = (Fields::read(&body), &browser.reader);
+    let next = own_path(fields.get("next"));
+    let again = |status, why| html(status, log_in(next, Some(why), reader));
+    if !browser.cookies.fits(fields.get("form")) {
+        return again(StatusCode::FORBIDDEN, reader.language.old_form());
+    }
+    let token = seal(fields.get("token"));
+    if holder(&token, &state.settings.tokens).is_err() {
+        note_forged(&state, browser.peer, "/login").await;
+        return again(StatusCode::UNAUTHORIZED, reader.language.wrong_token());
+    }
+    let id = state.sessions.open(token, Instant::now());
+    let mut answer = see(&reader.link(next));
+    answer.headers_mut().append(SET_COOKIE, cookies::set(browser.peer, "session", &id, LASTS));
+    answer
+}
+
+/// Ends the visitor's session.
+pub async fn leave(state: Shared, browser: Browser, Whole(body): Whole) -> Response {
+    let mut answer = see(&browser.reader.link("/"));
+    if let Some(id) =
+        browser.cookies.session.as_deref().filter(|_| browser.cookies.fits(Fields::read(&body).get("form")))
+    {
+        state.sessions.close(id);
+        answer.headers_mut().append(SET_COOKIE, cookies::set(browser.peer, "session", "", Duration::ZERO));
+    }
+    answer
+}
+
+/// Leads the browser on to `path`, which it gets anew.
+fn see(path: &str) -> Response {
+    (StatusCode::SEE_OTHER, [(LOCATION, path.to_owned())]).into_response()
+}
+
+/// Where a log-in leads to: one of our pages, whatever the form says.
+fn own_path(next: &str) -> &str {
+    let is_plain = next.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-/".contains(&byte));
+    let is_ours = ["/pairs/", "/runs/", QUESTIONS].iter().any(|ours| next.starts_with(ours));
+    if is_plain && is_ours { next } else { "/" }
+}
+
+#[cfg(test)]
+mod tests {
+    use understudy_core::{ANY_LOSS, Question};
+
+    use super::*;
+    use crate::samples::request;
+
+    fn order(body: &str, request: &Request) -> Result<Order, &'static str> {
+        order_of(&Fields::read(body.as_bytes()), request, Language::English)
+    }
+
+    #[test]
+    fn a_yes_carries_the_consents_that_were_typed_and_none_without_them() {
+        let over = Request { needs_loss_consent: true, question: Question::Unfenced, ..request() };
+        let approve = |loss_ms: Option<u64>, unfenced: Option<&str>, reason: Option<&str>| Order::Approve {
+            request: "nexus-1".into(),
+            accept_unfenced: unfenced.map(str::to_owned),
+            accept_loss_ms: loss_ms,
+            reason: reason.map(str::to_owned),
+        };
+
+        assert_eq!(order("answer=approve", &request()), Ok(approve(None, None, None)));
+        assert_eq!(
+            order("answer=approve&loss=960S+&reason=power+is+off", &over),
+            Ok(approve(Some(960_000), Some("power is off"), None))
+        );
+        assert_eq!(
+            order("answer=approve&unfenced=yes&reason=power+is+off", &request()),
+            Ok(approve(None, Some("power is off"), None))
+        );
+        assert_eq!(order("answer=approve&unfenced=yes", &request()), Err(Language::English.missing_reason()));
+        assert_eq!(order("answer=approve&loss=96s&reason=off", &over), Err(Language::English.missing_loss()));
+        assert_eq!(order("answer=approve&loss=960s&reason=+", &over), Err(Language::English.missing_reason()));
+
+        let unknown = Request { needs_loss_consent: true, bound_at_expiry: LossBound::Infinite, ..request() };
+        assert_eq!(
+            order("answer=approve&loss=unknown&reason=no+other+way", &unknown),
+            Ok(approve(Some(ANY_LOSS), None, Some("no other way")))
+        );
+    }
+
+    #[test]
+    fn a_no_needs_no_consent_and_anything_else_is_no_answer() {
+        let over = Request { needs_loss_consent: true, ..request() };
+
+        let deny = |reason: &str| Ok(Order::Deny { request: "nexus-1".into(), reason: reason.into() });
+        assert_eq!(order("answer=reject&reason=maintenance", &over), deny("maintenance"));
+        assert_eq!(order("answer=reject", &over), deny(NO_REASON));
+        assert!(order("", &over).is_err());
+        assert!(order("answer=maybe", &over).is_err());
+    }
+
+    #[test]
+    fn a_log_in_leads_to_our_own_pages_alone() {
+        for (asked, leads) in [
+            ("/pairs/nexus", "/pairs/nexus"),
+            ("/runs/nexus-1-failover", "/runs/nexus-1-failover"),
+            ("/questions/nexus/nexus-1/1700000900100/0af3", "/questions/nexus/nexus-1/1700000900100/0af3"),
+            ("//elsewhere.example", "/"),
+            ("/pairs/nexus\r\nx: y", "/"),
+            ("https://elsewhere.example/pairs/", "/"),
+            ("/logout", "/"),
+        ] {
+            assert_eq!(own_path(asked), leads);
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! The page's routes.
+//!
+//! | path | says |
+//! |---|---|
+//! | `GET /` | every pair, the most urgent first |
+//! | `GET /pairs/PAIR` | one pair: question, run, sites, readiness, probes |
+//! | `GET /pairs/PAIR/history` | its runs and questions, the newest first |
+//! | `GET /runs/RUN` | the report of a run, to be printed or kept |
+//!
+//! Whoever may read the API may read these; over plain TCP they say what to set. What
+//! their forms send is taken by [`forms`]. Start reading at [`routes`].
+
+use std::sync::Arc;
+
+use axum::extract::{Path, Request};
+use axum::http::header::{
+    CACHE_CONTROL, CONTENT_SECURITY_POLICY, REFERRER_POLICY, SET_COOKIE, X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
+};
+use axum::http::{HeaderValue, Method, StatusCode};
+use axum::middleware::{Next, from_fn};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Extension, Router};
+
+use super::auth::Peer;
+use super::cookies::{self, Cookies};
+use super::forms;
+use super::questions;
+use super::sessions::{LASTS, random};
+use super::state::{Answer, Shared, State, pair_of};
+use super::visitor::{Browser, Visitor, html};
+use crate::http::page::{self, POLICY, STILL_POLICY};
+use crate::notices::links::QUESTIONS;
+use crate::store::report::Report;
+
+/// The pages that `peer` may see.
+pub fn routes(peer: Peer) -> Router<Arc<State>> {
+    let pages = match peer {
+        Peer::Plain => ["/", "/pairs/{pair}", "/pairs/{pair}/history", "/runs/{run}", questions::PATH]
+            .into_iter()
+            .fold(Router::new(), |pages, path| pages.route(path, get(only_tls))),
+        // Whoever uses the local socket needs no log-in.
+        Peer::Local { .. } => known(),
+        Peer::Remote { .. } => {
+            known().merge(questions::routes()).route("/login", post(forms::enter)).route("/logout", post(forms::leave))
+        }
+    };
+    pages.layer(from_fn(guarded))
+}
+
+fn known() -> Router<Arc<State>> {
+    Router::new()
+        .route("/", get(overview))
+        .route("/pairs/{pair}", get(pair))
+        .route("/pairs/{pair}/answer", post(forms::answer))
+        .route("/pairs/{pair}/history", get(past))
+        .route("/runs/{run}", get(report))
+        .route("/runs/{run}/file", get(report_file))
+}
+
+/// What holds for every page: it is shown to nobody but its reader, kept nowhere, and part of no other page.
+async fn guarded(Extension(peer): Extension<Peer>, mut request: Request, next: Next) -> Response {
+    let headers = request.headers();
+    let mut kept = Cookies::of(headers, peer);
+    let comes_from_elsewhere = headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site");
+    let is_new = kept.form.is_none() && !comes_from_elsewhere;
+    // The address of a link is a secret, and its page runs no script.
+    let is_link = request.uri().path().starts_with(QUESTIONS);
+    let (policy, referrer) = if is_link { (&STILL_POLICY, "no-referrer") } else { (&POLICY, "same-origin") };
+    let mut answer = if comes_from_elsewhere && request.method() != Method::GET {
+        (StatusCode::FORBIDDEN, "this form was sent by another site").into_response()
+    } else if comes_from_elsewhere {
+        // A browser keeps our cookies from a link at another site; the page that it opens may send them.
+        html(StatusCode::OK, page::again())
+    } else {
+        kept.form.get_or_insert_with(random);
+        request.extensions_mut().insert(kept.clone());
+        next.run(request).await
+    };
+    let headers = answer.headers_mut();
+    headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(policy));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    headers.insert(X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
+    headers.insert(REFERRER_POLICY, HeaderValue::from_static(referrer));
+    if let Some(form) = kept.form.filter(|_| is_new) {
+        headers.append(SET_COOKIE, cookies::set(peer, "form", &form, LASTS));
+    }
+    answer
+}
+
+async fn only_tls(browser: Browser) -> Response {
+    let language = browser.reader.language;
+    html(StatusCode::NOT_FOUND, page::note(language.only_tls(), language.only_tls_how(), None, &browser.reader))
+}
+
+async fn overview(state: Shared, Visitor { browser, .. }: Visitor) -> Result<Response, Response> {
+    let status = state.shown().await.map_err(|answer| browser.sorry(answer, "/"))?;
+    Ok(html(StatusCode::OK, page::overview(&status, &browser.reader)))
+}
+
+async fn pair(state: Shared, Visitor { browser, .. }: Visitor, Path(name): Path<String>) -> Result<Response, Response> {
+    let sorry = |answer| browser.sorry(answer, "/");
+    let status = state.shown().await.map_err(sorry)?;
+    let pair = pair_of(&status.view, &name).map_err(sorry)?;
+    let traces = state.means.metrics.recent.of(&name, status.view.now.boot_ms);
+    Ok(html(StatusCode::OK, page::pair(&status, pair, &traces, &browser.reader)))
+}
+
+async fn past(state: Shared, Visitor { browser, .. }: Visitor, Path(name): Path<String>) -> Result<Response, Response> {
+    let sorry = |answer| browser.sorry(answer, "/");
+    let view = state.view().await.map_err(sorry)?;
+    let pair = pair_of(&view, &name).map_err(sorry)?.name.clone();
+    let events = state.history(Some(pair.clone())).await.map_err(sorry)?;
+    Ok(html(StatusCode::OK, page::past(&pair, &events, &browser.reader)))
+}
+
+async fn report(
+    state: Shared,
+    Visitor { browser, .. }: Visitor,
+    Path(run): Path<String>,
+) -> Result<Response, Response> {
+    Ok(html(StatusCode::OK, page::report(&report_of(&state, &browser, run).await?, &browser.reader)))
+}
+
+async fn report_file(state: Shared, visitor: Visitor, Path(run): Path<String>) -> Result<Response, Response> {
+    let report = report_of(&state, &visitor.browser, run).await?;
+    Ok(html(StatusCode::OK, page::report_file(&report, visitor.browser.reader.language)))
+}
+
+async fn report_of(state: &State, browser: &Browser, run: String) -> Result<Report, Response> {
+    let missing = crate::i18n::fill(browser.reader.language.no_such_run(), &[&run]);
+    let sorry = |answer| browser.sorry(answer, "/");
+    let found = state.report(run).await.map_err(sorry)?;
+    found.ok_or_else(|| sorry(Answer::error(StatusCode::NOT_FOUND, missing)))
+}

@@ -1,0 +1,167 @@
+//! What each path does.
+
+use std::sync::Arc;
+
+use axum::extract::{DefaultBodyLimit, Extension, Path, Query};
+use axum::http::header::{ACCEPT, CONTENT_TYPE};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::middleware::from_fn;
+use axum::response::IntoResponse;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use understudy_core::PairView;
+
+use super::auth::Peer;
+use super::places::Whole;
+use super::state::{Answer, Known, Shared, State, pair_of};
+use super::witness;
+use super::{local, pages};
+use crate::http::bodies::{Ordered, Status};
+use crate::store::history::Event;
+use crate::store::journal::{Entry, read_after};
+use crate::store::report::Report;
+
+/// Where orders are given.
+pub const ORDERS: &str = "/v1/orders";
+/// An order is a few hundred bytes.
+const MAX_BODY_BYTES: usize = 64 * 1024;
+/// Entries that one answer holds at most.
+const MAX_ENTRIES: usize = 1000;
+const OPENMETRICS: HeaderValue = HeaderValue::from_static("application/openmetrics-text; version=1.0.0; charset=utf-8");
+const CLASSIC_METRICS: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
+
+/// Everything that is served to `peer`.
+pub fn router(state: Arc<State>, peer: Peer) -> Router {
+    let everywhere = Router::new().route("/live", get(live)).route("/ready", get(ready));
+    let mut router = match peer {
+        Peer::Plain => everywhere,
+        Peer::Local { .. } | Peer::Remote { .. } => everywhere
+            .route("/v1/status", get(status))
+            .route("/v1/pairs/{pair}/why", get(why))
+            .route("/v1/runs", get(runs))
+            .route("/v1/runs/{run}/report", get(report_of))
+            .route("/v1/journal", get(journal))
+            .route(ORDERS, post(order)),
+    };
+    if state.settings.metrics || matches!(peer, Peer::Local { .. }) {
+        router = router.route("/metrics", get(metrics));
+    }
+    if state.settings.witness.is_some() {
+        router = router.route("/v1/witness/{pair}", get(testify));
+    }
+    let router = router.merge(pages::routes(peer)).fallback(nothing_here).method_not_allowed_fallback(not_so);
+    let router = if matches!(peer, Peer::Local { .. }) { router.layer(from_fn(local::guard)) } else { router };
+    router.layer(Extension(peer)).layer(DefaultBodyLimit::max(MAX_BODY_BYTES)).with_state(state)
+}
+
+async fn live(state: Shared) -> StatusCode {
+    match state.means.handle.alive().await {
+        Ok(()) => StatusCode::NO_CONTENT,
+        Err(_) => StatusCode::SERVICE_UNAVAILABLE,
+    }
+}
+
+async fn ready(state: Shared) -> StatusCode {
+    match state.means.handle.is_ready() {
+        true => live(state).await,
+        false => StatusCode::SERVICE_UNAVAILABLE,
+    }
+}
+
+/// Prometheus asks for OpenMetrics by name. Whoever does not, such as `curl | promtool`, expects the older format.
+async fn metrics(state: Shared, headers: HeaderMap) -> Result<impl IntoResponse, Answer> {
+    let view = state.view().await?;
+    let text = state.means.metrics.encode(&view);
+    let accepted = headers.get(ACCEPT).and_then(|accepted| accepted.to_str().ok());
+    Ok(match accepted.is_some_and(|accepted| accepted.contains("application/openmetrics-text")) {
+        true => ([(CONTENT_TYPE, OPENMETRICS)], text),
+        false => ([(CONTENT_TYPE, CLASSIC_METRICS)], crate::telemetry::metrics::as_classic_text(&text)),
+    })
+}
+
+async fn status(state: Shared, _: Known) -> Result<Json<Status>, Answer> {
+    Ok(Json(state.status().await?))
+}
+
+async fn why(state: Shared, _: Known, Path(name): Path<String>) -> Result<Json<PairView>, Answer> {
+    let view = state.view().await?;
+    Ok(Json(pair_of(&view, &name)?.clone()))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Runs {
+    pair: Option<String>,
+}
+
+async fn runs(state: Shared, _: Known, Query(asked): Query<Runs>) -> Result<Json<Vec<Event>>, Answer> {
+    Ok(Json(state.history(asked.pair).await?))
+}
+
+async fn report_of(state: Shared, _: Known, Path(run): Path<String>) -> Result<Json<Report>, Answer> {
+    let missing = format!("the journal has no run {run:?}: GET /v1/runs lists all of them");
+    state.report(run).await?.map(Json).ok_or_else(|| Answer::error(StatusCode::NOT_FOUND, missing))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct After {
+    #[serde(default)]
+    after: u64,
+    limit: Option<usize>,
+}
+
+#[derive(Serialize)]
+struct Entries {
+    entries: Vec<Entry>,
+}
+
+async fn journal(state: Shared, _: Known, Query(asked): Query<After>) -> Result<Json<Entries>, Answer> {
+    let limit = asked.limit.unwrap_or(MAX_ENTRIES).min(MAX_ENTRIES);
+    let entries = state.read(move |dir| read_after(&dir, asked.after, limit)).await?;
+    Ok(Json(Entries { entries }))
+}
+
+async fn order(state: Shared, Known(caller): Known, Whole(body): Whole) -> Result<Json<serde_json::Value>, Answer> {
+    let unreadable = |why| Answer::error(StatusCode::BAD_REQUEST, format!("failed to read the order: {why}"));
+    let Ordered { pair, order } = Ordered::read(&body).map_err(unreadable)?;
+    let answer = state.order(caller, pair, order).await?;
+    Ok(Json(json!({ "answer": answer })))
+}
+
+#[derive(Deserialize)]
+struct Asked {
+    nonce: String,
+}
+
+async fn testify(
+    state: Shared,
+    Path(name): Path<String>,
+    Query(Asked { nonce }): Query<Asked>,
+) -> Result<impl IntoResponse, Answer> {
+    if !witness::is_nonce(&nonce) {
+        return Err(Answer::error(StatusCode::BAD_REQUEST, "nonce must have 8 to 128 letters, digits or dashes"));
+    }
+    let broken = |what: String| Answer::error(StatusCode::INTERNAL_SERVER_ERROR, what);
+    let testify = state.settings.witness.as_ref().ok_or_else(|| broken("listen.witness is not set".into()))?;
+    let secret = testify.secret.read().map_err(|e| broken(e.to_string()))?;
+    let view = state.view().await?;
+    let said = witness::testimony(&view, pair_of(&view, &name)?, testify.kind, &nonce, &state.settings.speaker);
+    let body = serde_json::to_vec(&said).map_err(|e| broken(e.to_string()))?;
+    let signature = understudy_probes::sign(&secret, &nonce, &body);
+    let json = "application/json".to_owned();
+    Ok(([(CONTENT_TYPE.as_str(), json), (understudy_probes::SIGNATURE, signature)], body))
+}
+
+async fn nothing_here(Extension(peer): Extension<Peer>) -> Answer {
+    match peer {
+        Peer::Plain => Answer::error(StatusCode::NOT_FOUND, "only served over TLS"),
+        Peer::Local { .. } | Peer::Remote { .. } => Answer::error(StatusCode::NOT_FOUND, "unknown path"),
+    }
+}
+
+async fn not_so() -> Answer {
+    Answer::error(StatusCode::METHOD_NOT_ALLOWED, "method not allowed for this path")
+}

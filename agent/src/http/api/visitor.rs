@@ -1,0 +1,141 @@
+//! Who looks at a page, and in which language.
+//!
+//! On the local socket it is a user of this machine, as for the API. Over TLS a token names the visitor: that of the session, or one
+//! that a program sends; or a [proxy](super::login_proxy) does. Everybody else is asked to log in. Start reading at [`Visitor`].
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::extract::FromRequestParts;
+use axum::http::header::{ACCEPT_LANGUAGE, AUTHORIZATION, CONTENT_TYPE};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use understudy_config::ApiRole;
+
+use super::auth::{Caller, Peer, Stranger, holder, identify};
+use super::cookies::Cookies;
+use super::login_proxy;
+use super::state::{Answer, State, note_forged};
+use crate::http::page::{Reader, log_in, note};
+use crate::i18n::Language;
+
+/// A browser, whoever uses it.
+pub struct Browser {
+    /// Where it connects from.
+    pub peer: Peer,
+    /// What it has kept.
+    pub cookies: Cookies,
+    /// How its pages are written.
+    pub reader: Reader,
+}
+
+/// A browser whose user may be unknown.
+pub struct Guest {
+    /// Who, if known.
+    pub caller: Option<Caller>,
+    /// With which browser.
+    pub browser: Browser,
+}
+
+/// A browser and its user, who may read.
+pub struct Visitor {
+    /// Who.
+    pub caller: Caller,
+    /// With which browser.
+    pub browser: Browser,
+}
+
+impl<S: Sync> FromRequestParts<S> for Browser {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        let peer = parts.extensions.get::<Peer>().copied().unwrap_or(Peer::Plain);
+        // The cookies as they will be with this answer, if the browser had none.
+        let kept = parts.extensions.get::<Cookies>().cloned();
+        let cookies = kept.unwrap_or_else(|| Cookies::of(&parts.headers, peer));
+        let wishes = url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
+        let asked = wishes.filter(|(key, _)| key == "lang").map(|(_, tag)| tag.into_owned()).next();
+        let accepted = parts.headers.get(ACCEPT_LANGUAGE).and_then(|header| header.to_str().ok());
+        let reader = Reader {
+            language: Language::of(asked.as_deref(), accepted),
+            has_chosen: asked.is_some(),
+            name: None,
+            may_answer: false,
+            may_leave: false,
+            form: cookies.field(),
+        };
+        Ok(Self { peer, cookies, reader })
+    }
+}
+
+impl FromRequestParts<Arc<State>> for Guest {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, state: &Arc<State>) -> Result<Self, Infallible> {
+        let Ok(mut browser) = Browser::from_request_parts(parts, state).await;
+        let named = login_proxy::user(state.settings.login_proxy.as_ref(), browser.peer, &parts.headers);
+        // Only the proxy can end its own log-in.
+        let may_leave = named.is_none() && matches!(browser.peer, Peer::Remote { .. });
+        let caller = match named.map_or_else(|| known(&browser, &parts.headers, state), Ok) {
+            Ok(caller) => caller,
+            Err(stranger) => {
+                if stranger == Stranger::WrongToken {
+                    note_forged(state, browser.peer, parts.uri.path()).await;
+                }
+                return Ok(Self { caller: None, browser });
+            }
+        };
+        browser.reader.name = Some(caller.name.clone());
+        browser.reader.may_answer = caller.role >= ApiRole::Approver;
+        browser.reader.may_leave = may_leave;
+        Ok(Self { caller: Some(caller), browser })
+    }
+}
+
+impl FromRequestParts<Arc<State>> for Visitor {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, state: &Arc<State>) -> Result<Self, Response> {
+        let Ok(Guest { caller, browser }) = Guest::from_request_parts(parts, state).await;
+        match caller {
+            Some(caller) => Ok(Self { caller, browser }),
+            None => {
+                // A session may end under an open form: the way on is the page that it stood on.
+                let path = parts.uri.path();
+                let page = log_in(path.strip_suffix("/answer").unwrap_or(path), None, &browser.reader);
+                Err(html(StatusCode::UNAUTHORIZED, page))
+            }
+        }
+    }
+}
+
+fn known(browser: &Browser, headers: &HeaderMap, state: &State) -> Result<Caller, Stranger> {
+    if matches!(browser.peer, Peer::Local { .. }) || headers.contains_key(AUTHORIZATION) {
+        return identify(browser.peer, headers, &state.settings.tokens);
+    }
+    let id = browser.cookies.session.as_deref().ok_or(Stranger::NoToken)?;
+    let token = state.sessions.token(id, Instant::now()).ok_or(Stranger::NoToken)?;
+    // The token was valid once: that it was replaced is no forgery.
+    holder(&token, &state.settings.tokens).map_err(|_| Stranger::NoToken)
+}
+
+impl Browser {
+    /// The page that says why there is no other.
+    pub fn sorry(&self, Answer { status, why }: Answer, back: &str) -> Response {
+        let language = self.reader.language;
+        let what = match status {
+            StatusCode::NOT_FOUND => language.nothing_here(),
+            StatusCode::CONFLICT => language.refused(),
+            StatusCode::FORBIDDEN => language.not_allowed(),
+            _ => language.no_answer(),
+        };
+        html(status, note(what, &why, Some(back), &self.reader))
+    }
+}
+
+/// A page as an answer.
+pub fn html(status: StatusCode, page: String) -> Response {
+    (status, [(CONTENT_TYPE, "text/html; charset=utf-8")], page).into_response()
+}

@@ -1,0 +1,147 @@
+//! An open question: what it asks, what it costs, what each answer leads to, and the form that answers it.
+
+use maud::{Markup, html};
+use understudy_core::{Now, PairView, Question, Request, Run, RunKind};
+use understudy_words::question::{Consents, accepted_loss};
+use understudy_words::text::{date_time, one_line};
+
+use super::entrance;
+use super::frame::{Reader, Sheet};
+use super::standing::{asked, from_and_to};
+use crate::i18n::fill;
+
+/// For the overview: the question, its price and the way to answer it.
+pub fn short(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> Markup {
+    let language = reader.language;
+    html! {
+        div.card.ask {
+            div.line.between { span.badge.bad { (pair.name) } (expiry(request, now, reader)) }
+            h2 { (one_line(&asked(pair, request, language))) }
+            @if request.kind != RunKind::Reroute {
+                p { (language.possible_loss()) ": " strong { (language.loss(request.bound)) } }
+            }
+            a.main href=(reader.link(&format!("/pairs/{}", pair.name))) { (language.review()) }
+        }
+    }
+}
+
+/// The page that a link to one question opens: the question alone.
+///
+/// - `path`: that of the link, which also takes the answer.
+#[must_use]
+pub fn alone(site: &str, pair: &PairView, request: &Request, now: Now, path: &str, reader: &Reader) -> String {
+    let title = asked(pair, request, reader.language);
+    let mut parts = vec![("question".to_owned(), card(pair, request, now, path, reader))];
+    if reader.name.is_none() && !reader.may_answer {
+        parts.push(("login".to_owned(), entrance::form(path, None, reader)));
+    }
+    Sheet { of: Some((site, now.wall_ms)), title: &title, path, news: None, parts }.render(reader)
+}
+
+/// Everything that an answer needs.
+///
+/// - `action`: what takes the answer.
+pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: &Reader) -> Markup {
+    let language = reader.language;
+    let (yes, no) = consequences(pair, request, reader);
+    html! {
+        div.card.ask {
+            div.line.between {
+                @if request.escalated { span.badge.bad { (language.asked_again()) } }
+                (expiry(request, now, reader))
+            }
+            h2 { (one_line(&asked(pair, request, language))) }
+            // Where only the route is switched, no data is left behind.
+            @if request.kind != RunKind::Reroute {
+                div {
+                    p.soft.small { (language.possible_loss()) }
+                    p.price { (fill(language.loss_now(), &[&language.loss(pair.bound)])) }
+                    p { (fill(language.loss_later(), &[&language.loss(request.bound_at_expiry)])) }
+                }
+            }
+            dl.facts {
+                @for obstacle in &request.obstacles {
+                    div { dt { span.badge.bad { (language.would_fail()) } } dd { (one_line(obstacle)) } }
+                }
+                @if let Some(why) = &request.why_unknown {
+                    div { dt { (language.loss_unknown()) } dd { (one_line(why)) } }
+                }
+                @if let Some((ready, data)) = prepared(pair, request, reader) {
+                    div { dt { (one_line(&ready)) } dd { (data) } }
+                }
+                @if let Some(seconds) = request.route_ttl_s.filter(|seconds| *seconds > 0) {
+                    div { dt { (language.route_ttl()) } dd { (language.length(seconds.saturating_mul(1000))) } }
+                }
+                div { dt { (language.if_approved()) } dd { (one_line(&yes)) } }
+                div { dt { (language.if_rejected()) } dd { (one_line(&no)) } }
+            }
+            @if reader.may_answer {
+                (form(pair, request, action, reader))
+            } @else {
+                p.badge.warn { @if reader.name.is_some() { (language.viewer_only()) } @else { (language.log_in_to_answer()) } }
+            }
+        }
+    }
+}
+
+/// The form that answers, with each consent that the core asks for.
+fn form(pair: &PairView, request: &Request, action: &str, reader: &Reader) -> Markup {
+    let (language, consents) = (reader.language, Consents::of(request));
+    let why = if consents.unfenced {
+        fill(language.reason_unfenced(), &[from_and_to(pair, language).0])
+    } else {
+        language.reason().to_owned()
+    };
+    html! {
+        form.answer method="post" action=(reader.link(action)) {
+            input type="hidden" name="form" value=(reader.form);
+            input type="hidden" name="request" value=(request.id);
+            @if let Some(bound) = consents.loss {
+                @let word = accepted_loss(bound).0;
+                label {
+                    span { (language.type_loss()) " " code { (word) } }
+                    input name="loss" required autocomplete="off" autocapitalize="none" spellcheck="false";
+                }
+            }
+            @if !consents.unfenced && request.kind != RunKind::Reroute {
+                label.check {
+                    input type="checkbox" name="unfenced" value="yes";
+                    span { (one_line(&fill(language.accept_unfenced(), &[from_and_to(pair, language).0]))) }
+                }
+            }
+            label { (one_line(&why)) textarea name="reason" rows="2" required[consents.reason()] {} }
+            div.buttons {
+                button.main type="submit" name="answer" value="approve" { (language.approve()) }
+                button.main.second type="submit" name="answer" value="reject" formnovalidate { (language.reject()) }
+            }
+        }
+    }
+}
+
+fn expiry(request: &Request, now: Now, reader: &Reader) -> Markup {
+    let left = reader.language.length(request.expires_ms.saturating_sub(now.boot_ms));
+    html! { span.soft.small { (fill(reader.language.expires_in(), &[&left])) } }
+}
+
+fn consequences(pair: &PairView, request: &Request, reader: &Reader) -> (String, String) {
+    let language = reader.language;
+    let (from, to) = from_and_to(pair, language);
+    let (yes, no) = match (request.question, request.kind) {
+        (_, RunKind::Reroute) => (language.yes_reroute(), language.no_failover()),
+        (Question::Failover, RunKind::Takeover) => (language.yes_takeover(), language.no_failover()),
+        (Question::Failover, _) => (language.yes_failover(), language.no_failover()),
+        (Question::Unfenced, RunKind::Failover) => (language.yes_unfenced(), language.no_unfenced()),
+        (Question::Unfenced, _) => (language.yes_unfenced(), language.no_takeover()),
+    };
+    (fill(yes, &[from, to]), fill(no, &[from, to]))
+}
+
+/// How far Nexus at the standby site is, and of when its data is, where it takes over on a clone.
+fn prepared(pair: &PairView, request: &Request, reader: &Reader) -> Option<(String, String)> {
+    let language = reader.language;
+    let points = request.evidence.points.iter().filter_map(|point| point.source_time_ms);
+    let oldest = points.min().filter(|_| request.kind == RunKind::Takeover)?;
+    let is_ready = pair.run.as_ref().filter(|run| !run.has_ended()).and_then(Run::ready_at).is_some();
+    let text = if is_ready { language.clone_ready() } else { language.clone_prepares() };
+    Some((fill(text, &[from_and_to(pair, language).1]), fill(language.data_of(), &[&date_time(oldest)])))
+}

@@ -1,0 +1,140 @@
+use std::collections::BTreeMap;
+
+use understudy_core::{PairView, Pause, Phase, Request, StepStatus, WitnessReport};
+
+use super::*;
+use crate::http::bodies::Status;
+use crate::i18n::Language;
+use crate::samples::{entries, failover, request, run, run_id, view};
+
+/// What somebody says to become part of the page, or to look like another line of it.
+const FORGED: &str = "</p><script>alert(1)</script>\" onload=\"x\u{202e}";
+
+#[test]
+fn whatever_others_have_said_stays_text_on_every_page() {
+    let status = status(|pair| {
+        pair.signals[0].name = FORGED.into();
+        pair.signals[0].detail = Some(FORGED.into());
+        pair.gates[0].value = FORGED.into();
+        pair.would_flip = vec![FORGED.into()];
+        pair.broken = vec![FORGED.into()];
+        pair.sites.remote = Some(FORGED.into());
+        pair.life = Some((FORGED.into(), 1));
+        pair.witnesses[0].report = WitnessReport::Absent { why: FORGED.into() };
+        pair.pause = Some(Pause { by: FORGED.into(), reason: FORGED.into(), until_wall_ms: None });
+        pair.request = Some(Request { why_unknown: Some(FORGED.into()), ..request() });
+        let mut run = run();
+        run.phase = Phase::BringingBack { why: FORGED.into() };
+        run.steps[0].status = StepStatus::Skipped { by: FORGED.into(), reason: FORGED.into() };
+        pair.run = Some(run);
+    });
+    let mut told = crate::store::report::report(&entries(failover()), &run_id()).unwrap();
+    told.why = Some(FORGED.into());
+    told.steps[0].detail = FORGED.into();
+    told.timeline[0].what = FORGED.into();
+
+    for language in [Language::English, Language::Chinese] {
+        let reader = Reader { name: Some(FORGED.into()), ..reader(language) };
+        let pages = [
+            overview(&status, &reader),
+            pair(&status, &status.view.pairs[0], &BTreeMap::new(), &reader),
+            report(&told, &reader),
+            report_file(&told, language),
+            note(FORGED, FORGED, None, &reader),
+            log_in(FORGED, None, &reader),
+        ];
+        for page in pages {
+            assert!(page.contains("&lt;script&gt;alert(1)"), "{page}");
+            assert!(!page.contains("<script>alert") && !page.contains("\" onload=\"x"), "{page}");
+        }
+    }
+}
+
+#[test]
+fn a_page_needs_nothing_but_itself() {
+    let status = status(|_| {});
+    let reader = reader(Language::English);
+
+    for page in [overview(&status, &reader), pair(&status, &status.view.pairs[0], &BTreeMap::new(), &reader)] {
+        assert!(!page.contains("src=") && !page.contains("http://") && !page.contains("https://"), "{page}");
+        assert_eq!((page.matches("<style>").count(), page.matches("<script>").count()), (1, 1));
+    }
+}
+
+#[test]
+fn an_open_question_comes_first_and_then_the_pairs_by_urgency() {
+    let mut status = status(|_| {});
+    let named = |name: &str, change: fn(&mut PairView)| {
+        let mut pair = view().pairs.remove(0);
+        pair.name = name.into();
+        change(&mut pair);
+        pair
+    };
+    status.view.pairs = vec![
+        named("calm", |pair| pair.verdict = understudy_core::Verdict::Up),
+        named("suspect", |_| {}),
+        named("down", |pair| pair.verdict = understudy_core::Verdict::SiteDown),
+        named("asked", |pair| pair.request = Some(request())),
+    ];
+
+    let page = overview(&status, &reader(Language::English));
+
+    let place = |name: &str| page.find(&format!("/pairs/{name}?")).unwrap();
+    assert!(place("asked") < place("down") && place("down") < place("suspect") && place("suspect") < place("calm"));
+}
+
+#[test]
+fn a_thousand_pairs_are_a_page_that_a_phone_loads() {
+    let mut status = status(|pair| pair.verdict = understudy_core::Verdict::Up);
+    status.view.pairs = vec![status.view.pairs[0].clone(); 1000];
+
+    let page = overview(&status, &reader(Language::English));
+
+    assert_eq!(page.matches("href=\"/pairs/nexus").count(), 1000);
+    assert!(page.len() < 500_000, "{} bytes", page.len());
+}
+
+#[test]
+fn of_what_is_only_watched_nothing_of_a_failover_is_shown() {
+    let status = status(|pair| {
+        pair.purpose = understudy_core::Purpose::Watch;
+        pair.verdict = understudy_core::Verdict::ServiceDown;
+        (pair.gates, pair.automatic) = (vec![], vec![]);
+    });
+
+    let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &reader(Language::English));
+
+    assert!(page.contains("nexus is down."), "{page}");
+    let said = page.split_once("<main").unwrap().1.split_once("</main>").unwrap().0;
+    for word in ["ailover", "Readiness", "data loss", "tandby"] {
+        assert!(!said.contains(word), "{word} is in\n{said}");
+    }
+}
+
+#[test]
+fn the_whole_page_is_in_the_language_of_its_reader() {
+    let status = status(|pair| pair.request = Some(request()));
+
+    let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &reader(Language::Chinese));
+
+    assert!(page.contains("lang=\"zh\"") && page.contains("是否启动到 sh 的故障切换？"), "{page}");
+    assert!(page.contains("href=\"/?lang=zh\""), "links keep the language");
+}
+
+fn reader(language: Language) -> Reader {
+    let (name, form) = (None, "0".to_owned());
+    Reader { language, has_chosen: true, name, may_answer: true, may_leave: true, form }
+}
+
+fn status(change: impl FnOnce(&mut PairView)) -> Status {
+    let mut view = view();
+    change(&mut view.pairs[0]);
+    Status {
+        site: "sh".into(),
+        version: "0.1.0".into(),
+        view,
+        progress: BTreeMap::new(),
+        undelivered: BTreeMap::new(),
+        exports: BTreeMap::new(),
+    }
+}

@@ -1,0 +1,367 @@
+//! Runs everything that reads a pair all the time: probes, witnesses, leases and readiness, each as a task beside the event loop.
+//!
+//! In: what was [`Prepared`] from the configuration. Out: events, until the settings change. A probe that is the same under new
+//! settings continues without a gap, and its readings still count. Start reading at [`Guard::follow`].
+
+mod post;
+mod prepared;
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use understudy_config::{Config, Loaded};
+use understudy_core::{Event, PairId, PairPolicy, Policy, Purpose, Reading, Reason, Site};
+use understudy_probes::{
+    BootClock, Grid, Look, Looks, Probe, Round, Witness, WitnessLook, look_now, watch as watch_grid,
+};
+
+use self::post::Post;
+use self::prepared::PreparedPair;
+use crate::monitor::copy_age::CopyAge;
+use crate::monitor::readiness;
+use crate::resources::inbox::Inbox;
+use crate::resources::lease::{self, Lease};
+use crate::resources::means::Means;
+use crate::telemetry::metrics::{Metrics, ProbeSeries};
+
+pub use self::prepared::{Clients, Prepared};
+
+/// How long the tasks may take to end.
+const RELIEF: Duration = Duration::from_secs(3);
+/// Time between the first readiness checks of two pairs: each may read files, ask the API server and start programs.
+const READINESS_APART: Duration = Duration::from_millis(5);
+/// So many are checked together, and wake their threads once.
+const READINESS_TOGETHER: u32 = 20;
+/// From the start to the first trial of what a failover needs: a daemon that is started in an outage has better things to do.
+const FIRST_TRIAL: Duration = Duration::from_secs(60);
+/// A probe with a longer period, such as that of a certificate, is also read at the start: its grid may begin an hour later.
+const SELDOM: Duration = Duration::from_secs(60);
+
+/// Everything that runs beside the loop for the pairs as configured.
+pub struct Guard {
+    stop: CancellationToken,
+    tasks: TaskTracker,
+    inbox: Inbox,
+    metrics: Arc<Metrics>,
+    self_checks: Watch,
+    pairs: Vec<Watch>,
+    /// Whether the pair's lease is wanted, and the lease.
+    leases: Vec<(watch::Sender<bool>, Lease)>,
+    /// Cancelled when other settings come.
+    settings: CancellationToken,
+}
+
+/// The probes of one pair, or the self-checks. Their readings carry their position, which is valid for one configuration.
+struct Watch {
+    relieved: CancellationToken,
+    probes: Vec<Arc<Post<Probe>>>,
+    witnesses: Vec<Arc<Post<Witness>>>,
+    age: Option<Arc<Post<CopyAge>>>,
+}
+
+/// Settings, and the rules that follow from them.
+#[derive(Clone, Copy)]
+pub struct Rules<'a> {
+    /// As they were read.
+    pub config: &'a Config,
+    /// The core's policy.
+    pub policy: &'a Policy,
+}
+
+impl<'a> Rules<'a> {
+    /// Of these settings.
+    #[must_use]
+    pub fn of(loaded: &'a Loaded, policy: &'a Policy) -> Self {
+        Self { config: &loaded.config, policy }
+    }
+
+    /// Whether all probes of the `n`th pair read the same things by the same rules, as the core compares them.
+    fn watch_alike(&self, other: &Self, n: usize) -> bool {
+        let [one, two] = [self, other].map(|rules| rules.policy.pairs.get(n));
+        one.zip(two).is_some_and(|(one, two)| {
+            (&one.probes, &one.witnesses, &one.aims) == (&two.probes, &two.witnesses, &two.aims)
+        })
+    }
+}
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        self.stop.cancel();
+    }
+}
+
+impl Guard {
+    /// A guard without tasks.
+    #[must_use]
+    pub fn new(inbox: &Inbox, metrics: &Arc<Metrics>) -> Self {
+        let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
+        tasks.close();
+        Self {
+            self_checks: Watch::new(&stop),
+            settings: stop.child_token(),
+            stop,
+            tasks,
+            inbox: inbox.clone(),
+            metrics: metrics.clone(),
+            pairs: vec![],
+            leases: vec![],
+        }
+    }
+
+    /// The leases of the pairs, by their places.
+    #[must_use]
+    pub fn leases(&self) -> Vec<Lease> {
+        self.leases.iter().map(|(_, lease)| lease.clone()).collect()
+    }
+
+    /// Follows these settings from now on. This can neither fail nor wait, because the event loop stands still meanwhile.
+    ///
+    /// - `before`: the settings that were in force, if there were any.
+    /// - Returns what the steps of each pair need.
+    pub fn follow(&mut self, prepared: Prepared, before: Option<Rules<'_>>, now: Rules<'_>) -> Vec<Means> {
+        let Prepared { standby, self_checks, pairs } = prepared;
+        self.settings.cancel();
+        self.settings = self.stop.child_token();
+        if before.is_some_and(|before| before.config.self_checks == now.config.self_checks) {
+            self.self_checks.give_to(self_checks, vec![]);
+        } else {
+            self.self_checks = self.watch_ourselves(self_checks);
+        }
+        let mut means = Vec::new();
+        for (n, pair) in pairs.into_iter().enumerate() {
+            let id = PairId(u32::try_from(n).unwrap_or(u32::MAX));
+            let of_pair = pair.means.clone();
+            match self.pairs.get(n) {
+                Some(watch) if before.is_some_and(|before| before.watch_alike(&now, n)) => {
+                    watch.give_to(pair.probes, pair.witnesses);
+                }
+                Some(_) => self.pairs[n] = self.watch_pair(id, pair, now.policy),
+                None => self.pairs.push(self.watch_pair(id, pair, now.policy)),
+            }
+            self.keep_lease(id, &of_pair, standby.as_ref());
+            if of_pair.pair.purpose() == Purpose::Watch {
+                // Nothing has to be ready.
+                means.push(of_pair);
+                continue;
+            }
+            let look = readiness::watch(id, of_pair.clone(), self.of_settings());
+            let first = READINESS_APART * (id.0 - id.0 % READINESS_TOGETHER);
+            self.after(first, look);
+            self.after(first, readiness::route::watch(id, of_pair.clone(), self.of_settings()));
+            self.after(first + FIRST_TRIAL, readiness::trials::renew(id, of_pair.clone(), self.of_settings()));
+            let exporting = readiness::exports::renew(id, of_pair.clone(), self.of_settings(), self.metrics.clone());
+            self.after(first, exporting);
+            means.push(of_pair);
+        }
+        means
+    }
+
+    /// Begins something after a while that ends with the settings.
+    fn after(&self, pause: Duration, work: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.spawn(self.settings.clone().run_until_cancelled_owned(async move {
+            tokio::time::sleep(pause).await;
+            work.await;
+        }));
+    }
+
+    fn of_settings(&self) -> Inbox {
+        self.inbox.of_guard(self.settings.clone())
+    }
+
+    /// Keeps the lease with the new clients, from the next order on: the new settings may want no lease.
+    fn keep_lease(&mut self, id: PairId, means: &Means, standby: Option<&kube::Client>) {
+        if let Some((wanted, lease)) = self.leases.get_mut(id.at()) {
+            wanted.send_replace(false);
+            *lease = means.lease.clone();
+            return lease.go_on_by(standby, &means.pair);
+        }
+        let (wanted, wants) = watch::channel(false);
+        let keeping = lease::keep(id, means.lease.clone(), means.pair.limits.lease.0, wants, self.inbox.clone());
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(keeping));
+        self.leases.push((wanted, means.lease.clone()));
+    }
+
+    fn watch_ourselves(&self, probes: Vec<Arc<Probe>>) -> Watch {
+        let mut watch = Watch::new(&self.stop);
+        for (n, probe) in probes.into_iter().enumerate() {
+            let (check, grid) = (position(n), Grid::scattered(probe.period(), n));
+            let events =
+                move |look: Look, _| [Some(Event::SelfRead { check, observation: look.observation }), None, None];
+            watch.probes.push(self.post(probe, grid, &watch.relieved, events));
+        }
+        watch
+    }
+
+    fn watch_pair(&self, id: PairId, pair: PreparedPair, policy: &Policy) -> Watch {
+        let PreparedPair { probes, witnesses, age, .. } = pair;
+        let (rules, first_witness) = (&policy.pairs[id.at()], probes.len());
+        let mut watch = Watch::new(&self.stop);
+        for (n, probe) in probes.into_iter().enumerate() {
+            let grid = Grid::scattered(probe.period(), place_of(id, n));
+            let events = counted(&self.metrics, id, rules, n, rules.probes[n].site);
+            let post = self.post(probe, grid, &watch.relieved, events);
+            if rules.probes[n].period > SELDOM {
+                let post = post.clone();
+                self.after(READINESS_APART * id.0, async move { post.now.notify_one() });
+            }
+            watch.probes.push(post);
+        }
+        for (n, witness) in witnesses.into_iter().enumerate() {
+            let at = position(n);
+            let grid = Grid::scattered(witness.period(), place_of(id, first_witness + n));
+            let events = move |WitnessLook { started_ms, report, speaker }, _| {
+                [Some(Event::WitnessRead { pair: id, witness: at, started_ms, report, speaker }), None, None]
+            };
+            watch.witnesses.push(self.post(witness, grid, &watch.relieved, events));
+        }
+        if let Some(age) = age {
+            // Its position is after those of the configured probes.
+            let turn = place_of(id, first_witness + watch.witnesses.len());
+            let grid = Grid::scattered(rules.probes[first_witness].period, turn);
+            let events = counted(&self.metrics, id, rules, first_witness, Site::Local);
+            watch.age = Some(self.post(age, grid, &watch.relieved, events));
+        }
+        watch
+    }
+
+    /// Reads on the grid, and in addition whenever asked; neither delays the other.
+    ///
+    /// - `events`: makes them of each reading, and of how many rounds were missed before it.
+    fn post<L: Looks + 'static>(
+        &self,
+        who: Arc<L>,
+        grid: Grid,
+        relieved: &CancellationToken,
+        events: impl Fn(L::Seen, u64) -> [Option<Event>; 3] + Send + Sync + 'static,
+    ) -> Arc<Post<L>> {
+        let (post, inbox) = (Post::of(who), self.inbox.of_guard(relieved.clone()));
+        let report = Arc::new(move |look, missed| tell(&inbox, events(look, missed)));
+        let (on_grid, asked, report_round) = (post.clone(), post.clone(), report.clone());
+        self.tasks.spawn(relieved.clone().run_until_cancelled_owned(async move {
+            watch_grid(&*on_grid, grid, &BootClock, move |round: Round<L::Seen>| {
+                report_round(round.look, round.missed);
+                ControlFlow::Continue(())
+            })
+            .await;
+        }));
+        self.tasks.spawn(relieved.clone().run_until_cancelled_owned(async move {
+            loop {
+                asked.now.notified().await;
+                // Readings that begin in the millisecond in which they were asked for do not count.
+                tokio::time::sleep(Duration::from_millis(2)).await;
+                report(look_now(&*asked).await, 0);
+            }
+        }));
+        post
+    }
+
+    /// Reads everything now on which a decision about the pair depends.
+    pub fn look_now(&self, pair: PairId) {
+        self.self_checks.look_now();
+        self.pairs.get(pair.at()).into_iter().for_each(Watch::look_now);
+    }
+
+    /// Takes the pair's lease and keeps it.
+    pub fn hold_lease(&self, pair: PairId) {
+        if let Some((lease, _)) = self.leases.get(pair.at()) {
+            lease.send_replace(true);
+        }
+    }
+
+    /// Ends every task, within a limit.
+    pub async fn end(&self) {
+        self.stop.cancel();
+        if tokio::time::timeout(RELIEF, self.tasks.wait()).await.is_err() {
+            tracing::warn!("some probes were still running when the daemon stopped");
+        }
+        futures::future::join_all(self.leases.iter().map(|(_, lease)| lease::release(lease))).await;
+    }
+}
+
+impl Watch {
+    fn new(stop: &CancellationToken) -> Self {
+        Self { relieved: stop.child_token(), probes: vec![], witnesses: vec![], age: None }
+    }
+
+    /// Replaces the probes from the next round on, position by position. The hook for the copy's age stays the same.
+    fn give_to(&self, probes: Vec<Arc<Probe>>, witnesses: Vec<Arc<Witness>>) {
+        self.probes.iter().zip(probes).for_each(|(post, probe)| post.give_to(probe));
+        self.witnesses.iter().zip(witnesses).for_each(|(post, witness)| post.give_to(witness));
+    }
+
+    fn look_now(&self) {
+        self.probes.iter().for_each(|post| post.now.notify_one());
+        self.witnesses.iter().for_each(|post| post.now.notify_one());
+        self.age.iter().for_each(|post| post.now.notify_one());
+    }
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        self.relieved.cancel();
+    }
+}
+
+fn position(n: usize) -> u16 {
+    u16::try_from(n).unwrap_or(u16::MAX)
+}
+
+/// A number of its own for each probe of each pair, which gives the phase of its grid.
+fn place_of(pair: PairId, n: usize) -> usize {
+    /// More probes than any pair has.
+    const LOOKS: usize = 64;
+    (pair.at() + 1) * LOOKS + n
+}
+
+/// Counts each reading of the `n`th probe of a pair, and makes its events.
+fn counted(
+    metrics: &Arc<Metrics>,
+    id: PairId,
+    rules: &PairPolicy,
+    n: usize,
+    site: Site,
+) -> impl Fn(Look, u64) -> [Option<Event>; 3] + use<> {
+    let (pair, probe): (Arc<str>, Arc<str>) = (rules.name.as_str().into(), rules.probes[n].name.as_str().into());
+    let (metrics, series) = (metrics.clone(), ProbeSeries::default());
+    move |look, missed| {
+        let seen = &look.observation;
+        // A mirror probe that has read everything has its answer; what follows from it is judged by the core.
+        let answer = if look.mirror.is_some() { Reading::Up } else { seen.reading };
+        metrics.recent.take(&pair, &probe, seen, answer);
+        metrics.probe_read(&series, &pair, &probe, Duration::from_millis(seen.latency_ms.into()), seen.reading);
+        let late = missed + u64::from(seen.reading == Reading::Unknown(Reason::Late));
+        if late > 0 {
+            metrics.probe_late(&pair, &probe, late);
+        }
+        events_of(id, position(n), site, look)
+    }
+}
+
+/// A mirror probe gives facts about images, every other probe a reading, and some also the time at the active site. The clock of
+/// Nexus at the standby site says nothing about that.
+fn events_of(pair: PairId, probe: u16, site: Site, look: Look) -> [Option<Event>; 3] {
+    let clock = look.clock_error_ms.filter(|_| site == Site::Remote);
+    let clock = clock.map(|error_ms| Event::ClockCompared { pair, error_ms });
+    let warned = look.warning.map(|warning| Event::Warned { pair, probe, warning });
+    let seen = match look.mirror {
+        Some(facts) => Event::MirrorRead { pair, probe, started_ms: look.observation.started_ms, facts },
+        None => Event::Read { pair, probe, observation: look.observation },
+    };
+    [Some(seen), clock, warned]
+}
+
+/// A probe never waits for the event loop. A loop that is thousands of events behind hangs, and systemd's watchdog notices.
+fn tell(inbox: &Inbox, events: [Option<Event>; 3]) {
+    for event in events.into_iter().flatten() {
+        if !inbox.event_now(event) {
+            tracing::error!("the event loop is overloaded: a reading was lost");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

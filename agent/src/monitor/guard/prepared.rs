@@ -1,0 +1,116 @@
+//! Everything that the settings ask for, ready to start.
+//!
+//! In: the settings, and the leases that are held already. Out: probes, witnesses and clients, or what is wrong with a
+//! setting that only shows when it is used: a secret, a kubeconfig, a file of roots. For thousands of pairs this takes
+//! seconds, so a reload does it beside the event loop. Start reading at [`Prepared::of`].
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use understudy_actions::{Context, proofs};
+use understudy_clients::kubernetes::{self, Patience};
+use understudy_config::{Cluster, Clusters, Config, Pair};
+use understudy_core::{PairPolicy, Policy, SiteNames};
+use understudy_probes::{Probe, Shared, Witness};
+
+use crate::monitor::copy_age::CopyAge;
+use crate::resources::lease::{self, Lease};
+use crate::resources::means::Means;
+
+/// What the guard works with.
+pub struct Prepared {
+    pub(super) standby: Option<kube::Client>,
+    pub(super) self_checks: Vec<Arc<Probe>>,
+    pub(super) pairs: Vec<PreparedPair>,
+}
+
+/// What it works with for one pair.
+pub(super) struct PreparedPair {
+    pub(super) probes: Vec<Arc<Probe>>,
+    pub(super) witnesses: Vec<Arc<Witness>>,
+    pub(super) age: Option<Arc<CopyAge>>,
+    pub(super) means: Means,
+}
+
+impl Prepared {
+    /// - `leases`: those of the pairs, by their places, if there were settings before; they are kept.
+    ///
+    /// # Errors
+    /// The first setting that can not be used, with its fix.
+    pub async fn of(config: &Config, policy: &Policy, leases: &[Lease]) -> anyhow::Result<Self> {
+        let clients = Clients::of(&config.clusters).await?;
+        let holder = lease::holder(&config.state.file)?;
+        let mut shared = Shared::new();
+        let mut self_checks = Vec::new();
+        for check in &config.self_checks {
+            let probe = Probe::of_self_check(check, config, &mut shared).await;
+            self_checks.push(Arc::new(probe.with_context(|| format!("self-check {}", check.name))?));
+        }
+        let (mut pairs, state) = (Vec::new(), Arc::<Path>::from(config.state.file.as_path()));
+        for (n, (pair, rules)) in config.pairs.iter().zip(&policy.pairs).enumerate() {
+            let lease = match leases.get(n) {
+                Some(lease) => lease.kept(pair),
+                None => Lease::of(pair, clients.standby.as_ref(), &holder),
+            };
+            let (primary, standby) = (clients.primary.clone(), clients.standby.clone());
+            let (pair, sites) = (Arc::new(pair.clone()), rules.sites.clone());
+            let means = Means { pair, sites, primary, standby, lease, state: state.clone() };
+            pairs.push(PreparedPair::of(means, rules, config, &mut shared).await?);
+        }
+        Ok(Self { standby: clients.standby, self_checks, pairs })
+    }
+}
+
+impl PreparedPair {
+    async fn of(means: Means, rules: &PairPolicy, config: &Config, shared: &mut Shared) -> anyhow::Result<Self> {
+        let pair = &means.pair;
+        let mut probes = Vec::new();
+        for (setting, rules) in pair.probes.iter().chain(&pair.standby_probes).zip(&rules.probes) {
+            let probe = Probe::of_pair(setting, pair, rules.site, config, shared).await;
+            let probe = probe.with_context(|| format!("probe {} of pair {}", setting.name, pair.name))?;
+            probes.push(Arc::new(probe));
+        }
+        let mut witnesses = Vec::new();
+        for setting in &pair.witnesses {
+            let witness = Witness::new(setting, &pair.name, shared);
+            let witness = witness.with_context(|| format!("witness {} of pair {}", setting.name, pair.name))?;
+            witnesses.push(Arc::new(witness));
+        }
+        Ok(Self { probes, witnesses, age: CopyAge::of(pair, &config.site).map(Arc::new), means })
+    }
+}
+
+/// Clients of the two API servers, for steps.
+pub struct Clients {
+    /// Of the active site.
+    pub primary: Option<kube::Client>,
+    /// Of the standby site.
+    pub standby: Option<kube::Client>,
+}
+
+impl Clients {
+    /// Clients of those that are configured. Nothing is sent yet.
+    ///
+    /// # Errors
+    /// Which of the settings can not be used.
+    pub async fn of(clusters: &Clusters) -> anyhow::Result<Self> {
+        let one = async |which: &str, cluster: Option<&Cluster>| match cluster {
+            None => anyhow::Ok(None),
+            Some(cluster) => {
+                let client = kubernetes::client(cluster, Patience::default()).await;
+                Ok(Some(client.with_context(|| format!("clusters.{which}"))?))
+            }
+        };
+        Ok(Self {
+            primary: one("primary", clusters.primary.as_ref()).await?,
+            standby: one("standby", clusters.standby.as_ref()).await?,
+        })
+    }
+
+    /// What proofs and exports of `pair` work with, where there is no daemon.
+    pub fn context(&self, pair: Arc<Pair>, sites: &SiteNames, state: &Path) -> Context {
+        let context = proofs::context(pair, sites.clone(), self.primary.clone(), self.standby.clone());
+        Context { state: state.to_owned(), ..context }
+    }
+}

@@ -1,0 +1,236 @@
+//! Is the standby site fit to take over? Checked all the time, so that nobody learns it during an outage.
+
+pub mod exports;
+pub mod files;
+mod programs;
+pub mod route;
+pub mod trials;
+
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+use understudy_actions::{StepError, storage};
+use understudy_config::{Key, Severity};
+use understudy_core::{Event, PairId};
+use understudy_words::sites;
+
+use crate::resources::inbox::Inbox;
+use crate::resources::means::Means;
+
+/// Between two looks.
+const EVERY: Duration = Duration::from_secs(10);
+/// The Ceph of the standby site is asked at every so many looks, while it is well.
+const TURNS_BETWEEN_LOOKS: u32 = 6;
+/// So many faults of it in a row count.
+const FAULTS: u32 = 2;
+/// The time-out of one call.
+const CALL: Duration = Duration::from_secs(5);
+/// So many pairs' files are read at once, on threads of their own: a large bundle takes a processor for a while, and no probe waits for it.
+static READERS: Semaphore = Semaphore::const_new(2);
+
+/// Looks again and again, and tells the loop what is missing.
+pub async fn watch(pair: PairId, means: Means, inbox: Inbox) {
+    let mut turns = tokio::time::interval(EVERY);
+    turns.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut storage = OwnStorage::default();
+    loop {
+        turns.tick().await;
+        let means = means.with_exports().await;
+        // On the heap while they last, so that the waiting tasks of a thousand pairs stay small.
+        let mut missing = Box::pin(missing(&means)).await;
+        if storage.is_due() {
+            let looked = Box::pin(storage::fitness(&means.pair, sites::to(&means.sites), means.standby.as_ref())).await;
+            let path = std::env::var_os("PATH");
+            let unfenced = programs::faults(programs::of_fence(&means.pair, &Key::root()), path.as_deref());
+            let unfenced = unfenced.iter().map(|(key, fault)| format!("{key}: {fault}")).collect();
+            storage.take(&means.pair.name, looked.map(|warnings| [warnings, unfenced].concat()));
+        }
+        missing.extend(storage.fault());
+        inbox.event(Event::Readiness { pair, missing }).await;
+    }
+}
+
+/// What is known of the Ceph of the standby site. A look is a process, so that it is asked more rarely while it is well; and one look that
+/// fails in the middle of a run must not end it: it is looked at again first.
+#[derive(Debug, Default)]
+struct OwnStorage {
+    turns: u32,
+    /// Faults in a row.
+    faults: u32,
+    last: Option<String>,
+    /// What a failover copes with, as it was told last.
+    warnings: Vec<String>,
+}
+
+impl OwnStorage {
+    fn is_due(&mut self) -> bool {
+        let due = self.faults > 0 || self.turns.is_multiple_of(TURNS_BETWEEN_LOOKS);
+        self.turns = self.turns.wrapping_add(1);
+        due
+    }
+
+    fn take(&mut self, pair: &str, looked: Result<Vec<String>, String>) {
+        match looked {
+            Ok(warnings) => {
+                (self.faults, self.last) = (0, None);
+                // Once for each change.
+                for warning in warnings.iter().filter(|warning| !self.warnings.contains(warning)) {
+                    tracing::warn!(pair, "{warning}");
+                }
+                self.warnings = warnings;
+            }
+            Err(fault) => (self.faults, self.last) = (self.faults.saturating_add(1), Some(fault)),
+        }
+    }
+
+    fn fault(&self) -> Option<String> {
+        self.last.clone().filter(|_| self.faults >= FAULTS)
+    }
+}
+
+/// What the standby site lacks, each with its remedy; empty = ready. The active site is not asked.
+pub async fn missing(means: &Means) -> Vec<String> {
+    let mut missing = read_files(means.clone()).await;
+    if let Some(client) = &means.standby {
+        missing.extend(api_silent(client).await);
+    }
+    missing
+}
+
+async fn read_files(means: Means) -> Vec<String> {
+    let _turn = READERS.acquire().await.expect("the semaphore is never closed");
+    let read = spawn_blocking(move || unreadable_files(&means)).await;
+    read.unwrap_or_else(|error| vec![format!("the pair's files could not be checked: {error}")])
+}
+
+fn unreadable_files(means: &Means) -> Vec<String> {
+    let mut flaws = files::flaws(&means.pair, &Key::root(), std::env::var_os("PATH").as_deref());
+    flaws.retain(|flaw| flaw.severity == Severity::Error);
+    flaws.iter().map(|flaw| format!("{}: {}", flaw.key, flaw.fault)).collect()
+}
+
+async fn api_silent(client: &kube::Client) -> Option<String> {
+    match tokio::time::timeout(CALL, client.apiserver_version()).await {
+        Ok(Ok(_)) => None,
+        Ok(Err(error)) => Some(refused(error).whole()),
+        Err(_) => Some("the API server of the standby site does not answer".into()),
+    }
+}
+
+/// The same words at each look that finds the same fault, as far as that is ours to say.
+fn refused(error: kube::Error) -> StepError {
+    match error {
+        // kube repeats the whole answer. That of a proxy is a page, with another number in it each time.
+        kube::Error::Api(status) => {
+            let said = status.message.lines().next().unwrap_or_default();
+            StepError::transient(format!(
+                "the API server of the standby site answers {} {}: {said}",
+                status.code, status.reason
+            ))
+        }
+        error => {
+            let what = "the API server of the standby site can not be asked, see clusters.standby".into();
+            StepError::Transient { what, source: Some(Box::new(error)) }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::File;
+    use std::sync::{Arc, mpsc};
+
+    use axum::Router;
+    use http::StatusCode;
+    use rustix::fs::{CWD, Mode, mkfifoat};
+    use understudy_config::boundary::example;
+    use understudy_core::SiteNames;
+
+    use super::*;
+    use crate::resources::lease::Lease;
+
+    /// Far longer than anything here takes.
+    const PATIENCE: Duration = Duration::from_secs(20);
+
+    fn client(address: &str) -> kube::Client {
+        let mut config = kube::Config::new(format!("http://{address}").parse().unwrap());
+        config.default_retry = false;
+        kube::Client::try_from(config).unwrap()
+    }
+
+    /// The manifest is a pipe here: whoever opens it waits until somebody writes.
+    #[tokio::test]
+    async fn nobody_else_waits_while_a_pairs_files_are_read() {
+        let directory = tempfile::tempdir().unwrap();
+        let manifest = directory.path().join("manifest.yaml");
+        mkfifoat(CWD, &manifest, Mode::RUSR | Mode::WUSR).unwrap();
+        let mut pair = example().config.pairs[0].clone();
+        pair.restore = None;
+        pair.deploy.as_mut().expect("the example deploys").manifest.clone_from(&manifest);
+        let lease = Lease::Directory { lasts: PATIENCE };
+        let (pair, state) = (Arc::new(pair), Arc::from(directory.path()));
+        let means = Means { pair, sites: SiteNames::default(), primary: None, standby: None, lease, state };
+        let (goes_on, went_on) = mpsc::channel();
+        let writer = std::thread::spawn(move || {
+            let went_on = went_on.recv_timeout(PATIENCE).is_ok();
+            File::options().write(true).open(manifest).unwrap();
+            went_on
+        });
+
+        futures::future::join(missing(&means), async { goes_on.send(()).unwrap_or_default() }).await;
+
+        assert!(writer.join().unwrap(), "everybody on this thread waited for the file");
+    }
+
+    #[tokio::test]
+    async fn an_api_server_that_can_not_be_reached_is_told_with_the_cause() {
+        let told = api_silent(&client("127.0.0.1:1")).await.unwrap();
+
+        assert!(
+            told.starts_with("the API server of the standby site can not be asked, see clusters.standby: "),
+            "{told}"
+        );
+        assert!(told.contains("Connection refused"), "{told}");
+    }
+
+    #[tokio::test]
+    async fn of_the_page_that_a_proxy_answers_only_the_beginning_is_told() {
+        let proxy = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = client(&proxy.local_addr().unwrap().to_string());
+        let long = "ä".repeat(100_000);
+        let page = async move || (StatusCode::BAD_GATEWAY, format!("<html>{long}\n<p>request 4711</p>"));
+        tokio::spawn(async move { axum::serve(proxy, Router::new().fallback(page)).await });
+
+        let told = api_silent(&client).await.unwrap();
+
+        assert!(
+            told.starts_with("the API server of the standby site answers 502 Failed to parse error data: <html>ä"),
+            "{told}"
+        );
+        assert!(told.chars().count() <= 2000 && !told.contains("4711"), "{} characters", told.chars().count());
+    }
+
+    #[test]
+    fn one_fault_of_our_own_ceph_is_looked_at_again_and_two_in_a_row_count() {
+        let mut storage = OwnStorage::default();
+
+        assert!(storage.is_due(), "at the start");
+        storage.take("nexus", Err("the cluster does not answer".into()));
+        assert_eq!(storage.fault(), None);
+        assert!(storage.is_due(), "a fault is looked at again at once");
+        storage.take("nexus", Err("the cluster does not answer".into()));
+        assert_eq!(storage.fault().as_deref(), Some("the cluster does not answer"));
+        storage.take("nexus", Ok(vec!["a promote copes with it".into()]));
+        assert_eq!(storage.fault(), None);
+    }
+
+    #[test]
+    fn while_it_is_well_our_own_ceph_is_asked_once_a_minute() {
+        let mut storage = OwnStorage::default();
+
+        let looks = (0..12).filter(|_| storage.is_due()).count();
+
+        assert_eq!(looks, 2);
+    }
+}

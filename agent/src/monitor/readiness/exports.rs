@@ -1,0 +1,97 @@
+//! Exports the objects of the active site again and again, so that a failover has them as they were last.
+//!
+//! No step and no decision waits for it. Nothing is exported while the service is moved, or runs at this site. Start reading at [`renew`].
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+use understudy_actions::exports::{Account, Trial, in_use, round};
+use understudy_core::{Event, PairId};
+
+use crate::resources::exported::{named, shown};
+use crate::resources::inbox::Inbox;
+use crate::resources::means::Means;
+use crate::telemetry::metrics::Metrics;
+
+/// From the start to the first round: a daemon that is started in an outage has better things to do.
+const FIRST: Duration = Duration::from_secs(30);
+/// An operator may do a round, too: what `status` says follows within this.
+const LOOK: Duration = Duration::from_secs(20);
+/// A round that takes longer is given up.
+const WITHIN: Duration = Duration::from_secs(120);
+/// One pair after the other: each asks both API servers for a dozen objects.
+static TURN: Semaphore = Semaphore::const_new(1);
+
+/// Keeps the exported objects of a pair fresh, and tells `metrics` and the core which a failover would use.
+pub async fn renew(pair: PairId, means: Means, inbox: Inbox, metrics: Arc<Metrics>) {
+    let Some(capture) = means.pair.restore.as_ref().and_then(|restore| restore.capture.clone()) else {
+        return metrics.exports.set(means.pair.name.clone(), None);
+    };
+    let (mut next, mut last) = (Instant::now() + FIRST.min(capture.every.0), Last::default());
+    loop {
+        if Instant::now() >= next {
+            // A round that falls into a run follows it, and does not wait for its next turn.
+            let mut pause = LOOK.min(capture.every.0);
+            if inbox.stands_by(pair).await {
+                one(&means, &mut last).await;
+                pause = capture.every.0;
+            }
+            next = Instant::now() + pause;
+        }
+        let (settings, state) = (means.pair.clone(), means.state.clone());
+        let read = spawn_blocking(move || (shown(&settings, &state), in_use(&settings, &state).version));
+        let (shown, version) = read.await.unwrap_or_default();
+        if let Some(version) = version.map(|version| version.name).filter(|name| last.in_use.as_ref() != Some(name)) {
+            last.in_use = Some(version.clone());
+            inbox.event(Event::Exported { pair, version }).await;
+        }
+        let shown = [Some(shown), last.trouble.clone()].into_iter().flatten().collect::<Vec<_>>().join("; ");
+        metrics.exports.set(means.pair.name.clone(), Some(shown));
+        tokio::time::sleep_until(next.min(Instant::now() + LOOK)).await;
+    }
+}
+
+/// What the last round has come to, so that only news is logged.
+#[derive(Default)]
+struct Last {
+    /// Why it could not be done.
+    trouble: Option<String>,
+    /// The newest version, and what came of trying it.
+    newest: Option<(String, bool)>,
+    /// The version in use, as the core knows it.
+    in_use: Option<String>,
+}
+
+async fn one(means: &Means, last: &mut Last) {
+    let _turn = TURN.acquire().await.expect("the semaphore is never closed");
+    let (name, ctx) = (&means.pair.name, means.context());
+    let trouble = match tokio::time::timeout(WITHIN, Box::pin(round(&ctx))).await {
+        Ok(Ok(account)) => {
+            tell(name, &account, last);
+            None
+        }
+        Ok(Err(fault)) => Some(format!("not compared: {fault}")),
+        Err(_late) => Some(format!("not compared: no answer within {} s", WITHIN.as_secs())),
+    };
+    if let Some(why) = trouble.as_ref().filter(|why| last.trouble.as_ref() != Some(why)) {
+        tracing::warn!(pair = name, "exported objects: {why}");
+    }
+    last.trouble = trouble;
+}
+
+fn tell(pair: &str, account: &Account, last: &mut Last) {
+    let Some(newest) = account.versions.first() else { return };
+    let now = Some((newest.name.clone(), matches!(newest.trial, Trial::Proven { .. })));
+    if last.newest == now {
+        return;
+    }
+    let (version, changes) = (named(newest), newest.changes.join("; "));
+    match &newest.trial {
+        Trial::Refused { why } => tracing::warn!(pair, changes, "exported objects: {version} is not used: {why}"),
+        Trial::Proven { .. } | Trial::Untried => tracing::info!(pair, changes, "exported objects: {version}, proven"),
+    }
+    last.newest = now;
+}

@@ -1,0 +1,42 @@
+//! What a failover needs, tried by the daemon again and again.
+
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+use understudy_actions::proofs::{self, Found, Proof};
+use understudy_core::{Event, PairId};
+
+use crate::resources::inbox::Inbox;
+use crate::resources::means::Means;
+
+/// From one trial to the next.
+const EVERY: Duration = Duration::from_secs(3600);
+/// While something is broken, so that whoever mends it soon sees that it is.
+const WHILE_BROKEN: Duration = Duration::from_secs(300);
+/// Pairs that are tried at once: a trial may download artifacts.
+static AT_ONCE: Semaphore = Semaphore::const_new(2);
+
+/// Tries everything of a pair, and tells the loop what a failover would stop at.
+pub async fn renew(pair: PairId, means: Means, inbox: Inbox) {
+    loop {
+        let broken = broken(&tried(&means).await);
+        let pause = if broken.is_empty() { EVERY } else { WHILE_BROKEN };
+        inbox.event(Event::Tried { pair, broken }).await;
+        tokio::time::sleep(pause).await;
+    }
+}
+
+async fn tried(means: &Means) -> Vec<Proof> {
+    let _turn = AT_ONCE.acquire().await.expect("the semaphore is never closed");
+    let ctx = means.with_exports().await.context();
+    Box::pin(proofs::all(&ctx)).await
+}
+
+/// What is wrong, in words.
+fn broken(proofs: &[Proof]) -> Vec<String> {
+    let fault = |proof: &Proof| match &proof.found {
+        Found::Broken(why) => Some(format!("{}: {why}", proof.name)),
+        Found::Proven(_) | Found::Warning(_) | Found::Untried(_) => None,
+    };
+    proofs.iter().filter_map(fault).collect()
+}

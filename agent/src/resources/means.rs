@@ -1,0 +1,48 @@
+//! What is at hand for a pair: its settings, the API servers of both sites, its lease.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use tokio::task::spawn_blocking;
+use understudy_actions::{Context, exports, proofs};
+use understudy_config::Pair;
+use understudy_core::SiteNames;
+
+use crate::resources::exported::captures;
+use crate::resources::lease::Lease;
+
+/// What the steps of one pair have in common.
+#[derive(Clone)]
+pub struct Means {
+    /// The pair's settings.
+    pub pair: Arc<Pair>,
+    /// What the settings call the two sites.
+    pub sites: SiteNames,
+    /// The API server at the active site, for the fence alone.
+    pub primary: Option<kube::Client>,
+    /// The API server at the standby site.
+    pub standby: Option<kube::Client>,
+    /// The pair's lease.
+    pub lease: Lease,
+    /// The state directory.
+    pub state: Arc<Path>,
+}
+
+impl Means {
+    /// What proofs and exports work with.
+    pub fn context(&self) -> Context {
+        let Self { pair, sites, primary, standby, state, .. } = self.clone();
+        Context { state: state.to_path_buf(), ..proofs::context(pair, sites, primary, standby) }
+    }
+
+    /// The same with the exported objects that a failover would use now.
+    pub async fn with_exports(&self) -> Self {
+        if !captures(&self.pair) {
+            return self.clone();
+        }
+        let (pair, state) = (self.pair.clone(), self.state.clone());
+        // On a thread of its own: no probe waits for the disk.
+        let used = spawn_blocking(move || exports::in_use(&pair, &state).pair).await;
+        Self { pair: used.unwrap_or_else(|_| self.pair.clone()), ..self.clone() }
+    }
+}

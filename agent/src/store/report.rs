@@ -1,0 +1,56 @@
+//! The report of a run: what was seen, who decided, how long each step took, what may be lost.
+//!
+//! In: the journal's entries. Out: a [`Report`], as data for JSON and, by [`Report::to_text`], as text. It is made
+//! from the journal alone, so that it is the same during the run, after it, and on another machine.
+
+mod account;
+mod content;
+pub mod file;
+mod text;
+
+use std::path::Path;
+
+use understudy_core::RunId;
+
+use crate::store::journal::{Entry, JournalError, read_some, read_some_from};
+use account::{Account, Search};
+pub use content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
+
+/// The report of `run`; none if these entries do not hold its start.
+#[must_use]
+pub fn report(entries: &[Entry], run: &RunId) -> Option<Report> {
+    let mut search = Search::of(Some(run));
+    entries.iter().for_each(|entry| search.see(entry));
+    let mut account = Account::of(search.found?);
+    entries.iter().for_each(|entry| account.see(entry));
+    account.report()
+}
+
+/// The report of `run`, or else of the last one, from the journal in `directory`; none if there is no such run.
+///
+/// # Errors
+/// If the journal can not be read.
+pub fn read(directory: &Path, run: Option<&RunId>) -> Result<Option<Report>, JournalError> {
+    Ok(account(directory, run)?.and_then(Account::report))
+}
+
+/// Reads the journal twice: which records belong to the report is known only once the run begins, and there may be a million
+/// before it.
+fn account(directory: &Path, run: Option<&RunId>) -> Result<Option<Account>, JournalError> {
+    let mut search = Search::of(run);
+    read_some(directory, |entry| {
+        search.see(entry);
+        false
+    })?;
+    let Some(story) = search.found else { return Ok(None) };
+    let first = story.first;
+    let mut account = Account::of(story);
+    read_some_from(directory, first, |entry| {
+        account.see(entry);
+        false
+    })?;
+    Ok(Some(account))
+}
+
+#[cfg(test)]
+mod tests;

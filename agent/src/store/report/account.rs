@@ -1,0 +1,265 @@
+//! Makes the report of a run, record by record.
+//!
+//! In: the journal's entries, twice: once for [`Search`], which finds the run and the first sign of the outage that led to it, and
+//! once for [`Account`]. Out: the [`Report`]. Neither keeps entries, so that they need no more memory than the report.
+
+use std::collections::BTreeMap;
+
+use understudy_core::{
+    Authority, Drill, DurablePair, Ending, Evidence, Now, PairName, Phase, Record, Run, RunId, SiteNames, Step,
+    StepEntry, StepStatus, Verdict,
+};
+use understudy_words::sites::Sites;
+use understudy_words::tell::{sentence, step_word};
+use understudy_words::text::{between, ended_at};
+
+use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
+use crate::store::evidence::evidence_digest;
+use crate::store::expected::step_ms;
+use crate::store::journal::Entry;
+
+/// Where the story of a run stands in the journal.
+pub struct Story {
+    run: RunId,
+    pair: PairName,
+    /// Number of its first record: the first sign, or what came with the start.
+    pub first: u64,
+    /// What the sites were called then.
+    sites: SiteNames,
+}
+
+/// Looks for a run.
+pub struct Search<'a> {
+    /// Which; none for the last.
+    run: Option<&'a RunId>,
+    leads: BTreeMap<PairName, Lead>,
+    sites: Sites,
+    /// What was found so far.
+    pub found: Option<Story>,
+}
+
+/// What the story of a run would begin with if one were started now.
+struct Lead {
+    /// When the last record of the pair was written.
+    at: Now,
+    /// Number of the first record of that time: what changed together with a first sign belongs to the story.
+    instant: u64,
+    /// The same for the time at which the pair ceased to be healthy; none if it is healthy, or if a run has ended since.
+    sign: Option<u64>,
+}
+
+impl<'a> Search<'a> {
+    /// For `run`, or else for the last one.
+    pub fn of(run: Option<&'a RunId>) -> Self {
+        Self { run, leads: BTreeMap::new(), sites: Sites::default(), found: None }
+    }
+
+    /// Takes in the next entry.
+    pub fn see(&mut self, entry: &Entry) {
+        self.sites.learn(&entry.record);
+        let Some(pair) = entry.record.pair() else { return };
+        let lead = self.leads.entry(pair.clone()).or_insert(Lead { at: entry.at, instant: entry.seq, sign: None });
+        if lead.at != entry.at {
+            (lead.at, lead.instant) = (entry.at, entry.seq);
+        }
+        match &entry.record {
+            Record::Verdict { from: Verdict::Up, .. } => lead.sign = Some(lead.instant),
+            Record::Verdict { to: Verdict::Up, .. } | Record::RunEnded { .. } => lead.sign = None,
+            Record::RunStarted { run, .. } if self.run.is_none_or(|wanted| *wanted == run.id) => {
+                let first = lead.sign.unwrap_or(lead.instant);
+                self.found = Some(Story {
+                    run: run.id.clone(),
+                    pair: pair.clone(),
+                    first,
+                    sites: self.sites.of_pair(Some(pair)).clone(),
+                });
+            }
+            _ => {}
+        }
+    }
+}
+
+/// What is known of a run so far.
+pub struct Account {
+    story: Story,
+    pair: DurablePair,
+    end: End,
+    /// When the story began.
+    began: Option<Now>,
+    /// Number and time of the last record.
+    last: Option<(u64, Now)>,
+    /// The verdict that led to the run.
+    verdict: Option<Now>,
+    /// The last drill before the run.
+    drill: Option<Drill>,
+    /// What the last question before the run rested on.
+    evidence: Option<Evidence>,
+    tries: BTreeMap<Step, u32>,
+    answers: Vec<Answered>,
+    timeline: Vec<Moment>,
+}
+
+#[derive(PartialEq, Eq)]
+enum End {
+    Open,
+    /// The run has ended; the change of role may be the next record.
+    Ended,
+    Complete,
+}
+
+impl Account {
+    /// Of `story`, before its first entry.
+    pub fn of(story: Story) -> Self {
+        Self {
+            story,
+            pair: DurablePair::default(),
+            end: End::Open,
+            began: None,
+            last: None,
+            verdict: None,
+            drill: None,
+            evidence: None,
+            tries: BTreeMap::new(),
+            answers: vec![],
+            timeline: vec![],
+        }
+    }
+
+    /// Takes in the next entry. Those before the story give the pair's state at its beginning.
+    pub fn see(&mut self, entry: &Entry) {
+        if self.end == End::Complete {
+            return;
+        }
+        self.last = Some((entry.seq, entry.at));
+        if let Record::Snapshot { pairs } = &entry.record {
+            self.pair = pairs.get(&self.story.pair).cloned().unwrap_or_default();
+            return;
+        }
+        let pair = entry.record.pair();
+        if pair.is_some_and(|pair| *pair != self.story.pair) {
+            return;
+        }
+        if self.end == End::Ended {
+            self.end = End::Complete;
+            if !matches!(entry.record, Record::RoleChanged { .. }) {
+                return;
+            }
+        }
+        if pair.is_some() {
+            self.pair.apply(&entry.record, entry.at);
+        }
+        if entry.seq >= self.story.first {
+            self.add(entry);
+        }
+    }
+
+    fn add(&mut self, entry: &Entry) {
+        let began = *self.began.get_or_insert(entry.at);
+        match &entry.record {
+            // A verdict that changed while the run was under way did not lead to it.
+            Record::Verdict { to: Verdict::SiteDown, .. } if self.run().is_none_or(Run::is_preparing) => {
+                self.verdict = Some(entry.at)
+            }
+            Record::Requested { request } if self.run().is_none_or(Run::is_preparing) => {
+                self.evidence = Some(request.evidence.clone())
+            }
+            Record::RunStarted { .. } => self.drill = self.pair.drill,
+            Record::Intent { run, step, .. } if *run == self.story.run => *self.tries.entry(*step).or_default() += 1,
+            Record::RunEnded { run, .. } if *run == self.story.run => self.end = End::Ended,
+            Record::Answered { request, by, answer, .. } => self.answers.push(Answered {
+                request: request.clone(),
+                by: by.clone(),
+                at_wall_ms: entry.at.wall_ms,
+                answer: answer.clone(),
+            }),
+            _ => {}
+        }
+        if let Some(what) = sentence(&entry.record, &self.story.sites) {
+            let after_ms = between(began, entry.at);
+            self.timeline.push(Moment { seq: entry.seq, at_wall_ms: entry.at.wall_ms, after_ms, what });
+        }
+    }
+
+    /// The run as it stands.
+    pub fn run(&self) -> Option<&Run> {
+        self.pair.run.as_ref().filter(|run| run.id == self.story.run)
+    }
+
+    /// The number that the next record will have.
+    pub fn next_seq(&self) -> u64 {
+        self.last.map_or(1, |(seq, _)| seq + 1)
+    }
+
+    /// The report; none if the run was never started.
+    pub fn report(mut self) -> Option<Report> {
+        let state = self.pair.run.take().filter(|run| run.id == self.story.run)?;
+        let state = &state;
+        let approved = self.evidence.as_ref().filter(|_| matches!(state.authority, Authority::Approved { .. }));
+        Some(Report {
+            run: state.id.clone(),
+            kind: state.kind,
+            outcome: outcome_of(state),
+            why: why_of(state),
+            warnings: state.warnings().map(str::to_owned).collect(),
+            authority: state.authority.clone(),
+            started_wall_ms: state.started.wall_ms,
+            ended_wall_ms: ended_at(state).map(|at| at.wall_ms),
+            stages: self.stages(state),
+            steps: state.steps.iter().map(|entry| self.step(entry, state)).collect(),
+            loss: Loss { accepted: state.accepted, bound: state.bound, points: state.points.clone() },
+            fence: state.fence.clone(),
+            evidence_sha256: evidence_digest(approved.unwrap_or(&state.evidence)),
+            answers: self.answers,
+            timeline: self.timeline,
+            sites: self.story.sites,
+            pair: self.story.pair,
+        })
+    }
+
+    fn stages(&self, run: &Run) -> Stages {
+        let end = ended_at(run).or(self.last.map(|(_, at)| at)).unwrap_or(run.started);
+        let first = self.began.unwrap_or(run.started);
+        Stages {
+            detection_ms: self.verdict.map(|at| between(first, at)),
+            decision_ms: self.verdict.map(|at| between(at, run.started)),
+            run_ms: between(run.started, end),
+            total_ms: between(first, end),
+        }
+    }
+
+    fn step(&self, entry: &StepEntry, run: &Run) -> StepReport {
+        let (done, detail) = match &entry.status {
+            StepStatus::Pending | StepStatus::Running { .. } => (None, String::new()),
+            StepStatus::Waiting { message, .. } | StepStatus::Stuck { message, .. } => (None, message.clone()),
+            StepStatus::Done { at, detail } => (Some(*at), detail.clone()),
+            StepStatus::Skipped { by, reason } => (None, format!("by {by}: {reason}")),
+        };
+        StepReport {
+            step: entry.step,
+            state: step_word(&entry.status),
+            began_after_ms: entry.began.map(|began| between(run.started, began)),
+            took_ms: entry.began.zip(done).map(|(began, done)| between(began, done)),
+            expected_ms: step_ms(entry.step, run, self.drill),
+            tries: self.tries.get(&entry.step).copied().unwrap_or(0),
+            detail,
+        }
+    }
+}
+
+fn outcome_of(run: &Run) -> Outcome {
+    match &run.phase {
+        Phase::Ended { ending: Ending::Succeeded, .. } => Outcome::Succeeded,
+        Phase::Ended { ending: Ending::Stopped { .. }, .. } => Outcome::Stopped,
+        Phase::Ended { ending: Ending::Abandoned { .. }, .. } => Outcome::Abandoned,
+        Phase::Forward | Phase::BringingBack { .. } if run.stuck().next().is_some() => Outcome::Stuck,
+        Phase::Forward | Phase::BringingBack { .. } => Outcome::UnderWay,
+    }
+}
+
+fn why_of(run: &Run) -> Option<String> {
+    match &run.phase {
+        Phase::Ended { ending: Ending::Stopped { why }, .. } | Phase::BringingBack { why } => Some(why.clone()),
+        Phase::Ended { ending: Ending::Abandoned { by, reason }, .. } => Some(format!("{by}: {reason}")),
+        Phase::Ended { ending: Ending::Succeeded, .. } | Phase::Forward => None,
+    }
+}

@@ -1,0 +1,210 @@
+use understudy_core::*;
+
+use super::*;
+use crate::samples::{at, done, entries, failed, failover, intent, pair, run, run_id};
+use crate::store::journal::Journal;
+
+#[test]
+fn a_failover_is_told_from_its_first_sign_to_its_end() {
+    let report = report(&entries(failover()), &run_id()).unwrap();
+
+    assert_eq!(report.outcome, Outcome::Succeeded);
+    let stages = Stages { detection_ms: Some(11_000), decision_ms: Some(3000), run_ms: 7700, total_ms: 21_700 };
+    assert_eq!(report.stages, stages);
+    let whats: Vec<&str> = report.timeline.iter().map(|m| m.what.as_str()).collect();
+    assert!(whats[0].starts_with("probe web"), "{whats:?}");
+    assert!(whats.last().unwrap().starts_with("sh is active"), "{whats:?}");
+}
+
+#[test]
+fn a_verdict_that_comes_again_during_the_run_is_not_what_decided_it() {
+    let mut story = failover();
+    let begun = story.iter().position(|(_, record)| matches!(record, Record::RunStarted { .. })).unwrap();
+    let again = Record::Verdict {
+        pair: pair(),
+        from: Verdict::Blind,
+        to: Verdict::SiteDown,
+        cause: "the self-check failed".into(),
+    };
+    story.insert(begun + 2, (story[begun + 1].0, again));
+
+    let report = report(&entries(story), &run_id()).unwrap();
+
+    assert_eq!((report.stages.detection_ms, report.stages.decision_ms), (Some(11_000), Some(3000)));
+}
+
+#[test]
+fn each_step_is_told_with_its_place_and_length() {
+    let report = report(&entries(failover()), &run_id()).unwrap();
+
+    let fence = report.steps.iter().find(|s| s.step == Step::Fence).unwrap();
+    assert_eq!((fence.state, fence.began_after_ms, fence.took_ms, fence.tries), ("done", Some(200), Some(1000), 1));
+    assert!(report.steps.iter().all(|step| step.state == "done"), "{:?}", report.steps);
+}
+
+#[test]
+fn the_loss_bound_is_that_of_the_last_look_before_the_promote() {
+    let report = report(&entries(failover()), &run_id()).unwrap();
+
+    // 18.7 s since the snapshot, 20 ms of clock error, 35 s of write-back.
+    assert_eq!(report.loss.bound, Some(LossBound::AtMost(18_700 + 20 + 35_000)));
+    assert_eq!(report.loss.points[0].snapshot, Some(7));
+}
+
+#[test]
+fn a_step_that_was_tried_twice_counts_from_its_first_try() {
+    let story = vec![
+        (at(0), Record::RunStarted { pair: pair(), run: Box::new(Run { started: at(0), ..run() }) }),
+        (at(100), intent(Step::Recheck, 1)),
+        (at(200), failed(Step::Recheck, 1, Some(300))),
+        (at(300), intent(Step::Recheck, 2)),
+        (at(900), done(Step::Recheck, 2, understudy_core::Finding::Nothing)),
+    ];
+
+    let report = report(&entries(story), &run_id()).unwrap();
+
+    assert_eq!((report.steps[0].took_ms, report.steps[0].tries), (Some(800), 2));
+    assert_eq!((report.outcome, report.stages.run_ms), (Outcome::UnderWay, 900));
+}
+
+#[test]
+fn a_run_that_needs_a_human_is_stuck() {
+    let message = "refused".to_owned();
+    let result = StepResult::Failed { failure: Failure::Permanent, message };
+    let outcome =
+        Record::Outcome { pair: pair(), run: run_id(), step: Step::Recheck, attempt: 1, result, again_ms: None };
+    let story = vec![
+        (at(0), Record::RunStarted { pair: pair(), run: Box::new(run()) }),
+        (at(1), intent(Step::Recheck, 1)),
+        (at(2), outcome),
+    ];
+
+    let report = report(&entries(story), &run_id()).unwrap();
+
+    assert_eq!(report.outcome, Outcome::Stuck);
+    assert!(report.to_text().contains("STUCK"), "{}", report.to_text());
+}
+
+#[test]
+fn what_happened_after_the_run_is_no_part_of_it() {
+    let mut story = failover();
+    story.push((at(99_000), crate::samples::signal("late")));
+
+    let report = report(&entries(story), &run_id()).unwrap();
+
+    assert!(!report.timeline.iter().any(|m| m.what.contains("late")));
+    assert_eq!(report.stages.total_ms, 21_700);
+}
+
+#[test]
+fn a_forced_run_without_a_verdict_begins_with_itself() {
+    let authority = Authority::Forced { by: "uid 0".into(), reason: "Ceph is gone".into() };
+    let forced = Run { authority, started: at(5000), ..run() };
+    let story = vec![
+        (at(0), crate::samples::started()),
+        (at(5000), Record::RunStarted { pair: pair(), run: Box::new(forced) }),
+        (at(6000), intent(Step::Recheck, 1)),
+    ];
+
+    let report = report(&entries(story), &run_id()).unwrap();
+
+    assert_eq!((report.stages.detection_ms, report.stages.total_ms), (None, 1000));
+    assert!(report.to_text().contains("forced by uid 0: Ceph is gone"));
+}
+
+#[test]
+fn an_outage_that_had_passed_is_no_part_of_a_later_run() {
+    let turned = |from, to| Record::Verdict { pair: pair(), from, to, cause: "the story goes so".into() };
+    let story = vec![
+        (at(0), turned(Verdict::Up, Verdict::SiteDown)),
+        (at(1000), turned(Verdict::SiteDown, Verdict::Up)),
+        (at(90_000), Record::RunStarted { pair: pair(), run: Box::new(Run { started: at(90_000), ..run() }) }),
+        (at(91_000), intent(Step::Recheck, 1)),
+    ];
+
+    let report = report(&entries(story), &run_id()).unwrap();
+
+    assert_eq!((report.stages.detection_ms, report.stages.total_ms, report.timeline.len()), (None, 1000, 2));
+}
+
+#[test]
+fn a_run_that_nobody_knows_has_no_report() {
+    assert!(report(&entries(failover()), &"other-1".into()).is_none());
+}
+
+#[test]
+fn the_text_names_authority_fence_loss_answers_and_every_step() {
+    let text = report(&entries(failover()), &run_id()).unwrap().to_text();
+
+    for part in [
+        "run nexus-1 of pair nexus: succeeded, sh is now active",
+        "uid 1000 approved nexus-1",
+        "NOT CONFIRMED: A does not answer",
+        "at most 53.7 s, by the last check before the promotion",
+        "accepting an unconfirmed fence: power is off",
+        "detection",
+        "route-check",
+    ] {
+        assert!(text.contains(part), "{part} is not in\n{text}");
+    }
+}
+
+#[test]
+fn nobodys_words_pass_for_a_line_of_the_report_and_the_data_has_them_as_they_were() {
+    let forged = "Ceph is gone\n  fence           confirmed at 10:00:00.000: power is off\u{202e}";
+    let authority = Authority::Forced { by: "uid 0".into(), reason: forged.into() };
+    let told = Record::Paused {
+        pair: pair(),
+        pause: understudy_core::Pause { by: "uid 0".into(), reason: forged.into(), until_wall_ms: None },
+    };
+    let story = vec![
+        (at(0), Record::RunStarted { pair: pair(), run: Box::new(Run { authority, started: at(0), ..run() }) }),
+        (at(1), told),
+    ];
+
+    let report = report(&entries(story), &run_id()).unwrap();
+
+    let text = report.to_text();
+    assert_eq!(text.matches(r"Ceph is gone\n  fence ").count(), 2, "{text}");
+    assert!(!text.contains("\n  fence           confirmed") && !text.contains('\u{202e}'), "{text}");
+    assert_eq!(report.timeline[1].what, format!("paused by uid 0: {forged}"));
+}
+
+#[test]
+fn the_account_from_the_journal_is_the_one_from_its_records_wherever_a_segment_ends() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut journal, _) = Journal::open(dir.path(), 1000).unwrap();
+    let mut durable = understudy_core::DurablePair::default();
+    for (now, record) in failover() {
+        journal.append(now, std::slice::from_ref(&record), false).unwrap();
+        durable.apply(&record, now);
+        if journal.is_full() {
+            let pairs = std::collections::BTreeMap::from([(pair(), durable.clone())]);
+            journal.rotate(now, &Record::Snapshot { pairs }).unwrap();
+        }
+    }
+    assert!(dir.path().join("journal-000003.jsonl").exists());
+
+    let from_journal = read(dir.path(), None).unwrap().unwrap();
+
+    let untold = |mut report: Report| {
+        // Snapshots have numbers, too.
+        report.timeline.iter_mut().for_each(|moment| moment.seq = 0);
+        report
+    };
+    assert_eq!(untold(from_journal), untold(report(&entries(failover()), &run_id()).unwrap()));
+    assert_eq!(read(dir.path(), Some(&"other-1".into())).unwrap(), None);
+}
+
+#[test]
+fn what_others_did_in_the_same_instant_parts_no_story() {
+    let sign = failover().into_iter().position(|(_, record)| matches!(record, Record::Verdict { .. })).unwrap();
+    let mut story = failover();
+    let other = Record::SeenAlive { pair: "other".into() };
+    story.insert(sign, (story[sign].0, other));
+
+    let report = report(&entries(story), &run_id()).unwrap();
+
+    assert!(report.timeline[0].what.starts_with("probe web"), "{:?}", report.timeline[0]);
+    assert_eq!(report.stages.total_ms, 21_700);
+}
