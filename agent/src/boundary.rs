@@ -15,7 +15,7 @@ use understudy_scenario::{Story, file};
 
 use crate::cli::text::status_text;
 use crate::http::api::auth::{bearer, role_for};
-use crate::http::bodies::{Ordered, Status};
+use crate::http::bodies::{OrderBody, Status};
 use crate::store::history::history;
 use crate::store::journal::line::{self, Link};
 use crate::store::journal::segment::{self, Segment};
@@ -82,7 +82,7 @@ fn of_records(bytes: &[u8]) -> Read {
 /// The order, and the records that came before it.
 fn of_order(bytes: &[u8]) -> Read {
     let [order, records] = parts(bytes);
-    let Ordered { pair, order } = Ordered::read(order)?;
+    let OrderBody { pair, order } = OrderBody::read(order)?;
     let role = role_for(&order);
     let entries = entries(records).map_err(|error| error.to_string())?;
     let policy = policy_for(&entries);

@@ -29,7 +29,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use arguments::{Arguments, Command, Journal, Notify, Place};
+use arguments::{Arguments, Command, GlobalArgs, Journal, Notify};
 use clap::{CommandFactory, Parser};
 use outcome::{Exit, Failure, Outcome, print_json};
 use understudy_actions::promote_keeper;
@@ -88,8 +88,8 @@ fn obey(arguments: Arguments, watcher: Watcher) -> Outcome {
     let place = arguments.place;
     place.here.iter().for_each(|site| understudy_config::run_at(site));
     match arguments.command {
-        Command::Run => run::start(&place.config, load(&place.config)?, watcher, run::As::Daemon),
-        Command::Witness => run::start(&place.config, load(&place.config)?, watcher, run::As::Witness),
+        Command::Run => run::start(&place.config, load(&place.config)?, watcher, run::RunAs::Daemon),
+        Command::Witness => run::start(&place.config, load(&place.config)?, watcher, run::RunAs::Witness),
         Command::Init(wanted) => talk(init::init(*wanted)),
         Command::Capture { pair, dry_run, list } => {
             let loaded = load(&place.config)?;
@@ -150,7 +150,7 @@ fn talk(conversation: impl Future<Output = Outcome>) -> Outcome {
 }
 
 /// The daemon's socket: as given, or in the state directory that the configuration names.
-fn socket(place: &Place) -> Result<PathBuf, Failure> {
+fn socket(place: &GlobalArgs) -> Result<PathBuf, Failure> {
     match &place.socket {
         Some(socket) => Ok(socket.clone()),
         None => Ok(directory(None, place)?.join(SOCKET)),
@@ -158,7 +158,7 @@ fn socket(place: &Place) -> Result<PathBuf, Failure> {
 }
 
 /// The state directory: the one that the command names, or else the configured one.
-fn directory(named: Option<PathBuf>, place: &Place) -> Result<PathBuf, Failure> {
+fn directory(named: Option<PathBuf>, place: &GlobalArgs) -> Result<PathBuf, Failure> {
     named.map_or_else(|| Ok(load(&place.config)?.config.state.file), Ok)
 }
 

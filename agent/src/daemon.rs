@@ -31,16 +31,16 @@ use understudy_probes::clock;
 use understudy_words::sites::Sites;
 use understudy_words::text::no_such_pair;
 
-use self::reload::Fresh;
+use self::reload::Reloaded;
 use self::runner::{Progress, Runner};
 use self::watcher::Watcher;
-use crate::monitor::guard::{Guard, Prepared, Rules};
+use crate::monitor::probes::{Monitor, Prepared, Rules};
 use crate::notices::Notices;
 use crate::process::descriptors;
-use crate::process::heart::Heart;
-use crate::resources::handle::Ask;
+use crate::process::heartbeat::HeartbeatTask;
+use crate::resources::handle::LoopRequest;
 use crate::resources::inbox::{Inbox, Incoming};
-use crate::resources::means::Means;
+use crate::resources::pair::PairResources;
 use crate::store::journal::{Journal, JournalError, earlier};
 use crate::store::recording::Recorder;
 use crate::telemetry::metrics::Metrics;
@@ -70,7 +70,7 @@ pub struct Start {
     /// This program, which keeps promotes as a process of its own.
     pub program: PathBuf,
     /// Questions and orders of operators.
-    pub asks: mpsc::Receiver<Ask>,
+    pub asks: mpsc::Receiver<LoopRequest>,
     /// What is counted.
     pub metrics: Arc<Metrics>,
     /// Sees each record as soon as it is on disk.
@@ -86,9 +86,9 @@ pub struct Daemon {
     start: Start,
     messages: mpsc::Receiver<Incoming>,
     core: Core,
-    heart: Heart,
+    heart: HeartbeatTask,
     /// Reloads under way, one after the other, so that the last one reads the latest file.
-    reading: JoinSet<anyhow::Result<Fresh>>,
+    reading: JoinSet<anyhow::Result<Reloaded>>,
     /// Damage in earlier parts of the journal, once they were read.
     damage: oneshot::Receiver<JournalError>,
 }
@@ -102,7 +102,7 @@ impl Daemon {
         descriptors::allow_enough();
         let (inbox, messages) = Inbox::new();
         let (core, damage) = Core::open(&start, &inbox).await?;
-        Ok(Self { start, messages, core, heart: Heart::new(), reading: JoinSet::new(), damage })
+        Ok(Self { start, messages, core, heart: HeartbeatTask::new(), reading: JoinSet::new(), damage })
     }
 
     /// The progress of all running steps.
@@ -122,7 +122,7 @@ impl Daemon {
         let ended = self.work().await;
         self.heart.stop();
         self.core.runner.stop();
-        self.core.guard.end().await;
+        self.core.monitor.end().await;
         self.core.end_recording();
         self.core.notices.drain().await;
         Ok(ended)
@@ -166,8 +166,8 @@ struct Core {
     runner: Runner,
     notices: Notices,
     /// Probes, leases, readiness: everything that runs beside the loop for the pairs as configured.
-    guard: Guard,
-    means: Vec<Means>,
+    monitor: Monitor,
+    resources: Vec<PairResources>,
     observer: Observer,
     recorder: Recorder,
     metrics: Arc<Metrics>,
@@ -206,8 +206,8 @@ impl Core {
         let runner = Runner::new(directory, program, inbox.clone(), halted.clone(), sound);
         let notices = Notices::new(&loaded, start.metrics.clone());
         let prepared = Prepared::of(&loaded.config, &policy, &[]).await?;
-        let mut guard = Guard::new(inbox, &start.metrics);
-        let means = guard.follow(prepared, None, Rules::of(&loaded, &policy));
+        let mut monitor = Monitor::new(inbox, &start.metrics);
+        let resources = monitor.follow(prepared, None, Rules::of(&loaded, &policy));
         let core = Self {
             loaded,
             policy,
@@ -215,8 +215,8 @@ impl Core {
             journal,
             runner,
             notices,
-            guard,
-            means,
+            monitor,
+            resources,
             observer: Observer::new(start.metrics.clone()),
             recorder,
             metrics: start.metrics.clone(),
@@ -283,14 +283,14 @@ impl Core {
     }
 
     /// Orders come before questions, and all questions share one view, so that many of them delay nothing.
-    fn answer_all(&mut self, asks: &mut Vec<Ask>) {
+    fn answer_all(&mut self, asks: &mut Vec<LoopRequest>) {
         let mut looks = Vec::new();
         for ask in asks.drain(..) {
             match ask {
-                Ask::Alive { reply } => give(reply, ()),
-                Ask::View { reply } => looks.push(reply),
-                Ask::Order { pair, by, order, reply } => self.order(&pair, by, order, reply),
-                Ask::Note { record } => self.carry_out(clock::now(), vec![Command::Journal(record)]),
+                LoopRequest::Alive { reply } => give(reply, ()),
+                LoopRequest::View { reply } => looks.push(reply),
+                LoopRequest::Order { pair, by, order, reply } => self.order(&pair, by, order, reply),
+                LoopRequest::Note { record } => self.carry_out(clock::now(), vec![Command::Journal(record)]),
             }
         }
         if !looks.is_empty() {
@@ -397,17 +397,17 @@ impl Core {
                     self.reload.notify_one();
                 }
             }
-            Command::ProbeNow { pair } => self.guard.look_now(pair),
-            Command::HoldLease { pair } => self.guard.hold_lease(pair),
+            Command::ProbeNow { pair } => self.monitor.look_now(pair),
+            Command::HoldLease { pair } => self.monitor.hold_lease(pair),
             Command::TakePoint { pair, point, epoch } => {
-                if let Some(means) = self.means.get(pair.at()) {
-                    self.runner.take_point(pair, point, epoch, means);
+                if let Some(resources) = self.resources.get(pair.at()) {
+                    self.runner.take_point(pair, point, epoch, resources);
                 }
             }
             Command::RunStep { pair, order } => {
-                if let Some(means) = self.means.get(pair.at()) {
+                if let Some(resources) = self.resources.get(pair.at()) {
                     let span = self.observer.span(&order.run, order.step);
-                    self.runner.start(pair, means, *order, self.run_began(pair), span);
+                    self.runner.start(pair, resources, *order, self.run_began(pair), span);
                 }
             }
             Command::Withdraw { pair, step } => self.runner.withdraw(pair, step),
@@ -444,25 +444,25 @@ impl Core {
     }
 
     /// The part of a reload that goes on beside the loop.
-    fn reload_of(&self, path: &Path) -> impl FnOnce() -> anyhow::Result<Fresh> + use<> {
+    fn reload_of(&self, path: &Path) -> impl FnOnce() -> anyhow::Result<Reloaded> + use<> {
         let (path, before) = (path.to_owned(), self.loaded.clone());
-        let leases = self.guard.leases();
+        let leases = self.monitor.leases();
         move || reload::read(&path, &before, &leases)
     }
 
     /// Takes a new configuration, whole or not at all. Running steps keep what they were started with.
-    fn reload(&mut self, read: Result<anyhow::Result<Fresh>, JoinError>) {
+    fn reload(&mut self, read: Result<anyhow::Result<Reloaded>, JoinError>) {
         match read.map_err(anyhow::Error::from).flatten().and_then(|fresh| self.follow(fresh)) {
             Ok(()) => tracing::info!(digest = %self.policy.config_digest, "configuration reloaded"),
             Err(error) => tracing::error!("configuration not reloaded, the old one stays in force: {error:#}"),
         }
     }
 
-    fn follow(&mut self, fresh: Fresh) -> anyhow::Result<()> {
-        let Fresh { loaded, policy, prepared } = fresh;
+    fn follow(&mut self, fresh: Reloaded) -> anyhow::Result<()> {
+        let Reloaded { loaded, policy, prepared } = fresh;
         open_run::fits(self.state(), &self.loaded.config, &loaded.config)?;
         let before = Rules::of(&self.loaded, &self.policy);
-        self.means = self.guard.follow(prepared, Some(before), Rules::of(&loaded, &policy));
+        self.resources = self.monitor.follow(prepared, Some(before), Rules::of(&loaded, &policy));
         let now = clock::now();
         let state = self.state.take().expect("the state is put back after each step");
         let state = state.reload(&self.policy, &policy, now);

@@ -1,5 +1,5 @@
 //! Background tasks that read a pair: probes, witnesses and readiness checks.
 
 pub mod copy_age;
-pub mod guard;
+pub mod probes;
 pub mod readiness;

@@ -1,12 +1,12 @@
 //! Keeps every receiver up to date, beside the event loop: a slow receiver delays neither the loop nor another receiver (L4).
 //!
 //! In: the open alerts of each pair, and events. Out: letters in the outbox of each receiver that wants them, which its
-//! [`Courier`] delivers. Start reading at [`Notices::follow`].
+//! [`Sender`] delivers. Start reading at [`Notices::follow`].
 
 mod chinese;
-mod courier;
 mod event;
 pub mod links;
+mod sender;
 mod shared;
 mod store;
 mod wishes;
@@ -24,8 +24,8 @@ use understudy_core::{Alert, AlertKind, Answer, News, Notice, Now, PairName, Rec
 use understudy_probes::clock;
 use understudy_words::sites::Sites;
 
-use self::courier::Courier;
 use self::event::{Event, body_of};
+use self::sender::Sender;
 use self::shared::Shared;
 use self::store::{Store, name_of_outbox};
 pub use self::wording::test_message;
@@ -42,16 +42,16 @@ pub struct Notices {
     shared: Arc<Shared>,
     sites: Sites,
     /// By the names of their outboxes.
-    desks: BTreeMap<String, Desk>,
+    receiver_tasks: BTreeMap<String, ReceiverTask>,
     /// By pair: its place in the settings, and the names of its receivers' outboxes.
     pairs: HashMap<String, (usize, Vec<String>)>,
 }
 
 /// A receiver with its outbox, and the task that empties that.
-struct Desk {
+struct ReceiverTask {
     receiver: Receiver,
     store: Arc<Store>,
-    _courier: AbortOnDropHandle<()>,
+    _sender: AbortOnDropHandle<()>,
 }
 
 impl Notices {
@@ -59,14 +59,15 @@ impl Notices {
     #[must_use]
     pub fn new(loaded: &Arc<Loaded>, metrics: Arc<Metrics>) -> Self {
         let shared = Arc::new(Shared::new(loaded, metrics));
-        let mut notices = Self { shared, sites: Sites::default(), desks: BTreeMap::new(), pairs: HashMap::new() };
+        let mut notices =
+            Self { shared, sites: Sites::default(), receiver_tasks: BTreeMap::new(), pairs: HashMap::new() };
         notices.reload(loaded, Sites::of(&loaded.policy()));
         notices
     }
 
     /// Takes the receivers of other settings. One with the same address keeps its outbox. Call [`Notices::follow_all`] next.
     pub fn reload(&mut self, loaded: &Arc<Loaded>, sites: Sites) {
-        let mut before = std::mem::take(&mut self.desks);
+        let mut before = std::mem::take(&mut self.receiver_tasks);
         self.shared.set_settings(loaded);
         (self.sites, self.pairs) = (sites, HashMap::new());
         for (n, pair) in loaded.config.pairs.iter().enumerate() {
@@ -74,11 +75,13 @@ impl Notices {
             for receiver in pair.notify.iter().flat_map(Receiver::each_server) {
                 // The same address may be listed with different wishes.
                 let mut free = (0..).map(|twin| name_of_outbox(&receiver.to, twin));
-                let fits = |name: &String| self.desks.get(name).is_none_or(|desk| desk.receiver == receiver);
+                let fits = |name: &String| {
+                    self.receiver_tasks.get(name).is_none_or(|receiver_task| receiver_task.receiver == receiver)
+                };
                 let name = free.find(fits).expect("the numbers do not end");
-                if !self.desks.contains_key(&name) {
-                    let desk = self.desk(&name, receiver, before.remove(&name));
-                    self.desks.insert(name.clone(), desk);
+                if !self.receiver_tasks.contains_key(&name) {
+                    let receiver_task = self.receiver_task(&name, receiver, before.remove(&name));
+                    self.receiver_tasks.insert(name.clone(), receiver_task);
                 }
                 if !names.contains(&name) {
                     names.push(name);
@@ -91,14 +94,14 @@ impl Notices {
         }
     }
 
-    fn desk(&self, name: &str, receiver: Receiver, before: Option<Desk>) -> Desk {
+    fn receiver_task(&self, name: &str, receiver: Receiver, before: Option<ReceiverTask>) -> ReceiverTask {
         let store = match before {
             Some(same) if same.receiver == receiver => return same,
             Some(other) => other.store,
             None => Arc::new(Store::open(&self.shared.settings().config.state.file, name)),
         };
-        let courier = Courier::new(receiver.clone(), store.clone(), self.shared.clone());
-        Desk { receiver, store, _courier: AbortOnDropHandle::new(tokio::spawn(courier.run())) }
+        let sender = Sender::new(receiver.clone(), store.clone(), self.shared.clone());
+        ReceiverTask { receiver, store, _sender: AbortOnDropHandle::new(tokio::spawn(sender.run())) }
     }
 
     /// Brings the receivers of `pair` up to its open `alerts`.
@@ -113,10 +116,10 @@ impl Notices {
     /// The same for every pair, after a start or a reload. What a receiver has of a pair that is not its own any more is resolved.
     pub fn follow_all<'a>(&self, pairs: impl Iterator<Item = (&'a str, &'a [Alert])>) {
         pairs.for_each(|(pair, alerts)| self.follow(pair, alerts));
-        for (name, desk) in &self.desks {
+        for (name, receiver_task) in &self.receiver_tasks {
             let is_own =
                 |scope: &str| scope == DAEMON || self.pairs.get(scope).is_some_and(|(_, of)| of.contains(name));
-            desk.store.change(|outbox| {
+            receiver_task.store.change(|outbox| {
                 let scopes = outbox.announced_alerts().map(|(scope, _)| scope.to_owned());
                 let foreign: Vec<String> = scopes.filter(|scope| !is_own(scope)).collect();
                 foreign.iter().for_each(|scope| _ = outbox.bring_up_to(scope, [], clock::now().wall_ms));
@@ -128,16 +131,16 @@ impl Notices {
     fn bring_up_to(&self, scope: &str, alerts: Vec<Alert>) {
         let wall_ms = clock::now().wall_ms;
         self.shared.set_has_alerts(scope, !alerts.is_empty());
-        for Desk { receiver, store, .. } in self.desks_of(scope) {
+        for ReceiverTask { receiver, store, .. } in self.tasks_of(scope) {
             let wanted = alerts.iter().filter(|alert| wishes::wants_alert(receiver, alert));
             store.change(|outbox| outbox.bring_up_to(scope, wanted, wall_ms));
         }
     }
 
-    fn desks_of(&self, scope: &str) -> Vec<&Desk> {
+    fn tasks_of(&self, scope: &str) -> Vec<&ReceiverTask> {
         match self.pairs.get(scope) {
-            Some((_, names)) => names.iter().filter_map(|name| self.desks.get(name)).collect(),
-            None => self.desks.values().collect(),
+            Some((_, names)) => names.iter().filter_map(|name| self.receiver_tasks.get(name)).collect(),
+            None => self.receiver_tasks.values().collect(),
         }
     }
 
@@ -189,9 +192,11 @@ impl Notices {
 
     fn post(&self, scope: &str, event: &Event) {
         let is_urgent = matches!(event.name, EventName::Page | EventName::Request);
-        for desk in self.desks_of(scope).into_iter().filter(|desk| wishes::wants_event(&desk.receiver, event)) {
+        for receiver_task in
+            self.tasks_of(scope).into_iter().filter(|receiver_task| wishes::wants_event(&receiver_task.receiver, event))
+        {
             let news = if is_urgent { News::Urgent(event.clone()) } else { News::Progress(event.clone()) };
-            desk.store.change(|outbox| {
+            receiver_task.store.change(|outbox| {
                 outbox.enqueue(scope, news, clock::now().wall_ms);
                 true
             });
@@ -200,11 +205,12 @@ impl Notices {
 
     /// Delivers what still waits, within a limit, and stores the rest for the next start.
     pub async fn drain(self) {
-        let settled = join_all(self.desks.values().map(|desk| desk.store.settled()));
+        let settled = join_all(self.receiver_tasks.values().map(|receiver_task| receiver_task.store.settled()));
         if tokio::time::timeout(DRAIN, settled).await.is_err() {
             tracing::warn!("notices were still unsent when the daemon stopped: the next start sends them");
         }
-        let stores: Vec<Arc<Store>> = self.desks.into_values().map(|desk| desk.store).collect();
+        let stores: Vec<Arc<Store>> =
+            self.receiver_tasks.into_values().map(|receiver_task| receiver_task.store).collect();
         if tokio::time::timeout(DRAIN, join_all(stores.iter().map(Store::save))).await.is_err() {
             tracing::warn!("the outboxes were not stored in time: the next start may repeat a notice");
         }

@@ -1,6 +1,6 @@
 //! The daemon as a process: signals, systemd, heartbeat and file descriptor limits.
 
 pub mod descriptors;
-pub mod heart;
+pub mod heartbeat;
 pub mod notify_systemd;
 pub mod shutdown;

@@ -5,4 +5,4 @@ pub mod exported;
 pub mod handle;
 pub mod inbox;
 pub mod lease;
-pub mod means;
+pub mod pair;

@@ -3,10 +3,10 @@
 //! In: [`Telemetry`] of the settings. Out: the process' one subscriber, and a [`Traces`] to be shut down at the end.
 //! Metrics are in [`metrics`](crate::telemetry::metrics).
 
-pub mod board;
 pub mod metrics;
 pub mod observe;
 pub mod recent;
+pub mod status_texts;
 
 use std::future::Future;
 use std::io::IsTerminal;

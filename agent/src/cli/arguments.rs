@@ -31,14 +31,14 @@ First steps:
 #[command(name = "understudy", version, after_help = EXIT_CODES, max_term_width = 120)]
 pub struct Arguments {
     #[command(flatten)]
-    pub place: Place,
+    pub place: GlobalArgs,
     #[command(subcommand)]
     pub command: Command,
 }
 
 /// Where the daemon's files are.
 #[derive(Debug, Args)]
-pub struct Place {
+pub struct GlobalArgs {
     /// The configuration file.
     #[arg(
         long,

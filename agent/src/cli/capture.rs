@@ -17,7 +17,7 @@ use understudy_words::text::{Page, duration, say};
 use super::client;
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::{chosen, follow_images};
-use crate::monitor::guard::Clients;
+use crate::monitor::probes::Clients;
 use crate::resources::exported::{captures, named, shown};
 
 /// Shows what has changed at the active site since the export, and stores it unless that is not wanted.

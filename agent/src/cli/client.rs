@@ -17,7 +17,7 @@ use understudy_words::text::one_line;
 
 use super::outcome::{Exit, Failure};
 use super::peer;
-use crate::http::bodies::{Ordered, Status};
+use crate::http::bodies::{OrderBody, Status};
 
 /// Longer than the daemon's own limits.
 const PATIENCE: Duration = Duration::from_secs(25);
@@ -25,12 +25,12 @@ const PATIENCE: Duration = Duration::from_secs(25);
 const MAX_ANSWER_BYTES: usize = 64 * 1024 * 1024;
 
 #[derive(Deserialize)]
-struct Said {
+struct ErrorBody {
     error: String,
 }
 
 #[derive(Deserialize)]
-struct Answered {
+struct AnswerBody {
     answer: String,
 }
 
@@ -40,9 +40,9 @@ pub async fn status(socket: &Path) -> Result<Status, Failure> {
 }
 
 /// Gives an order and returns the answer.
-pub async fn order(socket: &Path, order: &Ordered) -> Result<String, Failure> {
+pub async fn order(socket: &Path, order: &OrderBody) -> Result<String, Failure> {
     let body = serde_json::to_vec(order).map_err(|error| Failure::new(Exit::Failed, error))?;
-    let Answered { answer } = ask(socket, "POST", "/v1/orders", body).await?;
+    let AnswerBody { answer } = ask(socket, "POST", "/v1/orders", body).await?;
     Ok(one_line(&answer).into_owned())
 }
 
@@ -59,8 +59,8 @@ async fn ask<T: DeserializeOwned>(
         let unknown = "the daemon's answer has an unknown format: use the same version of understudy as the daemon";
         return Ok(serde_json::from_slice(&body).context(unknown)?);
     }
-    let said = match serde_json::from_slice::<Said>(&body) {
-        Ok(Said { error }) => one_line(&error).into_owned(),
+    let said = match serde_json::from_slice::<ErrorBody>(&body) {
+        Ok(ErrorBody { error }) => one_line(&error).into_owned(),
         Err(_) => format!("the daemon answered with HTTP status {status}"),
     };
     let exit = match status {

@@ -9,7 +9,7 @@ use understudy_words::text::{Page, say};
 
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::chosen;
-use crate::monitor::guard::Clients;
+use crate::monitor::probes::Clients;
 
 /// Prints what a return of `name` would do, or fails with what stands against it.
 pub async fn of_return(loaded: &Loaded, name: &str) -> Outcome {

@@ -10,7 +10,7 @@ use understudy_setup::ask::Person;
 use understudy_setup::{Access, Wanted, set_up};
 use understudy_words::text::say_line;
 
-use super::arguments::{Init, Of};
+use super::arguments::{Init, PerSite};
 use super::effects::{effects, first_drill};
 use super::outcome::{Exit, Failure, Outcome};
 use super::preflight::preflight;
@@ -56,7 +56,7 @@ fn line(text: &str) {
 
 /// What the arguments say, and what somebody answers where they are silent.
 fn told(init: Init, person: &Person) -> Result<Wanted, Failure> {
-    let site = |given: Option<Of<PathBuf>>, flag: &str, question: &str| match given {
+    let site = |given: Option<PerSite<PathBuf>>, flag: &str, question: &str| match given {
         Some(given) => Ok(given),
         None => match person.text(question)? {
             Some(answer) => answer.parse().map_err(Failure::usage),
@@ -79,7 +79,7 @@ fn told(init: Init, person: &Person) -> Result<Wanted, Failure> {
     if let Some(other) = named.chain(init.address.iter().map(|of| &of.site)).find(|name| !known.contains(name)) {
         return Err(Failure::usage(format!("{other} is none of the sites: write {} or {}", known[0], known[1])));
     }
-    let access = |of: Of<PathBuf>| Access {
+    let access = |of: PerSite<PathBuf>| Access {
         context: init.context.iter().find(|one| one.site == of.site).map(|one| one.value.clone()),
         ceph: init.ceph.iter().find(|one| one.site == of.site).map(|one| match one.value.split_once(',') {
             Some((conf, keyring)) => (conf.into(), Some(keyring.into())),

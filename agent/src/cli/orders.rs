@@ -8,7 +8,7 @@ use understudy_words::text::say;
 use super::outcome::{Exit, Failure, Outcome};
 use super::typed::meant;
 use super::{arguments, client, wait};
-use crate::http::bodies::Ordered;
+use crate::http::bodies::OrderBody;
 
 /// Gives the order, prints the answer, and follows the run if that was asked for.
 pub async fn give(socket: &Path, typed: arguments::Order) -> Outcome {
@@ -35,7 +35,7 @@ pub async fn give(socket: &Path, typed: arguments::Order) -> Outcome {
         ));
     }
     for pair in &pairs {
-        let answer = client::order(socket, &Ordered { pair: pair.clone(), order: order.clone() }).await?;
+        let answer = client::order(socket, &OrderBody { pair: pair.clone(), order: order.clone() }).await?;
         let named = if pairs.len() > 1 { format!("{pair}: ") } else { String::new() };
         say(&format!("{named}{answer}\n"));
     }

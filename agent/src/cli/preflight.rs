@@ -13,7 +13,7 @@ use understudy_probes::{Probe, Shared};
 use understudy_words::text::{Page, no_such_pair, say};
 
 use super::outcome::{Exit, Failure, Outcome, print_json};
-use crate::monitor::guard::Clients;
+use crate::monitor::probes::Clients;
 use crate::monitor::readiness::files::flaws;
 
 /// Tries the pairs, prints what came of it, worst first, and fails if something is broken.

@@ -16,10 +16,10 @@ use crate::daemon::check;
 use crate::daemon::settings;
 use crate::daemon::watcher::Watcher;
 use crate::daemon::{Daemon, Ended, Start};
-use crate::http::api::{Api, Means};
+use crate::http::api::{Api, ApiDeps};
 use crate::process::notify_systemd;
 use crate::process::shutdown::Signals;
-use crate::resources::handle::{Handle, Unheard, channel};
+use crate::resources::handle::{Handle, LoopUnavailable, channel};
 use crate::telemetry;
 use crate::telemetry::metrics::Metrics;
 
@@ -28,13 +28,13 @@ const LEFTOVERS: Duration = Duration::from_secs(1);
 
 /// What the process runs as.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum As {
+pub enum RunAs {
     Daemon,
     Witness,
 }
 
 /// `run` and `witness`. `written` is checked only once logging works, so that warnings are seen.
-pub fn start(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outcome {
+pub fn start(path: &Path, written: Loaded, watcher: Watcher, role: RunAs) -> Outcome {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("failed to start")?;
     let outcome = runtime.block_on(async {
         let config = &written.config;
@@ -47,10 +47,10 @@ pub fn start(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outcom
     outcome
 }
 
-async fn work(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outcome {
+async fn work(path: &Path, written: Loaded, watcher: Watcher, role: RunAs) -> Outcome {
     let mut loaded = settings::checked(written).map_err(|e| Failure::new(Exit::Usage, e))?;
     check::accept_files(&loaded, None)?;
-    if role == As::Witness {
+    if role == RunAs::Witness {
         make_witness(&mut loaded)?;
     }
     let signals = Signals::take()?;
@@ -74,7 +74,7 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outco
     if let Some(address) = api.address() {
         tracing::info!(%address, "the API listens");
     }
-    let means = Means { handle: handle.clone(), metrics, progress: daemon.progress() };
+    let means = ApiDeps { handle: handle.clone(), metrics, progress: daemon.progress() };
     let serving = tokio::spawn(api.serve(means, stop.clone()));
     let waiting = tokio::spawn(signals.wait(stop.clone(), move || reload_on(role, &reload)));
     let telling = tokio::spawn(tell_systemd(handle, stop.clone()));
@@ -92,11 +92,11 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: As) -> Outco
     })
 }
 
-fn reload_on(role: As, reload: &Notify) {
+fn reload_on(role: RunAs, reload: &Notify) {
     match role {
-        As::Daemon => reload.notify_one(),
+        RunAs::Daemon => reload.notify_one(),
         // A reload would start a daemon that writes.
-        As::Witness => tracing::warn!("a witness can not reload its configuration: restart it"),
+        RunAs::Witness => tracing::warn!("a witness can not reload its configuration: restart it"),
     }
 }
 
@@ -104,7 +104,7 @@ async fn tell_systemd(handle: Handle, stop: CancellationToken) {
     // The loop answers only once it has journaled its start, which may take longer than one question waits on a slow disk.
     let begun = loop {
         match handle.alive().await {
-            Err(Unheard::Hangs) => {}
+            Err(LoopUnavailable::Hangs) => {}
             heard => break heard.is_ok(),
         }
     };

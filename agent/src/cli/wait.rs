@@ -22,7 +22,7 @@ const BACK_WITHIN: Duration = Duration::from_secs(300);
 
 /// Prints what changes in the pair's run until it is over or needs a human.
 pub async fn until_run_ends(socket: &Path, pair: &PairName) -> Outcome {
-    let mut told = Told::default();
+    let mut told = Printed::default();
     loop {
         match client::status(socket).await {
             Ok(Status { view, .. }) => {
@@ -45,14 +45,14 @@ pub async fn until_run_ends(socket: &Path, pair: &PairName) -> Outcome {
 
 /// What was printed already.
 #[derive(Debug, Default)]
-struct Told {
+struct Printed {
     steps: BTreeMap<Step, String>,
     question: Option<RequestId>,
     /// Since when the daemon does not answer.
     silent_since: Option<Instant>,
 }
 
-impl Told {
+impl Printed {
     /// The open question, once: the run waits for its answer.
     fn question(&mut self, pair: &PairView, now: Now) -> Page {
         let open = pair.request.as_ref().map(|request| request.id.clone());
@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn a_question_that_the_run_waits_for_is_told_once_with_the_commands_that_answer_it() {
         let mut pair = view().pairs.remove(0);
-        let mut told = Told::default();
+        let mut told = Printed::default();
         assert_eq!(&*told.question(&pair, at(0)), "");
         pair.request = Some(Request { question: Question::Unfenced, ..request() });
 
@@ -204,7 +204,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_daemon_that_does_not_answer_is_told_once_and_not_waited_for_without_end() {
-        let mut told = Told::default();
+        let mut told = Printed::default();
         let mut fails = |exit| told.silence(Failure::new(exit, anyhow::anyhow!("no daemon answers")));
 
         assert!(fails(Exit::Unreachable).unwrap().ends_with("once it is started again: no daemon answers\n"));

@@ -4,19 +4,19 @@ use understudy_actions::{Gatekeeper, Later, Permit, StepError, recovery_point};
 use understudy_core::{Event, PairId, RecoveryPoint, Site};
 
 use crate::resources::access::Access;
-use crate::resources::means::Means;
+use crate::resources::pair::PairResources;
 
 /// Takes a recovery point, whose writes carry `epoch`, and reports by [`Event::PointTaken`].
-pub async fn take(pair: PairId, point: RecoveryPoint, epoch: u64, means: Means, access: Access) {
-    let (gate, means) = (Gate { access, epoch }, means.with_exports().await);
-    let site = means.sites.name(Site::Remote, Site::Remote);
-    let taken = match &means.primary {
-        Some(active) => recovery_point::take(&means.pair, site, active, &means.state, point, &gate).await,
+pub async fn take(pair: PairId, point: RecoveryPoint, epoch: u64, resources: PairResources, access: Access) {
+    let (gate, resources) = (Gate { access, epoch }, resources.with_exports().await);
+    let site = resources.sites.name(Site::Remote, Site::Remote);
+    let taken = match &resources.primary {
+        Some(active) => recovery_point::take(&resources.pair, site, active, &resources.state, point, &gate).await,
         None => Err(StepError::permanent("there is no clusters.primary in the settings")),
     };
     let problem = taken.err().map(|error| error.whole());
     if let Some(problem) = &problem {
-        tracing::warn!(pair = means.pair.name, "no recovery point was taken: {problem}");
+        tracing::warn!(pair = resources.pair.name, "no recovery point was taken: {problem}");
     }
     gate.access.inbox.event(Event::PointTaken { pair, problem }).await;
 }

@@ -1,6 +1,6 @@
 //! Reads changed settings without stopping the event loop: for thousands of pairs, or large bundles, that takes seconds.
 //!
-//! In: the file, and the settings in force. Out: [`Fresh`] settings with everything that is made of them, or why the old ones stay.
+//! In: the file, and the settings in force. Out: [`Reloaded`] settings with everything that is made of them, or why the old ones stay.
 //! The loop then applies them. Start reading at [`read()`].
 
 use std::path::Path;
@@ -14,11 +14,11 @@ use understudy_core::Policy;
 
 use crate::daemon::check;
 use crate::daemon::settings;
-use crate::monitor::guard::Prepared;
+use crate::monitor::probes::Prepared;
 use crate::resources::lease::Lease;
 
 /// New settings, ready to use.
-pub struct Fresh {
+pub struct Reloaded {
     /// As they were read.
     pub loaded: Arc<Loaded>,
     /// The core's policy.
@@ -33,7 +33,7 @@ pub struct Fresh {
 ///
 /// # Errors
 /// Whatever keeps the settings from being used, with its fix.
-pub fn read(path: &Path, before: &Loaded, leases: &[Lease]) -> anyhow::Result<Fresh> {
+pub fn read(path: &Path, before: &Loaded, leases: &[Lease]) -> anyhow::Result<Reloaded> {
     let loaded = Arc::new(settings::load_checked(path)?);
     check::accept_files(&loaded, Some(before))?;
     let mut before = before.config.clone();
@@ -43,5 +43,5 @@ pub fn read(path: &Path, before: &Loaded, leases: &[Lease]) -> anyhow::Result<Fr
     }
     let policy = loaded.policy();
     let prepared = Handle::current().block_on(Prepared::of(&loaded.config, &policy, leases))?;
-    Ok(Fresh { loaded, policy, prepared })
+    Ok(Reloaded { loaded, policy, prepared })
 }

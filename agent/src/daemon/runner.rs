@@ -20,16 +20,16 @@ use understudy_probes::clock;
 use crate::daemon::points;
 use crate::resources::access::Access;
 use crate::resources::inbox::Inbox;
-use crate::resources::means::Means;
-use crate::store::journal::earlier::Sound;
+use crate::resources::pair::PairResources;
+use crate::store::journal::earlier::Integrity;
 use crate::store::report;
-use crate::telemetry::board::Board;
+use crate::telemetry::status_texts::StatusTexts;
 
 /// A promote begins within milliseconds after its permit. If it takes longer it asks again, since the active site may be back (S2).
 const PROMPTLY: Duration = Duration::from_secs(2);
 
 /// How far each running step is, in its own words.
-pub type Progress = Arc<Board<(PairId, Step)>>;
+pub type Progress = Arc<StatusTexts<(PairId, Step)>>;
 
 /// Starts steps. A new try of a step ends the old one, which at most still waits for an answer.
 pub struct Runner {
@@ -37,14 +37,14 @@ pub struct Runner {
     program: PathBuf,
     inbox: Inbox,
     halted: Arc<AtomicBool>,
-    sound: Sound,
+    sound: Integrity,
     progress: Progress,
     tasks: BTreeMap<(PairId, Step), AbortHandle>,
-    leaves: BTreeMap<(PairId, Step), Leave>,
+    grants: BTreeMap<(PairId, Step), WriteGrant>,
 }
 
 /// Permission of a try to write: until the run stops or ends, or an operator must act on the step.
-struct Leave {
+struct WriteGrant {
     run: RunId,
     withdrawn: Arc<AtomicBool>,
 }
@@ -56,9 +56,9 @@ impl Runner {
     /// - `halted`: once set, no step writes any more.
     /// - `sound`: no step writes before the whole journal has been checked.
     #[must_use]
-    pub fn new(state: PathBuf, program: PathBuf, inbox: Inbox, halted: Arc<AtomicBool>, sound: Sound) -> Self {
-        let (progress, tasks, leaves) = (Arc::new(Board::new()), BTreeMap::new(), BTreeMap::new());
-        Self { state, program, inbox, halted, sound, progress, tasks, leaves }
+    pub fn new(state: PathBuf, program: PathBuf, inbox: Inbox, halted: Arc<AtomicBool>, sound: Integrity) -> Self {
+        let (progress, tasks, grants) = (Arc::new(StatusTexts::new()), BTreeMap::new(), BTreeMap::new());
+        Self { state, program, inbox, halted, sound, progress, tasks, grants }
     }
 
     /// The progress of all running steps.
@@ -70,7 +70,14 @@ impl Runner {
     /// Begins a try of a step, within `span`.
     ///
     /// - `began`: when its run did.
-    pub fn start(&mut self, pair: PairId, means: &Means, order: StepOrder, began: Timestamp, span: tracing::Span) {
+    pub fn start(
+        &mut self,
+        pair: PairId,
+        resources: &PairResources,
+        order: StepOrder,
+        began: Timestamp,
+        span: tracing::Span,
+    ) {
         let key = (pair, order.step);
         if let Some(earlier) = self.tasks.remove(&key) {
             earlier.abort();
@@ -79,16 +86,16 @@ impl Runner {
         let gate = StepGate {
             pair,
             order: order.clone(),
-            access: self.access(means),
-            withdrawn: self.give_leave(pair, &order),
+            access: self.access(resources),
+            withdrawn: self.grant_write(pair, &order),
             progress: self.progress.clone(),
         };
         let ctx = Context {
             order: order.clone(),
-            pair: means.pair.clone(),
-            sites: means.sites.clone(),
-            primary: means.primary.clone(),
-            standby: means.standby.clone(),
+            pair: resources.pair.clone(),
+            sites: resources.sites.clone(),
+            primary: resources.primary.clone(),
+            standby: resources.standby.clone(),
             state: self.state.clone(),
             program: self.program.clone(),
             gate: Arc::new(gate),
@@ -115,19 +122,19 @@ impl Runner {
     }
 
     /// Takes a recovery point. It is no step: nothing waits for it.
-    pub fn take_point(&self, pair: PairId, point: RecoveryPoint, epoch: u64, means: &Means) {
-        tokio::spawn(points::take(pair, point, epoch, means.clone(), self.access(means)));
+    pub fn take_point(&self, pair: PairId, point: RecoveryPoint, epoch: u64, resources: &PairResources) {
+        tokio::spawn(points::take(pair, point, epoch, resources.clone(), self.access(resources)));
     }
 
-    fn access(&self, means: &Means) -> Access {
-        let (inbox, lease) = (self.inbox.clone(), means.lease.clone());
+    fn access(&self, resources: &PairResources) -> Access {
+        let (inbox, lease) = (self.inbox.clone(), resources.lease.clone());
         Access { inbox, lease, halted: self.halted.clone(), sound: self.sound.clone() }
     }
 
-    fn give_leave(&mut self, pair: PairId, order: &StepOrder) -> Arc<AtomicBool> {
+    fn grant_write(&mut self, pair: PairId, order: &StepOrder) -> Arc<AtomicBool> {
         let withdrawn = Arc::new(AtomicBool::new(false));
-        let leave = Leave { run: order.run.clone(), withdrawn: withdrawn.clone() };
-        self.leaves.insert((pair, order.step), leave);
+        let grant = WriteGrant { run: order.run.clone(), withdrawn: withdrawn.clone() };
+        self.grants.insert((pair, order.step), grant);
         withdrawn
     }
 
@@ -140,21 +147,21 @@ impl Runner {
             _ => return,
         };
         let ended =
-            self.leaves.iter().filter(|((_, s), leave)| leave.run == *run && step.is_none_or(|step| step == *s));
-        ended.for_each(|(_, leave)| leave.withdrawn.store(true, Ordering::Release));
+            self.grants.iter().filter(|((_, s), grant)| grant.run == *run && step.is_none_or(|step| step == *s));
+        ended.for_each(|(_, grant)| grant.withdrawn.store(true, Ordering::Release));
     }
 
     /// Withdraws the write permission of the current try of `step`. The step itself reports what it has begun.
     pub fn withdraw(&mut self, pair: PairId, step: Step) {
-        if let Some(leave) = self.leaves.get(&(pair, step)) {
-            leave.withdrawn.store(true, Ordering::Release);
+        if let Some(grant) = self.grants.get(&(pair, step)) {
+            grant.withdrawn.store(true, Ordering::Release);
         }
     }
 
     /// Withdraws the permission to begin any promote: its checks have to be repeated.
     pub fn withdraw_promotes(&mut self) {
-        let promotes = self.leaves.iter().filter(|((_, step), _)| *step == Step::Promote);
-        promotes.for_each(|(_, leave)| leave.withdrawn.store(true, Ordering::Release));
+        let promotes = self.grants.iter().filter(|((_, step), _)| *step == Step::Promote);
+        promotes.for_each(|(_, grant)| grant.withdrawn.store(true, Ordering::Release));
     }
 
     /// Ends every task. After the next start each step first reads what was already done.
@@ -283,7 +290,7 @@ mod tests {
     #[tokio::test]
     async fn nothing_gets_leave_to_write_where_an_earlier_part_of_the_journal_is_damaged() {
         let mut runner = runner();
-        runner.sound = Sound::of(false);
+        runner.sound = Integrity::of(false);
 
         assert!(gate(&mut runner, &RunId::from("nexus-1"), Step::Fence).permit().await.is_err());
     }
@@ -304,13 +311,13 @@ mod tests {
                 }
             }
         };
-        let leave = tokio::select! {
+        let grant = tokio::select! {
             biased;
-            leave = promote.permit() => leave,
+            grant = promote.permit() => grant,
             () = judges => panic!("the loop ended"),
         };
 
-        assert!(leave.is_err());
+        assert!(grant.is_err());
     }
 
     #[tokio::test]
@@ -382,9 +389,9 @@ mod tests {
                 }
                 answer.notify_one();
             };
-            let (leave, ()) = tokio::join!(promote.permit(), meanwhile);
+            let (grant, ()) = tokio::join!(promote.permit(), meanwhile);
 
-            assert!(leave.is_err(), "halted: {halts}");
+            assert!(grant.is_err(), "halted: {halts}");
         }
     }
 
@@ -448,7 +455,7 @@ mod tests {
     fn runner_of_a_slow_loop() -> (Runner, mpsc::Receiver<Incoming>) {
         let (inbox, messages) = Inbox::new();
         let (state, program) = (std::env::temp_dir(), "understudy".into());
-        let runner = Runner::new(state, program, inbox, Arc::default(), Sound::of(true));
+        let runner = Runner::new(state, program, inbox, Arc::default(), Integrity::of(true));
         (runner, messages)
     }
 
@@ -477,7 +484,7 @@ mod tests {
                 halted: runner.halted.clone(),
                 sound: runner.sound.clone(),
             },
-            withdrawn: runner.give_leave(PAIR, &order),
+            withdrawn: runner.grant_write(PAIR, &order),
             progress: runner.progress(),
             order: Arc::new(order),
         }

@@ -132,7 +132,7 @@ async fn an_order_for_a_pair_that_there_is_not_is_journaled_before_it_is_refused
     let (reply, answer) = oneshot::channel();
 
     let order = Order::Approve { request: "typo-1".into(), accept_unfenced: None, accept_loss_ms: None, reason: None };
-    running.asks.send(Ask::Order { pair: "typo".into(), by: "uid 7".into(), order, reply }).await.unwrap();
+    running.asks.send(LoopRequest::Order { pair: "typo".into(), by: "uid 7".into(), order, reply }).await.unwrap();
 
     let refusal = timeout(PATIENCE, answer).await.unwrap().unwrap().unwrap_err();
     let (by, order, why) = seen.try_recv().expect("it is journaled by now");
@@ -174,7 +174,7 @@ async fn a_reload_may_mend_a_value_of_an_open_run_and_not_change_its_plan() {
     }
     with(&ROUTE.replace("/b", "/mended"));
     reload(&mut daemon, &trial.path()).expect("a value may be mended");
-    daemon.core.guard.end().await;
+    daemon.core.monitor.end().await;
 }
 
 /// The settings come through a pipe here: whoever reads them waits until the test writes.
@@ -196,7 +196,7 @@ async fn the_loop_goes_on_while_settings_are_read_and_those_of_the_last_signal_a
     running.reload.notify_one();
     let mut pipe = trial.whoever_reads().await;
     let (reply, alive) = oneshot::channel();
-    running.asks.send(Ask::Alive { reply }).await.unwrap();
+    running.asks.send(LoopRequest::Alive { reply }).await.unwrap();
     let answered = timeout(PATIENCE, alive).await.is_ok();
     running.reload.notify_one();
     pipe.write_all(text.replace("15m", "16m").as_bytes()).unwrap();
@@ -217,13 +217,17 @@ async fn an_order_is_taken_before_the_crowd_that_looks_and_one_view_is_made_for_
     let [(one, mut seen), (other, mut also_seen)] = [(); 2].map(|()| oneshot::channel());
     let (order, mut answer) = oneshot::channel();
 
-    daemon.core.answer_all(&mut vec![Ask::View { reply: one }, Ask::View { reply: other }, pause(order)]);
+    daemon.core.answer_all(&mut vec![
+        LoopRequest::View { reply: one },
+        LoopRequest::View { reply: other },
+        pause(order),
+    ]);
 
     assert!(answer.try_recv().unwrap().is_ok());
     let (view, same) = (seen.try_recv().unwrap(), also_seen.try_recv().unwrap());
     assert!(view.pairs[0].pause.is_some(), "the order came before the look");
     assert!(Arc::ptr_eq(&view, &same), "a view was made for each");
-    daemon.core.guard.end().await;
+    daemon.core.monitor.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -276,9 +280,9 @@ fn reload(daemon: &mut Daemon, path: &Path) -> anyhow::Result<()> {
     daemon.core.follow(fresh)
 }
 
-fn pause(reply: oneshot::Sender<Result<String, Refusal>>) -> Ask {
+fn pause(reply: oneshot::Sender<Result<String, Refusal>>) -> LoopRequest {
     let order = Order::Pause { for_ms: None, reason: "a trial".into() };
-    Ask::Order { pair: PairName::from("nexus"), by: "uid 0".into(), order, reply }
+    LoopRequest::Order { pair: PairName::from("nexus"), by: "uid 0".into(), order, reply }
 }
 
 /// How often the journal was flushed, as it is told to whoever asks for the metrics.
@@ -339,11 +343,15 @@ pairs:
         timeout(PATIENCE, open).await.expect("somebody reads the settings").unwrap()
     }
 
-    async fn open(&self, metrics: Arc<Metrics>, watcher: Watcher) -> (Daemon, mpsc::Sender<Ask>) {
+    async fn open(&self, metrics: Arc<Metrics>, watcher: Watcher) -> (Daemon, mpsc::Sender<LoopRequest>) {
         self.try_open(metrics, watcher).await.unwrap()
     }
 
-    async fn try_open(&self, metrics: Arc<Metrics>, watcher: Watcher) -> anyhow::Result<(Daemon, mpsc::Sender<Ask>)> {
+    async fn try_open(
+        &self,
+        metrics: Arc<Metrics>,
+        watcher: Watcher,
+    ) -> anyhow::Result<(Daemon, mpsc::Sender<LoopRequest>)> {
         let (handle, asks) = mpsc::channel(4);
         let start = Start {
             loaded: Arc::new(crate::daemon::settings::load_checked(&self.path()).unwrap()),
@@ -360,14 +368,14 @@ pairs:
 
     async fn run(&self, metrics: Arc<Metrics>, watcher: Watcher) -> Running {
         let (mut daemon, asks) = self.open(metrics, watcher).await;
-        daemon.heart = Heart::of_a_loop_that_turns_within(STILL_HERE);
+        daemon.heart = HeartbeatTask::of_a_loop_that_turns_within(STILL_HERE);
         let (reload, stop) = (daemon.start.reload.clone(), daemon.start.stop.clone());
         Running { asks, reload, stop, daemon: tokio::spawn(daemon.run()) }
     }
 }
 
 struct Running {
-    asks: mpsc::Sender<Ask>,
+    asks: mpsc::Sender<LoopRequest>,
     reload: Arc<Notify>,
     stop: CancellationToken,
     daemon: JoinHandle<anyhow::Result<Ended>>,

@@ -13,7 +13,7 @@
 //! | `GET /v1/runs?pair=P` | everybody | viewer | - | [`history`](crate::store::history) |
 //! | `GET /v1/runs/RUN/report` | everybody | viewer | - | [`Report`](crate::store::report::Report) |
 //! | `GET /v1/journal?after=N&limit=N` | everybody | viewer | - | journal entries |
-//! | `POST /v1/orders` | everybody | approver or operator | - | [`Ordered`](crate::http::bodies::Ordered) in, `{"answer"}` out |
+//! | `POST /v1/orders` | everybody | approver or operator | - | [`OrderBody`](crate::http::bodies::OrderBody) in, `{"answer"}` out |
 //! | `GET /`, `/pairs/PAIR`, `/pairs/PAIR/history`, `/runs/RUN`, `/runs/RUN/file` | everybody | viewer | what to set | the [page](crate::http::page) |
 //! | `POST /pairs/PAIR/answer` | everybody | approver | - | the page's answer to a question |
 //! | `GET /questions/…` | - | whoever has the link | what to set | one question |
@@ -31,11 +31,11 @@ mod listen;
 mod local;
 mod login_proxy;
 mod pages;
-mod places;
 mod questions;
-mod ration;
+mod rate_limit;
 mod routes;
 mod sessions;
+mod slots;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -50,9 +50,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use understudy_config::Config;
 
-use listen::Door;
+use listen::Listener;
 pub use listen::SOCKET;
-pub use state::Means;
+pub use state::ApiDeps;
 use tls::Certificates;
 
 /// How long requests that are under way may take when the daemon stops.
@@ -60,9 +60,9 @@ const DRAIN: Duration = Duration::from_secs(3);
 
 /// The API with its sockets open.
 pub struct Api {
-    local: Door,
-    remote: Option<Door>,
-    settings: state::Settings,
+    local: Listener,
+    remote: Option<Listener>,
+    settings: state::ApiSettings,
 }
 
 impl Api {
@@ -72,29 +72,29 @@ impl Api {
     /// # Errors
     /// Names the address, the file or the secret. The daemon does not start then, since nobody could answer its questions.
     pub async fn bind(config: &Config) -> anyhow::Result<Self> {
-        let local = Door::local(&config.state.file)?;
+        let local = Listener::local(&config.state.file)?;
         let Some(listen) = &config.listen else {
-            return Ok(Self { local, remote: None, settings: state::Settings::of(config) });
+            return Ok(Self { local, remote: None, settings: state::ApiSettings::of(config) });
         };
         for secret in listen.tokens.iter().map(|token| &token.token).chain(listen.witness.iter().map(|w| &w.secret)) {
             secret.read().context("listen")?;
         }
         let certificates = listen.tls.as_ref().map(Certificates::load).transpose()?;
-        let remote = Door::remote(listen.address, certificates).await?;
-        Ok(Self { local, remote: Some(remote), settings: state::Settings::of(config) })
+        let remote = Listener::remote(listen.address, certificates).await?;
+        Ok(Self { local, remote: Some(remote), settings: state::ApiSettings::of(config) })
     }
 
     /// Where TCP is listened on; the port that the system chose if the settings say 0.
     #[must_use]
     pub fn address(&self) -> Option<std::net::SocketAddr> {
-        self.remote.as_ref().and_then(Door::address)
+        self.remote.as_ref().and_then(Listener::address)
     }
 
     /// Serves until `stop`; requests that are under way then may end within a limit.
-    pub async fn serve(self, means: Means, stop: CancellationToken) {
+    pub async fn serve(self, deps: ApiDeps, stop: CancellationToken) {
         let Self { local, remote, settings } = self;
         let tasks = TaskTracker::new();
-        let state = state::State::new(means, settings);
+        let state = state::State::new(deps, settings);
         tasks.spawn(local.serve(state.clone(), tasks.clone(), stop.clone()));
         if let Some(remote) = remote {
             tasks.spawn(remote.serve(state, tasks.clone(), stop.clone()));

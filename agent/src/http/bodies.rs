@@ -27,14 +27,14 @@ pub struct Status {
 /// What `POST /v1/orders` takes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Ordered {
+pub struct OrderBody {
     /// The pair.
     pub pair: PairName,
     /// What is ordered.
     pub order: Order,
 }
 
-impl Ordered {
+impl OrderBody {
     /// Reads the body of a request.
     ///
     /// # Errors

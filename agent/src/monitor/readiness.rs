@@ -16,7 +16,7 @@ use understudy_core::{Event, PairId};
 use understudy_words::sites;
 
 use crate::resources::inbox::Inbox;
-use crate::resources::means::Means;
+use crate::resources::pair::PairResources;
 
 /// Between two looks.
 const EVERY: Duration = Duration::from_secs(10);
@@ -30,21 +30,23 @@ const CALL: Duration = Duration::from_secs(5);
 static READERS: Semaphore = Semaphore::const_new(2);
 
 /// Looks again and again, and tells the loop what is missing.
-pub async fn watch(pair: PairId, means: Means, inbox: Inbox) {
+pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
     let mut turns = tokio::time::interval(EVERY);
     turns.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut storage = OwnStorage::default();
     loop {
         turns.tick().await;
-        let means = means.with_exports().await;
+        let resources = resources.with_exports().await;
         // On the heap while they last, so that the waiting tasks of a thousand pairs stay small.
-        let mut missing = Box::pin(missing(&means)).await;
+        let mut missing = Box::pin(missing(&resources)).await;
         if storage.is_due() {
-            let looked = Box::pin(storage::fitness(&means.pair, sites::to(&means.sites), means.standby.as_ref())).await;
+            let looked =
+                Box::pin(storage::fitness(&resources.pair, sites::to(&resources.sites), resources.standby.as_ref()))
+                    .await;
             let path = std::env::var_os("PATH");
-            let unfenced = programs::faults(programs::of_fence(&means.pair, &Key::root()), path.as_deref());
+            let unfenced = programs::faults(programs::of_fence(&resources.pair, &Key::root()), path.as_deref());
             let unfenced = unfenced.iter().map(|(key, fault)| format!("{key}: {fault}")).collect();
-            storage.take(&means.pair.name, looked.map(|warnings| [warnings, unfenced].concat()));
+            storage.take(&resources.pair.name, looked.map(|warnings| [warnings, unfenced].concat()));
         }
         missing.extend(storage.fault());
         inbox.event(Event::Readiness { pair, missing }).await;
@@ -90,22 +92,22 @@ impl OwnStorage {
 }
 
 /// What the standby site lacks, each with its remedy; empty = ready. The active site is not asked.
-pub async fn missing(means: &Means) -> Vec<String> {
-    let mut missing = read_files(means.clone()).await;
-    if let Some(client) = &means.standby {
+pub async fn missing(resources: &PairResources) -> Vec<String> {
+    let mut missing = read_files(resources.clone()).await;
+    if let Some(client) = &resources.standby {
         missing.extend(api_silent(client).await);
     }
     missing
 }
 
-async fn read_files(means: Means) -> Vec<String> {
+async fn read_files(resources: PairResources) -> Vec<String> {
     let _turn = READERS.acquire().await.expect("the semaphore is never closed");
-    let read = spawn_blocking(move || unreadable_files(&means)).await;
+    let read = spawn_blocking(move || unreadable_files(&resources)).await;
     read.unwrap_or_else(|error| vec![format!("the pair's files could not be checked: {error}")])
 }
 
-fn unreadable_files(means: &Means) -> Vec<String> {
-    let mut flaws = files::flaws(&means.pair, &Key::root(), std::env::var_os("PATH").as_deref());
+fn unreadable_files(resources: &PairResources) -> Vec<String> {
+    let mut flaws = files::flaws(&resources.pair, &Key::root(), std::env::var_os("PATH").as_deref());
     flaws.retain(|flaw| flaw.severity == Severity::Error);
     flaws.iter().map(|flaw| format!("{}: {}", flaw.key, flaw.fault)).collect()
 }
@@ -170,7 +172,7 @@ mod tests {
         pair.deploy.as_mut().expect("the example deploys").manifest.clone_from(&manifest);
         let lease = Lease::Directory { lasts: PATIENCE };
         let (pair, state) = (Arc::new(pair), Arc::from(directory.path()));
-        let means = Means { pair, sites: SiteNames::default(), primary: None, standby: None, lease, state };
+        let resources = PairResources { pair, sites: SiteNames::default(), primary: None, standby: None, lease, state };
         let (goes_on, went_on) = mpsc::channel();
         let writer = std::thread::spawn(move || {
             let went_on = went_on.recv_timeout(PATIENCE).is_ok();
@@ -178,7 +180,7 @@ mod tests {
             went_on
         });
 
-        futures::future::join(missing(&means), async { goes_on.send(()).unwrap_or_default() }).await;
+        futures::future::join(missing(&resources), async { goes_on.send(()).unwrap_or_default() }).await;
 
         assert!(writer.join().unwrap(), "everybody on this thread waited for the file");
     }

@@ -56,7 +56,7 @@ impl Links {
     /// The page of one question, until it expires.
     #[must_use]
     pub fn question(&self, request: &Request) -> String {
-        let asked = Asked {
+        let asked = LinkTarget {
             pair: request.pair.as_str().to_owned(),
             request: request.id.as_str().to_owned(),
             until_ms: request.expires_wall_ms,
@@ -67,12 +67,12 @@ impl Links {
 
     /// Whether `code` was made here for `asked`. It takes the same time wherever they differ.
     #[must_use]
-    pub fn made(&self, asked: &Asked, code: &str) -> bool {
+    pub fn made(&self, asked: &LinkTarget, code: &str) -> bool {
         let given = HEXLOWER_PERMISSIVE.decode(code.as_bytes());
         given.is_ok_and(|given| self.code(asked).verify_slice(&given).is_ok())
     }
 
-    fn code(&self, asked: &Asked) -> Hmac<Sha256> {
+    fn code(&self, asked: &LinkTarget) -> Hmac<Sha256> {
         let mut code = Hmac::<Sha256>::new_from_slice(&self.key).expect("a key may have any length");
         // No part of a path contains the character between the parts.
         code.update(asked.path().as_bytes());
@@ -103,7 +103,7 @@ pub fn without_code(text: &str, link: &str) -> String {
 
 /// What a link is about.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Asked {
+pub struct LinkTarget {
     /// The pair.
     pub pair: String,
     /// The question.
@@ -112,7 +112,7 @@ pub struct Asked {
     pub until_ms: i64,
 }
 
-impl Asked {
+impl LinkTarget {
     /// The path of the link, without its code.
     #[must_use]
     pub fn path(&self) -> String {
@@ -155,11 +155,11 @@ mod tests {
         Links::of(&config).unwrap()
     }
 
-    fn read(link: &str) -> (Asked, String) {
+    fn read(link: &str) -> (LinkTarget, String) {
         let path = link.strip_prefix("https://dr.example.net/questions/").unwrap();
         let parts: Vec<&str> = path.split('/').collect();
         let [pair, request, until, code] = parts.try_into().unwrap();
-        (Asked { pair: pair.into(), request: request.into(), until_ms: until.parse().unwrap() }, code.into())
+        (LinkTarget { pair: pair.into(), request: request.into(), until_ms: until.parse().unwrap() }, code.into())
     }
 
     #[test]
@@ -182,9 +182,9 @@ mod tests {
         let (asked, code) = read(&own.question(&request()));
 
         let changed = [
-            Asked { pair: "other".into(), ..asked.clone() },
-            Asked { request: "nexus-2".into(), ..asked.clone() },
-            Asked { until_ms: asked.until_ms + 1, ..asked.clone() },
+            LinkTarget { pair: "other".into(), ..asked.clone() },
+            LinkTarget { request: "nexus-2".into(), ..asked.clone() },
+            LinkTarget { until_ms: asked.until_ms + 1, ..asked.clone() },
         ];
 
         assert!(changed.iter().all(|changed| !own.made(changed, &code)));

@@ -7,7 +7,7 @@ use super::event::Event;
 
 /// Who or what reads a receiver's messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reader {
+pub enum Audience {
     /// A program that takes events: it gets all of them, and no alerts.
     Webhook,
     /// A service that keeps alerts as state: it gets those, and nothing that would fire without a cause.
@@ -16,47 +16,47 @@ pub enum Reader {
     People,
 }
 
-impl Reader {
+impl Audience {
     pub fn of(to: &Notify) -> Self {
         match to {
-            Notify::Webhook(_) => Reader::Webhook,
-            Notify::Alertmanager(_) | Notify::Pagerduty(_) => Reader::Pager,
+            Notify::Webhook(_) => Audience::Webhook,
+            Notify::Alertmanager(_) | Notify::Pagerduty(_) => Audience::Pager,
             Notify::Slack(_)
             | Notify::Teams(_)
             | Notify::Feishu(_)
             | Notify::Dingtalk(_)
             | Notify::Wecom(_)
-            | Notify::Command(_) => Reader::People,
+            | Notify::Command(_) => Audience::People,
         }
     }
 }
 
 pub fn wants_alert(receiver: &Receiver, alert: &Alert) -> bool {
-    let name = match (Reader::of(&receiver.to), alert.kind) {
+    let name = match (Audience::of(&receiver.to), alert.kind) {
         // The events of a request say more.
-        (Reader::Webhook, _) | (Reader::People, AlertKind::Approval) => return false,
-        (Reader::Pager, AlertKind::Approval) => EventName::Request,
-        (Reader::Pager | Reader::People, _) => EventName::Page,
+        (Audience::Webhook, _) | (Audience::People, AlertKind::Approval) => return false,
+        (Audience::Pager, AlertKind::Approval) => EventName::Request,
+        (Audience::Pager | Audience::People, _) => EventName::Page,
     };
     passes(receiver, name, alert.severity, true)
 }
 
 pub fn wants_event(receiver: &Receiver, event: &Event) -> bool {
-    let by_default = match (Reader::of(&receiver.to), event.name) {
+    let by_default = match (Audience::of(&receiver.to), event.name) {
         // They hear of these by the alerts.
-        (Reader::Pager, _) | (Reader::People, EventName::Page | EventName::Recovered) => return false,
+        (Audience::Pager, _) | (Audience::People, EventName::Page | EventName::Recovered) => return false,
         // It changes at every start and every hiccup.
-        (Reader::People, EventName::Verdict) => false,
+        (Audience::People, EventName::Verdict) => false,
         // Webhooks never got it.
-        (Reader::Webhook, EventName::RequestAnswered) => false,
-        (Reader::Webhook | Reader::People, _) => true,
+        (Audience::Webhook, EventName::RequestAnswered) => false,
+        (Audience::Webhook | Audience::People, _) => true,
     };
     passes(receiver, event.name, event.severity(), by_default)
 }
 
 /// A pager always hears of the end. To people, the end of an hour is no news.
 pub fn wants_end(receiver: &Receiver, alert: &Alert) -> bool {
-    Reader::of(&receiver.to) == Reader::Pager
+    Audience::of(&receiver.to) == Audience::Pager
         || alert.kind != AlertKind::Attention && passes(receiver, EventName::Recovered, alert.severity, true)
 }
 

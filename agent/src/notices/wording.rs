@@ -15,12 +15,12 @@ use understudy_words::text::duration;
 use super::chinese;
 use super::event::{Event, new_key};
 use super::shared::Shared;
-use super::wishes::Reader;
+use super::wishes::Audience;
 
 /// How one receiver is addressed.
 pub struct Wording<'a> {
     shared: &'a Shared,
-    reader: Reader,
+    reader: Audience,
     is_chinese: bool,
     zone: TimeZone,
 }
@@ -28,7 +28,7 @@ pub struct Wording<'a> {
 impl<'a> Wording<'a> {
     pub fn of(receiver: &Receiver, shared: &'a Shared) -> Self {
         let zone = receiver.wishes.zone().unwrap_or(TimeZone::UTC);
-        Self { shared, reader: Reader::of(&receiver.to), is_chinese: is_chinese(receiver), zone }
+        Self { shared, reader: Audience::of(&receiver.to), is_chinese: is_chinese(receiver), zone }
     }
 
     pub fn message(&self, letter: &Letter<Event>) -> Message {
@@ -79,10 +79,10 @@ impl<'a> Wording<'a> {
         let lasted_ms = ended_wall_ms.map(|end| u64::try_from(end.saturating_sub(alert.since_wall_ms)).unwrap_or(0));
         let since = self.time(alert.since_wall_ms);
         let text = match (self.reader, self.is_chinese, lasted_ms) {
-            (Reader::Pager | Reader::Webhook, ..) => state.text.clone(),
-            (Reader::People, true, lasted_ms) => chinese::alert(alert, &since, lasted_ms),
-            (Reader::People, false, None) => format!("{}\nSince {since}.", state.text),
-            (Reader::People, false, Some(ms)) => {
+            (Audience::Pager | Audience::Webhook, ..) => state.text.clone(),
+            (Audience::People, true, lasted_ms) => chinese::alert(alert, &since, lasted_ms),
+            (Audience::People, false, None) => format!("{}\nSince {since}.", state.text),
+            (Audience::People, false, Some(ms)) => {
                 format!(
                     "Resolved after {}. Since {since}, the alert was: {}.",
                     duration(ms),
@@ -109,9 +109,9 @@ impl<'a> Wording<'a> {
 
     fn of_event(&self, scope: &str, event: &Event) -> Message {
         let text = match (self.reader, event.request.as_deref()) {
-            (Reader::People, Some((request, sites))) => self.request(request, sites, event.body["escalated"] == true),
-            (Reader::People, None) if self.is_chinese => chinese::event(event),
-            (Reader::People, None) if event.name == EventName::RequestVoid => {
+            (Audience::People, Some((request, sites))) => self.request(request, sites, event.body["escalated"] == true),
+            (Audience::People, None) if self.is_chinese => chinese::event(event),
+            (Audience::People, None) if event.name == EventName::RequestVoid => {
                 format!("Approval request {} was withdrawn: {}", event.text("request"), event.text("message"))
             }
             _ => event.text("message").to_owned(),
@@ -184,7 +184,7 @@ pub fn test_message(to: &Receiver, site: &str, pair: &str, link: String) -> Mess
 }
 
 fn is_chinese(receiver: &Receiver) -> bool {
-    receiver.wishes.language == Some(NoticeLanguage::Zh) && Reader::of(&receiver.to) == Reader::People
+    receiver.wishes.language == Some(NoticeLanguage::Zh) && Audience::of(&receiver.to) == Audience::People
 }
 
 /// - `what`: the kind of message, in English and in Chinese.

@@ -29,7 +29,7 @@ async fn pat(handle: &Handle, limit: Duration, mut tell: impl FnMut()) {
         turns.tick().await;
         match handle.alive().await {
             Ok(()) => tell(),
-            Err(unheard) => tracing::error!("systemd's watchdog is not notified: {unheard}"),
+            Err(unavailable) => tracing::error!("systemd's watchdog is not notified: {unavailable}"),
         }
     }
 }
@@ -41,13 +41,13 @@ mod tests {
     use tokio::time::{Instant, timeout};
 
     use super::*;
-    use crate::resources::handle::{Ask, channel};
+    use crate::resources::handle::{LoopRequest, channel};
 
     #[tokio::test(start_paused = true)]
     async fn systemd_is_told_twice_within_its_limit() {
         let (handle, mut asks) = channel();
         tokio::spawn(async move {
-            while let Some(Ask::Alive { reply }) = asks.recv().await {
+            while let Some(LoopRequest::Alive { reply }) = asks.recv().await {
                 let _ = reply.send(());
             }
         });

@@ -7,7 +7,7 @@ use understudy_actions::{Permit, StepError};
 
 use crate::resources::inbox::Inbox;
 use crate::resources::lease::Lease;
-use crate::store::journal::earlier::Sound;
+use crate::store::journal::earlier::Integrity;
 
 /// What each write rests on.
 #[derive(Clone)]
@@ -19,7 +19,7 @@ pub struct Access {
     /// Once set, nothing is written any more.
     pub halted: Arc<AtomicBool>,
     /// Nothing is written before the whole journal has been checked.
-    pub sound: Sound,
+    pub sound: Integrity,
 }
 
 impl Access {

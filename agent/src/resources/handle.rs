@@ -3,7 +3,7 @@
 //! In: questions and orders, from any task. Out: answers, from the loop alone, so that every order is judged by the
 //! same state that events change. The channel and every wait are limited, so that a loop that hangs gives an error.
 //!
-//! The loop receives [`Ask`]s from the receiver that [`channel`] returns.
+//! The loop receives [`LoopRequest`]s from the receiver that [`channel`] returns.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 
 /// What is asked of the event loop.
 #[derive(Debug)]
-pub enum Ask {
+pub enum LoopRequest {
     /// Only whether it works; costs nothing.
     Alive {
         /// Who waits for it.
@@ -31,7 +31,7 @@ pub enum Ask {
         /// Who waits for it.
         reply: oneshot::Sender<Arc<View>>,
     },
-    /// An order: becomes an [`Event::Ordered`](understudy_core::Event::Ordered); its answer goes back.
+    /// An order: becomes an [`Event::OrderBody`](understudy_core::Event::OrderBody); its answer goes back.
     Order {
         /// The pair. One that is not configured is refused.
         pair: PairName,
@@ -52,13 +52,13 @@ pub enum Ask {
 /// The API's end.
 #[derive(Debug, Clone)]
 pub struct Handle {
-    asks: mpsc::Sender<Ask>,
+    asks: mpsc::Sender<LoopRequest>,
     ready: Arc<AtomicBool>,
 }
 
 /// Why the loop gave no answer.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-pub enum Unheard {
+pub enum LoopUnavailable {
     /// It has ended; the process is about to.
     #[error("the daemon is stopping")]
     Stopping,
@@ -69,7 +69,7 @@ pub enum Unheard {
 
 /// The two ends.
 #[must_use]
-pub fn channel() -> (Handle, mpsc::Receiver<Ask>) {
+pub fn channel() -> (Handle, mpsc::Receiver<LoopRequest>) {
     let (asks, receiver) = mpsc::channel(WAITING);
     (Handle { asks, ready: Arc::new(AtomicBool::new(false)) }, receiver)
 }
@@ -78,33 +78,38 @@ impl Handle {
     /// Waits for the loop's next turn.
     ///
     /// # Errors
-    /// [`Unheard`] if the loop does not answer.
-    pub async fn alive(&self) -> Result<(), Unheard> {
-        self.ask(|reply| Ask::Alive { reply }).await
+    /// [`LoopUnavailable`] if the loop does not answer.
+    pub async fn alive(&self) -> Result<(), LoopUnavailable> {
+        self.ask(|reply| LoopRequest::Alive { reply }).await
     }
 
     /// The state as it is now.
     ///
     /// # Errors
-    /// [`Unheard`] if the loop does not answer.
-    pub async fn view(&self) -> Result<Arc<View>, Unheard> {
-        self.ask(|reply| Ask::View { reply }).await
+    /// [`LoopUnavailable`] if the loop does not answer.
+    pub async fn view(&self) -> Result<Arc<View>, LoopUnavailable> {
+        self.ask(|reply| LoopRequest::View { reply }).await
     }
 
     /// Gives an order and waits for the result.
     ///
     /// # Errors
-    /// [`Unheard`] if the loop does not answer.
-    pub async fn order(&self, pair: PairName, by: String, order: Order) -> Result<Result<String, Refusal>, Unheard> {
-        self.ask(|reply| Ask::Order { pair, by, order, reply }).await
+    /// [`LoopUnavailable`] if the loop does not answer.
+    pub async fn order(
+        &self,
+        pair: PairName,
+        by: String,
+        order: Order,
+    ) -> Result<Result<String, Refusal>, LoopUnavailable> {
+        self.ask(|reply| LoopRequest::Order { pair, by, order, reply }).await
     }
 
     /// Has a refusal journaled. Nobody waits for it.
     ///
     /// # Errors
-    /// [`Unheard`] if the loop takes nothing.
-    pub async fn note(&self, record: Record) -> Result<(), Unheard> {
-        self.send(Ask::Note { record }).await
+    /// [`LoopUnavailable`] if the loop takes nothing.
+    pub async fn note(&self, record: Record) -> Result<(), LoopUnavailable> {
+        self.send(LoopRequest::Note { record }).await
     }
 
     /// The daemon has read its journal and started its probes.
@@ -118,15 +123,15 @@ impl Handle {
         self.ready.load(Ordering::Relaxed)
     }
 
-    async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> Ask) -> Result<T, Unheard> {
+    async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> LoopRequest) -> Result<T, LoopUnavailable> {
         let (reply, answer) = oneshot::channel();
         self.send(ask(reply)).await?;
-        timeout(PATIENCE, answer).await.map_err(|_| Unheard::Hangs)?.map_err(|_| Unheard::Stopping)
+        timeout(PATIENCE, answer).await.map_err(|_| LoopUnavailable::Hangs)?.map_err(|_| LoopUnavailable::Stopping)
     }
 
-    async fn send(&self, ask: Ask) -> Result<(), Unheard> {
-        let sent = timeout(PATIENCE, self.asks.send(ask)).await.map_err(|_| Unheard::Hangs)?;
-        sent.map_err(|_| Unheard::Stopping)
+    async fn send(&self, ask: LoopRequest) -> Result<(), LoopUnavailable> {
+        let sent = timeout(PATIENCE, self.asks.send(ask)).await.map_err(|_| LoopUnavailable::Hangs)?;
+        sent.map_err(|_| LoopUnavailable::Stopping)
     }
 }
 
@@ -138,8 +143,8 @@ mod tests {
     async fn a_loop_that_hangs_is_told_within_the_limit() {
         let (handle, _asks) = channel();
 
-        assert_eq!(handle.view().await.unwrap_err(), Unheard::Hangs);
-        assert_eq!(handle.alive().await.unwrap_err(), Unheard::Hangs);
+        assert_eq!(handle.view().await.unwrap_err(), LoopUnavailable::Hangs);
+        assert_eq!(handle.alive().await.unwrap_err(), LoopUnavailable::Hangs);
     }
 
     #[tokio::test(start_paused = true)]
@@ -149,7 +154,7 @@ mod tests {
             handle.note(crate::samples::started()).await.unwrap();
         }
 
-        assert_eq!(handle.note(crate::samples::started()).await.unwrap_err(), Unheard::Hangs);
+        assert_eq!(handle.note(crate::samples::started()).await.unwrap_err(), LoopUnavailable::Hangs);
     }
 
     #[tokio::test]
@@ -157,14 +162,16 @@ mod tests {
         let (handle, asks) = channel();
         drop(asks);
 
-        assert_eq!(handle.view().await.unwrap_err(), Unheard::Stopping);
+        assert_eq!(handle.view().await.unwrap_err(), LoopUnavailable::Stopping);
     }
 
     #[tokio::test]
     async fn an_order_comes_back_with_its_answer() {
         let (handle, mut asks) = channel();
         let answering = tokio::spawn(async move {
-            let Some(Ask::Order { pair, by, order: Order::Resume, reply }) = asks.recv().await else { return false };
+            let Some(LoopRequest::Order { pair, by, order: Order::Resume, reply }) = asks.recv().await else {
+                return false;
+            };
             reply.send(Ok(format!("{pair} by {by}"))).is_ok()
         });
 

@@ -17,7 +17,7 @@ pub enum Incoming {
         /// What.
         event: Event,
         /// Cancelled when the configuration changes.
-        relieved: CancellationToken,
+        cancel: CancellationToken,
     },
     /// A step wants a note in the journal before it continues.
     Note {
@@ -54,7 +54,7 @@ impl Incoming {
     pub fn into_event(self) -> Option<Event> {
         match self {
             Incoming::Event(event) => Some(event),
-            Incoming::Seen { event, relieved } => (!relieved.is_cancelled()).then_some(event),
+            Incoming::Seen { event, cancel } => (!cancel.is_cancelled()).then_some(event),
             Incoming::Note { .. } | Incoming::StandsBy { .. } | Incoming::Judge { .. } => None,
         }
     }
@@ -70,7 +70,7 @@ pub struct Stopping;
 pub struct Inbox {
     sender: mpsc::Sender<Incoming>,
     /// The guard that sends by this end, if it is one.
-    relieved: Option<CancellationToken>,
+    cancel: Option<CancellationToken>,
 }
 
 impl Inbox {
@@ -78,18 +78,18 @@ impl Inbox {
     #[must_use]
     pub fn new() -> (Self, mpsc::Receiver<Incoming>) {
         let (sender, receiver) = mpsc::channel(INBOX);
-        (Self { sender, relieved: None }, receiver)
+        (Self { sender, cancel: None }, receiver)
     }
 
     /// The same for a guard: what it sent is not taken any more once it is relieved.
     #[must_use]
-    pub fn of_guard(&self, relieved: CancellationToken) -> Self {
-        Self { sender: self.sender.clone(), relieved: Some(relieved) }
+    pub fn of_monitor(&self, cancel: CancellationToken) -> Self {
+        Self { sender: self.sender.clone(), cancel: Some(cancel) }
     }
 
     fn incoming(&self, event: Event) -> Incoming {
-        match &self.relieved {
-            Some(relieved) => Incoming::Seen { event, relieved: relieved.clone() },
+        match &self.cancel {
+            Some(cancel) => Incoming::Seen { event, cancel: cancel.clone() },
             None => Incoming::Event(event),
         }
     }
@@ -149,7 +149,7 @@ mod tests {
     async fn what_a_guard_saw_before_it_was_relieved_is_not_taken_after_it() {
         let (inbox, mut messages) = Inbox::new();
         let guard = CancellationToken::new();
-        let posted = inbox.of_guard(guard.clone());
+        let posted = inbox.of_monitor(guard.clone());
         for _ in 0..2 {
             assert!(posted.event_now(Event::Tick));
         }

@@ -1,6 +1,6 @@
 //! Outages, runs and questions, oldest first, each with its outcome.
 //!
-//! In: the journal's entries. Out: one [`Event`] for each.
+//! In: the journal's entries. Out: one [`HistoryItem`] for each.
 
 use serde::Serialize;
 use understudy_core::{AlertKind, Answer, Authority, Ending, PairName, Record};
@@ -10,7 +10,7 @@ use crate::store::journal::Entry;
 
 /// An outage, a run or a question, and its outcome.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct Event {
+pub struct HistoryItem {
     /// Name of the run or request; of an outage, the site that was down.
     pub id: String,
     /// `outage`, `run` or `request`.
@@ -34,8 +34,8 @@ pub const OUTAGE: &str = "outage";
 
 /// All of them in these entries; only those of `pair`, if one is named.
 #[must_use]
-pub fn history(entries: &[Entry], pair: Option<&str>) -> Vec<Event> {
-    let mut events: Vec<(Event, understudy_core::Now)> = vec![];
+pub fn history(entries: &[Entry], pair: Option<&str>) -> Vec<HistoryItem> {
+    let mut events: Vec<(HistoryItem, understudy_core::Now)> = vec![];
     let ours = |entry: &&Entry| entry.record.pair().is_some_and(|named| pair.is_none_or(|p| named.as_str() == p));
     for entry in entries.iter().filter(ours) {
         if follow_outage(&mut events, entry) {
@@ -49,7 +49,7 @@ pub fn history(entries: &[Entry], pair: Option<&str>) -> Vec<Event> {
     events.into_iter().map(|(event, _)| event).collect()
 }
 
-/// Whether `record` may be part of an [`Event`].
+/// Whether `record` may be part of an [`HistoryItem`].
 pub fn tells(record: &Record) -> bool {
     matches!(
         record,
@@ -64,13 +64,14 @@ pub fn tells(record: &Record) -> bool {
 }
 
 /// Takes a record of the alert of an outage; returns whether it is one.
-fn follow_outage(events: &mut Vec<(Event, understudy_core::Now)>, entry: &Entry) -> bool {
-    let is_open =
-        |event: &Event| event.kind == OUTAGE && event.took_ms.is_none() && Some(&event.pair) == entry.record.pair();
+fn follow_outage(events: &mut Vec<(HistoryItem, understudy_core::Now)>, entry: &Entry) -> bool {
+    let is_open = |event: &HistoryItem| {
+        event.kind == OUTAGE && event.took_ms.is_none() && Some(&event.pair) == entry.record.pair()
+    };
     match &entry.record {
         Record::Alerted { pair, alert } if alert.kind == AlertKind::Outage => {
             if !events.iter().rev().any(|(event, _)| is_open(event)) {
-                let event = Event {
+                let event = HistoryItem {
                     id: alert.site.clone(),
                     kind: OUTAGE,
                     pair: pair.clone(),
@@ -95,14 +96,14 @@ fn follow_outage(events: &mut Vec<(Event, understudy_core::Now)>, entry: &Entry)
     }
 }
 
-fn begun(entry: &Entry) -> Option<Event> {
+fn begun(entry: &Entry) -> Option<HistoryItem> {
     let (id, kind, pair, by, outcome) = match &entry.record {
         Record::RunStarted { pair, run } => (run.id.to_string(), "run", pair, word_of(&run.authority), "under way"),
         Record::Requested { request } => (request.id.to_string(), "request", &request.pair, String::new(), "open"),
         _ => return None,
     };
     let at_wall_ms = entry.at.wall_ms;
-    Some(Event { id, kind, pair: pair.clone(), at_wall_ms, by, outcome, why: None, took_ms: None })
+    Some(HistoryItem { id, kind, pair: pair.clone(), at_wall_ms, by, outcome, why: None, took_ms: None })
 }
 
 fn word_of(authority: &Authority) -> String {
@@ -114,7 +115,7 @@ fn word_of(authority: &Authority) -> String {
     }
 }
 
-fn close(events: &mut [(Event, understudy_core::Now)], entry: &Entry) {
+fn close(events: &mut [(HistoryItem, understudy_core::Now)], entry: &Entry) {
     let (kind, id, outcome, by, why) = match &entry.record {
         Record::RunEnded { run, ending, .. } => match ending {
             Ending::Succeeded => ("run", run.as_str(), "succeeded", None, None),
@@ -139,7 +140,7 @@ fn close(events: &mut [(Event, understudy_core::Now)], entry: &Entry) {
 
 /// The events as a table.
 #[must_use]
-pub fn to_text(events: &[Event]) -> String {
+pub fn to_text(events: &[HistoryItem]) -> String {
     if events.is_empty() {
         return "no outages, no runs and no questions yet\n".into();
     }

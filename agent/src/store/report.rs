@@ -42,9 +42,9 @@ fn account(directory: &Path, run: Option<&RunId>) -> Result<Option<Account>, Jou
         search.see(entry);
         false
     })?;
-    let Some(story) = search.found else { return Ok(None) };
-    let first = story.first;
-    let mut account = Account::of(story);
+    let Some(range) = search.found else { return Ok(None) };
+    let first = range.first;
+    let mut account = Account::of(range);
     read_some_from(directory, first, |entry| {
         account.see(entry);
         false

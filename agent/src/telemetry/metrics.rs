@@ -55,8 +55,8 @@ use understudy_words::tell::{ending_word, reading_word};
 
 use view::{Labels, PREFIX};
 
-use crate::telemetry::board::Board;
 use crate::telemetry::recent::Recent;
+use crate::telemetry::status_texts::StatusTexts;
 
 type Histograms = Family<Labels, Histogram, fn() -> Histogram>;
 
@@ -78,9 +78,9 @@ pub struct Metrics {
     journal_flush: Histogram,
     notices: Family<Labels, Counter>,
     /// The receivers that did not take the last message, and why.
-    pub undelivered: Board<String>,
+    pub undelivered: StatusTexts<String>,
     /// By pair: which exported objects a failover would use, where the daemon exports them.
-    pub exports: Board<String>,
+    pub exports: StatusTexts<String>,
     requests: Family<Labels, Counter>,
     refused: Family<Labels, Counter>,
     runs: Family<Labels, Counter>,
@@ -118,8 +118,8 @@ impl Default for Metrics {
             runs: counted(r, "runs", "Runs by result"),
             step_duration: seconds(r, "step_duration", "From the first try of a step until it was done", steps),
             step_results: counted(r, "step_results", "Tries of steps by result"),
-            undelivered: Board::new(),
-            exports: Board::new(),
+            undelivered: StatusTexts::new(),
+            exports: StatusTexts::new(),
             recent: Recent::default(),
             registry,
         };

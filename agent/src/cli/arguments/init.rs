@@ -20,12 +20,12 @@ Exit code 5 if something is still missing, or broken: it says what.";
 
 /// A value for a site: `gz=VALUE`.
 #[derive(Debug, Clone)]
-pub struct Of<T> {
+pub struct PerSite<T> {
     pub site: String,
     pub value: T,
 }
 
-impl<T: FromStr<Err: std::fmt::Display>> FromStr for Of<T> {
+impl<T: FromStr<Err: std::fmt::Display>> FromStr for PerSite<T> {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -42,19 +42,19 @@ pub struct Init {
     pub directory: PathBuf,
     /// The name of the site where Nexus runs now, and an administrator's kubeconfig for it.
     #[arg(long, value_name = "SITE=KUBECONFIG")]
-    pub active: Option<Of<PathBuf>>,
+    pub active: Option<PerSite<PathBuf>>,
     /// The same for the site that is to stand by.
     #[arg(long, value_name = "SITE=KUBECONFIG")]
-    pub standby: Option<Of<PathBuf>>,
+    pub standby: Option<PerSite<PathBuf>>,
     /// Another context of the kubeconfig than the current one.
     #[arg(long, value_name = "SITE=CONTEXT")]
-    pub context: Vec<Of<String>>,
+    pub context: Vec<PerSite<String>>,
     /// A ceph.conf with an administrator's keyring [default: what Rook has in the cluster].
     #[arg(long, value_name = "SITE=CEPH.CONF[,KEYRING]")]
-    pub ceph: Vec<Of<String>>,
+    pub ceph: Vec<PerSite<String>>,
     /// Where Nexus is reached at a site itself [default for the active one: where its URL leads].
     #[arg(long, value_name = "SITE=IP")]
-    pub address: Vec<Of<IpAddr>>,
+    pub address: Vec<PerSite<IpAddr>>,
     /// Which Nexus, if the active site has several.
     #[arg(long, value_name = "NAMESPACE/NAME")]
     pub nexus: Option<String>,
@@ -66,7 +66,7 @@ pub struct Init {
     pub ca: Option<PathBuf>,
     /// An administrator of Nexus, and a file with the password [default: the Secret whose login works].
     #[arg(long, value_name = "USER=FILE")]
-    pub admin: Option<Of<PathBuf>>,
+    pub admin: Option<PerSite<PathBuf>>,
     /// How the name is switched: dns-update, dns-endpoint, external-dns or later [default: ask; dns-update if nobody is asked].
     #[arg(long, value_name = "KIND")]
     pub route: Option<RouteKind>,

@@ -19,7 +19,7 @@ use self::context::{context, order};
 use super::*;
 use crate::monitor::readiness;
 use crate::resources::lease::Lease;
-use crate::resources::means::Means;
+use crate::resources::pair::PairResources;
 
 #[path = "../../../../actions/tests/support/context.rs"]
 mod context;
@@ -447,8 +447,8 @@ impl Site {
     async fn missing(&self) -> Vec<String> {
         let lease = Lease::Directory { lasts: Duration::ZERO };
         let (pair, state) = (self.pair(), Arc::from(self.files.path()));
-        let means = Means { pair, sites: SiteNames::default(), primary: None, standby: None, lease, state };
-        readiness::missing(&means).await
+        let resources = PairResources { pair, sites: SiteNames::default(), primary: None, standby: None, lease, state };
+        readiness::missing(&resources).await
     }
 
     async fn readiness(&self) -> String {

@@ -37,7 +37,7 @@ pub struct Caller {
 
 /// Why a request is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Stranger {
+pub enum AuthError {
     /// It has no token.
     NoToken,
     /// Its token is unknown.
@@ -47,44 +47,44 @@ pub enum Stranger {
 }
 
 /// Who `peer` is. Tokens are read each time, so that a replaced one is invalid at once.
-pub fn identify(peer: Peer, headers: &HeaderMap, tokens: &[Token]) -> Result<Caller, Stranger> {
+pub fn identify(peer: Peer, headers: &HeaderMap, tokens: &[Token]) -> Result<Caller, AuthError> {
     match peer {
         // The permissions of the state directory decide who gets here.
         Peer::Local { uid } => Ok(Caller { name: format!("uid {uid}"), role: ApiRole::Operator }),
-        Peer::Remote { .. } => holder(&seal(bearer(headers)?), tokens),
-        Peer::Plain => Err(Stranger::NotHere),
+        Peer::Remote { .. } => holder(&token_digest(bearer(headers)?), tokens),
+        Peer::Plain => Err(AuthError::NotHere),
     }
 }
 
 /// What is kept and compared of a token: its digest.
-pub type Seal = [u8; 32];
+pub type TokenDigest = [u8; 32];
 
 /// The seal of a token.
-pub fn seal(token: &str) -> Seal {
+pub fn token_digest(token: &str) -> TokenDigest {
     Sha256::digest(token.as_bytes()).into()
 }
 
 /// Whose token has this seal.
-pub fn holder(given: &Seal, tokens: &[Token]) -> Result<Caller, Stranger> {
+pub fn holder(given: &TokenDigest, tokens: &[Token]) -> Result<Caller, AuthError> {
     // Every token is compared, whichever matches.
     let mut found = None;
     for token in tokens {
         match token.token.read() {
-            Ok(secret) if same(given, &seal(secret.expose_secret())) => found = Some(token),
+            Ok(secret) if same(given, &token_digest(secret.expose_secret())) => found = Some(token),
             Ok(_) => {}
             Err(error) => tracing::warn!(subject = token.subject, "failed to read a token: {error}"),
         }
     }
-    let token = found.ok_or(Stranger::WrongToken)?;
+    let token = found.ok_or(AuthError::WrongToken)?;
     Ok(Caller { name: format!("token {}", token.subject), role: token.role })
 }
 
 /// The token of a request.
-pub(crate) fn bearer(headers: &HeaderMap) -> Result<&str, Stranger> {
-    let header = headers.get(AUTHORIZATION).ok_or(Stranger::NoToken)?.to_str().map_err(|_| Stranger::WrongToken)?;
-    let (scheme, given) = header.split_once(' ').ok_or(Stranger::WrongToken)?;
+pub(crate) fn bearer(headers: &HeaderMap) -> Result<&str, AuthError> {
+    let header = headers.get(AUTHORIZATION).ok_or(AuthError::NoToken)?.to_str().map_err(|_| AuthError::WrongToken)?;
+    let (scheme, given) = header.split_once(' ').ok_or(AuthError::WrongToken)?;
     if !scheme.eq_ignore_ascii_case("bearer") {
-        return Err(Stranger::WrongToken);
+        return Err(AuthError::WrongToken);
     }
     Ok(given.trim())
 }
@@ -152,6 +152,6 @@ mod tests {
         let mut headers = HeaderMap::new();
         headers.insert(AUTHORIZATION, "Bearer right".parse().unwrap());
 
-        assert_eq!(identify(Peer::Plain, &headers, &[]), Err(Stranger::NotHere));
+        assert_eq!(identify(Peer::Plain, &headers, &[]), Err(AuthError::NotHere));
     }
 }

@@ -9,7 +9,7 @@ use axum::http::header::COOKIE;
 use axum::http::{HeaderMap, HeaderValue};
 use data_encoding::HEXLOWER;
 
-use super::auth::{Peer, same, seal};
+use super::auth::{Peer, same, token_digest};
 
 /// The cookies of a request. Secret, so that there is no `Debug`.
 #[derive(Clone)]
@@ -28,7 +28,7 @@ impl Cookies {
     /// The hidden field of every form that this browser is shown.
     pub fn field(&self) -> String {
         let (form, session) = (self.form.as_deref().unwrap_or_default(), self.session.as_deref().unwrap_or_default());
-        HEXLOWER.encode(&seal(&format!("form {form} {session}")))
+        HEXLOWER.encode(&token_digest(&format!("form {form} {session}")))
     }
 
     /// Whether a form with this field is one of ours, shown to this browser.

@@ -18,11 +18,11 @@ use axum::response::{IntoResponse, Response};
 use understudy_core::{LossBound, Order, PairName, PairView, Request};
 use understudy_words::question::{Consents, accepted_loss};
 
-use super::auth::{Caller, holder, seal};
+use super::auth::{Caller, holder, token_digest};
 use super::cookies;
-use super::places::Whole;
 use super::sessions::LASTS;
-use super::state::{Shared, State, note_forged, pair_of};
+use super::slots::FullBody;
+use super::state::{SharedState, State, note_forged, pair_of};
 use super::visitor::{Browser, Visitor, html};
 use crate::http::page::{log_in, note};
 use crate::i18n::Language;
@@ -46,14 +46,14 @@ impl Fields {
 
 /// Answers the open question of a pair in the visitor's name.
 pub async fn answer(
-    state: Shared,
+    state: SharedState,
     Visitor { caller, browser }: Visitor,
     Path(name): Path<String>,
-    Whole(body): Whole,
+    FullBody(body): FullBody,
 ) -> Result<Response, Response> {
-    let sorry = |answer| browser.sorry(answer, "/");
-    let view = state.view().await.map_err(sorry)?;
-    let pair = pair_of(&view, &name).map_err(sorry)?;
+    let error_page = |answer| browser.error_page(answer, "/");
+    let view = state.view().await.map_err(error_page)?;
+    let pair = pair_of(&view, &name).map_err(error_page)?;
     let back = format!("/pairs/{}", pair.name);
     give(&state, &browser, caller, pair, &Fields::read(&body), &back).await?;
     Ok(see(&browser.reader.link(&back)))
@@ -83,7 +83,7 @@ pub async fn give(
     let order = order_of(fields, open.ok_or_else(closed)?, language)
         .map_err(|why| refuse(StatusCode::BAD_REQUEST, (language.missing(), why)))?;
     let given = state.order(caller, PairName::from(pair.name.as_str()), order).await;
-    given.map(drop).map_err(|answer| browser.sorry(answer, back))
+    given.map(drop).map_err(|answer| browser.error_page(answer, back))
 }
 
 /// What the form orders, or which consent it lacks.
@@ -114,14 +114,14 @@ fn order_of(fields: &Fields, request: &Request, language: Language) -> Result<Or
 }
 
 /// Begins a session for the holder of a token.
-pub async fn enter(state: Shared, browser: Browser, Whole(body): Whole) -> Response {
+pub async fn post_login(state: SharedState, browser: Browser, FullBody(body): FullBody) -> Response {
     let (fields, reader) = (Fields::read(&body), &browser.reader);
     let next = own_path(fields.get("next"));
     let again = |status, why| html(status, log_in(next, Some(why), reader));
     if !browser.cookies.fits(fields.get("form")) {
         return again(StatusCode::FORBIDDEN, reader.language.old_form());
     }
-    let token = seal(fields.get("token"));
+    let token = token_digest(fields.get("token"));
     if holder(&token, &state.settings.tokens).is_err() {
         note_forged(&state, browser.peer, "/login").await;
         return again(StatusCode::UNAUTHORIZED, reader.language.wrong_token());
@@ -133,7 +133,7 @@ pub async fn enter(state: Shared, browser: Browser, Whole(body): Whole) -> Respo
 }
 
 /// Ends the visitor's session.
-pub async fn leave(state: Shared, browser: Browser, Whole(body): Whole) -> Response {
+pub async fn post_logout(state: SharedState, browser: Browser, FullBody(body): FullBody) -> Response {
     let mut answer = see(&browser.reader.link("/"));
     if let Some(id) =
         browser.cookies.session.as_deref().filter(|_| browser.cookies.fits(Fields::read(&body).get("form")))

@@ -1,7 +1,7 @@
 //! The sockets, and each connection on them: bounded in number, in time and in size.
 //!
 //! A connection carries one request and is closed. So the one limit on its time bounds a slow body and a slow reader alike;
-//! handshake and head have shorter ones. Which ones end when there are too many: [`places`](super::places).
+//! handshake and head have shorter ones. Which ones end when there are too many: [`slots`](super::slots).
 
 use std::io;
 use std::net::SocketAddr;
@@ -24,8 +24,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::auth::Peer;
-use super::places::{Origin, Place, Places};
 use super::routes;
+use super::slots::{ConnectionSlot, ConnectionSlots, Origin};
 use super::state::State;
 use super::tls::Certificates;
 
@@ -47,31 +47,31 @@ const NO_DESCRIPTOR: Duration = Duration::from_millis(100);
 const MAX_HEAD_BYTES: usize = 16 * 1024;
 
 /// A socket that is listened on.
-pub struct Door {
-    way: Way,
-    places: Places,
+pub struct Listener {
+    socket: Socket,
+    slots: ConnectionSlots,
 }
 
-enum Way {
+enum Socket {
     Unix(UnixListener),
     Tcp(TcpListener, Option<Arc<Certificates>>),
 }
 
-enum Guest {
+enum Connection {
     Unix(UnixStream),
     Tcp(TcpStream, SocketAddr, Option<Arc<Certificates>>),
 }
 
-impl Guest {
+impl Connection {
     fn origin(&self) -> Origin {
         match self {
-            Guest::Unix(stream) => Origin::Process(stream.peer_cred().ok().and_then(|peer| peer.pid())),
-            Guest::Tcp(_, address, _) => Origin::Address(address.ip()),
+            Connection::Unix(stream) => Origin::Process(stream.peer_cred().ok().and_then(|peer| peer.pid())),
+            Connection::Tcp(_, address, _) => Origin::Address(address.ip()),
         }
     }
 }
 
-impl Door {
+impl Listener {
     /// The socket in the state directory.
     pub fn local(directory: &Path) -> anyhow::Result<Self> {
         let path = directory.join(SOCKET);
@@ -84,56 +84,56 @@ impl Door {
         remove_stale(&path).map_err(failed)?;
         let listener = UnixListener::bind(&path).map_err(failed)?;
         std::fs::set_permissions(&path, PermissionsExt::from_mode(SOCKET_MODE)).map_err(failed)?;
-        Ok(Self::of(Way::Unix(listener)))
+        Ok(Self::of(Socket::Unix(listener)))
     }
 
     /// A TCP port, with TLS if there are certificates.
     pub async fn remote(address: SocketAddr, certificates: Option<Certificates>) -> anyhow::Result<Self> {
         let listener = TcpListener::bind(address).await.map_err(|error| not_bound(&address, error))?;
-        Ok(Self::of(Way::Tcp(listener, certificates.map(Arc::new))))
+        Ok(Self::of(Socket::Tcp(listener, certificates.map(Arc::new))))
     }
 
-    fn of(way: Way) -> Self {
-        Self { way, places: Places::new() }
+    fn of(socket: Socket) -> Self {
+        Self { socket, slots: ConnectionSlots::new() }
     }
 
     /// Where it listens, if on TCP.
     pub fn address(&self) -> Option<SocketAddr> {
-        match &self.way {
-            Way::Unix(_) => None,
-            Way::Tcp(listener, _) => listener.local_addr().ok(),
+        match &self.socket {
+            Socket::Unix(_) => None,
+            Socket::Tcp(listener, _) => listener.local_addr().ok(),
         }
     }
 
     /// Accepts until `stop`, and starts a task for each connection.
     pub async fn serve(self, state: Arc<State>, tasks: TaskTracker, stop: CancellationToken) {
-        while let Some((guest, place)) = stop.run_until_cancelled(self.next()).await {
-            tasks.spawn(attend(guest, place, state.clone(), stop.clone()));
+        while let Some((accepted, slot)) = stop.run_until_cancelled(self.next()).await {
+            tasks.spawn(serve_connection(accepted, slot, state.clone(), stop.clone()));
         }
     }
 
-    async fn next(&self) -> (Guest, Place) {
+    async fn next(&self) -> (Connection, ConnectionSlot) {
         loop {
             match self.accept().await {
-                Ok(guest) => match self.places.enter(guest.origin()) {
-                    Some(place) => return (guest, place),
+                Ok(accepted) => match self.slots.enter(accepted.origin()) {
+                    Some(slot) => return (accepted, slot),
                     None => tracing::warn!("a connection was refused: every place is taken by a request under way"),
                 },
                 Err(error) => {
                     tracing::warn!("failed to accept a connection: {error}");
-                    self.places.make_room();
+                    self.slots.make_room();
                     sleep(NO_DESCRIPTOR).await;
                 }
             }
         }
     }
 
-    async fn accept(&self) -> io::Result<Guest> {
-        Ok(match &self.way {
-            Way::Unix(listener) => Guest::Unix(listener.accept().await?.0),
-            Way::Tcp(listener, certificates) => {
+    async fn accept(&self) -> io::Result<Connection> {
+        Ok(match &self.socket {
+            Socket::Unix(listener) => Connection::Unix(listener.accept().await?.0),
+            Socket::Tcp(listener, certificates) => {
                 let (stream, address) = listener.accept().await?;
-                Guest::Tcp(stream, address, certificates.clone())
+                Connection::Tcp(stream, address, certificates.clone())
             }
         })
     }
@@ -162,45 +162,45 @@ fn remove_stale(path: &Path) -> io::Result<()> {
     }
 }
 
-async fn attend(guest: Guest, place: Place, state: Arc<State>, stop: CancellationToken) {
-    let place = Arc::new(place);
+async fn serve_connection(accepted: Connection, slot: ConnectionSlot, state: Arc<State>, stop: CancellationToken) {
+    let slot = Arc::new(slot);
     let talk = async {
-        match guest {
-            Guest::Unix(stream) => match stream.peer_cred() {
-                Ok(peer) => converse(stream, Peer::Local { uid: peer.uid() }, state, &place, stop).await,
+        match accepted {
+            Connection::Unix(stream) => match stream.peer_cred() {
+                Ok(peer) => serve_request(stream, Peer::Local { uid: peer.uid() }, state, &slot, stop).await,
                 Err(error) => tracing::warn!("failed to tell who is asking: {error}"),
             },
-            Guest::Tcp(stream, _, None) => converse(stream, Peer::Plain, state, &place, stop).await,
-            Guest::Tcp(stream, address, Some(certificates)) => {
+            Connection::Tcp(stream, _, None) => serve_request(stream, Peer::Plain, state, &slot, stop).await,
+            Connection::Tcp(stream, address, Some(certificates)) => {
                 match timeout(HANDSHAKE, certificates.acceptor().accept(stream)).await {
-                    Ok(Ok(stream)) => converse(stream, Peer::Remote { address }, state, &place, stop).await,
+                    Ok(Ok(stream)) => serve_request(stream, Peer::Remote { address }, state, &slot, stop).await,
                     Ok(Err(error)) => tracing::debug!(%address, "TLS handshake failed: {error}"),
                     Err(_) => tracing::debug!(%address, "TLS handshake took too long"),
                 }
             }
         }
     };
-    place.hold(talk).await;
+    slot.hold(talk).await;
 }
 
-async fn converse(
+async fn serve_request(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send,
     peer: Peer,
     state: Arc<State>,
-    place: &Arc<Place>,
+    slot: &Arc<ConnectionSlot>,
     stop: CancellationToken,
 ) {
     let router = TowerToHyperService::new(routes::router(state, peer));
     let service = service_fn(|mut request: Request<Incoming>| {
-        let (place, router) = (place.clone(), router.clone());
+        let (slot, router) = (slot.clone(), router.clone());
         async move {
             match request.uri().path() {
                 // Its body is still to come: the route takes the place once the order is whole.
                 path if path == routes::ORDERS || request.method() == Method::POST => {
-                    request.extensions_mut().insert(place);
+                    request.extensions_mut().insert(slot);
                 }
-                path if is_short(path) => place.serve().await,
-                _ => place.serve_in_turn().await,
+                path if is_short(path) => slot.serve().await,
+                _ => slot.serve_in_turn().await,
             }
             router.call(request).await
         }

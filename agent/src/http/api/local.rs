@@ -11,13 +11,13 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
-use super::state::Answer;
+use super::state::ApiError;
 
 /// Refuses what a browser sends for another site.
 pub async fn guard(request: Request, next: Next) -> Response {
     if is_foreign(request.headers()) {
         let why = "a browser is served here only as http://localhost:PORT/, and only for its own pages";
-        return Answer::error(StatusCode::FORBIDDEN, why).into_response();
+        return ApiError::error(StatusCode::FORBIDDEN, why).into_response();
     }
     next.run(request).await
 }

@@ -27,7 +27,7 @@ use super::cookies::{self, Cookies};
 use super::forms;
 use super::questions;
 use super::sessions::{LASTS, random};
-use super::state::{Answer, Shared, State, pair_of};
+use super::state::{ApiError, SharedState, State, pair_of};
 use super::visitor::{Browser, Visitor, html};
 use crate::http::page::{self, POLICY, STILL_POLICY};
 use crate::notices::links::QUESTIONS;
@@ -41,11 +41,12 @@ pub fn routes(peer: Peer) -> Router<Arc<State>> {
             .fold(Router::new(), |pages, path| pages.route(path, get(only_tls))),
         // Whoever uses the local socket needs no log-in.
         Peer::Local { .. } => known(),
-        Peer::Remote { .. } => {
-            known().merge(questions::routes()).route("/login", post(forms::enter)).route("/logout", post(forms::leave))
-        }
+        Peer::Remote { .. } => known()
+            .merge(questions::routes())
+            .route("/login", post(forms::post_login))
+            .route("/logout", post(forms::post_logout)),
     };
-    pages.layer(from_fn(guarded))
+    pages.layer(from_fn(security_headers))
 }
 
 fn known() -> Router<Arc<State>> {
@@ -59,7 +60,7 @@ fn known() -> Router<Arc<State>> {
 }
 
 /// What holds for every page: it is shown to nobody but its reader, kept nowhere, and part of no other page.
-async fn guarded(Extension(peer): Extension<Peer>, mut request: Request, next: Next) -> Response {
+async fn security_headers(Extension(peer): Extension<Peer>, mut request: Request, next: Next) -> Response {
     let headers = request.headers();
     let mut kept = Cookies::of(headers, peer);
     let comes_from_elsewhere = headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site");
@@ -94,43 +95,51 @@ async fn only_tls(browser: Browser) -> Response {
     html(StatusCode::NOT_FOUND, page::note(language.only_tls(), language.only_tls_how(), None, &browser.reader))
 }
 
-async fn overview(state: Shared, Visitor { browser, .. }: Visitor) -> Result<Response, Response> {
-    let status = state.shown().await.map_err(|answer| browser.sorry(answer, "/"))?;
+async fn overview(state: SharedState, Visitor { browser, .. }: Visitor) -> Result<Response, Response> {
+    let status = state.shown().await.map_err(|answer| browser.error_page(answer, "/"))?;
     Ok(html(StatusCode::OK, page::overview(&status, &browser.reader)))
 }
 
-async fn pair(state: Shared, Visitor { browser, .. }: Visitor, Path(name): Path<String>) -> Result<Response, Response> {
-    let sorry = |answer| browser.sorry(answer, "/");
-    let status = state.shown().await.map_err(sorry)?;
-    let pair = pair_of(&status.view, &name).map_err(sorry)?;
-    let traces = state.means.metrics.recent.of(&name, status.view.now.boot_ms);
+async fn pair(
+    state: SharedState,
+    Visitor { browser, .. }: Visitor,
+    Path(name): Path<String>,
+) -> Result<Response, Response> {
+    let error_page = |answer| browser.error_page(answer, "/");
+    let status = state.shown().await.map_err(error_page)?;
+    let pair = pair_of(&status.view, &name).map_err(error_page)?;
+    let traces = state.deps.metrics.recent.of(&name, status.view.now.boot_ms);
     Ok(html(StatusCode::OK, page::pair(&status, pair, &traces, &browser.reader)))
 }
 
-async fn past(state: Shared, Visitor { browser, .. }: Visitor, Path(name): Path<String>) -> Result<Response, Response> {
-    let sorry = |answer| browser.sorry(answer, "/");
-    let view = state.view().await.map_err(sorry)?;
-    let pair = pair_of(&view, &name).map_err(sorry)?.name.clone();
-    let events = state.history(Some(pair.clone())).await.map_err(sorry)?;
+async fn past(
+    state: SharedState,
+    Visitor { browser, .. }: Visitor,
+    Path(name): Path<String>,
+) -> Result<Response, Response> {
+    let error_page = |answer| browser.error_page(answer, "/");
+    let view = state.view().await.map_err(error_page)?;
+    let pair = pair_of(&view, &name).map_err(error_page)?.name.clone();
+    let events = state.history(Some(pair.clone())).await.map_err(error_page)?;
     Ok(html(StatusCode::OK, page::past(&pair, &events, &browser.reader)))
 }
 
 async fn report(
-    state: Shared,
+    state: SharedState,
     Visitor { browser, .. }: Visitor,
     Path(run): Path<String>,
 ) -> Result<Response, Response> {
     Ok(html(StatusCode::OK, page::report(&report_of(&state, &browser, run).await?, &browser.reader)))
 }
 
-async fn report_file(state: Shared, visitor: Visitor, Path(run): Path<String>) -> Result<Response, Response> {
+async fn report_file(state: SharedState, visitor: Visitor, Path(run): Path<String>) -> Result<Response, Response> {
     let report = report_of(&state, &visitor.browser, run).await?;
     Ok(html(StatusCode::OK, page::report_file(&report, visitor.browser.reader.language)))
 }
 
 async fn report_of(state: &State, browser: &Browser, run: String) -> Result<Report, Response> {
     let missing = crate::i18n::fill(browser.reader.language.no_such_run(), &[&run]);
-    let sorry = |answer| browser.sorry(answer, "/");
-    let found = state.report(run).await.map_err(sorry)?;
-    found.ok_or_else(|| sorry(Answer::error(StatusCode::NOT_FOUND, missing)))
+    let error_page = |answer| browser.error_page(answer, "/");
+    let found = state.report(run).await.map_err(error_page)?;
+    found.ok_or_else(|| error_page(ApiError::error(StatusCode::NOT_FOUND, missing)))
 }

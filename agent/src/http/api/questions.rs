@@ -20,11 +20,11 @@ use understudy_core::{PairView, Request, View};
 
 use super::auth::{Caller, Peer};
 use super::forms::{Fields, give};
-use super::places::Whole;
-use super::state::{FORGED_LINK, Shared, State, note_bad_link};
-use super::visitor::{Browser, Guest, html};
+use super::slots::FullBody;
+use super::state::{FORGED_LINK, SharedState, State, note_bad_link};
+use super::visitor::{Browser, OptionalVisitor, html};
 use crate::http::page::{log_in, note, question};
-use crate::notices::links::{Asked, QUESTIONS};
+use crate::notices::links::{LinkTarget, QUESTIONS};
 
 /// The path of a link.
 pub const PATH: &str = "/questions/{pair}/{request}/{until}/{code}";
@@ -37,9 +37,13 @@ pub fn routes() -> Router<Arc<State>> {
 type Parts = Path<[String; 4]>;
 
 /// Shows the question.
-async fn show(state: Shared, Guest { caller, mut browser }: Guest, Path(parts): Parts) -> Result<Response, Response> {
-    let view = state.view().await.map_err(|answer| browser.sorry(answer, "/"))?;
-    let open = Open::find(&state, &browser, &view, &parts).await?;
+async fn show(
+    state: SharedState,
+    OptionalVisitor { caller, mut browser }: OptionalVisitor,
+    Path(parts): Parts,
+) -> Result<Response, Response> {
+    let view = state.view().await.map_err(|answer| browser.error_page(answer, "/"))?;
+    let open = OpenRequest::find(&state, &browser, &view, &parts).await?;
     let answers = in_whose_name(&state, browser.peer, caller);
     browser.reader.may_answer = answers.is_some_and(|caller| caller.role >= ApiRole::Approver);
     let page = question(&state.settings.site, open.pair, open.request, view.now, &open.path, &browser.reader);
@@ -48,14 +52,14 @@ async fn show(state: Shared, Guest { caller, mut browser }: Guest, Path(parts): 
 
 /// Answers the question.
 async fn answer(
-    state: Shared,
-    Guest { caller, browser }: Guest,
+    state: SharedState,
+    OptionalVisitor { caller, browser }: OptionalVisitor,
     Path(parts): Parts,
-    Whole(body): Whole,
+    FullBody(body): FullBody,
 ) -> Result<Response, Response> {
     let (fields, language) = (Fields::read(&body), browser.reader.language);
-    let view = state.view().await.map_err(|answer| browser.sorry(answer, "/"))?;
-    let open = Open::find(&state, &browser, &view, &parts).await?;
+    let view = state.view().await.map_err(|answer| browser.error_page(answer, "/"))?;
+    let open = OpenRequest::find(&state, &browser, &view, &parts).await?;
     let Some(caller) = in_whose_name(&state, browser.peer, caller) else {
         return Err(html(StatusCode::UNAUTHORIZED, log_in(&open.path, None, &browser.reader)));
     };
@@ -75,13 +79,13 @@ fn in_whose_name(state: &State, peer: Peer, caller: Option<Caller>) -> Option<Ca
 }
 
 /// The question of a link that still holds.
-struct Open<'v> {
+struct OpenRequest<'v> {
     pair: &'v PairView,
     request: &'v Request,
     path: String,
 }
 
-impl<'v> Open<'v> {
+impl<'v> OpenRequest<'v> {
     /// The question, or a page that says why there is none and what to do.
     async fn find(state: &State, browser: &Browser, view: &'v View, parts: &[String; 4]) -> Result<Self, Response> {
         let [pair, request, until, code] = parts;
@@ -91,8 +95,8 @@ impl<'v> Open<'v> {
             note_bad_link(state, browser.peer, &without_code, cause).await;
             html(status, note(what, why, Some(back), &browser.reader))
         };
-        let asked = until.parse().map(|until_ms| Asked { pair: pair.clone(), request: request.clone(), until_ms });
-        let made_here = |asked: &Asked| state.settings.links.as_ref().is_some_and(|links| links.made(asked, code));
+        let asked = until.parse().map(|until_ms| LinkTarget { pair: pair.clone(), request: request.clone(), until_ms });
+        let made_here = |asked: &LinkTarget| state.settings.links.as_ref().is_some_and(|links| links.made(asked, code));
         let Some(asked) = asked.ok().filter(made_here) else {
             let said = (language.forged_link(), language.forged_link_how());
             return Err(refuse(StatusCode::FORBIDDEN, FORGED_LINK, said, "/").await);

@@ -14,12 +14,12 @@ use serde_json::json;
 use understudy_core::PairView;
 
 use super::auth::Peer;
-use super::places::Whole;
-use super::state::{Answer, Known, Shared, State, pair_of};
+use super::slots::FullBody;
+use super::state::{ApiError, Authenticated, SharedState, State, pair_of};
 use super::witness;
 use super::{local, pages};
-use crate::http::bodies::{Ordered, Status};
-use crate::store::history::Event;
+use crate::http::bodies::{OrderBody, Status};
+use crate::store::history::HistoryItem;
 use crate::store::journal::{Entry, read_after};
 use crate::store::report::Report;
 
@@ -51,29 +51,29 @@ pub fn router(state: Arc<State>, peer: Peer) -> Router {
     if state.settings.witness.is_some() {
         router = router.route("/v1/witness/{pair}", get(testify));
     }
-    let router = router.merge(pages::routes(peer)).fallback(nothing_here).method_not_allowed_fallback(not_so);
+    let router = router.merge(pages::routes(peer)).fallback(not_found).method_not_allowed_fallback(method_not_allowed);
     let router = if matches!(peer, Peer::Local { .. }) { router.layer(from_fn(local::guard)) } else { router };
     router.layer(Extension(peer)).layer(DefaultBodyLimit::max(MAX_BODY_BYTES)).with_state(state)
 }
 
-async fn live(state: Shared) -> StatusCode {
-    match state.means.handle.alive().await {
+async fn live(state: SharedState) -> StatusCode {
+    match state.deps.handle.alive().await {
         Ok(()) => StatusCode::NO_CONTENT,
         Err(_) => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 
-async fn ready(state: Shared) -> StatusCode {
-    match state.means.handle.is_ready() {
+async fn ready(state: SharedState) -> StatusCode {
+    match state.deps.handle.is_ready() {
         true => live(state).await,
         false => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 
 /// Prometheus asks for OpenMetrics by name. Whoever does not, such as `curl | promtool`, expects the older format.
-async fn metrics(state: Shared, headers: HeaderMap) -> Result<impl IntoResponse, Answer> {
+async fn metrics(state: SharedState, headers: HeaderMap) -> Result<impl IntoResponse, ApiError> {
     let view = state.view().await?;
-    let text = state.means.metrics.encode(&view);
+    let text = state.deps.metrics.encode(&view);
     let accepted = headers.get(ACCEPT).and_then(|accepted| accepted.to_str().ok());
     Ok(match accepted.is_some_and(|accepted| accepted.contains("application/openmetrics-text")) {
         true => ([(CONTENT_TYPE, OPENMETRICS)], text),
@@ -81,33 +81,37 @@ async fn metrics(state: Shared, headers: HeaderMap) -> Result<impl IntoResponse,
     })
 }
 
-async fn status(state: Shared, _: Known) -> Result<Json<Status>, Answer> {
+async fn status(state: SharedState, _: Authenticated) -> Result<Json<Status>, ApiError> {
     Ok(Json(state.status().await?))
 }
 
-async fn why(state: Shared, _: Known, Path(name): Path<String>) -> Result<Json<PairView>, Answer> {
+async fn why(state: SharedState, _: Authenticated, Path(name): Path<String>) -> Result<Json<PairView>, ApiError> {
     let view = state.view().await?;
     Ok(Json(pair_of(&view, &name)?.clone()))
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Runs {
+struct RunsQuery {
     pair: Option<String>,
 }
 
-async fn runs(state: Shared, _: Known, Query(asked): Query<Runs>) -> Result<Json<Vec<Event>>, Answer> {
+async fn runs(
+    state: SharedState,
+    _: Authenticated,
+    Query(asked): Query<RunsQuery>,
+) -> Result<Json<Vec<HistoryItem>>, ApiError> {
     Ok(Json(state.history(asked.pair).await?))
 }
 
-async fn report_of(state: Shared, _: Known, Path(run): Path<String>) -> Result<Json<Report>, Answer> {
+async fn report_of(state: SharedState, _: Authenticated, Path(run): Path<String>) -> Result<Json<Report>, ApiError> {
     let missing = format!("the journal has no run {run:?}: GET /v1/runs lists all of them");
-    state.report(run).await?.map(Json).ok_or_else(|| Answer::error(StatusCode::NOT_FOUND, missing))
+    state.report(run).await?.map(Json).ok_or_else(|| ApiError::error(StatusCode::NOT_FOUND, missing))
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct After {
+struct JournalQuery {
     #[serde(default)]
     after: u64,
     limit: Option<usize>,
@@ -118,33 +122,41 @@ struct Entries {
     entries: Vec<Entry>,
 }
 
-async fn journal(state: Shared, _: Known, Query(asked): Query<After>) -> Result<Json<Entries>, Answer> {
+async fn journal(
+    state: SharedState,
+    _: Authenticated,
+    Query(asked): Query<JournalQuery>,
+) -> Result<Json<Entries>, ApiError> {
     let limit = asked.limit.unwrap_or(MAX_ENTRIES).min(MAX_ENTRIES);
     let entries = state.read(move |dir| read_after(&dir, asked.after, limit)).await?;
     Ok(Json(Entries { entries }))
 }
 
-async fn order(state: Shared, Known(caller): Known, Whole(body): Whole) -> Result<Json<serde_json::Value>, Answer> {
-    let unreadable = |why| Answer::error(StatusCode::BAD_REQUEST, format!("failed to read the order: {why}"));
-    let Ordered { pair, order } = Ordered::read(&body).map_err(unreadable)?;
+async fn order(
+    state: SharedState,
+    Authenticated(caller): Authenticated,
+    FullBody(body): FullBody,
+) -> Result<Json<serde_json::Value>, ApiError> {
+    let unreadable = |why| ApiError::error(StatusCode::BAD_REQUEST, format!("failed to read the order: {why}"));
+    let OrderBody { pair, order } = OrderBody::read(&body).map_err(unreadable)?;
     let answer = state.order(caller, pair, order).await?;
     Ok(Json(json!({ "answer": answer })))
 }
 
 #[derive(Deserialize)]
-struct Asked {
+struct WitnessQuery {
     nonce: String,
 }
 
 async fn testify(
-    state: Shared,
+    state: SharedState,
     Path(name): Path<String>,
-    Query(Asked { nonce }): Query<Asked>,
-) -> Result<impl IntoResponse, Answer> {
+    Query(WitnessQuery { nonce }): Query<WitnessQuery>,
+) -> Result<impl IntoResponse, ApiError> {
     if !witness::is_nonce(&nonce) {
-        return Err(Answer::error(StatusCode::BAD_REQUEST, "nonce must have 8 to 128 letters, digits or dashes"));
+        return Err(ApiError::error(StatusCode::BAD_REQUEST, "nonce must have 8 to 128 letters, digits or dashes"));
     }
-    let broken = |what: String| Answer::error(StatusCode::INTERNAL_SERVER_ERROR, what);
+    let broken = |what: String| ApiError::error(StatusCode::INTERNAL_SERVER_ERROR, what);
     let testify = state.settings.witness.as_ref().ok_or_else(|| broken("listen.witness is not set".into()))?;
     let secret = testify.secret.read().map_err(|e| broken(e.to_string()))?;
     let view = state.view().await?;
@@ -155,13 +167,13 @@ async fn testify(
     Ok(([(CONTENT_TYPE.as_str(), json), (understudy_probes::SIGNATURE, signature)], body))
 }
 
-async fn nothing_here(Extension(peer): Extension<Peer>) -> Answer {
+async fn not_found(Extension(peer): Extension<Peer>) -> ApiError {
     match peer {
-        Peer::Plain => Answer::error(StatusCode::NOT_FOUND, "only served over TLS"),
-        Peer::Local { .. } | Peer::Remote { .. } => Answer::error(StatusCode::NOT_FOUND, "unknown path"),
+        Peer::Plain => ApiError::error(StatusCode::NOT_FOUND, "only served over TLS"),
+        Peer::Local { .. } | Peer::Remote { .. } => ApiError::error(StatusCode::NOT_FOUND, "unknown path"),
     }
 }
 
-async fn not_so() -> Answer {
-    Answer::error(StatusCode::METHOD_NOT_ALLOWED, "method not allowed for this path")
+async fn method_not_allowed() -> ApiError {
+    ApiError::error(StatusCode::METHOD_NOT_ALLOWED, "method not allowed for this path")
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use uuid::Uuid;
 
-use super::auth::{Seal, seal};
+use super::auth::{TokenDigest, token_digest};
 
 /// A night on call.
 pub const LASTS: Duration = Duration::from_secs(12 * 60 * 60);
@@ -19,16 +19,16 @@ const AT_MOST: usize = 256;
 
 /// All sessions, by the seal of their id.
 #[derive(Default)]
-pub struct Sessions(Mutex<BTreeMap<Seal, Session>>);
+pub struct Sessions(Mutex<BTreeMap<TokenDigest, Session>>);
 
 struct Session {
-    token: Seal,
+    token: TokenDigest,
     ends: Instant,
 }
 
 impl Sessions {
     /// Begins a session for whoever has the token with this seal; returns its id.
-    pub fn open(&self, token: Seal, now: Instant) -> String {
+    pub fn open(&self, token: TokenDigest, now: Instant) -> String {
         let mut sessions = self.lock();
         sessions.retain(|_, session| session.ends > now);
         if sessions.len() >= AT_MOST {
@@ -36,21 +36,21 @@ impl Sessions {
             first.and_then(|id| sessions.remove(&id));
         }
         let id = random();
-        sessions.insert(seal(&id), Session { token, ends: now + LASTS });
+        sessions.insert(token_digest(&id), Session { token, ends: now + LASTS });
         id
     }
 
     /// The seal of the token that the session with this id was begun with.
-    pub fn token(&self, id: &str, now: Instant) -> Option<Seal> {
-        self.lock().get(&seal(id)).filter(|session| session.ends > now).map(|session| session.token)
+    pub fn token(&self, id: &str, now: Instant) -> Option<TokenDigest> {
+        self.lock().get(&token_digest(id)).filter(|session| session.ends > now).map(|session| session.token)
     }
 
     /// Ends a session.
     pub fn close(&self, id: &str) {
-        self.lock().remove(&seal(id));
+        self.lock().remove(&token_digest(id));
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Seal, Session>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<TokenDigest, Session>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

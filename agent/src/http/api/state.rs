@@ -19,15 +19,15 @@ use understudy_config::{ApiRole, Config, LoginProxy, Testify, Token};
 use understudy_core::{Order, PairName, PairView, Record, Speaker, View};
 use understudy_words::text::no_such_pair;
 
-use super::auth::{Caller, Peer, Stranger, identify, role_for, role_name};
-use super::ration::Rationed;
+use super::auth::{AuthError, Caller, Peer, identify, role_for, role_name};
+use super::rate_limit::RateLimiter;
 use super::sessions::Sessions;
 use super::witness;
 use crate::daemon::runner::Progress;
 use crate::http::bodies::Status;
 use crate::notices::links::Links;
-use crate::resources::handle::{Handle, Unheard};
-use crate::store::history::{Event, history, tells};
+use crate::resources::handle::{Handle, LoopUnavailable};
+use crate::store::history::{HistoryItem, history, tells};
 use crate::store::journal::{JournalError, read_some};
 use crate::store::report::{self, Report};
 use crate::telemetry::metrics::Metrics;
@@ -38,7 +38,7 @@ const SHARED: Duration = Duration::from_secs(1);
 const SHOWN_ORDER: usize = 500;
 
 /// What the API needs of the daemon.
-pub struct Means {
+pub struct ApiDeps {
     /// The way to the event loop.
     pub handle: Handle,
     /// What is counted.
@@ -48,7 +48,7 @@ pub struct Means {
 }
 
 /// What of the configuration the API needs.
-pub struct Settings {
+pub struct ApiSettings {
     pub site: String,
     pub directory: PathBuf,
     pub tokens: Vec<Token>,
@@ -63,7 +63,7 @@ pub struct Settings {
     pub speaker: Speaker,
 }
 
-impl Settings {
+impl ApiSettings {
     pub fn of(config: &Config) -> Self {
         let listen = config.listen.as_ref();
         Self {
@@ -82,45 +82,45 @@ impl Settings {
 
 /// What every request has in common.
 pub struct State {
-    pub means: Means,
-    pub settings: Settings,
+    pub deps: ApiDeps,
+    pub settings: ApiSettings,
     /// Some answers read the whole journal: one at a time.
     reading: Arc<Semaphore>,
     /// What the pages show, and since when.
     shown: Mutex<Option<(Instant, Arc<Status>)>>,
     pub sessions: Sessions,
-    forged: Rationed,
-    links: Rationed,
-    beyond: Rationed,
+    forged: RateLimiter,
+    links: RateLimiter,
+    beyond: RateLimiter,
 }
 
 impl State {
-    pub fn new(means: Means, settings: Settings) -> Arc<Self> {
-        let [forged, links, beyond] = std::array::from_fn(|_| Rationed::default());
+    pub fn new(deps: ApiDeps, settings: ApiSettings) -> Arc<Self> {
+        let [forged, links, beyond] = std::array::from_fn(|_| RateLimiter::default());
         let (reading, sessions) = (Arc::new(Semaphore::new(1)), Sessions::default());
         let shown = Mutex::default();
-        Arc::new(Self { means, settings, reading, shown, sessions, forged, links, beyond })
+        Arc::new(Self { deps, settings, reading, shown, sessions, forged, links, beyond })
     }
 
-    pub async fn view(&self) -> Result<Arc<View>, Answer> {
-        Ok(self.means.handle.view().await?)
+    pub async fn view(&self) -> Result<Arc<View>, ApiError> {
+        Ok(self.deps.handle.view().await?)
     }
 
     /// What `status` says.
-    pub async fn status(&self) -> Result<Status, Answer> {
+    pub async fn status(&self) -> Result<Status, ApiError> {
         let view = self.view().await?;
         let mut progress = BTreeMap::<PairName, BTreeMap<_, _>>::new();
-        for ((pair, step), text) in self.means.progress.all() {
+        for ((pair, step), text) in self.deps.progress.all() {
             let Some(pair) = view.pairs.get(pair.at()) else { continue };
             progress.entry(pair.name.as_str().into()).or_default().insert(step, text);
         }
         let (site, version) = (self.settings.site.clone(), env!("CARGO_PKG_VERSION").to_owned());
-        let (undelivered, exports) = (self.means.metrics.undelivered.all(), self.means.metrics.exports.all());
+        let (undelivered, exports) = (self.deps.metrics.undelivered.all(), self.deps.metrics.exports.all());
         Ok(Status { site, version, view: Arc::unwrap_or_clone(view), progress, undelivered, exports })
     }
 
     /// What the pages show: at most a second old, and never older than the last order.
-    pub async fn shown(&self) -> Result<Arc<Status>, Answer> {
+    pub async fn shown(&self) -> Result<Arc<Status>, ApiError> {
         // Held while the loop is asked: whoever comes meanwhile gets the same answer.
         let mut shown = self.shown.lock().await;
         if let Some((_, status)) = shown.as_ref().filter(|(since, _)| since.elapsed() < SHARED) {
@@ -132,23 +132,23 @@ impl State {
     }
 
     /// Gives an order in the name of `caller`, if the caller's role allows it; returns the core's answer.
-    pub async fn order(&self, caller: Caller, pair: PairName, order: Order) -> Result<String, Answer> {
+    pub async fn order(&self, caller: Caller, pair: PairName, order: Order) -> Result<String, ApiError> {
         let needed = role_for(&order);
         if caller.role < needed {
             return Err(forbid(self, caller, pair, &order, needed).await);
         }
-        let answer = self.means.handle.order(pair, caller.name, order).await;
+        let answer = self.deps.handle.order(pair, caller.name, order).await;
         *self.shown.lock().await = None;
-        answer?.map_err(|refusal| Answer::error(StatusCode::CONFLICT, refusal.why))
+        answer?.map_err(|refusal| ApiError::error(StatusCode::CONFLICT, refusal.why))
     }
 
     /// Runs and questions of one pair, or of all.
-    pub async fn history(&self, pair: Option<String>) -> Result<Vec<Event>, Answer> {
+    pub async fn history(&self, pair: Option<String>) -> Result<Vec<HistoryItem>, ApiError> {
         self.read(move |dir| Ok(history(&read_some(&dir, |entry| tells(&entry.record))?, pair.as_deref()))).await
     }
 
     /// The report of a run, if there is such a run.
-    pub async fn report(&self, run: String) -> Result<Option<Report>, Answer> {
+    pub async fn report(&self, run: String) -> Result<Option<Report>, ApiError> {
         self.read(move |dir| report::read(&dir, Some(&run.into()))).await
     }
 
@@ -156,7 +156,7 @@ impl State {
     pub async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(PathBuf) -> Result<T, JournalError> + Send + 'static,
-    ) -> Result<T, Answer> {
+    ) -> Result<T, ApiError> {
         let turn = self.reading.clone().acquire_owned().await.expect("the semaphore is never closed");
         let directory = self.settings.directory.clone();
         let done = tokio::task::spawn_blocking(move || {
@@ -165,64 +165,64 @@ impl State {
         });
         match done.await {
             Ok(Ok(read)) => Ok(read),
-            Ok(Err(error)) => Err(Answer::error(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())),
-            Err(error) => Err(Answer::error(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())),
+            Ok(Err(error)) => Err(ApiError::error(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())),
+            Err(error) => Err(ApiError::error(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())),
         }
     }
 }
 
-pub type Shared = extract::State<Arc<State>>;
+pub type SharedState = extract::State<Arc<State>>;
 
 /// An answer other than the one that was asked for.
-pub struct Answer {
+pub struct ApiError {
     pub status: StatusCode,
     pub why: String,
 }
 
-impl Answer {
+impl ApiError {
     pub fn error(status: StatusCode, why: impl Into<String>) -> Self {
         Self { status, why: why.into() }
     }
 }
 
-impl IntoResponse for Answer {
+impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let challenge = (self.status == StatusCode::UNAUTHORIZED).then_some([(WWW_AUTHENTICATE, "Bearer")]);
         (self.status, challenge, Json(json!({ "error": self.why }))).into_response()
     }
 }
 
-impl From<Unheard> for Answer {
-    fn from(unheard: Unheard) -> Self {
-        Answer::error(StatusCode::SERVICE_UNAVAILABLE, unheard.to_string())
+impl From<LoopUnavailable> for ApiError {
+    fn from(unavailable: LoopUnavailable) -> Self {
+        ApiError::error(StatusCode::SERVICE_UNAVAILABLE, unavailable.to_string())
     }
 }
 
 /// A known caller. Every path of `/v1` except the witness takes one, so that none is open by oversight.
-pub struct Known(pub Caller);
+pub struct Authenticated(pub Caller);
 
-impl FromRequestParts<Arc<State>> for Known {
-    type Rejection = Answer;
+impl FromRequestParts<Arc<State>> for Authenticated {
+    type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, state: &Arc<State>) -> Result<Self, Answer> {
+    async fn from_request_parts(parts: &mut Parts, state: &Arc<State>) -> Result<Self, ApiError> {
         let peer = parts.extensions.get::<Peer>().copied().unwrap_or(Peer::Plain);
         match identify(peer, &parts.headers, &state.settings.tokens) {
             Ok(caller) => Ok(Self(caller)),
-            Err(Stranger::NoToken) => {
-                Err(Answer::error(StatusCode::UNAUTHORIZED, "send a token: Authorization: Bearer TOKEN"))
+            Err(AuthError::NoToken) => {
+                Err(ApiError::error(StatusCode::UNAUTHORIZED, "send a token: Authorization: Bearer TOKEN"))
             }
-            Err(Stranger::WrongToken) => {
+            Err(AuthError::WrongToken) => {
                 note_forged(state, peer, parts.uri.path()).await;
-                Err(Answer::error(StatusCode::UNAUTHORIZED, "unknown token"))
+                Err(ApiError::error(StatusCode::UNAUTHORIZED, "unknown token"))
             }
-            Err(Stranger::NotHere) => Err(Answer::error(StatusCode::NOT_FOUND, "only served over TLS")),
+            Err(AuthError::NotHere) => Err(ApiError::error(StatusCode::NOT_FOUND, "only served over TLS")),
         }
     }
 }
 
 /// Journals that somebody has used an unknown token.
 pub async fn note_forged(state: &State, peer: Peer, path: &str) {
-    note_stranger(state, peer, path, "unknown token", &state.forged).await;
+    note_unauthenticated(state, peer, path, "unknown token", &state.forged).await;
 }
 
 /// Why a link does not hold that somebody has opened.
@@ -234,30 +234,30 @@ pub const FORGED_LINK: &str = "forged link";
 pub async fn note_bad_link(state: &State, peer: Peer, path: &str, why: &str) {
     // Old links are opened by mistake, and must not keep a forged one out of the journal.
     let ration = if why == FORGED_LINK { &state.forged } else { &state.links };
-    note_stranger(state, peer, path, why, ration).await;
+    note_unauthenticated(state, peer, path, why, ration).await;
 }
 
-async fn note_stranger(state: &State, peer: Peer, path: &str, why: &str, ration: &Rationed) {
+async fn note_unauthenticated(state: &State, peer: Peer, path: &str, why: &str, ration: &RateLimiter) {
     let Peer::Remote { address } = peer else { return };
     let by = format!("{why} from {}", address.ip());
     let path: String = path.chars().take(SHOWN_ORDER).collect();
     tracing::warn!(by, path, "{why}");
     let Some(more) = ration.next(Instant::now()) else { return };
-    let Ok(view) = state.means.handle.view().await else { return };
+    let Ok(view) = state.deps.handle.view().await else { return };
     // A record belongs to a pair and a token does not: the first pair stands for the daemon.
     let Some(pair) = view.pairs.first().map(|pair| PairName::from(pair.name.as_str())) else { return };
     let why = format!("{why}{more}");
     // The answer is the same whether it could be journaled or not.
-    drop(state.means.handle.note(Record::Refused { pair, by, order: path, why }).await);
+    drop(state.deps.handle.note(Record::Refused { pair, by, order: path, why }).await);
 }
 
 /// The pair of this name.
-pub fn pair_of<'a>(view: &'a View, name: &str) -> Result<&'a PairView, Answer> {
+pub fn pair_of<'a>(view: &'a View, name: &str) -> Result<&'a PairView, ApiError> {
     let unknown = || no_such_pair(name, view.pairs.iter().map(|pair| pair.name.as_str()));
-    view.pairs.iter().find(|pair| pair.name == name).ok_or_else(|| Answer::error(StatusCode::NOT_FOUND, unknown()))
+    view.pairs.iter().find(|pair| pair.name == name).ok_or_else(|| ApiError::error(StatusCode::NOT_FOUND, unknown()))
 }
 
-async fn forbid(state: &State, caller: Caller, pair: PairName, order: &Order, needed: ApiRole) -> Answer {
+async fn forbid(state: &State, caller: Caller, pair: PairName, order: &Order, needed: ApiRole) -> ApiError {
     let why = format!(
         "{} has the role {}, but this order needs the role {}",
         caller.name,
@@ -269,13 +269,13 @@ async fn forbid(state: &State, caller: Caller, pair: PairName, order: &Order, ne
     // A record of an unknown pair would stay in every snapshot.
     let is_known = match state.view().await {
         Ok(view) => pair_of(&view, pair.as_str()).is_ok(),
-        Err(unheard) => return unheard,
+        Err(unavailable) => return unavailable,
     };
     if is_known && let Some(more) = state.beyond.next(Instant::now()) {
         let record = Record::Refused { pair, by: caller.name, order, why: format!("{why}{more}") };
-        if let Err(unheard) = state.means.handle.note(record).await {
-            return unheard.into();
+        if let Err(unavailable) = state.deps.handle.note(record).await {
+            return unavailable.into();
         }
     }
-    Answer::error(StatusCode::FORBIDDEN, why)
+    ApiError::error(StatusCode::FORBIDDEN, why)
 }

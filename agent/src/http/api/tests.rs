@@ -15,10 +15,10 @@ use understudy_core::{Order, PairId, PairName, Record, Refusal, RequestId, Step,
 
 use super::*;
 use crate::http::bodies::Status;
-use crate::resources::handle::{Ask, channel};
+use crate::resources::handle::{LoopRequest, channel};
 use crate::samples::{self, failover};
 use crate::store::journal::Journal;
-use crate::telemetry::board::Board;
+use crate::telemetry::status_texts::StatusTexts;
 
 mod crowd;
 mod pages;
@@ -380,11 +380,11 @@ impl Daemon {
         }
         let heard = Arc::<Mutex<Heard>>::default();
         tokio::spawn(answer(asks, heard.clone()));
-        let progress = Arc::new(Board::new());
+        let progress = Arc::new(StatusTexts::new());
         progress.set((PairId(0), Step::Deploy), Some("2 of 3 pods".to_owned()));
         let stop = CancellationToken::new();
-        let means = Means { handle, metrics: Arc::default(), progress };
-        let serving = tokio::spawn(api.serve(means, stop.clone()));
+        let deps = ApiDeps { handle, metrics: Arc::default(), progress };
+        let serving = tokio::spawn(api.serve(deps, stop.clone()));
         Self { dir, address, stop, serving, heard }
     }
 
@@ -441,17 +441,19 @@ impl Daemon {
     }
 }
 
-async fn answer(mut asks: mpsc::Receiver<Ask>, heard: Arc<Mutex<Heard>>) {
+async fn answer(mut asks: mpsc::Receiver<LoopRequest>, heard: Arc<Mutex<Heard>>) {
     while let Some(ask) = asks.recv().await {
         match ask {
-            Ask::Alive { reply } => reply.send(()).unwrap_or_default(),
-            Ask::View { reply } if heard.lock().unwrap().shows_nothing => heard.lock().unwrap().waiting.push(reply),
-            Ask::View { reply } => {
+            LoopRequest::Alive { reply } => reply.send(()).unwrap_or_default(),
+            LoopRequest::View { reply } if heard.lock().unwrap().shows_nothing => {
+                heard.lock().unwrap().waiting.push(reply)
+            }
+            LoopRequest::View { reply } => {
                 let mut view = samples::view();
                 view.pairs[0].request = heard.lock().unwrap().request.clone();
                 drop(reply.send(Arc::new(view)));
             }
-            Ask::Order { pair, by, order, reply } => {
+            LoopRequest::Order { pair, by, order, reply } => {
                 let answer = match &order {
                     Order::Resume => Ok("resumed".to_owned()),
                     Order::Approve { request, .. } if *request == RequestId::from("nexus-1") => Ok("approved".into()),
@@ -460,7 +462,7 @@ async fn answer(mut asks: mpsc::Receiver<Ask>, heard: Arc<Mutex<Heard>>) {
                 heard.lock().unwrap().orders.push((pair, by, order));
                 drop(reply.send(answer));
             }
-            Ask::Note { record } => heard.lock().unwrap().noted.push(record),
+            LoopRequest::Note { record } => heard.lock().unwrap().noted.push(record),
         }
     }
 }

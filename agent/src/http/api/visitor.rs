@@ -14,10 +14,10 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use understudy_config::ApiRole;
 
-use super::auth::{Caller, Peer, Stranger, holder, identify};
+use super::auth::{AuthError, Caller, Peer, holder, identify};
 use super::cookies::Cookies;
 use super::login_proxy;
-use super::state::{Answer, State, note_forged};
+use super::state::{ApiError, State, note_forged};
 use crate::http::page::{Reader, log_in, note};
 use crate::i18n::Language;
 
@@ -32,7 +32,7 @@ pub struct Browser {
 }
 
 /// A browser whose user may be unknown.
-pub struct Guest {
+pub struct OptionalVisitor {
     /// Who, if known.
     pub caller: Option<Caller>,
     /// With which browser.
@@ -63,25 +63,25 @@ impl<S: Sync> FromRequestParts<S> for Browser {
             has_chosen: asked.is_some(),
             name: None,
             may_answer: false,
-            may_leave: false,
+            may_log_out: false,
             form: cookies.field(),
         };
         Ok(Self { peer, cookies, reader })
     }
 }
 
-impl FromRequestParts<Arc<State>> for Guest {
+impl FromRequestParts<Arc<State>> for OptionalVisitor {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, state: &Arc<State>) -> Result<Self, Infallible> {
         let Ok(mut browser) = Browser::from_request_parts(parts, state).await;
         let named = login_proxy::user(state.settings.login_proxy.as_ref(), browser.peer, &parts.headers);
         // Only the proxy can end its own log-in.
-        let may_leave = named.is_none() && matches!(browser.peer, Peer::Remote { .. });
+        let may_log_out = named.is_none() && matches!(browser.peer, Peer::Remote { .. });
         let caller = match named.map_or_else(|| known(&browser, &parts.headers, state), Ok) {
             Ok(caller) => caller,
             Err(stranger) => {
-                if stranger == Stranger::WrongToken {
+                if stranger == AuthError::WrongToken {
                     note_forged(state, browser.peer, parts.uri.path()).await;
                 }
                 return Ok(Self { caller: None, browser });
@@ -89,7 +89,7 @@ impl FromRequestParts<Arc<State>> for Guest {
         };
         browser.reader.name = Some(caller.name.clone());
         browser.reader.may_answer = caller.role >= ApiRole::Approver;
-        browser.reader.may_leave = may_leave;
+        browser.reader.may_log_out = may_log_out;
         Ok(Self { caller: Some(caller), browser })
     }
 }
@@ -98,7 +98,7 @@ impl FromRequestParts<Arc<State>> for Visitor {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, state: &Arc<State>) -> Result<Self, Response> {
-        let Ok(Guest { caller, browser }) = Guest::from_request_parts(parts, state).await;
+        let Ok(OptionalVisitor { caller, browser }) = OptionalVisitor::from_request_parts(parts, state).await;
         match caller {
             Some(caller) => Ok(Self { caller, browser }),
             None => {
@@ -111,19 +111,19 @@ impl FromRequestParts<Arc<State>> for Visitor {
     }
 }
 
-fn known(browser: &Browser, headers: &HeaderMap, state: &State) -> Result<Caller, Stranger> {
+fn known(browser: &Browser, headers: &HeaderMap, state: &State) -> Result<Caller, AuthError> {
     if matches!(browser.peer, Peer::Local { .. }) || headers.contains_key(AUTHORIZATION) {
         return identify(browser.peer, headers, &state.settings.tokens);
     }
-    let id = browser.cookies.session.as_deref().ok_or(Stranger::NoToken)?;
-    let token = state.sessions.token(id, Instant::now()).ok_or(Stranger::NoToken)?;
+    let id = browser.cookies.session.as_deref().ok_or(AuthError::NoToken)?;
+    let token = state.sessions.token(id, Instant::now()).ok_or(AuthError::NoToken)?;
     // The token was valid once: that it was replaced is no forgery.
-    holder(&token, &state.settings.tokens).map_err(|_| Stranger::NoToken)
+    holder(&token, &state.settings.tokens).map_err(|_| AuthError::NoToken)
 }
 
 impl Browser {
     /// The page that says why there is no other.
-    pub fn sorry(&self, Answer { status, why }: Answer, back: &str) -> Response {
+    pub fn error_page(&self, ApiError { status, why }: ApiError, back: &str) -> Response {
         let language = self.reader.language;
         let what = match status {
             StatusCode::NOT_FOUND => language.nothing_here(),

@@ -2,13 +2,13 @@
 
 use maud::{DOCTYPE, Markup, html};
 
-use super::frame::{Reader, Sheet};
+use super::frame::{Page, Reader};
 
 /// The log-in, which leads on to `next`.
 #[must_use]
 pub fn log_in(next: &str, wrong: Option<&str>, reader: &Reader) -> String {
     let parts = vec![("login".to_owned(), form(next, wrong, reader))];
-    Sheet { of: None, title: reader.language.log_in(), path: next, news: None, parts }.render(reader)
+    Page { of: None, title: reader.language.log_in(), path: next, news: None, parts }.render(reader)
 }
 
 /// The form that takes a token.

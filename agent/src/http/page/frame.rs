@@ -1,7 +1,7 @@
 //! What every page has around its content: head, style, header with language and log-out, and the headers of the answer.
 //!
 //! Style and script are part of each page, so that it needs nothing else. The browser runs these two and nothing more: their digests
-//! are in [`POLICY`]. Start reading at [`Sheet::render`].
+//! are in [`POLICY`]. Start reading at [`Page::render`].
 
 use std::sync::LazyLock;
 
@@ -49,7 +49,7 @@ pub struct Reader {
     /// Whether the reader may answer questions.
     pub may_answer: bool,
     /// Whether the reader has logged in, and may log out.
-    pub may_leave: bool,
+    pub may_log_out: bool,
     /// What each form must send back.
     pub form: String,
 }
@@ -63,7 +63,7 @@ impl Reader {
 }
 
 /// One page.
-pub struct Sheet<'a> {
+pub struct Page<'a> {
     /// The name of this place, and when the page was true; none = it is about no place.
     pub of: Option<(&'a str, i64)>,
     /// Its title.
@@ -76,7 +76,7 @@ pub struct Sheet<'a> {
     pub parts: Vec<(String, Markup)>,
 }
 
-impl Sheet<'_> {
+impl Page<'_> {
     /// The page as HTML.
     #[must_use]
     pub fn render(&self, reader: &Reader) -> String {
@@ -149,7 +149,7 @@ fn header(reader: &Reader, site: Option<&str>, path: &str) -> Markup {
             }
             nav {
                 a href={ (path) "?lang=" (other.tag()) } lang=(other.tag()) hreflang=(other.tag()) { (other.this_language()) }
-                @if reader.may_leave {
+                @if reader.may_log_out {
                     form method="post" action="/logout" {
                         input type="hidden" name="form" value=(reader.form);
                         button.plain type="submit" title=(reader.name.as_deref().unwrap_or_default()) { (reader.language.log_out()) }

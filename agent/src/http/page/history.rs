@@ -3,17 +3,17 @@
 use maud::{Markup, html};
 use understudy_words::text::{date_time, one_line};
 
-use super::frame::{Reader, Sheet};
+use super::frame::{Page, Reader};
 use super::run::outcome_tone;
 use crate::i18n::fill;
 use crate::i18n::told;
-use crate::store::history::{Event, OUTAGE};
+use crate::store::history::{HistoryItem, OUTAGE};
 
 /// The page with the history of `pair`.
 ///
 /// - `events`: oldest first.
 #[must_use]
-pub fn past(pair: &str, events: &[Event], reader: &Reader) -> String {
+pub fn past(pair: &str, events: &[HistoryItem], reader: &Reader) -> String {
     let language = reader.language;
     let (title, path) = (fill(language.history_of(), &[pair]), format!("/pairs/{pair}"));
     let list = html! {
@@ -24,10 +24,10 @@ pub fn past(pair: &str, events: &[Event], reader: &Reader) -> String {
         }
     };
     let (of, path) = (None, format!("{path}/history"));
-    Sheet { of, title: &title, path: &path, news: None, parts: vec![("past".to_owned(), list)] }.render(reader)
+    Page { of, title: &title, path: &path, news: None, parts: vec![("past".to_owned(), list)] }.render(reader)
 }
 
-fn row(event: &Event, reader: &Reader) -> Markup {
+fn row(event: &HistoryItem, reader: &Reader) -> Markup {
     let language = reader.language;
     let is_run = event.kind == "run";
     let what = match event.kind {

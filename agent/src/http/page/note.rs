@@ -3,7 +3,7 @@
 use maud::html;
 use understudy_words::text::one_line;
 
-use super::frame::{Reader, Sheet};
+use super::frame::{Page, Reader};
 
 /// A page that says `what`, and `why` or what to do.
 #[must_use]
@@ -15,6 +15,6 @@ pub fn note(what: &str, why: &str, back: Option<&str>, reader: &Reader) -> Strin
             @if let Some(path) = back { p { a href=(reader.link(path)) { "← " (reader.language.back()) } } }
         }
     };
-    Sheet { of: None, title: what, path: back.unwrap_or("/"), news: None, parts: vec![("note".to_owned(), said)] }
+    Page { of: None, title: what, path: back.unwrap_or("/"), news: None, parts: vec![("note".to_owned(), said)] }
         .render(reader)
 }

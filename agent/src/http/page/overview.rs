@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use understudy_core::PairView;
 use understudy_words::text::one_line;
 
-use super::frame::{Reader, Sheet};
+use super::frame::{Page, Reader};
 use super::question;
 use super::standing::{Standing, Tone};
 use crate::http::bodies::Status;
@@ -31,7 +31,7 @@ pub fn overview(status: &Status, reader: &Reader) -> String {
         parts.push((id.to_owned(), group(id, title, &list, reader)));
     }
     let of = Some((status.site.as_str(), view.now.wall_ms));
-    Sheet { of, title: &news, path: "/", news: Some(&news), parts }.render(reader)
+    Page { of, title: &news, path: "/", news: Some(&news), parts }.render(reader)
 }
 
 fn summary(language: Language, all: usize, troubled: usize) -> String {

@@ -11,7 +11,7 @@ use understudy_core::{
 use understudy_words::text::{data_words, date_time, one_line};
 
 use super::chart::chart;
-use super::frame::{Reader, Sheet};
+use super::frame::{Page, Reader};
 use super::overview::notes;
 use super::standing::{Standing, Tone, faults, site, tone_of};
 use super::{question, run};
@@ -72,7 +72,7 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, reader: &Reader) 
     }));
     let path = format!("/pairs/{}", pair.name);
     let of = Some((status.site.as_str(), now.wall_ms));
-    Sheet { of, title: &pair.name, path: &path, news: Some(&standing.headline), parts }.render(reader)
+    Page { of, title: &pair.name, path: &path, news: Some(&standing.headline), parts }.render(reader)
 }
 
 fn head(pair: &PairView, standing: &Standing, reader: &Reader) -> Markup {

@@ -6,7 +6,7 @@ use understudy_words::question::{Consents, accepted_loss};
 use understudy_words::text::{date_time, one_line};
 
 use super::entrance;
-use super::frame::{Reader, Sheet};
+use super::frame::{Page, Reader};
 use super::standing::{asked, from_and_to};
 use crate::i18n::fill;
 
@@ -35,7 +35,7 @@ pub fn alone(site: &str, pair: &PairView, request: &Request, now: Now, path: &st
     if reader.name.is_none() && !reader.may_answer {
         parts.push(("login".to_owned(), entrance::form(path, None, reader)));
     }
-    Sheet { of: Some((site, now.wall_ms)), title: &title, path, news: None, parts }.render(reader)
+    Page { of: Some((site, now.wall_ms)), title: &title, path, news: None, parts }.render(reader)
 }
 
 /// Everything that an answer needs.

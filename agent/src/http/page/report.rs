@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use understudy_words::text::time_of_day;
 
-use super::frame::{Reader, Sheet, file};
+use super::frame::{Page, Reader, file};
 use super::run::outcome_tone;
 use crate::i18n::said;
 use crate::i18n::{Language, fill};
@@ -14,7 +14,7 @@ use crate::store::report::{Outcome, Report, StepReport};
 pub fn report(report: &Report, reader: &Reader) -> String {
     let (title, path) = (title(report, reader.language), format!("/runs/{}", report.run));
     let parts = parts(report, reader.language, Some(reader));
-    Sheet { of: None, title: &title, path: &path, news: None, parts }.render(reader)
+    Page { of: None, title: &title, path: &path, news: None, parts }.render(reader)
 }
 
 /// The same as a file to forward: without links, and with nothing of whoever saved it.

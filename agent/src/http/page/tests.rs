@@ -123,7 +123,7 @@ fn the_whole_page_is_in_the_language_of_its_reader() {
 
 fn reader(language: Language) -> Reader {
     let (name, form) = (None, "0".to_owned());
-    Reader { language, has_chosen: true, name, may_answer: true, may_leave: true, form }
+    Reader { language, has_chosen: true, name, may_answer: true, may_log_out: true, form }
 }
 
 fn status(change: impl FnOnce(&mut PairView)) -> Status {

@@ -13,7 +13,7 @@ use understudy_core::{Event, PairId};
 
 use crate::resources::exported::{named, shown};
 use crate::resources::inbox::Inbox;
-use crate::resources::means::Means;
+use crate::resources::pair::PairResources;
 use crate::telemetry::metrics::Metrics;
 
 /// From the start to the first round: a daemon that is started in an outage has better things to do.
@@ -26,22 +26,22 @@ const WITHIN: Duration = Duration::from_secs(120);
 static TURN: Semaphore = Semaphore::const_new(1);
 
 /// Keeps the exported objects of a pair fresh, and tells `metrics` and the core which a failover would use.
-pub async fn renew(pair: PairId, means: Means, inbox: Inbox, metrics: Arc<Metrics>) {
-    let Some(capture) = means.pair.restore.as_ref().and_then(|restore| restore.capture.clone()) else {
-        return metrics.exports.set(means.pair.name.clone(), None);
+pub async fn renew(pair: PairId, resources: PairResources, inbox: Inbox, metrics: Arc<Metrics>) {
+    let Some(capture) = resources.pair.restore.as_ref().and_then(|restore| restore.capture.clone()) else {
+        return metrics.exports.set(resources.pair.name.clone(), None);
     };
-    let (mut next, mut last) = (Instant::now() + FIRST.min(capture.every.0), Last::default());
+    let (mut next, mut last) = (Instant::now() + FIRST.min(capture.every.0), LastExport::default());
     loop {
         if Instant::now() >= next {
             // A round that falls into a run follows it, and does not wait for its next turn.
             let mut pause = LOOK.min(capture.every.0);
             if inbox.stands_by(pair).await {
-                one(&means, &mut last).await;
+                one(&resources, &mut last).await;
                 pause = capture.every.0;
             }
             next = Instant::now() + pause;
         }
-        let (settings, state) = (means.pair.clone(), means.state.clone());
+        let (settings, state) = (resources.pair.clone(), resources.state.clone());
         let read = spawn_blocking(move || (shown(&settings, &state), in_use(&settings, &state).version));
         let (shown, version) = read.await.unwrap_or_default();
         if let Some(version) = version.map(|version| version.name).filter(|name| last.in_use.as_ref() != Some(name)) {
@@ -49,14 +49,14 @@ pub async fn renew(pair: PairId, means: Means, inbox: Inbox, metrics: Arc<Metric
             inbox.event(Event::Exported { pair, version }).await;
         }
         let shown = [Some(shown), last.trouble.clone()].into_iter().flatten().collect::<Vec<_>>().join("; ");
-        metrics.exports.set(means.pair.name.clone(), Some(shown));
+        metrics.exports.set(resources.pair.name.clone(), Some(shown));
         tokio::time::sleep_until(next.min(Instant::now() + LOOK)).await;
     }
 }
 
 /// What the last round has come to, so that only news is logged.
 #[derive(Default)]
-struct Last {
+struct LastExport {
     /// Why it could not be done.
     trouble: Option<String>,
     /// The newest version, and what came of trying it.
@@ -65,9 +65,9 @@ struct Last {
     in_use: Option<String>,
 }
 
-async fn one(means: &Means, last: &mut Last) {
+async fn one(resources: &PairResources, last: &mut LastExport) {
     let _turn = TURN.acquire().await.expect("the semaphore is never closed");
-    let (name, ctx) = (&means.pair.name, means.context());
+    let (name, ctx) = (&resources.pair.name, resources.context());
     let trouble = match tokio::time::timeout(WITHIN, Box::pin(round(&ctx))).await {
         Ok(Ok(account)) => {
             tell(name, &account, last);
@@ -82,7 +82,7 @@ async fn one(means: &Means, last: &mut Last) {
     last.trouble = trouble;
 }
 
-fn tell(pair: &str, account: &Account, last: &mut Last) {
+fn tell(pair: &str, account: &Account, last: &mut LastExport) {
     let Some(newest) = account.versions.first() else { return };
     let now = Some((newest.name.clone(), matches!(newest.trial, Trial::Proven { .. })));
     if last.newest == now {

@@ -6,17 +6,17 @@ use understudy_actions::route_seen;
 use understudy_core::{Event, PairId};
 
 use crate::resources::inbox::Inbox;
-use crate::resources::means::Means;
+use crate::resources::pair::PairResources;
 
 /// Between two looks.
 const EVERY: Duration = Duration::from_secs(20);
 
 /// Reads the route of a pair, and tells the loop where it leads.
-pub async fn watch(pair: PairId, means: Means, inbox: Inbox) {
-    if !route_seen::is_readable(&means.pair) {
+pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
+    if !route_seen::is_readable(&resources.pair) {
         return;
     }
-    let ctx = means.context();
+    let ctx = resources.context();
     loop {
         let seen = Box::pin(route_seen::now(&ctx)).await;
         inbox.event(Event::RouteRead { pair, leads: seen.leads, ttl_s: seen.ttl.map(|ttl| ttl.as_secs()) }).await;

@@ -7,7 +7,7 @@ use understudy_actions::proofs::{self, Found, Proof};
 use understudy_core::{Event, PairId};
 
 use crate::resources::inbox::Inbox;
-use crate::resources::means::Means;
+use crate::resources::pair::PairResources;
 
 /// From one trial to the next.
 const EVERY: Duration = Duration::from_secs(3600);
@@ -17,18 +17,18 @@ const WHILE_BROKEN: Duration = Duration::from_secs(300);
 static AT_ONCE: Semaphore = Semaphore::const_new(2);
 
 /// Tries everything of a pair, and tells the loop what a failover would stop at.
-pub async fn renew(pair: PairId, means: Means, inbox: Inbox) {
+pub async fn renew(pair: PairId, resources: PairResources, inbox: Inbox) {
     loop {
-        let broken = broken(&tried(&means).await);
+        let broken = broken(&tried(&resources).await);
         let pause = if broken.is_empty() { EVERY } else { WHILE_BROKEN };
         inbox.event(Event::Tried { pair, broken }).await;
         tokio::time::sleep(pause).await;
     }
 }
 
-async fn tried(means: &Means) -> Vec<Proof> {
+async fn tried(resources: &PairResources) -> Vec<Proof> {
     let _turn = AT_ONCE.acquire().await.expect("the semaphore is never closed");
-    let ctx = means.with_exports().await.context();
+    let ctx = resources.with_exports().await.context();
     Box::pin(proofs::all(&ctx)).await
 }
 

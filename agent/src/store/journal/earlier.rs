@@ -1,7 +1,7 @@
 //! Checks the earlier parts of the journal while the daemon already runs. No step writes before that is done.
 //!
 //! Reading years of a journal takes too long for a start. So the daemon probes, decides and asks meanwhile, but steps wait until the
-//! whole journal is known to be sound (S10). In: the state directory. Out: [`Sound`],
+//! whole journal is known to be sound (S10). In: the state directory. Out: [`Integrity`],
 //! which every write asks, and the damage, if there is any. Start reading at [`check`].
 
 use std::io;
@@ -20,9 +20,9 @@ const READINGS: u32 = 5;
 
 /// Whether the whole journal was read and is sound.
 #[derive(Debug, Clone)]
-pub struct Sound(watch::Receiver<bool>);
+pub struct Integrity(watch::Receiver<bool>);
 
-impl Sound {
+impl Integrity {
     /// Waits until the whole journal was read.
     ///
     /// - Returns whether it is sound.
@@ -54,7 +54,7 @@ pub fn refuse_known_damage(directory: &Path) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// If there can be no thread.
-pub fn check(directory: PathBuf) -> anyhow::Result<(Sound, oneshot::Receiver<JournalError>)> {
+pub fn check(directory: PathBuf) -> anyhow::Result<(Integrity, oneshot::Receiver<JournalError>)> {
     let (tell, damage) = oneshot::channel();
     let (read, sound) = watch::channel(false);
     let check = move || match read_whole(&directory) {
@@ -69,7 +69,7 @@ pub fn check(directory: PathBuf) -> anyhow::Result<(Sound, oneshot::Receiver<Jou
         }
     };
     std::thread::Builder::new().name("journal-check".into()).spawn(check).context("failed to start a thread")?;
-    Ok((Sound(sound), damage))
+    Ok((Integrity(sound), damage))
 }
 
 /// Parts that were archived during the reading are no damage: the rest is read again.

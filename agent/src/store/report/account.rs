@@ -19,7 +19,7 @@ use crate::store::expected::step_ms;
 use crate::store::journal::Entry;
 
 /// Where the story of a run stands in the journal.
-pub struct Story {
+pub struct RunRange {
     run: RunId,
     pair: PairName,
     /// Number of its first record: the first sign, or what came with the start.
@@ -32,14 +32,14 @@ pub struct Story {
 pub struct Search<'a> {
     /// Which; none for the last.
     run: Option<&'a RunId>,
-    leads: BTreeMap<PairName, Lead>,
+    leads: BTreeMap<PairName, Prelude>,
     sites: Sites,
     /// What was found so far.
-    pub found: Option<Story>,
+    pub found: Option<RunRange>,
 }
 
 /// What the story of a run would begin with if one were started now.
-struct Lead {
+struct Prelude {
     /// When the last record of the pair was written.
     at: Now,
     /// Number of the first record of that time: what changed together with a first sign belongs to the story.
@@ -58,7 +58,7 @@ impl<'a> Search<'a> {
     pub fn see(&mut self, entry: &Entry) {
         self.sites.learn(&entry.record);
         let Some(pair) = entry.record.pair() else { return };
-        let lead = self.leads.entry(pair.clone()).or_insert(Lead { at: entry.at, instant: entry.seq, sign: None });
+        let lead = self.leads.entry(pair.clone()).or_insert(Prelude { at: entry.at, instant: entry.seq, sign: None });
         if lead.at != entry.at {
             (lead.at, lead.instant) = (entry.at, entry.seq);
         }
@@ -67,7 +67,7 @@ impl<'a> Search<'a> {
             Record::Verdict { to: Verdict::Up, .. } | Record::RunEnded { .. } => lead.sign = None,
             Record::RunStarted { run, .. } if self.run.is_none_or(|wanted| *wanted == run.id) => {
                 let first = lead.sign.unwrap_or(lead.instant);
-                self.found = Some(Story {
+                self.found = Some(RunRange {
                     run: run.id.clone(),
                     pair: pair.clone(),
                     first,
@@ -81,7 +81,7 @@ impl<'a> Search<'a> {
 
 /// What is known of a run so far.
 pub struct Account {
-    story: Story,
+    range: RunRange,
     pair: DurablePair,
     end: End,
     /// When the story began.
@@ -109,9 +109,9 @@ enum End {
 
 impl Account {
     /// Of `story`, before its first entry.
-    pub fn of(story: Story) -> Self {
+    pub fn of(range: RunRange) -> Self {
         Self {
-            story,
+            range,
             pair: DurablePair::default(),
             end: End::Open,
             began: None,
@@ -132,11 +132,11 @@ impl Account {
         }
         self.last = Some((entry.seq, entry.at));
         if let Record::Snapshot { pairs } = &entry.record {
-            self.pair = pairs.get(&self.story.pair).cloned().unwrap_or_default();
+            self.pair = pairs.get(&self.range.pair).cloned().unwrap_or_default();
             return;
         }
         let pair = entry.record.pair();
-        if pair.is_some_and(|pair| *pair != self.story.pair) {
+        if pair.is_some_and(|pair| *pair != self.range.pair) {
             return;
         }
         if self.end == End::Ended {
@@ -148,7 +148,7 @@ impl Account {
         if pair.is_some() {
             self.pair.apply(&entry.record, entry.at);
         }
-        if entry.seq >= self.story.first {
+        if entry.seq >= self.range.first {
             self.add(entry);
         }
     }
@@ -164,8 +164,8 @@ impl Account {
                 self.evidence = Some(request.evidence.clone())
             }
             Record::RunStarted { .. } => self.drill = self.pair.drill,
-            Record::Intent { run, step, .. } if *run == self.story.run => *self.tries.entry(*step).or_default() += 1,
-            Record::RunEnded { run, .. } if *run == self.story.run => self.end = End::Ended,
+            Record::Intent { run, step, .. } if *run == self.range.run => *self.tries.entry(*step).or_default() += 1,
+            Record::RunEnded { run, .. } if *run == self.range.run => self.end = End::Ended,
             Record::Answered { request, by, answer, .. } => self.answers.push(Answered {
                 request: request.clone(),
                 by: by.clone(),
@@ -174,7 +174,7 @@ impl Account {
             }),
             _ => {}
         }
-        if let Some(what) = sentence(&entry.record, &self.story.sites) {
+        if let Some(what) = sentence(&entry.record, &self.range.sites) {
             let after_ms = between(began, entry.at);
             self.timeline.push(Moment { seq: entry.seq, at_wall_ms: entry.at.wall_ms, after_ms, what });
         }
@@ -182,7 +182,7 @@ impl Account {
 
     /// The run as it stands.
     pub fn run(&self) -> Option<&Run> {
-        self.pair.run.as_ref().filter(|run| run.id == self.story.run)
+        self.pair.run.as_ref().filter(|run| run.id == self.range.run)
     }
 
     /// The number that the next record will have.
@@ -192,7 +192,7 @@ impl Account {
 
     /// The report; none if the run was never started.
     pub fn report(mut self) -> Option<Report> {
-        let state = self.pair.run.take().filter(|run| run.id == self.story.run)?;
+        let state = self.pair.run.take().filter(|run| run.id == self.range.run)?;
         let state = &state;
         let approved = self.evidence.as_ref().filter(|_| matches!(state.authority, Authority::Approved { .. }));
         Some(Report {
@@ -211,8 +211,8 @@ impl Account {
             evidence_sha256: evidence_digest(approved.unwrap_or(&state.evidence)),
             answers: self.answers,
             timeline: self.timeline,
-            sites: self.story.sites,
-            pair: self.story.pair,
+            sites: self.range.sites,
+            pair: self.range.pair,
         })
     }
 

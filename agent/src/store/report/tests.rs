@@ -18,17 +18,17 @@ fn a_failover_is_told_from_its_first_sign_to_its_end() {
 
 #[test]
 fn a_verdict_that_comes_again_during_the_run_is_not_what_decided_it() {
-    let mut story = failover();
-    let begun = story.iter().position(|(_, record)| matches!(record, Record::RunStarted { .. })).unwrap();
+    let mut range = failover();
+    let begun = range.iter().position(|(_, record)| matches!(record, Record::RunStarted { .. })).unwrap();
     let again = Record::Verdict {
         pair: pair(),
         from: Verdict::Blind,
         to: Verdict::SiteDown,
         cause: "the self-check failed".into(),
     };
-    story.insert(begun + 2, (story[begun + 1].0, again));
+    range.insert(begun + 2, (range[begun + 1].0, again));
 
-    let report = report(&entries(story), &run_id()).unwrap();
+    let report = report(&entries(range), &run_id()).unwrap();
 
     assert_eq!((report.stages.detection_ms, report.stages.decision_ms), (Some(11_000), Some(3000)));
 }
@@ -53,7 +53,7 @@ fn the_loss_bound_is_that_of_the_last_look_before_the_promote() {
 
 #[test]
 fn a_step_that_was_tried_twice_counts_from_its_first_try() {
-    let story = vec![
+    let range = vec![
         (at(0), Record::RunStarted { pair: pair(), run: Box::new(Run { started: at(0), ..run() }) }),
         (at(100), intent(Step::Recheck, 1)),
         (at(200), failed(Step::Recheck, 1, Some(300))),
@@ -61,7 +61,7 @@ fn a_step_that_was_tried_twice_counts_from_its_first_try() {
         (at(900), done(Step::Recheck, 2, understudy_core::Finding::Nothing)),
     ];
 
-    let report = report(&entries(story), &run_id()).unwrap();
+    let report = report(&entries(range), &run_id()).unwrap();
 
     assert_eq!((report.steps[0].took_ms, report.steps[0].tries), (Some(800), 2));
     assert_eq!((report.outcome, report.stages.run_ms), (Outcome::UnderWay, 900));
@@ -73,13 +73,13 @@ fn a_run_that_needs_a_human_is_stuck() {
     let result = StepResult::Failed { failure: Failure::Permanent, message };
     let outcome =
         Record::Outcome { pair: pair(), run: run_id(), step: Step::Recheck, attempt: 1, result, again_ms: None };
-    let story = vec![
+    let range = vec![
         (at(0), Record::RunStarted { pair: pair(), run: Box::new(run()) }),
         (at(1), intent(Step::Recheck, 1)),
         (at(2), outcome),
     ];
 
-    let report = report(&entries(story), &run_id()).unwrap();
+    let report = report(&entries(range), &run_id()).unwrap();
 
     assert_eq!(report.outcome, Outcome::Stuck);
     assert!(report.to_text().contains("STUCK"), "{}", report.to_text());
@@ -87,10 +87,10 @@ fn a_run_that_needs_a_human_is_stuck() {
 
 #[test]
 fn what_happened_after_the_run_is_no_part_of_it() {
-    let mut story = failover();
-    story.push((at(99_000), crate::samples::signal("late")));
+    let mut range = failover();
+    range.push((at(99_000), crate::samples::signal("late")));
 
-    let report = report(&entries(story), &run_id()).unwrap();
+    let report = report(&entries(range), &run_id()).unwrap();
 
     assert!(!report.timeline.iter().any(|m| m.what.contains("late")));
     assert_eq!(report.stages.total_ms, 21_700);
@@ -100,13 +100,13 @@ fn what_happened_after_the_run_is_no_part_of_it() {
 fn a_forced_run_without_a_verdict_begins_with_itself() {
     let authority = Authority::Forced { by: "uid 0".into(), reason: "Ceph is gone".into() };
     let forced = Run { authority, started: at(5000), ..run() };
-    let story = vec![
+    let range = vec![
         (at(0), crate::samples::started()),
         (at(5000), Record::RunStarted { pair: pair(), run: Box::new(forced) }),
         (at(6000), intent(Step::Recheck, 1)),
     ];
 
-    let report = report(&entries(story), &run_id()).unwrap();
+    let report = report(&entries(range), &run_id()).unwrap();
 
     assert_eq!((report.stages.detection_ms, report.stages.total_ms), (None, 1000));
     assert!(report.to_text().contains("forced by uid 0: Ceph is gone"));
@@ -115,14 +115,14 @@ fn a_forced_run_without_a_verdict_begins_with_itself() {
 #[test]
 fn an_outage_that_had_passed_is_no_part_of_a_later_run() {
     let turned = |from, to| Record::Verdict { pair: pair(), from, to, cause: "the story goes so".into() };
-    let story = vec![
+    let range = vec![
         (at(0), turned(Verdict::Up, Verdict::SiteDown)),
         (at(1000), turned(Verdict::SiteDown, Verdict::Up)),
         (at(90_000), Record::RunStarted { pair: pair(), run: Box::new(Run { started: at(90_000), ..run() }) }),
         (at(91_000), intent(Step::Recheck, 1)),
     ];
 
-    let report = report(&entries(story), &run_id()).unwrap();
+    let report = report(&entries(range), &run_id()).unwrap();
 
     assert_eq!((report.stages.detection_ms, report.stages.total_ms, report.timeline.len()), (None, 1000, 2));
 }
@@ -157,12 +157,12 @@ fn nobodys_words_pass_for_a_line_of_the_report_and_the_data_has_them_as_they_wer
         pair: pair(),
         pause: understudy_core::Pause { by: "uid 0".into(), reason: forged.into(), until_wall_ms: None },
     };
-    let story = vec![
+    let range = vec![
         (at(0), Record::RunStarted { pair: pair(), run: Box::new(Run { authority, started: at(0), ..run() }) }),
         (at(1), told),
     ];
 
-    let report = report(&entries(story), &run_id()).unwrap();
+    let report = report(&entries(range), &run_id()).unwrap();
 
     let text = report.to_text();
     assert_eq!(text.matches(r"Ceph is gone\n  fence ").count(), 2, "{text}");
@@ -199,11 +199,11 @@ fn the_account_from_the_journal_is_the_one_from_its_records_wherever_a_segment_e
 #[test]
 fn what_others_did_in_the_same_instant_parts_no_story() {
     let sign = failover().into_iter().position(|(_, record)| matches!(record, Record::Verdict { .. })).unwrap();
-    let mut story = failover();
+    let mut range = failover();
     let other = Record::SeenAlive { pair: "other".into() };
-    story.insert(sign, (story[sign].0, other));
+    range.insert(sign, (range[sign].0, other));
 
-    let report = report(&entries(story), &run_id()).unwrap();
+    let report = report(&entries(range), &run_id()).unwrap();
 
     assert!(report.timeline[0].what.starts_with("probe web"), "{:?}", report.timeline[0]);
     assert_eq!(report.stages.total_ms, 21_700);

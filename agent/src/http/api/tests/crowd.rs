@@ -4,7 +4,7 @@ use std::sync::mpsc as std_mpsc;
 
 use futures::FutureExt as _;
 
-use super::super::places::PLACES;
+use super::super::slots::MAX_CONNECTIONS;
 use super::*;
 
 /// Far longer than anything here takes.
@@ -39,11 +39,11 @@ async fn when_places_run_out_the_oldest_of_those_that_ask_nothing_are_closed() {
 
     assert_eq!(daemon.post(APPROVE).await.0, 200);
 
-    let mut left = idle.split_off(300 + 1 - PLACES);
+    let mut left = idle.split_off(300 + 1 - MAX_CONNECTIONS);
     for closed in &mut idle {
         assert_eq!(closed.read(&mut [0]).await.unwrap(), 0);
     }
-    assert_eq!(waiting(&mut left), PLACES - 1);
+    assert_eq!(waiting(&mut left), MAX_CONNECTIONS - 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -64,12 +64,12 @@ async fn orders_that_never_come_to_an_end_keep_no_other_out() {
     let _still = time_stands_still();
     let daemon = Daemon::start("").await;
     let unfinished = "POST /v1/orders HTTP/1.1\r\nhost: x\r\ncontent-length: 60\r\n\r\n{";
-    let mut crowd = daemon.crowd(PLACES, unfinished).await;
+    let mut crowd = daemon.crowd(MAX_CONNECTIONS, unfinished).await;
 
     assert_eq!(daemon.post(APPROVE).await.0, 200);
 
     assert_eq!(crowd[0].read(&mut [0]).await.unwrap(), 0, "the oldest makes room");
-    assert_eq!(waiting(&mut crowd[1..]), PLACES - 1);
+    assert_eq!(waiting(&mut crowd[1..]), MAX_CONNECTIONS - 1);
 }
 
 impl Daemon {

@@ -13,7 +13,7 @@ use crate::resources::lease::Lease;
 
 /// What the steps of one pair have in common.
 #[derive(Clone)]
-pub struct Means {
+pub struct PairResources {
     /// The pair's settings.
     pub pair: Arc<Pair>,
     /// What the settings call the two sites.
@@ -28,7 +28,7 @@ pub struct Means {
     pub state: Arc<Path>,
 }
 
-impl Means {
+impl PairResources {
     /// What proofs and exports work with.
     pub fn context(&self) -> Context {
         let Self { pair, sites, primary, standby, state, .. } = self.clone();

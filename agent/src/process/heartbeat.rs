@@ -1,6 +1,6 @@
 //! Sends a heartbeat only while the event loop works, so that a monitoring service notices a daemon that hangs (L3).
 //!
-//! In: the loop's turns, and the settings as they are now. Out: heartbeats. Start reading at [`Heart::follow`].
+//! In: the loop's turns, and the settings as they are now. Out: heartbeats. Start reading at [`HeartbeatTask::follow`].
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,14 +16,14 @@ use understudy_probes::clock;
 const STILL: Duration = Duration::from_secs(10);
 
 /// Sends heartbeats as the settings say; none at first.
-pub struct Heart {
+pub struct HeartbeatTask {
     /// When the loop turned last, in milliseconds of `Now::boot_ms`.
     turned: Arc<AtomicU64>,
     still: Duration,
     beating: Option<(Heartbeat, JoinHandle<()>)>,
 }
 
-impl Heart {
+impl HeartbeatTask {
     /// Without heartbeats yet.
     #[must_use]
     pub fn new() -> Self {
@@ -61,7 +61,7 @@ impl Heart {
     }
 }
 
-impl Drop for Heart {
+impl Drop for HeartbeatTask {
     fn drop(&mut self) {
         self.stop();
     }

@@ -16,7 +16,7 @@ use understudy_probes::{Probe, Shared, Witness};
 
 use crate::monitor::copy_age::CopyAge;
 use crate::resources::lease::{self, Lease};
-use crate::resources::means::Means;
+use crate::resources::pair::PairResources;
 
 /// What the guard works with.
 pub struct Prepared {
@@ -30,7 +30,7 @@ pub(super) struct PreparedPair {
     pub(super) probes: Vec<Arc<Probe>>,
     pub(super) witnesses: Vec<Arc<Witness>>,
     pub(super) age: Option<Arc<CopyAge>>,
-    pub(super) means: Means,
+    pub(super) resources: PairResources,
 }
 
 impl Prepared {
@@ -55,16 +55,21 @@ impl Prepared {
             };
             let (primary, standby) = (clients.primary.clone(), clients.standby.clone());
             let (pair, sites) = (Arc::new(pair.clone()), rules.sites.clone());
-            let means = Means { pair, sites, primary, standby, lease, state: state.clone() };
-            pairs.push(PreparedPair::of(means, rules, config, &mut shared).await?);
+            let resources = PairResources { pair, sites, primary, standby, lease, state: state.clone() };
+            pairs.push(PreparedPair::of(resources, rules, config, &mut shared).await?);
         }
         Ok(Self { standby: clients.standby, self_checks, pairs })
     }
 }
 
 impl PreparedPair {
-    async fn of(means: Means, rules: &PairPolicy, config: &Config, shared: &mut Shared) -> anyhow::Result<Self> {
-        let pair = &means.pair;
+    async fn of(
+        resources: PairResources,
+        rules: &PairPolicy,
+        config: &Config,
+        shared: &mut Shared,
+    ) -> anyhow::Result<Self> {
+        let pair = &resources.pair;
         let mut probes = Vec::new();
         for (setting, rules) in pair.probes.iter().chain(&pair.standby_probes).zip(&rules.probes) {
             let probe = Probe::of_pair(setting, pair, rules.site, config, shared).await;
@@ -77,7 +82,7 @@ impl PreparedPair {
             let witness = witness.with_context(|| format!("witness {} of pair {}", setting.name, pair.name))?;
             witnesses.push(Arc::new(witness));
         }
-        Ok(Self { probes, witnesses, age: CopyAge::of(pair, &config.site).map(Arc::new), means })
+        Ok(Self { probes, witnesses, age: CopyAge::of(pair, &config.site).map(Arc::new), resources })
     }
 }
 

@@ -7,40 +7,40 @@ use tokio::sync::Notify;
 use understudy_probes::{Late, Looks};
 
 /// The place of a probe. It reads with the one that is there at the time.
-pub struct Post<L> {
-    who: Mutex<Arc<L>>,
+pub struct ProbeSlot<L> {
+    probe: Mutex<Arc<L>>,
     /// Is notified when a reading is wanted in addition to the grid.
     pub now: Notify,
 }
 
-impl<L> Post<L> {
+impl<L> ProbeSlot<L> {
     /// Begins with `who`.
-    pub fn of(who: Arc<L>) -> Arc<Self> {
-        Arc::new(Self { who: Mutex::new(who), now: Notify::new() })
+    pub fn of(probe: Arc<L>) -> Arc<Self> {
+        Arc::new(Self { probe: Mutex::new(probe), now: Notify::new() })
     }
 
     /// Replaces the probe from the next round on.
-    pub fn give_to(&self, who: Arc<L>) {
-        *self.who.lock().unwrap_or_else(PoisonError::into_inner) = who;
+    pub fn replace(&self, probe: Arc<L>) {
+        *self.probe.lock().unwrap_or_else(PoisonError::into_inner) = probe;
     }
 
-    fn who(&self) -> Arc<L> {
-        self.who.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    fn probe(&self) -> Arc<L> {
+        self.probe.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
-impl<L: Looks> Looks for Post<L> {
+impl<L: Looks> Looks for ProbeSlot<L> {
     type Seen = L::Seen;
 
     async fn look(&self) -> L::Seen {
-        self.who().look().await
+        self.probe().look().await
     }
 
     fn timeout(&self) -> Duration {
-        self.who().timeout()
+        self.probe().timeout()
     }
 
     fn late(&self, late: Late) -> L::Seen {
-        self.who().late(late)
+        self.probe().late(late)
     }
 }

@@ -1,10 +1,10 @@
 //! Runs everything that reads a pair all the time: probes, witnesses, leases and readiness, each as a task beside the event loop.
 //!
 //! In: what was [`Prepared`] from the configuration. Out: events, until the settings change. A probe that is the same under new
-//! settings continues without a gap, and its readings still count. Start reading at [`Guard::follow`].
+//! settings continues without a gap, and its readings still count. Start reading at [`Monitor::follow`].
 
-mod post;
 mod prepared;
+mod slot;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -19,13 +19,13 @@ use understudy_probes::{
     BootClock, Grid, Look, Looks, Probe, Round, Witness, WitnessLook, look_now, watch as watch_grid,
 };
 
-use self::post::Post;
 use self::prepared::PreparedPair;
+use self::slot::ProbeSlot;
 use crate::monitor::copy_age::CopyAge;
 use crate::monitor::readiness;
 use crate::resources::inbox::Inbox;
 use crate::resources::lease::{self, Lease};
-use crate::resources::means::Means;
+use crate::resources::pair::PairResources;
 use crate::telemetry::metrics::{Metrics, ProbeSeries};
 
 pub use self::prepared::{Clients, Prepared};
@@ -42,13 +42,13 @@ const FIRST_TRIAL: Duration = Duration::from_secs(60);
 const SELDOM: Duration = Duration::from_secs(60);
 
 /// Everything that runs beside the loop for the pairs as configured.
-pub struct Guard {
+pub struct Monitor {
     stop: CancellationToken,
     tasks: TaskTracker,
     inbox: Inbox,
     metrics: Arc<Metrics>,
-    self_checks: Watch,
-    pairs: Vec<Watch>,
+    self_checks: ProbeSet,
+    pairs: Vec<ProbeSet>,
     /// Whether the pair's lease is wanted, and the lease.
     leases: Vec<(watch::Sender<bool>, Lease)>,
     /// Cancelled when other settings come.
@@ -56,11 +56,11 @@ pub struct Guard {
 }
 
 /// The probes of one pair, or the self-checks. Their readings carry their position, which is valid for one configuration.
-struct Watch {
-    relieved: CancellationToken,
-    probes: Vec<Arc<Post<Probe>>>,
-    witnesses: Vec<Arc<Post<Witness>>>,
-    age: Option<Arc<Post<CopyAge>>>,
+struct ProbeSet {
+    cancel: CancellationToken,
+    probes: Vec<Arc<ProbeSlot<Probe>>>,
+    witnesses: Vec<Arc<ProbeSlot<Witness>>>,
+    age: Option<Arc<ProbeSlot<CopyAge>>>,
 }
 
 /// Settings, and the rules that follow from them.
@@ -88,20 +88,20 @@ impl<'a> Rules<'a> {
     }
 }
 
-impl Drop for Guard {
+impl Drop for Monitor {
     fn drop(&mut self) {
         self.stop.cancel();
     }
 }
 
-impl Guard {
+impl Monitor {
     /// A guard without tasks.
     #[must_use]
     pub fn new(inbox: &Inbox, metrics: &Arc<Metrics>) -> Self {
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         tasks.close();
         Self {
-            self_checks: Watch::new(&stop),
+            self_checks: ProbeSet::new(&stop),
             settings: stop.child_token(),
             stop,
             tasks,
@@ -122,22 +122,22 @@ impl Guard {
     ///
     /// - `before`: the settings that were in force, if there were any.
     /// - Returns what the steps of each pair need.
-    pub fn follow(&mut self, prepared: Prepared, before: Option<Rules<'_>>, now: Rules<'_>) -> Vec<Means> {
+    pub fn follow(&mut self, prepared: Prepared, before: Option<Rules<'_>>, now: Rules<'_>) -> Vec<PairResources> {
         let Prepared { standby, self_checks, pairs } = prepared;
         self.settings.cancel();
         self.settings = self.stop.child_token();
         if before.is_some_and(|before| before.config.self_checks == now.config.self_checks) {
-            self.self_checks.give_to(self_checks, vec![]);
+            self.self_checks.replace(self_checks, vec![]);
         } else {
             self.self_checks = self.watch_ourselves(self_checks);
         }
-        let mut means = Vec::new();
+        let mut resources = Vec::new();
         for (n, pair) in pairs.into_iter().enumerate() {
             let id = PairId(u32::try_from(n).unwrap_or(u32::MAX));
-            let of_pair = pair.means.clone();
+            let of_pair = pair.resources.clone();
             match self.pairs.get(n) {
                 Some(watch) if before.is_some_and(|before| before.watch_alike(&now, n)) => {
-                    watch.give_to(pair.probes, pair.witnesses);
+                    watch.replace(pair.probes, pair.witnesses);
                 }
                 Some(_) => self.pairs[n] = self.watch_pair(id, pair, now.policy),
                 None => self.pairs.push(self.watch_pair(id, pair, now.policy)),
@@ -145,7 +145,7 @@ impl Guard {
             self.keep_lease(id, &of_pair, standby.as_ref());
             if of_pair.pair.purpose() == Purpose::Watch {
                 // Nothing has to be ready.
-                means.push(of_pair);
+                resources.push(of_pair);
                 continue;
             }
             let look = readiness::watch(id, of_pair.clone(), self.of_settings());
@@ -155,9 +155,9 @@ impl Guard {
             self.after(first + FIRST_TRIAL, readiness::trials::renew(id, of_pair.clone(), self.of_settings()));
             let exporting = readiness::exports::renew(id, of_pair.clone(), self.of_settings(), self.metrics.clone());
             self.after(first, exporting);
-            means.push(of_pair);
+            resources.push(of_pair);
         }
-        means
+        resources
     }
 
     /// Begins something after a while that ends with the settings.
@@ -169,46 +169,47 @@ impl Guard {
     }
 
     fn of_settings(&self) -> Inbox {
-        self.inbox.of_guard(self.settings.clone())
+        self.inbox.of_monitor(self.settings.clone())
     }
 
     /// Keeps the lease with the new clients, from the next order on: the new settings may want no lease.
-    fn keep_lease(&mut self, id: PairId, means: &Means, standby: Option<&kube::Client>) {
+    fn keep_lease(&mut self, id: PairId, resources: &PairResources, standby: Option<&kube::Client>) {
         if let Some((wanted, lease)) = self.leases.get_mut(id.at()) {
             wanted.send_replace(false);
-            *lease = means.lease.clone();
-            return lease.go_on_by(standby, &means.pair);
+            *lease = resources.lease.clone();
+            return lease.go_on_by(standby, &resources.pair);
         }
         let (wanted, wants) = watch::channel(false);
-        let keeping = lease::keep(id, means.lease.clone(), means.pair.limits.lease.0, wants, self.inbox.clone());
+        let keeping =
+            lease::keep(id, resources.lease.clone(), resources.pair.limits.lease.0, wants, self.inbox.clone());
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(keeping));
-        self.leases.push((wanted, means.lease.clone()));
+        self.leases.push((wanted, resources.lease.clone()));
     }
 
-    fn watch_ourselves(&self, probes: Vec<Arc<Probe>>) -> Watch {
-        let mut watch = Watch::new(&self.stop);
+    fn watch_ourselves(&self, probes: Vec<Arc<Probe>>) -> ProbeSet {
+        let mut watch = ProbeSet::new(&self.stop);
         for (n, probe) in probes.into_iter().enumerate() {
             let (check, grid) = (position(n), Grid::scattered(probe.period(), n));
             let events =
                 move |look: Look, _| [Some(Event::SelfRead { check, observation: look.observation }), None, None];
-            watch.probes.push(self.post(probe, grid, &watch.relieved, events));
+            watch.probes.push(self.slot(probe, grid, &watch.cancel, events));
         }
         watch
     }
 
-    fn watch_pair(&self, id: PairId, pair: PreparedPair, policy: &Policy) -> Watch {
+    fn watch_pair(&self, id: PairId, pair: PreparedPair, policy: &Policy) -> ProbeSet {
         let PreparedPair { probes, witnesses, age, .. } = pair;
         let (rules, first_witness) = (&policy.pairs[id.at()], probes.len());
-        let mut watch = Watch::new(&self.stop);
+        let mut watch = ProbeSet::new(&self.stop);
         for (n, probe) in probes.into_iter().enumerate() {
             let grid = Grid::scattered(probe.period(), place_of(id, n));
             let events = counted(&self.metrics, id, rules, n, rules.probes[n].site);
-            let post = self.post(probe, grid, &watch.relieved, events);
+            let slot = self.slot(probe, grid, &watch.cancel, events);
             if rules.probes[n].period > SELDOM {
-                let post = post.clone();
-                self.after(READINESS_APART * id.0, async move { post.now.notify_one() });
+                let slot = slot.clone();
+                self.after(READINESS_APART * id.0, async move { slot.now.notify_one() });
             }
-            watch.probes.push(post);
+            watch.probes.push(slot);
         }
         for (n, witness) in witnesses.into_iter().enumerate() {
             let at = position(n);
@@ -216,14 +217,14 @@ impl Guard {
             let events = move |WitnessLook { started_ms, report, speaker }, _| {
                 [Some(Event::WitnessRead { pair: id, witness: at, started_ms, report, speaker }), None, None]
             };
-            watch.witnesses.push(self.post(witness, grid, &watch.relieved, events));
+            watch.witnesses.push(self.slot(witness, grid, &watch.cancel, events));
         }
         if let Some(age) = age {
             // Its position is after those of the configured probes.
             let turn = place_of(id, first_witness + watch.witnesses.len());
             let grid = Grid::scattered(rules.probes[first_witness].period, turn);
             let events = counted(&self.metrics, id, rules, first_witness, Site::Local);
-            watch.age = Some(self.post(age, grid, &watch.relieved, events));
+            watch.age = Some(self.slot(age, grid, &watch.cancel, events));
         }
         watch
     }
@@ -231,24 +232,24 @@ impl Guard {
     /// Reads on the grid, and in addition whenever asked; neither delays the other.
     ///
     /// - `events`: makes them of each reading, and of how many rounds were missed before it.
-    fn post<L: Looks + 'static>(
+    fn slot<L: Looks + 'static>(
         &self,
         who: Arc<L>,
         grid: Grid,
-        relieved: &CancellationToken,
+        cancel: &CancellationToken,
         events: impl Fn(L::Seen, u64) -> [Option<Event>; 3] + Send + Sync + 'static,
-    ) -> Arc<Post<L>> {
-        let (post, inbox) = (Post::of(who), self.inbox.of_guard(relieved.clone()));
+    ) -> Arc<ProbeSlot<L>> {
+        let (slot, inbox) = (ProbeSlot::of(who), self.inbox.of_monitor(cancel.clone()));
         let report = Arc::new(move |look, missed| tell(&inbox, events(look, missed)));
-        let (on_grid, asked, report_round) = (post.clone(), post.clone(), report.clone());
-        self.tasks.spawn(relieved.clone().run_until_cancelled_owned(async move {
+        let (on_grid, asked, report_round) = (slot.clone(), slot.clone(), report.clone());
+        self.tasks.spawn(cancel.clone().run_until_cancelled_owned(async move {
             watch_grid(&*on_grid, grid, &BootClock, move |round: Round<L::Seen>| {
                 report_round(round.look, round.missed);
                 ControlFlow::Continue(())
             })
             .await;
         }));
-        self.tasks.spawn(relieved.clone().run_until_cancelled_owned(async move {
+        self.tasks.spawn(cancel.clone().run_until_cancelled_owned(async move {
             loop {
                 asked.now.notified().await;
                 // Readings that begin in the millisecond in which they were asked for do not count.
@@ -256,13 +257,13 @@ impl Guard {
                 report(look_now(&*asked).await, 0);
             }
         }));
-        post
+        slot
     }
 
     /// Reads everything now on which a decision about the pair depends.
     pub fn look_now(&self, pair: PairId) {
         self.self_checks.look_now();
-        self.pairs.get(pair.at()).into_iter().for_each(Watch::look_now);
+        self.pairs.get(pair.at()).into_iter().for_each(ProbeSet::look_now);
     }
 
     /// Takes the pair's lease and keeps it.
@@ -282,27 +283,27 @@ impl Guard {
     }
 }
 
-impl Watch {
+impl ProbeSet {
     fn new(stop: &CancellationToken) -> Self {
-        Self { relieved: stop.child_token(), probes: vec![], witnesses: vec![], age: None }
+        Self { cancel: stop.child_token(), probes: vec![], witnesses: vec![], age: None }
     }
 
     /// Replaces the probes from the next round on, position by position. The hook for the copy's age stays the same.
-    fn give_to(&self, probes: Vec<Arc<Probe>>, witnesses: Vec<Arc<Witness>>) {
-        self.probes.iter().zip(probes).for_each(|(post, probe)| post.give_to(probe));
-        self.witnesses.iter().zip(witnesses).for_each(|(post, witness)| post.give_to(witness));
+    fn replace(&self, probes: Vec<Arc<Probe>>, witnesses: Vec<Arc<Witness>>) {
+        self.probes.iter().zip(probes).for_each(|(slot, probe)| slot.replace(probe));
+        self.witnesses.iter().zip(witnesses).for_each(|(slot, witness)| slot.replace(witness));
     }
 
     fn look_now(&self) {
-        self.probes.iter().for_each(|post| post.now.notify_one());
-        self.witnesses.iter().for_each(|post| post.now.notify_one());
-        self.age.iter().for_each(|post| post.now.notify_one());
+        self.probes.iter().for_each(|slot| slot.now.notify_one());
+        self.witnesses.iter().for_each(|slot| slot.now.notify_one());
+        self.age.iter().for_each(|slot| slot.now.notify_one());
     }
 }
 
-impl Drop for Watch {
+impl Drop for ProbeSet {
     fn drop(&mut self) {
-        self.relieved.cancel();
+        self.cancel.cancel();
     }
 }
 

@@ -1,6 +1,6 @@
 //! Limits how often refusals are journaled that unknown callers can cause.
 //!
-//! In: the time of each refusal. Out: whether it is journaled, and how many before it were not. Start at [`Rationed::next`].
+//! In: the time of each refusal. Out: whether it is journaled, and how many before it were not. Start at [`RateLimiter::next`].
 
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -10,15 +10,15 @@ const EVERY: Duration = Duration::from_secs(10);
 
 /// The refusals of one kind: forged tokens, or orders that a role does not allow.
 #[derive(Default)]
-pub struct Rationed(Mutex<Ration>);
+pub struct RateLimiter(Mutex<Window>);
 
 #[derive(Default)]
-struct Ration {
+struct Window {
     journaled: Option<Instant>,
     left_out: u32,
 }
 
-impl Rationed {
+impl RateLimiter {
     /// What the record of this refusal adds about those that were not journaled, maybe nothing; none if it is not journaled either.
     pub fn next(&self, now: Instant) -> Option<String> {
         let mut ration = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -40,7 +40,7 @@ mod tests {
 
     #[test]
     fn those_that_are_not_journaled_are_counted_in_the_next_record() {
-        let (forged, begin) = (Rationed::default(), Instant::now());
+        let (forged, begin) = (RateLimiter::default(), Instant::now());
         let at = |seconds| forged.next(begin + Duration::from_secs(seconds));
 
         assert_eq!(at(0).as_deref(), Some(""));

@@ -62,11 +62,11 @@ async fn steps_know_the_sites_by_the_names_of_the_settings() {
     let prepared = Prepared::of(&loaded.config, &loaded.policy(), &[]).await.unwrap();
 
     let names = SiteNames { remote: Some("gz".into()), local: Some("sh".into()) };
-    assert_eq!(prepared.pairs[0].means.sites, names);
+    assert_eq!(prepared.pairs[0].resources.sites, names);
 }
 
 /// A look that A has not answered yet, and a reload of settings that were changed meanwhile.
-async fn reload_during_a_look(from: &str, to: &str) -> (Guard, TcpStream, mpsc::Receiver<Incoming>) {
+async fn reload_during_a_look(from: &str, to: &str) -> (Monitor, TcpStream, mpsc::Receiver<Incoming>) {
     let (state, site) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let text = SETTINGS
         .replace("STATE", &state.path().display().to_string())
@@ -76,14 +76,14 @@ async fn reload_during_a_look(from: &str, to: &str) -> (Guard, TcpStream, mpsc::
     let (old_policy, new_policy) = (old.policy(), new.policy());
     let (before, now) = (Rules::of(&old, &old_policy), Rules::of(&new, &new_policy));
     let (inbox, messages) = Inbox::new();
-    let mut guard = Guard::new(&inbox, &Arc::default());
-    guard.follow(Prepared::of(before.config, before.policy, &[]).await.unwrap(), None, before);
-    guard.look_now(PairId(0));
+    let mut monitor = Monitor::new(&inbox, &Arc::default());
+    monitor.follow(Prepared::of(before.config, before.policy, &[]).await.unwrap(), None, before);
+    monitor.look_now(PairId(0));
     let (asked, _) = timeout(PATIENCE, site.accept()).await.expect("it looks").unwrap();
 
-    let prepared = Prepared::of(now.config, now.policy, &guard.leases()).await.unwrap();
-    guard.follow(prepared, Some(before), now);
-    (guard, asked, messages)
+    let prepared = Prepared::of(now.config, now.policy, &monitor.leases()).await.unwrap();
+    monitor.follow(prepared, Some(before), now);
+    (monitor, asked, messages)
 }
 
 const SETTINGS: &str = "site: standby-b

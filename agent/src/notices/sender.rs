@@ -1,6 +1,6 @@
 //! Empties the outbox of one receiver: in order, within its rate limits, and again until it works.
 //!
-//! It also repeats the open alerts to an Alertmanager, which forgets them otherwise. Start reading at [`Courier::run`].
+//! It also repeats the open alerts to an Alertmanager, which forgets them otherwise. Start reading at [`Sender::run`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ const DIVERT_AFTER_MS: i64 = 120_000;
 const BATCH: usize = 64;
 
 /// The task of one receiver.
-pub struct Courier {
+pub struct Sender {
     receiver: Receiver,
     store: Arc<Store>,
     shared: Arc<Shared>,
@@ -46,7 +46,7 @@ pub struct Courier {
     resolved: Vec<AlertState>,
 }
 
-impl Courier {
+impl Sender {
     pub fn new(receiver: Receiver, store: Arc<Store>, shared: Arc<Shared>) -> Self {
         let repeat_at = matches!(receiver.to, Notify::Alertmanager(_)).then(Instant::now);
         Self { receiver, store, shared, failures: 0, calls: VecDeque::new(), diverted: 0, repeat_at, resolved: vec![] }

@@ -5,9 +5,9 @@ use std::sync::{Mutex, PoisonError};
 
 /// At most one text for each key.
 #[derive(Debug)]
-pub struct Board<K>(Mutex<BTreeMap<K, String>>);
+pub struct StatusTexts<K>(Mutex<BTreeMap<K, String>>);
 
-impl<K: Ord + Clone> Board<K> {
+impl<K: Ord + Clone> StatusTexts<K> {
     pub fn new() -> Self {
         Self(Mutex::default())
     }

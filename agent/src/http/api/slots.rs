@@ -1,8 +1,8 @@
 //! Limits the connections of one socket. A new one still gets a place while another waits for nothing but its client.
 //!
-//! In: each connection, and where it comes from. Out: a [`Place`] until it ends. When places run out, the origin with the most
+//! In: each connection, and where it comes from. Out: a [`ConnectionSlot`] until it ends. When places run out, the origin with the most
 //! unanswered connections loses one: an idle one first, the oldest first. So a forgotten pool of connections harms only itself.
-//! Large answers are made in turn; liveness and orders do not wait. Start reading at [`Places::enter`].
+//! Large answers are made in turn; liveness and orders do not wait. Start reading at [`ConnectionSlots::enter`].
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
 /// Connections at once. Both sockets together leave half of 1,024 open files to the probes.
-pub const PLACES: usize = 256;
+pub const MAX_CONNECTIONS: usize = 256;
 /// After so many later connections a client without a request counts as idle; before that it may be in its handshake.
 const SETTLED: u64 = 64;
 /// Large answers that are made and sent at once: the status of thousands of pairs is megabytes ...
@@ -37,7 +37,7 @@ pub enum Origin {
 
 /// All places at one socket.
 #[derive(Clone)]
-pub struct Places {
+pub struct ConnectionSlots {
     clients: Arc<Mutex<Clients>>,
     turns: Arc<Semaphore>,
 }
@@ -52,7 +52,7 @@ struct Clients {
 struct Client {
     from: Origin,
     stage: Stage,
-    put_out: CancellationToken,
+    evicted: CancellationToken,
     /// The turns of its origin.
     turns: Arc<Semaphore>,
 }
@@ -69,16 +69,16 @@ enum Stage {
 }
 
 /// The place of one connection, given back when dropped.
-pub struct Place {
-    places: Places,
+pub struct ConnectionSlot {
+    slots: ConnectionSlots,
     number: u64,
-    put_out: CancellationToken,
+    evicted: CancellationToken,
     turns: Arc<Semaphore>,
     /// Kept until the answer is sent.
     turn: OnceLock<[OwnedSemaphorePermit; 2]>,
 }
 
-impl Places {
+impl ConnectionSlots {
     /// All free.
     #[must_use]
     pub fn new() -> Self {
@@ -87,23 +87,23 @@ impl Places {
 
     /// A place for a connection from `origin`; none only if all others are being answered.
     #[must_use]
-    pub fn enter(&self, from: Origin) -> Option<Place> {
+    pub fn enter(&self, from: Origin) -> Option<ConnectionSlot> {
         let mut clients = self.lock();
-        if clients.present.len() >= PLACES && !clients.put_one_out() {
+        if clients.present.len() >= MAX_CONNECTIONS && !clients.evict_one() {
             return None;
         }
         let shared = clients.present.values().find(|client| client.from == from).map(|client| client.turns.clone());
         let turns = shared.unwrap_or_else(|| Arc::new(Semaphore::new(TURNS_OF_ONE)));
-        let (number, put_out) = (clients.entered, CancellationToken::new());
+        let (number, evicted) = (clients.entered, CancellationToken::new());
         clients.entered += 1;
-        let client = Client { from, stage: Stage::Asking, put_out: put_out.clone(), turns: turns.clone() };
+        let client = Client { from, stage: Stage::Asking, evicted: evicted.clone(), turns: turns.clone() };
         clients.present.insert(number, client);
-        Some(Place { places: self.clone(), number, put_out, turns, turn: OnceLock::new() })
+        Some(ConnectionSlot { slots: self.clone(), number, evicted, turns, turn: OnceLock::new() })
     }
 
     /// Ends a connection that is not being answered; whether there was one.
     pub fn make_room(&self) -> bool {
-        self.lock().put_one_out()
+        self.lock().evict_one()
     }
 
     fn lock(&self) -> MutexGuard<'_, Clients> {
@@ -112,22 +112,22 @@ impl Places {
 }
 
 impl Clients {
-    fn put_one_out(&mut self) -> bool {
+    fn evict_one(&mut self) -> bool {
         let unanswered = || self.present.iter().filter(|(_, client)| client.stage != Stage::Served);
         let mut held = BTreeMap::<Origin, usize>::new();
         unanswered().for_each(|(_, client)| *held.entry(client.from).or_default() += 1);
         let is_idle = |n: u64, client: &Client| client.stage == Stage::Asking && n + SETTLED <= self.entered;
         let first = unanswered().min_by_key(|(n, client)| (Reverse(held[&client.from]), !is_idle(**n, client), **n));
         let Some(client) = first.map(|(n, _)| *n).and_then(|n| self.present.remove(&n)) else { return false };
-        client.put_out.cancel();
+        client.evicted.cancel();
         true
     }
 }
 
-impl Place {
+impl ConnectionSlot {
     /// Runs `talk` to its end, or until the place is needed for somebody else.
     pub async fn hold(&self, talk: impl Future<Output = ()>) {
-        if self.put_out.run_until_cancelled(talk).await.is_none() {
+        if self.evicted.run_until_cancelled(talk).await.is_none() {
             tracing::debug!("a connection without a request under way was closed: its place was needed");
         }
     }
@@ -144,7 +144,7 @@ impl Place {
     pub async fn serve_in_turn(&self) {
         self.come_to(Stage::InLine);
         let of_origin = self.turns.clone().acquire_owned().await.expect("the semaphore is never closed");
-        let of_all = self.places.turns.clone().acquire_owned().await.expect("the semaphore is never closed");
+        let of_all = self.slots.turns.clone().acquire_owned().await.expect("the semaphore is never closed");
         // A connection carries one request, so that none was set before.
         self.turn.get_or_init(|| [of_origin, of_all]);
         self.serve().await;
@@ -152,7 +152,7 @@ impl Place {
 
     /// Whether the place is still held.
     fn come_to(&self, stage: Stage) -> bool {
-        let mut clients = self.places.lock();
+        let mut clients = self.slots.lock();
         let Some(client) = clients.present.get_mut(&self.number) else { return false };
         client.stage = stage;
         true
@@ -160,22 +160,23 @@ impl Place {
 }
 
 /// The body of a request. Only once it is complete does its connection keep its place.
-pub struct Whole(pub Bytes);
+pub struct FullBody(pub Bytes);
 
-impl<S: Send + Sync> FromRequest<S> for Whole {
+impl<S: Send + Sync> FromRequest<S> for FullBody {
     type Rejection = Response;
 
     async fn from_request(mut request: Request, state: &S) -> Result<Self, Response> {
-        let place = request.extract_parts::<Extension<Arc<Place>>>().await.map_err(IntoResponse::into_response)?;
+        let slot =
+            request.extract_parts::<Extension<Arc<ConnectionSlot>>>().await.map_err(IntoResponse::into_response)?;
         let body = Bytes::from_request(request, state).await.map_err(IntoResponse::into_response)?;
-        place.serve().await;
+        slot.serve().await;
         Ok(Self(body))
     }
 }
 
-impl Drop for Place {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        self.places.lock().present.remove(&self.number);
+        self.slots.lock().present.remove(&self.number);
     }
 }
 
@@ -191,76 +192,76 @@ mod tests {
         Origin::Address([10, 0, 0, last].into())
     }
 
-    fn is_put_out(place: &Place) -> bool {
-        place.put_out.is_cancelled()
+    fn is_put_out(slot: &ConnectionSlot) -> bool {
+        slot.evicted.is_cancelled()
     }
 
     #[tokio::test]
     async fn whoever_holds_the_most_places_without_a_request_makes_room_by_the_oldest() {
-        let places = Places::new();
-        let phone = places.enter(address(1)).unwrap();
-        let pool: Vec<Place> = (1..PLACES).map(|_| places.enter(POOL).unwrap()).collect();
+        let slots = ConnectionSlots::new();
+        let phone = slots.enter(address(1)).unwrap();
+        let pool: Vec<ConnectionSlot> = (1..MAX_CONNECTIONS).map(|_| slots.enter(POOL).unwrap()).collect();
         pool[0].serve().await;
 
-        let newcomers = [places.enter(address(2)).unwrap(), places.enter(POOL).unwrap()];
+        let newcomers = [slots.enter(address(2)).unwrap(), slots.enter(POOL).unwrap()];
 
-        let put_out: Vec<usize> = (0..pool.len()).filter(|n| is_put_out(&pool[*n])).collect();
-        assert_eq!(put_out, [1, 2], "the first is being answered");
+        let evicted: Vec<usize> = (0..pool.len()).filter(|n| is_put_out(&pool[*n])).collect();
+        assert_eq!(evicted, [1, 2], "the first is being answered");
         assert!(!is_put_out(&phone) && !newcomers.iter().any(is_put_out));
     }
 
     #[tokio::test]
     async fn of_one_origin_the_idle_make_room_before_those_that_wait_for_an_answer_and_those_before_a_newcomer() {
-        let places = Places::new();
-        let pool: Vec<Place> = (0..PLACES).map(|_| places.enter(POOL).unwrap()).collect();
+        let slots = ConnectionSlots::new();
+        let pool: Vec<ConnectionSlot> = (0..MAX_CONNECTIONS).map(|_| slots.enter(POOL).unwrap()).collect();
         let idle = [100, 101];
-        for place in (0..PLACES).filter(|n| !idle.contains(n)).map(|n| &pool[n]) {
-            let _waits = place.serve_in_turn().now_or_never();
+        for slot in (0..MAX_CONNECTIONS).filter(|n| !idle.contains(n)).map(|n| &pool[n]) {
+            let _waits = slot.serve_in_turn().now_or_never();
         }
 
-        let newcomers = [(); 3].map(|()| places.enter(POOL).unwrap());
+        let newcomers = [(); 3].map(|()| slots.enter(POOL).unwrap());
 
-        let put_out: Vec<usize> = (0..pool.len()).filter(|n| is_put_out(&pool[*n])).collect();
-        assert_eq!(put_out, [TURNS_OF_ONE, idle[0], idle[1]], "the first are being answered");
+        let evicted: Vec<usize> = (0..pool.len()).filter(|n| is_put_out(&pool[*n])).collect();
+        assert_eq!(evicted, [TURNS_OF_ONE, idle[0], idle[1]], "the first are being answered");
         assert!(!newcomers.iter().any(is_put_out));
     }
 
     #[tokio::test]
     async fn nobody_is_put_out_who_is_being_answered_and_a_place_is_free_again_when_he_goes() {
-        let places = Places::new();
-        let mut served: Vec<Place> = (0..PLACES).map(|_| places.enter(POOL).unwrap()).collect();
-        for place in &served {
-            place.serve().await;
+        let slots = ConnectionSlots::new();
+        let mut served: Vec<ConnectionSlot> = (0..MAX_CONNECTIONS).map(|_| slots.enter(POOL).unwrap()).collect();
+        for slot in &served {
+            slot.serve().await;
         }
-        assert!(places.enter(address(1)).is_none());
+        assert!(slots.enter(address(1)).is_none());
 
         served.pop();
 
-        assert!(places.enter(address(1)).is_some());
+        assert!(slots.enter(address(1)).is_some());
         assert!(!served.iter().any(is_put_out));
     }
 
     #[tokio::test]
     async fn what_was_asked_too_late_is_not_begun() {
-        let places = Places::new();
-        let place = places.enter(POOL).unwrap();
+        let slots = ConnectionSlots::new();
+        let slot = slots.enter(POOL).unwrap();
 
-        assert!(places.make_room());
+        assert!(slots.make_room());
 
-        assert_eq!(place.serve().now_or_never(), None);
-        assert!(!places.make_room(), "nobody else is here");
+        assert_eq!(slot.serve().now_or_never(), None);
+        assert!(!slots.make_room(), "nobody else is here");
     }
 
     #[tokio::test]
     async fn large_answers_take_turns_and_one_origin_can_not_have_them_all() {
-        let places = Places::new();
+        let slots = ConnectionSlots::new();
         let begins = |from: Origin| {
-            let place = places.enter(from).unwrap();
-            place.serve_in_turn().now_or_never().map(|()| place)
+            let slot = slots.enter(from).unwrap();
+            slot.serve_in_turn().now_or_never().map(|()| slot)
         };
 
-        let pool: Vec<Place> = std::iter::from_fn(|| begins(POOL)).collect();
-        let others: Vec<Place> = (1..=u8::MAX).map_while(|n| begins(address(n))).collect();
+        let pool: Vec<ConnectionSlot> = std::iter::from_fn(|| begins(POOL)).collect();
+        let others: Vec<ConnectionSlot> = (1..=u8::MAX).map_while(|n| begins(address(n))).collect();
 
         assert_eq!((pool.len(), others.len()), (TURNS_OF_ONE, TURNS - TURNS_OF_ONE));
         drop(pool);
