@@ -12,7 +12,7 @@ use crate::model::{
 use crate::step::State;
 
 /// Everything, at one moment.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct View {
     /// When.
     pub now: Now,
@@ -25,7 +25,7 @@ pub struct View {
 }
 
 /// A signal.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct SignalView {
     /// The probe's name.
     pub name: String,
@@ -52,7 +52,7 @@ pub struct SignalView {
 }
 
 /// A witness.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct WitnessView {
     /// Its name.
     pub name: String,
@@ -68,7 +68,7 @@ pub struct WitnessView {
 }
 
 /// A hold-down.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct HoldView {
     /// Held so far, in milliseconds.
     pub held_ms: u64,
@@ -81,7 +81,7 @@ pub struct HoldView {
 }
 
 /// A pair.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct PairView {
     /// Its name.
     pub name: String,

@@ -31,7 +31,7 @@ const SETTLES_WITHIN: Duration = Duration::from_secs(2 * 3600);
 const CHANGES_APART: Duration = Duration::from_secs(6 * 3600);
 
 /// What the drills of a pair prove.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct DrillStatus {
     /// In one word.
     pub state: DrillState,
@@ -55,7 +55,7 @@ pub struct DrillStatus {
 }
 
 /// Whether a takeover is proven by a drill.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DrillState {
     /// A recent drill succeeded with the objects that a failover would use.
@@ -85,7 +85,7 @@ impl DrillState {
 }
 
 /// Why no drill can run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DrillObstacle {
     /// The pair has `takeover: promote`.

@@ -6,7 +6,7 @@ use super::observations::Observations;
 use crate::model::{Domain, Now, PairPolicy, Purpose, Reading, Site, millis};
 
 /// A domain, from all probes that can vote on it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DomainState {
     /// Nobody can vote on it.

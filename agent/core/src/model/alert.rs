@@ -11,7 +11,7 @@ use super::notice::PageKind;
 use super::reading::Reason;
 
 /// How soon somebody must act.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AlertSeverity {
     /// Never: progress. No alert has it.
@@ -35,7 +35,7 @@ impl fmt::Display for AlertSeverity {
 macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident = $name:literal, $severity:ident, $page:ident;)*) => {
         /// What an alert is about.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
         pub enum AlertKind {
             $($(#[$doc])* #[serde(rename = $name)] $kind,)*
         }
@@ -115,7 +115,7 @@ impl AlertKind {
 }
 
 /// An open alert. Within its pair, kind and subject identify it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Alert {
     /// What it is about.
     pub kind: AlertKind,
@@ -190,7 +190,7 @@ impl Alert {
 }
 
 /// Why a probe fails.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct ProbeFault {
     /// Its name.
     pub probe: String,

@@ -9,7 +9,7 @@ use super::names::{PairName, RequestId};
 use super::time::Now;
 
 /// What an operator is asked.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Question {
     /// May the failover start?
@@ -19,7 +19,7 @@ pub enum Question {
 }
 
 /// A question to a human, with its price.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Request {
     /// Its name.
     pub id: RequestId,
@@ -61,7 +61,7 @@ pub struct Request {
 }
 
 /// An answer to a request.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case", tag = "answer")]
 pub enum Answer {
     /// Go.
@@ -82,7 +82,7 @@ pub enum Answer {
 }
 
 /// Somebody's word that an unconfirmed fence is accepted.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Consent {
     /// Who.
     pub by: String,

@@ -50,7 +50,7 @@ pub struct Drills {
 }
 
 /// A drill that failed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct DrillFailure {
     /// Its run.
     pub run: RunId,

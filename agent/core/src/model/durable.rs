@@ -99,7 +99,7 @@ pub struct DurablePair {
 }
 
 /// When a switchover is to begin, and on whose word.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct PlannedSwitchover {
     /// When, in milliseconds since the Unix epoch.
     pub at_wall_ms: i64,
@@ -111,7 +111,7 @@ pub struct PlannedSwitchover {
 }
 
 /// What a drill has shown.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Drill {
     /// When it ended, in milliseconds since the Unix epoch.
     pub at_wall_ms: i64,

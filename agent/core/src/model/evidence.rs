@@ -7,7 +7,7 @@ use super::reading::Reading;
 use super::verdict::Verdict;
 
 /// A signal as it stood, without what changes while nothing changes.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct SignalEvidence {
     /// The probe's name.
     pub name: String,
@@ -18,7 +18,7 @@ pub struct SignalEvidence {
 }
 
 /// What a decision rests on; the same while nothing changes, so that an approval can be bound to it (S2).
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Evidence {
     /// The verdict.
     pub verdict: Verdict,

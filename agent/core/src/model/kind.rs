@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::step::Step;
 
 /// What a run is for. Each kind has a plan: a table of its steps.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RunKind {
     /// Another site takes over from one that is down, by promoting the copy of its volumes.

@@ -8,7 +8,7 @@ use super::mirror::ImagePoint;
 use super::time::{millis, signed};
 
 /// How much a forced promote may lose.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LossBound {
     /// At most this much, in milliseconds.

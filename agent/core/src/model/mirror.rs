@@ -13,14 +13,14 @@ use super::time::signed;
 pub const COPY: &str = "copy";
 
 /// The images of a pair as seen at this site in one reading.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct MirrorFacts {
     /// One entry an image.
     pub images: Vec<ImageFacts>,
 }
 
 /// One image as seen at this site in one reading.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct ImageFacts {
     /// Which image.
     pub image: ImageName,
@@ -166,7 +166,7 @@ impl CopyTime {
 }
 
 /// The snapshot whose content a forced promote of one image would leave.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct ImagePoint {
     /// Which image.
     pub image: ImageName,

@@ -25,6 +25,7 @@ mod replay;
 mod result;
 mod role;
 mod run;
+mod schema;
 mod step;
 mod time;
 mod verdict;

@@ -53,7 +53,7 @@ pub struct SelfCheck {
 }
 
 /// What the daemon may do by itself.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
     /// Never writes.
@@ -75,7 +75,7 @@ impl std::fmt::Display for Mode {
 }
 
 /// What the settings call the two sites of a pair; none = they do not say.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct SiteNames {
     /// The other site.
     pub remote: Option<String>,
@@ -187,7 +187,7 @@ pub struct WitnessPolicy {
 }
 
 /// What a witness may do (S2).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WitnessKind {
     /// At the remote site: can only veto.

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 /// What a pair is there for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Purpose {
     /// Operators are paged when a service is down and told when it is up again. Nothing is ever moved.

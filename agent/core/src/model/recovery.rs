@@ -11,7 +11,7 @@ pub const UNTOLD_MS: u64 = 1000;
 /// A recovery point, by the time at which its sync began: all that was acknowledged a second before is in it.
 ///
 /// Its snapshot bears that time in its name, so that either site can tell it, whoever has taken it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(transparent)]
 pub struct RecoveryPoint {
     /// In milliseconds since the Unix epoch, by the clock of the daemon that took it.
@@ -40,7 +40,7 @@ impl fmt::Display for RecoveryPoint {
 /// All that a site had before a return overwrote its image. Only an operator removes it (X8).
 ///
 /// Its name holds time and size, so that they need no state directory and show in `rbd snap ls`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct KeptSnapshot {
     /// In seconds since the Unix epoch.
     pub taken_s: u64,

@@ -75,7 +75,7 @@ pub struct Look {
 }
 
 /// How the fence ended.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FenceOutcome {
     /// Nothing at the remote site can write any more, and that site itself said so.

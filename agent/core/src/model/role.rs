@@ -6,7 +6,7 @@ use super::names::RunId;
 use super::reading::Site;
 
 /// Which site is the active one.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case", tag = "role")]
 pub enum Role {
     /// The remote site is active, and this one stands by.
@@ -35,7 +35,7 @@ impl Role {
 }
 
 /// A pause: no new intent until it ends.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Pause {
     /// Who.
     pub by: String,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// One reading of the clocks, taken by the shell at the moment an event is handled.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Now {
     /// Milliseconds since the machine's boot, suspend included (`CLOCK_BOOTTIME`).
     pub boot_ms: u64,

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::reading::{Domain, Reading};
 
 /// What a witness says of the primary.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case", tag = "witness")]
 pub enum WitnessReport {
     /// No usable answer: silence, staleness and a bad signature are no witness.
