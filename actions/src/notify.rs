@@ -5,8 +5,8 @@
 
 mod alertmanager;
 mod answers;
-mod bodies;
 mod calls;
+mod chat;
 mod mail;
 mod message;
 mod pagerduty;
@@ -20,7 +20,7 @@ use understudy_clients::text::brief;
 use understudy_config::{Heartbeat, Notify, Program, Room, proxy_of_environment};
 use url::Url;
 
-pub use self::answers::rate_limits;
+use self::answers::MINUTE;
 use self::calls::Call;
 pub use self::message::{AlertState, Message};
 pub use self::pagerduty::incident;
@@ -97,17 +97,24 @@ pub async fn send(to: &Notify, message: &Message) -> Result<String, Untold> {
 /// What a receiver is called in messages: its server, or its program. The rest of an address may be a secret.
 #[must_use]
 pub fn name(to: &Notify) -> String {
-    let of_room = |name: &str, room| calls::address(name, room).map_or_else(|_| name.to_owned(), |url| shown(&url));
     match to {
         Notify::Webhook(hook) => shown(&hook.url),
         Notify::Alertmanager(alertmanager) => shown(alertmanager.url()),
-        Notify::Slack(room) => of_room("slack", room),
-        Notify::Teams(room) => of_room("teams", room),
-        Notify::Feishu(room) => of_room("feishu", room),
-        Notify::Dingtalk(room) => of_room("dingtalk", room),
-        Notify::Wecom(room) => of_room("wecom", room),
+        Notify::Chat(service, room) => {
+            calls::address(service.key(), room).map_or_else(|_| service.key().to_owned(), |url| shown(&url))
+        }
         Notify::Pagerduty(service) => shown(&service.url),
         Notify::Command(Program(hook)) => format!("program {}", hook.command.first().map_or("(none)", String::as_str)),
+    }
+}
+
+/// The rate limits of a receiver: at most this many calls within each of these periods.
+#[must_use]
+pub fn rate_limits(to: &Notify) -> &'static [(usize, Duration)] {
+    match to {
+        Notify::Chat(service, _) => chat::api(*service).rate_limits,
+        Notify::Pagerduty(_) => &[(120, MINUTE)],
+        Notify::Webhook(_) | Notify::Alertmanager(_) | Notify::Command(_) => &[],
     }
 }
 

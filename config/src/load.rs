@@ -3,6 +3,7 @@
 //! The file is read as it is written, `UNDERSTUDY__…` variables are laid over it, and what follows from the short form is added;
 //! the result is read by its types. Start reading at [`Config::load`].
 
+mod digest;
 pub(crate) mod document;
 pub(crate) mod expand;
 pub(crate) mod merged;
@@ -12,9 +13,7 @@ use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use data_encoding::HEXLOWER;
-use sha2::{Digest, Sha256};
-
+pub(crate) use self::digest::digest;
 use self::merged::{Written, Wrong};
 use self::variables::Unfit;
 use crate::Config;
@@ -186,11 +185,6 @@ pub(crate) fn read(path: &Path) -> Result<String, LoadError> {
         ErrorKind::InvalidData => LoadError::NotText { path: path.to_owned() },
         _ => LoadError::Read { path: path.to_owned(), source },
     })
-}
-
-/// Equal for equal settings within one build of the daemon, whatever the file looks like.
-pub(crate) fn digest(settings: &impl std::fmt::Debug) -> String {
-    HEXLOWER.encode(&Sha256::digest(format!("{settings:?}")))
 }
 
 #[cfg(test)]

@@ -1,18 +1,17 @@
-//! What the answer of each service means, and how often the service may be called.
+//! What the answer of each service means.
 //!
 //! Many say 200 whatever became of the message, and the rest in the body. Start reading at [`Dialect::judge`].
 
 use std::time::Duration;
 
 use serde_json::Value;
-use understudy_config::Notify;
 
 /// Codes by which Feishu (9499, 11232), DingTalk (130101, 410100) and WeCom (45009) ask for fewer messages.
 const TOO_MANY: [i64; 5] = [9499, 11_232, 130_101, 410_100, 45_009];
 
-const SECOND: Duration = Duration::from_secs(1);
+pub const SECOND: Duration = Duration::from_secs(1);
 /// With a margin: the service counts by arrival.
-const MINUTE: Duration = Duration::from_secs(62);
+pub const MINUTE: Duration = Duration::from_secs(62);
 
 /// How a service says that it has taken a message.
 #[derive(Debug, Clone, Copy)]
@@ -70,20 +69,6 @@ impl Dialect {
 /// Whether the text of a refusal asks for fewer messages: Feishu does that with the status 400.
 pub fn asks_for_fewer(refusal: &str) -> bool {
     refusal.contains("too many request") || refusal.contains("11232")
-}
-
-/// At most so many calls within each of these times.
-#[must_use]
-pub fn rate_limits(to: &Notify) -> &'static [(usize, Duration)] {
-    match to {
-        Notify::Slack(_) => &[(1, SECOND)],
-        Notify::Teams(_) => &[(4, SECOND)],
-        Notify::Feishu(_) => &[(5, SECOND), (100, MINUTE)],
-        // DingTalk blocks a robot for ten minutes beyond that.
-        Notify::Dingtalk(_) | Notify::Wecom(_) => &[(20, MINUTE)],
-        Notify::Pagerduty(_) => &[(120, MINUTE)],
-        Notify::Webhook(_) | Notify::Alertmanager(_) | Notify::Command(_) => &[],
-    }
 }
 
 #[cfg(test)]

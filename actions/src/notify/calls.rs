@@ -8,17 +8,16 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use secrecy::{ExposeSecret, SecretString};
-use serde_json::{Value, json};
+use secrecy::ExposeSecret;
+use serde_json::Value;
 use understudy_clients::http::shown;
-use understudy_config::{Alertmanager, Notify, Pagerduty, Room, SecretError, Webhook};
+use understudy_config::{Alertmanager, ChatService, Notify, Pagerduty, Room, Webhook};
 use url::Url;
 
 use super::answers::{Dialect, NoDelivery, asks_for_fewer};
 use super::message::Message;
-use super::{alertmanager, bodies, pagerduty};
-use crate::context::clock::since_1970;
-use crate::hook::webhook::{self, WebhookError, signature};
+use super::{alertmanager, chat, pagerduty};
+use crate::hook::webhook::{self, WebhookError};
 
 /// Where an Alertmanager takes alerts, below its address.
 const ALERTS: &str = "/api/v2/alerts";
@@ -50,21 +49,10 @@ impl Call {
                 vec![Self { hook: (**hook).clone(), body: None, dialect }]
             }
             Notify::Alertmanager(to) => vec![to_alertmanager(to, words)?],
-            Notify::Slack(room) => vec![Self::to_room("slack", room, bodies::slack(words), Dialect::Status)?],
-            Notify::Teams(room) => vec![Self::to_room("teams", room, bodies::teams(words), Dialect::Status)?],
-            Notify::Wecom(room) => {
-                vec![Self::to_room("wecom", room, bodies::wecom(words), Dialect::Code(&["errcode"]))?]
-            }
-            Notify::Dingtalk(room) => vec![to_dingtalk(room, words)?],
-            Notify::Feishu(room) => vec![to_feishu(room, words)?],
+            Notify::Chat(service, room) => vec![to_room(*service, room, words)?],
             Notify::Pagerduty(service) => to_pagerduty(service, words)?,
             Notify::Command(_) => Vec::new(),
         })
-    }
-
-    fn to_room(name: &str, room: &Room, body: Value, dialect: Dialect) -> Result<Self, WebhookError> {
-        let hook = Webhook { ca: room.ca.clone(), proxy: room.proxy.clone(), ..post_to(address(name, room)?) };
-        Ok(Self { hook, body: Some(body), dialect })
     }
 
     /// Makes the call; by `proxy` if it can not be made directly and the settings name no other way. Returns the beginning
@@ -163,27 +151,15 @@ fn post_to(url: Url) -> Webhook {
     }
 }
 
-/// The signature stands in the address: of the time in milliseconds and the secret, with the secret as key.
-fn to_dingtalk(room: &Room, words: &Message) -> Result<Call, WebhookError> {
-    let mut call = Call::to_room("dingtalk", room, bodies::dingtalk(words), Dialect::Code(&["errcode"]))?;
-    if let Some(secret) = secret_of("dingtalk", room)? {
-        let time = since_1970().as_millis().to_string();
-        let signature = signature(secret.expose_secret(), &format!("{time}\n{}", secret.expose_secret()));
-        call.hook.url.query_pairs_mut().append_pair("timestamp", &time).append_pair("sign", &signature);
+fn to_room(service: ChatService, room: &Room, words: &Message) -> Result<Call, WebhookError> {
+    let (api, mut url) = (chat::api(service), address(service.key(), room)?);
+    let mut body = (api.body)(words);
+    if let (Some(sign), Some(secret)) = (api.sign, &room.secret) {
+        let secret = secret.read().map_err(|source| unusable(service.key(), source))?;
+        sign(secret.expose_secret(), &mut url, &mut body);
     }
-    Ok(call)
-}
-
-/// The signature stands in the body: of nothing, with the time in seconds and the secret as key.
-fn to_feishu(room: &Room, words: &Message) -> Result<Call, WebhookError> {
-    let mut body = bodies::feishu(words);
-    if let Some(secret) = secret_of("feishu", room)? {
-        let time = since_1970().as_secs().to_string();
-        body["sign"] = json!(signature(format!("{time}\n{}", secret.expose_secret()), ""));
-        body["timestamp"] = json!(time);
-    }
-    // Older versions said it in the second field.
-    Call::to_room("feishu", room, body, Dialect::Code(&["code", "StatusCode"]))
+    let hook = Webhook { ca: room.ca.clone(), proxy: room.proxy.clone(), ..post_to(url) };
+    Ok(Call { hook, body: Some(body), dialect: api.dialect })
 }
 
 fn to_pagerduty(service: &Pagerduty, words: &Message) -> Result<Vec<Call>, WebhookError> {
@@ -200,9 +176,4 @@ fn to_pagerduty(service: &Pagerduty, words: &Message) -> Result<Vec<Call>, Webho
         .into_iter()
         .map(|event| Call { hook: hook.clone(), body: Some(event), dialect: Dialect::Status })
         .collect())
-}
-
-fn secret_of(name: &str, room: &Room) -> Result<Option<SecretString>, WebhookError> {
-    let read = room.secret.as_ref().map(understudy_config::SecretRef::read).transpose();
-    read.map_err(|source: SecretError| unusable(name, source))
 }

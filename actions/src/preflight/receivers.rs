@@ -24,11 +24,7 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
         let found = match to {
             Notify::Webhook(hook) => answers(Reach::from(&**hook)).await,
             Notify::Alertmanager(one) => answers(reach(one.url(), one.0.ca.as_deref(), one.0.proxy.as_ref())).await,
-            Notify::Slack(room)
-            | Notify::Teams(room)
-            | Notify::Feishu(room)
-            | Notify::Dingtalk(room)
-            | Notify::Wecom(room) => match notify::address(room) {
+            Notify::Chat(_, room) => match notify::address(room) {
                 Ok(url) => answers(reach(&url, room.ca.as_deref(), room.proxy.as_ref())).await,
                 Err(error) => Found::Warning(format!("nobody would be told by it: {}", chain(&error))),
             },

@@ -3,22 +3,12 @@
 //! Whoever knows the address of a chat room may write there, so that it goes into a file of its own, as other secrets do. Start reading at
 //! [`written`].
 
+use understudy_config::ChatService;
 use url::Url;
-
-/// The chat services by the hosts of their webhooks.
-const CHATS: [(&str, &str); 7] = [
-    ("hooks.slack.com", "slack"),
-    ("logic.azure.com", "teams"),
-    ("api.powerplatform.com", "teams"),
-    ("open.feishu.cn", "feishu"),
-    ("open.larksuite.com", "feishu"),
-    ("oapi.dingtalk.com", "dingtalk"),
-    ("qyapi.weixin.qq.com", "wecom"),
-];
 
 /// The `n`th receiver, as it stands in `notify`. Alertmanager is known by its port or name; what nobody knows is a webhook.
 pub fn written(n: usize, url: &Url) -> String {
-    if let Some(chat) = chat_at(url) {
+    if let Some(chat) = ChatService::at(url).map(ChatService::key) {
         return format!("{{ {chat}: 'file:{}' }}", file(n));
     }
     let is_alertmanager = url.port() == Some(9093) || url.host_str().is_some_and(|host| host.contains("alertmanager"));
@@ -31,18 +21,12 @@ pub fn written(n: usize, url: &Url) -> String {
 
 /// The files with the addresses of chat rooms.
 pub fn secrets(receivers: &[Url]) -> impl Iterator<Item = (String, &str)> {
-    let rooms = receivers.iter().enumerate().filter(|(_, url)| chat_at(url).is_some());
+    let rooms = receivers.iter().enumerate().filter(|(_, url)| ChatService::at(url).is_some());
     rooms.map(|(n, url)| (file(n), url.as_str()))
 }
 
 fn file(n: usize) -> String {
     format!("secrets/notify-{}", n + 1)
-}
-
-fn chat_at(url: &Url) -> Option<&'static str> {
-    let host = url.host_str()?;
-    let is_at = |name: &str| host == name || host.strip_suffix(name).is_some_and(|before| before.ends_with('.'));
-    CHATS.iter().find(|(name, _)| is_at(name)).map(|(_, chat)| *chat)
 }
 
 #[cfg(test)]

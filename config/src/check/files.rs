@@ -143,11 +143,7 @@ fn receiver(files: &mut Files, notify: &Notify, at: &Key) {
             }
             certificates(files, &keys.ca, &at);
         }
-        Notify::Slack(of) => room(files, of, &at.key("slack")),
-        Notify::Teams(of) => room(files, of, &at.key("teams")),
-        Notify::Feishu(of) => room(files, of, &at.key("feishu")),
-        Notify::Dingtalk(of) => room(files, of, &at.key("dingtalk")),
-        Notify::Wecom(of) => room(files, of, &at.key("wecom")),
+        Notify::Chat(service, chat) => room(files, chat, &at.key(service.key())),
         Notify::Pagerduty(service) => {
             let at = at.key("pagerduty");
             secret(files, &service.key, &at.key("key"));

@@ -4,7 +4,7 @@ use understudy_core::{Mode, Purpose};
 
 use super::lint::Lint;
 use super::{url, webhook};
-use crate::{Alertmanager, EventName, Key, Notify, Pair, Program, Receiver, Room, Span};
+use crate::{Alertmanager, ChatService, EventName, Key, Notify, Pair, Program, Receiver, Room, Span};
 
 /// An alert that is not repeated ends after 15 minutes: two repetitions in a row may fail.
 const LONGEST_REPEAT: Span = Span::secs(300);
@@ -74,11 +74,7 @@ fn check_receiver(lint: &mut Lint<'_>, notify: &Notify, at: &Key) {
     match notify {
         Notify::Webhook(call) => webhook::check_of_notices(lint, call, &at.key("webhook")),
         Notify::Alertmanager(alertmanager) => check_alertmanager(lint, alertmanager, &at.key("alertmanager")),
-        Notify::Feishu(room) => check_room(lint, room, &at.key("feishu")),
-        Notify::Dingtalk(room) => check_room(lint, room, &at.key("dingtalk")),
-        Notify::Slack(room) => check_unsigned(lint, room, &at.key("slack")),
-        Notify::Teams(room) => check_unsigned(lint, room, &at.key("teams")),
-        Notify::Wecom(room) => check_unsigned(lint, room, &at.key("wecom")),
+        Notify::Chat(service, room) => check_room(lint, *service, room, &at.key(service.key())),
         Notify::Pagerduty(service) => {
             let at = at.key("pagerduty");
             webhook::check_url(lint, &service.url, &at.key("url"));
@@ -94,14 +90,9 @@ fn check_receiver(lint: &mut Lint<'_>, notify: &Notify, at: &Key) {
     }
 }
 
-fn check_room(lint: &mut Lint<'_>, room: &Room, at: &Key) {
+fn check_room(lint: &mut Lint<'_>, service: ChatService, room: &Room, at: &Key) {
     room.proxy.iter().for_each(|proxy| webhook::check_proxy(lint, proxy, &at.key("proxy")));
-}
-
-/// One that would refuse no forged message, so that a signing secret is a mistake.
-fn check_unsigned(lint: &mut Lint<'_>, room: &Room, at: &Key) {
-    check_room(lint, room, at);
-    if room.secret.is_some() {
+    if room.secret.is_some() && !service.is_signed() {
         lint.error(&at.key("secret"), "this service knows no signing secret", "remove the key");
     }
 }
@@ -161,20 +152,6 @@ mod tests {
         }
         assert!(refusal(&with(&at("lables: {}"))).contains("did you mean \"labels\""));
         assert!(refusal(&with("{ slack: 'file:a', teams: 'file:b' }")).contains("several services"));
-    }
-
-    #[test]
-    fn a_receiver_without_the_later_keys_keeps_its_digest() {
-        let loaded = load(&with("{ alertmanager: 'http://am.example.org/' }")).unwrap();
-
-        let url: ::url::Url = "http://am.example.org/".parse().unwrap();
-        assert_eq!(format!("{:?}", loaded.config.pairs[0].notify), format!("[Alertmanager({url:?})]"));
-        assert!(
-            format!("{:?}", loaded.config.pairs[0])
-                .ends_with(&format!("limits: {:?} }}", loaded.config.pairs[0].limits))
-        );
-        let look: crate::HttpLook = serde_json::from_value(serde_json::json!({ "url": url.as_str() })).unwrap();
-        assert!(format!("{look:?}").ends_with("contains: None, ca: None }"), "{look:?}");
     }
 
     #[test]

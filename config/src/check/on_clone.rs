@@ -148,14 +148,9 @@ pairs:
     }
 
     #[test]
-    fn keys_for_drills_change_the_digest_only_where_they_are_used() {
+    fn keys_for_drills_change_the_digest_and_the_plan() {
         let with = |keys: &str| load(&ON_CLONE.replace("{ rbd: [rbd] }", &format!("{{ rbd: [rbd]{keys} }}"))).unwrap();
 
-        assert_eq!(
-            format!("{:?}", with("").config.pairs[0].clone),
-            "OnClone { rbd: Some([\"rbd\"]), every: Span(60s), keep: 3, prepare: true, licensed: false, drill_every: None, \
-             private: Object {} }"
-        );
         for keys in [", first_drill: false", ", drill_on_change: true", ", drill_retry: 1h"] {
             assert_ne!(with(keys).digest, with("").digest, "{keys}");
             assert_ne!(with(keys).policy().pairs[0].plan, with("").policy().pairs[0].plan, "{keys}");

@@ -232,11 +232,7 @@ fn check_needed(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key
                 need(proxy(&cluster.0.proxy), at.key("alertmanager").key("proxy"), to_receiver);
             }
             // The address of a chat room is a secret, and its server is rarely at a site.
-            Notify::Slack(room)
-            | Notify::Teams(room)
-            | Notify::Feishu(room)
-            | Notify::Dingtalk(room)
-            | Notify::Wecom(room) => need(proxy(&room.proxy), at, to_receiver),
+            Notify::Chat(_, room) => need(proxy(&room.proxy), at, to_receiver),
             Notify::Pagerduty(service) => need(proxy(&service.proxy), at, to_receiver),
             Notify::Command(_) => {}
         }

@@ -16,7 +16,7 @@ use crate::{SecretRef, Span};
 const REPEAT: Span = Span::secs(60);
 
 /// An Alertmanager.
-#[derive(Clone, PartialEq, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
 #[schemars(with = "Written")]
 pub struct Alertmanager(pub AlertmanagerKeys);
 
@@ -75,13 +75,6 @@ impl Alertmanager {
     #[must_use]
     pub fn is_plain(&self) -> bool {
         self.0 == AlertmanagerKeys { url: self.0.url.clone(), ..AlertmanagerKeys::default() }
-    }
-}
-
-/// An address alone keeps the digest that it had when nothing else could be written.
-impl fmt::Debug for Alertmanager {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_plain() && self.0.url.0.len() == 1 { self.url().fmt(f) } else { self.0.fmt(f) }
     }
 }
 

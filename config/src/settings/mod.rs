@@ -18,28 +18,10 @@ macro_rules! settings {
         #[serde(deny_unknown_fields)]
         pub struct $name { $($(#[$fdoc])* pub $field: $type,)* }
     };
-    // The digest of settings is made from `Debug`. Keys that were added later appear in it only where they are set.
-    ($(#[$doc:meta])* pub struct $name:ident { $($(#[$fdoc:meta])* pub $field:ident: $type:ty,)* }
-     added { $($(#[$adoc:meta])* pub $added:ident: $atype:ty,)* }) => {
-        $(#[$doc])*
-        #[derive(Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
-        #[serde(deny_unknown_fields)]
-        pub struct $name { $($(#[$fdoc])* pub $field: $type,)* $($(#[$adoc])* pub $added: $atype,)* }
-
-        impl std::fmt::Debug for $name {
-            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                let mut shown = f.debug_struct(stringify!($name));
-                $(shown.field(stringify!($field), &self.$field);)*
-                $(if self.$added != <$atype>::default() {
-                    shown.field(stringify!($added), &self.$added);
-                })*
-                shown.finish()
-            }
-        }
-    };
 }
 
 mod alertmanager;
+mod chat;
 pub(crate) mod connect_to;
 pub(crate) mod defaults;
 pub(crate) mod duration;
@@ -56,6 +38,7 @@ mod sites;
 mod storage;
 
 pub use alertmanager::*;
+pub use chat::ChatService;
 pub use kind::*;
 pub use login_proxy::*;
 pub use notify::*;

@@ -6,34 +6,54 @@
 use std::path::PathBuf;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::ser::SerializeMap;
+use serde::{Deserialize, Serialize, Serializer};
 use url::Url;
 
-use super::{Alertmanager, CommandHook, Webhook, defaults};
+use super::{Alertmanager, ChatService, CommandHook, Webhook, defaults};
 use crate::SecretRef;
 
 /// The service of a receiver: one key of these.
-#[derive(Debug, Clone, PartialEq, Serialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Debug, Clone, PartialEq)]
 pub enum Notify {
     /// An HTTP call.
     Webhook(Box<Webhook>),
     /// An Alertmanager.
     Alertmanager(Box<Alertmanager>),
-    /// An incoming webhook of Slack, Mattermost or Rocket.Chat.
-    Slack(Room),
-    /// A webhook of Microsoft Teams, made with its app Workflows.
-    Teams(Room),
-    /// A custom bot of Feishu or Lark.
-    Feishu(Room),
-    /// A custom robot of DingTalk.
-    Dingtalk(Room),
-    /// A group robot of WeCom.
-    Wecom(Room),
+    /// A chat room.
+    Chat(ChatService, Room),
     /// A service of PagerDuty.
     Pagerduty(Pagerduty),
     /// A program that gets the message on standard input, such as `sendmail`.
     Command(Program),
+}
+
+impl Notify {
+    /// Its key in the settings.
+    #[must_use]
+    pub fn key(&self) -> &'static str {
+        match self {
+            Notify::Webhook(_) => "webhook",
+            Notify::Alertmanager(_) => "alertmanager",
+            Notify::Chat(service, _) => service.key(),
+            Notify::Pagerduty(_) => "pagerduty",
+            Notify::Command(_) => "command",
+        }
+    }
+}
+
+impl Serialize for Notify {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let (mut map, key) = (serializer.serialize_map(Some(1))?, self.key());
+        match self {
+            Notify::Webhook(hook) => map.serialize_entry(key, hook),
+            Notify::Alertmanager(cluster) => map.serialize_entry(key, cluster),
+            Notify::Chat(_, room) => map.serialize_entry(key, room),
+            Notify::Pagerduty(service) => map.serialize_entry(key, service),
+            Notify::Command(program) => map.serialize_entry(key, program),
+        }?;
+        map.end()
+    }
 }
 
 /// A chat room: its address, or more.

@@ -93,8 +93,6 @@ settings! {
         /// Limits of the plan's steps.
         #[serde(default)]
         pub limits: Limits,
-    }
-    added {
         /// Short form: PEM file with the roots to trust for `url` instead of the system's.
         #[serde(default, skip_serializing)]
         pub ca: Short<PathBuf>,

@@ -362,8 +362,6 @@ settings! {
         /// PEM file with the roots to trust instead of the system's.
         #[serde(default)]
         pub ca: Option<PathBuf>,
-    }
-    added {
         /// The user for HTTP basic authentication.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub user: Option<String>,

@@ -1,16 +1,15 @@
 //! A receiver: its service, what it is sent, and in which language. Start reading at [`Receiver`].
 
-use std::fmt;
-
 use jiff::tz::{Offset, TimeZone};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use understudy_core::AlertSeverity;
 
-use super::{Alertmanager, AlertmanagerKeys, Notify, Pagerduty, Program, Room, Urls, Webhook};
+use super::chat::chat_services;
+use super::{Alertmanager, AlertmanagerKeys, ChatService, Notify, Pagerduty, Program, Room, Urls, Webhook};
 
 /// Who gets alerts and events.
-#[derive(Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(try_from = "WrittenReceiver")]
 #[schemars(with = "WrittenReceiver")]
 pub struct Receiver {
@@ -112,62 +111,72 @@ impl Receiver {
     }
 }
 
-/// Without wishes it keeps the digest that it had when there were none.
-impl fmt::Debug for Receiver {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.wishes == Wishes::default() { self.to.fmt(f) } else { (&self.to, &self.wishes).fmt(f) }
-    }
+/// The keys of all services.
+fn services() -> Vec<&'static str> {
+    let chats = ChatService::ALL.iter().map(|service| service.key());
+    ["webhook", "alertmanager"].into_iter().chain(chats).chain(["pagerduty", "command"]).collect()
 }
 
-const SERVICES: [&str; 9] =
-    ["webhook", "alertmanager", "slack", "teams", "feishu", "dingtalk", "wecom", "pagerduty", "command"];
-
-/// Who gets alerts and events: one service, and what it is sent.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(extend("oneOf" = SERVICES.map(|service| serde_json::json!({ "required": [service] }))))]
-struct WrittenReceiver {
-    /// An HTTP call.
-    #[serde(default)]
-    webhook: Option<Box<Webhook>>,
-    /// An Alertmanager.
-    #[serde(default)]
-    alertmanager: Option<Box<Alertmanager>>,
-    /// An incoming webhook of Slack, Mattermost or Rocket.Chat.
-    #[serde(default)]
-    slack: Option<Room>,
-    /// A webhook of Microsoft Teams, made with its app Workflows.
-    #[serde(default)]
-    teams: Option<Room>,
-    /// A custom bot of Feishu or Lark.
-    #[serde(default)]
-    feishu: Option<Room>,
-    /// A custom robot of DingTalk.
-    #[serde(default)]
-    dingtalk: Option<Room>,
-    /// A group robot of WeCom.
-    #[serde(default)]
-    wecom: Option<Room>,
-    /// A service of PagerDuty.
-    #[serde(default)]
-    pagerduty: Option<Pagerduty>,
-    /// A program that gets the message on standard input, such as `sendmail`.
-    #[serde(default)]
-    command: Option<Program>,
-    /// Nothing of a lower severity is sent; progress is `info`.
-    #[serde(default)]
-    #[schemars(with = "Option<SeverityName>")]
-    severity: Option<AlertSeverity>,
-    /// Only these events are sent.
-    #[serde(default)]
-    events: Option<Vec<EventName>>,
-    /// Of chat messages and e-mail; `en` if left out.
-    #[serde(default)]
-    language: Option<NoticeLanguage>,
-    /// Of the times in them, such as `Asia/Shanghai` or `'+08:00'`; UTC if left out.
-    #[serde(default)]
-    time_zone: Option<String>,
+/// The schema's rule that exactly one service is set.
+fn one_service() -> Vec<serde_json::Value> {
+    services().into_iter().map(|service| serde_json::json!({ "required": [service] })).collect()
 }
+
+macro_rules! written_receiver {
+    ($($(#[$doc:meta])* $variant:ident: $key:ident, hosts $hosts:expr, signed $signed:literal;)*) => {
+        /// Who gets alerts and events: one service, and what it is sent.
+        #[derive(Deserialize, JsonSchema)]
+        #[serde(deny_unknown_fields)]
+        #[schemars(extend("oneOf" = one_service()))]
+        struct WrittenReceiver {
+            /// An HTTP call.
+            #[serde(default)]
+            webhook: Option<Box<Webhook>>,
+            /// An Alertmanager.
+            #[serde(default)]
+            alertmanager: Option<Box<Alertmanager>>,
+            $(
+                $(#[$doc])*
+                #[serde(default)]
+                $key: Option<Room>,
+            )*
+            /// A service of PagerDuty.
+            #[serde(default)]
+            pagerduty: Option<Pagerduty>,
+            /// A program that gets the message on standard input, such as `sendmail`.
+            #[serde(default)]
+            command: Option<Program>,
+            /// Nothing of a lower severity is sent; progress is `info`.
+            #[serde(default)]
+            #[schemars(with = "Option<SeverityName>")]
+            severity: Option<AlertSeverity>,
+            /// Only these events are sent.
+            #[serde(default)]
+            events: Option<Vec<EventName>>,
+            /// Of chat messages and e-mail; `en` if left out.
+            #[serde(default)]
+            language: Option<NoticeLanguage>,
+            /// Of the times in them, such as `Asia/Shanghai` or `'+08:00'`; UTC if left out.
+            #[serde(default)]
+            time_zone: Option<String>,
+        }
+
+        impl WrittenReceiver {
+            /// Takes out every service that is set.
+            fn take_services(&mut self) -> Vec<Notify> {
+                let all = [
+                    self.webhook.take().map(Notify::Webhook),
+                    self.alertmanager.take().map(Notify::Alertmanager),
+                    $(self.$key.take().map(|room| Notify::Chat(ChatService::$variant, room)),)*
+                    self.pagerduty.take().map(Notify::Pagerduty),
+                    self.command.take().map(Notify::Command),
+                ];
+                all.into_iter().flatten().collect()
+            }
+        }
+    };
+}
+chat_services!(written_receiver);
 
 #[derive(JsonSchema)]
 #[serde(rename_all = "snake_case")]
@@ -181,26 +190,15 @@ enum SeverityName {
 impl TryFrom<WrittenReceiver> for Receiver {
     type Error = String;
 
-    fn try_from(written: WrittenReceiver) -> Result<Self, String> {
+    fn try_from(mut written: WrittenReceiver) -> Result<Self, String> {
+        let mut found = written.take_services().into_iter();
         let WrittenReceiver { severity, events, language, time_zone, .. } = written;
-        let services = [
-            written.webhook.map(Notify::Webhook),
-            written.alertmanager.map(Notify::Alertmanager),
-            written.slack.map(Notify::Slack),
-            written.teams.map(Notify::Teams),
-            written.feishu.map(Notify::Feishu),
-            written.dingtalk.map(Notify::Dingtalk),
-            written.wecom.map(Notify::Wecom),
-            written.pagerduty.map(Notify::Pagerduty),
-            written.command.map(Notify::Command),
-        ];
-        let mut services = services.into_iter().flatten();
-        match (services.next(), services.next()) {
+        match (found.next(), found.next()) {
             (Some(to), None) => Ok(Self { to, wishes: Wishes { severity, events, language, time_zone } }),
             (Some(_), Some(_)) => {
                 Err("this receiver names several services: give each its own item in the list".into())
             }
-            (None, _) => Err(format!("this receiver names no service: write one key of {}", SERVICES.join(", "))),
+            (None, _) => Err(format!("this receiver names no service: write one key of {}", services().join(", "))),
         }
     }
 }

@@ -1,7 +1,6 @@
 //! The volumes, what is stopped at the active site, and what is deployed at the standby site.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -214,7 +213,7 @@ pub enum Takeover {
 }
 
 /// Details of `takeover: clone`.
-#[derive(Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct OnClone {
     /// Program and leading arguments of an `rbd` that may take snapshots at the active site; that of `fence.demote` if left out.
@@ -246,31 +245,6 @@ impl OnClone {
     pub fn drills(&self) -> DrillPolicy {
         let retry = self.drill_retry.map(|retry| retry.0);
         DrillPolicy { defer_first: !self.first_drill, on_change: self.drill_on_change, retry }
-    }
-}
-
-/// The digest of the settings is made from this text, so that keys of later releases appear only where they are used.
-impl fmt::Debug for OnClone {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            rbd,
-            every,
-            keep,
-            prepare,
-            licensed,
-            drill_every,
-            private,
-            first_drill: _,
-            drill_on_change: _,
-            drill_retry: _,
-        } = self;
-        let mut text = f.debug_struct("OnClone");
-        text.field("rbd", rbd).field("every", every).field("keep", keep).field("prepare", prepare);
-        text.field("licensed", licensed).field("drill_every", drill_every).field("private", private);
-        if !self.drills().is_default() {
-            text.field("drills", &self.drills());
-        }
-        text.finish()
     }
 }
 

@@ -121,16 +121,6 @@ fn a_cname_stands_alone_and_is_never_the_zone_or_the_name_itself() {
     }
 }
 
-/// The digest of the settings is made from this text.
-#[test]
-fn an_update_without_an_alias_has_the_text_that_it_had_before_there_were_aliases() {
-    let text = format!("{:?}", loaded(SWITCH, "sh").config.pairs[0].route[0]);
-
-    let start = "DnsUpdate(DnsUpdate { server: 10.2.0.53:53, zone: \"example.net\", name: \"nexus.example.net\", to: [10.2.0.20], \
-        from: [10.1.0.20], ttl: Span(60s), key_name: \"understudy\", algorithm: \"hmac-sha256\", tsig: ";
-    assert!(text.starts_with(start) && text.ends_with(", timeout: Span(10s) })"), "{text}");
-}
-
 #[test]
 fn who_names_a_cluster_or_a_loss_has_data_and_must_say_where() {
     for (from, to) in [

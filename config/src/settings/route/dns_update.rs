@@ -1,6 +1,5 @@
 //! The settings of a signed DNS update.
 
-use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -11,7 +10,7 @@ use crate::settings::defaults;
 use crate::{SecretRef, Span};
 
 /// A signed DNS update (RFC 2136, RFC 8945), only if the record has the old value.
-#[derive(Clone, PartialEq, Deserialize, Serialize)]
+#[derive(Debug, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(try_from = "Written", into = "Written")]
 pub struct DnsUpdate {
     /// The zone's primary server.
@@ -57,22 +56,6 @@ impl DnsUpdate {
     #[must_use]
     pub fn standby(&self) -> Destination {
         Destination { addresses: self.to.iter().copied().collect(), alias: self.to_alias.clone() }
-    }
-}
-
-/// The digest of the settings is made from this text, so it must stay the same for the same file.
-impl fmt::Debug for DnsUpdate {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { server, zone, name, to, to_alias, from, from_alias, ttl: _, key_name, algorithm, tsig, timeout } =
-            self;
-        let mut text = f.debug_struct("DnsUpdate");
-        text.field("server", server).field("zone", zone).field("name", name).field("to", to).field("from", from);
-        text.field("ttl", &self.longest_ttl()).field("key_name", key_name).field("algorithm", algorithm);
-        text.field("tsig", tsig).field("timeout", timeout);
-        if to_alias.is_some() || from_alias.is_some() {
-            text.field("to_alias", to_alias).field("from_alias", from_alias);
-        }
-        text.finish()
     }
 }
 
