@@ -1,7 +1,6 @@
 //! What a step works with: its order, the settings, the clients, and the permission to write.
 
 pub(crate) mod check;
-pub(crate) mod clock;
 pub(crate) mod done;
 pub(crate) mod error;
 pub(crate) mod poller;
@@ -15,10 +14,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use understudy_clients::clock::boot_ms;
 use understudy_config::{Limits, Nexus, Pair};
 use understudy_core::{Site, SiteNames, Step, StepOrder, millis};
 
-use self::clock::boot_ms;
 use crate::StepError;
 
 /// Proof that the lease at the standby site was just read, is ours, and lasts long enough for one write (S1).

@@ -5,7 +5,6 @@
 //! has a table of its readings at the top of its file. Nothing here starts a task. Start reading at [`Probe`], and at
 //! [`watch`] for the time grid.
 
-pub mod clock;
 mod context;
 mod error;
 pub mod fuzzing;
@@ -27,4 +26,5 @@ pub use kinds::make_kinds_known;
 pub use probe::Probe;
 pub use result::Look;
 pub use schedule::{BootClock, Clock, Grid, Late, Looks, Round, look_now, watch};
+pub use understudy_clients::clock;
 pub use witness::{DomainSeen, SIGNATURE, Testimony, Witness, WitnessLook, is_our_nonce, our_place, sign};

@@ -18,12 +18,12 @@ use percent_encoding::percent_decode_str;
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 use sha2::Sha256;
+use understudy_clients::clock::since_1970;
 use understudy_clients::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, shown};
 use understudy_clients::text::brief;
 use understudy_config::{ExpectJson, SecretError, Webhook};
 use url::Url;
 
-use crate::context::clock::since_1970;
 use crate::{Failed, Secrets, StepError, UnknownVariable, Words, fill};
 
 /// Why a webhook call failed.

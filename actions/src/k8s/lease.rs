@@ -15,8 +15,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Api;
 use kube::api::{ObjectMeta, PostParams};
 use tokio::time::{Instant, timeout};
+use understudy_clients::clock::since_boot;
 
-use crate::context::clock::since_boot;
 use crate::k8s::call::{get, judged};
 use crate::{Permit, StepError};
 

@@ -1,9 +1,9 @@
 //! The snapshots that a return works with. Recovery points and kept snapshots have their names from the core.
 
+use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd::Cli;
 use understudy_core::{ImageName, RecoveryPoint};
 
-use crate::context::clock::wall_ms;
 use crate::rbd::change_again;
 use crate::{Gatekeeper, StepError};
 

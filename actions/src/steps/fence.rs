@@ -13,10 +13,10 @@ pub(crate) mod workload;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
+use understudy_clients::clock::wall_ms;
 use understudy_config::{Fence, Hook, Nexus, Pair, Storage, VolumeReplication};
 use understudy_core::{FenceOutcome, Finding, RunKind};
 
-use crate::context::clock::wall_ms;
 use crate::rbd::demote::demote_primary;
 use crate::rbd::verdict::Verdict;
 use crate::{Context, StepDone, StepError, Words, hook};

@@ -4,6 +4,7 @@
 //! nothing is changed without an order: `probes` and `actions` interpret the answers, and the core decides when
 //! something is sent. Start reading at [`process`] and [`rbd`].
 
+pub mod clock;
 pub mod dns;
 pub mod fuzzing;
 pub mod http;

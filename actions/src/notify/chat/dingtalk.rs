@@ -1,9 +1,9 @@
 //! Custom robots of DingTalk. A notice is a card with a button, or Markdown if it has no link.
 
 use serde_json::{Value, json};
+use understudy_clients::clock::since_1970;
 use url::Url;
 
-use crate::context::clock::since_1970;
 use crate::hook::webhook::signature;
 use crate::notify::answers::{Dialect, MINUTE};
 use crate::notify::chat::api::ChatApi;

@@ -1,9 +1,9 @@
 //! Custom bots of Feishu and Lark. A notice is a card.
 
 use serde_json::{Value, json};
+use understudy_clients::clock::since_1970;
 use url::Url;
 
-use crate::context::clock::since_1970;
 use crate::hook::webhook::signature;
 use crate::notify::answers::{Dialect, MINUTE, SECOND};
 use crate::notify::chat::api::ChatApi;

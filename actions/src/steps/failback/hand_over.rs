@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
+use understudy_clients::clock::wall_ms;
 use understudy_clients::nexus::{NexusApi, ReadOnly};
 use understudy_core::{RecoveryPoint, UNTOLD_MS};
 
 use super::pass::Passes;
 use super::sites::{Sites, size};
-use crate::context::clock::wall_ms;
 use crate::nexus::api_of;
 use crate::nexus::read_only::{self, FROZEN};
 use crate::rbd::{change_again, recovery_point, snapshots};

@@ -1,9 +1,9 @@
 //! Step `preserve`: Nexus at the old site stops, and a snapshot keeps all that its image has. Only an operator removes that snapshot (X8).
 
+use understudy_clients::clock::wall_ms;
 use understudy_core::KeptSnapshot;
 
 use super::sites::Sites;
-use crate::context::clock::wall_ms;
 use crate::rbd::snapshots;
 use crate::steps::switchover::service;
 use crate::{Context, StepDone, StepError};

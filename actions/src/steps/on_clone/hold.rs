@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use kube::ResourceExt;
 use tokio::time::sleep;
+use understudy_clients::clock::wall_ms;
 use understudy_core::WAITS;
 
 use super::Clone;
 use super::inside::port_of;
-use crate::context::clock::wall_ms;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
 use crate::{Context, StepDone, StepError};

@@ -6,11 +6,11 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
+use understudy_clients::clock::wall_ms;
 use understudy_clients::rbd_output::recovery_points;
 use understudy_core::{RecoveryPoint, UNTOLD_MS};
 
 use super::cli;
-use crate::context::clock::wall_ms;
 use crate::context::poller::Looks;
 use crate::rbd::recovery_point;
 use crate::steps::fence::stop;

@@ -24,9 +24,9 @@ use std::time::Duration;
 
 use tokio::process::{Child, Command};
 use tokio::time::{self, Instant};
+use understudy_clients::clock::boot_ms;
 use understudy_core::Failure;
 
-use crate::context::clock::boot_ms;
 use crate::steps::storage::promote_supervisor::{Ended, Ending, Folder, KEEPER_COMMAND, Process, State};
 use crate::{Context, StepError};
 

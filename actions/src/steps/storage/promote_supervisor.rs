@@ -21,9 +21,8 @@ mod folder;
 
 pub use folder::{Ended, Ending, Folder, Process, State};
 
+use understudy_clients::clock::boot_ms;
 use understudy_clients::process::last_words;
-
-use crate::context::clock::boot_ms;
 
 /// The argument that starts the program as a keeper.
 pub const KEEPER_COMMAND: &str = "promote-keeper";

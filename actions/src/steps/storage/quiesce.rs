@@ -17,6 +17,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use tokio::time::{self, Instant};
+use understudy_clients::clock::boot_ms;
 use understudy_clients::process::{Call, Exit, last_words};
 use understudy_clients::rbd::Cli;
 use understudy_config::{Quiesce, Rbd};
@@ -24,7 +25,6 @@ use understudy_core::{Finding, MirrorFacts, Step};
 
 pub(crate) use self::deployment::let_operator_in;
 use self::deployment::{full_name, no_other_is_down, scale_back, scaled, stop_deployment};
-use crate::context::clock::boot_ms;
 use crate::context::under_lease;
 use crate::rbd::interrupted::{Copies, note_what_a_late_stop_left};
 use crate::rbd::quiesce_notes::{COMMAND, has_begun};

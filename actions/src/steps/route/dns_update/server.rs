@@ -11,10 +11,10 @@ use hickory_proto::op::{Message, OpCode, ResponseCode};
 use hickory_proto::rr::rdata::tsig::{TsigAlgorithm, TsigError};
 use hickory_proto::rr::{Name, RData, RecordType, TSigVerifier, TSigner};
 use secrecy::ExposeSecret;
+use understudy_clients::clock::since_1970;
 use understudy_clients::dns::{self, Carried, DnsError, Found};
 use understudy_config::DnsUpdate;
 
-use crate::context::clock::since_1970;
 use crate::{Failed, StepError};
 
 /// Allowed difference between the server's clock and ours, in seconds. Source: RFC 8945, section 10.

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
+use understudy_clients::clock::boot_ms;
 use understudy_core::{Failure, Step};
 
 use super::*;
-use crate::context::clock::boot_ms;
 use crate::steps::storage::promote_supervisor::tests::script;
 use crate::steps::storage::promote_supervisor::{Folder, State};
 use crate::testing_rbd::{

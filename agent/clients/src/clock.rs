@@ -13,7 +13,7 @@ use understudy_core::{Now, millis, signed};
 /// Reads the clocks.
 #[must_use]
 pub fn now() -> Now {
-    Now { boot_ms: millis(since_boot()), wall_ms: wall_ms(), boot_id: *BOOT_ID }
+    Now { boot_ms: boot_ms(), wall_ms: wall_ms(), boot_id: *BOOT_ID }
 }
 
 /// Time since the machine's boot, including suspended time.
@@ -23,8 +23,21 @@ pub fn since_boot() -> Duration {
     Duration::new(time.tv_sec.unsigned_abs(), u32::try_from(time.tv_nsec).unwrap_or(0))
 }
 
-/// Milliseconds since the Unix epoch; negative on a machine whose clock was never set.
-fn wall_ms() -> i64 {
+/// [`since_boot`] in milliseconds. It is the same in every process of this machine.
+#[must_use]
+pub fn boot_ms() -> u64 {
+    millis(since_boot())
+}
+
+/// Time since the Unix epoch, for signatures; zero if the clock is set before 1970.
+#[must_use]
+pub fn since_1970() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
+/// Milliseconds since the Unix epoch; negative if the clock is set before 1970.
+#[must_use]
+pub fn wall_ms() -> i64 {
     match SystemTime::now().duration_since(UNIX_EPOCH) {
         Ok(after) => signed(millis(after)),
         Err(before) => -signed(millis(before.duration())),
