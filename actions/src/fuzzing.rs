@@ -25,7 +25,7 @@ use crate::manifests::compare::differences;
 use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::manifest;
 use crate::steps::fence::workload::site;
-use crate::steps::route::{backends, dns_update, webhook};
+use crate::steps::route::{dns_update, switch, webhook};
 use crate::steps::storage::hooks;
 use crate::steps::storage::volume_replication::object::{Replication, Word, hangs};
 use crate::steps::workload::{bound, deploy};
@@ -46,7 +46,7 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("webhook", "switch", of_switch),
     Boundary::new("webhook", "read back", of_read_back),
     Boundary::new("webhook", "records of external-dns", |body| {
-        backends::external_dns::read_whole(body).map_err(|error| error.whole())
+        switch::external_dns::read_whole(body).map_err(|error| error.whole())
     }),
     Boundary::new("webhook", "status hook", of_hook),
     Boundary::new("webhook", "age hook", |stdout| {

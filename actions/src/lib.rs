@@ -34,8 +34,8 @@ pub use self::{
 };
 pub use fuzzing as boundary; // OLD NAME
 pub use preflight as proofs; // OLD NAME
-pub use route::backends as switches; // OLD NAME
 pub use route::current as route_seen; // OLD NAME
+pub use route::switch as switches; // OLD NAME
 pub use steps::storage::promote_supervisor as promote_keeper; // OLD NAME
 
 #[cfg(test)]

@@ -8,7 +8,6 @@
 mod context;
 mod error;
 pub mod fuzzing;
-mod kind;
 mod kinds;
 mod measurement;
 mod net;
@@ -22,7 +21,6 @@ mod witness;
 pub use context::shared::Shared;
 pub use error::ProbeError;
 pub use fuzzing as boundary; // OLD NAME
-pub use kinds::make_kinds_known;
 pub use probe::Probe;
 pub use result::Look;
 pub use schedule::{BootClock, Clock, Grid, Late, Looks, Round, look_now, watch};

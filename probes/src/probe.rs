@@ -11,6 +11,7 @@ use understudy_core::{Purpose, Site, millis};
 use crate::context::Place;
 use crate::context::shared::Shared;
 use crate::kinds::ceph::Ceph;
+use crate::kinds::certificate::Certificate;
 use crate::kinds::dns::Dns;
 use crate::kinds::exec::Exec;
 use crate::kinds::http::Http;
@@ -22,7 +23,7 @@ use crate::kinds::tcp::Tcp;
 use crate::measurement::{Sight, answered};
 use crate::result::Look;
 use crate::schedule::{Late, Looks};
-use crate::{ProbeError, clock, kind, kinds};
+use crate::{ProbeError, clock};
 
 /// A probe of a site. It keeps no connection, no task and no timer.
 pub struct Probe {
@@ -41,7 +42,7 @@ enum How {
     Tcp(Tcp),
     Dns(Box<Dns>),
     Exec(Exec),
-    Kind(Box<dyn kind::Looks>),
+    Certificate(Box<Certificate>),
 }
 
 impl Probe {
@@ -131,7 +132,7 @@ impl How {
             Kind::Tcp(look) => How::Tcp(Tcp::new(look, place.connect_within, &mut shared.net)?),
             Kind::Exec(look) => How::Exec(Exec::new(look)?),
             Kind::Dns(look) => How::Dns(Box::new(Dns::new(look)?)),
-            Kind::Kind(look) => How::Kind(kinds::make(look, place, shared)?),
+            Kind::Kind(look) => How::Certificate(Box::new(Certificate::new(look, place, shared)?)),
         })
     }
 
@@ -148,7 +149,7 @@ impl How {
             How::Tcp(tcp) => answered(within, tcp.look()).await,
             How::Dns(dns) => Box::pin(dns.look(within)).await,
             How::Exec(exec) => Box::pin(exec.look(within)).await,
-            How::Kind(kind) => answered(within, kind.look()).await,
+            How::Certificate(certificate) => answered(within, Box::pin(certificate.look())).await,
         }
     }
 }

@@ -27,7 +27,7 @@ const STOREYS: [&str; 7] = ["model", "detect", "run", "decide", "pair", "step", 
 const LAYERS: [(&str, &str); 3] = [
     ("actions", "context hook k8s manifests nexus rbd notify steps exports preflight fuzzing"),
     ("config", "yaml host settings load schema reload policy check effective fuzzing"),
-    ("probes", "error clock measurement schedule result net context kind kinds probe witness fuzzing"),
+    ("probes", "error measurement schedule result net context kinds probe witness fuzzing"),
 ];
 
 /// Files and folders that hold what only tests use.

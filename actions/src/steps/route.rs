@@ -2,11 +2,10 @@
 //! message says which name leads where.
 
 pub(crate) mod backend;
-pub mod backends;
 pub mod current;
 pub mod dns_update;
 pub mod route_check;
-pub(crate) mod switch;
+pub mod switch;
 pub mod webhook;
 
 use understudy_config::RouteTarget;

@@ -315,7 +315,7 @@ mod tests {
                 assert_eq!(findings, []);
                 for target in targets {
                     let understudy_config::RouteTarget::Switch(switch) = target else { continue };
-                    assert_eq!(understudy_actions::switches::make(switch).err(), None);
+                    assert_eq!(understudy_actions::route::switch::make(switch).err(), None);
                     assert_eq!(switch.with["cluster"] == "primary", switch.kind == "kubernetes" && here == "gz");
                 }
             }

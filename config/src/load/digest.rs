@@ -104,7 +104,7 @@ records! {
     TcpLook as "TcpLook" { address };
     DnsLook as "DnsLook" { name, server, expect };
     ExecLook as "ExecLook" { command };
-    KindLook as "KindLook" { name, url, connect_to, ca };
+    CertificateProbe as "KindLook" { name, url, connect_to, ca };
 
     Rbd as "Rbd" { images, replaced = "replaced", rbd, ceph, timeout, quiesce, undo_point, schedule };
     VolumeReplication as "VolumeReplication" { class, volumes, rbd, leases };

@@ -21,11 +21,11 @@ macro_rules! settings {
 }
 
 mod alertmanager;
+mod certificate;
 mod chat;
 pub(crate) mod connect_to;
 pub(crate) mod defaults;
 pub(crate) mod duration;
-mod kind;
 mod login_proxy;
 mod names;
 mod notify;
@@ -38,8 +38,8 @@ mod sites;
 mod storage;
 
 pub use alertmanager::*;
+pub use certificate::*;
 pub use chat::ChatService;
-pub use kind::*;
 pub use login_proxy::*;
 pub use notify::*;
 pub use pair::*;

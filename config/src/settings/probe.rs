@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use understudy_core::Domain;
 
-use super::kind::KindLook;
+use super::certificate::CertificateProbe;
 use super::{defaults, names};
 use crate::{ConnectTo, SecretRef, Span};
 
@@ -58,9 +58,10 @@ impl Probe {
     #[must_use]
     pub fn speaks_about(&self) -> Domain {
         self.domain.unwrap_or(match self.look {
-            Look::Nexus(_) | Look::Http(_) | Look::Tcp(_) | Look::Dns(_) | Look::Exec(_) => Domain::Service,
+            Look::Nexus(_) | Look::Http(_) | Look::Tcp(_) | Look::Dns(_) | Look::Exec(_) | Look::Kind(_) => {
+                Domain::Service
+            }
             Look::Kubernetes(_) => Domain::ControlPlane,
-            Look::Kind(ref kind) => kind.speaks_about(),
             Look::RbdMirror(_) | Look::Rook(_) | Look::Ceph(_) => Domain::Storage,
         })
     }
@@ -69,11 +70,7 @@ impl Probe {
     /// the line to it is down; nor is Rook, which reports what it saw a minute ago.
     #[must_use]
     pub fn votes(&self) -> bool {
-        match &self.look {
-            Look::RbdMirror(_) | Look::Rook(_) => false,
-            Look::Kind(kind) => kind.votes(),
-            _ => true,
-        }
+        !matches!(self.look, Look::RbdMirror(_) | Look::Rook(_) | Look::Kind(_))
     }
 }
 
@@ -99,8 +96,8 @@ pub enum Look {
     Dns(DnsLook),
     /// A program: exit 0 = Up, 1 = Down, anything else Unknown.
     Exec(ExecLook),
-    /// One of the kinds that need no settings of their own.
-    Kind(KindLook),
+    /// The expiry of a certificate.
+    Kind(CertificateProbe),
 }
 
 impl Look {
@@ -160,7 +157,7 @@ macro_rules! with_look {
             exec: Option<ExecLook>,
             /// `certificate`: the certificate of the public name, long before it expires.
             #[serde(default)]
-            kind: Option<KindLook>,
+            kind: Option<CertificateProbe>,
         }
 
         impl $name {

@@ -101,7 +101,7 @@ impl RouteTarget {
 }
 
 settings! {
-    /// A route that is read, set and read back by one of the kinds in `actions/src/switches`.
+    /// A route that is read, set and read back. `docs/routes.md` describes the kinds.
     pub struct Switch {
         /// The kind: `kubernetes`, `external_dns` or `program`.
         pub kind: String,

@@ -8,67 +8,56 @@
 //! | expired, or not trusted | a page, with the reason |
 //! | no connection | nothing: other probes report that |
 
-use futures::FutureExt;
-use futures::future::BoxFuture;
 use jiff::Timestamp;
 use understudy_clients::http::Reach;
-use understudy_config::{KindLook, ProbeKind};
-use understudy_core::{Domain, Reading, Reason};
+use understudy_config::CertificateProbe;
+use understudy_core::{Reading, Reason};
 
-use crate::net::fault::{Fault};
-use crate::net::http1::{Target};
-use crate::kind::{Kind, Looks, Made};
-use crate::context::{Place};
-use crate::context::shared::{Shared};
-use crate::measurement::{Sight};
+use crate::context::Place;
+use crate::context::shared::Shared;
+use crate::measurement::Sight;
+use crate::net::fault::Fault;
+use crate::net::http1::Target;
 use crate::{ProbeError, clock};
-
-pub(super) static KIND: Kind =
-    Kind { settings: ProbeKind { name: "certificate", domain: Domain::Service, votes: false }, make };
 
 /// A certificate authority may take days to issue a new one.
 const ENOUGH_DAYS: i64 = 14;
 
-struct Certificate {
+pub(crate) struct Certificate {
     /// As people know it.
     host: String,
     target: Target,
 }
 
-fn make(look: &KindLook, place: &Place<'_>, shared: &mut Shared) -> Made {
-    let missing = |why: &str| ProbeError::Setting { what: "kind: certificate", why: why.to_owned() };
-    let public = place.pair.and_then(|(pair, _)| Some(&pair.nexus.as_ref()?.public));
-    let reach = match (&look.url, public) {
-        (Some(url), _) => Reach { url, connect_to: look.connect_to, ca: look.ca.as_deref(), proxy: None },
-        (None, Some(public)) => Reach::from(public),
-        (None, None) => return Err(missing("the pair has no nexus.public.url: name a url")),
-    };
-    if reach.url.scheme() != "https" {
-        return Err(missing(&format!("{} has no certificate: name an https url", reach.url)));
-    }
-    let host = reach.url.host_str().unwrap_or_default().to_owned();
-    Ok(Box::new(Certificate { host, target: Target::new(&reach, place.connect_within, &mut shared.net)? }))
-}
-
-impl Looks for Certificate {
-    fn look(&self) -> BoxFuture<'_, Sight> {
-        async {
-            let (detail, warning) = match self.read().await {
-                Ok(certificate) => self.judge(&certificate, clock::now().wall_ms / 1000),
-                Err(fault) if fault.reading == Reading::Unknown(Reason::Tls) => {
-                    let why = format!("the certificate of {} is not accepted: {}", self.host, fault.detail);
-                    (why.clone(), Some(why))
-                }
-                // Nothing is known of the certificate, so that an earlier warning stands.
-                Err(fault) => return Sight::unknown(Reason::NoVote, fault.detail),
-            };
-            Sight { warning: Some(warning), ..Sight::unknown(Reason::NoVote, detail) }
-        }
-        .boxed()
-    }
-}
-
 impl Certificate {
+    pub(crate) fn new(look: &CertificateProbe, place: &Place<'_>, shared: &mut Shared) -> Result<Self, ProbeError> {
+        let missing = |why: &str| ProbeError::Setting { what: "kind: certificate", why: why.to_owned() };
+        let public = place.pair.and_then(|(pair, _)| Some(&pair.nexus.as_ref()?.public));
+        let reach = match (&look.url, public) {
+            (Some(url), _) => Reach { url, connect_to: look.connect_to, ca: look.ca.as_deref(), proxy: None },
+            (None, Some(public)) => Reach::from(public),
+            (None, None) => return Err(missing("the pair has no nexus.public.url: name a url")),
+        };
+        if reach.url.scheme() != "https" {
+            return Err(missing(&format!("{} has no certificate: name an https url", reach.url)));
+        }
+        let host = reach.url.host_str().unwrap_or_default().to_owned();
+        Ok(Self { host, target: Target::new(&reach, place.connect_within, &mut shared.net)? })
+    }
+
+    pub(crate) async fn look(&self) -> Sight {
+        let (detail, warning) = match self.read().await {
+            Ok(certificate) => self.judge(&certificate, clock::now().wall_ms / 1000),
+            Err(fault) if fault.reading == Reading::Unknown(Reason::Tls) => {
+                let why = format!("the certificate of {} is not accepted: {}", self.host, fault.detail);
+                (why.clone(), Some(why))
+            }
+            // Nothing is known of the certificate, so that an earlier warning stands.
+            Err(fault) => return Sight::unknown(Reason::NoVote, fault.detail),
+        };
+        Sight { warning: Some(warning), ..Sight::unknown(Reason::NoVote, detail) }
+    }
+
     /// The certificate that is shown now, as DER.
     async fn read(&self) -> Result<Vec<u8>, Fault> {
         let Target { destination, tls: Some(tls), connect_within, .. } = &self.target else { return Ok(Vec::new()) };

@@ -13,14 +13,6 @@ use crate::{Context, Later, Permit, StepError};
 /// The key of the note that has [`Seen::details`] from before the first write.
 pub(crate) const BEFORE: &str = "before";
 
-/// A kind of route.
-pub(crate) struct Kind {
-    /// Its name in the settings.
-    pub(crate) name: &'static str,
-    /// Makes a route of its settings.
-    pub(crate) make: fn(&Switch) -> Result<Box<dyn Route>, Fault>,
-}
-
 /// Something that routes traffic to a site, and can be read and set.
 pub trait Route: Send + Sync {
     /// What messages call it.

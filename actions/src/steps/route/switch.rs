@@ -3,14 +3,34 @@
 //! A value that means neither site stops the step before anything is set. After a lost answer the next attempt starts
 //! with a read. The kind gets what was read, and has the other end compare if it can. Start reading at [`run`].
 
+pub(crate) mod external_dns;
+pub(crate) mod kubernetes;
+mod program;
+
 use understudy_clients::text::brief;
 use understudy_config::Switch;
 use understudy_core::Site;
 
 use crate::context::poller::Looks;
+use crate::manifests::manifest::Fault;
 use crate::steps::route::backend::{BEFORE, Reading, Route, Seen, Trial};
-use crate::steps::route::backends;
 use crate::{Context, StepDone, StepError};
+
+/// The route that `switch` describes.
+///
+/// # Errors
+/// What is wrong with its settings, and how to fix it.
+pub fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
+    match switch.kind.as_str() {
+        Switch::EXTERNAL_DNS => external_dns::make(switch),
+        Switch::KUBERNETES => kubernetes::make(switch),
+        "program" => program::make(switch),
+        other => Err(Fault::new(
+            format!("there is no kind {other:?} of switch"),
+            "write one of external_dns, kubernetes, program",
+        )),
+    }
+}
 
 /// Leads the route to the standby site. Safe to repeat.
 ///
@@ -58,7 +78,7 @@ pub(crate) fn name(switch: &Switch) -> String {
 }
 
 fn made(switch: &Switch) -> Result<Box<dyn Route>, StepError> {
-    backends::make(switch)
+    make(switch)
         .map_err(|fault| StepError::permanent(format!("route by {}: {}; {}", switch.kind, fault.message, fault.remedy)))
 }
 

@@ -8,11 +8,9 @@ use serde::Deserialize;
 use understudy_clients::text::brief;
 use understudy_config::{CommandHook, Hook, Switch};
 
-use crate::manifests::manifest::{Fault};
-use crate::steps::route::backend::{self, Kind, Reading, Route, Seen};
+use crate::manifests::manifest::Fault;
+use crate::steps::route::backend::{self, Reading, Route, Seen};
 use crate::{Context, Later, Permit, StepError, Words, hook};
-
-pub(super) static KIND: Kind = Kind { name: "program", make };
 
 const REMEDY: &str = "write with: { command: [PROGRAM, ARGUMENT, …] }";
 
@@ -31,7 +29,7 @@ struct Program {
     with: With,
 }
 
-fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
+pub(super) fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
     let with: With = backend::with(switch, REMEDY)?;
     if with.command.is_empty() {
         return Err(Fault::new("with.command names no program", REMEDY));

@@ -20,11 +20,9 @@ use understudy_clients::text::brief;
 use understudy_config::{Destination, Switch};
 
 use crate::k8s::call::{self, CallFault, FIELD_MANAGER};
-use crate::manifests::manifest::{Fault};
-use crate::steps::route::backend::{self, Kind, Reading, Route, Seen};
+use crate::manifests::manifest::Fault;
+use crate::steps::route::backend::{self, Reading, Route, Seen};
 use crate::{Context, Later, Permit, StepError};
-
-pub(super) static KIND: Kind = Kind { name: Switch::KUBERNETES, make };
 
 const REMEDY: &str = "write with: { kind: KIND, object: NAMESPACE/NAME, pointer: /PATH/OF/THE/FIELD }";
 
@@ -68,7 +66,7 @@ struct Object {
     kind: GroupVersionKind,
 }
 
-fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
+pub(super) fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
     let with: With = backend::with(switch, REMEDY)?;
     if with.kind == "Secret" {
         return Err(Fault::new("the value of a route is logged, so it cannot be in a Secret", "use a ConfigMap"));
@@ -76,7 +74,8 @@ fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
     let known = VERSIONS.iter().find_map(|(kind, version)| (*kind == with.kind).then_some(*version));
     let is_path = |text: &str| {
         let is_name = |name: &str| {
-            name.starts_with(char::is_alphanumeric) && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._:".contains(c))
+            name.starts_with(char::is_alphanumeric)
+                && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._:".contains(c))
         };
         text.splitn(2, '/').all(is_name)
     };
@@ -132,7 +131,9 @@ impl Object {
             (Some((namespace, name)), Scope::Namespaced) => (Some(namespace), name),
             (None, Scope::Cluster) => (None, self.with.object.as_str()),
             (None, _) => return Err(StepError::permanent(format!("write `object` of a {kind} as NAMESPACE/NAME"))),
-            (Some(_), _) => return Err(StepError::permanent(format!("write `object` of a {kind} without a namespace"))),
+            (Some(_), _) => {
+                return Err(StepError::permanent(format!("write `object` of a {kind} without a namespace")));
+            }
         };
         Ok(format!("{}/{name}", DynamicObject::url_path(&resource, namespace)))
     }
@@ -165,7 +166,9 @@ impl Object {
             let around = &pointer[..end];
             for key in ["dnsName", "host", "hostnames"] {
                 let path = format!("{around}/{key}");
-                let Some(hosts) = object.pointer(&path).filter(|_| names.is_empty() && path != pointer) else { continue };
+                let Some(hosts) = object.pointer(&path).filter(|_| names.is_empty() && path != pointer) else {
+                    continue;
+                };
                 names = text_of(hosts).split(", ").map(backend::host).collect();
                 tests.push(json!({ "op": "test", "path": path, "value": hosts }));
             }
@@ -211,7 +214,8 @@ impl Object {
         if let (Some(_), Some(endpoint)) = (&self.with.name, pointer.strip_suffix("/targets")) {
             patch.push(json!({ "op": "replace", "path": format!("{endpoint}/recordType"), "value": record_type(to)? }));
         }
-        let (path, dry_run) = (seen.details["path"].as_str().unwrap_or_default(), if is_dry_run { "&dryRun=All" } else { "" });
+        let (path, dry_run) =
+            (seen.details["path"].as_str().unwrap_or_default(), if is_dry_run { "&dryRun=All" } else { "" });
         Request::patch(format!("{path}?fieldManager={FIELD_MANAGER}{dry_run}"))
             .header(header::CONTENT_TYPE, "application/json-patch+json")
             .body(Value::from(patch).to_string().into_bytes())
@@ -254,7 +258,9 @@ impl Route for Object {
             let Err(fault) = call::judged(client.request::<Value>(patch)).await else {
                 return Ok(Some("a dry run of the patch succeeds"));
             };
-            Err(self.explained(ctx, seen, fault, format!("a dry run of the patch of {} at {site} fails", self.name())).await)
+            Err(self
+                .explained(ctx, seen, fault, format!("a dry run of the patch of {} at {site} fails", self.name()))
+                .await)
         })
     }
 }
@@ -293,7 +299,9 @@ fn record_type(targets: &str) -> Result<&'static str, StepError> {
         _ if alias.is_some() => Ok("CNAME"),
         0 => Ok("AAAA"),
         all if all == addresses.len() => Ok("A"),
-        _ => Err(StepError::permanent("an endpoint has either IPv4 or IPv6 addresses: write a target for each, with `pointer`")),
+        _ => Err(StepError::permanent(
+            "an endpoint has either IPv4 or IPv6 addresses: write a target for each, with `pointer`",
+        )),
     }
 }
 

@@ -20,11 +20,9 @@ use understudy_config::{Destination, RecordValue, Switch};
 use understudy_core::Site;
 use url::Url;
 
-use crate::manifests::manifest::{Fault};
-use crate::steps::route::backend::{self, BEFORE, Kind, Reading, Route, Seen};
+use crate::manifests::manifest::Fault;
+use crate::steps::route::backend::{self, BEFORE, Reading, Route, Seen};
 use crate::{Context, Failed, Later, Permit, StepError};
-
-pub(super) static KIND: Kind = Kind { name: Switch::EXTERNAL_DNS, make };
 
 const MEDIA_TYPE: &str = "application/external.dns.webhook+json;version=1";
 
@@ -96,7 +94,7 @@ struct Provider {
     timeout: Duration,
 }
 
-fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
+pub(super) fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
     Ok(Box::new(Provider::of(switch)?))
 }
 
