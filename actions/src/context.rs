@@ -4,20 +4,20 @@ pub(crate) mod check;
 pub(crate) mod done;
 pub(crate) mod error;
 pub(crate) mod poller;
+pub(crate) mod read;
 pub mod state_file;
 pub(crate) mod under_lease;
 
-use std::future::Future;
+use std::ops::{Deref, DerefMut};
 use std::path::PathBuf;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 use understudy_clients::clock::boot_ms;
-use understudy_config::{Limits, Nexus, Pair};
-use understudy_core::{Site, SiteNames, Step, StepOrder, millis};
+use understudy_core::{Step, StepOrder, millis};
 
+use self::read::ReadContext;
 use crate::StepError;
 
 /// Proof that the lease at the standby site was just read, is ours, and lasts long enough for one write (S1).
@@ -67,7 +67,7 @@ impl Permit {
 }
 
 /// A boxed future, so that [`Gatekeeper`] can be a trait object.
-pub type Later<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub type Later<'a, T> = futures::future::BoxFuture<'a, T>;
 
 /// What the agent does for a step: lease, journal, progress.
 pub trait Gatekeeper: Send + Sync {
@@ -88,37 +88,38 @@ pub trait Gatekeeper: Send + Sync {
     fn progress(&self, text: String);
 }
 
-/// What a step works with.
+/// What a step works with. It dereferences to its [`ReadContext`], and adds the means to write.
 #[derive(Clone)]
 pub struct Context {
-    /// The order of the core.
+    pub read: ReadContext,
+    /// The command from the core.
     pub order: Arc<StepOrder>,
-    pub pair: Arc<Pair>,
-    /// What the settings call the two sites.
-    pub sites: SiteNames,
-    /// The API server of the active site, if it is configured. Only the fence uses it.
-    pub primary: Option<kube::Client>,
-    /// The API server of the standby site.
-    pub standby: Option<kube::Client>,
-    /// The state directory. What must survive the daemon is in `runs/RUN`.
-    pub state: PathBuf,
-    /// The path of this program, which runs [`promote_keeper`](crate) as a separate process.
+    /// The path of this program, which is started again to supervise a promotion.
     pub program: PathBuf,
-    /// Lease, journal, progress.
+    /// Lease, journal and progress.
     pub gate: Arc<dyn Gatekeeper>,
 }
 
-impl Context {
-    /// What messages call the site that the service is moved away from.
-    #[must_use]
-    pub fn active_site(&self) -> &str {
-        self.sites.name(Site::Remote, Site::Remote)
-    }
+impl Deref for Context {
+    type Target = ReadContext;
 
-    /// What messages call the site that takes over.
+    fn deref(&self) -> &ReadContext {
+        &self.read
+    }
+}
+
+impl DerefMut for Context {
+    fn deref_mut(&mut self) -> &mut ReadContext {
+        &mut self.read
+    }
+}
+
+impl Context {
+    /// The same step with other settings or clients.
     #[must_use]
-    pub fn standby_site(&self) -> &str {
-        self.sites.name(Site::Local, Site::Remote)
+    pub fn with(mut self, change: impl FnOnce(&mut ReadContext)) -> Self {
+        change(&mut self.read);
+        self
     }
 
     /// The same seen from the other end: the service goes to the site that it was taken over from.
@@ -131,42 +132,13 @@ impl Context {
             // It names an address of this site, where Nexus is stopped by then.
             pair.verify.http = None;
         }
-        Ok(Self { pair: Arc::new(pair), ..self.with_sites_swapped() })
+        Ok(self.with_sites_swapped().with(|read| read.pair = Arc::new(pair)))
     }
 
-    /// With the two API servers in each other's place: what stops Nexus at the active site stops it here.
+    /// Exchanges the two sites, so that code written for the active site acts on the standby site.
     #[must_use]
     pub(crate) fn with_sites_swapped(&self) -> Self {
-        let name = |name: &str| Some(name.to_owned());
-        let sites = SiteNames { remote: name(self.standby_site()), local: name(self.active_site()) };
-        let (primary, standby) = (self.standby.clone(), self.primary.clone());
-        Self { sites, primary, standby, ..self.clone() }
-    }
-
-    #[must_use]
-    pub fn limits(&self) -> &Limits {
-        &self.pair.limits
-    }
-
-    /// The API server of the standby site, for a step that needs it.
-    pub(crate) fn standby(&self) -> Result<&kube::Client, StepError> {
-        self.standby.as_ref().ok_or_else(|| StepError::permanent("there is no clusters.standby in the settings"))
-    }
-
-    /// The same of the active site.
-    pub(crate) fn primary(&self) -> Result<&kube::Client, StepError> {
-        let site = self.active_site();
-        let missing = || format!("there is no API server of {site} in the settings: add clusters.primary");
-        self.primary.as_ref().ok_or_else(|| StepError::permanent(missing()))
-    }
-
-    pub(crate) fn nexus(&self) -> Result<&Nexus, StepError> {
-        self.pair.nexus.as_ref().ok_or_else(|| StepError::permanent("the pair has no nexus: add it to the settings"))
-    }
-
-    /// Where the files of `run` are kept.
-    pub(crate) fn folder_of(&self, run: &str) -> PathBuf {
-        self.state.join("runs").join(run)
+        Self { read: self.read.swapped(), ..self.clone() }
     }
 
     /// What an earlier attempt of this step has noted.

@@ -18,6 +18,7 @@ mod steps;
 
 pub use context::done::StepDone;
 pub use context::error::{Failed, StepError};
+pub use context::read::ReadContext;
 pub use context::{Context, Gatekeeper, Later, Permit};
 pub use hook::template::{Secrets, UnknownVariable, VARIABLES, Words, fill};
 pub use steps::run;

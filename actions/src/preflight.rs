@@ -10,7 +10,6 @@ mod clocks;
 mod clone;
 mod exports;
 mod hosts;
-mod looker;
 mod nexus;
 mod nodes;
 mod pod;
@@ -27,19 +26,18 @@ use tokio::time::timeout;
 use understudy_config::Storage;
 use understudy_core::Purpose;
 
-use crate::Context;
+use crate::ReadContext;
 use crate::exports::dry_run;
 use crate::k8s::lease;
 use crate::steps::storage::{self, volume_replication};
 
 pub use crate::context::check::{Found, Proof};
-pub use looker::context;
 
 /// A part that takes longer is given up.
 const WITHIN: Duration = Duration::from_secs(60);
 
 /// Tries everything that a failover of the pair needs, all at once. What is only watched needs somebody who is told.
-pub async fn all(ctx: &Context) -> Vec<Proof> {
+pub async fn all(ctx: &ReadContext) -> Vec<Proof> {
     match ctx.pair.purpose() {
         Purpose::Watch => return receivers::all(ctx).await,
         Purpose::Route => {
@@ -73,7 +71,7 @@ pub async fn all(ctx: &Context) -> Vec<Proof> {
     join_all(tried).await.concat()
 }
 
-async fn images(ctx: &Context) -> Vec<Proof> {
+async fn images(ctx: &ReadContext) -> Vec<Proof> {
     let (pair, site) = (&ctx.pair, ctx.standby_site());
     let found = match storage::images(pair, site).await {
         Ok(faults) if faults.is_empty() => Found::Proven("every image is there, and its pool has room".into()),
@@ -88,14 +86,14 @@ async fn images(ctx: &Context) -> Vec<Proof> {
             Err(fault) => Found::Broken(fault),
         };
         proofs.push(Proof::new("csi-addons", found));
-    } else if pair.storage.rbd().is_some() && ctx.order.kind.is_failover() {
+    } else if pair.storage.rbd().is_some() && !ctx.uses_clone() {
         proofs.extend(rival(ctx).await);
     }
     proofs
 }
 
 /// An object that asks csi-addons for the opposite of what `rbd` would do. A switchover leaves one at the site that had one.
-async fn rival(ctx: &Context) -> Option<Proof> {
+async fn rival(ctx: &ReadContext) -> Option<Proof> {
     let objects = volume_replication::existing::of_claims(ctx).await.ok()?;
     let (name, site) = (objects.iter().find(|object| !object.asks_for_primary())?.name(), ctx.standby_site());
     let fault = format!(
@@ -105,7 +103,7 @@ async fn rival(ctx: &Context) -> Option<Proof> {
     Some(Proof::new("csi-addons", Found::Broken(fault)))
 }
 
-async fn of_lease(ctx: &Context) -> Vec<Proof> {
+async fn of_lease(ctx: &ReadContext) -> Vec<Proof> {
     let Some(client) = &ctx.standby else { return Vec::new() };
     let (namespace, name) = (&ctx.pair.limits.lease_namespace, lease::name(&ctx.pair.name));
     vec![Proof::here("lease", lease::try_out(client, namespace, &name).await)]

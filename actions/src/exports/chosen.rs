@@ -86,7 +86,7 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
         return Ok(ctx);
     }
     let pair = Arc::new(with_version(&ctx.pair, &ctx.state, &name));
-    Ok(Context { pair, ..ctx })
+    Ok(ctx.with(|read| read.pair = pair))
 }
 
 /// Nothing is written down in front of a step that can not wait and restores nothing.

@@ -3,7 +3,6 @@
 //! One that exists is compared, as the step does. Start reading at [`all`].
 
 use serde_json::json;
-use understudy_core::RunKind;
 
 use crate::context::check::{Found, Proof};
 use crate::k8s::object::Object;
@@ -12,15 +11,15 @@ use crate::manifests::compare::differences;
 use crate::manifests::custom_resource::CustomResource;
 use crate::steps::on_clone;
 use crate::steps::workload::deploy;
-use crate::{Context, StepError};
+use crate::{ReadContext, StepError};
 
 /// What a failover would restore. The files themselves are checked by `understudy check` and the pair's readiness.
-pub(crate) fn bundle(ctx: &Context) -> Option<Bundle> {
+pub(crate) fn bundle(ctx: &ReadContext) -> Option<Bundle> {
     ctx.pair.restore.as_ref()?;
-    if ctx.order.kind == RunKind::Takeover { on_clone::bundle_to_try(ctx) } else { ctx.bundle() }.ok()
+    if ctx.uses_clone() { on_clone::bundle_to_try(ctx) } else { ctx.bundle() }.ok()
 }
 
-pub(crate) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(crate) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let Some(client) = &ctx.standby else { return Vec::new() };
     let bundle = bundle(ctx);
     let mut proofs = Vec::new();
@@ -34,7 +33,7 @@ pub(crate) async fn all(ctx: &Context) -> Vec<Proof> {
     proofs
 }
 
-async fn of_bundle(ctx: &Context, client: &kube::Client, bundle: &Bundle) -> Vec<Proof> {
+async fn of_bundle(ctx: &ReadContext, client: &kube::Client, bundle: &Bundle) -> Vec<Proof> {
     let (namespace, site) = (&bundle.namespace, ctx.standby_site());
     let exists = match Object::core(client, namespace, "Namespace", namespace).get().await {
         Ok(found) => found.is_some(),
@@ -54,7 +53,7 @@ async fn of_bundle(ctx: &Context, client: &kube::Client, bundle: &Bundle) -> Vec
     proofs
 }
 
-async fn object(ctx: &Context, client: &kube::Client, namespace: &str, item: &Item) -> Result<String, StepError> {
+async fn object(ctx: &ReadContext, client: &kube::Client, namespace: &str, item: &Item) -> Result<String, StepError> {
     let Item { kind, name, object } = item;
     let at = Object::core(client, namespace, kind, name);
     let Some(current) = at.get().await? else {
@@ -72,10 +71,10 @@ async fn object(ctx: &Context, client: &kube::Client, namespace: &str, item: &It
     )))
 }
 
-async fn deployed(ctx: &Context, client: &kube::Client, resource: &CustomResource) -> Result<String, StepError> {
+async fn deployed(ctx: &ReadContext, client: &kube::Client, resource: &CustomResource) -> Result<String, StepError> {
     let at = resource.at(client).await?;
     let exists = at.get().await?.is_some();
-    if exists && ctx.order.kind == RunKind::Takeover {
+    if exists && ctx.uses_clone() {
         let site = ctx.standby_site();
         return Err(StepError::permanent(format!("it exists at {site} already, and no run has made it: delete it")));
     }

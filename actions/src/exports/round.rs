@@ -11,7 +11,7 @@ use super::chosen::{in_use, readable};
 use super::drift::between;
 use super::gather::{Known, gather};
 use super::store::{Export, Store, Trial, Version, versions, with_version};
-use crate::Context;
+use crate::ReadContext;
 use crate::exports::dry_run;
 use crate::manifests::bundle::read_directory;
 use crate::manifests::custom_resource::read_resource;
@@ -29,12 +29,10 @@ pub struct Account {
 
 /// Does one round.
 ///
-/// - `ctx`: of [`proofs::context`](crate::preflight::context), with the state directory.
-///
 /// # Errors
 /// [`Fault`] if the active site can not be read, or the version can not be stored. That the standby site refuses a version is none: it is
 /// in the [`Account`].
-pub async fn round(ctx: &Context) -> Result<Account, Fault> {
+pub async fn round(ctx: &ReadContext) -> Result<Account, Fault> {
     let store = Store::of(&ctx.pair, &ctx.state).ok_or_else(not_wanted)?;
     let _lock = store.lock()?;
     let (before, now) = compare(ctx).await?;
@@ -62,7 +60,7 @@ pub async fn round(ctx: &Context) -> Result<Account, Fault> {
 ///
 /// # Errors
 /// [`Fault`] if the active site can not be read.
-pub async fn changes(ctx: &Context) -> Result<Vec<String>, Fault> {
+pub async fn changes(ctx: &ReadContext) -> Result<Vec<String>, Fault> {
     let (before, now) = compare(ctx).await?;
     Ok(changes_of(before.as_ref(), &now, versions(&ctx.pair, &ctx.state).is_empty()))
 }
@@ -80,7 +78,7 @@ fn not_wanted() -> Fault {
 }
 
 /// The newest version, and what the active site has now.
-async fn compare(ctx: &Context) -> Result<(Option<Export>, Export), Fault> {
+async fn compare(ctx: &ReadContext) -> Result<(Option<Export>, Export), Fault> {
     let active = ctx.primary.as_ref();
     let active = active.ok_or_else(|| Fault::new("the settings name no API server of the active site", "add it"))?;
     // Files that can not be read are told by `understudy check`; what they name is in the newest version, too.
@@ -92,7 +90,7 @@ async fn compare(ctx: &Context) -> Result<(Option<Export>, Export), Fault> {
 }
 
 /// The newest version as it was stored; none if it can not be read.
-fn newest(ctx: &Context) -> Option<Export> {
+fn newest(ctx: &ReadContext) -> Option<Export> {
     let versions = versions(&ctx.pair, &ctx.state);
     let pair = with_version(&ctx.pair, &ctx.state, &versions.first()?.name);
     let objects = read_directory(pair.restore.as_ref()?).ok()?;
@@ -104,15 +102,15 @@ fn newest(ctx: &Context) -> Option<Export> {
 }
 
 /// Whether a failover could use the version: read as the steps read it, and judged by the API server that would get it.
-async fn tried(ctx: &Context, name: &str) -> Trial {
+async fn tried(ctx: &ReadContext, name: &str) -> Trial {
     let pair = Arc::new(with_version(&ctx.pair, &ctx.state, name));
-    match refusal(&Context { pair, ..ctx.clone() }).await {
+    match refusal(&ReadContext { pair, ..ctx.clone() }).await {
         None => Trial::Proven { at: Timestamp::now() },
         Some(why) => Trial::Refused { why },
     }
 }
 
-async fn refusal(ctx: &Context) -> Option<String> {
+async fn refusal(ctx: &ReadContext) -> Option<String> {
     if let Err(fault) = readable(&ctx.pair) {
         return Some(fault.to_string());
     }

@@ -10,7 +10,7 @@ use super::{Account, InUse, in_use, round};
 use crate::manifests::manifest::{Fault, read_file};
 use crate::testing::kube::{Reply, Shelf, bundle, manifest, server};
 use crate::testing::{Gate, context, pair};
-use crate::{Context, preflight};
+use crate::{Context, ReadContext};
 
 pub const NAMESPACE: &str = "/api/v1/namespaces/nexus-dr";
 pub const SECRET: &str = "/api/v1/namespaces/nexus-dr/secrets/root";
@@ -21,7 +21,7 @@ pub struct Sites {
     pub directories: [tempfile::TempDir; 2],
     pub active: Shelf,
     pub standby: Shelf,
-    pub ctx: Context,
+    pub ctx: ReadContext,
     /// The standby refuses what ends with this.
     pub refuses: Arc<Mutex<Option<&'static str>>>,
 }
@@ -52,8 +52,13 @@ impl Sites {
         });
         let names = SiteNames { remote: Some("gz".into()), local: Some("sh".into()) };
         let pair = Arc::new(pair(&format!("{settings} {deploy}")));
-        let ctx = preflight::context(pair, names, Some(primary), Some(there));
-        let ctx = Context { state: elsewhere.path().to_owned(), ..ctx };
+        let ctx = ReadContext {
+            pair,
+            sites: names,
+            primary: Some(primary),
+            standby: Some(there),
+            state: elsewhere.path().to_owned(),
+        };
         Self { directories: [files, elsewhere], active, standby, ctx, refuses }
     }
 
@@ -95,8 +100,15 @@ impl Sites {
     pub fn step(&self, step: Step) -> (Context, Arc<Gate>) {
         let gate = Arc::new(Gate::default());
         let of_step = context((*self.ctx.pair).clone(), step, &gate);
-        let Context { state, primary, standby, .. } = self.ctx.clone();
-        (Context { state, primary, standby, ..of_step }, gate)
+        let ReadContext { state, primary, standby, .. } = self.ctx.clone();
+        (
+            of_step.with(|read| {
+                read.state = state;
+                read.primary = primary;
+                read.standby = standby;
+            }),
+            gate,
+        )
     }
 }
 

@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
+use understudy_core::{Step, StepOrder};
 
-use crate::Context;
+use crate::context::read::NO_RUN;
+use crate::{Context, ReadContext};
 
 /// Every variable that a body may use.
 pub use understudy_config::BODY_VARIABLES as VARIABLES;
@@ -59,14 +61,18 @@ impl Words {
     /// The values for a running step.
     #[must_use]
     pub fn of_step(ctx: &Context, message: impl Into<String>) -> Self {
-        let order = &ctx.order;
+        Self::of(ctx, Some(&ctx.order), message)
+    }
+
+    /// The values for a hook that only reads, which is also called outside a run.
+    pub(crate) fn of(ctx: &ReadContext, order: Option<&StepOrder>, message: impl Into<String>) -> Self {
         Self {
             pair: ctx.pair.name.clone(),
             site: ctx.sites.local.clone().unwrap_or_default(),
-            run: order.run.to_string(),
-            step: order.step.to_string(),
-            epoch: order.epoch.to_string(),
-            key: order.key.clone(),
+            run: order.map_or(NO_RUN, |order| order.run.as_str()).to_owned(),
+            step: order.map_or(Step::Recheck, |order| order.step).to_string(),
+            epoch: order.map_or(0, |order| order.epoch).to_string(),
+            key: order.map(|order| order.key.clone()).unwrap_or_default(),
             event: "step".into(),
             message: message.into(),
             ..Self::default()

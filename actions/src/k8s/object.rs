@@ -11,8 +11,9 @@ use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams
 use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 
+use crate::context::read::NO_RUN;
 use crate::k8s::call::{FIELD_MANAGER, OURS, get, judged, merge_patch, only, try_write, write};
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
 /// The collection of a kind, cluster-wide or of one namespace.
 pub(crate) fn collection(client: &kube::Client, resource: &ApiResource, namespace: Option<&str>) -> Api<DynamicObject> {
@@ -68,7 +69,7 @@ impl Object {
     /// [`StepError::Permanent`] if a field has another owner, [`StepError::Unknown`] if it is unknown whether the object
     /// was stored.
     pub(crate) async fn apply(&self, ctx: &Context, object: &Value) -> Result<Value, StepError> {
-        let (params, patch) = (PatchParams::apply(FIELD_MANAGER), Patch::Apply(marked(ctx, object)));
+        let (params, patch) = (PatchParams::apply(FIELD_MANAGER), Patch::Apply(marked(marks(ctx), object)));
         let what = format!("failed to apply {self}");
         let error = match try_write(&*ctx.gate, self.api.patch(&self.name, &params, &patch)).await? {
             Ok(kept) => return Ok(json!(kept)),
@@ -91,13 +92,15 @@ impl Object {
     ///
     /// # Errors
     /// [`StepError::Permanent`] with what the server says against it.
-    pub(crate) async fn try_apply(&self, ctx: &Context, object: &Value) -> Result<(), StepError> {
+    pub(crate) async fn try_apply(&self, ctx: &ReadContext, object: &Value) -> Result<(), StepError> {
         let params = PatchParams::apply(FIELD_MANAGER).dry_run();
-        let fault = match judged(self.api.patch(&self.name, &params, &Patch::Apply(marked(ctx, object)))).await {
-            Ok(_) => return Ok(()),
-            Err(fault) if self.kind == "Secret" => fault.without_content(),
-            Err(fault) => fault,
-        };
+        let fault =
+            match judged(self.api.patch(&self.name, &params, &Patch::Apply(marked(marks_of(NO_RUN, 0), object)))).await
+            {
+                Ok(_) => return Ok(()),
+                Err(fault) if self.kind == "Secret" => fault.without_content(),
+                Err(fault) => fault,
+            };
         Err(fault.of_write(format!("{} would refuse it", ctx.standby_site())))
     }
 
@@ -139,12 +142,16 @@ impl Object {
 
 /// The annotations of each of our writes: its run and epoch.
 pub(crate) fn marks(ctx: &Context) -> BTreeMap<String, String> {
-    [(format!("{OURS}run"), ctx.order.run.to_string()), (format!("{OURS}epoch"), ctx.order.epoch.to_string())].into()
+    marks_of(ctx.order.run.as_str(), ctx.order.epoch)
 }
 
-fn marked(ctx: &Context, object: &Value) -> Value {
+fn marks_of(run: &str, epoch: u64) -> BTreeMap<String, String> {
+    [(format!("{OURS}run"), run.to_owned()), (format!("{OURS}epoch"), epoch.to_string())].into()
+}
+
+fn marked(marks: BTreeMap<String, String>, object: &Value) -> Value {
     let mut object = object.clone();
-    for (key, value) in marks(ctx) {
+    for (key, value) in marks {
         object["metadata"]["annotations"][key] = json!(value);
     }
     object

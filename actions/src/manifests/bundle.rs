@@ -14,7 +14,7 @@ use crate::k8s::pods;
 use crate::manifests::ceph_csi::{handle_of_image, image_of};
 use crate::manifests::clean::{check_texts, clean, volume_for_standby};
 use crate::manifests::manifest::{Fault, Manifest, read_sealed};
-use crate::{Context, StepError};
+use crate::{ReadContext, StepError};
 
 /// With more files it is most likely the wrong directory.
 const MAX_FILES: usize = 256;
@@ -115,7 +115,7 @@ impl Claim {
     }
 }
 
-impl Context {
+impl ReadContext {
     /// Reads the pair's bundle from its files.
     pub(crate) fn bundle(&self) -> Result<Bundle, StepError> {
         Bundle::of(&self.pair).map_err(|fault| fault.of_setting("restore.bundle"))

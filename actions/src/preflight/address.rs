@@ -13,12 +13,12 @@ use understudy_clients::http::shown;
 use understudy_clients::tls::is_spoken_by;
 use understudy_config::{Nexus, Place};
 
-use crate::Context;
+use crate::ReadContext;
 use crate::context::check::{Found, Proof};
 
 const WITHIN: Duration = Duration::from_secs(3);
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let Some(nexus) = &ctx.pair.nexus else { return Vec::new() };
     let (standby, port) = (&nexus.standby, port_of(&nexus.standby));
     let host = standby.url.host_str().unwrap_or_default().trim_matches(['[', ']']);
@@ -51,7 +51,7 @@ fn judged(address: SocketAddr, site: &str, connected: io::Result<()>) -> Found {
 }
 
 /// Something listens already, such as an ingress controller.
-fn heard(ctx: &Context, standby: &Place, speaks_tls: bool) -> Found {
+fn heard(ctx: &ReadContext, standby: &Place, speaks_tls: bool) -> Found {
     let (site, url, port) = (ctx.standby_site(), shown(&standby.url), port_of(standby));
     let spoken = if speaks_tls { "https" } else { "http" };
     if standby.url.scheme() == spoken {
@@ -63,7 +63,7 @@ fn heard(ctx: &Context, standby: &Place, speaks_tls: bool) -> Found {
 }
 
 /// Nothing listens before Nexus does. It gets the same resource as at the active site, so it will speak the same, unless that is patched.
-fn expected(ctx: &Context, Nexus { primary, standby, .. }: &Nexus) -> Option<Found> {
+fn expected(ctx: &ReadContext, Nexus { primary, standby, .. }: &Nexus) -> Option<Found> {
     let (site, active, url, port) = (ctx.standby_site(), ctx.active_site(), shown(&standby.url), port_of(standby));
     let is_same = ctx.pair.deploy.as_ref().is_some_and(|deploy| deploy.patch.is_empty());
     let differs = match (primary.url.scheme(), standby.url.scheme()) {
@@ -154,7 +154,7 @@ mod tests {
         let [primary, standby] =
             schemes.map(|scheme| format!("{{ url: '{scheme}://nexus', connect_to: '{address}' }}"));
         let nexus = format!("nexus: {{ primary: {primary}, standby: {standby}, public: {primary} }}, {more}");
-        all(&crate::preflight::context(Arc::new(pair(&nexus)), SiteNames::default(), None, None)).await
+        all(&ReadContext::new(Arc::new(pair(&nexus)), SiteNames::default())).await
     }
 
     fn of_scheme(proofs: &[Proof]) -> &'static str {

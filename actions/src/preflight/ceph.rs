@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use understudy_clients::rbd::{Cli, EACCES, ENOENT, answer, pool_of};
 use understudy_config::Rbd;
-use understudy_core::{ImageName, RunKind};
+use understudy_core::ImageName;
 use uuid::Uuid;
 
-use crate::Context;
+use crate::ReadContext;
 use crate::context::check::{Found, Proof};
 
 /// From the addresses for documentation: no client has it.
@@ -19,7 +19,7 @@ use crate::context::check::{Found, Proof};
 /// RFC 5737.
 const NOBODY: &str = "192.0.2.1:0/1";
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let Some(settings) = ctx.pair.storage.rbd() else { return Vec::new() };
     let cli = Cli::of(settings);
     let here = match read_only(&cli, settings, ctx.standby_site()).await {
@@ -29,7 +29,7 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
     };
     let mut proofs =
         vec![Proof::new("ceph images", here), Proof::new("ceph blocklist", blocklist(&cli, ctx.standby_site()).await)];
-    if let (RunKind::Takeover, Some(program)) = (ctx.order.kind, ctx.pair.rbd_of_active()) {
+    if let (true, Some(program)) = (ctx.uses_clone(), ctx.pair.rbd_of_active()) {
         let cli = Cli::of_rbd(program, settings.timeout.0);
         let there = match read_only(&cli, settings, ctx.active_site()).await {
             Err(fault) => Found::Untried(fault),
@@ -89,7 +89,7 @@ mod tests {
         pair.clone.rbd = Some(settings.rbd.clone());
         (pair.storage, pair.takeover) = (Storage::Rbd(settings), Takeover::Clone);
         let sites = SiteNames { remote: Some("gz".into()), local: Some("sh".into()) };
-        all(&super::super::context(Arc::new(pair), sites, None, None)).await
+        all(&ReadContext::new(Arc::new(pair), sites)).await
     }
 
     #[tokio::test]

@@ -12,7 +12,7 @@ use jiff::{SignedDuration, Timestamp};
 use kube::client::Body;
 use understudy_clients::http::time_in;
 
-use crate::Context;
+use crate::ReadContext;
 use crate::context::check::{Found, Proof};
 use crate::nexus::api_of;
 
@@ -25,7 +25,7 @@ const WITHIN: Duration = Duration::from_secs(5);
 /// The `Date` of an answer, if there is one.
 type Asked<'a> = BoxFuture<'a, Option<Timestamp>>;
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let (active, standby) = (ctx.active_site(), ctx.standby_site());
     let mut clocks: Vec<(&str, Asked<'_>)> = vec![(active, Box::pin(of_nexus(ctx)))];
     clocks.extend(ctx.primary.iter().map(|client| (active, Box::pin(of_api_server(client)) as Asked<'_>)));
@@ -55,7 +55,7 @@ async fn of_api_server(client: &kube::Client) -> Option<Timestamp> {
     time_in(client.send(request).await.ok()?.headers(), DATE)
 }
 
-async fn of_nexus(ctx: &Context) -> Option<Timestamp> {
+async fn of_nexus(ctx: &ReadContext) -> Option<Timestamp> {
     let nexus = ctx.pair.nexus.as_ref()?;
     api_of(&nexus.primary, nexus).await.ok()?.date().await.ok()?
 }

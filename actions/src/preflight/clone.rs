@@ -2,20 +2,18 @@
 //!
 //! An encrypted volume cannot be cloned, and a static one can only be mounted. Start reading at [`all`].
 
-use understudy_core::RunKind;
-
 use crate::context::check::{Found, Proof};
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::{image_of, is_encrypted, is_static};
 use crate::steps::on_clone::clone::{cloneable, static_because};
 use crate::steps::on_clone::{self, provision};
-use crate::{Context, StepError};
+use crate::{ReadContext, StepError};
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let (Some(client), Ok(bundle)) = (&ctx.standby, ctx.bundle()) else { return Vec::new() };
     let mut proofs = Vec::new();
-    if ctx.order.kind == RunKind::Takeover {
+    if ctx.uses_clone() {
         let found = of_clone(ctx, &bundle).await.unwrap_or_else(|error| Found::Broken(error.whole()));
         proofs.push(Proof::new("clone", found));
     } else {
@@ -28,9 +26,10 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
     proofs
 }
 
-async fn of_clone(ctx: &Context, bundle: &Bundle) -> Result<Found, StepError> {
+async fn of_clone(ctx: &ReadContext, bundle: &Bundle) -> Result<Found, StepError> {
     let claim = cloneable(bundle)?;
-    let source = ctx.order.images.first().ok_or_else(|| StepError::permanent("there is no image to clone"))?;
+    let source = ctx.pair.storage.rbd().and_then(|rbd| rbd.images.first());
+    let source = &source.ok_or_else(|| StepError::permanent("there is no image to clone"))?.as_str().into();
     Ok(match provision::obstacle(ctx, &on_clone::cli(ctx)?, claim, source).await? {
         None => {
             Found::Proven("its volume comes from the provisioner; only a drill proves that the driver works".into())
@@ -43,7 +42,7 @@ async fn of_clone(ctx: &Context, bundle: &Bundle) -> Result<Found, StepError> {
 ///
 /// # Source
 /// ceph-csi, `internal/kms/secretskms.go` and `internal/rbd/encryption.go`.
-fn encrypted(ctx: &Context, Claim { volume, .. }: &Claim) -> Option<Proof> {
+fn encrypted(ctx: &ReadContext, Claim { volume, .. }: &Claim) -> Option<Proof> {
     if !is_encrypted(&volume.object) {
         return None;
     }

@@ -1,11 +1,11 @@
 //! Whether the exported objects are still what the active site has.
 
-use crate::Context;
+use crate::ReadContext;
 use crate::context::check::{Found, Proof};
 use crate::exports::capture::changes;
 use crate::exports::{Trial, Version, versions};
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let (Some(active), true) = (&ctx.primary, ctx.pair.deploy.is_some() || ctx.pair.restore.is_some()) else {
         return Vec::new();
     };
@@ -31,7 +31,7 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
 }
 
 /// The daemon compares them with the active site by itself.
-fn of_version(ctx: &Context, newest: &Version) -> Found {
+fn of_version(ctx: &ReadContext, newest: &Version) -> Found {
     let version = format!("the objects of {} as of {}", ctx.active_site(), newest.taken.strftime("%Y-%m-%d %H:%M UTC"));
     match &newest.trial {
         Trial::Proven { .. } => Found::Proven(format!("{version}; {} would take them", ctx.standby_site())),

@@ -8,7 +8,7 @@ use k8s_openapi::api::networking::v1::Ingress;
 use serde_json::{Value, json};
 use understudy_config::RouteTarget;
 
-use crate::Context;
+use crate::ReadContext;
 use crate::context::check::{Found, Proof};
 use crate::k8s::watch::Watched;
 use crate::manifests::references::is_part_of;
@@ -17,7 +17,7 @@ use crate::steps::route::{dns_update, route_check};
 use crate::steps::workload::deploy;
 
 /// - `readings`: of each target of the route.
-pub(super) async fn all(ctx: &Context, readings: &[Reading]) -> Option<Proof> {
+pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Proof> {
     let public = ctx.pair.nexus.as_ref()?.public.url.domain().map(host);
     let mut hosts = of_nexus(ctx).await;
     hosts.extend(public.clone());
@@ -63,7 +63,7 @@ pub(super) async fn all(ctx: &Context, readings: &[Reading]) -> Option<Proof> {
 }
 
 /// Whether `name` is one of `moved`, is covered by a wildcard among them, or is an alias of one.
-async fn moves(ctx: &Context, name: &str, moved: &BTreeSet<String>) -> bool {
+async fn moves(ctx: &ReadContext, name: &str, moved: &BTreeSet<String>) -> bool {
     let is_moved = |name: &str| {
         moved.contains(name) || moved.iter().filter_map(|one| one.strip_prefix('*')).any(|end| name.ends_with(end))
     };
@@ -79,7 +79,7 @@ async fn moves(ctx: &Context, name: &str, moved: &BTreeSet<String>) -> bool {
 }
 
 /// The hosts in the resource of Nexus, and those of its Ingresses at the active site if these may be listed.
-async fn of_nexus(ctx: &Context) -> BTreeSet<String> {
+async fn of_nexus(ctx: &ReadContext) -> BTreeSet<String> {
     let mut hosts = BTreeSet::new();
     let Ok(nexus) = deploy::load(ctx, None) else { return hosts };
     collect(&nexus.object["spec"], false, &mut hosts);

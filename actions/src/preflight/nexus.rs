@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use understudy_clients::nexus::{NamedChecks, NexusApi, ReadOnly, known};
 use understudy_config::{Look, Nexus, NexusLook};
-use understudy_core::{RunKind, SiteNames};
+use understudy_core::SiteNames;
 
 use crate::context::check::{Found, Proof};
 use crate::k8s::call::is_silence;
@@ -15,19 +15,19 @@ use crate::nexus::api_of;
 use crate::nexus::second_instance::{self, Fit, Layout, Survey, shared};
 use crate::steps::fence::stop;
 use crate::steps::workload::verify;
-use crate::{Context, StepError};
+use crate::{ReadContext, StepError};
 
 /// Known artifacts are downloaded, which may take a while.
 const WITHIN: Duration = Duration::from_secs(50);
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let Some(nexus) = &ctx.pair.nexus else { return Vec::new() };
     // A password that can not be read is a fault of the files.
     let Ok(api) = api_of(&nexus.primary, nexus).await else { return Vec::new() };
     let api = api.with_downloads_within(WITHIN);
     // Messages name the site that is asked.
     let asked = SiteNames { local: Some(ctx.active_site().to_owned()), remote: Some(ctx.standby_site().to_owned()) };
-    let there = Context { sites: asked, ..ctx.clone() };
+    let there = ReadContext { sites: asked, ..ctx.clone() };
     let tried = verify::settings(&there, nexus, &api, Instant::now() + WITHIN).await;
     if let Some((_, Err(error))) = tried.iter().find(|(_, tried)| matches!(tried, Err(StepError::Transient { .. }))) {
         // Once is enough.
@@ -45,7 +45,7 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
         _ => None,
     };
     let survey = second_instance::survey(&ctx.pair, ctx.active_site(), &api, pod.as_ref()).await;
-    if ctx.order.kind == RunKind::Takeover {
+    if ctx.uses_clone() {
         proofs.push(Proof::new("nexus fence", fence(ctx, &api).await));
         proofs.extend(for_a_clone(survey));
     } else {
@@ -87,7 +87,7 @@ fn for_a_promote(survey: Survey, site: &str) -> Vec<Proof> {
 }
 
 /// Which fence this Nexus gets in a takeover or switchover.
-async fn fence(ctx: &Context, api: &NexusApi) -> Found {
+async fn fence(ctx: &ReadContext, api: &NexusApi) -> Found {
     let site = ctx.active_site();
     match api.read_only().await {
         Ok(ReadOnly::Absent) => {}
@@ -112,7 +112,7 @@ async fn fence(ctx: &Context, api: &NexusApi) -> Found {
 }
 
 /// Known artifacts that are right today, and may not be in an outage.
-async fn choice_of_artifacts(ctx: &Context, api: &NexusApi) -> Option<Proof> {
+async fn choice_of_artifacts(ctx: &ReadContext, api: &NexusApi) -> Option<Proof> {
     ctx.pair.verify.artifacts.first()?;
     let repositories = api.repositories().await.ok()?;
     let objections = ctx.pair.verify.artifacts.iter().filter_map(|artifact| {
@@ -126,7 +126,7 @@ async fn choice_of_artifacts(ctx: &Context, api: &NexusApi) -> Option<Proof> {
 }
 
 /// Community Edition counts each request to a repository, also those of the canary probe.
-async fn request_limit(ctx: &Context, api: &NexusApi) -> Option<Proof> {
+async fn request_limit(ctx: &ReadContext, api: &NexusApi) -> Option<Proof> {
     /// PUT, GET and DELETE.
     const PER_CANARY: u128 = 3;
     const DAY_MS: u128 = 24 * 3600 * 1000;
@@ -152,7 +152,7 @@ async fn canaries(user: &str, canaries: &str, api: &NexusApi) -> Found {
     }
 }
 
-async fn system_checks(ctx: &Context, nexus: &Nexus, user: &str, api: &NexusApi) -> Found {
+async fn system_checks(ctx: &ReadContext, nexus: &Nexus, user: &str, api: &NexusApi) -> Found {
     let checks = match api.checks().await {
         Ok(Some(checks)) => checks,
         Ok(None) => return Found::Warning(format!("{user} may not read them: give it the privilege nx-metrics-all")),

@@ -9,7 +9,7 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 use serde_json::Value;
 
-use crate::Context;
+use crate::ReadContext;
 use crate::context::check::{Found, Proof};
 use crate::exports::dry_run;
 use crate::k8s::call::read;
@@ -18,7 +18,7 @@ use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::custom_resource::{CustomResource, replace_registries};
 use crate::steps::workload::deploy;
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };
     let Ok(resource) = deploy::load(ctx, Some(&bundle)) else { return Vec::new() };
     let site = ctx.standby_site();
@@ -66,7 +66,7 @@ fn of_manifest(resource: &CustomResource) -> Option<Wanted> {
 }
 
 /// Only its operator knows what a custom resource becomes.
-async fn of_active_site(ctx: &Context, bundle: &Bundle) -> Option<Wanted> {
+async fn of_active_site(ctx: &ReadContext, bundle: &Bundle) -> Option<Wanted> {
     let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
     let spec = bundle.pods(&all).next()?.spec.clone()?;
     Some(Wanted { spec, is_guess: true })
@@ -111,7 +111,7 @@ fn affinity(claim: &Claim) -> Option<(String, Vec<NodeSelectorTerm>)> {
 }
 
 /// A kubelet reports only some of its images, so that one which is not seen may be there.
-fn images(ctx: &Context, nodes: &[&Node], pod: Option<Wanted>) -> Found {
+fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<Wanted>) -> Found {
     let Some(Wanted { spec, .. }) = pod else {
         return Found::Untried(format!("the pod of Nexus at {} can not be read, which names them", ctx.active_site()));
     };

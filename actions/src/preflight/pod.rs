@@ -5,9 +5,9 @@
 
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
-use understudy_core::RunKind;
 
 use crate::context::check::{Found, Proof};
+use crate::context::read::NO_RUN;
 use crate::exports::dry_run;
 use crate::k8s::call::{is_forbidden, is_silence};
 use crate::k8s::object::Object;
@@ -19,14 +19,14 @@ use crate::manifests::custom_resource::{CustomResource, replace_registries};
 use crate::steps::on_clone::init_pod::{self, accepted, remove_fields};
 use crate::steps::on_clone::isolation;
 use crate::steps::workload::deploy;
-use crate::{Context, StepError};
+use crate::{ReadContext, StepError};
 
 const NAME: &str = "understudy-preflight";
 
 /// What the scheduler and the admission of the active site have added to its pod.
 const ADDED: [&str; 5] = ["nodeName", "priority", "preemptionPolicy", "overhead", "ephemeralContainers"];
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };
     let Ok(resource) = deploy::load(ctx, Some(&bundle)) else { return Vec::new() };
     let untried = |why: String| vec![Proof::new("pod", Found::Untried(why))];
@@ -39,8 +39,8 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
     };
     let at = Object::core(client, &bundle.namespace, "Pod", NAME);
     let mut proofs = vec![Proof::new("pod", admitted(ctx, accepted(ctx, &at, copy_of(ctx, &pod)).await, true))];
-    if ctx.order.kind == RunKind::Takeover {
-        let init = init_pod::manifest(ctx, NAME, &bundle, &template, &resource);
+    if ctx.uses_clone() {
+        let init = init_pod::manifest(ctx, NO_RUN, NAME, &bundle, &template, &resource);
         proofs.push(Proof::new("init pod", admitted(ctx, accepted(ctx, &at, init).await, false)));
         let policies = isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await;
         let found = match policies {
@@ -58,7 +58,7 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
 }
 
 /// A warning if `deploy` waits for a condition that the operator of the active site does not report at all.
-async fn conditions(ctx: &Context, resource: &CustomResource) -> Option<Proof> {
+async fn conditions(ctx: &ReadContext, resource: &CustomResource) -> Option<Proof> {
     let current = resource.at(ctx.primary.as_ref()?).await.ok()?.get().await.ok()??;
     let reported = current.data["status"]["conditions"].as_array().filter(|_| !resource.is_workload())?;
     let mut wanted = ctx.pair.deploy.as_ref()?.conditions.iter();
@@ -72,14 +72,14 @@ async fn conditions(ctx: &Context, resource: &CustomResource) -> Option<Proof> {
     Some(Proof::new("conditions", Found::Warning(warning)))
 }
 
-async fn of_active_site(ctx: &Context, bundle: &Bundle) -> Option<(Pod, PodTemplate)> {
+async fn of_active_site(ctx: &ReadContext, bundle: &Bundle) -> Option<(Pod, PodTemplate)> {
     let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
     let shell = Shell::of(&all, bundle.claim_names())?;
     Some((shell.pod.clone(), PodTemplate::of(shell.pod, shell.container)))
 }
 
 /// `pod` as its controller would create it. Its environment is left out: a refusal might repeat a secret from it.
-fn copy_of(ctx: &Context, pod: &Pod) -> Value {
+fn copy_of(ctx: &ReadContext, pod: &Pod) -> Value {
     let mut spec = pod.spec.clone().unwrap_or_default();
     for container in spec.containers.iter_mut().chain(spec.init_containers.iter_mut().flatten()) {
         container.env = None;
@@ -94,7 +94,7 @@ fn copy_of(ctx: &Context, pod: &Pod) -> Value {
 }
 
 /// - `is_of_operator`: whether the operator would create this pod, not the daemon.
-fn admitted(ctx: &Context, tried: Result<Value, StepError>, is_of_operator: bool) -> Found {
+fn admitted(ctx: &ReadContext, tried: Result<Value, StepError>, is_of_operator: bool) -> Found {
     let is_patched = ctx.pair.deploy.as_ref().is_some_and(|deploy| !deploy.patch.is_empty());
     match tried {
         Ok(_) => Found::Proven("the API server would admit it".into()),

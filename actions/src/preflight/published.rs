@@ -14,9 +14,9 @@ use crate::k8s::watch::Watched;
 use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::references::is_part_of;
 use crate::steps::workload::deploy;
-use crate::{Context, StepError};
+use crate::{ReadContext, StepError};
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let (Some(client), Ok(resource)) = (&ctx.standby, deploy::load(ctx, None)) else { return Vec::new() };
     let wanted = Published::of(&resource.object["spec"]);
     if wanted.ports.is_empty() && wanted.hosts.is_empty() {

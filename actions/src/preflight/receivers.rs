@@ -14,11 +14,11 @@ use understudy_config::{Notify, Receiver};
 use url::Url;
 
 use crate::context::check::{Found, Proof};
-use crate::{Context, notify};
+use crate::{ReadContext, notify};
 
 const WITHIN: Duration = Duration::from_secs(10);
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let receivers: Vec<Receiver> = ctx.pair.notify.iter().flat_map(Receiver::each_server).collect();
     let tried = receivers.iter().map(async |Receiver { to, .. }| {
         let found = match to {
@@ -76,7 +76,7 @@ mod tests {
         let hook =
             |address: std::net::SocketAddr| format!("{{ webhook: {{ url: 'http://{address}/hook?key=secret' }} }}");
         let settings = format!("notify: [{}, {}],", hook(there), hook(nobody().await));
-        let ctx = super::super::context(Arc::new(pair(&settings)), SiteNames::default(), None, None);
+        let ctx = ReadContext::new(Arc::new(pair(&settings)), SiteNames::default());
 
         let proofs = all(&ctx).await;
 

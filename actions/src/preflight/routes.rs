@@ -15,7 +15,7 @@ use super::{hosts, write_back};
 use crate::context::check::{Found, Proof};
 use crate::steps::route::backend::{Reading, Trial};
 use crate::steps::route::{dns_update, route_check, switch, webhook};
-use crate::{Context, StepError};
+use crate::{ReadContext, StepError};
 
 /// A TTL up to this is never warned of: few DNS services offer less.
 const SHORT_TTL: Duration = Duration::from_secs(60);
@@ -26,7 +26,7 @@ const NEXUS_STARTS: Duration = Duration::from_secs(120);
 /// For the system's resolver.
 const RESOLVE_WITHIN: Duration = Duration::from_secs(3);
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let (mut proofs, mut readings) = (Vec::new(), Vec::new());
     for (n, tried) in join_all(ctx.pair.route.iter().map(|target| try_out(ctx, target))).await.into_iter().enumerate() {
         let name = format!("route-{n}");
@@ -59,7 +59,7 @@ pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
 }
 
 /// None if nothing reads it.
-async fn try_out(ctx: &Context, target: &RouteTarget) -> Result<Option<Trial>, StepError> {
+async fn try_out(ctx: &ReadContext, target: &RouteTarget) -> Result<Option<Trial>, StepError> {
     match target {
         RouteTarget::DnsUpdate(update) => dns_update::try_out(ctx, update).await.map(Some),
         RouteTarget::Switch(switch) => switch::try_out(ctx, switch).await.map(Some),
@@ -71,7 +71,7 @@ async fn try_out(ctx: &Context, target: &RouteTarget) -> Result<Option<Trial>, S
 }
 
 /// A TTL that keeps users away for longer than the failover itself.
-fn long_ttl(ctx: &Context, reading: &Reading) -> Option<String> {
+fn long_ttl(ctx: &ReadContext, reading: &Reading) -> Option<String> {
     let start = if ctx.pair.purpose().is_failover() { NEXUS_STARTS } else { Duration::ZERO };
     let failover = ctx.pair.hold_down.0 + start;
     let ttl = reading.ttl.filter(|ttl| *ttl > failover.max(SHORT_TTL))?;
@@ -86,7 +86,7 @@ fn long_ttl(ctx: &Context, reading: &Reading) -> Option<String> {
 }
 
 /// Users do not ask a hidden primary, so its answer does not prove that they follow.
-async fn hidden_primary(ctx: &Context) -> Option<Proof> {
+async fn hidden_primary(ctx: &ReadContext) -> Option<Proof> {
     let check = ctx.pair.route_check.as_ref()?;
     let name = route_check::name(ctx, check).ok()?;
     let update = dns_update::all(ctx).find(|update| dns_update::leads(update, &name))?;

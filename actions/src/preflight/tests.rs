@@ -19,7 +19,7 @@ struct Site {
     _directories: [tempfile::TempDir; 2],
     shelf: Shelf,
     asked: Ledger,
-    ctx: Context,
+    ctx: ReadContext,
 }
 
 impl Site {
@@ -40,7 +40,11 @@ impl Site {
             _ => kept.answer(asked),
         });
         let sites = SiteNames { remote: Some("gz".into()), local: Some("sh".into()) };
-        let ctx = context(Arc::new(pair(&format!("{settings} {deploy}"))), sites, active, Some(client));
+        let ctx = ReadContext {
+            primary: active,
+            standby: Some(client),
+            ..ReadContext::new(Arc::new(pair(&format!("{settings} {deploy}"))), sites)
+        };
         Self { _directories: [bundle, elsewhere], shelf, asked, ctx }
     }
 

@@ -10,14 +10,14 @@ use kube::Api;
 use kube::api::ListParams;
 use serde_json::Value;
 
-use crate::Context;
+use crate::ReadContext;
 use crate::context::check::{Found, Proof};
 use crate::exports::dry_run;
 use crate::k8s::call::read;
 
 const NAME: &str = "volumes";
 
-pub(super) async fn all(ctx: &Context) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };
     let site = ctx.standby_site();
     let classes: Api<StorageClass> = Api::all(client.clone());

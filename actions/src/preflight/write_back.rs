@@ -12,7 +12,7 @@ use serde_json::json;
 use understudy_clients::dns;
 use understudy_config::{RouteTarget, Switch};
 
-use crate::Context;
+use crate::ReadContext;
 use crate::context::check::{Found, Proof};
 use crate::k8s::external_dns::Instance;
 use crate::k8s::watch::Watched;
@@ -25,7 +25,7 @@ const NAME: &str = "external-dns";
 const ASK_WITHIN: Duration = Duration::from_secs(3);
 
 /// - `readings`: of each target of the route.
-pub(super) async fn all(ctx: &Context, readings: &[Reading]) -> Option<Proof> {
+pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Proof> {
     let hosts: BTreeSet<&str> = readings.iter().flat_map(|reading| &reading.names).map(String::as_str).collect();
     if hosts.is_empty() {
         return None;
@@ -68,7 +68,7 @@ pub(super) async fn all(ctx: &Context, readings: &[Reading]) -> Option<Proof> {
 }
 
 /// Whether a TXT record gives `host` to `instance`; none if no authoritative server tells.
-async fn owns(ctx: &Context, instance: &Instance, host: &str) -> Option<bool> {
+async fn owns(ctx: &ReadContext, instance: &Instance, host: &str) -> Option<bool> {
     let mark = format!("external-dns/owner={}", instance.owner());
     for name in instance.owner_records(host)? {
         let name = dns_update::absolute(&name).ok()?;

@@ -16,6 +16,7 @@
 
 pub(crate) mod carry;
 pub(crate) mod copy_back;
+mod dry_run;
 pub(crate) mod hand_over;
 pub(crate) mod home;
 mod ledger;
@@ -27,4 +28,4 @@ mod sites;
 pub(crate) mod survey;
 pub(crate) mod unfence;
 
-pub use self::survey::dry_run;
+pub use self::survey::preview;

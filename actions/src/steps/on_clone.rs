@@ -38,8 +38,9 @@ use understudy_clients::rbd::{Cli, pool_of};
 use understudy_core::{ImageName, RecoveryPoint, Step};
 
 use self::provision::Provisioned;
+use crate::context::read::NO_RUN;
 use crate::manifests::bundle::Bundle;
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
 /// The names of our objects begin with it, and the name of the run follows.
 const PREFIX: &str = "understudy-";
@@ -115,7 +116,7 @@ impl Clone {
         Self::named(ctx, ctx.order.run.as_str())
     }
 
-    fn named(ctx: &Context, run: &str) -> Self {
+    fn named(ctx: &ReadContext, run: &str) -> Self {
         let run = run.to_owned();
         let site = ctx.sites.local.iter().map(|site| format!("-{}", as_label(site)));
         Self { name: format!("{PREFIX}{run}{}", site.collect::<String>()), run, image: None, provisioned: None }
@@ -131,7 +132,7 @@ impl Clone {
     }
 
     /// The objects of the pair with the clone in the place of the mirrored image.
-    fn bundle(&self, ctx: &Context) -> Result<Bundle, StepError> {
+    fn bundle(&self, ctx: &ReadContext) -> Result<Bundle, StepError> {
         let mut bundle = ctx.bundle()?;
         for claim in &mut bundle.claims {
             match &self.provisioned {
@@ -154,12 +155,12 @@ fn as_label(name: &str) -> String {
 }
 
 /// The objects that the step `clone` would make, to have them judged.
-pub(crate) fn bundle_to_try(ctx: &Context) -> Result<Bundle, StepError> {
-    Clone::new(ctx).bundle(ctx)
+pub(crate) fn bundle_to_try(ctx: &ReadContext) -> Result<Bundle, StepError> {
+    Clone::named(ctx, NO_RUN).bundle(ctx)
 }
 
 /// The `rbd` of the images.
-pub(crate) fn cli(ctx: &Context) -> Result<Cli<'_>, StepError> {
+pub(crate) fn cli(ctx: &ReadContext) -> Result<Cli<'_>, StepError> {
     let settings = ctx.pair.storage.rbd().map(Cli::of);
     settings.ok_or_else(|| StepError::permanent("a clone needs storage: { rbd: … }, and the settings have none"))
 }

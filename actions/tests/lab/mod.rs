@@ -428,12 +428,10 @@ impl Trial<'_> {
         };
         let pair: Pair = serde_saphyr::from_str(&pair).unwrap();
         let gate = Arc::new(Gate { step, notes: self.notes.clone(), told: self.told.clone() });
-        Context {
-            state: self.state.path().to_owned(),
-            program: self.program.clone(),
-            standby: self.csi_addons.as_ref().map(|by| by.standby.clone()),
-            ..context(order, pair, gate)
-        }
+        Context { program: self.program.clone(), ..context(order, pair, gate) }.with(|read| {
+            read.state = self.state.path().to_owned();
+            read.standby = self.csi_addons.as_ref().map(|by| by.standby.clone());
+        })
     }
 
     fn folder(&self, image: usize) -> PathBuf {

@@ -10,7 +10,7 @@ use kube::api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, List
 use kube::config::{AuthInfo, Kubeconfig};
 use kube::{Api, Client};
 use serde_json::{Value, json};
-use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError, run};
+use understudy_actions::{Gatekeeper, Later, Permit, StepError, run};
 use understudy_config::{Cluster, Pair};
 use understudy_core::{Failure, Finding, Step, StepResult};
 
@@ -136,12 +136,11 @@ impl Bench {
 
     pub async fn run(&self, step: Step) -> StepResult {
         let order = order(&format!("{}-1-failover", self.name), step);
-        run(Context {
-            primary: Some(self.a.clone()),
-            standby: Some(self.b.clone()),
-            state: self.directory.path().into(),
-            ..context(order, self.pair.clone(), Arc::new(Open))
-        })
+        run(context(order, self.pair.clone(), Arc::new(Open)).with(|read| {
+            read.primary = Some(self.a.clone());
+            read.standby = Some(self.b.clone());
+            read.state = self.directory.path().into();
+        }))
         .await
     }
 

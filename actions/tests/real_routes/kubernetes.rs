@@ -9,7 +9,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use understudy_actions::{Context, run};
+use understudy_actions::run;
 use understudy_clients::kubernetes::{self, Patience};
 use understudy_config::Cluster;
 use understudy_core::Step;
@@ -79,9 +79,8 @@ async fn the_objects_of_the_manual_go_there_and_back_through_every_fault() {
         }
     }
 
-    let with = |client: &kube::Client, settings: &str, gate| Context {
-        standby: Some(client.clone()),
-        ..context_of(Step::Route(0), settings, gate)
+    let with = |client: &kube::Client, settings: &str, gate| {
+        context_of(Step::Route(0), settings, gate).with(|read| read.standby = Some(client.clone()))
     };
     let endpoint = only_the_route("A DNSEndpoint");
     let reader = server.client_of("reader", server.address()).await;
@@ -128,7 +127,7 @@ async fn the_objects_of_the_manual_go_there_and_back_through_every_fault() {
         let record = format!("a-nexus.example.net 1 TXT \"heritage=external-dns,external-dns/owner={owner}\"");
         overtake(bind.address, &format!("update delete a-nexus.example.net\nupdate add {record}"));
         let tried =
-            preflight(Context { primary: Some(active.clone()), ..with(&daemon, settings, Arc::default()) }).await;
+            preflight(with(&daemon, settings, Arc::default()).with(|read| read.primary = Some(active.clone()))).await;
         assert!(tried.contains(&format!("external-dns: {expected}")), "{expected}: {tried}");
     }
 }

@@ -158,7 +158,7 @@ impl RoundTrip<'_> {
 
     /// - `earlier`: the gate of the attempt before, with its notes.
     pub fn context(&self, kind: RunKind, gate: Arc<Gate>, earlier: &Gate) -> Context {
-        let mut ctx = Context { standby: self.cluster.clone(), ..context_of(Step::Route(0), self.settings, gate) };
+        let mut ctx = context_of(Step::Route(0), self.settings, gate).with(|read| read.standby = self.cluster.clone());
         let order = Arc::get_mut(&mut ctx.order).unwrap();
         order.kind = kind;
         order.notes.extend(earlier.notes().into_iter().map(|(key, value)| (format!("route-0/{key}"), value)));

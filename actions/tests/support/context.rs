@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use understudy_actions::{Context, Gatekeeper};
+use understudy_actions::{Context, Gatekeeper, ReadContext};
 use understudy_config::Pair;
 use understudy_core::{RunKind, SiteNames, Step, StepOrder};
 
@@ -29,12 +29,14 @@ pub fn order(run: &str, step: Step) -> StepOrder {
 /// The context of a step that needs no API server and stores nothing.
 pub fn context(order: StepOrder, pair: impl Into<Arc<Pair>>, gate: Arc<dyn Gatekeeper>) -> Context {
     Context {
+        read: ReadContext {
+            pair: pair.into(),
+            sites: SiteNames { remote: Some("gz".into()), local: Some("sh".into()) },
+            primary: None,
+            standby: None,
+            state: std::env::temp_dir(),
+        },
         order: Arc::new(order),
-        pair: pair.into(),
-        sites: SiteNames { remote: Some("gz".into()), local: Some("sh".into()) },
-        primary: None,
-        standby: None,
-        state: std::env::temp_dir(),
         program: "understudy".into(),
         gate,
     }

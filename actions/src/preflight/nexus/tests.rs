@@ -293,7 +293,11 @@ impl Site {
         pair.probes.push(crate::testing::yaml("{ name: health, nexus: checks }"));
         let client = Some(self.client.clone());
         let base = context(pair, step, &self.gate);
-        let mut ctx = Context { primary: client.clone(), standby: client, state: self.state.path().into(), ..base };
+        let mut ctx = base.with(|read| {
+            read.primary = client.clone();
+            read.standby = client;
+            read.state = self.state.path().into();
+        });
         let order = Arc::make_mut(&mut ctx.order);
         order.kind = kind;
         order.notes = self.gate.notes().into_iter().map(|(key, value)| (format!("fence/{key}"), value)).collect();
@@ -318,7 +322,13 @@ impl Site {
     }
 
     async fn proof_for(&self, kind: RunKind, name: &str) -> Option<Found> {
-        let all = super::all(&self.context(kind, Step::Recheck)).await;
+        let mut ctx = self.context(kind, Step::Recheck).read;
+        Arc::make_mut(&mut ctx.pair).takeover = if kind == RunKind::Takeover {
+            understudy_config::Takeover::Clone
+        } else {
+            understudy_config::Takeover::Promote
+        };
+        let all = super::all(&ctx).await;
         all.into_iter().find(|proof| proof.name == name).map(|proof| proof.found)
     }
 }

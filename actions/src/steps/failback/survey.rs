@@ -1,15 +1,14 @@
 //! Step `survey` of a return, and `return --dry-run`: finds the clone, and checks all that can be checked before Nexus at the old site is
 //! stopped. It changes nothing at either site. Start reading at [`run`].
 
-use std::sync::Arc;
-
 use k8s_openapi::api::core::v1::Pod;
 use understudy_clients::nexus::ReadOnly;
 use understudy_clients::rbd::blocks::SCAN_WITHIN;
 use understudy_clients::rbd::{self, beside};
 use understudy_clients::rbd_diff::{Diff, total};
-use understudy_core::{RunKind, StepOrder, WAITS};
+use understudy_core::WAITS;
 
+use super::dry_run;
 use super::sites::{Difference, Sites, size};
 use crate::k8s::pods;
 use crate::nexus::api_of;
@@ -20,7 +19,7 @@ use crate::steps::on_clone::{Clone, serving};
 use crate::steps::reprotect::image_at;
 use crate::steps::switchover::service;
 use crate::steps::switchover::side::Side;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// What the last pass, `verify` and the route add to the start of Nexus, in seconds.
 const BESIDE_START: i64 = 20;
@@ -59,8 +58,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 ///
 /// # Errors
 /// What stands against it.
-pub async fn dry_run(ctx: Context) -> Result<Vec<String>, StepError> {
-    let ctx = Context { order: Arc::new(StepOrder { kind: RunKind::Return, ..(*ctx.order).clone() }), ..ctx };
+pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
+    let ctx = dry_run::context(ctx);
     let Survey { sites, difference, room, interruption, .. } = survey(&ctx).await?;
     let (here, there, Sites { clone, image, .. }) = (sites.here.name(), sites.there.name(), &sites);
     Ok(vec![

@@ -21,7 +21,7 @@ use crate::k8s::call::{get, judged};
 use crate::k8s::object::written;
 use crate::nexus::second_instance;
 use crate::rbd::verdict::Verdict;
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
 /// The note that this run stops Nexus instead of making it read-only, with the grace period of its pod in seconds. The core adds these to
 /// the time limit of the step.
@@ -72,7 +72,7 @@ async fn prepare(ctx: &Context) -> Result<u64, StepError> {
 ///
 /// # Errors
 /// What stands against it, and the fix.
-pub(crate) async fn try_out(ctx: &Context) -> Result<u64, StepError> {
+pub(crate) async fn try_out(ctx: &ReadContext) -> Result<u64, StepError> {
     let at = ctx.active_site();
     if !ctx.pair.fence.workload {
         return Err(StepError::permanent("the settings do not allow it: write `fence: { workload: true }`"));
@@ -96,13 +96,13 @@ pub(crate) async fn try_out(ctx: &Context) -> Result<u64, StepError> {
     if let Some(pod) = look.pods.first() {
         judged(site.pods.delete(&pod.name_any(), &dry)).await.map_err(|fault| fault.of_read(right("pods".into())))?;
     }
-    site.nexus.try_apply(&ctx.with_sites_swapped(), &written(json!(resource))).await?;
+    site.nexus.try_apply(&ctx.swapped(), &written(json!(resource))).await?;
     let periods = look.pods.iter().filter_map(|pod| pod.spec.as_ref()?.termination_grace_period_seconds);
     Ok(periods.max().map_or(30, i64::unsigned_abs))
 }
 
 /// The claim of a template outlives its StatefulSet. One that has an owner, or is a part of a Helm release, does not.
-pub(crate) async fn refuse_claims_that_go_with_it(ctx: &Context) -> Result<(), StepError> {
+pub(crate) async fn refuse_claims_that_go_with_it(ctx: &ReadContext) -> Result<(), StepError> {
     let bundle = ctx.bundle()?;
     let api: Api<PersistentVolumeClaim> = Api::namespaced(ctx.primary()?.clone(), &bundle.namespace);
     for name in bundle.claims.iter().map(|one| &one.claim.name) {

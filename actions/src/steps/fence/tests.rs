@@ -422,7 +422,10 @@ impl Site {
         let held = shelf.clone();
         let (client, asked) = server(move |asked| answer(&held, asked));
         let base = context(pair(&settings), Step::Fence, &gate);
-        let ctx = Context { primary: Some(client), state: state.path().into(), ..base };
+        let ctx = base.with(|read| {
+            read.primary = Some(client);
+            read.state = state.path().into();
+        });
         shelf.put(NODE, node("True"));
         Self { _files: [files, state], shelf, asked, gate, ctx }
     }

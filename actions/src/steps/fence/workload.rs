@@ -27,7 +27,7 @@ use crate::k8s::call::{is_refused, is_silence, only, try_write};
 use crate::k8s::pods;
 use crate::rbd::verdict::Verdict;
 use crate::steps::workload::deploy;
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
 /// An active site that gives no answer for this long is not asked any more.
 pub(super) const GIVE_UP: Duration = Duration::from_secs(4);
@@ -138,7 +138,7 @@ impl Silence {
     }
 }
 
-pub(crate) async fn site_of(ctx: &Context) -> Result<Site, StepError> {
+pub(crate) async fn site_of(ctx: &ReadContext) -> Result<Site, StepError> {
     let client = ctx.primary.as_ref();
     let client = client.ok_or_else(|| StepError::permanent("there is no clusters.primary in the settings"))?;
     let bundle = ctx.bundle()?;

@@ -21,7 +21,7 @@ use crate::manifests::ceph_csi::is_encrypted;
 use crate::rbd::images::exists;
 use crate::rbd::{change, change_again, snapshots};
 use crate::steps::workload::{bound, restore};
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// In an outage the provisioner is waited for no longer than this. It needs about a second.
 const PROVISIONER_WITHIN: Duration = Duration::from_secs(30);
@@ -159,7 +159,7 @@ async fn choose_volume(
     Ok(())
 }
 
-pub(crate) fn static_because(ctx: &Context, why: &str) -> String {
+pub(crate) fn static_because(ctx: &ReadContext, why: &str) -> String {
     format!(
         "a clone at {} gets a static volume, which cannot be expanded, snapshotted or replicated by csi-addons, because {why}",
         ctx.standby_site()

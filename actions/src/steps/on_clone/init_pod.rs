@@ -23,7 +23,7 @@ use crate::k8s::watch::{Watched, look_until};
 use crate::k8s::{events, pods};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::custom_resource::{CustomResource, replace_registries};
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
 /// The image may have to be pulled first.
 const WITHIN: Duration = Duration::from_secs(240);
@@ -68,7 +68,8 @@ pub(super) async fn run(
 ) -> Result<(), StepError> {
     let client = ctx.standby()?;
     let at = Object::core(client, &bundle.namespace, "Pod", &clone.name);
-    let mut pod = accepted(ctx, &at, manifest(ctx, &clone.name, bundle, template, resource)).await?;
+    let mut pod =
+        accepted(ctx, &at, manifest(ctx, ctx.order.run.as_str(), &clone.name, bundle, template, resource)).await?;
     ctx.gate.note("waits-init-pod", WITHIN.as_secs().to_string()).await?;
     loop {
         objects::delete_and_wait(ctx, &at, clone, &mut Looks::within(GONE_WITHIN)).await?;
@@ -91,7 +92,7 @@ pub(super) async fn run(
 ///
 /// # Errors
 /// What the server says against it.
-pub(crate) async fn accepted(ctx: &Context, at: &Object, mut pod: Value) -> Result<Value, StepError> {
+pub(crate) async fn accepted(ctx: &ReadContext, at: &Object, mut pod: Value) -> Result<Value, StepError> {
     // An existing pod of the same name would make this an update, of which the server allows few.
     let mut probe = pod.clone();
     let probe_at = at.named(&format!("{}-dry-run", at.name));
@@ -179,22 +180,23 @@ fn refusal(ctx: &Context, end: &ContainerStateTerminated) -> StepError {
 }
 
 /// What Nexus shows as the reason.
-fn marker(ctx: &Context) -> String {
+fn marker(run: &str) -> String {
     let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.000Z").to_string();
-    let reason = format!("prepared by understudy, run {}", ctx.order.run);
+    let reason = format!("prepared by understudy, run {run}");
     json!({ "reason": reason, "frozenAt": now, "frozenBy": "understudy", "frozenByIp": "127.0.0.1" }).to_string()
 }
 
 /// The pod. It asks for the resources of Nexus, and so fits every quota and limit range that Nexus fits.
 pub(crate) fn manifest(
-    ctx: &Context,
+    ctx: &ReadContext,
+    run: &str,
     name: &str,
     bundle: &Bundle,
     template: &PodTemplate,
     resource: &CustomResource,
 ) -> Value {
     let claim = bundle.claims.first().map_or("", |claim| claim.claim.name.as_str());
-    let env = [("MARKER", marker(ctx)), ("LIMIT", LIMIT.into()), ("DATA", "/nexus-data".into())];
+    let env = [("MARKER", marker(run)), ("LIMIT", LIMIT.into()), ("DATA", "/nexus-data".into())];
     let env = env.map(|(name, value)| json!({ "name": name, "value": value }));
     let container = |name: &str, script: &str| {
         json!({

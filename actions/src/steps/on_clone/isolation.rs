@@ -20,7 +20,7 @@ use crate::k8s::object::Object;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::Bundle;
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
 /// Only the init pod has this label.
 pub(super) const TEST_LABEL: &str = "understudy/isolation-test";
@@ -89,7 +89,7 @@ pub(super) fn not_enforced(site: &str) -> String {
 /// # Errors
 /// [`StepError::Permanent`] that names the policies.
 pub(crate) async fn check_others(
-    ctx: &Context,
+    ctx: &ReadContext,
     namespace: &str,
     labels: &BTreeMap<String, String>,
     is_on_host_network: bool,

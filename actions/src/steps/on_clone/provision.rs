@@ -25,7 +25,7 @@ use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::{Handle, image_of};
 use crate::rbd::images::exists;
 use crate::rbd::{change, change_again};
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
 /// A PersistentVolume that the provisioner has made for a clone. It is noted in the journal before its image is touched.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -53,7 +53,7 @@ impl Provisioned {
 /// # Errors
 /// [`StepError::Transient`] if the API server does not answer.
 pub(crate) async fn obstacle(
-    ctx: &Context,
+    ctx: &ReadContext,
     cli: &Cli<'_>,
     claim: &Claim,
     source: &ImageName,

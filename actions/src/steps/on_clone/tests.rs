@@ -93,7 +93,7 @@ impl Site {
             notes: notes.collect(),
             ..(*base.order).clone()
         };
-        Context { standby: Some(self.client.clone()), order: Arc::new(order), ..base }
+        Context { order: Arc::new(order), ..base }.with(|read| read.standby = Some(self.client.clone()))
     }
 }
 

@@ -69,13 +69,11 @@ impl Sites {
             notes: notes.chain(said).collect(),
             ..(*base.order).clone()
         };
-        Context {
-            primary: Some(self.api_there.clone()),
-            standby: Some(self.api.clone()),
-            state: self.state.path().into(),
-            order: Arc::new(order),
-            ..base
-        }
+        Context { order: Arc::new(order), ..base }.with(|read| {
+            read.primary = Some(self.api_there.clone());
+            read.standby = Some(self.api.clone());
+            read.state = self.state.path().into();
+        })
     }
 
     fn can_disable_mirroring(&self) {

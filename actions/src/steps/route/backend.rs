@@ -5,10 +5,10 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use understudy_config::Switch;
-use understudy_core::Site;
+use understudy_core::{Site, StepOrder};
 
 use crate::manifests::manifest::Fault;
-use crate::{Context, Later, Permit, StepError};
+use crate::{Context, Later, Permit, ReadContext, StepError};
 
 /// The key of the note that has [`Seen::details`] from before the first write.
 pub(crate) const BEFORE: &str = "before";
@@ -18,14 +18,14 @@ pub trait Route: Send + Sync {
     /// What messages call it.
     fn name(&self) -> String;
 
-    /// Reads where it leads.
-    fn read<'a>(&'a self, ctx: &'a Context) -> Later<'a, Result<Seen, StepError>>;
+    /// Reads its current value. `order` is that of the running step, if there is one.
+    fn read<'a>(&'a self, ctx: &'a ReadContext, order: Option<&'a StepOrder>) -> Later<'a, Result<Seen, StepError>>;
 
     /// Leads it to the standby site. If the other end can compare, only while it still has what was `seen`.
     fn set<'a>(&'a self, ctx: &'a Context, seen: &'a Seen, permit: Permit) -> Later<'a, Result<(), StepError>>;
 
     /// Tries [`Route::set`] without changing anything, as far as that is possible. Returns what this has proven.
-    fn try_out<'a>(&'a self, _: &'a Context, _: &'a Seen) -> Later<'a, Result<Option<&'static str>, StepError>> {
+    fn try_out<'a>(&'a self, _: &'a ReadContext, _: &'a Seen) -> Later<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async { Ok(None) })
     }
 }

@@ -6,11 +6,11 @@ use futures::future::join_all;
 use tokio::time::timeout;
 use understudy_clients::http::shown;
 use understudy_config::{Pair, RouteTarget};
-use understudy_core::Site;
+use understudy_core::{Site, StepOrder};
 
-use crate::Context;
 use crate::steps::route::backend::Reading;
 use crate::steps::route::{dns_update, switch, webhook};
+use crate::{Context, ReadContext};
 
 /// The message of a failed step does not wait longer for the other targets.
 const ACCOUNT_WITHIN: Duration = Duration::from_secs(3);
@@ -35,20 +35,21 @@ fn can_be_read(target: &RouteTarget) -> bool {
 }
 
 /// Reads every target that can be read.
-pub async fn now(ctx: &Context) -> Overall {
-    let all = readings(ctx).await;
+pub async fn now(ctx: &ReadContext) -> Overall {
+    let all = readings(ctx, None).await;
     let leads = all.iter().map(|one| one.site).reduce(|one, other| one.filter(|_| one == other)).flatten();
     Overall { leads, ttl: all.iter().filter_map(|one| one.ttl).max() }
 }
 
 /// Where each of these targets leads.
 pub(crate) async fn each(ctx: &Context) -> Vec<Option<Site>> {
-    readings(ctx).await.into_iter().map(|one| one.site).collect()
+    readings(ctx, Some(&ctx.order)).await.into_iter().map(|one| one.site).collect()
 }
 
 /// Which name leads where, if the targets do not all lead to the active site.
 pub(crate) async fn account(ctx: &Context) -> Option<String> {
-    let read = |target| async move { timeout(ACCOUNT_WITHIN, of(ctx, target)).await.unwrap_or_default() };
+    let read =
+        |target| async move { timeout(ACCOUNT_WITHIN, of(ctx, Some(&ctx.order), target)).await.unwrap_or_default() };
     let all = join_all(ctx.pair.route.iter().map(read)).await;
     let said = ctx.pair.route.iter().zip(&all).map(|(target, reading)| {
         let name = if reading.names.is_empty() { name(target) } else { reading.names.join(", ") };
@@ -69,14 +70,14 @@ fn name(target: &RouteTarget) -> String {
     }
 }
 
-async fn readings(ctx: &Context) -> Vec<Reading> {
-    join_all(ctx.pair.route.iter().filter(|target| can_be_read(target)).map(|target| of(ctx, target))).await
+async fn readings(ctx: &ReadContext, order: Option<&StepOrder>) -> Vec<Reading> {
+    join_all(ctx.pair.route.iter().filter(|target| can_be_read(target)).map(|target| of(ctx, order, target))).await
 }
 
-async fn of(ctx: &Context, target: &RouteTarget) -> Reading {
+async fn of(ctx: &ReadContext, order: Option<&StepOrder>, target: &RouteTarget) -> Reading {
     let read = match target {
         RouteTarget::DnsUpdate(update) => dns_update::read(ctx, update).await,
-        RouteTarget::Switch(switch) => switch::read(ctx, switch).await,
+        RouteTarget::Switch(switch) => switch::read(ctx, order, switch).await,
         RouteTarget::Webhook(route) => {
             let Some(read) = &route.read else { return Reading::default() };
             webhook::leads_to(ctx, &route.call, read).await.map(|site| Reading { site, ..Reading::default() })

@@ -24,7 +24,7 @@ use self::server::Refused;
 pub(crate) use self::server::{Server, absolute, read_whole};
 use crate::context::poller::Looks;
 use crate::steps::route::backend::{Reading, Trial};
-use crate::{Context, Failed, StepDone, StepError};
+use crate::{Context, Failed, ReadContext, StepDone, StepError};
 
 /// The parts of an update.
 struct Plan<'a> {
@@ -64,7 +64,7 @@ pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepErro
 
 /// Where the name leads now, and whether the key may change it: if it still leads there, the server is told to delete records that
 /// it does not have, which changes nothing.
-pub(crate) async fn try_out(ctx: &Context, update: &DnsUpdate) -> Result<Trial, StepError> {
+pub(crate) async fn try_out(ctx: &ReadContext, update: &DnsUpdate) -> Result<Trial, StepError> {
     let plan = plan(update)?;
     let (name, standby, active) = (&plan.name, ctx.standby_site(), ctx.active_site());
     let (Site::Remote, before) = plan.check(ctx).await? else {
@@ -92,7 +92,7 @@ pub(crate) async fn try_out(ctx: &Context, update: &DnsUpdate) -> Result<Trial, 
 }
 
 /// The site to which the name leads.
-pub(crate) async fn read(ctx: &Context, update: &DnsUpdate) -> Result<Reading, StepError> {
+pub(crate) async fn read(ctx: &ReadContext, update: &DnsUpdate) -> Result<Reading, StepError> {
     let plan = plan(update)?;
     let (site, found) = plan.check(ctx).await?;
     Ok(plan.reading(site, &found))
@@ -114,7 +114,7 @@ fn plan(update: &DnsUpdate) -> Result<Plan<'_>, StepError> {
 
 impl Plan<'_> {
     /// Asks the zone's server where the name points to.
-    async fn check(&self, ctx: &Context) -> Result<(Site, Found), StepError> {
+    async fn check(&self, ctx: &ReadContext) -> Result<(Site, Found), StepError> {
         let found = self.found().await?;
         if let Some(site) = self.site_of(&found) {
             return Ok((site, found));
@@ -253,7 +253,7 @@ pub(crate) fn leads(update: &DnsUpdate, name: &Name) -> bool {
 }
 
 /// The updates of the route.
-pub(crate) fn all(ctx: &Context) -> impl Iterator<Item = &DnsUpdate> {
+pub(crate) fn all(ctx: &ReadContext) -> impl Iterator<Item = &DnsUpdate> {
     ctx.pair.route.iter().filter_map(|target| match target {
         RouteTarget::DnsUpdate(update) => Some(update),
         RouteTarget::Webhook(_) | RouteTarget::Switch(_) => None,

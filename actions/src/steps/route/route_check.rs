@@ -24,7 +24,7 @@ use understudy_config::{ConnectTo, Destination, DnsUpdate, Nexus, Place, RouteCh
 use crate::context::poller::Looks;
 use crate::nexus::nonce::{self, Nonce};
 use crate::steps::route::dns_update;
-use crate::{Context, Failed, StepDone, StepError};
+use crate::{Context, Failed, ReadContext, StepDone, StepError};
 
 /// Limit of one query.
 const ASK_WITHIN: Duration = Duration::from_secs(3);
@@ -69,7 +69,7 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 /// Whether each server that the step asks knows the name.
-pub(crate) async fn try_out(ctx: &Context) -> Vec<(String, Result<String, StepError>)> {
+pub(crate) async fn try_out(ctx: &ReadContext) -> Vec<(String, Result<String, StepError>)> {
     let Some(check) = &ctx.pair.route_check else { return Vec::new() };
     let servers: BTreeSet<SocketAddr> = check.authoritative.iter().chain(&check.resolvers).copied().collect();
     if servers.is_empty() {
@@ -93,7 +93,7 @@ pub(crate) async fn try_out(ctx: &Context) -> Vec<(String, Result<String, StepEr
 }
 
 /// Asks as a user would. The server of a DNS update is asked with its key, which may select the view of the users.
-pub(crate) async fn look_up(ctx: &Context, server: SocketAddr, name: &Name) -> Result<Found, DnsError> {
+pub(crate) async fn look_up(ctx: &ReadContext, server: SocketAddr, name: &Name) -> Result<Found, DnsError> {
     let has_name = |update: &&DnsUpdate| dns_update::absolute(&update.zone).is_ok_and(|zone| zone.zone_of(name));
     let update = dns_update::all(ctx).filter(has_name).find(|update| update.server == server);
     let update = update.map(|update| DnsUpdate { timeout: Span(ASK_WITHIN), ..update.clone() });
@@ -326,7 +326,7 @@ fn ways(public: &Place, proven: Option<&Name>, expected: &BTreeSet<IpAddr>) -> V
     ways
 }
 
-pub(crate) fn name(ctx: &Context, check: &RouteCheck) -> Result<Name, StepError> {
+pub(crate) fn name(ctx: &ReadContext, check: &RouteCheck) -> Result<Name, StepError> {
     let public = ctx.pair.nexus.as_ref().and_then(|nexus| nexus.public.url.domain());
     let text = check.name.as_deref().or(public).ok_or_else(|| {
         StepError::permanent("there is no name to ask for: write `name`, or a public URL with a host name")

@@ -9,12 +9,12 @@ mod program;
 
 use understudy_clients::text::brief;
 use understudy_config::Switch;
-use understudy_core::Site;
+use understudy_core::{Site, StepOrder};
 
 use crate::context::poller::Looks;
 use crate::manifests::manifest::Fault;
 use crate::steps::route::backend::{BEFORE, Reading, Route, Seen, Trial};
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// The route that `switch` describes.
 ///
@@ -38,7 +38,7 @@ pub fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
 /// [`StepError::Permanent`] if the settings are wrong or the value means neither site.
 pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, StepError> {
     let (route, Switch { from, to, .. }) = (made(switch)?, switch);
-    let (name, seen) = (route.name(), route.read(ctx).await?);
+    let (name, seen) = (route.name(), route.read(ctx, Some(&ctx.order)).await?);
     let has_begun = ctx.noted(BEFORE).is_some();
     match seen.reading.site {
         Some(Site::Local) => return Ok(StepDone::saying(format!("{name} leads to {to} already"))),
@@ -55,14 +55,14 @@ pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, Step
 }
 
 /// The site to which it leads.
-pub(crate) async fn read(ctx: &Context, switch: &Switch) -> Result<Reading, StepError> {
-    Ok(made(switch)?.read(ctx).await?.reading)
+pub(crate) async fn read(ctx: &ReadContext, order: Option<&StepOrder>, switch: &Switch) -> Result<Reading, StepError> {
+    Ok(made(switch)?.read(ctx, order).await?.reading)
 }
 
 /// Where it leads now, and whether it can be switched.
-pub(crate) async fn try_out(ctx: &Context, switch: &Switch) -> Result<Trial, StepError> {
+pub(crate) async fn try_out(ctx: &ReadContext, switch: &Switch) -> Result<Trial, StepError> {
     let (route, Switch { from, to, .. }) = (made(switch)?, switch);
-    let (name, seen) = (route.name(), route.read(ctx).await?);
+    let (name, seen) = (route.name(), route.read(ctx, None).await?);
     match seen.reading.site {
         Some(Site::Remote) => {}
         Some(Site::Local) => return Err(StepError::permanent(format!("{name} leads to {to} already"))),
@@ -82,7 +82,7 @@ fn made(switch: &Switch) -> Result<Box<dyn Route>, StepError> {
         .map_err(|fault| StepError::permanent(format!("route by {}: {}; {}", switch.kind, fault.message, fault.remedy)))
 }
 
-fn neither(ctx: &Context, route: &dyn Route, switch: &Switch, seen: &Seen) -> StepError {
+fn neither(ctx: &ReadContext, route: &dyn Route, switch: &Switch, seen: &Seen) -> StepError {
     let fix = match seen.value.is_empty() {
         true => "check that it exists, and that its provider may read it",
         false => "correct `from` and `to`, or the route",
@@ -107,10 +107,9 @@ async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, before: &
     // The kind compares with what was there at first, as it does in a later attempt.
     let mut order = (*ctx.order).clone();
     order.notes.entry(format!("{}/{BEFORE}", order.step)).or_insert_with(|| before.details.to_string());
-    let ctx = &Context { order: order.into(), ..ctx.clone() };
     let mut looks = Looks::within(switch.timeout.0);
     loop {
-        let seen = route.read(ctx).await?;
+        let seen = route.read(ctx, Some(&order)).await?;
         match seen.reading.site {
             Some(Site::Local) => return Ok(()),
             None if !seen.is_partial => return Err(neither(ctx, route, switch, &seen)),

@@ -15,7 +15,7 @@ use understudy_core::{SentUnread, Site};
 
 use crate::context::poller::Looks;
 use crate::hook::webhook::{self, WebhookError};
-use crate::{Context, Failed, StepDone, StepError, Words};
+use crate::{Context, Failed, ReadContext, StepDone, StepError, Words};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Where {
@@ -44,7 +44,7 @@ pub async fn run(ctx: &Context, route: &RouteWebhook) -> Result<StepDone, StepEr
 }
 
 /// The site to which it leads; none = the settings do not say which value means the active one.
-pub(crate) async fn leads_to(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<Option<Site>, StepError> {
+pub(crate) async fn leads_to(ctx: &ReadContext, call: &Webhook, read: &ReadBack) -> Result<Option<Site>, StepError> {
     Ok(match check(ctx, call, read).await? {
         Where::Standby => Some(Site::Local),
         Where::Active(_) => read.before.as_ref().map(|_| Site::Remote),
@@ -52,7 +52,7 @@ pub(crate) async fn leads_to(ctx: &Context, call: &Webhook, read: &ReadBack) -> 
 }
 
 /// Where it leads now; none if nothing reads it.
-pub(crate) async fn try_out(ctx: &Context, route: &RouteWebhook) -> Result<Option<String>, StepError> {
+pub(crate) async fn try_out(ctx: &ReadContext, route: &RouteWebhook) -> Result<Option<String>, StepError> {
     let Some(read) = &route.read else { return Ok(None) };
     match check(ctx, &route.call, read).await? {
         Where::Active(value) => Ok(Some(format!("{} leads to {}", name(&route.call), brief(&value)))),
@@ -98,7 +98,7 @@ fn unread(ctx: &Context, call: &Webhook, why: Box<dyn std::error::Error + Send +
     StepError::permanent(what).because(why)
 }
 
-async fn check(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<Where, StepError> {
+async fn check(ctx: &ReadContext, call: &Webhook, read: &ReadBack) -> Result<Where, StepError> {
     let value = value_of(call, read).await?;
     if same(&value, &read.expect) {
         return Ok(Where::Standby);

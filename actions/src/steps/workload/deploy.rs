@@ -20,7 +20,7 @@ use crate::manifests::bundle::Bundle;
 use crate::manifests::custom_resource::CustomResource;
 use crate::nexus::log;
 use crate::steps::workload::bound;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 /// The operator may report success a moment before its pod exists.
 const MOUNT_GRACE: Duration = Duration::from_secs(15);
@@ -94,7 +94,7 @@ pub(crate) async fn until_failed(ctx: &Context) -> StepError {
     }
 }
 
-pub(crate) fn load(ctx: &Context, bundle: Option<&Bundle>) -> Result<CustomResource, StepError> {
+pub(crate) fn load(ctx: &ReadContext, bundle: Option<&Bundle>) -> Result<CustomResource, StepError> {
     CustomResource::of(&ctx.pair, bundle).map_err(|fault| fault.of_setting("deploy.manifest"))
 }
 

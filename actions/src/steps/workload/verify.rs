@@ -19,7 +19,7 @@ use understudy_clients::nexus::{
 };
 use understudy_clients::text::{brief, chain};
 use understudy_config::Nexus;
-use understudy_core::{Finding, RunKind};
+use understudy_core::Finding;
 
 use self::service::answer;
 use crate::context::poller::Looks;
@@ -27,7 +27,7 @@ use crate::k8s::pods;
 use crate::k8s::watch::LAST_LOOK;
 use crate::nexus::nonce::{self, Nonce};
 use crate::nexus::{api_of, log};
-use crate::{Context, Failed, StepDone, StepError};
+use crate::{Context, Failed, Gatekeeper, ReadContext, StepDone, StepError};
 
 /// How often a missing artifact or answer is requested.
 const FEW_TIMES: u32 = 4;
@@ -62,7 +62,9 @@ impl Account {
 
 /// The checks of one Nexus. Each request is repeated while that makes sense and there is time.
 struct Checks<'a> {
-    ctx: &'a Context,
+    ctx: &'a ReadContext,
+    /// Shows progress; none outside a run.
+    gate: Option<&'a dyn Gatekeeper>,
     nexus: &'a Nexus,
     api: &'a NexusApi,
     deadline: Instant,
@@ -105,10 +107,10 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
         Some(nexus) => Some((nexus, open(nexus, deadline).await?)),
         None => None,
     };
-    let checks = api.as_ref().map(|(nexus, api)| Checks { ctx, nexus, api, deadline });
+    let checks = api.as_ref().map(|(nexus, api)| Checks { ctx, gate: Some(&*ctx.gate), nexus, api, deadline });
     if let Some(checks) = &checks {
         checks.identity(&mut account).await?;
-        checks.data(&mut account).await?;
+        checks.data(ctx, &mut account).await?;
     }
     if let Some(look) = &ctx.pair.verify.http {
         account.said.push(answer(ctx, look, deadline).await?);
@@ -121,7 +123,7 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
     }
     // Last, so that it is uploaded only to a Nexus that passed all checks.
     let finding = match &checks {
-        Some(checks) => checks.plant(&mut account).await?,
+        Some(checks) => checks.plant(ctx, &mut account).await?,
         None => Finding::Nothing,
     };
     Ok(StepDone::finding(account.tell(), finding))
@@ -132,7 +134,7 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
 /// # Errors
 /// [`StepError::Permanent`] if it is another one, or lacks data.
 pub(crate) async fn look(ctx: &Context, nexus: &Nexus, api: &NexusApi, deadline: Instant) -> Result<String, StepError> {
-    let (checks, mut account) = (Checks { ctx, nexus, api, deadline }, Account::default());
+    let (checks, mut account) = (Checks { ctx, gate: Some(&*ctx.gate), nexus, api, deadline }, Account::default());
     checks.version(&mut account).await?;
     checks.login(&mut account).await?;
     if !ctx.pair.verify.artifacts.is_empty() {
@@ -140,18 +142,18 @@ pub(crate) async fn look(ctx: &Context, nexus: &Nexus, api: &NexusApi, deadline:
         let repositories = checks.ask(|| api.repositories().boxed()).await?;
         account.unreachable = repositories.into_iter().filter(|one| one.is_fetching()).map(|one| one.name).collect();
     }
-    checks.data(&mut account).await?;
+    checks.data(ctx, &mut account).await?;
     Ok(account.tell())
 }
 
 /// Compares a Nexus that is active with what the settings say of it, part by part. Changes nothing.
 pub(crate) async fn settings(
-    ctx: &Context,
+    ctx: &ReadContext,
     nexus: &Nexus,
     api: &NexusApi,
     deadline: Instant,
 ) -> Vec<(&'static str, Result<String, StepError>)> {
-    let (checks, mut account) = (Checks { ctx, nexus, api, deadline }, Account::default());
+    let (checks, mut account) = (Checks { ctx, gate: None, nexus, api, deadline }, Account::default());
     let known = async {
         checks.version(&mut account).await?;
         checks.login(&mut account).await
@@ -177,11 +179,17 @@ async fn open(nexus: &Nexus, deadline: Instant) -> Result<NexusApi, StepError> {
 }
 
 /// The folder of the pair's canaries and nonces in the canary repository.
-fn folder(ctx: &Context) -> String {
+fn folder(ctx: &ReadContext) -> String {
     format!("understudy/{}/", ctx.pair.name)
 }
 
 impl Checks<'_> {
+    fn progress(&self, text: String) {
+        if let Some(gate) = self.gate {
+            gate.progress(text);
+        }
+    }
+
     /// It serves requests, takes writes, is healthy, accepts the login, and is the configured node.
     async fn identity(&self, account: &mut Account) -> Result<(), StepError> {
         self.version(account).await?;
@@ -224,10 +232,10 @@ impl Checks<'_> {
     }
 
     /// It has the data, and is the right Nexus, by its node id or by what only that one has.
-    async fn data(&self, account: &mut Account) -> Result<(), StepError> {
+    async fn data(&self, ctx: &Context, account: &mut Account) -> Result<(), StepError> {
         self.repositories(&self.ctx.pair.verify.repositories, account).await?;
         self.artifacts(account).await?;
-        self.canaries(account).await?;
+        self.canaries(ctx, account).await?;
         if account.is_unseen && account.own == 0 {
             return Err(StepError::permanent(
                 "the login may not see the node's id, and there is neither a known artifact nor a canary to tell it by: name one under \
@@ -270,7 +278,7 @@ impl Checks<'_> {
             }
         }
         for (number, artifact) in expected.iter().enumerate() {
-            self.ctx.gate.progress(format!("artifact {} of {}: {}", number + 1, expected.len(), artifact.path));
+            self.progress(format!("artifact {} of {}: {}", number + 1, expected.len(), artifact.path));
             let found = self.ask(|| self.download(&artifact.path).boxed()).await?;
             if !found.sha256.eq_ignore_ascii_case(&artifact.sha256) {
                 return Err(StepError::permanent(format!(
@@ -299,7 +307,7 @@ impl Checks<'_> {
     }
 
     /// The newest canary that was replicated completely; its age is compared with the reported loss.
-    async fn canaries(&self, account: &mut Account) -> Result<(), StepError> {
+    async fn canaries(&self, ctx: &Context, account: &mut Account) -> Result<(), StepError> {
         let folder = folder(self.ctx);
         let listed = match self.api.assets(&self.nexus.canary_repository, &folder).await {
             Ok(listed) => listed,
@@ -313,13 +321,13 @@ impl Checks<'_> {
         let survivor = canary::newest_whole(self.api, &self.nexus.canary_repository, listed).await;
         account.items += usize::from(survivor.newest.is_some());
         account.own += usize::from(survivor.newest.is_some());
-        account.said.push(canary::in_words(&survivor, self.ctx));
+        account.said.push(canary::in_words(&survivor, ctx));
         Ok(())
     }
 
     /// A takeover on a clone makes the old Nexus read-only, and the new one, too, until it is needed.
     async fn may_freeze(&self) -> Result<(), StepError> {
-        if self.ctx.order.kind != RunKind::Takeover || self.ask(|| self.api.node().boxed()).await?.is_some() {
+        if !self.ctx.uses_clone() || self.ask(|| self.api.node().boxed()).await?.is_some() {
             return Ok(());
         }
         if self.ask(|| self.api.read_only().boxed()).await? == ReadOnly::Absent {
@@ -333,19 +341,19 @@ impl Checks<'_> {
 
     /// Uploads the nonce artifact of this run and reads it back. The path is noted first, so that there is only one for
     /// each run. A Nexus at the limit of its licence takes none, which is no reason to leave users without it.
-    async fn plant(&self, account: &mut Account) -> Result<Finding, StepError> {
-        let nonce = match Nonce::noted(&self.ctx.order)? {
+    async fn plant(&self, ctx: &Context, account: &mut Account) -> Result<Finding, StepError> {
+        let nonce = match Nonce::noted(&ctx.order)? {
             Some(nonce) => nonce,
             None => {
                 let nonce = Nonce::new(&format!("{}/{}", self.nexus.canary_repository, folder(self.ctx)));
-                self.ctx.gate.note(nonce::NOTE, nonce.note()?).await?;
+                ctx.gate.note(nonce::NOTE, nonce.note()?).await?;
                 nonce
             }
         };
         // An earlier attempt may have uploaded it. In doubt it is uploaded again, which is harmless.
         if !matches!(self.api.content(&nonce.path).await, Ok(content) if content == nonce.content) {
-            if !self.upload(&nonce).await? {
-                self.ctx.gate.note(nonce::REFUSED, AT_LIMIT.into()).await?;
+            if !self.upload(ctx, &nonce).await? {
+                ctx.gate.note(nonce::REFUSED, AT_LIMIT.into()).await?;
                 account.said.push(AT_LIMIT.into());
                 return Ok(Finding::Nothing);
             }
@@ -359,8 +367,8 @@ impl Checks<'_> {
     }
 
     /// Returns whether the licence of Nexus allowed it.
-    async fn upload(&self, nonce: &Nonce) -> Result<bool, StepError> {
-        let left = self.ctx.gate.permit().await?.time_or("the lease leaves no time for the upload")?;
+    async fn upload(&self, ctx: &Context, nonce: &Nonce) -> Result<bool, StepError> {
+        let left = ctx.gate.permit().await?.time_or("the lease leaves no time for the upload")?;
         let what = format!("failed to upload {}", nonce.path);
         let Err(error) = self.api.upload(&nonce.path, nonce.content.clone(), left).await else { return Ok(true) };
         Err(match error {
@@ -390,7 +398,7 @@ impl Checks<'_> {
             if error.again() == Again::Never || few == 0 {
                 return Err(StepError::permanent(what).because(error));
             }
-            self.ctx.gate.progress(chain(&error));
+            self.progress(chain(&error));
             if !looks.next().await {
                 return Err(StepError::transient(what).because(error));
             }
@@ -403,7 +411,7 @@ impl Checks<'_> {
             match self.ask(|| self.api.writable().boxed()).await? {
                 Writable::Yes => return Ok(()),
                 Writable::Frozen { reason } => return Err(frozen(self.ctx, self.nexus, &reason)),
-                Writable::NotNow => self.ctx.gate.progress("Nexus takes no writes yet".into()),
+                Writable::NotNow => self.progress("Nexus takes no writes yet".into()),
             }
             if !looks.next().await {
                 return Err(StepError::transient(format!(
@@ -430,7 +438,7 @@ impl Checks<'_> {
                 return Ok(());
             }
             let trouble = format!("Nexus at {} is unhealthy: {}", self.ctx.standby_site(), ill.join(", "));
-            self.ctx.gate.progress(trouble.clone());
+            self.progress(trouble.clone());
             if !looks.next().await {
                 return Err(StepError::transient(trouble));
             }
@@ -447,7 +455,7 @@ fn list(names: &[&String]) -> String {
     names.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ")
 }
 
-fn frozen(ctx: &Context, nexus: &Nexus, reason: &str) -> StepError {
+fn frozen(ctx: &ReadContext, nexus: &Nexus, reason: &str) -> StepError {
     let user = nexus.credentials.as_ref().map_or("ADMIN", |credentials| credentials.user.as_str());
     let url = nexus.standby.url.as_str().trim_end_matches('/');
     let reason = if reason.is_empty() { String::new() } else { format!(" ({reason})") };

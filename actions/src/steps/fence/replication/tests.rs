@@ -175,7 +175,7 @@ impl Site {
         let (client, asked) = server(move |asked| answer(&held, asked));
         let mut pair = pair("namespace: nexus-dr, ");
         pair.storage = yaml(REPLICATED);
-        let ctx = Context { primary: Some(client), ..context(pair, Step::Fence, &gate) };
+        let ctx = context(pair, Step::Fence, &gate).with(|read| read.primary = Some(client));
         Self { shelf, asked, gate, ctx }
     }
 

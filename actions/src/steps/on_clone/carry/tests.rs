@@ -32,10 +32,8 @@ impl Sites {
             self.old.url(),
             self.password.path().display()
         );
-        let ctx = Context {
-            state: self.state.path().into(),
-            ..context(pair(&settings), Step::Carry, &Arc::<Gate>::default())
-        };
+        let ctx = context(pair(&settings), Step::Carry, &Arc::<Gate>::default())
+            .with(|read| read.state = self.state.path().into());
         let done = copy_new_files(&ctx, Timestamp::from_second(PARTED).unwrap()).await.unwrap();
         (done.detail, std::fs::read_to_string(ctx.folder_of(ctx.order.run.as_str()).join(LIST)).unwrap())
     }

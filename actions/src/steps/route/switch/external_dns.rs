@@ -17,12 +17,12 @@ use serde_json::{Map, Value, json};
 use understudy_clients::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, shown};
 use understudy_clients::text::brief;
 use understudy_config::{Destination, RecordValue, Switch};
-use understudy_core::Site;
+use understudy_core::{Site, StepOrder};
 use url::Url;
 
 use crate::manifests::manifest::Fault;
 use crate::steps::route::backend::{self, BEFORE, Reading, Route, Seen};
-use crate::{Context, Failed, Later, Permit, StepError};
+use crate::{Context, Failed, Later, Permit, ReadContext, StepError};
 
 const MEDIA_TYPE: &str = "application/external.dns.webhook+json;version=1";
 
@@ -161,8 +161,9 @@ impl Provider {
     }
 
     /// The records before the first write of this step. The step may be that of another target.
-    fn first_read(&self, ctx: &Context) -> Vec<RecordSet> {
-        ctx.noted(BEFORE).and_then(|note| self.sets_in(note.as_bytes()).ok()).unwrap_or_default()
+    fn first_read(&self, order: Option<&StepOrder>) -> Vec<RecordSet> {
+        let note = order.and_then(|order| order.notes.get(&format!("{}/{BEFORE}", order.step)));
+        note.and_then(|note| self.sets_in(note.as_bytes()).ok()).unwrap_or_default()
     }
 
     fn seen(&self, sets: &[RecordSet]) -> Seen {
@@ -226,7 +227,7 @@ impl Route for Provider {
         self.with.name.clone()
     }
 
-    fn read<'a>(&'a self, ctx: &'a Context) -> Later<'a, Result<Seen, StepError>> {
+    fn read<'a>(&'a self, _: &'a ReadContext, order: Option<&'a StepOrder>) -> Later<'a, Result<Seen, StepError>> {
         Box::pin(async move {
             let what = format!("failed to read {}", self.with.name);
             let answer =
@@ -237,7 +238,8 @@ impl Route for Provider {
             let sets = self.sets_in(&answer.body)?;
             let mut seen = self.seen(&sets);
             // An identifier that an interrupted attempt has deleted leaves no value by which it would be missed.
-            if self.first_read(ctx).iter().any(|first| sets.iter().all(|set| set.identifier() != first.identifier())) {
+            if self.first_read(order).iter().any(|first| sets.iter().all(|set| set.identifier() != first.identifier()))
+            {
                 seen.is_partial |= seen.reading.site.take().is_some();
             }
             Ok(seen)
@@ -248,7 +250,7 @@ impl Route for Provider {
         Box::pin(async move {
             let what = format!("failed to switch {}", self.with.name);
             let now = Vec::<RecordSet>::deserialize(&seen.details).unwrap_or_default();
-            let changes = json!(self.changes(&now, &self.first_read(ctx)));
+            let changes = json!(self.changes(&now, &self.first_read(Some(&ctx.order))));
             let within = permit.time_or("the lease leaves no time for the switch")?.min(self.timeout);
             let answer = self.call("records", Some(changes), within, LONGEST_ANSWER).await;
             match answer.map_err(|error| error.of_write(&what))? {

@@ -18,11 +18,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use understudy_clients::text::brief;
 use understudy_config::{Destination, Switch};
+use understudy_core::StepOrder;
 
 use crate::k8s::call::{self, CallFault, FIELD_MANAGER};
 use crate::manifests::manifest::Fault;
 use crate::steps::route::backend::{self, Reading, Route, Seen};
-use crate::{Context, Later, Permit, StepError};
+use crate::{Context, Later, Permit, ReadContext, StepError};
 
 const REMEDY: &str = "write with: { kind: KIND, object: NAMESPACE/NAME, pointer: /PATH/OF/THE/FIELD }";
 
@@ -104,7 +105,7 @@ pub(super) fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
 
 impl Object {
     /// The API server that has the object, and what messages call its site.
-    fn cluster<'a>(&self, ctx: &'a Context) -> Result<(&'a kube::Client, &'a str), StepError> {
+    fn cluster<'a>(&self, ctx: &'a ReadContext) -> Result<(&'a kube::Client, &'a str), StepError> {
         Ok(match self.with.cluster {
             Cluster::Standby => (ctx.standby()?, ctx.standby_site()),
             Cluster::Primary => (ctx.primary()?, ctx.active_site()),
@@ -112,7 +113,7 @@ impl Object {
     }
 
     /// The URL path of the object.
-    async fn path(&self, ctx: &Context) -> Result<String, StepError> {
+    async fn path(&self, ctx: &ReadContext) -> Result<String, StepError> {
         let ((client, site), kind) = (self.cluster(ctx)?, &self.with.kind);
         let found = async {
             match pinned_kind(client, &self.kind).await {
@@ -138,7 +139,7 @@ impl Object {
         Ok(format!("{}/{name}", DynamicObject::url_path(&resource, namespace)))
     }
 
-    async fn seen(&self, ctx: &Context) -> Result<Seen, StepError> {
+    async fn seen(&self, ctx: &ReadContext) -> Result<Seen, StepError> {
         let ((client, site), path) = (self.cluster(ctx)?, self.path(ctx).await?);
         let what = format!("failed to read {} at {site}", self.name());
         let request = Request::get(&path).body(Vec::new()).map_err(|why| StepError::permanent(&what).because(why))?;
@@ -223,7 +224,7 @@ impl Object {
     }
 
     /// The API server answers a failed test as it answers an invalid value, so the object is read again.
-    async fn explained(&self, ctx: &Context, before: &Seen, fault: CallFault, what: String) -> StepError {
+    async fn explained(&self, ctx: &ReadContext, before: &Seen, fault: CallFault, what: String) -> StepError {
         if fault.code() == Some(422)
             && let Ok(now) = self.seen(ctx).await
             && now.details != before.details
@@ -240,7 +241,7 @@ impl Route for Object {
         format!("{} {}", self.with.kind, self.with.object)
     }
 
-    fn read<'a>(&'a self, ctx: &'a Context) -> Later<'a, Result<Seen, StepError>> {
+    fn read<'a>(&'a self, ctx: &'a ReadContext, _: Option<&'a StepOrder>) -> Later<'a, Result<Seen, StepError>> {
         Box::pin(self.seen(ctx))
     }
 
@@ -252,7 +253,11 @@ impl Route for Object {
         })
     }
 
-    fn try_out<'a>(&'a self, ctx: &'a Context, seen: &'a Seen) -> Later<'a, Result<Option<&'static str>, StepError>> {
+    fn try_out<'a>(
+        &'a self,
+        ctx: &'a ReadContext,
+        seen: &'a Seen,
+    ) -> Later<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async move {
             let ((client, site), patch) = (self.cluster(ctx)?, self.patch(seen, true)?);
             let Err(fault) = call::judged(client.request::<Value>(patch)).await else {

@@ -7,10 +7,11 @@ use std::time::Duration;
 use serde::Deserialize;
 use understudy_clients::text::brief;
 use understudy_config::{CommandHook, Hook, Switch};
+use understudy_core::StepOrder;
 
 use crate::manifests::manifest::Fault;
 use crate::steps::route::backend::{self, Reading, Route, Seen};
-use crate::{Context, Later, Permit, StepError, Words, hook};
+use crate::{Context, Later, Permit, ReadContext, StepError, Words, hook};
 
 const REMEDY: &str = "write with: { command: [PROGRAM, ARGUMENT, …] }";
 
@@ -45,8 +46,8 @@ impl Program {
     }
 }
 
-fn words(ctx: &Context) -> Words {
-    Words::of_step(ctx, format!("route of {} to {}", ctx.pair.name, ctx.standby_site()))
+fn words(ctx: &ReadContext, order: Option<&StepOrder>) -> Words {
+    Words::of(ctx, order, format!("route of {} to {}", ctx.pair.name, ctx.standby_site()))
 }
 
 /// A program that switches a DNS record may print `ttl SECONDS` in a second line.
@@ -60,9 +61,9 @@ impl Route for Program {
         "the route by program".into()
     }
 
-    fn read<'a>(&'a self, ctx: &'a Context) -> Later<'a, Result<Seen, StepError>> {
+    fn read<'a>(&'a self, ctx: &'a ReadContext, order: Option<&'a StepOrder>) -> Later<'a, Result<Seen, StepError>> {
         Box::pin(async move {
-            let printed = hook::read(&self.hook(&["get"]), &words(ctx)).await?;
+            let printed = hook::read(&self.hook(&["get"]), &words(ctx, order)).await?;
             let (value, ttl) = value_and_ttl(printed.trim());
             let reading = Reading {
                 site: backend::site_of(&self.switch, |meant| meant == value),
@@ -77,7 +78,7 @@ impl Route for Program {
 
     fn set<'a>(&'a self, ctx: &'a Context, seen: &'a Seen, permit: Permit) -> Later<'a, Result<(), StepError>> {
         Box::pin(async move {
-            let words = Words { before: seen.value.clone(), ..words(ctx) };
+            let words = Words { before: seen.value.clone(), ..words(ctx, Some(&ctx.order)) };
             hook::write(&self.hook(&["set", &self.switch.to]), &words, permit, &*ctx.gate).await.map(drop)
         })
     }

@@ -6,10 +6,10 @@ use kube::api::{DynamicObject, ListParams};
 use super::object::{Replication, resource};
 use crate::k8s::call::judged;
 use crate::k8s::object::collection;
-use crate::{Context, StepError};
+use crate::{ReadContext, StepError};
 
 /// The VolumeReplications of the pair's claims.
-pub(crate) async fn of_claims(ctx: &Context) -> Result<Vec<Replication>, StepError> {
+pub(crate) async fn of_claims(ctx: &ReadContext) -> Result<Vec<Replication>, StepError> {
     let all = match judged(api(ctx)?.list(&ListParams::default())).await {
         Ok(all) => all.items,
         // csi-addons is not installed.
@@ -24,6 +24,6 @@ pub(crate) async fn of_claims(ctx: &Context) -> Result<Vec<Replication>, StepErr
 }
 
 /// Where they are.
-pub(crate) fn api(ctx: &Context) -> Result<Api<DynamicObject>, StepError> {
+pub(crate) fn api(ctx: &ReadContext) -> Result<Api<DynamicObject>, StepError> {
     Ok(collection(ctx.standby()?, &resource(), Some(&ctx.bundle()?.namespace)))
 }

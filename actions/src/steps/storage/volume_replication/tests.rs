@@ -236,8 +236,8 @@ async fn a_first_try_that_wrote_nothing_does_not_excuse_the_second_from_looking_
 async fn the_mirror_is_not_brought_back_into_a_promote_that_csi_addons_may_still_force() {
     let bench = Bench::new();
     let back = async || {
-        let ctx = Context { pair: bench.ctx.pair.clone(), ..bench.rbd.context(Step::MirrorBack) };
-        crate::steps::storage::mirror_back(&Context { standby: bench.ctx.standby.clone(), ..ctx }).await
+        let ctx = bench.rbd.context(Step::MirrorBack).with(|read| read.pair = bench.ctx.pair.clone());
+        crate::steps::storage::mirror_back(&ctx.with(|read| read.standby = bench.ctx.standby.clone())).await
     };
     bench.standby(|_| {});
     back().await.unwrap();

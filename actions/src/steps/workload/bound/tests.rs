@@ -164,7 +164,7 @@ impl Site {
         let (shelf, gate) = (Shelf::default(), Arc::new(Gate::default()));
         let held = shelf.clone();
         let (client, asked) = server(move |asked| answer(&held, asked));
-        let ctx = Context { standby: Some(client), ..context(pair(&settings), Step::Bound, &gate) };
+        let ctx = context(pair(&settings), Step::Bound, &gate).with(|read| read.standby = Some(client));
         let pair = ctx.bundle().unwrap().claims.remove(0);
         let (mut claim, mut volume) = (pair.claim.object, pair.volume.object);
         claim["metadata"]["uid"] = json!("u-claim");

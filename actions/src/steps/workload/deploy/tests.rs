@@ -276,7 +276,7 @@ impl Site {
         let held = shelf.clone();
         let (client, asked) = server(move |asked| answer(&held, asked));
         let ctx = context(pair(&format!("{settings} {deploy}")), Step::Deploy, &gate);
-        let ctx = Context { standby: Some(client), ..ctx };
+        let ctx = ctx.with(|read| read.standby = Some(client));
         let restored = ctx.bundle().unwrap().claims.remove(0);
         let (mut claim, mut volume) = (restored.claim.object, restored.volume.object);
         claim["metadata"]["uid"] = json!("u-claim");

@@ -239,7 +239,7 @@ impl Site {
         let (shelf, gate) = (Shelf::default(), Arc::new(Gate::default()));
         let held = shelf.clone();
         let (client, asked) = server(move |asked| answer(&held, asked));
-        let ctx = Context { standby: Some(client), ..context(pair(&settings), Step::Restore, &gate) };
+        let ctx = context(pair(&settings), Step::Restore, &gate).with(|read| read.standby = Some(client));
         Self { _bundle: directory, shelf, asked, gate, ctx }
     }
 
