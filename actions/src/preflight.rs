@@ -1,6 +1,6 @@
 //! What a failover needs, tried while there is time.
 //!
-//! In: a pair's settings, and the API servers of both sites. Out: a list of named [`Proof`]s. Each is tried by the code of the step that
+//! In: a pair's settings, and the API servers of both sites. Out: a list of named [`CheckResult`]s. Each is tried by the code of the step that
 //! needs it, as far as that is possible, and changes nothing: an object is only judged by the API server, and what is deleted, such as an
 //! address of a name, does not exist. Start reading at [`all`].
 
@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
 use tokio::time::timeout;
-use understudy_config::Storage;
+use understudy_config::{CheckResult, Storage};
 use understudy_core::Purpose;
 
 use crate::ReadContext;
@@ -31,13 +31,13 @@ use crate::exports::dry_run;
 use crate::k8s::lease;
 use crate::steps::storage::{self, volume_replication};
 
-pub use crate::context::check::{Found, Proof};
+use crate::context::check::at_standby;
 
 /// A part that takes longer is given up.
 const WITHIN: Duration = Duration::from_secs(60);
 
 /// Tries everything that a failover of the pair needs, all at once. What is only watched needs somebody who is told.
-pub async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     match ctx.pair.purpose() {
         Purpose::Watch => return receivers::all(ctx).await,
         Purpose::Route => {
@@ -47,7 +47,7 @@ pub async fn all(ctx: &ReadContext) -> Vec<Proof> {
         }
         Purpose::Failover => {}
     }
-    let parts: Vec<(&str, BoxFuture<'_, Vec<Proof>>)> = vec![
+    let parts: Vec<(&str, BoxFuture<'_, Vec<CheckResult>>)> = vec![
         ("storage", Box::pin(images(ctx))),
         ("ceph", Box::pin(ceph::all(ctx))),
         ("objects", Box::pin(dry_run::all(ctx))),
@@ -65,48 +65,48 @@ pub async fn all(ctx: &ReadContext) -> Vec<Proof> {
         ("receivers", Box::pin(receivers::all(ctx))),
     ];
     let tried = parts.into_iter().map(async |(name, part)| {
-        let late = |_| vec![Proof::new(name, Found::Untried(format!("no answer within {} s", WITHIN.as_secs())))];
+        let late = |_| vec![CheckResult::skipped(format!("no answer within {} s", WITHIN.as_secs())).named(name)];
         timeout(WITHIN, part).await.unwrap_or_else(late)
     });
     join_all(tried).await.concat()
 }
 
-async fn images(ctx: &ReadContext) -> Vec<Proof> {
+async fn images(ctx: &ReadContext) -> Vec<CheckResult> {
     let (pair, site) = (&ctx.pair, ctx.standby_site());
     let found = match storage::images(pair, site).await {
-        Ok(faults) if faults.is_empty() => Found::Proven("every image is there, and its pool has room".into()),
-        Ok(faults) => Found::Broken(faults.join("; ")),
-        Err(fault) => Found::Broken(fault),
+        Ok(faults) if faults.is_empty() => CheckResult::ok("every image is there, and its pool has room".into()),
+        Ok(faults) => CheckResult::error(faults.join("; ")),
+        Err(fault) => CheckResult::error(fault),
     };
-    let mut proofs = vec![Proof::new("storage", found)];
+    let mut results = vec![found.named("storage")];
     if let Storage::VolumeReplication(settings) = &pair.storage {
         let found = match volume_replication::readiness::fitness(pair, settings, site, ctx.standby.as_ref()).await {
-            Ok(warnings) if warnings.is_empty() => Found::Proven(format!("it runs at {site}, and has the class")),
-            Ok(warnings) => Found::Warning(warnings.join("; ")),
-            Err(fault) => Found::Broken(fault),
+            Ok(warnings) if warnings.is_empty() => CheckResult::ok(format!("it runs at {site}, and has the class")),
+            Ok(warnings) => CheckResult::warning(warnings.join("; ")),
+            Err(fault) => CheckResult::error(fault),
         };
-        proofs.push(Proof::new("csi-addons", found));
+        results.push(found.named("csi-addons"));
     } else if pair.storage.rbd().is_some() && !ctx.uses_clone() {
-        proofs.extend(rival(ctx).await);
+        results.extend(rival(ctx).await);
     }
-    proofs
+    results
 }
 
 /// An object that asks csi-addons for the opposite of what `rbd` would do. A switchover leaves one at the site that had one.
-async fn rival(ctx: &ReadContext) -> Option<Proof> {
+async fn rival(ctx: &ReadContext) -> Option<CheckResult> {
     let objects = volume_replication::existing::of_claims(ctx).await.ok()?;
     let (name, site) = (objects.iter().find(|object| !object.asks_for_primary())?.name(), ctx.standby_site());
     let fault = format!(
         "VolumeReplication {name} at {site} asks for a copy, so csi-addons may demote the image after `rbd` has promoted it: write \
          storage.volume_replication instead of storage.rbd (docs/storage.md)"
     );
-    Some(Proof::new("csi-addons", Found::Broken(fault)))
+    Some(CheckResult::error(fault).named("csi-addons"))
 }
 
-async fn of_lease(ctx: &ReadContext) -> Vec<Proof> {
+async fn of_lease(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(client) = &ctx.standby else { return Vec::new() };
     let (namespace, name) = (&ctx.pair.limits.lease_namespace, lease::name(&ctx.pair.name));
-    vec![Proof::here("lease", lease::try_out(client, namespace, &name).await)]
+    vec![at_standby("lease", lease::try_out(client, namespace, &name).await)]
 }
 
 #[cfg(test)]

@@ -3,8 +3,9 @@
 //! One that exists is compared, as the step does. Start reading at [`all`].
 
 use serde_json::json;
+use understudy_config::CheckResult;
 
-use crate::context::check::{Found, Proof};
+use crate::context::check::at_standby;
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Item};
 use crate::manifests::compare::differences;
@@ -19,38 +20,38 @@ pub(crate) fn bundle(ctx: &ReadContext) -> Option<Bundle> {
     if ctx.uses_clone() { on_clone::bundle_to_try(ctx) } else { ctx.bundle() }.ok()
 }
 
-pub(crate) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(crate) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(client) = &ctx.standby else { return Vec::new() };
     let bundle = bundle(ctx);
-    let mut proofs = Vec::new();
+    let mut results = Vec::new();
     if let Some(bundle) = &bundle {
-        proofs.extend(of_bundle(ctx, client, bundle).await);
+        results.extend(of_bundle(ctx, client, bundle).await);
     }
     if let Ok(resource) = deploy::load(ctx, bundle.as_ref()) {
         let tried = deployed(ctx, client, &resource).await;
-        proofs.push(Proof::here(format!("{} {}", resource.kind, resource.name), tried));
+        results.push(at_standby(format!("{} {}", resource.kind, resource.name), tried));
     }
-    proofs
+    results
 }
 
-async fn of_bundle(ctx: &ReadContext, client: &kube::Client, bundle: &Bundle) -> Vec<Proof> {
+async fn of_bundle(ctx: &ReadContext, client: &kube::Client, bundle: &Bundle) -> Vec<CheckResult> {
     let (namespace, site) = (&bundle.namespace, ctx.standby_site());
     let exists = match Object::core(client, namespace, "Namespace", namespace).get().await {
         Ok(found) => found.is_some(),
-        Err(error) => return vec![Proof::here(format!("Namespace {namespace}"), Err(error))],
+        Err(error) => return vec![at_standby(format!("Namespace {namespace}"), Err(error))],
     };
     let volumes = bundle.claims.iter().flat_map(|claim| [&claim.volume, &claim.claim]);
-    let mut proofs = Vec::new();
+    let mut results = Vec::new();
     for item in bundle.before.iter().chain(volumes) {
         let name = format!("{} {}", item.kind, item.name);
-        proofs.push(if exists || matches!(item.kind.as_str(), "Namespace" | "PersistentVolume") {
-            Proof::here(name, object(ctx, client, namespace, item).await)
+        results.push(if exists || matches!(item.kind.as_str(), "Namespace" | "PersistentVolume") {
+            at_standby(name, object(ctx, client, namespace, item).await)
         } else {
             let why = format!("namespace {namespace} does not exist at {site} yet: create it, and this is tried, too");
-            Proof::new(name, Found::Untried(why))
+            CheckResult::skipped(why).named(name)
         });
     }
-    proofs
+    results
 }
 
 async fn object(ctx: &ReadContext, client: &kube::Client, namespace: &str, item: &Item) -> Result<String, StepError> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use tokio::task::spawn_blocking;
+use understudy_config::Severity;
 
 use super::chosen::{in_use, readable};
 use super::drift::between;
@@ -16,7 +17,6 @@ use crate::exports::dry_run;
 use crate::manifests::bundle::read_directory;
 use crate::manifests::custom_resource::read_resource;
 use crate::manifests::manifest::Fault;
-use crate::preflight::Found;
 
 /// What a round has come to.
 #[derive(Debug)]
@@ -118,10 +118,7 @@ async fn refusal(ctx: &ReadContext) -> Option<String> {
     if judged.is_empty() {
         return Some("the settings name no API server of the standby site: add it".into());
     }
-    let refused = judged.into_iter().filter_map(|proof| match proof.found {
-        Found::Proven(_) => None,
-        Found::Broken(why) | Found::Warning(why) | Found::Untried(why) => Some(format!("{}: {why}", proof.name)),
-    });
+    let refused = judged.iter().filter(|result| result.severity != Severity::Ok).map(ToString::to_string);
     Some(refused.collect::<Vec<_>>().join("; ")).filter(|why| !why.is_empty())
 }
 

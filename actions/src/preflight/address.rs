@@ -11,14 +11,13 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use understudy_clients::http::shown;
 use understudy_clients::tls::is_spoken_by;
-use understudy_config::{Nexus, Place};
+use understudy_config::{CheckResult, Nexus, Place};
 
 use crate::ReadContext;
-use crate::context::check::{Found, Proof};
 
 const WITHIN: Duration = Duration::from_secs(3);
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(nexus) = &ctx.pair.nexus else { return Vec::new() };
     let (standby, port) = (&nexus.standby, port_of(&nexus.standby));
     let host = standby.url.host_str().unwrap_or_default().trim_matches(['[', ']']);
@@ -34,16 +33,16 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let address =
         standby.connect_to.map(|to| judged(SocketAddr::new(to.ip, port), ctx.standby_site(), connected.map(drop)));
     let named = [("address", address), ("scheme", scheme)];
-    named.into_iter().filter_map(|(name, found)| Some(Proof::new(name, found?))).collect()
+    named.into_iter().filter_map(|(name, found)| Some(found?.named(name))).collect()
 }
 
-fn judged(address: SocketAddr, site: &str, connected: io::Result<()>) -> Found {
+fn judged(address: SocketAddr, site: &str, connected: io::Result<()>) -> CheckResult {
     match connected {
-        Ok(()) => Found::Proven(format!("{address} answers")),
+        Ok(()) => CheckResult::ok(format!("{address} answers")),
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
-            Found::Proven(format!("a machine has {}", address.ip()))
+            CheckResult::ok(format!("a machine has {}", address.ip()))
         }
-        Err(error) => Found::Warning(format!(
+        Err(error) => CheckResult::warning(format!(
             "no machine answers at {address}, to which a failover leads users: {error}. That is right if a Service at {site} gets the \
              address only then; else correct the address of Nexus at {site}"
         )),
@@ -51,19 +50,19 @@ fn judged(address: SocketAddr, site: &str, connected: io::Result<()>) -> Found {
 }
 
 /// Something listens already, such as an ingress controller.
-fn heard(ctx: &ReadContext, standby: &Place, speaks_tls: bool) -> Found {
+fn heard(ctx: &ReadContext, standby: &Place, speaks_tls: bool) -> CheckResult {
     let (site, url, port) = (ctx.standby_site(), shown(&standby.url), port_of(standby));
     let spoken = if speaks_tls { "https" } else { "http" };
     if standby.url.scheme() == spoken {
-        return Found::Proven(format!("port {port} at {site} serves {spoken}"));
+        return CheckResult::ok(format!("port {port} at {site} serves {spoken}"));
     }
-    Found::Broken(format!(
+    CheckResult::error(format!(
         "the URL of Nexus at {site} is {url}, but port {port} there serves {spoken}: correct the scheme or the port of nexus.standby"
     ))
 }
 
 /// Nothing listens before Nexus does. It gets the same resource as at the active site, so it will speak the same, unless that is patched.
-fn expected(ctx: &ReadContext, Nexus { primary, standby, .. }: &Nexus) -> Option<Found> {
+fn expected(ctx: &ReadContext, Nexus { primary, standby, .. }: &Nexus) -> Option<CheckResult> {
     let (site, active, url, port) = (ctx.standby_site(), ctx.active_site(), shown(&standby.url), port_of(standby));
     let is_same = ctx.pair.deploy.as_ref().is_some_and(|deploy| deploy.patch.is_empty());
     let differs = match (primary.url.scheme(), standby.url.scheme()) {
@@ -71,7 +70,7 @@ fn expected(ctx: &ReadContext, Nexus { primary, standby, .. }: &Nexus) -> Option
         // On another port a proxy may add TLS at the active site alone.
         ("https", "http") => port == port_of(primary),
         ("https", "https") => {
-            return Some(Found::Warning(format!(
+            return Some(CheckResult::warning(format!(
                 "the URL of Nexus at {site} is {url}, and nothing serves TLS on port {port} there now. Nexus itself serves http: unless \
                  its resource brings TLS with it, put an ingress controller or load balancer there, or write http in nexus.standby"
             )));
@@ -83,7 +82,7 @@ fn expected(ctx: &ReadContext, Nexus { primary, standby, .. }: &Nexus) -> Option
          correct the scheme of nexus.standby",
         primary.url.scheme()
     );
-    differs.then_some(if is_same { Found::Broken(why) } else { Found::Warning(why) })
+    differs.then_some(if is_same { CheckResult::error(why) } else { CheckResult::warning(why) })
 }
 
 fn port_of(place: &Place) -> u16 {
@@ -97,18 +96,23 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use understudy_core::SiteNames;
 
+    use understudy_config::Severity;
+
     use super::*;
     use crate::testing::{nobody, pair, serve, silent};
 
     #[tokio::test]
     async fn a_machine_that_refuses_is_there_and_one_that_is_silent_may_not_be() {
         for address in [nobody().await, silent().await] {
-            let proofs = tried(["http", "http"], address, "").await;
+            let results = tried(["http", "http"], address, "").await;
 
-            assert!(matches!(&proofs[..], [Proof { found: Found::Proven(_), .. }]), "{proofs:?}");
+            assert!(matches!(&results[..], [CheckResult { severity: Severity::Ok, .. }]), "{results:?}");
         }
         let late = judged("192.0.2.1:80".parse().unwrap(), "sh", Err(ErrorKind::TimedOut.into()));
-        assert!(matches!(&late, Found::Warning(why) if why.contains("correct the address of Nexus at sh")), "{late:?}");
+        assert!(
+            matches!(&late, CheckResult { severity: Severity::Warning, message: why, .. } if why.contains("correct the address of Nexus at sh")),
+            "{late:?}"
+        );
     }
 
     #[tokio::test]
@@ -150,19 +154,19 @@ mod tests {
     }
 
     /// - `schemes`: of the active site, and of the standby site.
-    async fn tried(schemes: [&str; 2], address: SocketAddr, more: &str) -> Vec<Proof> {
+    async fn tried(schemes: [&str; 2], address: SocketAddr, more: &str) -> Vec<CheckResult> {
         let [primary, standby] =
             schemes.map(|scheme| format!("{{ url: '{scheme}://nexus', connect_to: '{address}' }}"));
         let nexus = format!("nexus: {{ primary: {primary}, standby: {standby}, public: {primary} }}, {more}");
         all(&ReadContext::new(Arc::new(pair(&nexus)), SiteNames::default())).await
     }
 
-    fn of_scheme(proofs: &[Proof]) -> &'static str {
-        match proofs.iter().find(|proof| proof.name == "scheme").map(|proof| &proof.found) {
-            Some(Found::Proven(_)) => "ok",
-            Some(Found::Broken(_)) => "broken",
-            Some(Found::Warning(_)) => "warning",
-            Some(Found::Untried(_)) | None => "nothing",
+    fn of_scheme(results: &[CheckResult]) -> &'static str {
+        match results.iter().find(|result| result.key == "scheme").map(|result| result.severity) {
+            Some(Severity::Ok) => "ok",
+            Some(Severity::Error) => "broken",
+            Some(Severity::Warning) => "warning",
+            Some(Severity::Skipped) | None => "nothing",
         }
     }
 }

@@ -6,12 +6,11 @@
 use std::collections::BTreeSet;
 
 use understudy_clients::rbd::{Cli, EACCES, ENOENT, answer, pool_of};
-use understudy_config::Rbd;
+use understudy_config::{CheckResult, Rbd};
 use understudy_core::ImageName;
 use uuid::Uuid;
 
 use crate::ReadContext;
-use crate::context::check::{Found, Proof};
 
 /// From the addresses for documentation: no client has it.
 ///
@@ -19,26 +18,26 @@ use crate::context::check::{Found, Proof};
 /// RFC 5737.
 const NOBODY: &str = "192.0.2.1:0/1";
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(settings) = ctx.pair.storage.rbd() else { return Vec::new() };
     let cli = Cli::of(settings);
     let here = match read_only(&cli, settings, ctx.standby_site()).await {
-        Err(fault) => Found::Untried(fault),
-        Ok(Some(why)) => Found::Broken(why),
-        Ok(None) => Found::Proven("the user may change images".into()),
+        Err(fault) => CheckResult::skipped(fault),
+        Ok(Some(why)) => CheckResult::error(why),
+        Ok(None) => CheckResult::ok("the user may change images".into()),
     };
-    let mut proofs =
-        vec![Proof::new("ceph images", here), Proof::new("ceph blocklist", blocklist(&cli, ctx.standby_site()).await)];
+    let mut results =
+        vec![here.named("ceph images"), blocklist(&cli, ctx.standby_site()).await.named("ceph blocklist")];
     if let (true, Some(program)) = (ctx.uses_clone(), ctx.pair.rbd_of_active()) {
         let cli = Cli::of_rbd(program, settings.timeout.0);
         let there = match read_only(&cli, settings, ctx.active_site()).await {
-            Err(fault) => Found::Untried(fault),
-            Ok(Some(why)) => Found::Warning(format!("{why}. Until then there are no recovery points")),
-            Ok(None) => Found::Proven("the user may take recovery points".into()),
+            Err(fault) => CheckResult::skipped(fault),
+            Ok(Some(why)) => CheckResult::warning(format!("{why}. Until then there are no recovery points")),
+            Ok(None) => CheckResult::ok("the user may take recovery points".into()),
         };
-        proofs.push(Proof::new("ceph snapshots", there));
+        results.push(there.named("ceph snapshots"));
     }
-    proofs
+    results
 }
 
 /// Why the user may not change the images; none if it may.
@@ -58,16 +57,16 @@ async fn read_only(cli: &Cli<'_>, settings: &Rbd, site: &str) -> Result<Option<S
     Ok(None)
 }
 
-async fn blocklist(cli: &Cli<'_>, site: &str) -> Found {
+async fn blocklist(cli: &Cli<'_>, site: &str) -> CheckResult {
     match answer(cli.blocklist_remove(NOBODY)).await {
-        Ok(_) => Found::Proven(
+        Ok(_) => CheckResult::ok(
             "the user may remove from it; whether it may add to it can not be tried without doing so".into(),
         ),
-        Err(error) if error.code() == Some(EACCES) => Found::Warning(format!(
+        Err(error) if error.code() == Some(EACCES) => CheckResult::warning(format!(
             "the user may not remove from the blocklist of {site}, so that rbd-mirror stays off after a failover: give it mon \
              'profile rbd, allow r, allow command \"osd blocklist\" with blocklistop=rm'"
         )),
-        Err(error) => Found::Untried(error.to_string()),
+        Err(error) => CheckResult::skipped(error.to_string()),
     }
 }
 
@@ -78,12 +77,14 @@ mod tests {
     use understudy_config::{Pair, Storage, Takeover};
     use understudy_core::SiteNames;
 
+    use understudy_config::Severity;
+
     use super::*;
     use crate::testing::pair;
     use crate::testing_rbd::Site;
 
     /// The active site has the same programs.
-    async fn tried(site: &Site) -> Vec<Proof> {
+    async fn tried(site: &Site) -> Vec<CheckResult> {
         let settings = site.settings("");
         let mut pair: Pair = pair("");
         pair.clone.rbd = Some(settings.rbd.clone());
@@ -96,9 +97,9 @@ mod tests {
     async fn rights_are_tried_on_what_does_not_exist() {
         let site = Site::with(&["rbd/data", "rbd/db"]);
 
-        let proofs = tried(&site).await;
+        let results = tried(&site).await;
 
-        assert!(proofs.iter().all(|proof| matches!(proof.found, Found::Proven(_))), "{proofs:?}");
+        assert!(results.iter().all(|result| result.severity == Severity::Ok), "{results:?}");
         let calls = site.calls("");
         assert_eq!(calls.len(), 3, "one for each site and pool, and the blocklist: {calls:?}");
         assert!(site.path("rbd/data").is_dir() && site.path("rbd/db").is_dir());
@@ -111,13 +112,10 @@ mod tests {
         site.break_call("rm", "echo 'rbd: delete error: (1) Operation not permitted' >&2; exit 1");
         site.break_call("osd blocklist rm", "echo 'Error EACCES: access denied' >&2; exit 13");
 
-        let proofs = tried(&site).await;
+        let results = tried(&site).await;
 
-        let [Found::Broken(images), Found::Warning(blocklist), Found::Warning(snapshots)] =
-            [0, 1, 2].map(|n| proofs[n].found.clone())
-        else {
-            panic!("{proofs:?}")
-        };
+        assert_eq!([0, 1, 2].map(|n| results[n].severity), [Severity::Error, Severity::Warning, Severity::Warning]);
+        let [images, blocklist, snapshots] = [0, 1, 2].map(|n| results[n].detail());
         assert_eq!(images, "the user may only read pool rbd at sh: give it osd 'profile rbd'");
         assert!(blocklist.ends_with("with blocklistop=rm'"), "{blocklist}");
         assert!(snapshots.starts_with("the user may only read pool rbd at gz"), "{snapshots}");

@@ -11,9 +11,9 @@ use http::header::DATE;
 use jiff::{SignedDuration, Timestamp};
 use kube::client::Body;
 use understudy_clients::http::time_in;
+use understudy_config::CheckResult;
 
 use crate::ReadContext;
-use crate::context::check::{Found, Proof};
 use crate::nexus::api_of;
 
 /// Clocks that NTP keeps are far closer.
@@ -25,21 +25,21 @@ const WITHIN: Duration = Duration::from_secs(5);
 /// The `Date` of an answer, if there is one.
 type Asked<'a> = BoxFuture<'a, Option<Timestamp>>;
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (active, standby) = (ctx.active_site(), ctx.standby_site());
     let mut clocks: Vec<(&str, Asked<'_>)> = vec![(active, Box::pin(of_nexus(ctx)))];
     clocks.extend(ctx.primary.iter().map(|client| (active, Box::pin(of_api_server(client)) as Asked<'_>)));
     clocks.extend(ctx.standby.iter().map(|client| (standby, Box::pin(of_api_server(client)) as Asked<'_>)));
     let read = join_all(clocks.into_iter().map(async |(site, asked)| Some((site, ahead(asked).await?)))).await;
     let Some((site, ahead)) = read.into_iter().flatten().max_by_key(|(_, ahead)| ahead.abs()) else {
-        return vec![Proof::new("clocks", Found::Untried("neither site tells its time".into()))];
+        return vec![CheckResult::skipped("neither site tells its time".into()).named("clocks")];
     };
-    vec![Proof::new("clocks", judged(site, ahead, ctx.pair.rpo_max.0))]
+    vec![judged(site, ahead, ctx.pair.rpo_max.0).named("clocks")]
 }
 
-fn judged(site: &str, ahead: SignedDuration, rpo_max: Duration) -> Found {
+fn judged(site: &str, ahead: SignedDuration, rpo_max: Duration) -> CheckResult {
     if ahead.abs() <= SMALL {
-        return Found::Proven("those of both sites and of this machine agree".into());
+        return CheckResult::ok("those of both sites and of this machine agree".into());
     }
     let side = if ahead.is_positive() { "ahead of" } else { "behind" };
     let why = format!(
@@ -47,7 +47,7 @@ fn judged(site: &str, ahead: SignedDuration, rpo_max: Duration) -> Found {
         ahead.abs().as_secs()
     );
     // With as much again for the age of the copy, no failover would be within the accepted loss.
-    if ahead.unsigned_abs() > rpo_max / 2 { Found::Broken(why) } else { Found::Warning(why) }
+    if ahead.unsigned_abs() > rpo_max / 2 { CheckResult::error(why) } else { CheckResult::warning(why) }
 }
 
 async fn of_api_server(client: &kube::Client) -> Option<Timestamp> {
@@ -75,6 +75,8 @@ fn between(before: Timestamp, date: Timestamp, after: Timestamp) -> SignedDurati
 
 #[cfg(test)]
 mod tests {
+    use understudy_config::Severity;
+
     use super::*;
 
     #[test]
@@ -96,8 +98,12 @@ mod tests {
     fn a_difference_is_told_and_one_of_half_the_accepted_loss_is_a_fault() {
         let judged = |seconds| judged("gz", SignedDuration::from_secs(seconds), Duration::from_secs(600));
 
-        assert!(matches!(judged(-4), Found::Proven(_)));
-        assert!(matches!(judged(-60), Found::Warning(why) if why.starts_with("the clock of gz is 60 s behind")));
-        assert!(matches!(judged(400), Found::Broken(why) if why.starts_with("the clock of gz is 400 s ahead of")));
+        assert!(matches!(judged(-4), CheckResult { severity: Severity::Ok, .. }));
+        assert!(
+            matches!(judged(-60), CheckResult { severity: Severity::Warning, message: why, .. } if why.starts_with("the clock of gz is 60 s behind"))
+        );
+        assert!(
+            matches!(judged(400), CheckResult { severity: Severity::Error, message: why, .. } if why.starts_with("the clock of gz is 400 s ahead of"))
+        );
     }
 }

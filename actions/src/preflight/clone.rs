@@ -2,7 +2,8 @@
 //!
 //! An encrypted volume cannot be cloned, and a static one can only be mounted. Start reading at [`all`].
 
-use crate::context::check::{Found, Proof};
+use understudy_config::CheckResult;
+
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::{image_of, is_encrypted, is_static};
@@ -10,31 +11,31 @@ use crate::steps::on_clone::clone::{cloneable, static_because};
 use crate::steps::on_clone::{self, provision};
 use crate::{ReadContext, StepError};
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Ok(bundle)) = (&ctx.standby, ctx.bundle()) else { return Vec::new() };
-    let mut proofs = Vec::new();
+    let mut results = Vec::new();
     if ctx.uses_clone() {
-        let found = of_clone(ctx, &bundle).await.unwrap_or_else(|error| Found::Broken(error.whole()));
-        proofs.push(Proof::new("clone", found));
+        let found = of_clone(ctx, &bundle).await.unwrap_or_else(|error| CheckResult::error(error.whole()));
+        results.push(found.named("clone"));
     } else {
-        proofs.extend(bundle.claims.iter().filter_map(|claim| encrypted(ctx, claim)));
+        results.extend(bundle.claims.iter().filter_map(|claim| encrypted(ctx, claim)));
     }
     let sites = ctx.primary.iter().map(|client| (client, ctx.active_site())).chain([(client, ctx.standby_site())]);
     for (client, site) in sites.collect::<Vec<_>>() {
-        proofs.extend(left_static(client, site, &bundle).await);
+        results.extend(left_static(client, site, &bundle).await);
     }
-    proofs
+    results
 }
 
-async fn of_clone(ctx: &ReadContext, bundle: &Bundle) -> Result<Found, StepError> {
+async fn of_clone(ctx: &ReadContext, bundle: &Bundle) -> Result<CheckResult, StepError> {
     let claim = cloneable(bundle)?;
     let source = ctx.pair.storage.rbd().and_then(|rbd| rbd.images.first());
     let source = &source.ok_or_else(|| StepError::permanent("there is no image to clone"))?.as_str().into();
     Ok(match provision::obstacle(ctx, &on_clone::cli(ctx)?, claim, source).await? {
         None => {
-            Found::Proven("its volume comes from the provisioner; only a drill proves that the driver works".into())
+            CheckResult::ok("its volume comes from the provisioner; only a drill proves that the driver works".into())
         }
-        Some(why) => Found::Warning(static_because(ctx, &why)),
+        Some(why) => CheckResult::warning(static_because(ctx, &why)),
     })
 }
 
@@ -42,7 +43,7 @@ async fn of_clone(ctx: &ReadContext, bundle: &Bundle) -> Result<Found, StepError
 ///
 /// # Source
 /// ceph-csi, `internal/kms/secretskms.go` and `internal/rbd/encryption.go`.
-fn encrypted(ctx: &ReadContext, Claim { volume, .. }: &Claim) -> Option<Proof> {
+fn encrypted(ctx: &ReadContext, Claim { volume, .. }: &Claim) -> Option<CheckResult> {
     if !is_encrypted(&volume.object) {
         return None;
     }
@@ -50,21 +51,21 @@ fn encrypted(ctx: &ReadContext, Claim { volume, .. }: &Claim) -> Option<Proof> {
     let has_own_passphrase = volume.object.pointer("/spec/csi/volumeAttributes/encryptionKMSID").is_some();
     let has_new_handle = ctx.pair.restore.as_ref().is_some_and(|to| to.cluster_id.is_some() || to.pool_id.is_some());
     let found = if has_own_passphrase && has_new_handle {
-        Found::Broken(format!(
+        CheckResult::error(format!(
             "the passphrase of PersistentVolume {name} belongs to its volumeHandle, which restore.cluster_id and restore.pool_id \
              change: remove both, and map the ids in the configuration of ceph-csi at {site} instead"
         ))
     } else {
-        Found::Warning(format!(
+        CheckResult::warning(format!(
             "PersistentVolume {name} is encrypted, and whether ceph-csi at {site} has its passphrase cannot be checked: give it the \
              same key management, and try a switchover"
         ))
     };
-    Some(Proof::new("encryption", found))
+    Some(found.named("encryption"))
 }
 
 /// A warning if Nexus at `site` has a static volume that a takeover has made.
-async fn left_static(client: &kube::Client, site: &str, bundle: &Bundle) -> Option<Proof> {
+async fn left_static(client: &kube::Client, site: &str, bundle: &Bundle) -> Option<CheckResult> {
     let claim = &bundle.claims.first()?.claim;
     let claim = Object::core(client, &bundle.namespace, &claim.kind, &claim.name).get().await.ok()??;
     let at = Object::volume(client, claim.data["spec"]["volumeName"].as_str()?);
@@ -75,5 +76,5 @@ async fn left_static(client: &kube::Client, site: &str, bundle: &Bundle) -> Opti
          Nexus an ordinary volume: `understudy stay` at {site} if that is not done yet, then `reprotect`, `switchover` and `stay` at \
          the other site"
     );
-    is_ours.then(|| Proof::new("static volume", Found::Warning(warning)))
+    is_ours.then(|| CheckResult::warning(warning).named("static volume"))
 }

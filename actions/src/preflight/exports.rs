@@ -1,43 +1,44 @@
 //! Whether the exported objects are still what the active site has.
 
+use understudy_config::CheckResult;
+
 use crate::ReadContext;
-use crate::context::check::{Found, Proof};
 use crate::exports::capture::changes;
 use crate::exports::{Trial, Version, versions};
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(active), true) = (&ctx.primary, ctx.pair.deploy.is_some() || ctx.pair.restore.is_some()) else {
         return Vec::new();
     };
     if ctx.pair.restore.as_ref().is_some_and(|restore| restore.capture.is_some())
         && let Some(newest) = versions(&ctx.pair, &ctx.state).first()
     {
-        return vec![Proof::new("exports", of_version(ctx, newest))];
+        return vec![of_version(ctx, newest).named("exports")];
     }
     let site = ctx.active_site();
     let found = match changes(&ctx.pair, active).await {
-        Ok(changes) if changes.is_empty() => Found::Proven(format!("the exported objects are those of {site}")),
+        Ok(changes) if changes.is_empty() => CheckResult::ok(format!("the exported objects are those of {site}")),
         Ok(changes) => {
             let changes: Vec<String> =
                 changes.iter().map(|one| format!("{}: {}", one.object, one.what.join(", "))).collect();
-            Found::Warning(format!(
+            CheckResult::warning(format!(
                 "{site} has changed since the export: {}. Run `understudy capture`",
                 changes.join("; ")
             ))
         }
-        Err(fault) => Found::Untried(fault.to_string()),
+        Err(fault) => CheckResult::skipped(fault.to_string()),
     };
-    vec![Proof::new("exports", found)]
+    vec![found.named("exports")]
 }
 
 /// The daemon compares them with the active site by itself.
-fn of_version(ctx: &ReadContext, newest: &Version) -> Found {
+fn of_version(ctx: &ReadContext, newest: &Version) -> CheckResult {
     let version = format!("the objects of {} as of {}", ctx.active_site(), newest.taken.strftime("%Y-%m-%d %H:%M UTC"));
     match &newest.trial {
-        Trial::Proven { .. } => Found::Proven(format!("{version}; {} would take them", ctx.standby_site())),
-        Trial::Untried => Found::Untried(format!("{version}: `understudy capture` tries them")),
+        Trial::Proven { .. } => CheckResult::ok(format!("{version}; {} would take them", ctx.standby_site())),
+        Trial::Untried => CheckResult::skipped(format!("{version}: `understudy capture` tries them")),
         Trial::Refused { why } => {
-            Found::Warning(format!("{version} are not used, and a failover uses older ones: {why}"))
+            CheckResult::warning(format!("{version} are not used, and a failover uses older ones: {why}"))
         }
     }
 }

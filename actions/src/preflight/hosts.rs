@@ -6,10 +6,9 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::api::networking::v1::Ingress;
 use serde_json::{Value, json};
-use understudy_config::RouteTarget;
+use understudy_config::{CheckResult, RouteTarget};
 
 use crate::ReadContext;
-use crate::context::check::{Found, Proof};
 use crate::k8s::watch::Watched;
 use crate::manifests::references::is_part_of;
 use crate::steps::route::backend::{Reading, host};
@@ -17,7 +16,7 @@ use crate::steps::route::{dns_update, route_check};
 use crate::steps::workload::deploy;
 
 /// - `readings`: of each target of the route.
-pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Proof> {
+pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<CheckResult> {
     let public = ctx.pair.nexus.as_ref()?.public.url.domain().map(host);
     let mut hosts = of_nexus(ctx).await;
     hosts.extend(public.clone());
@@ -47,19 +46,19 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Proof
     }
     let (names, site) = (behind.join(", "), ctx.active_site());
     let found = if behind.is_empty() {
-        Found::Proven(format!("the route moves {}", hosts.iter().cloned().collect::<Vec<_>>().join(", ")))
+        CheckResult::ok(format!("the route moves {}", hosts.iter().cloned().collect::<Vec<_>>().join(", ")))
     } else if unknown.is_empty() {
-        Found::Warning(format!(
+        CheckResult::warning(format!(
             "{names} would stay at {site}, because no target of the route moves it: add a target for each name, or make it a CNAME of one \
              that is moved"
         ))
     } else {
-        Found::Warning(format!(
+        CheckResult::warning(format!(
             "{names} would stay at {site} unless {} moves it, which the settings do not show: check that, or add a target for each name",
             unknown.join(" or ")
         ))
     };
-    Some(Proof::new("host names", found))
+    Some(found.named("host names"))
 }
 
 /// Whether `name` is one of `moved`, is covered by a wildcard among them, or is an alias of one.
@@ -114,12 +113,14 @@ mod tests {
 
     use understudy_core::Step;
 
+    use understudy_config::Severity;
+
     use super::*;
     use crate::testing::dns::NameServer;
     use crate::testing::{context, pair};
 
     /// The public name is `www`; `nexus` is the name of a Docker connector.
-    async fn found(route: &str) -> Found {
+    async fn found(route: &str) -> CheckResult {
         let directory = tempfile::tempdir().unwrap();
         let manifest = directory.path().join("nexus.json");
         let values = json!({
@@ -135,7 +136,7 @@ mod tests {
             manifest.display()
         ));
         let readings = vec![Reading::default(); pair.route.len()];
-        all(&context(pair, Step::Recheck, &Arc::default()), &readings).await.unwrap().found
+        all(&context(pair, Step::Recheck, &Arc::default()), &readings).await.unwrap()
     }
 
     #[tokio::test]
@@ -148,7 +149,7 @@ mod tests {
                 server.address
             )
         };
-        let all = Found::Proven("the route moves nexus.example.net, www.example.net".into());
+        let all = CheckResult::ok("the route moves nexus.example.net, www.example.net".into());
 
         let one = found(&update("www")).await;
         let unknown = found("{ webhook: { url: 'http://lb.invalid' } }").await;
@@ -157,11 +158,11 @@ mod tests {
         let by_alias = found(&update("www")).await;
 
         assert!(
-            matches!(&one, Found::Warning(why) if why.starts_with("nexus.example.net would stay at gz, because")),
+            matches!(&one, CheckResult { severity: Severity::Warning, message: why, .. } if why.starts_with("nexus.example.net would stay at gz, because")),
             "{one:?}"
         );
         assert!(
-            matches!(&unknown, Found::Warning(why) if why.starts_with("nexus.example.net would stay at gz unless route-0"))
+            matches!(&unknown, CheckResult { severity: Severity::Warning, message: why, .. } if why.starts_with("nexus.example.net would stay at gz unless route-0"))
         );
         assert_eq!((both, by_alias), (all.clone(), all));
     }

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use understudy_clients::nexus::{NamedChecks, NexusApi, ReadOnly, known};
-use understudy_config::{Look, Nexus, NexusLook};
+use understudy_config::{CheckResult, Look, Nexus, NexusLook};
 use understudy_core::SiteNames;
 
-use crate::context::check::{Found, Proof};
+use crate::context::check::at_active;
 use crate::k8s::call::is_silence;
 use crate::nexus::api_of;
 use crate::nexus::second_instance::{self, Fit, Layout, Survey, shared};
@@ -20,7 +20,7 @@ use crate::{ReadContext, StepError};
 /// Known artifacts are downloaded, which may take a while.
 const WITHIN: Duration = Duration::from_secs(50);
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(nexus) = &ctx.pair.nexus else { return Vec::new() };
     // A password that can not be read is a fault of the files.
     let Ok(api) = api_of(&nexus.primary, nexus).await else { return Vec::new() };
@@ -31,54 +31,54 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     let tried = verify::settings(&there, nexus, &api, Instant::now() + WITHIN).await;
     if let Some((_, Err(error))) = tried.iter().find(|(_, tried)| matches!(tried, Err(StepError::Transient { .. }))) {
         // Once is enough.
-        return vec![Proof::there("nexus", Err(StepError::transient(error.whole())))];
+        return vec![at_active("nexus", Err(StepError::transient(error.whole())))];
     }
-    let mut proofs: Vec<Proof> = tried.into_iter().map(|(name, tried)| Proof::there(name, tried)).collect();
-    let is_broken = proofs.iter().any(|proof| matches!(proof.found, Found::Broken(_)));
-    proofs.extend(choice_of_artifacts(ctx, &api).await);
-    let (Some(login), false) = (&nexus.credentials, is_broken) else { return proofs };
-    proofs.push(Proof::new("nexus canaries", canaries(&login.user, &nexus.canary_repository, &api).await));
-    proofs.push(Proof::new("nexus system checks", system_checks(ctx, nexus, &login.user, &api).await));
-    proofs.extend(request_limit(ctx, &api).await);
+    let mut results: Vec<CheckResult> = tried.into_iter().map(|(name, tried)| at_active(name, tried)).collect();
+    let is_broken = results.iter().any(|result| result.is_error());
+    results.extend(choice_of_artifacts(ctx, &api).await);
+    let (Some(login), false) = (&nexus.credentials, is_broken) else { return results };
+    results.push(canaries(&login.user, &nexus.canary_repository, &api).await.named("nexus canaries"));
+    results.push(system_checks(ctx, nexus, &login.user, &api).await.named("nexus system checks"));
+    results.extend(request_limit(ctx, &api).await);
     let pod = match (&ctx.primary, ctx.bundle()) {
         (Some(active), Ok(bundle)) => Layout::read(active, &bundle).await,
         _ => None,
     };
     let survey = second_instance::survey(&ctx.pair, ctx.active_site(), &api, pod.as_ref()).await;
     if ctx.uses_clone() {
-        proofs.push(Proof::new("nexus fence", fence(ctx, &api).await));
-        proofs.extend(for_a_clone(survey));
+        results.push(fence(ctx, &api).await.named("nexus fence"));
+        results.extend(for_a_clone(survey));
     } else {
-        proofs.extend(for_a_promote(survey, ctx.standby_site()));
+        results.extend(for_a_promote(survey, ctx.standby_site()));
     }
-    proofs
+    results
 }
 
 /// On a clone is only what lies on the volume.
-fn for_a_clone(Survey { licence, database, blob_stores }: Survey) -> [Proof; 3] {
-    let found = |fit, no: fn(&str) -> String, withheld: fn(String) -> Found| match fit {
-        Fit::Yes(detail) => Found::Proven(detail),
-        Fit::No(why) => Found::Broken(no(&why)),
+fn for_a_clone(Survey { licence, database, blob_stores }: Survey) -> [CheckResult; 3] {
+    let found = |fit, no: fn(&str) -> String, withheld: fn(String) -> CheckResult| match fit {
+        Fit::Yes(detail) => CheckResult::ok(detail),
+        Fit::No(why) => CheckResult::error(no(&why)),
         Fit::Withheld(why) => withheld(why),
-        Fit::Unknown(why) => Found::Untried(why),
+        Fit::Unknown(why) => CheckResult::skipped(why),
     };
     [
-        Proof::new("nexus licence", found(licence, str::to_owned, Found::Warning)),
-        Proof::new("nexus database", found(database, shared, Found::Warning)),
+        found(licence, str::to_owned, CheckResult::warning).named("nexus licence"),
+        found(database, shared, CheckResult::warning).named("nexus database"),
         // The step `check` refuses them, too.
-        Proof::new("nexus blob stores", found(blob_stores, shared, Found::Broken)),
+        found(blob_stores, shared, CheckResult::error).named("nexus blob stores"),
     ]
 }
 
 /// A promote moves only the volumes, too, but only one Nexus runs at a time.
-fn for_a_promote(survey: Survey, site: &str) -> Vec<Proof> {
+fn for_a_promote(survey: Survey, site: &str) -> Vec<CheckResult> {
     let warning = |(name, fit)| {
         let Fit::No(why) = fit else { return None };
         let fix = format!(
             "a failover does not move it. Replicate it yourself or keep it reachable from {site}, and never accept an unconfirmed fence \
              while both sites can reach it"
         );
-        Some(Proof::new(name, Found::Warning(format!("{why}: {fix}"))))
+        Some(CheckResult::warning(format!("{why}: {fix}")).named(name))
     };
     [("nexus database", survey.database), ("nexus blob stores", survey.blob_stores)]
         .into_iter()
@@ -87,24 +87,24 @@ fn for_a_promote(survey: Survey, site: &str) -> Vec<Proof> {
 }
 
 /// Which fence this Nexus gets in a takeover or switchover.
-async fn fence(ctx: &ReadContext, api: &NexusApi) -> Found {
+async fn fence(ctx: &ReadContext, api: &NexusApi) -> CheckResult {
     let site = ctx.active_site();
     match api.read_only().await {
         Ok(ReadOnly::Absent) => {}
-        Ok(_) => return Found::Proven(format!("Nexus at {site} is made read-only, and goes on serving downloads")),
-        Err(error) => return Found::Untried(error.to_string()),
+        Ok(_) => return CheckResult::ok(format!("Nexus at {site} is made read-only, and goes on serving downloads")),
+        Err(error) => return CheckResult::skipped(error.to_string()),
     }
     let absent = format!("Nexus at {site} has no read-only mode");
     match stop::try_out(ctx).await {
-        Ok(_) => Found::Proven(format!(
+        Ok(_) => CheckResult::ok(format!(
             "{absent}, so it is stopped, and the rights for that exist. A switchover interrupts downloads, too; the way back is `stay`, \
              `reprotect` and `switchover` instead of `return`"
         )),
-        Err(error) if is_silence(&error) => Found::Untried(error.whole()),
+        Err(error) if is_silence(&error) => CheckResult::skipped(error.whole()),
         Err(error) if ctx.pair.fence.workload || ctx.pair.fence.hooks.is_empty() => {
-            Found::Broken(format!("{absent}, and cannot be stopped instead: {}", error.whole()))
+            CheckResult::error(format!("{absent}, and cannot be stopped instead: {}", error.whole()))
         }
-        Err(error) => Found::Warning(format!(
+        Err(error) => CheckResult::warning(format!(
             "{absent}: a takeover has only fence.hooks, and a switchover cannot stop it: {}",
             error.whole()
         )),
@@ -112,7 +112,7 @@ async fn fence(ctx: &ReadContext, api: &NexusApi) -> Found {
 }
 
 /// Known artifacts that are right today, and may not be in an outage.
-async fn choice_of_artifacts(ctx: &ReadContext, api: &NexusApi) -> Option<Proof> {
+async fn choice_of_artifacts(ctx: &ReadContext, api: &NexusApi) -> Option<CheckResult> {
     ctx.pair.verify.artifacts.first()?;
     let repositories = api.repositories().await.ok()?;
     let objections = ctx.pair.verify.artifacts.iter().filter_map(|artifact| {
@@ -122,11 +122,11 @@ async fn choice_of_artifacts(ctx: &ReadContext, api: &NexusApi) -> Option<Proof>
     });
     let all = objections.collect::<Vec<_>>().join("; ");
     let fix = "name a released file of a hosted repository under verify.artifacts";
-    (!all.is_empty()).then(|| Proof::new("nexus choice of artifacts", Found::Warning(format!("{all}: {fix}"))))
+    (!all.is_empty()).then(|| CheckResult::warning(format!("{all}: {fix}")).named("nexus choice of artifacts"))
 }
 
 /// Community Edition counts each request to a repository, also those of the canary probe.
-async fn request_limit(ctx: &ReadContext, api: &NexusApi) -> Option<Proof> {
+async fn request_limit(ctx: &ReadContext, api: &NexusApi) -> Option<CheckResult> {
     /// PUT, GET and DELETE.
     const PER_CANARY: u128 = 3;
     const DAY_MS: u128 = 24 * 3600 * 1000;
@@ -137,33 +137,35 @@ async fn request_limit(ctx: &ReadContext, api: &NexusApi) -> Option<Proof> {
         "Community Edition limits the requests per day, and the canaries of this daemon make {requests}; a longer period of the probe \
          makes fewer"
     );
-    is_limited.then(|| Proof::new("nexus request limit", Found::Proven(detail)))
+    is_limited.then(|| CheckResult::ok(detail).named("nexus request limit"))
 }
 
 /// What `verify` will do beside reading artifacts.
-async fn canaries(user: &str, canaries: &str, api: &NexusApi) -> Found {
+async fn canaries(user: &str, canaries: &str, api: &NexusApi) -> CheckResult {
     match api.may_write(canaries).await {
-        Ok(true) => Found::Proven(format!("{user} may write to {canaries}")),
-        Ok(false) => Found::Broken(format!(
+        Ok(true) => CheckResult::ok(format!("{user} may write to {canaries}")),
+        Ok(false) => CheckResult::error(format!(
             "{user} may not write to {canaries}, so that `verify` could not upload its artifact: give it the privilege \
              nx-repository-view-raw-{canaries}-*"
         )),
-        Err(error) => Found::Untried(error.to_string()),
+        Err(error) => CheckResult::skipped(error.to_string()),
     }
 }
 
-async fn system_checks(ctx: &ReadContext, nexus: &Nexus, user: &str, api: &NexusApi) -> Found {
+async fn system_checks(ctx: &ReadContext, nexus: &Nexus, user: &str, api: &NexusApi) -> CheckResult {
     let checks = match api.checks().await {
         Ok(Some(checks)) => checks,
-        Ok(None) => return Found::Warning(format!("{user} may not read them: give it the privilege nx-metrics-all")),
-        Err(error) => return Found::Untried(error.to_string()),
+        Ok(None) => {
+            return CheckResult::warning(format!("{user} may not read them: give it the privilege nx-metrics-all"));
+        }
+        Err(error) => return CheckResult::skipped(error.to_string()),
     };
     let named = NamedChecks::of(nexus);
     let is_probed = ctx.pair.probes.iter().any(|probe| probe.look == Look::Nexus(NexusLook::Checks));
     match named.missing(&checks) {
-        Some(why) if is_probed => Found::Broken(format!("{why}. Until then the pair is never Up")),
-        Some(why) => Found::Warning(why),
-        None => Found::Proven(named.among(&checks).map(|(name, _)| name).collect::<Vec<_>>().join(", ")),
+        Some(why) if is_probed => CheckResult::error(format!("{why}. Until then the pair is never Up")),
+        Some(why) => CheckResult::warning(why),
+        None => CheckResult::ok(named.among(&checks).map(|(name, _)| name).collect::<Vec<_>>().join(", ")),
     }
 }
 

@@ -8,9 +8,9 @@ use k8s_openapi::api::core::v1::{Node, NodeSelectorTerm, PodSpec};
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 use serde_json::Value;
+use understudy_config::CheckResult;
 
 use crate::ReadContext;
-use crate::context::check::{Found, Proof};
 use crate::exports::dry_run;
 use crate::k8s::call::read;
 use crate::k8s::pods;
@@ -18,7 +18,7 @@ use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::custom_resource::{CustomResource, replace_registries};
 use crate::steps::workload::deploy;
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };
     let Ok(resource) = deploy::load(ctx, Some(&bundle)) else { return Vec::new() };
     let site = ctx.standby_site();
@@ -34,11 +34,11 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     };
     let fitting = match fitting(site, &nodes, &bundle, pod.as_ref()) {
         Ok(fitting) => fitting,
-        Err(found) => return vec![Proof::new("nodes", found)],
+        Err(found) => return vec![found.named("nodes")],
     };
     let names: Vec<String> = fitting.iter().map(|node| node.name_any()).collect();
-    let found = Found::Proven(format!("{} may run Nexus", few(&names)));
-    vec![Proof::new("nodes", found), Proof::new("images", images(ctx, &fitting, pod))]
+    let found = CheckResult::ok(format!("{} may run Nexus", few(&names)));
+    vec![found.named("nodes"), images(ctx, &fitting, pod).named("images")]
 }
 
 /// The first ones: a site may have a thousand nodes.
@@ -49,8 +49,8 @@ fn few(all: &[String]) -> String {
     if rest == 0 { named } else { format!("{named}, and {rest} more") }
 }
 
-fn untried(name: &str, why: String) -> Proof {
-    Proof::new(name, Found::Untried(why))
+fn untried(name: &str, why: String) -> CheckResult {
+    CheckResult::skipped(why).named(name)
 }
 
 /// What the pods of Nexus ask for.
@@ -73,7 +73,12 @@ async fn of_active_site(ctx: &ReadContext, bundle: &Bundle) -> Option<Wanted> {
 }
 
 /// The nodes that may run Nexus; at least one.
-fn fitting<'n>(site: &str, nodes: &'n [Node], bundle: &Bundle, pod: Option<&Wanted>) -> Result<Vec<&'n Node>, Found> {
+fn fitting<'n>(
+    site: &str,
+    nodes: &'n [Node],
+    bundle: &Bundle,
+    pod: Option<&Wanted>,
+) -> Result<Vec<&'n Node>, CheckResult> {
     let why = |faults: &[String]| format!("no node of {site} can run Nexus: {}", few(faults));
     let volumes: Vec<(String, Vec<NodeSelectorTerm>)> = bundle.claims.iter().filter_map(affinity).collect();
     let (mut usable, mut faults) = (Vec::new(), Vec::new());
@@ -88,7 +93,7 @@ fn fitting<'n>(site: &str, nodes: &'n [Node], bundle: &Bundle, pod: Option<&Want
         }
     }
     if usable.is_empty() {
-        return Err(Found::Broken(why(&faults)));
+        return Err(CheckResult::error(why(&faults)));
     }
     let Some(Wanted { spec, is_guess }) = pod else { return Ok(usable) };
     usable.retain(|node| match fit::refuses(node, spec) {
@@ -100,8 +105,8 @@ fn fitting<'n>(site: &str, nodes: &'n [Node], bundle: &Bundle, pod: Option<&Want
     });
     match (usable.is_empty(), is_guess) {
         (false, _) => Ok(usable),
-        (true, false) => Err(Found::Broken(why(&faults))),
-        (true, true) => Err(Found::Untried(format!("{}, if its pod asks for the same there", why(&faults)))),
+        (true, false) => Err(CheckResult::error(why(&faults))),
+        (true, true) => Err(CheckResult::skipped(format!("{}, if its pod asks for the same there", why(&faults)))),
     }
 }
 
@@ -111,9 +116,12 @@ fn affinity(claim: &Claim) -> Option<(String, Vec<NodeSelectorTerm>)> {
 }
 
 /// A kubelet reports only some of its images, so that one which is not seen may be there.
-fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<Wanted>) -> Found {
+fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<Wanted>) -> CheckResult {
     let Some(Wanted { spec, .. }) = pod else {
-        return Found::Untried(format!("the pod of Nexus at {} can not be read, which names them", ctx.active_site()));
+        return CheckResult::skipped(format!(
+            "the pod of Nexus at {} can not be read, which names them",
+            ctx.active_site()
+        ));
     };
     let containers = spec.containers.into_iter().chain(spec.init_containers.into_iter().flatten());
     let mut wanted: Value = containers.filter_map(|container| container.image).collect();
@@ -125,7 +133,7 @@ fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<Wanted>) -> Found {
     let (ready, missing): (Vec<_>, Vec<_>) =
         nodes.iter().map(|node| (node.name_any(), lacks(node))).partition(|(_, lacks)| lacks.is_empty());
     if let Some((name, lacks)) = missing.iter().min_by_key(|(_, lacks)| lacks.len()).filter(|_| ready.is_empty()) {
-        return Found::Warning(format!(
+        return CheckResult::warning(format!(
             "no node of {} reports {} (each reports 50 images at most): pull it ahead of time, by `crictl pull` on {name}, for the \
              registry may be down in an outage",
             ctx.standby_site(),
@@ -133,5 +141,5 @@ fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<Wanted>) -> Found {
         ));
     }
     let names: Vec<String> = ready.into_iter().map(|(name, _)| name).collect();
-    Found::Proven(format!("on {}", few(&names)))
+    CheckResult::ok(format!("on {}", few(&names)))
 }

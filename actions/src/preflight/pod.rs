@@ -5,8 +5,8 @@
 
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
+use understudy_config::CheckResult;
 
-use crate::context::check::{Found, Proof};
 use crate::context::read::NO_RUN;
 use crate::exports::dry_run;
 use crate::k8s::call::{is_forbidden, is_silence};
@@ -26,11 +26,11 @@ const NAME: &str = "understudy-preflight";
 /// What the scheduler and the admission of the active site have added to its pod.
 const ADDED: [&str; 5] = ["nodeName", "priority", "preemptionPolicy", "overhead", "ephemeralContainers"];
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };
     let Ok(resource) = deploy::load(ctx, Some(&bundle)) else { return Vec::new() };
-    let untried = |why: String| vec![Proof::new("pod", Found::Untried(why))];
-    // The proofs of the objects name a namespace that is missing or cannot be read.
+    let untried = |why: String| vec![CheckResult::skipped(why).named("pod")];
+    // The results of the objects name a namespace that is missing or cannot be read.
     if !matches!(Object::core(client, "", "Namespace", &bundle.namespace).get().await, Ok(Some(_))) {
         return untried(format!("namespace {} was not found at {}", bundle.namespace, ctx.standby_site()));
     }
@@ -38,27 +38,27 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
         return untried(format!("no running pod of Nexus was found at {}", ctx.active_site()));
     };
     let at = Object::core(client, &bundle.namespace, "Pod", NAME);
-    let mut proofs = vec![Proof::new("pod", admitted(ctx, accepted(ctx, &at, copy_of(ctx, &pod)).await, true))];
+    let mut results = vec![admitted(ctx, accepted(ctx, &at, copy_of(ctx, &pod)).await, true).named("pod")];
     if ctx.uses_clone() {
         let init = init_pod::manifest(ctx, NO_RUN, NAME, &bundle, &template, &resource);
-        proofs.push(Proof::new("init pod", admitted(ctx, accepted(ctx, &at, init).await, false)));
+        results.push(admitted(ctx, accepted(ctx, &at, init).await, false).named("init pod"));
         let policies = isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await;
         let found = match policies {
             Ok(None) => {
-                Found::Proven("no NetworkPolicy allows traffic of Nexus; only a drill proves the enforcement".into())
+                CheckResult::ok("no NetworkPolicy allows traffic of Nexus; only a drill proves the enforcement".into())
             }
-            Ok(Some(warning)) => Found::Warning(warning),
-            Err(error) => Found::Broken(error.whole()),
+            Ok(Some(warning)) => CheckResult::warning(warning),
+            Err(error) => CheckResult::error(error.whole()),
         };
-        proofs.push(Proof::new("isolation", found));
+        results.push(found.named("isolation"));
     } else {
-        proofs.extend(conditions(ctx, &resource).await);
+        results.extend(conditions(ctx, &resource).await);
     }
-    proofs
+    results
 }
 
 /// A warning if `deploy` waits for a condition that the operator of the active site does not report at all.
-async fn conditions(ctx: &ReadContext, resource: &CustomResource) -> Option<Proof> {
+async fn conditions(ctx: &ReadContext, resource: &CustomResource) -> Option<CheckResult> {
     let current = resource.at(ctx.primary.as_ref()?).await.ok()?.get().await.ok()??;
     let reported = current.data["status"]["conditions"].as_array().filter(|_| !resource.is_workload())?;
     let mut wanted = ctx.pair.deploy.as_ref()?.conditions.iter();
@@ -69,7 +69,7 @@ async fn conditions(ctx: &ReadContext, resource: &CustomResource) -> Option<Proo
         ctx.active_site(),
         ctx.standby_site()
     );
-    Some(Proof::new("conditions", Found::Warning(warning)))
+    Some(CheckResult::warning(warning).named("conditions"))
 }
 
 async fn of_active_site(ctx: &ReadContext, bundle: &Bundle) -> Option<(Pod, PodTemplate)> {
@@ -94,14 +94,16 @@ fn copy_of(ctx: &ReadContext, pod: &Pod) -> Value {
 }
 
 /// - `is_of_operator`: whether the operator would create this pod, not the daemon.
-fn admitted(ctx: &ReadContext, tried: Result<Value, StepError>, is_of_operator: bool) -> Found {
+fn admitted(ctx: &ReadContext, tried: Result<Value, StepError>, is_of_operator: bool) -> CheckResult {
     let is_patched = ctx.pair.deploy.as_ref().is_some_and(|deploy| !deploy.patch.is_empty());
     match tried {
-        Ok(_) => Found::Proven("the API server would admit it".into()),
-        Err(error) if is_silence(&error) || (is_of_operator && is_forbidden(&error)) => Found::Untried(error.whole()),
-        Err(error) if is_of_operator && is_patched => {
-            Found::Warning(format!("{}, unless deploy.patch changes that in the pod", error.whole()))
+        Ok(_) => CheckResult::ok("the API server would admit it".into()),
+        Err(error) if is_silence(&error) || (is_of_operator && is_forbidden(&error)) => {
+            CheckResult::skipped(error.whole())
         }
-        Err(error) => Found::Broken(error.whole()),
+        Err(error) if is_of_operator && is_patched => {
+            CheckResult::warning(format!("{}, unless deploy.patch changes that in the pod", error.whole()))
+        }
+        Err(error) => CheckResult::error(error.whole()),
     }
 }

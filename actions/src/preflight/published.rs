@@ -8,15 +8,15 @@ use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::Ingress;
 use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
+use understudy_config::CheckResult;
 
-use crate::context::check::{Found, Proof};
 use crate::k8s::watch::Watched;
 use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::references::is_part_of;
 use crate::steps::workload::deploy;
 use crate::{ReadContext, StepError};
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Ok(resource)) = (&ctx.standby, deploy::load(ctx, None)) else { return Vec::new() };
     let wanted = Published::of(&resource.object["spec"]);
     if wanted.ports.is_empty() && wanted.hosts.is_empty() {
@@ -24,12 +24,12 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     }
     let site = ctx.standby_site();
     let found = conflict(client, site, &resource, &wanted).await.unwrap_or_else(|error| {
-        Found::Untried(format!(
+        CheckResult::skipped(format!(
             "{}: allow it to list services and ingresses in all namespaces at {site}",
             error.whole()
         ))
     });
-    vec![Proof::new("ports and hosts", found)]
+    vec![found.named("ports and hosts")]
 }
 
 async fn conflict(
@@ -37,22 +37,22 @@ async fn conflict(
     site: &str,
     nexus: &CustomResource,
     wanted: &Published,
-) -> Result<Found, StepError> {
+) -> Result<CheckResult, StepError> {
     let services = Watched::<Service>::all(Api::all(client.clone()), "the services").list().await?.items;
     if let Some((port, service)) =
         taken(&services, nexus, |used| used.ports.intersection(&wanted.ports).next().cloned())
     {
-        return Ok(Found::Broken(format!(
+        return Ok(CheckResult::error(format!(
             "Service {service} at {site} has node port {port}, which Nexus needs: free it, or change it by deploy.patch"
         )));
     }
     let ingresses = Watched::<Ingress>::all(Api::all(client.clone()), "the ingresses").list().await?.items;
     Ok(match taken(&ingresses, nexus, |used| used.hosts.intersection(&wanted.hosts).next().cloned()) {
         // Some controllers merge two of them.
-        Some((host, ingress)) => Found::Warning(format!(
+        Some((host, ingress)) => CheckResult::warning(format!(
             "Ingress {ingress} at {site} has the host {host} of Nexus, so that of Nexus may be refused or ignored: remove it"
         )),
-        None => Found::Proven(format!("nothing else at {site} has them")),
+        None => CheckResult::ok(format!("nothing else at {site} has them")),
     })
 }
 

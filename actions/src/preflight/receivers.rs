@@ -10,15 +10,14 @@ use futures::future::join_all;
 use http::Method;
 use understudy_clients::http::{Endpoint, HttpError, LONGEST_ANSWER, Reach};
 use understudy_clients::text::chain;
-use understudy_config::{Notify, Receiver};
+use understudy_config::{CheckResult, Notify, Receiver};
 use url::Url;
 
-use crate::context::check::{Found, Proof};
 use crate::{ReadContext, notify};
 
 const WITHIN: Duration = Duration::from_secs(10);
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let receivers: Vec<Receiver> = ctx.pair.notify.iter().flat_map(Receiver::each_server).collect();
     let tried = receivers.iter().map(async |Receiver { to, .. }| {
         let found = match to {
@@ -26,14 +25,14 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
             Notify::Alertmanager(one) => answers(reach(one.url(), one.0.ca.as_deref(), one.0.proxy.as_ref())).await,
             Notify::Chat(_, room) => match notify::address(room) {
                 Ok(url) => answers(reach(&url, room.ca.as_deref(), room.proxy.as_ref())).await,
-                Err(error) => Found::Warning(format!("nobody would be told by it: {}", chain(&error))),
+                Err(error) => CheckResult::warning(format!("nobody would be told by it: {}", chain(&error))),
             },
             Notify::Pagerduty(service) => {
                 answers(reach(&service.url, service.ca.as_deref(), service.proxy.as_ref())).await
             }
-            Notify::Command(_) => Found::Untried("`understudy notify test` runs it with a message".into()),
+            Notify::Command(_) => CheckResult::skipped("`understudy notify test` runs it with a message".into()),
         };
-        Proof::new(format!("receiver {}", notify::name(to)), found)
+        found.named(format!("receiver {}", notify::name(to)))
     });
     join_all(tried).await
 }
@@ -42,13 +41,13 @@ fn reach<'a>(url: &'a Url, ca: Option<&'a Path>, proxy: Option<&'a Url>) -> Reac
     Reach { url, connect_to: None, ca, proxy }
 }
 
-async fn answers(reach: Reach<'_>) -> Found {
+async fn answers(reach: Reach<'_>) -> CheckResult {
     match ask(reach).await {
         // Whatever it says, it is there.
         Ok(()) | Err(HttpError::TooLong { .. }) => {
-            Found::Proven("it answers; `understudy notify test` shows whether it takes a message".into())
+            CheckResult::ok("it answers; `understudy notify test` shows whether it takes a message".into())
         }
-        Err(error) => Found::Warning(format!("nobody would be told by it: {}", chain(&error))),
+        Err(error) => CheckResult::warning(format!("nobody would be told by it: {}", chain(&error))),
     }
 }
 
@@ -67,21 +66,26 @@ mod tests {
 
     use understudy_core::SiteNames;
 
+    use understudy_config::Severity;
+
     use super::*;
     use crate::testing::{nobody, pair, scripted};
 
     #[tokio::test]
     async fn a_receiver_that_answers_is_told_from_one_that_is_gone() {
-        let there = scripted(b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n").await;
+        let there = scripted(b"HTTP/1.1 404 Not CheckResult\r\ncontent-length: 0\r\n\r\n").await;
         let hook =
             |address: std::net::SocketAddr| format!("{{ webhook: {{ url: 'http://{address}/hook?key=secret' }} }}");
         let settings = format!("notify: [{}, {}],", hook(there), hook(nobody().await));
         let ctx = ReadContext::new(Arc::new(pair(&settings)), SiteNames::default());
 
-        let proofs = all(&ctx).await;
+        let results = all(&ctx).await;
 
-        assert!(matches!(&proofs[0].found, Found::Proven(_)), "{proofs:?}");
-        assert!(matches!(&proofs[1].found, Found::Warning(why) if why.contains("refused")), "{proofs:?}");
-        assert!(!format!("{proofs:?}").contains("secret"), "{proofs:?}");
+        assert!(results[0].severity == Severity::Ok, "{results:?}");
+        assert!(
+            matches!(&results[1], CheckResult { severity: Severity::Warning, message: why, .. } if why.contains("refused")),
+            "{results:?}"
+        );
+        assert!(!format!("{results:?}").contains("secret"), "{results:?}");
     }
 }

@@ -9,10 +9,10 @@ use std::time::Duration;
 use futures::future::join_all;
 use hickory_proto::rr::{RData, RecordType};
 use tokio::time::timeout;
-use understudy_config::{DnsUpdate, RouteTarget, Span};
+use understudy_config::{CheckResult, DnsUpdate, RouteTarget, Span};
 
 use super::{hosts, write_back};
-use crate::context::check::{Found, Proof};
+use crate::context::check::at_standby;
 use crate::steps::route::backend::{Reading, Trial};
 use crate::steps::route::{dns_update, route_check, switch, webhook};
 use crate::{ReadContext, StepError};
@@ -26,25 +26,24 @@ const NEXUS_STARTS: Duration = Duration::from_secs(120);
 /// For the system's resolver.
 const RESOLVE_WITHIN: Duration = Duration::from_secs(3);
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
-    let (mut proofs, mut readings) = (Vec::new(), Vec::new());
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
+    let (mut results, mut readings) = (Vec::new(), Vec::new());
     for (n, tried) in join_all(ctx.pair.route.iter().map(|target| try_out(ctx, target))).await.into_iter().enumerate() {
         let name = format!("route-{n}");
         let mut reading = Reading::default();
         match tried {
             Ok(None) => {
-                proofs.push(Proof::new(
-                    name,
-                    Found::Untried("nothing reads it back: add `read`, and it is tried".into()),
-                ));
+                results.push(
+                    CheckResult::skipped("nothing reads it back: add `read`, and it is tried".into()).named(name),
+                );
             }
             Ok(Some(trial)) => {
                 let warnings = trial.warning.into_iter().chain(long_ttl(ctx, &trial.reading));
-                proofs.push(Proof::new(&name, Found::Proven(trial.detail)));
-                proofs.extend(warnings.map(|warning| Proof::new(format!("{name} records"), Found::Warning(warning))));
+                results.push(CheckResult::ok(trial.detail).named(&name));
+                results.extend(warnings.map(|warning| CheckResult::warning(warning).named(format!("{name} records"))));
                 reading = trial.reading;
             }
-            Err(error) => proofs.push(Proof::here(name, Err(error))),
+            Err(error) => results.push(at_standby(name, Err(error))),
         }
         readings.push(reading);
     }
@@ -54,8 +53,8 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
         hosts::all(ctx, &readings),
         write_back::all(ctx, &readings)
     );
-    proofs.extend(servers.into_iter().map(|(name, tried)| Proof::here(name, tried)));
-    proofs.into_iter().chain(hidden).chain(hosts).chain(rivals).collect()
+    results.extend(servers.into_iter().map(|(name, tried)| at_standby(name, tried)));
+    results.into_iter().chain(hidden).chain(hosts).chain(rivals).collect()
 }
 
 /// None if nothing reads it.
@@ -86,7 +85,7 @@ fn long_ttl(ctx: &ReadContext, reading: &Reading) -> Option<String> {
 }
 
 /// Users do not ask a hidden primary, so its answer does not prove that they follow.
-async fn hidden_primary(ctx: &ReadContext) -> Option<Proof> {
+async fn hidden_primary(ctx: &ReadContext) -> Option<CheckResult> {
     let check = ctx.pair.route_check.as_ref()?;
     let name = route_check::name(ctx, check).ok()?;
     let update = dns_update::all(ctx).find(|update| dns_update::leads(update, &name))?;
@@ -106,7 +105,7 @@ async fn hidden_primary(ctx: &ReadContext) -> Option<Proof> {
         listed.join(", "),
         ctx.active_site()
     );
-    Some(Proof::new("secondaries", Found::Warning(why)))
+    Some(CheckResult::warning(why).named("secondaries"))
 }
 
 /// The addresses of the servers that the zone names.

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use understudy_config::{Pair, Takeover};
+use understudy_config::{CheckResult, Pair, Severity, Takeover};
 use understudy_core::SiteNames;
 
 use super::*;
@@ -48,17 +48,13 @@ impl Site {
         Self { _directories: [bundle, elsewhere], shelf, asked, ctx }
     }
 
-    async fn tried(&self) -> Vec<Proof> {
+    async fn tried(&self) -> Vec<CheckResult> {
         dry_run::all(&self.ctx).await
     }
 }
 
-fn broken(proofs: &[Proof]) -> Vec<String> {
-    let told = |proof: &Proof| match &proof.found {
-        Found::Broken(why) => Some(format!("{}: {why}", proof.name)),
-        _ => None,
-    };
-    proofs.iter().filter_map(told).collect()
+fn broken(results: &[CheckResult]) -> Vec<String> {
+    results.iter().filter(|result| result.is_error()).map(ToString::to_string).collect()
 }
 
 #[tokio::test]
@@ -66,9 +62,9 @@ async fn every_object_is_judged_by_the_server_and_none_is_stored() {
     let site = Site::new(None);
     site.shelf.put(NAMESPACE, json!({ "metadata": { "name": "nexus-dr" } }));
 
-    let proofs = site.tried().await;
+    let results = site.tried().await;
 
-    assert_eq!((proofs.len(), broken(&proofs)), (5, vec![]), "{proofs:?}");
+    assert_eq!((results.len(), broken(&results)), (5, vec![]), "{results:?}");
     let writes = site.asked.writes();
     assert_eq!(writes.len(), 4, "all but the namespace, which exists");
     assert!(writes.iter().all(|write| write.query.contains("dryRun=All")), "{writes:?}");
@@ -95,28 +91,28 @@ async fn a_left_over_and_a_missing_right_are_found_before_the_outage() {
 
 #[tokio::test]
 async fn what_needs_a_namespace_that_is_missing_is_not_called_proven() {
-    let proofs = Site::new(None).tried().await;
+    let results = Site::new(None).tried().await;
 
-    let untried = proofs.iter().filter(|proof| matches!(proof.found, Found::Untried(_))).count();
-    assert_eq!((untried, broken(&proofs)), (2, vec![]), "the Secret and the claim: {proofs:?}");
+    let untried = results.iter().filter(|result| result.severity == Severity::Skipped).count();
+    assert_eq!((untried, broken(&results)), (2, vec![]), "the Secret and the claim: {results:?}");
 }
 
 #[tokio::test]
 async fn the_lease_is_tried_by_the_write_that_takes_it() {
     let site = Site::new(Some("/leases"));
 
-    let proofs = of_lease(&site.ctx).await;
+    let results = of_lease(&site.ctx).await;
 
-    let broken = broken(&proofs);
-    assert!(broken[0].contains("lease understudy-nexus in namespace") && broken[0].contains("403"), "{proofs:?}");
+    let broken = broken(&results);
+    assert!(broken[0].contains("lease understudy-nexus in namespace") && broken[0].contains("403"), "{results:?}");
 }
 
-/// The proofs of a Nexus at the active site, whose login is `admin`.
-async fn of_nexus(at: &FakeNexus) -> Vec<Proof> {
+/// The results of a Nexus at the active site, whose login is `admin`.
+async fn of_nexus(at: &FakeNexus) -> Vec<CheckResult> {
     of_nexus_for(at, Takeover::Promote).await
 }
 
-async fn of_nexus_for(at: &FakeNexus, takeover: Takeover) -> Vec<Proof> {
+async fn of_nexus_for(at: &FakeNexus, takeover: Takeover) -> Vec<CheckResult> {
     let password = secret_file("right");
     let (url, file) = (at.url(), password.path().display());
     let settings = format!(
@@ -125,7 +121,7 @@ async fn of_nexus_for(at: &FakeNexus, takeover: Takeover) -> Vec<Proof> {
     );
     let sites = SiteNames { remote: Some("gz".into()), local: Some("sh".into()) };
     let pair = Pair { takeover, ..pair(&settings) };
-    nexus::all(&context(Arc::new(pair), sites, None, None)).await
+    nexus::all(&ReadContext::new(Arc::new(pair), sites)).await
 }
 
 #[tokio::test]
@@ -135,12 +131,12 @@ async fn files_outside_the_volume_are_found_before_a_clone_would_share_them() {
     for (store, is_broken) in [("File", false), ("Group", false), ("S3", true)] {
         nexus.inside().store = store;
 
-        let proofs = of_nexus_for(&nexus, Takeover::Clone).await;
+        let results = of_nexus_for(&nexus, Takeover::Clone).await;
 
-        let last = proofs.last().unwrap();
-        assert_eq!(last.name, "nexus blob stores", "{proofs:?}");
+        let last = results.last().unwrap();
+        assert_eq!(last.key, "nexus blob stores", "{results:?}");
         assert_eq!(
-            matches!(&last.found, Found::Broken(why) if why.contains("default lies in S3")),
+            matches!(last, CheckResult { severity: Severity::Error, message: why, .. } if why.contains("default lies in S3")),
             is_broken,
             "{last:?}"
         );
@@ -154,11 +150,11 @@ async fn a_second_nexus_pro_is_started_only_where_its_licence_was_confirmed() {
     for (server, is_broken) in [("Nexus/3.71.0-06 (OSS)", false), ("Nexus/3.71.0-06 (PRO)", true)] {
         nexus.inside().server = server;
 
-        let proofs = of_nexus_for(&nexus, Takeover::Clone).await;
+        let results = of_nexus_for(&nexus, Takeover::Clone).await;
 
-        let licence = proofs.iter().find(|proof| proof.name == "nexus licence");
-        let says = |proof: &Proof| matches!(&proof.found, Found::Broken(why) if why.contains("licensed: true"));
-        assert_eq!(licence.is_some_and(says), is_broken, "{proofs:?}");
+        let licence = results.iter().find(|result| result.key == "nexus licence");
+        let says = |result: &CheckResult| matches!(result, CheckResult { severity: Severity::Error, message: why, .. } if why.contains("licensed: true"));
+        assert_eq!(licence.is_some_and(says), is_broken, "{results:?}");
     }
 }
 
@@ -167,10 +163,10 @@ async fn each_right_in_nexus_is_tried_and_nothing_is_changed() {
     let nexus = FakeNexus::start().await;
     nexus.put("dr-canary/understudy/nexus/c1", "canary", 20);
 
-    let proofs = of_nexus(&nexus).await;
+    let results = of_nexus(&nexus).await;
 
-    assert!(proofs.iter().all(|proof| matches!(proof.found, Found::Proven(_))), "{proofs:?}");
-    let names: Vec<&str> = proofs.iter().map(|proof| proof.name.as_str()).collect();
+    assert!(results.iter().all(|result| result.severity == Severity::Ok), "{results:?}");
+    let names: Vec<&str> = results.iter().map(|result| result.key.as_str()).collect();
     assert_eq!(names, ["nexus login", "nexus repositories", "nexus canaries", "nexus system checks"]);
     assert!(nexus.inside().uploads.is_empty() && nexus.inside().files.len() == 1);
 }
@@ -181,11 +177,15 @@ async fn a_right_that_is_missing_in_nexus_is_named_with_the_privilege_that_gives
     nexus.inside().refuse_uploads = Some(http::StatusCode::FORBIDDEN);
     nexus.inside().may_see_checks = false;
 
-    let proofs = of_nexus(&nexus).await;
+    let results = of_nexus(&nexus).await;
 
-    let [.., Proof { found: Found::Broken(canaries), .. }, Proof { found: Found::Warning(checks), .. }] = &*proofs
+    let [
+        ..,
+        CheckResult { severity: Severity::Error, message: canaries, .. },
+        CheckResult { severity: Severity::Warning, message: checks, .. },
+    ] = &*results
     else {
-        panic!("{proofs:?}")
+        panic!("{results:?}")
     };
     assert!(canaries.ends_with("nx-repository-view-raw-dr-canary-*"), "{canaries}");
     assert!(checks.ends_with("nx-metrics-all"), "{checks}");
@@ -224,15 +224,13 @@ async fn the_images_that_the_active_site_runs_are_looked_for_on_nodes_that_may_r
         site.shelf.put(&format!("{NODES}/n-1"), node("n-1", "Unknown", json!([])));
         site.shelf.put(&format!("{NODES}/n-2"), node("n-2", "True", taints));
 
-        let proofs = nodes::all(&site.ctx).await;
+        let results = nodes::all(&site.ctx).await;
 
-        assert_eq!((proofs.len(), broken(&proofs)), (expected.len(), vec![]), "{proofs:?}");
-        for (proof, (name, words)) in proofs.iter().zip(expected) {
-            let told = match &proof.found {
-                Found::Proven(detail) => format!("ok: {detail}"),
-                Found::Warning(why) | Found::Untried(why) | Found::Broken(why) => why.clone(),
-            };
-            assert!(proof.name == *name && told.contains(words), "{words}: {proof:?}");
+        assert_eq!((results.len(), broken(&results)), (expected.len(), vec![]), "{results:?}");
+        for (result, (name, words)) in results.iter().zip(expected) {
+            let told =
+                if result.severity == Severity::Ok { format!("ok: {}", result.message) } else { result.detail() };
+            assert!(result.key == *name && told.contains(words), "{words}: {result:?}");
         }
     }
 }
@@ -246,7 +244,7 @@ async fn a_site_without_a_ready_node_is_broken_and_one_that_hides_its_nodes_is_u
     let (down, hidden) = (nodes::all(&down.ctx).await, nodes::all(&hidden.ctx).await);
 
     assert_eq!(broken(&down), ["nodes: no node of sh can run Nexus: n-1 is not Ready"]);
-    let [Proof { found: Found::Untried(why), .. }] = &*hidden else { panic!("{hidden:?}") };
+    let [CheckResult { severity: Severity::Skipped, message: why, .. }] = &*hidden else { panic!("{hidden:?}") };
     assert!(why.ends_with("allow it to list nodes at sh"), "{why}");
 }
 
@@ -277,7 +275,7 @@ fn admitting(refusal: Option<&'static str>) -> Site {
         _ => shelf.answer(asked),
     });
     site.ctx.standby = Some(client);
-    Arc::make_mut(&mut site.ctx.order).kind = understudy_core::RunKind::Takeover;
+    Arc::make_mut(&mut site.ctx.pair).takeover = Takeover::Clone;
     site
 }
 
@@ -289,10 +287,10 @@ async fn a_quota_is_found_by_a_dry_run_of_both_pods_and_a_missing_right_breaks_o
         (Some(r#"pods "p" is forbidden: User "u" cannot patch resource "pods""#), vec!["init pod"]),
     ];
     for (refusal, expected) in table {
-        let proofs = pod::all(&admitting(refusal).ctx).await;
+        let results = pod::all(&admitting(refusal).ctx).await;
 
-        let broken = proofs.iter().filter(|proof| matches!(proof.found, Found::Broken(_)));
-        assert_eq!((proofs.len(), broken.map(|proof| &*proof.name).collect()), (3, expected), "{proofs:?}");
+        let broken = results.iter().filter(|result| result.is_error());
+        assert_eq!((results.len(), broken.map(|result| &*result.key).collect()), (3, expected), "{results:?}");
     }
 }
 
@@ -315,7 +313,7 @@ async fn a_node_port_that_another_service_has_is_named() {
     let mut site = Site::new(None);
     let patch = json!({ "spec": { "service": { "nodePort": 30081 } } });
     Arc::make_mut(&mut site.ctx.pair).deploy.as_mut().unwrap().patch.push(patch);
-    assert!(matches!(published::all(&site.ctx).await[0].found, Found::Proven(_)));
+    assert!(published::all(&site.ctx).await[0].severity == Severity::Ok);
     let spec = json!({ "type": "NodePort", "ports": [{ "port": 80, "nodePort": 30081 }] });
     site.shelf
         .put("/api/v1/services/web", json!({ "metadata": { "name": "web", "namespace": "tools" }, "spec": spec }));
@@ -332,9 +330,9 @@ async fn a_static_volume_of_an_earlier_takeover_is_named_with_a_way_out() {
     site.shelf.put(VOLUME, json!({ "metadata": { "name": "pv-1" }, "spec": { "csi": csi } }));
     site.shelf.put(&format!("{NAMESPACE}/persistentvolumeclaims/data"), json!({ "spec": { "volumeName": "pv-1" } }));
 
-    let proofs = clone::all(&site.ctx).await;
+    let results = clone::all(&site.ctx).await;
 
-    let [Proof { found: Found::Warning(why), .. }] = &*proofs else { panic!("{proofs:?}") };
+    let [CheckResult { severity: Severity::Warning, message: why, .. }] = &*results else { panic!("{results:?}") };
     assert!(why.contains("at sh is static") && why.contains("`switchover`"), "{why}");
 }
 
@@ -359,8 +357,8 @@ async fn a_condition_that_the_operator_never_reports_is_named() {
     let site = Site::beside(Some(server(move |asked| active.answer(asked)).0), None);
     site.shelf.put(NAMESPACE, json!({ "metadata": { "name": "nexus-dr" } }));
 
-    let proofs = pod::all(&site.ctx).await;
+    let results = pod::all(&site.ctx).await;
 
-    let [_, Proof { found: Found::Warning(why), .. }] = &*proofs else { panic!("{proofs:?}") };
+    let [_, CheckResult { severity: Severity::Warning, message: why, .. }] = &*results else { panic!("{results:?}") };
     assert!(why.starts_with("the operator at gz reports no condition Running"), "{why}");
 }

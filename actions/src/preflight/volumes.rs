@@ -9,15 +9,15 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use kube::Api;
 use kube::api::ListParams;
 use serde_json::Value;
+use understudy_config::CheckResult;
 
 use crate::ReadContext;
-use crate::context::check::{Found, Proof};
 use crate::exports::dry_run;
 use crate::k8s::call::read;
 
 const NAME: &str = "volumes";
 
-pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
+pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };
     let site = ctx.standby_site();
     let classes: Api<StorageClass> = Api::all(client.clone());
@@ -25,7 +25,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
         Ok(classes) => classes.items,
         Err(error) => {
             let why = format!("{}: allow it to list storageclasses of storage.k8s.io at {site}", error.whole());
-            return vec![Proof::new(NAME, Found::Untried(why))];
+            return vec![CheckResult::skipped(why).named(NAME)];
         }
     };
     let faults = bundle.claims.iter().filter_map(|claim| {
@@ -34,10 +34,10 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<Proof> {
     });
     let faults: Vec<String> = faults.collect();
     let found = match faults.is_empty() {
-        true => Found::Proven("a storage class knows the driver, the Ceph cluster and the Secret of each".into()),
-        false => Found::Broken(faults.join("; ")),
+        true => CheckResult::ok("a storage class knows the driver, the Ceph cluster and the Secret of each".into()),
+        false => CheckResult::error(faults.join("; ")),
     };
-    vec![Proof::new(NAME, found)]
+    vec![found.named(NAME)]
 }
 
 /// Why no pod could mount the volume.

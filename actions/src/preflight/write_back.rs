@@ -10,10 +10,9 @@ use k8s_openapi::api::apps::v1::Deployment;
 use kube::Api;
 use serde_json::json;
 use understudy_clients::dns;
-use understudy_config::{RouteTarget, Switch};
+use understudy_config::{CheckResult, RouteTarget, Switch};
 
 use crate::ReadContext;
-use crate::context::check::{Found, Proof};
 use crate::k8s::external_dns::Instance;
 use crate::k8s::watch::Watched;
 use crate::steps::route::backend::Reading;
@@ -25,7 +24,7 @@ const NAME: &str = "external-dns";
 const ASK_WITHIN: Duration = Duration::from_secs(3);
 
 /// - `readings`: of each target of the route.
-pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Proof> {
+pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<CheckResult> {
     let hosts: BTreeSet<&str> = readings.iter().flat_map(|reading| &reading.names).map(String::as_str).collect();
     if hosts.is_empty() {
         return None;
@@ -37,7 +36,7 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Proof
     });
     let untried = |why: String| {
         let why = format!("it is unknown whether an external-dns at {site} would write the name back: {why}");
-        is_likely.then(|| Proof::new(NAME, Found::Untried(why)))
+        is_likely.then(|| CheckResult::skipped(why).named(NAME))
     };
     let Some(client) = &ctx.primary else { return untried(format!("the settings have no cluster of {site}")) };
     let deployments = match Watched::<Deployment>::all(Api::all(client.clone()), "the deployments").list().await {
@@ -61,10 +60,10 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Proof
         }
     }
     if !warnings.is_empty() {
-        return Some(Proof::new(NAME, Found::Warning(warnings.join("; "))));
+        return Some(CheckResult::warning(warnings.join("; ")).named(NAME));
     }
-    let proven = Found::Proven(format!("none at {site} owns a name of the route"));
-    (is_likely || !instances.is_empty()).then(|| Proof::new(NAME, proven))
+    let proven = CheckResult::ok(format!("none at {site} owns a name of the route"));
+    (is_likely || !instances.is_empty()).then(|| proven.named(NAME))
 }
 
 /// Whether a TXT record gives `host` to `instance`; none if no authoritative server tells.

@@ -27,24 +27,27 @@ pub(crate) mod volume_replication;
 
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::Pool;
-use understudy_config::{Pair, Rbd, Storage};
+use understudy_config::{CheckResult, Pair, Rbd, Storage};
 use understudy_core::ImageName;
 
 use crate::manifests::bundle::{Bundle, Item};
 use crate::manifests::ceph_csi::Handle;
-use crate::{Context, StepDone, StepError};
+use crate::{Context, ReadContext, StepDone, StepError};
 
 pub use self::hooks::copy_age;
 
-/// Checks the storage of the standby site, and returns warnings: problems that do not prevent a promote, but should be
-/// fixed. Only reads, and does not contact the active site.
+/// Checks the storage of the standby site. Only reads, and does not contact the active site.
 ///
-/// - `site`: what messages call the standby site.
-/// - `standby`: its API server.
-///
-/// # Errors
-/// The first fault that prevents its use.
-pub async fn fitness(pair: &Pair, site: &str, standby: Option<&kube::Client>) -> Result<Vec<String>, String> {
+/// Returns the first error, or else the warnings: problems that do not prevent a promotion but should be fixed.
+pub async fn check(ctx: &ReadContext) -> Vec<CheckResult> {
+    let results = match fitness(&ctx.pair, ctx.standby_site(), ctx.standby.as_ref()).await {
+        Ok(warnings) => warnings.into_iter().map(CheckResult::warning).collect(),
+        Err(fault) => vec![CheckResult::error(fault)],
+    };
+    results.into_iter().map(|result| result.named("storage")).collect()
+}
+
+async fn fitness(pair: &Pair, site: &str, standby: Option<&kube::Client>) -> Result<Vec<String>, String> {
     let mut warnings = images(pair, site).await?;
     match &pair.storage {
         Storage::VolumeReplication(settings) => {

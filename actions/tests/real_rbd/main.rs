@@ -180,8 +180,9 @@ async fn storage_whose_pool_is_full_is_not_fit() {
     let lab = Lab::free("storage_whose_pool_is_full_is_not_fit").await;
     let trial = lab.trial("full", 1, 4).await;
     trial.generation(0, 'A').await;
-    let pair = trial.context(Step::Promote, 1).pair;
-    let fault = async || storage::fitness(&pair, "b", None).await.err();
+    let ctx = trial.context(Step::Promote, 1);
+    let fault =
+        async || storage::check(&ctx).await.into_iter().find(|result| result.is_error()).map(|result| result.message);
     let full_at = |ratio| {
         for kind in ["nearfull", "backfillfull", "full"] {
             lab.script(&["ceph", "b", "osd", &format!("set-{kind}-ratio"), ratio]);

@@ -98,7 +98,7 @@ async fn the_objects_of_the_manual_go_there_and_back_through_every_fault() {
         ),
     ] {
         let tried = preflight(with(client, &settings, Arc::default())).await;
-        assert!(tried.starts_with("route-0: Broken") && tried.contains(expected), "{expected}: {tried}");
+        assert!(tried.starts_with("route-0: Error") && tried.contains(expected), "{expected}: {tried}");
     }
 
     // Another host with the same targets takes the place in the list.
@@ -120,9 +120,9 @@ async fn the_objects_of_the_manual_go_there_and_back_through_every_fault() {
     let checked = example::settings("A DNSEndpoint", &[("10.2.0.53:53", &bind.address.to_string())]);
     for (active, settings, owner, expected) in [
         (&reader, &checked, "gz", "Warning(\"external-dns edge/dns at gz owns nexus.example.net"),
-        (&reader, &checked, "sh", "Proven(\"none at gz owns a name"),
+        (&reader, &checked, "sh", "Ok(\"none at gz owns a name"),
         (&reader, &endpoint, "sh", "Warning(\"external-dns edge/dns at gz may own nexus.example.net"),
-        (&daemon, &checked, "gz", "Untried("),
+        (&daemon, &checked, "gz", "Skipped("),
     ] {
         let record = format!("a-nexus.example.net 1 TXT \"heritage=external-dns,external-dns/owner={owner}\"");
         overtake(bind.address, &format!("update delete a-nexus.example.net\nupdate add {record}"));

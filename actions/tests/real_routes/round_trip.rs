@@ -8,8 +8,9 @@ use std::sync::{Arc, Mutex};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
-use understudy_actions::preflight::{self, Found};
+use understudy_actions::preflight;
 use understudy_actions::{Context, route, run};
+use understudy_config::Severity;
 use understudy_core::{Failure, RunKind, Site, Step};
 
 use crate::steps::{Gate, context_of, detail, failed};
@@ -109,8 +110,8 @@ impl RoundTrip<'_> {
     pub async fn play(&self) {
         let [active, standby, other] = self.values;
         let tried = preflight::all(&self.context(RunKind::Failover, Arc::default(), &Gate::default())).await;
-        let route = tried.iter().find(|proof| proof.name == "route-0").unwrap();
-        assert!(matches!(route.found, Found::Proven(_)), "{route:?}");
+        let route = tried.iter().find(|result| result.key == "route-0").unwrap();
+        assert!(route.severity == Severity::Ok, "{route:?}");
         self.is_at(active, Some(Site::Remote)).await;
 
         for (kind, from, to, site) in
@@ -174,8 +175,12 @@ impl RoundTrip<'_> {
     }
 }
 
-/// What `preflight` says of the route of `ctx`, a line for each proof.
+/// What `preflight` says of the route of `ctx`, a line for each result.
 pub async fn preflight(mut ctx: Context) -> String {
     Arc::make_mut(&mut ctx.pair).storage = understudy_config::Storage::None;
-    preflight::all(&ctx).await.iter().map(|proof| format!("{}: {:?}\n", proof.name, proof.found)).collect()
+    preflight::all(&ctx)
+        .await
+        .iter()
+        .map(|result| format!("{}: {:?}({:?})\n", result.key, result.severity, result.message))
+        .collect()
 }

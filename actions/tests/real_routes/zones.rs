@@ -125,7 +125,7 @@ async fn an_alias_that_the_settings_do_not_name_is_replaced_and_its_target_is_le
     let tried = settings.preflight().await;
     let said = settings.switch_and_prove().await;
 
-    assert!(tried.contains("route-0: Proven") && tried.contains("write from: [ingress.example.net.]"), "{tried}");
+    assert!(tried.contains("route-0: Ok") && tried.contains("write from: [ingress.example.net.]"), "{tried}");
     assert!(said.ends_with("leads to 10.2.0.20 (ttl 30 s) now"), "{said}");
     assert_eq!([bind.addresses(), dig(bind.address, "ingress.example.net", "A")], [[B], [A]]);
 }
@@ -139,7 +139,7 @@ async fn preflight_finds_each_type_that_the_key_may_not_change() {
 
         let tried = targets(bind.address, &[USUAL]).preflight().await;
 
-        assert!(tried.contains("route-0: Broken(\"nexus.example.net. may not be changed"), "{tried}");
+        assert!(tried.contains("route-0: Error(\"nexus.example.net. may not be changed"), "{tried}");
     }
 }
 
@@ -214,7 +214,7 @@ async fn the_view_that_the_key_selects_is_read_switched_and_proven() {
         wrong_key.contains("rejects the TSIG key understudy, so the answer may be that of another view"),
         "{wrong_key}"
     );
-    assert!(!tried.contains("Broken"), "{tried}");
+    assert!(!tried.contains("Error"), "{tried}");
     assert_eq!(bind.addresses(), [OTHER]);
 }
 

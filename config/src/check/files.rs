@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use secrecy::{ExposeSecret, SecretString};
 
 use super::lint::{Lint, probes, storage_hooks, targets};
+use super::result::{CheckResult, Severity};
 use crate::host::kubeconfig::Kubeconfig;
 use crate::{
     Cluster, CommandHook, Config, Hook, Key, Look, Notify, Pair, Program, Quiesce, Room, RouteTarget, SecretError,
@@ -20,22 +21,11 @@ use crate::{
 /// A chain of certificates is far smaller.
 const MAX_PEM_BYTES: u64 = 1024 * 1024;
 
-/// A file, a secret or a program that can not be used.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FileFault {
-    /// The setting that names it.
-    pub key: Key,
-    /// What is wrong.
-    pub message: String,
-    /// What to do.
-    pub remedy: String,
-}
-
 /// What is wrong with the files, secrets and programs that a failover of `pair` needs. Manifests are not among them.
 ///
 /// - `at`: where the settings of the pair stand.
 #[must_use]
-pub fn check_failover_files(pair: &Pair, at: &Key) -> Vec<FileFault> {
+pub fn check_failover_files(pair: &Pair, at: &Key) -> Vec<CheckResult> {
     let mut files = Files::default();
     check_failover(&mut files, pair, at);
     files.faults
@@ -44,7 +34,7 @@ pub fn check_failover_files(pair: &Pair, at: &Key) -> Vec<FileFault> {
 /// What was looked at so far.
 #[derive(Default)]
 struct Files {
-    faults: Vec<FileFault>,
+    faults: Vec<CheckResult>,
     /// Many settings may name one file, and one fault is enough.
     looked_at: BTreeSet<(&'static str, PathBuf)>,
     commands: Vec<(Key, Vec<String>)>,
@@ -52,7 +42,7 @@ struct Files {
 
 impl Files {
     fn error(&mut self, key: &Key, message: impl Into<String>, remedy: impl Into<String>) {
-        self.faults.push(FileFault { key: key.clone(), message: message.into(), remedy: remedy.into() });
+        self.faults.push(CheckResult::of_setting(Severity::Error, key, message.into(), remedy.into()));
     }
 
     /// Whether nobody looked at `path` for the same before.
@@ -65,7 +55,7 @@ pub(super) fn check(lint: &mut Lint<'_>) {
     let mut files = Files::default();
     check_all(&mut files, lint.config());
     files.commands.iter().for_each(|(key, command)| super::trust::program(lint, command, key));
-    files.faults.into_iter().for_each(|fault| lint.error(&fault.key, fault.message, fault.remedy));
+    files.faults.into_iter().for_each(|fault| lint.push(fault));
     say_once(lint);
 }
 

@@ -1,67 +1,13 @@
 //! What every check works with: the settings, and the findings so far.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use understudy_core::Purpose;
 
 use super::address::Address;
+use super::result::{CheckResult, Severity};
 use crate::host::kubeconfig::Kubeconfig;
-use crate::yaml::explain::bounded;
 use crate::{Cluster, Config, DnsUpdate, Hook, Key, Loaded, Pair, Position, Probe, RouteTarget, Span, Storage, Which};
-
-/// How bad it is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Severity {
-    /// The daemon does not start with it.
-    Error,
-    /// Worth knowing.
-    Warning,
-}
-
-impl fmt::Display for Severity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Severity::Error => "error",
-            Severity::Warning => "warning",
-        })
-    }
-}
-
-/// What is wrong, where, and what to do.
-#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
-pub struct Finding {
-    /// How bad it is.
-    pub severity: Severity,
-    /// The file.
-    pub file: String,
-    /// The line in it, from 1; of what surrounds the key if it is not written there.
-    pub line: u64,
-    /// The setting, such as `pairs[0].hold_down`.
-    pub key: String,
-    /// What is wrong.
-    pub message: String,
-    /// What to do.
-    pub remedy: String,
-}
-
-impl Finding {
-    /// What is wrong with the setting at `key`.
-    #[must_use]
-    pub fn new(loaded: &Loaded, severity: Severity, key: &Key, message: String, remedy: String) -> Self {
-        let (file, line) = (loaded.file().to_owned(), loaded.place(key).line);
-        let key = loaded.written.written_at(key).to_string();
-        Self { severity, file, line, key, message: bounded(message), remedy: bounded(remedy) }
-    }
-}
-
-impl fmt::Display for Finding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { severity, file, line, key, message, remedy } = self;
-        write!(f, "{file}:{line}: {severity}: {key}: {message}; {remedy}")
-    }
-}
 
 /// The findings so far, and what they are made from.
 pub(super) struct Lint<'a> {
@@ -70,7 +16,7 @@ pub(super) struct Lint<'a> {
     standby: Option<Kubeconfig>,
     /// The first place of each image so far.
     pub(super) images: BTreeMap<&'a str, Key>,
-    pub(super) found: Vec<(Position, Finding)>,
+    pub(super) found: Vec<(Position, CheckResult)>,
 }
 
 impl<'a> Lint<'a> {
@@ -138,8 +84,12 @@ impl<'a> Lint<'a> {
     }
 
     pub(super) fn add(&mut self, severity: Severity, key: &Key, message: String, remedy: String) {
-        let finding = Finding::new(self.loaded, severity, key, message, remedy);
-        self.found.push((self.loaded.place(key), finding));
+        self.push(CheckResult::of_setting(severity, key, message, remedy));
+    }
+
+    pub(super) fn push(&mut self, result: CheckResult) {
+        let position = result.setting.as_ref().map(|key| self.loaded.place(key)).unwrap_or_default();
+        self.found.push((position, result.located(self.loaded)));
     }
 
     /// A time within which something has to happen.
@@ -169,7 +119,7 @@ impl<'a> Lint<'a> {
         }
     }
 
-    pub(super) fn sorted(mut self) -> Vec<Finding> {
+    pub(super) fn sorted(mut self) -> Vec<CheckResult> {
         self.found.sort_by_key(|(position, finding)| (finding.severity, *position));
         self.found.into_iter().map(|(_, finding)| finding).collect()
     }

@@ -1,6 +1,6 @@
 //! What is wrong with settings that can be read: every finding names its place and its remedy.
 //!
-//! In: [`Loaded`] settings, and the files that they name. Out: [`Finding`]s. An error is what makes a failover impossible or
+//! In: [`Loaded`] settings, and the files that they name. Out: [`CheckResult`]s. An error is what makes a failover impossible or
 //! unsafe: `understudy check` and `run` refuse. A warning is what an engineer should know. Start reading at [`check`].
 
 mod address;
@@ -13,6 +13,7 @@ mod plan;
 mod probes;
 mod quorum;
 mod reach;
+mod result;
 mod route;
 mod storage;
 mod trust;
@@ -25,14 +26,14 @@ use understudy_core::Purpose;
 use crate::Loaded;
 use lint::Lint;
 
-pub use files::{FileFault, check_failover_files};
-pub use lint::{Finding, Severity};
+pub use files::check_failover_files;
+pub use result::{CheckResult, Location, Severity};
 pub use webhook::BODY_VARIABLES;
 pub(crate) use webhook::is_secret_header;
 
 /// Everything that is wrong with `loaded`, errors first, each in the order of the file.
 #[must_use]
-pub fn check(loaded: &Loaded) -> Vec<Finding> {
+pub fn check(loaded: &Loaded) -> Vec<CheckResult> {
     let mut lint = Lint::new(loaded);
     settings(&mut lint);
     files::check(&mut lint);
@@ -42,7 +43,7 @@ pub fn check(loaded: &Loaded) -> Vec<Finding> {
 
 /// The part of [`check`] that looks at no secret and at no file but the kubeconfigs: for a machine that is not the standby's.
 #[must_use]
-pub fn check_settings(loaded: &Loaded) -> Vec<Finding> {
+pub fn check_settings(loaded: &Loaded) -> Vec<CheckResult> {
     let mut lint = Lint::new(loaded);
     settings(&mut lint);
     lint.sorted()
@@ -152,8 +153,8 @@ heartbeat: { url: 'http://127.0.0.1:8077/' }
         let severities: Vec<Severity> = found.iter().map(|finding| finding.severity).collect();
         assert!(severities.is_sorted() && severities.contains(&Severity::Warning), "{severities:?}");
         let first = &found[0];
-        assert_eq!((first.line, first.key.as_str()), (5, "self_checks[0].kubernetes"), "{first}");
-        assert!(found.iter().all(|finding| finding.line > 0 && !finding.remedy.is_empty()));
+        assert_eq!((first.line(), first.key.as_str()), (5, "self_checks[0].kubernetes"), "{first}");
+        assert!(found.iter().all(|finding| finding.line() > 0 && !finding.remedy.is_empty()));
     }
 
     #[test]
@@ -161,7 +162,8 @@ heartbeat: { url: 'http://127.0.0.1:8077/' }
         let text =
             changed("'https://lb.example.org/switch' }", "'https://lb.example.org/switch', secret: 'file:/nowhere' }");
         let loaded = load(&text).unwrap();
-        let about_files = |findings: Vec<Finding>| findings.iter().filter(|f| f.message.contains("/nowhere")).count();
+        let about_files =
+            |findings: Vec<CheckResult>| findings.iter().filter(|f| f.message.contains("/nowhere")).count();
 
         assert_eq!(about_files(check_settings(&loaded)), 0);
         assert_eq!(about_files(check(&loaded)), 1);

@@ -7,7 +7,8 @@ use std::path::Path;
 use understudy_core::WitnessKind;
 
 use super::address::{Address, Machine, Machines};
-use super::lint::{Lint, Severity, dns_updates, probes, storage_hooks, targets};
+use super::lint::{Lint, dns_updates, probes, storage_hooks, targets};
+use super::result::Severity;
 use crate::{Hook, Key, Look, Notify, Pair, Probe, RouteTarget, Which};
 
 /// What users know, and what routes switch: no site's own address.

@@ -3,7 +3,7 @@
 
 use crate::world;
 use crate::world::rows::{Row, rows};
-use understudy_config::{Config, Finding, Severity, check};
+use understudy_config::{CheckResult, Config, Severity, check};
 
 #[test]
 fn each_bad_configuration_gives_exactly_the_message_that_it_expects() {
@@ -33,7 +33,7 @@ fn difference(name: &str, row: &Row, world: &world::World) -> Option<String> {
 fn given(text: &str) -> Vec<(Severity, String)> {
     let found = match Config::from_text("", text, []) {
         Ok(loaded) => {
-            check(&loaded).into_iter().map(|finding| (finding.severity, Finding::to_string(&finding))).collect()
+            check(&loaded).into_iter().map(|finding| (finding.severity, CheckResult::to_string(&finding))).collect()
         }
         Err(error) => {
             let message = error.to_string();

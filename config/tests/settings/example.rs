@@ -4,7 +4,7 @@ use crate::world;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use understudy_config::{Config, Finding, Loaded, Severity, check, check_settings, schema};
+use understudy_config::{CheckResult, Config, Loaded, Severity, check, check_settings, schema};
 
 const EXAMPLE: &str = include_str!("../../example.yaml");
 
@@ -82,8 +82,8 @@ fn load(text: &str) -> Loaded {
     Config::from_text("example.yaml", text, []).unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn texts(findings: Vec<Finding>) -> Vec<String> {
-    findings.iter().map(Finding::to_string).collect()
+fn texts(findings: Vec<CheckResult>) -> Vec<String> {
+    findings.iter().map(CheckResult::to_string).collect()
 }
 
 /// As a key of its own, whether active or commented out.

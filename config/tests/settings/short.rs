@@ -3,7 +3,7 @@
 use crate::world;
 use std::ffi::OsString;
 
-use understudy_config::{Config, Finding, LoadError, Loaded, Severity, check};
+use understudy_config::{CheckResult, Config, LoadError, Loaded, Severity, check};
 
 const SHORT: &str = include_str!("../../short.yaml");
 const EXAMPLE: &str = include_str!("../../example.yaml");
@@ -40,7 +40,7 @@ fn a_full_failover_needs_at_most_25_lines_and_has_no_error_where_its_files_are()
             plan.kubernetes && plan.mirrored && plan.route_check && plan.routes == ["dns_update nexus.example.net"]
         );
         let errors = check(&loaded).into_iter().filter(|finding| finding.severity == Severity::Error);
-        assert_eq!(errors.map(|finding: Finding| finding.to_string()).collect::<Vec<_>>(), [""; 0]);
+        assert_eq!(errors.map(|finding: CheckResult| finding.to_string()).collect::<Vec<_>>(), [""; 0]);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use understudy_config::{Config, Finding, LoadError, Loaded, Look, check};
+use understudy_config::{CheckResult, Config, LoadError, Loaded, Look, check};
 use understudy_core::{Mode, Purpose};
 
 const WATCHDOG: &str = include_str!("../../watchdog.yaml");
@@ -23,7 +23,7 @@ fn a_url_and_a_receiver_are_enough() {
 
     let loaded = loaded(WATCHDOG);
 
-    let findings: Vec<Finding> = check(&loaded);
+    let findings: Vec<CheckResult> = check(&loaded);
     let keys: Vec<&str> = findings.iter().map(|finding| finding.key.as_str()).collect();
     assert_eq!(keys, ["heartbeat"], "who watches the watchdog is worth a warning, and nothing else is");
     let policy = loaded.policy();

@@ -90,5 +90,5 @@ async fn without_the_setting_nothing_is_noted() {
 
     let same = of_run(ctx.clone(), Timestamp::now()).await.unwrap();
 
-    assert_eq!((same.pair, gate.notes()), (ctx.pair, vec![]));
+    assert_eq!((same.read.pair, gate.notes()), (ctx.read.pair, vec![]));
 }

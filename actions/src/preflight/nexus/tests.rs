@@ -1,16 +1,16 @@
-//! The steps and proofs that depend on what a Nexus can do: with and without read-only mode, with and without its `Server` header.
+//! The steps and results that depend on what a Nexus can do: with and without read-only mode, with and without its `Server` header.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use tokio::time::Instant;
+use understudy_config::{CheckResult, Severity};
 use understudy_core::{Failure, FenceOutcome, Finding, RunKind, Step};
 
 use crate::nexus::api_of;
 use crate::nexus::read_only;
 use crate::nexus::second_instance::tests::{layout, pod};
-use crate::preflight::Found;
 use crate::steps::fence;
 use crate::steps::on_clone::check;
 use crate::testing::kube::{Ledger, Reply, Shelf, bundle, manifest, server};
@@ -88,9 +88,12 @@ async fn what_would_lose_data_or_leave_nexus_stopped_is_refused_by_preflight_and
         let mut site = Site::new(false, "").await;
         change(&mut site);
 
-        let (proof, outcome) = (site.proof("nexus fence").await, site.fence(RunKind::Switchover).await);
+        let (result, outcome) = (site.result("nexus fence").await, site.fence(RunKind::Switchover).await);
 
-        assert!(matches!(&proof, Some(Found::Broken(why)) if why.contains(expected)), "{expected}: {proof:?}");
+        assert!(
+            matches!(&result, Some(CheckResult { severity: Severity::Error, message: why, .. }) if why.contains(expected)),
+            "{expected}: {result:?}"
+        );
         assert!(matches!(&outcome, FenceOutcome::Unconfirmed { why } if why.contains(expected)), "{outcome:?}");
         assert!(site.shelf.at(NEXUS).is_some() && site.gate.notes().is_empty(), "{:?}", site.asked.write_lines());
     }
@@ -112,9 +115,12 @@ async fn preflight_names_the_fence_that_this_nexus_gets_and_changes_nothing() {
     for (has_mode, expected) in [(true, "is made read-only"), (false, "so it is stopped")] {
         let site = Site::new(has_mode, "").await;
 
-        let proof = site.proof("nexus fence").await;
+        let result = site.result("nexus fence").await;
 
-        assert!(matches!(&proof, Some(Found::Proven(how)) if how.contains(expected)), "{proof:?}");
+        assert!(
+            matches!(&result, Some(CheckResult { severity: Severity::Ok, message: how, .. }) if how.contains(expected)),
+            "{result:?}"
+        );
         assert!(site.nexus.inside().frozen.is_none() && site.shelf.at(NEXUS).is_some() && site.shelf.at(POD).is_some());
     }
 }
@@ -129,13 +135,19 @@ async fn preflight_refuses_what_a_clone_would_share_and_warns_of_it_for_a_promot
     ];
     for (change, name) in cases {
         let site = Site::new(true, "").await;
-        assert!(matches!(site.proof(name).await, Some(Found::Proven(_))), "{name}");
+        assert!(matches!(site.result(name).await, Some(CheckResult { severity: Severity::Ok, .. })), "{name}");
         change(&mut site.nexus.inside());
 
-        let (clone, promote) = (site.proof(name).await, site.proof_for(RunKind::Failover, name).await);
+        let (clone, promote) = (site.result(name).await, site.proof_for(RunKind::Failover, name).await);
 
-        assert!(matches!(&clone, Some(Found::Broken(why)) if why.ends_with("takeover: promote")), "{clone:?}");
-        assert!(matches!(&promote, Some(Found::Warning(why)) if why.contains("does not move it")), "{promote:?}");
+        assert!(
+            matches!(&clone, Some(CheckResult { severity: Severity::Error, message: why, .. }) if why.ends_with("takeover: promote")),
+            "{clone:?}"
+        );
+        assert!(
+            matches!(&promote, Some(CheckResult { severity: Severity::Warning, message: why, .. }) if why.contains("does not move it")),
+            "{promote:?}"
+        );
     }
 }
 
@@ -144,14 +156,16 @@ async fn preflight_says_what_it_cannot_see_and_names_a_missing_check() {
     let mut site = Site::new(true, "").await;
     (site.nexus.inside().server, site.nexus.inside().edition, site.nexus.inside().store) = ("nginx", None, "");
 
-    assert!(matches!(site.proof("nexus licence").await, Some(Found::Warning(_))));
-    assert!(matches!(site.proof("nexus database").await, Some(Found::Warning(_))));
-    assert!(matches!(site.proof("nexus blob stores").await, Some(Found::Broken(why)) if why.contains("nx-admin")));
-    assert!(matches!(site.proof("nexus system checks").await, Some(Found::Proven(_))));
-    site.checks = "checks: [Lifecycle Phase, Scheduler],";
-    let checks = site.proof("nexus system checks").await;
+    assert!(matches!(site.result("nexus licence").await, Some(CheckResult { severity: Severity::Warning, .. })));
+    assert!(matches!(site.result("nexus database").await, Some(CheckResult { severity: Severity::Warning, .. })));
     assert!(
-        matches!(&checks, Some(Found::Broken(why)) if why.contains("\"Lifecycle Phase\": remove it")),
+        matches!(site.result("nexus blob stores").await, Some(CheckResult { severity: Severity::Error, message: why, .. }) if why.contains("nx-admin"))
+    );
+    assert!(matches!(site.result("nexus system checks").await, Some(CheckResult { severity: Severity::Ok, .. })));
+    site.checks = "checks: [Lifecycle Phase, Scheduler],";
+    let checks = site.result("nexus system checks").await;
+    assert!(
+        matches!(&checks, Some(CheckResult { severity: Severity::Error, message: why, .. }) if why.contains("\"Lifecycle Phase\": remove it")),
         "{checks:?}"
     );
 }
@@ -200,8 +214,11 @@ async fn a_known_artifact_that_a_proxy_repository_would_fetch_stops_no_check_and
 
     site.nexus.put("central/a.jar", "the bytes", 1);
     assert!(site.check().await.unwrap().contains("1 artifacts whole"));
-    let proof = site.proof("nexus choice of artifacts").await;
-    assert!(matches!(&proof, Some(Found::Warning(why)) if why.contains("not in a hosted repository")), "{proof:?}");
+    let result = site.result("nexus choice of artifacts").await;
+    assert!(
+        matches!(&result, Some(CheckResult { severity: Severity::Warning, message: why, .. }) if why.contains("not in a hosted repository")),
+        "{result:?}"
+    );
 }
 
 #[tokio::test]
@@ -317,11 +334,11 @@ impl Site {
         check::of_nexus(&ctx, &api, Some(&layout(json!({}))), Instant::now() + Duration::from_secs(20)).await
     }
 
-    async fn proof(&self, name: &str) -> Option<Found> {
+    async fn result(&self, name: &str) -> Option<CheckResult> {
         self.proof_for(RunKind::Takeover, name).await
     }
 
-    async fn proof_for(&self, kind: RunKind, name: &str) -> Option<Found> {
+    async fn proof_for(&self, kind: RunKind, name: &str) -> Option<CheckResult> {
         let mut ctx = self.context(kind, Step::Recheck).read;
         Arc::make_mut(&mut ctx.pair).takeover = if kind == RunKind::Takeover {
             understudy_config::Takeover::Clone
@@ -329,6 +346,6 @@ impl Site {
             understudy_config::Takeover::Promote
         };
         let all = super::all(&ctx).await;
-        all.into_iter().find(|proof| proof.name == name).map(|proof| proof.found)
+        all.into_iter().find(|result| result.key == name)
     }
 }

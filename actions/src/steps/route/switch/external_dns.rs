@@ -260,7 +260,7 @@ impl Route for Provider {
         })
     }
 
-    fn try_out<'a>(&'a self, _: &'a Context, _: &'a Seen) -> Later<'a, Result<Option<&'static str>, StepError>> {
+    fn try_out<'a>(&'a self, _: &'a ReadContext, _: &'a Seen) -> Later<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async move {
             let what = format!("failed to negotiate with {}", self.address());
             let answer =
