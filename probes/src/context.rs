@@ -1,4 +1,4 @@
-//! The settings around a probe.
+//! What a probe needs to know while it is created.
 
 pub(crate) mod shared;
 
@@ -9,7 +9,7 @@ use understudy_core::Site;
 
 use crate::ProbeError;
 
-/// A probe with its pair and the rest of the settings.
+/// A probe's timing, its pair, and the rest of the settings.
 pub(crate) struct Place<'a> {
     pub(crate) name: &'a str,
     pub(crate) pair: Option<(&'a Pair, Site)>,

@@ -1,7 +1,7 @@
-//! Every place of this crate that parses outside data; see [`understudy_config::fuzzing`].
+//! Entry points for fuzzing: every parser of untrusted input in this crate. See [`understudy_config::fuzzing`].
 //!
-//! In: untrusted bytes: a whole HTTP answer from its first byte on, the output of a program. Out: the reading of a
-//! probe. Start reading at [`ALL`].
+//! In: untrusted bytes: a raw HTTP response, the output of a program. Out: the reading of a probe. Start reading at
+//! [`ALL`].
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ pub const ALL: &[Boundary] = &[
 /// The node id in a recorded answer.
 const NODE: &str = "ae2d7b27-5a1fbf2f-000f7f58-b7d94cff-2f99a97f";
 
-/// The secret and the nonce of a recorded testimony.
+/// The secret and the nonce of a recorded witness response.
 pub const WITNESS: (&str, &str) = ("shared", "0123456789");
 
 /// Up counts as accepted, every other reading as refused.

@@ -3,7 +3,7 @@
 //! In: settings. Out: a [`Probe`], whose [`Probe::look`] returns Up, Down or Unknown with a reason. A probe never
 //! fails: if it can not measure, the reading is Unknown. The core decides how many readings make an outage. Each kind
 //! has a table of its readings at the top of its file. Nothing here starts a task. Start reading at [`Probe`], and at
-//! [`watch`] for the time grid.
+//! [`watch`] for the schedule.
 
 mod context;
 mod error;

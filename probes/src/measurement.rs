@@ -31,7 +31,7 @@ impl Sight {
         Self { reading: Reading::Up, detail: None, mirror: None, clock_error_ms: None, warning: None }
     }
 
-    /// A reading with a word for the operator.
+    /// A reading with a detail for the operator.
     pub(crate) fn of(reading: Reading, detail: impl AsRef<str>) -> Self {
         Self { reading, detail: Some(brief(detail.as_ref()).into()), ..Self::up() }
     }

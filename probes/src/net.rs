@@ -21,7 +21,7 @@ use understudy_clients::tls;
 use self::resolve::Name;
 use crate::ProbeError;
 
-/// What connections share. Use one for all; a clone is the same one.
+/// State that connections share. Use one instance for all; clones share it.
 #[derive(Default, Clone)]
 pub(crate) struct Net(Arc<Mutex<Known>>);
 
@@ -48,7 +48,7 @@ impl Net {
     pub(crate) fn name(&mut self, host: &str) -> Arc<Name> {
         let names = &mut self.known().names;
         names.get(host).and_then(Weak::upgrade).unwrap_or_else(|| {
-            // Redirects may lead to ever new names.
+            // Redirects could add names without limit.
             names.retain(|_, name| name.strong_count() > 0);
             let name = Arc::new(Name::new(host));
             names.insert(host.into(), Arc::downgrade(&name));

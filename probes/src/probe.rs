@@ -79,7 +79,7 @@ impl Probe {
         Ok(Self { how, period, timeout: check.timeout.0 })
     }
 
-    /// Start-to-start time of its grid.
+    /// The time from one start to the next.
     #[must_use]
     pub fn period(&self) -> Duration {
         self.period

@@ -188,7 +188,7 @@ async fn read_request(stream: &mut (impl AsyncRead + Unpin)) -> Option<Asked> {
     Some(Asked { method, path, headers, body })
 }
 
-/// A proxy, of HTTP or SOCKS 5, that leads to `server` whatever is asked for. Without a server it closes the connection.
+/// An HTTP or SOCKS 5 proxy that connects every request to `server`. Without a server it closes the connection.
 pub(crate) async fn proxy_to(server: SocketAddr) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -220,8 +220,8 @@ pub(crate) async fn nobody() -> SocketAddr {
     listener.local_addr().unwrap()
 }
 
-/// A server that accepts no further connection: its queue is full, and the kernel drops new ones silently. Lasts as
-/// long as the returned value. Time must be paused.
+/// A server that accepts no further connection: its queue is full, and the kernel drops new ones silently. It stays so
+/// until the returned value is dropped. Time must be paused.
 pub(crate) async fn crowded() -> (TcpListener, Vec<TcpStream>) {
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -234,7 +234,7 @@ pub(crate) async fn crowded() -> (TcpListener, Vec<TcpStream>) {
     (listener, kept)
 }
 
-/// A certificate of its own root.
+/// A certificate with its own CA.
 pub(crate) struct Identity {
     key: CertifiedKey<rcgen::KeyPair>,
     /// The root as a PEM file.

@@ -1,4 +1,4 @@
-//! Asks another `understudy witness`, and signs the answers of one.
+//! The client for another daemon that acts as a witness, and the signing of a witness' responses.
 //!
 //! In: the witness' settings. Out: a [`WitnessReport`], and its author. Every request is
 //! `GET /v1/witness/PAIR?nonce=NONCE` with a new nonce; the answer is a [`Testimony`] in JSON, with the header
@@ -12,8 +12,8 @@
 //! | wrong or missing signature; another nonce, pair or kind; not 200; not JSON; longer than 64 KiB; silence; anything else | Absent, with the reason |
 //!
 //! The silence of a witness is never evidence of an outage. The core decides what follows from a report, and whether
-//! the witness is another process than this one. Each nonce of a process has the same random beginning, so a witness
-//! that was asked by itself recognizes this by [`is_our_nonce`], and reports it.
+//! the witness is another process than this one. Each nonce of a process has the same random beginning, so a daemon
+//! that queries itself detects this by [`is_our_nonce`], and reports it.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -64,14 +64,14 @@ pub struct Testimony {
     /// The nonce of the request.
     pub nonce: String,
     pub pair: String,
-    /// Where the witness runs. If a daemon assumed another kind, the witness would get rights that it must not have
+    /// Where the witness runs. It is signed because a daemon that assumed another kind would trust the witness too much
     /// (S2).
     pub kind: WitnessKind,
     /// Whether its self-check fails.
     pub blind: bool,
     /// The state of each domain that it watches.
     pub domains: Vec<DomainSeen>,
-    /// The author; older witnesses do not name it.
+    /// Identifies the witness process. Older releases do not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub speaker: Option<Speaker>,
 }
@@ -121,7 +121,7 @@ fn mac(secret: &SecretString, nonce: &str, body: &[u8]) -> Hmac<Sha256> {
     mac
 }
 
-/// The result of one request to a witness, on a time grid.
+/// The result of one scheduled request to a witness.
 #[derive(Debug, Clone, PartialEq)]
 pub struct WitnessLook {
     /// When the request started, in milliseconds of `Now::boot_ms`.
@@ -162,7 +162,7 @@ impl Witness {
         })
     }
 
-    /// Start-to-start time of its grid.
+    /// The time from one start to the next.
     #[must_use]
     pub fn period(&self) -> Duration {
         self.period

@@ -44,8 +44,8 @@ pub fn wall_ms() -> i64 {
     }
 }
 
-/// Identifies the boot of the machine. A container has that of its host. If the kernel does not report it, every start
-/// of the daemon counts as a boot, so that times of two starts are never compared.
+/// Identifies the current boot of the machine; a container shares its host's. If the kernel does not report a boot id,
+/// every start of the daemon counts as a new boot, so that times from different starts are never compared.
 static BOOT_ID: LazyLock<u64> = LazyLock::new(|| {
     let text =
         std::fs::read("/proc/sys/kernel/random/boot_id").unwrap_or_else(|_| uuid::Uuid::new_v4().into_bytes().into());

@@ -1,7 +1,7 @@
 //! Sends DNS queries to one given server.
 //!
 //! In: the server, a name. Out: its addresses according to that server ([`look_up`]), or any answer ([`exchange`]). The
-//! system's resolver is never asked: a proof must come from the named server. Start reading at [`look_up`].
+//! system's resolver is never asked: the result must come from the named server. Start reading at [`look_up`].
 
 use std::collections::BTreeSet;
 use std::io;
@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::{Instant, timeout_at};
 
-/// An unanswered datagram is sent again after this time; the first retry of most resolvers.
+/// A UDP query without a response is sent again after this time, as most resolvers do.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Without EDNS the largest answer in a datagram has 512 bytes; some servers send more.
@@ -40,9 +40,9 @@ pub enum DnsError {
 /// How a query is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Carried {
-    /// By a datagram, and by TCP if the answer does not fit into one, as clients do.
+    /// Over UDP, and again over TCP if the response is truncated, as resolvers do.
     ByDatagram,
-    /// By TCP, like updates.
+    /// Over TCP, like updates.
     ByTcp,
 }
 
@@ -53,11 +53,11 @@ pub struct Found {
     pub addresses: BTreeSet<IpAddr>,
     /// The shortest time to live in the answer.
     pub ttl: Option<Duration>,
-    /// The times to live of the name's own records, without those of the names that it is an alias of.
+    /// The TTLs of the name's own records, not counting those of CNAME targets.
     pub own_ttls: BTreeSet<Duration>,
-    /// The name is an alias of this one.
+    /// The target of its CNAME record, if it has one.
     pub alias: Option<Name>,
-    /// Every name that the answer leads through, `alias` included.
+    /// Every name in the CNAME chain, including `alias`.
     pub aliases: BTreeSet<Name>,
     /// Whether the server is authoritative.
     pub authoritative: bool,
@@ -76,13 +76,14 @@ impl std::fmt::Display for Found {
     }
 }
 
-/// Asks `server` for all addresses of `name`, of both families: an address that is forgotten would still lead to the
-/// old site.
+/// Queries `server` for the A and AAAA records of `name`. Both are needed: an overlooked record would still point to
+/// the old site.
 pub async fn look_up(server: SocketAddr, name: &Name, carried: Carried, within: Duration) -> Result<Found, DnsError> {
     both_families(server, name, carried, None, within).await
 }
 
-/// The same by TCP, signed with `key`: a server may choose its view by the key, or answer only those who have one.
+/// Like [`look_up`], but over TCP and signed with `key`: a server may select its view by the key, or refuse unsigned
+/// queries.
 pub async fn look_up_signed(
     server: SocketAddr,
     name: &Name,

@@ -1,4 +1,4 @@
-//! Every place of this crate that parses outside data; see [`understudy_config::fuzzing`].
+//! Entry points for fuzzing: every parser of untrusted input in this crate. See [`understudy_config::fuzzing`].
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};

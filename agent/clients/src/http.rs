@@ -64,7 +64,7 @@ pub enum HttpError {
     TooLong { target: String, limit: usize },
 }
 
-/// The time for a call is over.
+/// The call timed out.
 #[derive(Debug, thiserror::Error)]
 #[error("timed out after {0:?}")]
 struct TimedOut(Duration);
@@ -78,7 +78,8 @@ pub struct Reach<'a> {
     pub connect_to: Option<ConnectTo>,
     /// PEM file with the roots to trust instead of the system's.
     pub ca: Option<&'a Path>,
-    /// The proxy that leads there. None of the environment is used by itself: if it is down, the other end need not be down.
+    /// The proxy to use. Proxies from the environment are never used implicitly: an outage of the proxy must not look
+    /// like an outage of the target.
     pub proxy: Option<&'a Url>,
 }
 
@@ -113,7 +114,7 @@ pub struct Endpoint {
     within: Duration,
 }
 
-/// A whole answer.
+/// A complete response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: StatusCode,
@@ -185,7 +186,7 @@ impl Endpoint {
         }
     }
 
-    /// Sends `request` and takes the whole answer, of at most `limit` bytes.
+    /// Sends `request` and reads the complete response, up to `limit` bytes.
     ///
     /// # Errors
     /// [`HttpError`].
@@ -234,7 +235,7 @@ impl Endpoint {
         Ok(Streamed { status, headers, whole, secrets })
     }
 
-    /// Sends `request` and hands over the answer's body as one to be sent: it is read while that is sent.
+    /// Sends `request` and returns the response body as a stream that can be the body of another request.
     ///
     /// # Errors
     /// [`HttpError`].
@@ -261,14 +262,14 @@ impl Endpoint {
         }
     }
 
-    /// The same address with at most `limit` for each call: the time left for a write.
+    /// A copy whose timeout is at most `limit`, which is the time left for a write.
     #[must_use]
     pub fn at_most(mut self, limit: Duration) -> Self {
         self.within = self.within.min(limit);
         self
     }
 
-    /// The same address with `within` for each call; the limit for connecting is unchanged.
+    /// A copy with the timeout `within`. The connect timeout is unchanged.
     #[must_use]
     pub fn within(mut self, within: Duration) -> Self {
         self.within = within;
@@ -282,7 +283,7 @@ impl Endpoint {
     }
 }
 
-/// The head of an answer whose body was passed on.
+/// The status and headers of a response whose body was streamed.
 #[derive(Debug)]
 pub struct Streamed {
     pub status: StatusCode,
@@ -304,10 +305,10 @@ fn bare(error: reqwest::Error) -> Box<dyn std::error::Error + Send + Sync> {
     error.without_url().into()
 }
 
-/// More redirects than this are taken for a loop.
+/// More redirects than this are treated as a loop.
 pub const MOST_REDIRECTS: usize = 10;
 
-/// Where an answer to a request of `from` redirects to, unless its code is one of `expected`.
+/// The target of a redirect from `from`; `None` if the response is no redirect or its status is in `expected`.
 #[must_use]
 pub fn redirect(from: &Url, status: StatusCode, headers: &HeaderMap, expected: &[u16]) -> Option<Url> {
     let is_followed = matches!(status.as_u16(), 301..=303 | 307 | 308) && !expected.contains(&status.as_u16());

@@ -26,7 +26,7 @@ const LONGEST_ANSWER: usize = 32 * 1024 * 1024;
 /// Time limits for an API server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Patience {
-    /// For a connection, including TLS: a frozen server accepts the connection and is silent in TLS.
+    /// For connecting, including TLS: a frozen server accepts the connection and then stalls in the handshake.
     pub connect: Duration,
     /// For the next bytes of an answer. Longer than our watches, which last 4 s.
     pub read: Duration,
@@ -55,7 +55,7 @@ pub enum KubeClientError {
     /// It contains an error that only shows when it is used.
     #[error("kubeconfig {path} is not usable: try `kubectl --kubeconfig {path} get --raw /version`")]
     Unusable { path: PathBuf, source: Box<dyn std::error::Error + Send + Sync> },
-    /// Correct the variable: `kube` takes no empty entry, among others.
+    /// Correct the variable. For example, `kube` rejects empty entries.
     #[error("the environment's NO_PROXY can not be used: write names, addresses and networks with a comma between two")]
     NoProxy(#[source] NoProxyError),
     /// The daemon does not run in a pod, or the pod has no service account.
@@ -78,7 +78,7 @@ pub async fn config(cluster: &Cluster) -> Result<kube::Config, KubeClientError> 
     tls::install_provider();
     match cluster {
         Cluster::Kubeconfig(path) => from_file(path).await,
-        // No proxy leads to the own cluster, whatever the environment says.
+        // The in-cluster API server is never reached through a proxy, whatever the environment says.
         Cluster::InCluster(true) => kube::Config::incluster().map_err(|e| KubeClientError::NotInCluster(Box::new(e))),
         Cluster::InCluster(false) => Err(KubeClientError::Nowhere),
     }
@@ -123,13 +123,13 @@ async fn from_file(path: &Path) -> Result<kube::Config, KubeClientError> {
         KubeconfigError::ParseNoProxy(why) => KubeClientError::NoProxy(why),
         error => unusable(error.into()),
     })?;
-    // `kube` asks whether NO_PROXY names the proxy, not the server.
+    // `kube` matches NO_PROXY against the proxy's host instead of the server's.
     let proxy = proxy.map(|proxy| proxy.as_str().parse::<http::Uri>()).transpose();
     config.proxy_url = proxy.map_err(|error| unusable(error.into()))?;
     Ok(config)
 }
 
-/// Others of a merged file may log in by programs that this machine does not have.
+/// Other users in a merged kubeconfig may need login programs that are not installed here.
 fn keep_current(kubeconfig: &mut Kubeconfig) {
     let Kubeconfig { contexts, auth_infos, current_context, .. } = kubeconfig;
     contexts.retain(|one| Some(&one.name) == current_context.as_ref());
@@ -137,7 +137,8 @@ fn keep_current(kubeconfig: &mut Kubeconfig) {
     auth_infos.retain(|one| Some(&one.name) == user.as_ref());
 }
 
-/// A token that was written by hand ends with a newline, which `kube` would send. One that the cluster renews has none, and is read again.
+/// A hand-written token file ends with a newline, which `kube` would send. A token that the cluster rotates has none,
+/// and must be read again from its file.
 fn take_written_token(login: &mut AuthInfo) {
     let Some(file) = login.token_file.as_ref().filter(|_| login.token.is_none()) else { return };
     let Ok(text) = std::fs::read_to_string(file) else { return };

@@ -1,8 +1,8 @@
 //! Clients for programs, Ceph, Kubernetes, Nexus and DNS: one file for each, limited in time and size.
 //!
 //! In: settings. Out: checked values, or errors that say whether anything was sent. Nothing here judges a site, and
-//! nothing is changed without an order: `probes` and `actions` interpret the answers, and the core decides when
-//! something is sent. Start reading at [`process`] and [`rbd`].
+//! nothing is changed unless the caller asks for it: `probes` and `actions` interpret the answers, and the core decides
+//! when something is sent. Start reading at [`process`] and [`rbd`].
 
 pub mod clock;
 pub mod dns;

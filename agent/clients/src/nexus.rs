@@ -1,10 +1,10 @@
 //! The parts of Nexus Repository's REST API that we use.
 //!
-//! In: an address of Nexus ([`Place`]) and the login. Out: its reports about itself, its lists, and whole artifacts
+//! In: an address of Nexus ([`Place`]) and the login. Out: its reports about itself, its lists, and complete artifacts
 //! with their digests. A successful answer is recognized by its content. Any other answer counts only if its `Server`
-//! header names Nexus, or if a Nexus without that header is found at the address right then: the page of a load balancer or
-//! of a stopping web server does not count. Downloads are digested while they are received, and need no memory. Start
-//! reading at [`NexusApi`].
+//! header names Nexus, or if a Nexus without that header is found at the address right then: the page of a load
+//! balancer or of a stopping web server does not count. Downloads are digested while they are received, and need no
+//! memory. Start reading at [`NexusApi`].
 
 mod checks;
 pub mod copy;
@@ -38,10 +38,10 @@ const CALL_WITHIN: Duration = Duration::from_secs(10);
 /// Enough for a list of some thousand repositories or assets, each of less than 2 KiB.
 const LONGEST_LIST: usize = 8 * 1024 * 1024;
 
-/// So much of a download is kept, in case it is a refusal that names its cause.
+/// This many bytes of a download are kept, in case it is an error message.
 const LONGEST_REFUSAL: usize = 4096;
 
-/// So many pages of a list are read; each has 10 entries in Nexus 3.71, and 100 from 3.76 on.
+/// At most this many pages of a list are read. A page has 10 entries in Nexus 3.71, and 100 since 3.76.
 const MOST_PAGES: usize = 100;
 
 /// Every Nexus answers it, without a login. It does not check the disk.
@@ -54,10 +54,10 @@ pub const CHECKS: &str = "service/rest/v1/status/check";
 pub const NODE: &str = "service/rest/v1/system/node";
 
 const REPOSITORIES: &str = "service/rest/v1/repositories";
-/// What the web UI polls. No documented request has the edition and the kind of database.
+/// The endpoint that the web UI polls. No documented endpoint reports the edition and the database type.
 const UI_STATE: &str = "service/extdirect/poll/rapture_State_get";
 
-/// Who has answered, by the `Server` header.
+/// Which server responded, according to the `Server` header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Whose {
     Nexus,
@@ -83,7 +83,7 @@ impl Whose {
 pub enum NexusError {
     #[error(transparent)]
     Http(#[from] HttpError),
-    /// Another service answers: a proxy before a Nexus that is not up yet, or something in its place.
+    /// Another service responds: a proxy in front of a Nexus that is not up yet, or something else at its address.
     #[error("{what}: {status} from {server}, which does not call itself a Nexus")]
     NotNexus { what: String, status: StatusCode, server: String },
     /// Nexus answers with an error.
@@ -110,7 +110,7 @@ pub enum NexusError {
 /// Whether a retry makes sense.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Again {
-    /// As long as there is time: Nexus may be starting.
+    /// Until the deadline: Nexus may be starting.
     WhileStarting,
     /// A few times: something is missing that should exist.
     FewTimes,
@@ -137,7 +137,7 @@ impl NexusError {
 /// One address of a Nexus.
 pub struct NexusApi {
     endpoint: Endpoint,
-    /// The same with a longer time limit.
+    /// The same endpoint with a longer timeout.
     downloads: Endpoint,
     login: Option<(String, SecretString)>,
     /// Whether the address has given an answer that only Nexus gives.
@@ -152,14 +152,14 @@ pub enum Writable {
     Frozen {
         reason: String,
     },
-    /// One of its tasks made it read-only, or it does not say why: that passes.
+    /// A task made it read-only, or it gives no reason. This is temporary.
     NotNow,
 }
 
 /// The state of its read-only mode.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReadOnly {
-    /// This Nexus has no such mode, as from 3.91 on.
+    /// This Nexus has no read-only mode; it was removed in 3.91.
     Absent,
     Off,
     /// By an operator, or by a marker in its data.
@@ -186,7 +186,7 @@ pub struct Asset {
     #[serde(default)]
     pub checksum: Checksum,
     pub last_modified: Option<jiff::Timestamp>,
-    /// When its content was written last; not told by old versions.
+    /// When its content was last written. Old versions do not report it.
     pub blob_created: Option<jiff::Timestamp>,
 }
 
@@ -253,10 +253,10 @@ struct FileStore {
     path: String,
 }
 
-/// What a site has at a path.
+/// Metadata of the file at a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Known {
-    /// Hexadecimal, if it says so.
+    /// Hexadecimal, if Nexus reports it.
     pub sha1: Option<String>,
     pub last_modified: Option<jiff::Timestamp>,
 }
@@ -297,7 +297,7 @@ impl NexusApi {
     pub async fn installation(&self) -> Result<Installation, NexusError> {
         let version = self.version().await?;
         let in_header = version.as_deref().and_then(|version| version.split_once('(')?.1.strip_suffix(')'));
-        // A Nexus may lack the web UI, and a proxy may keep it from us.
+        // The web UI may be disabled, or blocked by a proxy.
         let state: serde_json::Value = self.list("state", UI_STATE, &[]).await.unwrap_or_default();
         let value = |key: &str| &state["data"]["data"][key]["value"];
         Ok(Installation {
@@ -306,7 +306,7 @@ impl NexusApi {
         })
     }
 
-    /// What time its site has, in whole seconds.
+    /// The time at its site, in whole seconds.
     pub async fn date(&self) -> Result<Option<jiff::Timestamp>, NexusError> {
         Ok(time_in(&self.bodiless("status", STATUS).await?.headers, DATE))
     }
@@ -345,7 +345,7 @@ impl NexusApi {
         unless(StatusCode::FORBIDDEN, self.list("status/check", CHECKS, &[]).await)
     }
 
-    /// Whether the login may write to the raw `repository`, told by the deletion of a file that it does not have.
+    /// Whether the login may write to the raw `repository`. This is tested by deleting a file that does not exist.
     pub async fn may_write(&self, repository: &str) -> Result<bool, NexusError> {
         let request = self.of_artifact(Method::DELETE, &format!("{repository}/understudy/no-such-file"));
         let deleted = unless(StatusCode::NOT_FOUND, self.call("a deletion", request, LONGEST_ANSWER).await);
@@ -381,7 +381,7 @@ impl NexusApi {
         Err(NexusError::Garbled { what, why: format!("the list has more than {MOST_PAGES} pages") })
     }
 
-    /// One page of the files of `repository`, and what gives the next one.
+    /// One page of the files of `repository`, and the continuation token.
     pub async fn page_of_assets(
         &self,
         repository: &str,
@@ -395,7 +395,7 @@ impl NexusApi {
         Ok((page.items.into_iter().map(bare).collect(), page.continuation_token))
     }
 
-    /// What it has at `REPOSITORY/PATH`, if anything.
+    /// Metadata of the file at `REPOSITORY/PATH`, if it exists.
     pub async fn known(&self, artifact: &str) -> Result<Option<Known>, NexusError> {
         let answer = self.call(artifact, self.of_artifact(Method::HEAD, artifact), LONGEST_ANSWER).await;
         let Some(answer) = unless(StatusCode::NOT_FOUND, answer)? else { return Ok(None) };
@@ -435,9 +435,9 @@ impl NexusApi {
         self.put(self.endpoint.clone().at_most(left), artifact, content.into()).await
     }
 
-    /// - `endpoint`: our own, with the time that this may take.
+    /// - `endpoint`: this Nexus' endpoint, with the timeout for the upload.
     async fn put(&self, endpoint: Endpoint, artifact: &str, body: reqwest::Body) -> Result<(), NexusError> {
-        // As a form, anything over 200,000 bytes fails with 500.
+        // Sent as a form, anything over 200,000 bytes fails with status 500.
         let request = self.of_artifact(Method::PUT, artifact).header(CONTENT_TYPE, "application/octet-stream");
         match self.judged(artifact, endpoint.call(request.body(body), LONGEST_ANSWER).await?).await {
             Err(NexusError::Said { what, status, said }) if said.is_empty() => {
@@ -458,14 +458,15 @@ impl NexusApi {
         self.order("read-only/release", left).await
     }
 
-    /// An order that it answers with 404 if there is nothing to do, or no read-only mode: [`Self::read_only`] tells which.
+    /// Sends a command. Nexus responds with 404 if there is nothing to do or it has no read-only mode;
+    /// [`Self::read_only`] shows which.
     async fn order(&self, what: &str, left: Duration) -> Result<(), NexusError> {
         let request = self.request(Method::POST, &format!("service/rest/v1/{what}"), &[]);
         let answer = self.endpoint.clone().at_most(left).call(request, LONGEST_ANSWER).await?;
         unless(StatusCode::NOT_FOUND, self.judged(what, answer).await).map(drop)
     }
 
-    /// A request that Nexus answers with a status and no body. An answer with a page comes from another service.
+    /// A request that Nexus answers with a status and no body. A response with a body comes from another service.
     async fn bodiless(&self, what: &str, path: &str) -> Result<Answer, NexusError> {
         // Without the login: a wrong password is refused even here, and must not look like an outage of Nexus.
         let answer = match self.call(what, self.endpoint.request_below(Method::GET, path, &[]), LONGEST_ANSWER).await {
@@ -524,8 +525,8 @@ impl NexusApi {
         })
     }
 
-    /// Whether a refusal without the name of Nexus is that of Nexus all the same: it answers at this address now, with the same `Server`
-    /// header. A proxy that has lost its Nexus refuses `status`, too.
+    /// Whether an error response without Nexus' name in `Server` still came from Nexus. That is so if `status` succeeds
+    /// at this address now, with the same header. A proxy without its backend fails `status` too.
     async fn is_hidden(&self, status: StatusCode, headers: &HeaderMap) -> bool {
         if matches!(status, StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT) {
             return false;
@@ -536,7 +537,7 @@ impl NexusApi {
         if !now.is_ok_and(is_up) {
             return false;
         }
-        // Many services answer an empty 200.
+        // Many other services also return an empty 200.
         if !self.recognized.load(Ordering::Relaxed) {
             let listed = self.endpoint.call(self.request(Method::GET, REPOSITORIES, &[]), LONGEST_LIST).await;
             let is_list =

@@ -161,7 +161,7 @@ async fn listen(call: &Call, child: &mut Child) -> Result<Answer, CallError> {
         return Err(lost(io::Error::other("its pipes are gone")));
     };
     let (mut out, mut err) = (Vec::new(), Vec::new());
-    // At the same time: a program may answer before it has read everything.
+    // Write and read concurrently: a program may produce output before it has read all input.
     let telling = tell(&call.stdin, child.stdin.take());
     let mut reading = Box::pin(async {
         tokio::try_join!(telling, read(call, stdout, &mut out), read(call, stderr, &mut err)).map(drop)
@@ -173,7 +173,7 @@ async fn listen(call: &Call, child: &mut Child) -> Result<Answer, CallError> {
                 child.wait().await
             }
             status = child.wait() => {
-                // On a timeout a daemon holds the pipes. The program itself has printed everything.
+                // A timeout here means that a daemon holds the pipes open. The program itself has printed everything.
                 if let Ok(read) = time::timeout(LINGER, &mut reading).await {
                     read?;
                 }
@@ -181,7 +181,7 @@ async fn listen(call: &Call, child: &mut Child) -> Result<Answer, CallError> {
             }
         }
     } else {
-        // In this order: as long as the group may be killed, its number must not be reused.
+        // The order matters: the group's id must not be reused while the group may still be killed.
         (&mut reading).await?;
         child.wait().await
     };
@@ -189,10 +189,10 @@ async fn listen(call: &Call, child: &mut Child) -> Result<Answer, CallError> {
     Ok(Answer { exit: Exit::of(status.map_err(lost)?), stdout: out, stderr: err })
 }
 
-/// Gives a program its input, and ends it.
+/// Writes `stdin` to the program and closes the pipe.
 async fn tell(input: &[u8], stdin: Option<ChildStdin>) -> Result<(), CallError> {
     if let Some(mut stdin) = stdin {
-        // One that does not want all of it says by its exit whether it is content.
+        // A program may stop reading early. Its exit code shows whether that was an error.
         drop(stdin.write_all(input).await);
     }
     Ok(())
@@ -226,7 +226,7 @@ impl Group {
         Self(child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw))
     }
 
-    /// The leader has ended by itself: daemons that it started may continue, and its number may soon be reused.
+    /// The leader has exited: daemons that it started may continue, and its process id may soon be reused.
     fn let_live(mut self) {
         self.0 = None;
     }

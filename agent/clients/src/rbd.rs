@@ -69,7 +69,7 @@ pub enum RbdError {
 }
 
 impl RbdError {
-    /// What it means that the program `name` ended like this, and not with 0.
+    /// The error for the program `name`, which did not exit with 0.
     #[must_use]
     pub fn of(name: String, answer: &Answer) -> Self {
         let (complaint, last_words) = (String::from_utf8_lossy(&answer.stderr), last_words(&answer.stderr));
@@ -133,7 +133,7 @@ impl<'a> Cli<'a> {
         Self { rbd, ceph: &[], within }
     }
 
-    /// The same with this `ceph`.
+    /// Sets the `ceph` command.
     #[must_use]
     pub fn with_ceph(self, ceph: &'a [String]) -> Self {
         Self { ceph, ..self }
@@ -162,7 +162,7 @@ impl<'a> Cli<'a> {
         Ok(output::snapshots(&self.read(&["snap", "ls", "--all", image.as_str()]).await?.stdout)?)
     }
 
-    /// `rbd mirror image status`, and whether our user may see the mirror daemons.
+    /// `rbd mirror image status`, and whether the Ceph user may see the mirror daemons.
     pub async fn status(&self, image: &ImageName) -> Result<(ImageStatus, bool), RbdError> {
         let answer = self.read(&["mirror", "image", "status", image.as_str()]).await?;
         let sees_daemons = !String::from_utf8_lossy(&answer.stderr).contains("(13) Permission denied");
@@ -182,7 +182,7 @@ impl<'a> Cli<'a> {
     /// The intervals of the image's own schedule of mirror snapshots.
     pub async fn schedule(&self, image: &ImageName) -> Result<Vec<String>, RbdError> {
         match self.read(&[&["mirror", "snapshot", "schedule", "ls"], &*by_options(image)].concat()).await {
-            // This is how it reports that there is none.
+            // This is how `rbd` reports that there is no schedule.
             Err(error) if error.code() == Some(ENOENT) => Ok(Vec::new()),
             answer => Ok(output::schedule(&answer?.stdout)?),
         }
@@ -201,7 +201,7 @@ impl<'a> Cli<'a> {
         Ok(output::room(&answer(call).await?.stdout, pool)?)
     }
 
-    /// How much `image` takes with its snapshots, in bytes: `rbd du`.
+    /// The space that `image` and its snapshots use, in bytes: `rbd du`.
     pub async fn used(&self, image: &ImageName) -> Result<u64, RbdError> {
         Ok(output::used(&self.read(&["du", image.as_str()]).await?.stdout)?)
     }
@@ -274,7 +274,7 @@ impl<'a> Cli<'a> {
         self.rados_call(image, &["rmomapkey", object, key])
     }
 
-    /// Gives a clone all data of its own, within `within`. Safe to repeat.
+    /// Copies all data from the parent into a clone, within `within`. Safe to repeat.
     #[must_use]
     pub fn flatten(&self, image: &ImageName, within: Duration) -> Call {
         Call { within, ..self.rbd_call(&["flatten", "--no-progress", image.as_str()]) }
@@ -292,19 +292,19 @@ impl<'a> Cli<'a> {
         self.rbd_call(&["mirror", "image", "demote", image.as_str()])
     }
 
-    /// Has an image mirrored by snapshots, and takes the first one.
+    /// Enables snapshot mirroring for an image, which takes the first mirror snapshot.
     #[must_use]
     pub fn enable_mirroring(&self, image: &ImageName) -> Call {
         self.rbd_call(&["mirror", "image", "enable", image.as_str(), "snapshot"])
     }
 
-    /// Has a primary image mirrored no more. Other sites then delete their copies of it.
+    /// Disables mirroring for a primary image. Other sites then delete their copies of it.
     #[must_use]
     pub fn disable_mirroring(&self, image: &ImageName) -> Call {
         self.rbd_call(&["mirror", "image", "disable", image.as_str()])
     }
 
-    /// Gives an image that nobody uses another name.
+    /// Renames an image that is not in use.
     #[must_use]
     pub fn rename(&self, image: &ImageName, to: &ImageName) -> Call {
         self.rbd_call(&["rename", image.as_str(), to.as_str()])
@@ -329,7 +329,7 @@ impl<'a> Cli<'a> {
         self.promote(&["--force", image.as_str()])
     }
 
-    /// The same without force.
+    /// The command line of a promotion without force.
     #[must_use]
     pub fn clean_promote_words(&self, image: &ImageName) -> Vec<String> {
         self.promote(&[image.as_str()])
@@ -353,7 +353,7 @@ impl<'a> Cli<'a> {
             Some((pool, namespace)) => vec!["--pool", pool, "--namespace", namespace],
             None => vec!["--pool", pool_of(image)],
         };
-        // A script of another name stands for `rbd`: a second one is looked for beside it.
+        // If `rbd` is a wrapper script with another name, expect a wrapper for `rados` in the same directory.
         let script = || vec![format!("{}-rados", self.rbd.first().map_or("rbd", String::as_str))];
         self.limited("rados", &beside(self.rbd, "rados").unwrap_or_else(script), &[&place, arguments].concat())
     }

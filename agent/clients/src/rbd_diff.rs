@@ -24,14 +24,14 @@ pub struct Extent {
 }
 
 impl Extent {
-    /// The offset behind its last byte.
+    /// The offset after its last byte.
     #[must_use]
     pub fn end(self) -> u64 {
         self.offset.saturating_add(self.length)
     }
 }
 
-/// The bytes of `extents` that lie in `from..to`: in order, and each once.
+/// The parts of `extents` within `from..to`, sorted and merged.
 #[must_use]
 pub fn union(mut extents: Vec<Extent>, from: u64, to: u64) -> Vec<Extent> {
     extents.sort_unstable();
@@ -99,7 +99,7 @@ impl Diff {
 
 /// Cuts the output of `rbd` into blocks.
 pub struct Reader {
-    /// What is to be taken from a whole image, last first. None = the input is a diff.
+    /// The extents to take from a full export, last first. `None` if the input is a diff.
     wanted: Option<Vec<Extent>>,
     /// The rest of the current extent.
     rest: Extent,
@@ -116,14 +116,15 @@ impl Reader {
         Self { wanted: None, rest: Extent { offset: 0, length: 0 }, is_zeros: false, has_begun: false }
     }
 
-    /// For the output of `rbd export`, of which `wanted` is taken: a result of [`union`].
+    /// For the output of `rbd export`. Only the extents in `wanted` are returned, which must come from [`union`].
     #[must_use]
     pub fn of_image(mut wanted: Vec<Extent>) -> Self {
         wanted.reverse();
         Self { wanted: Some(wanted), ..Self::of_diff() }
     }
 
-    /// The next block; none at the end. While it passes over what is not wanted it returns empty blocks, so that no call takes long.
+    /// The next block; `None` at the end. While it skips unwanted data it returns empty blocks, so that no call takes
+    /// long.
     ///
     /// # Errors
     /// If the input ends early, or is not what `rbd` writes.

@@ -28,7 +28,7 @@ fn parse<T: DeserializeOwned>(what: &'static str, json: &[u8]) -> Result<T, Unre
     serde_json::from_str(json).map_err(|error| unreadable(error.to_string()))
 }
 
-/// The same for an object: serde also accepts a list for a struct, if its values are in the order of the fields.
+/// Like `parse`, but requires a JSON object: serde would also accept a list for a struct.
 fn parse_object<T: DeserializeOwned>(what: &'static str, json: &[u8]) -> Result<T, Unreadable> {
     if json.trim_ascii_start().starts_with(b"{") {
         parse(what, json)
@@ -69,7 +69,7 @@ pub struct Info {
 pub struct Mirroring {
     /// `snapshot` or `journal`.
     pub mode: String,
-    /// `enabled`, or a state on the way to or from it.
+    /// `enabled`, or a transitional state.
     pub state: String,
     /// The name that the image has at both sites.
     pub global_id: String,
@@ -195,7 +195,7 @@ pub struct ImageStatus {
     pub replay: Option<Replay>,
     /// The daemon of another site runs and reports that the image is primary there.
     pub peer_primary: bool,
-    /// The same as `state`, of each other site.
+    /// The `state` of each other site.
     pub peer_states: Vec<String>,
 }
 

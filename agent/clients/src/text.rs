@@ -16,7 +16,7 @@ pub fn brief(text: &str) -> String {
     brief
 }
 
-/// The first `longest` characters of `text`, with spaces in the place of control characters.
+/// The first `longest` characters of `text`, with control characters replaced by spaces.
 #[must_use]
 pub fn one_line(text: &str, longest: usize) -> String {
     text.chars().take(longest).map(|c| if c.is_control() { ' ' } else { c }).collect()

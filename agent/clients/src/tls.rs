@@ -81,8 +81,8 @@ pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// Trusts what is signed by the certificates of a file, and these themselves: many a server has one that it has signed itself, and that
-/// `openssl req -x509` has marked as a root.
+/// Trusts certificates that are signed by those in a file, and also those in the file itself. Many servers use a
+/// self-signed certificate that `openssl req -x509` has marked as a CA.
 #[derive(Debug)]
 struct Known {
     by_roots: Arc<WebPkiServerVerifier>,
@@ -121,7 +121,7 @@ impl ServerCertVerifier for Known {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         let judged = self.by_roots.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
-        // Its time is judged before this, its name is not.
+        // The validity period has been checked at this point, but the name has not.
         let is_root = |error: &rustls::Error| format!("{error:?}").contains("CaUsedAsEndEntity");
         match judged {
             Err(error) if is_root(&error) && self.themselves.contains(end_entity) => {

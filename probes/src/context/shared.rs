@@ -9,7 +9,7 @@ use crate::ProbeError;
 use crate::net::Net;
 use crate::net::cluster::Access;
 
-/// What probes share while they are created. Use one for all.
+/// What probes share while they are created. Use one instance for all probes.
 #[derive(Default)]
 pub struct Shared {
     pub(crate) net: Net,

@@ -4,8 +4,8 @@
 //! | outcome | what is reported |
 //! |---|---|
 //! | valid for more than 14 days | nothing |
-//! | valid for less | a page, with the day |
-//! | expired, or not trusted | a page, with the reason |
+//! | valid for less | an alert, with the date |
+//! | expired, or not trusted | an alert, with the reason |
 //! | no connection | nothing: other probes report that |
 
 use jiff::Timestamp;
@@ -24,7 +24,7 @@ use crate::{ProbeError, clock};
 const ENOUGH_DAYS: i64 = 14;
 
 pub(crate) struct Certificate {
-    /// As people know it.
+    /// The host name, for messages.
     host: String,
     target: Target,
 }
@@ -52,13 +52,13 @@ impl Certificate {
                 let why = format!("the certificate of {} is not accepted: {}", self.host, fault.detail);
                 (why.clone(), Some(why))
             }
-            // Nothing is known of the certificate, so that an earlier warning stands.
+            // Nothing is known about the certificate, so an earlier warning stays in force.
             Err(fault) => return Sight::unknown(Reason::NoVote, fault.detail),
         };
         Sight { warning: Some(warning), ..Sight::unknown(Reason::NoVote, detail) }
     }
 
-    /// The certificate that is shown now, as DER.
+    /// The certificate that the server presents, as DER.
     async fn read(&self) -> Result<Vec<u8>, Fault> {
         let Target { destination, tls: Some(tls), connect_within, .. } = &self.target else { return Ok(Vec::new()) };
         let stream = tls.handshake(destination.connect(*connect_within).await?).await?;
@@ -66,7 +66,7 @@ impl Certificate {
         Ok(chain.first().map(|certificate| certificate.to_vec()).unwrap_or_default())
     }
 
-    /// What there is to say of a certificate in DER at `now_s`, and whether that is a warning.
+    /// Describes a DER certificate at the time `now_s`. The second value is a warning if it expires soon.
     fn judge(&self, certificate: &[u8], now_s: i64) -> (String, Option<String>) {
         let Ok((_, certificate)) = x509_parser::parse_x509_certificate(certificate) else {
             return (format!("the certificate of {} can not be read", self.host), None);

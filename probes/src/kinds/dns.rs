@@ -68,7 +68,7 @@ impl Dns {
             None => TokioResolver::builder_tokio()?,
         };
         let options: &mut ResolverOpts = builder.options_mut();
-        // Twice this is less than the whole, so that the second answer still arrives in time.
+        // Two attempts fit into the timeout, so that the second response still arrives in time.
         options.timeout = within * 2 / 5;
         options.attempts = 1;
         options.cache_size = 0;

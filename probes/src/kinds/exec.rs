@@ -1,4 +1,4 @@
-//! Runs a program of the user. Domain: `service`, unless another one is configured.
+//! Runs a user-supplied program. Domain: `service`, unless another one is configured.
 //!
 //! | outcome | reading |
 //! |---|---|
@@ -27,7 +27,7 @@ use crate::measurement::program::not_run;
 /// A program that reports Up or Down needs no more.
 const MOST_BYTES: usize = 64 * 1024;
 
-/// A program of the user's.
+/// A user-supplied program.
 pub(crate) struct Exec {
     words: Vec<String>,
 }

@@ -9,7 +9,7 @@
 //! | 401 | Unknown(Unauthorized) |
 //! | 403 | Unknown(Forbidden) |
 //! | 5xx | Down(ServerError) |
-//! | a redirect whose code is not in `expect` | the reading of where it leads; see [`Http::follow`] |
+//! | a redirect whose code is not in `expect` | the reading of its target; see [`Http::follow`] |
 //! | any other code | Unknown(Unmapped) |
 //! | no answer within the time-out | Down(TimedOut) |
 //! | no complete answer | as [`crate::net::fault`] lists |
@@ -35,7 +35,7 @@ pub(crate) struct Http {
     call: Call,
     look: HttpLook,
     net: Net,
-    /// Whether no reading of it can start a failover.
+    /// Whether the pair is only monitored, so that no reading can start a failover.
     is_only_watched: bool,
 }
 
@@ -72,8 +72,7 @@ impl Http {
         redirect(from, answer.status, &answer.headers, &self.look.expect)
     }
 
-    /// The reading of where a redirect leads. The site has answered, so a failure there does not count towards a
-    /// failover (S4): it is Unknown, which still alerts.
+    /// Probes the target of a redirect. ~
     async fn follow(&self, to: Url) -> Sight {
         let host = to.host_str().unwrap_or_default().to_owned();
         let sight = self.arrive(to).await;
@@ -87,7 +86,7 @@ impl Http {
 
     async fn arrive(&self, mut to: Url) -> Sight {
         for _ in 0..MOST_REDIRECTS {
-            // `connect_to` picks one site's server. Another name may lead to the other site.
+            // `connect_to` selects one site's server. Another name may resolve to the other site.
             if self.look.connect_to.is_some() && to.host() != self.look.url.host() {
                 return Sight::unknown(Reason::Unmapped, "not followed with connect_to; name the code in `expect`");
             }

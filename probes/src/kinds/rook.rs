@@ -230,7 +230,7 @@ pub(crate) fn synced_in(name: &str, answer: &Answer) -> Option<String> {
         words.push_str(&format!(", synced {at}"));
     }
     if spec.auto_resync {
-        // `understudy check` and the manual describe the damage; there is no room here.
+        // Keep it short: `understudy check` and the manual explain the consequences.
         words.push_str(", autoResync: true (set it to false)");
     }
     Some(words)

@@ -77,7 +77,7 @@ mod tests {
 
     #[tokio::test]
     async fn no_route_is_a_fault_of_ours() {
-        // The kernel answers "network unreachable" to a connection to a group of machines.
+        // The kernel refuses a TCP connection to a multicast address with "network unreachable".
         let reading = look("224.0.0.1:80").await;
 
         assert_eq!(reading, Reading::Unknown(Reason::Unreachable));

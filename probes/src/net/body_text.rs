@@ -8,7 +8,7 @@ use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 
 use crate::net::http1::{Answer, LONGEST_BODY};
 
-/// A page names its character set within so many bytes.
+/// A page declares its character set within this many bytes.
 const PROLOGUE: usize = 1024;
 
 /// The result of a search.
@@ -16,7 +16,7 @@ const PROLOGUE: usize = 1024;
 pub(crate) enum Search {
     Found,
     Missing,
-    /// It is not in the beginning of a longer body.
+    /// The text is not in the part that was read, and the body is longer.
     Cut,
     /// The body is compressed in a way that cannot be read.
     Unreadable,

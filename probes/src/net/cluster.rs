@@ -32,7 +32,7 @@ const TOKEN_WITHIN: Duration = Duration::from_millis(500);
 /// How a cluster is reached; the same for all its probes.
 pub(crate) struct Access {
     url: Url,
-    /// The proxy that leads there.
+    /// The proxy for the API server.
     pub(crate) proxy: Option<Url>,
     tls: Option<Arc<ClientConfig>>,
     /// The name in the certificate, if it differs from the address.
@@ -68,7 +68,7 @@ impl Access {
         }
     }
 
-    /// The same of an object.
+    /// The request for a Kubernetes object.
     pub(crate) fn get_object(&self, target: &Target, path: &str) -> Result<Call, ProbeError> {
         let mut call = self.get(target, path)?;
         call.headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
@@ -106,7 +106,7 @@ impl Access {
     }
 }
 
-/// The current login, if it changes.
+/// The current token, if it is rotated.
 pub(crate) struct Today(Option<HeaderValue>);
 
 impl Today {
@@ -129,7 +129,7 @@ fn login(auth: &AuthInfo) -> Login {
     Login::Always(format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{}", password.expose_secret()))))
 }
 
-/// The reading for an answer that no API server gives to a user with read permission.
+/// The reading for a response that an API server would not give to a user with read permission.
 pub(crate) fn refused(code: StatusCode, what: &str) -> Sight {
     match code {
         StatusCode::UNAUTHORIZED => Sight::unknown(Reason::Unauthorized, format!("401 to {what}")),

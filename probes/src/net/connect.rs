@@ -64,7 +64,7 @@ async fn connect_any(host: &str, found: &[IpAddr], port: u16, patience: Duration
         let share = left / u32::try_from(tried.len() - n).unwrap_or(1);
         match connect(SocketAddr::new(*ip, port), share).await {
             Ok(stream) => return Ok(stream),
-            // A refusal says more than an address family that can not be reached from here.
+            // Prefer "connection refused" to the error of an address family that is unreachable from here.
             Err(fault) if n == 0 || fault.reading != Reading::Unknown(Reason::Unreachable) => worst = fault,
             Err(_unreachable) => {}
         }

@@ -58,17 +58,17 @@ impl Fault {
         Self { stage, reading, detail: detail.into() }
     }
 
-    /// Of a socket.
+    /// A socket error.
     pub(crate) fn io(stage: Stage, error: &io::Error) -> Self {
         Self::new(stage, of_io(error), error.to_string())
     }
 
-    /// Of a TLS handshake, where an error of the socket may be wrapped or the other way round.
+    /// An error in the TLS handshake. It may wrap a socket error, or be wrapped by one.
     pub(crate) fn tls(error: &io::Error) -> Self {
         Self::new(Stage::Tls, of_io_after_tls(error), format!("TLS handshake: {error}"))
     }
 
-    /// Of HTTP.
+    /// An HTTP error.
     pub(crate) fn http(stage: Stage, error: &hyper::Error) -> Self {
         let reading = if error.is_parse() && error.to_string() == HEAD_TOO_LARGE {
             Reading::Unknown(Reason::TooLarge)

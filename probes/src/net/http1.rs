@@ -42,13 +42,13 @@ use crate::net::tunnel::Way;
 /// The longest body that is read.
 pub(crate) const LONGEST_BODY: usize = 64 * 1024;
 
-/// The longest head of an answer, with all interim answers before it; hyper reads in steps of 8 KiB.
+/// The limit for the response headers, including all interim responses. hyper reads in steps of 8 KiB.
 const LONGEST_HEAD: usize = 16 * 1024;
 
 /// An address of an HTTP service.
 pub(crate) struct Target {
     pub(crate) destination: Destination,
-    /// The way there, if a proxy stands before it.
+    /// The proxy, if there is one.
     proxy: Option<Way>,
     pub(crate) tls: Option<Tls>,
     /// From the URL, even if another address is connected to.
@@ -222,7 +222,7 @@ impl Call {
         Ok(self)
     }
 
-    /// The same for a longer path.
+    /// The same call with a suffix appended to its path.
     pub(crate) fn further(&self, method: Method, digits: u64) -> Self {
         let path = format!("{}{digits:02}", self.uri.path());
         let uri = Uri::try_from(path).expect("digits may stand at the end of a path that was taken");
@@ -254,7 +254,7 @@ pub(crate) async fn exchange<S: AsyncRead + AsyncWrite + Unpin>(stream: S, call:
     let (head, body) = answer.map_err(|error| Fault::http(Stage::Head, &error))?.into_parts();
     let (body, cut) = match call.keep {
         Keep::Nothing => {
-            // Before the body, whose end would wake it.
+            // Drop it before reading the body, whose end would otherwise wake it.
             drop(line);
             (Bytes::new(), true)
         }
@@ -282,8 +282,8 @@ impl Interim {
         Self(bytes)
     }
 
-    /// `answer`, unless they grow longer than a head may be. For [`Line::until`], which checks after each piece that it
-    /// has read.
+    /// Waits for `answer`, but fails if the interim responses exceed the limit for headers. Meant for [`Line::until`],
+    /// which polls it after every read.
     async fn bounded<T>(&self, answer: impl Future<Output = T>) -> Result<T, Fault> {
         let mut answer = pin!(answer);
         poll_fn(|cx| {
@@ -332,7 +332,7 @@ async fn whole(body: Incoming) -> Result<Bytes, Fault> {
     }
 }
 
-/// The first [`LONGEST_BODY`] bytes, and whether there are more.
+/// Reads the first [`LONGEST_BODY`] bytes, and reports whether there are more.
 async fn beginning(mut body: Incoming) -> Result<(Bytes, bool), Fault> {
     if body.is_end_stream() {
         return Ok((Bytes::new(), false));

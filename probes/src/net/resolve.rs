@@ -13,7 +13,8 @@ use understudy_core::{Reading, Reason};
 
 use crate::net::fault::{Fault, Stage};
 
-/// While a lookup is slow, as with a dead first name server, the result of the one before is used for this long.
+/// While a lookup is slow, for example because the first name server is down, the previous result is used for this
+/// long.
 const REUSED_FOR: Duration = Duration::from_secs(60);
 
 type Found = Result<Vec<IpAddr>, String>;

@@ -19,7 +19,7 @@ use url::Url;
 use crate::net::connect::Destination;
 use crate::net::fault::{Fault, Stage};
 
-/// The way to a server behind a proxy.
+/// A tunnel through a proxy to a server.
 pub(crate) struct Way {
     proxy: Destination,
     /// Its address and login.

@@ -12,7 +12,7 @@ use bytes::Bytes;
 /// Replaces a secret.
 const HIDDEN: &[u8] = b"(hidden)";
 
-/// Shorter ones are not secrets, and hiding them would make any answer unreadable.
+/// Shorter values are not treated as secrets: masking them would make every response unreadable.
 const SHORTEST: usize = 4;
 
 /// The secrets of one request, the longest first.
@@ -37,13 +37,13 @@ impl Secrets {
         Self(all)
     }
 
-    /// `answer` without them.
+    /// `answer` with the secrets masked.
     pub(super) fn hide(&self, answer: Bytes) -> Bytes {
         self.0.iter().fold(answer, |answer, secret| without(answer, secret))
     }
 }
 
-/// The forms in which a receiver may show a header's value: whole, without its scheme (`Bearer`), decoded (`Basic`),
+/// The forms in which a receiver may show a header's value: complete, without its scheme (`Bearer`), decoded (`Basic`),
 /// and each of them escaped as in JSON.
 fn forms_of(value: &[u8]) -> Vec<Vec<u8>> {
     let mut forms = vec![value.to_vec()];

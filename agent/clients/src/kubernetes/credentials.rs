@@ -1,4 +1,4 @@
-//! Certificates and keys of a kubeconfig that `kubectl` takes, and our TLS (rustls with ring) does not.
+//! Detects certificates and keys in a kubeconfig that `kubectl` accepts but our TLS stack (rustls with ring) does not.
 //!
 //! In: a kubeconfig. Out: what cannot be used, and the fix. Client credentials are loaded as for a connection, so that nothing usable is
 //! refused. Start reading at [`unusable`].
@@ -20,22 +20,22 @@ use crate::tls;
 const P521: &[u8] = &[0x06, 0x05, 0x2b, 0x81, 0x04, 0x00, 0x23];
 const RSA: &[u8] = &[0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01];
 
-/// The modulus alone of an RSA key with 2048 bits is so long.
+/// The length of the modulus of a 2048-bit RSA key.
 const RSA_2048_BYTES: usize = 256;
 
 const NEW_KEY: &str = "issue a client certificate for a key of RSA (2048 to 4096 bits), P-256 or P-384, or use a token";
 
-/// What cannot be used. Never a part of a key.
+/// Describes what cannot be used. It never contains key material.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{what}: {remedy}")]
 pub struct Unusable {
-    /// Follows the name of the file.
+    /// The text that follows the file name in a message.
     pub what: &'static str,
     pub remedy: &'static str,
 }
 
-/// What the current context of the kubeconfig at `path` has that cannot be used. None also if the file cannot be read: that is for
-/// [`understudy_config::Kubeconfig`] to report.
+/// Checks the credentials of the current context of the kubeconfig at `path`. Also returns `None` if the file cannot be
+/// read, which [`understudy_config::Kubeconfig`] reports.
 #[must_use]
 pub fn unusable(path: &Path) -> Option<Unusable> {
     let file = Kubeconfig::read_from(path).ok()?;
@@ -67,7 +67,7 @@ fn of_client(certificate: &[u8], key: &[u8]) -> Option<Unusable> {
             "decrypt it with `openssl pkey -in KEY -out NEW`, or use a token",
         );
     }
-    // Either may hold both.
+    // Either field may contain both the certificate and the key.
     let both = [key, b"\n", certificate].concat();
     let chain: Vec<CertificateDer<'_>> = CertificateDer::pem_slice_iter(&both).flatten().collect();
     let (Some(own), Ok(key)) = (chain.first().cloned(), PrivateKeyDer::from_pem_slice(&both)) else {
@@ -100,7 +100,7 @@ fn of_client(certificate: &[u8], key: &[u8]) -> Option<Unusable> {
     }
 }
 
-/// A signature of such an authority fails only in the handshake, as if the server were another one.
+/// A signature by such a CA would fail only in the handshake, and look like a wrong server.
 fn of_authority(pem: &[u8]) -> Option<Unusable> {
     let mut store = RootCertStore::empty();
     store.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten());
@@ -165,7 +165,7 @@ mod tests {
 
     /// Whether any algorithm of our TLS verifies the signature of a self-signed certificate.
     fn is_own_signature_valid(name: &str) -> bool {
-        /// The first value of DER: all of it, its content, and what follows.
+        /// Splits off the first DER value: returns the value, its content, and the remaining bytes.
         fn value(der: &[u8]) -> (&[u8], &[u8], &[u8]) {
             let (head, length) = match usize::from(der[1]) {
                 0x81 => (3, usize::from(der[2])),

@@ -1,4 +1,5 @@
-//! Which system checks of a Nexus count. Versions differ in the checks that they have. Start reading at [`NamedChecks`].
+//! Selects the system checks of a Nexus that count. The available checks differ between versions. Start reading at
+//! [`NamedChecks`].
 
 use std::collections::BTreeMap;
 
@@ -12,11 +13,11 @@ pub struct SystemCheck {
     pub message: Option<String>,
 }
 
-/// The checks of the settings.
+/// The checks that the settings name.
 #[derive(Debug, Default)]
 pub struct NamedChecks {
     names: Vec<String>,
-    /// Otherwise those count that exist.
+    /// If false, checks that this Nexus does not have are ignored.
     all_must_exist: bool,
 }
 
@@ -26,7 +27,7 @@ impl NamedChecks {
         Self { names: settings.checks.clone(), all_must_exist: settings.requires_every_check() }
     }
 
-    /// Those that Nexus has reported.
+    /// The named checks that Nexus reported.
     pub fn among<'a>(
         &'a self,
         reported: &'a BTreeMap<String, SystemCheck>,

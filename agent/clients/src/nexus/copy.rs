@@ -1,4 +1,5 @@
-//! Copies a file from one Nexus to another, in the way that its format takes uploads. Start reading at [`Upload::of`].
+//! Copies a file from one Nexus to another, with the upload method of its repository format. Start reading at
+//! [`Upload::of`].
 //!
 //! # Source
 //! `service/rest/v1/formats/upload-specs` of Nexus. `docs/compatibility.md` says which formats were tried.
@@ -16,7 +17,7 @@ use crate::http::LONGEST_ANSWER;
 /// How a file gets into a hosted repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Upload {
-    /// At its path.
+    /// By a PUT to its path.
     Put,
     /// As this field of a form. Nexus derives the path from the content.
     Form(&'static str),
@@ -50,9 +51,9 @@ impl Upload {
 }
 
 impl NexusApi {
-    /// Copies `REPOSITORY/PATH` from here to `other`, within `within`. It is in no memory as a whole.
+    /// Streams `REPOSITORY/PATH` from this Nexus to `other`, within `within`.
     ///
-    /// - `content`: what a download of it has shown.
+    /// - `content`: its size and digest, from an earlier download.
     pub async fn copy_to(
         &self,
         other: &NexusApi,
@@ -66,7 +67,7 @@ impl NexusApi {
         let target = other.endpoint.clone().within(within);
         let Upload::Form(field) = upload else { return other.put(target, artifact, body).await };
         let repository = artifact.split('/').next().unwrap_or_default();
-        // No file contains its own digest.
+        // The digest is a safe multipart boundary: no file contains its own digest.
         let boundary = &content.sha256;
         let request = other
             .request(Method::POST, "service/rest/v1/components", &[("repository", repository)])
@@ -93,7 +94,7 @@ fn form(file: reqwest::Body, content: &Downloaded, field: &str, name: &str) -> r
     }))
 }
 
-/// The name of a file in a form, without what would end the header.
+/// The file name for a form, without characters that would end the header.
 fn file_name(artifact: &str, field: &str) -> String {
     let name = artifact.rsplit('/').next().unwrap_or_default();
     let name = name.replace(|letter: char| letter.is_control() || matches!(letter, '"' | '\\'), "_");

@@ -1,11 +1,13 @@
-//! Which files make good known artifacts: those that a user has uploaded, and that keep their content. Start reading at [`choose`].
+//! Chooses known artifacts for `verify`: files that a user uploaded and whose content never changes. Start reading at
+//! [`choose`].
 
 use super::{Asset, NexusApi, Repository};
 
-/// So many pages of each repository are searched.
+/// At most this many pages of each repository are searched.
 const PAGES: usize = 3;
 
-/// An old file that keeps its content, as `REPOSITORY/PATH` with its SHA-256. None of the repository `canaries`.
+/// An old file whose content never changes, as `REPOSITORY/PATH` with its SHA-256. The repository `canaries` is
+/// skipped.
 pub async fn choose(api: &NexusApi, canaries: &str) -> Option<(String, String)> {
     for repository in api.repositories().await.ok()?.iter().filter(|one| one.sort == "hosted" && one.name != canaries) {
         if let Some(asset) = best_of(api, repository).await {

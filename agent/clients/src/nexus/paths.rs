@@ -17,7 +17,7 @@ pub fn encoded(path: &str) -> String {
     text
 }
 
-/// The name that `path` stands for if it was copied from a URL; none if nothing in it is encoded.
+/// Decodes a `path` that was copied from a URL; `None` if nothing in it is encoded.
 #[must_use]
 pub fn decoded(path: &str) -> Option<String> {
     let mut parts = path.split('%');

@@ -37,7 +37,7 @@ pub fn causes_of_refused_upload(status: StatusCode) -> Option<&'static str> {
     })
 }
 
-/// What follows the status in a message: a plain text, if there is one. HTML pages are left out of logs.
+/// The text to show after the status, if the body is plain text. HTML pages are kept out of logs.
 pub(super) fn in_words(status: StatusCode, body: &[u8]) -> String {
     match std::str::from_utf8(body).map(str::trim) {
         _ if lacks_eula(status, body) => format!(": {NO_EULA}"),

@@ -6,14 +6,14 @@ use tokio::time::timeout;
 
 use super::{Answer, Call, CallError, Exit, Group, LINGER, spawn};
 
-/// So much of standard error is read.
+/// At most this many bytes of standard error are read.
 const STDERR_BYTES: u64 = 64 * 1024;
 
 /// A running program. It is killed when this is dropped.
 pub struct Stream {
     pub name: String,
     pub stdout: BufReader<ChildStdout>,
-    // Dropped before the child, whose number must not be reused yet.
+    // Dropped before the child, whose process id must not be reused yet.
     group: Group,
     child: Child,
 }
@@ -32,7 +32,7 @@ impl Stream {
         }
     }
 
-    /// How the program ended, after its output has. None if it is still running.
+    /// The exit status, to be read after the end of the output. `None` if the program is still running.
     pub async fn ended(&mut self) -> Option<Answer> {
         let mut stderr = Vec::new();
         let mut pipe = self.child.stderr.take()?.take(STDERR_BYTES);

@@ -10,7 +10,7 @@ use crate::process::stream::Stream;
 use crate::process::{Call, CallError, Exit};
 use crate::rbd_diff::{Block, Diff, Extent, Reader};
 
-/// Ten objects are in flight at a time, and each must arrive within this: 3 Mbit/s are enough.
+/// Ten objects are in flight at a time, and each must arrive within this time. That needs 3 Mbit/s.
 const OPERATION_WITHIN: Duration = Duration::from_secs(120);
 
 /// `rbd` asks every object of an image whether it has changed, and prints nothing meanwhile.
@@ -19,7 +19,7 @@ pub const SCAN_WITHIN: Duration = Duration::from_secs(3600);
 /// For one [`Diff`].
 const IMPORT_WITHIN: Duration = Duration::from_secs(600);
 
-/// A list of all objects of 8 TiB.
+/// Enough to list every object of an 8 TiB image.
 const LONGEST_LIST: usize = 128 << 20;
 
 impl Cli<'_> {

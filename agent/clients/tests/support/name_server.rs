@@ -1,4 +1,4 @@
-//! A real name server on loopback, and a connection to it with faults.
+//! A real name server on loopback, and a proxy for it that injects faults.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -113,7 +113,7 @@ pub fn name(text: &str) -> Name {
     Name::from_ascii(text).unwrap()
 }
 
-/// What happens to updates on the way. Queries are not affected.
+/// The fault that is injected into updates. Queries are not affected.
 pub enum Wire {
     /// The update arrives, its answer does not.
     AnswerLost,

@@ -6,7 +6,8 @@
 //! overwriting; if a path is still in use (400), it is deleted and written once more. The content is different every
 //! time, so that an old copy is not mistaken for a new canary.
 //!
-//! A Nexus at the limit of its licence takes no new artifact, which is no outage: then the last canary that it took is read.
+//! A Nexus at the limit of its licence accepts no new artifacts. That is not an outage, so the last accepted canary is
+//! read instead.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -26,7 +27,7 @@ use crate::net::fault::{Fault, Stage};
 use crate::net::http1::{Answer, Call, Keep, Target};
 use crate::{ProbeError, clock};
 
-/// So many canaries are kept: at a period of 30 s, those of the last half hour, far more than any acceptable loss.
+/// This many canaries are kept. At a period of 30 s they cover half an hour, far more than any acceptable loss.
 const SLOTS: u64 = 64;
 
 /// What each canary begins with.
@@ -43,14 +44,14 @@ pub(super) fn folder_of(site: Site) -> &'static str {
 
 /// The canaries of one probe.
 pub(super) struct Canaries {
-    /// The template of PUT, GET and DELETE for each path, which lacks the number.
+    /// The PUT, GET and DELETE requests, to which the number of the slot is appended.
     template: Call,
     instance: String,
-    /// Continues with the number that it would have without restarts of the daemon.
+    /// Derived from the time, so that the sequence continues after a restart of the daemon.
     next: AtomicU64,
-    /// The last one that Nexus took.
+    /// The last canary that Nexus accepted.
     last: AtomicU64,
-    /// Whether Nexus takes no more.
+    /// Whether Nexus is at the limit of its licence.
     at_limit: AtomicBool,
 }
 
@@ -102,21 +103,21 @@ impl Canaries {
         Ok(Sight { clock_error_ms: error_ms, warning, ..Sight::up() })
     }
 
-    /// Reads the last canary that Nexus took, and warns that it takes no more.
+    /// Reads the last canary that Nexus accepted, and warns that it accepts no more.
     async fn read_last(&self, nexus: &Server) -> Result<Sight, Sight> {
         self.at_limit.store(true, Ordering::Relaxed);
         let warned = |sight| Sight { detail: Some(AT_LIMIT.into()), warning: Some(Some(AT_LIMIT.into())), ..sight };
         let last = self.last.load(Ordering::Relaxed);
         let (answer, _) = nexus.ask(&self.call(Method::GET, last)).await?;
         if answer.status == StatusCode::NOT_FOUND && whose(&answer) == Whose::Nexus {
-            // After a restart the last one may be that whose path was freed: the next look reads the one before.
+            // After a restart, this may be the slot that was just emptied. The next probe then reads the previous one.
             self.last.store(last.wrapping_sub(1), Ordering::Relaxed);
             return Err(warned(Sight::unknown(Reason::Forbidden, AT_LIMIT)));
         }
         success(&answer, Reason::ServerError)?;
         match whose(&answer) {
             Whose::Nexus => nexus.is_ours(&answer).await?,
-            // A download has a body, so that it cannot show who is behind a proxy.
+            // A download has a body, so it cannot be used to identify a Nexus behind a proxy.
             Whose::Jetty | Whose::Other => nexus.is_there().await?,
         }
         match answer.body.starts_with(BEGINNING.as_bytes()) {
@@ -125,7 +126,8 @@ impl Canaries {
         }
     }
 
-    /// Deletes the canary whose path is next. It may be missing. Where Nexus takes no new one, the old ones are kept.
+    /// Deletes the canary in the next slot, if there is one. While Nexus accepts no new canaries, the old ones are
+    /// kept.
     pub(super) async fn remove_oldest(&self, target: &Target) -> Result<(), Fault> {
         if self.at_limit.load(Ordering::Relaxed) {
             return Ok(());
@@ -146,7 +148,7 @@ impl Canaries {
 
     fn put(&self, number: u64, body: Bytes) -> Call {
         let mut call = self.call(Method::PUT, number);
-        // As a form, a large one fails in Nexus 3.71.
+        // Sent as a form, a large body fails in Nexus 3.71.
         call.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
         call.body = body;
         call

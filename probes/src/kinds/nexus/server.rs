@@ -1,4 +1,4 @@
-//! A Nexus at one address: who has answered, and what its status codes mean.
+//! A Nexus at one address: identifies the server that responded, and interprets its status codes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,7 +37,7 @@ pub(crate) fn whose(answer: &Answer) -> Whose {
 }
 
 impl Server {
-    /// - `compares_clock`: its clock matters.
+    /// - `compares_clock`: whether to compare the server's clock with ours.
     pub(crate) fn new(target: Target, settings: &Settings, compares_clock: bool) -> Result<Self, ProbeError> {
         let status = target.call_below(Method::GET, nexus::STATUS, Keep::Beginning)?;
         Ok(Self { identity: identity(&target, settings)?, status, target, compares_clock })
@@ -61,13 +61,13 @@ impl Server {
         let took = clock::since_boot().saturating_sub(started);
         let error_ms =
             self.compares_clock.then(|| clock_error(answer.header("date"), clock::now().wall_ms, took)).flatten();
-        // Where `status` itself fails, nothing is left to ask.
+        // If `status` itself fails, there is nothing else to try.
         let answer = if call.uri == self.status.uri { answer } else { self.attributed(answer).await };
         Ok((answer, error_ms))
     }
 
-    /// Gives an error the `Server` header of Nexus, if it is from a Nexus whose header is hidden: the configured one answers `status` right
-    /// now, with the same header as the error. A proxy that has lost its Nexus fails `status`, too.
+    /// Restores Nexus' `Server` header on an error response that came from a Nexus behind a proxy. That is the case if
+    /// `status` succeeds right now with the same header. A proxy without its backend fails `status` too.
     async fn attributed(&self, mut answer: Answer) -> Answer {
         let may_be_own = matches!(answer.status.as_u16(), 404 | 500 | 503);
         if may_be_own
@@ -103,7 +103,7 @@ impl Server {
         }
     }
 
-    /// Whether it answers what only a Nexus does.
+    /// Whether the server responds to a request that only a Nexus understands.
     async fn is_a_nexus(&self, identity: &Identity) -> Result<bool, Sight> {
         let node = self.target.send(&identity.node).await?;
         match node.status {
