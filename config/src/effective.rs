@@ -1,4 +1,4 @@
-//! All settings that are in force, as a file that gives the same settings again, with the origin of each value.
+//! Prints the effective settings as a valid settings file, with the origin of each value.
 //!
 //! In: [`Loaded`] settings. Out: the text of `understudy check --explain`.
 
@@ -17,7 +17,7 @@ const HEAD: &str = "\
 # Secrets are shown as references only. URLs and bodies are shown whole: remove tokens from them before you share this.
 ";
 
-/// Comments begin here, where the line leaves room.
+/// The column of comments, if the line is short enough.
 const COMMENTS: usize = 56;
 
 impl Loaded {
@@ -39,13 +39,13 @@ struct Page<'a> {
 }
 
 impl Page<'_> {
-    /// - `first`: what stands before the first key, `indent` before the others.
+    /// - `first`: the prefix of the first key; `indent` is that of the others.
     fn map(&mut self, tree: &Tree, key: &Key, first: &str, indent: &str) {
         let Node::Map(entries) = &tree.node else { return };
         let mut before = first;
         for entry in entries {
             let key = key.key(&entry.key);
-            // An empty value that is not written says nothing.
+            // Omit empty values that the user did not write.
             if is_nothing(&entry.value) && self.loaded.written.get(&key).is_none() {
                 continue;
             }
@@ -137,7 +137,7 @@ fn is_nothing(tree: &Tree) -> bool {
     }
 }
 
-/// What is shown of a value in which a secret stands in clear text, which `understudy check` calls an error.
+/// Replaces a value that contains a secret in clear text. `understudy check` reports such a value as an error.
 fn without_secret(key: &Key, value: &Scalar) -> Option<String> {
     let Scalar::Text(text) = value else { return None };
     let in_headers = key.parent().is_some_and(|around| around.name() == Some("headers"));
@@ -149,7 +149,7 @@ fn without_secret(key: &Key, value: &Scalar) -> Option<String> {
     Some(scalar(&Scalar::Text(url.into())))
 }
 
-/// As one would write it by hand: in quotes only where it would be read as something else.
+/// Quotes a text only if YAML would read it as something else.
 fn scalar(value: &Scalar) -> String {
     let Scalar::Text(text) = value else { return value.to_string() };
     let is_plain = text.bytes().all(|b| b.is_ascii_alphanumeric() || b"_./-:= ".contains(&b))

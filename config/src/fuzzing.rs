@@ -1,8 +1,7 @@
-//! Every place of this crate where bytes from outside become values, one function each.
+//! Entry points for fuzzing: every parser of untrusted input in this crate, one function for each.
 //!
-//! In: bytes of which nothing is known. Out: what they were taken for, or why not. They are here for the checks that feed
-//! them what nobody foresaw (`tests/fuzz`, and `tests/quick/boundaries.rs` on stable); the product calls the parsers
-//! themselves. Clients, probes, actions and agent have such a list too. Start reading at [`ALL`].
+//! `tests/fuzz` and `tests/quick/boundaries.rs` call them with random input; the product calls the parsers directly.
+//! The crates clients, probes, actions and agent have the same kind of list. Start reading at [`ALL`].
 
 use std::fmt::{Debug, Display};
 use std::path::Path;
@@ -11,39 +10,39 @@ use std::sync::LazyLock;
 use crate::host::kubeconfig::Kubeconfig;
 use crate::{Config, Loaded, check_settings};
 
-/// What the bytes were taken for, or why they were refused.
+/// The parsed value as text, or why the input was refused.
 pub type Read = Result<String, String>;
 
-/// One place where bytes become values.
+/// One parser of untrusted input.
 #[derive(Debug, Clone, Copy)]
 pub struct Boundary {
-    /// Whose bytes: seeds and fuzz targets are by these names.
+    /// The source of the input. Seeds and fuzz targets have these names.
     pub world: &'static str,
-    /// What is read.
+    /// What is parsed.
     pub name: &'static str,
-    /// Reads it.
+    /// The parser.
     pub read: fn(&[u8]) -> Read,
 }
 
 impl Boundary {
-    /// One of them.
+    /// Creates an entry.
     #[must_use]
     pub const fn new(world: &'static str, name: &'static str, read: fn(&[u8]) -> Read) -> Self {
         Self { world, name, read }
     }
 }
 
-/// All of this crate.
+/// The parsers of this crate.
 pub const ALL: &[Boundary] = &[
     Boundary::new("config", "settings", settings),
     Boundary::new("config", "variables", variables),
     Boundary::new("kubeconfig", "kubeconfig", kubeconfig),
 ];
 
-/// What stands between the documents of an input that holds several.
+/// The separator in an input that has several documents.
 pub const BETWEEN: &[u8] = b"\n--8<--\n";
 
-/// The documents of an input, `N` of them; those that are not there are empty.
+/// Splits an input into `N` documents. Missing ones are empty.
 #[must_use]
 pub fn parts<const N: usize>(bytes: &[u8]) -> [&[u8]; N] {
     let mut rest = bytes;
@@ -58,12 +57,12 @@ pub fn parts<const N: usize>(bytes: &[u8]) -> [&[u8]; N] {
 /// A result of any parser as a [`Read`].
 ///
 /// # Errors
-/// Those of the parser, as text.
+/// The parser's error, as text.
 pub fn said(result: Result<impl Debug, impl Display>) -> Read {
     result.map(|value| format!("{value:?}")).map_err(|error| error.to_string())
 }
 
-/// The settings of `config/example.yaml`, where a reader needs some.
+/// The settings of `config/example.yaml`, for parsers that need some.
 ///
 /// # Panics
 /// Never: a test of this crate reads the example.
@@ -84,7 +83,7 @@ fn settings(bytes: &[u8]) -> Read {
     Ok(format!("{} {:?} {findings:?}", loaded.digest, loaded.policy()))
 }
 
-/// Lines `NAME=VALUE`, laid over the example.
+/// Applies lines of the form `NAME=VALUE` to the example.
 fn variables(bytes: &[u8]) -> Read {
     let lines = utf8(bytes)?.lines().filter_map(|line| line.split_once('='));
     let variables = lines.map(|(name, value)| (name.into(), value.into()));

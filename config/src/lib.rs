@@ -1,4 +1,4 @@
-//! File and environment to checked settings.
+//! Loads and checks the settings from a file and the environment.
 //!
 //! In: one YAML file and `UNDERSTUDY__…` variables. Out: [`Config`], and the [`Policy`](understudy_core::Policy) that the
 //! core decides by. Nothing outside this crate sees a raw setting. Start reading at [`Config::load`].

@@ -1,7 +1,7 @@
-//! From a file and the environment to [`Config`].
+//! Loads a [`Config`] from a file and the environment.
 //!
-//! The file is read as it is written, `UNDERSTUDY__…` variables are laid over it, and what follows from the short form is added;
-//! the result is read by its types. Start reading at [`Config::load`].
+//! The file is parsed, `UNDERSTUDY__…` variables override its values, and the short form is expanded. The result is
+//! then deserialized. Start reading at [`Config::load`].
 
 mod digest;
 pub(crate) mod document;
@@ -28,9 +28,9 @@ use crate::yaml::{MAX_NODES, options};
 pub struct Loaded {
     /// The settings.
     pub config: Config,
-    /// SHA-256 over the effective settings, hexadecimal. Secrets stand in the settings by reference only, so none is in it.
+    /// SHA-256 of the effective settings, hexadecimal. It covers references to secrets, never their values.
     pub digest: String,
-    /// The file, then each variable that was laid over it.
+    /// The file, then each variable that overrides a value.
     pub sources: Vec<String>,
     pub(crate) written: Written,
 }
@@ -41,23 +41,23 @@ pub enum LoadError {
     /// The file is missing or unreadable: name another, or give the daemon's user the right to read it.
     #[error("failed to read {}", path.display())]
     Read {
-        /// Which file.
+        /// The path of the file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
-    /// More than this daemon is made for, or no settings file.
+    /// The file exceeds the size limit, and is probably not a settings file.
     #[error("{} is {source}; see that it is the settings file, or give some of its pairs to a daemon of their own", path.display())]
     TooLarge {
-        /// Which file.
+        /// The path of the file.
         path: PathBuf,
-        /// How large it is.
+        /// The cause, with the size.
         source: std::io::Error,
     },
-    /// It is no text.
+    /// The file is not text.
     #[error("{} is not UTF-8 text: save it as UTF-8", path.display())]
     NotText {
-        /// Which file.
+        /// The path of the file.
         path: PathBuf,
     },
     /// Correct the file at the place named.
@@ -66,7 +66,7 @@ pub enum LoadError {
     /// Correct or unset the variable.
     #[error("variable {name:.200}: {message}")]
     Variable {
-        /// Which variable.
+        /// The name of the variable.
         name: String,
         /// What is wrong and what to write instead.
         message: String,
@@ -87,7 +87,7 @@ impl Config {
         Self::load_with(path, others.chain(given.clone()))
     }
 
-    /// Reads the file at `path` and lays `variables` over it: `UNDERSTUDY_HERE`, and those that begin with `UNDERSTUDY__`.
+    /// Reads the file at `path` and applies the overrides in `variables`: `UNDERSTUDY_HERE` and `UNDERSTUDY__…`.
     ///
     /// # Errors
     /// [`LoadError`], which names the place and the remedy.
@@ -98,7 +98,8 @@ impl Config {
         Self::from_text(&path.display().to_string(), &read(path)?, variables)
     }
 
-    /// Reads `text`, which errors call `file`, and lays `variables` over it. Paths of the short form begin where `file` lies.
+    /// Parses `text` and applies the overrides in `variables`. Errors name `file`, and relative paths of the short form
+    /// start in its directory.
     ///
     /// # Errors
     /// [`LoadError`], which names the place and the remedy.
@@ -107,7 +108,7 @@ impl Config {
         text: &str,
         variables: impl IntoIterator<Item = (OsString, OsString)>,
     ) -> Result<Loaded, LoadError> {
-        // YAML takes such a space for the beginning of a key, and the error that follows is about something else.
+        // YAML reads a non-ASCII space as the start of a key, so the parser's own error would be misleading.
         Self::read_text(file, text, variables).map_err(|error| match (error, Problem::of_indentation(file, text)) {
             (LoadError::File(_), Some(problem)) => LoadError::File(problem),
             (error, _) => error,
@@ -125,7 +126,7 @@ impl Config {
         variables::lay_over(&mut written, &variables)?;
         let wrong = |wrong: Wrong, written: &Written| LoadError::of(wrong, written, file, text);
         if let Err(incomplete) = expand::complete(&mut written, Path::new(file)) {
-            // A key that is not known may be the one that is missed.
+            // An unknown key may be a misspelling of the missing one.
             let misspelt = written.read::<Config>(&Key::root()).err().filter(|wrong| wrong.shown > 0);
             return Err(wrong(misspelt.unwrap_or(incomplete), &written));
         }
@@ -140,7 +141,7 @@ impl Config {
 }
 
 impl LoadError {
-    /// A value that came from a variable is corrected there.
+    /// An error in a value from a variable names that variable.
     fn of(wrong: Wrong, written: &Written, file: &str, text: &str) -> Self {
         let Wrong { key, at, message, shown } = wrong;
         match written.given_by(&key) {
@@ -157,7 +158,7 @@ impl From<Unfit> for LoadError {
 }
 
 impl Loaded {
-    /// Where `key` stands in the file; the nearest thing around it if it is not written there.
+    /// The position of `key` in the file, or of the nearest enclosing key if it is not written.
     #[must_use]
     pub fn place(&self, key: &Key) -> Position {
         self.written.tree().place(key)
@@ -170,7 +171,8 @@ impl Loaded {
     }
 }
 
-/// Manifests hold more than settings do, and are read by Kubernetes' rules. No snippet, for that may show a secret.
+/// Parser options for manifests, which are larger than settings and follow Kubernetes' rules. Errors have no snippet,
+/// because it may show a secret.
 #[must_use]
 pub fn manifest_options() -> serde_saphyr::Options {
     serde_saphyr::options! {

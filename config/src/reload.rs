@@ -4,10 +4,10 @@ use std::mem::discriminant;
 
 use crate::{Config, Pair, ReplicatedVolume, RouteTarget, Storage};
 
-/// Whether `new` may take the place of `old` without a restart.
+/// Whether `new` can replace `old` without a restart.
 ///
-/// What holds a file, a socket or an identity is taken at the start. A pair that comes or goes needs a restart too, for the
-/// journal speaks of pairs by name and a run of one that is gone could never end.
+/// Settings for files, sockets and identities are only read at startup. Adding or removing a pair needs a restart too:
+/// the journal refers to pairs by name, and a run of a removed pair could never end.
 ///
 /// # Errors
 /// The settings that need a restart, by their keys.
@@ -35,7 +35,7 @@ pub fn reload_allowed(old: &Config, new: &Config) -> Result<(), Vec<String>> {
     if needs_restart.is_empty() { Ok(()) } else { Err(needs_restart) }
 }
 
-/// What the consistency points that were journaled while A lived belong to.
+/// The volumes that the journaled consistency points refer to.
 fn volumes(pair: &Pair) -> (Option<&[String]>, &[ReplicatedVolume]) {
     let images = pair.storage.rbd().map(|rbd| rbd.images.as_slice());
     match &pair.storage {
@@ -44,10 +44,10 @@ fn volumes(pair: &Pair) -> (Option<&[String]>, &[ReplicatedVolume]) {
     }
 }
 
-/// The settings by which `new` gives an open run of the pair another plan than `old`.
+/// The keys whose change from `old` to `new` would change the plan of an open run.
 ///
-/// The steps of a run are numbered when it begins, and each goes by the settings of now: a target that comes, goes or trades
-/// its place would be left out or switched twice (S9). A value that a human has mended is no such change.
+/// The steps of a run are numbered when it starts, and each step uses the current settings. A target that is added,
+/// removed or reordered would therefore be skipped or switched twice (S9). Correcting a value is allowed.
 #[must_use]
 pub fn plan_changed(old: &Pair, new: &Pair) -> Vec<&'static str> {
     let changed = [
@@ -66,7 +66,7 @@ fn targets_changed(old: &[RouteTarget], new: &[RouteTarget]) -> bool {
     old.len() != new.len() || old.iter().zip(new).any(other_kind) || (0..old.len()).any(|n| took_a_place(old, new, n))
 }
 
-/// Whether the target `n` is what another one was.
+/// Whether target `n` was at another position before.
 fn took_a_place(old: &[RouteTarget], new: &[RouteTarget], n: usize) -> bool {
     let (before, now) = (&old[n], &new[n]);
     let elsewhere = switched(before) != switched(now);
@@ -74,7 +74,7 @@ fn took_a_place(old: &[RouteTarget], new: &[RouteTarget], n: usize) -> bool {
     before != now && old.iter().enumerate().any(|(m, other)| m != n && is_now(other))
 }
 
-/// What a target switches, however it is asked to.
+/// Identifies what a target switches, regardless of its other settings.
 fn switched(target: &RouteTarget) -> String {
     match target {
         RouteTarget::Webhook(webhook) => {
@@ -94,7 +94,7 @@ mod tests {
 
     const ROUTE: &str = "      - webhook: { url: 'https://lb.example.org/switch' }\n";
 
-    /// What `to` changes of the plan that `from` gives.
+    /// The keys that change the plan between the settings `from` and `to`.
     fn change(from: &str, to: &str) -> Vec<&'static str> {
         let pair = |text: &str| load(text).unwrap_or_else(|error| panic!("{error}")).config.pairs.remove(0);
         plan_changed(&pair(from), &pair(to))

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use crate::{Config, LoadError, Loaded};
 
-/// The least that a pair needs.
+/// The smallest valid settings in the full form.
 pub(crate) const LEAST: &str = "\
 site: standby-b
 mode: confirm

@@ -9,11 +9,11 @@ use crate::load::expand::watch_only::OF_A_MOVE;
 /// The schema of the whole file, for editors and for `understudy schema`.
 ///
 /// # Panics
-/// Never: a test makes it.
+/// Never: a test generates it.
 #[must_use]
 pub fn schema() -> Schema {
     let mut schema = schemars::schema_for!(Config).to_value();
-    // With `sites` these follow from other keys, without they must be written.
+    // With `sites` these keys are derived; without it they are required.
     let mut full = follows(&mut schema, "", &["site", "mode", "state", "self_checks"]);
     let mut pair = follows(
         &mut schema,
@@ -23,7 +23,7 @@ pub fn schema() -> Schema {
     pair["properties"]["nexus"] = follows(&mut schema, "/$defs/Nexus", &["primary", "standby", "public"]);
     let update = follows(&mut schema, "/$defs/DnsUpdate", &["name", "to", "from", "key_name"]);
     pair["properties"]["route"] = json!({ "items": { "properties": { "dns_update": update } } });
-    // What is only watched needs none of them.
+    // A pair that is only monitored needs none of them.
     let moved = json!({ "anyOf": OF_A_MOVE.map(|key| json!({ "required": [key] })) });
     full["properties"] = json!({ "pairs": { "items": { "if": moved, "then": pair } } });
     let some_moved = json!({ "properties": { "pairs": { "contains": moved } } });
@@ -32,7 +32,7 @@ pub fn schema() -> Schema {
     Schema::try_from(schema).expect("it was one")
 }
 
-/// Takes `keys` from those that the schema at `pointer` requires, and requires them in the schema that it returns.
+/// Removes `keys` from the required keys of the schema at `pointer`, and returns a schema that requires them.
 fn follows(schema: &mut Value, pointer: &str, keys: &[&str]) -> Value {
     let required = schema.pointer_mut(pointer).and_then(|schema| schema["required"].as_array_mut());
     let required = required.expect("the type has required keys");

@@ -1,7 +1,6 @@
-//! The daemon's own user in Nexus, and the repository for its canaries.
+//! Creates the daemon's user in Nexus, and the repository for its canaries.
 //!
-//! In: an administrator's login, found in the cluster or given; it is not stored. Out: a user with a password of its own. Start reading at
-//! [`find_login`].
+//! The administrator's login is given or found in the cluster, and is never stored. Start reading at [`find_login`].
 
 use std::time::Duration;
 
@@ -13,19 +12,19 @@ use understudy_clients::http::{Endpoint, LONGEST_ANSWER, Reach};
 use understudy_clients::nexus::NODE;
 use understudy_config::Place;
 
-/// For one call.
+/// The timeout of one call.
 const WITHIN: Duration = Duration::from_secs(15);
 
 /// The name of the daemon's user, in Nexus and in Ceph.
 pub const USER: &str = "understudy";
 
-/// As the settings have it by default.
+/// The default of `nexus.canary_repository`.
 const CANARIES: &str = "dr-canary";
 
 /// Nexus may lock a user out after too many wrong passwords.
 const MOST_TRIES: usize = 4;
 
-/// Somebody who may change Nexus.
+/// The login of a Nexus administrator.
 pub struct Login {
     pub user: String,
     pub password: SecretString,
@@ -33,7 +32,7 @@ pub struct Login {
     pub secret: Option<String>,
 }
 
-/// The administrator's login at `place`: the one that is given, or the first in the Secrets of Nexus that it takes.
+/// The administrator's login for `place`: the given one, or else the first in Nexus' Secrets that Nexus accepts.
 ///
 /// # Errors
 /// If Nexus does not answer, or refuses the given one.
@@ -55,7 +54,7 @@ pub async fn find_login(place: &Place, given: Option<Login>, secrets: &[Value]) 
     Ok(None)
 }
 
-/// The passwords that a Secret holds. Its user is `admin` where it names none.
+/// The passwords in a Secret. The user is `admin` unless the Secret names one.
 fn logins_in(secret: &Value) -> Vec<Login> {
     use base64::Engine as _;
     let decoded = |value: &Value| {
@@ -76,7 +75,8 @@ fn logins_in(secret: &Value) -> Vec<Login> {
     logins.collect()
 }
 
-/// Makes the repository, and the user with `password`. A user that exists stays as it is: a daemon may run with its password.
+/// Creates the repository, and the user with `password`. An existing user is not changed, because a daemon may be using
+/// its password.
 ///
 /// # Errors
 /// If Nexus refuses, or has the user already.
@@ -100,13 +100,13 @@ pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Resu
     }
     let user = json!({
         "userId": USER, "firstName": "failover", "lastName": "daemon", "emailAddress": "understudy@example.org",
-        // Only an administrator can start and end the read-only mode, by which the old site is fenced.
+        // Only an administrator can set and release the read-only mode, which fences the old site.
         "status": "active", "roles": ["nx-admin"], "password": password.expose_secret(),
     });
     order(place, admin, "service/rest/v1/security/users", user).await
 }
 
-/// Whether Nexus takes this password for the daemon's user.
+/// Whether Nexus accepts this password for the daemon's user.
 ///
 /// # Errors
 /// If Nexus does not answer.

@@ -1,4 +1,4 @@
-//! Asks whoever sits at the terminal, or nobody.
+//! Interactive prompts on the terminal.
 //!
 //! Start reading at [`Person::text`].
 
@@ -6,19 +6,19 @@ use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, Result, bail};
 
-/// Somebody who can answer, if there is one.
+/// Prompts the user, unless the session is not interactive.
 pub struct Person {
     is_there: bool,
 }
 
 impl Person {
-    /// Nobody is asked if `silent`, or if the command does not run in a terminal.
+    /// There are no prompts if `silent` is set or the command does not run in a terminal.
     #[must_use]
     pub fn new(silent: bool) -> Self {
         Self { is_there: !silent && std::io::stdin().is_terminal() }
     }
 
-    /// An answer; none if it is empty, or if nobody is there.
+    /// Prompts for a text. Returns `None` if the answer is empty or there are no prompts.
     ///
     /// # Errors
     /// If the terminal is gone.
@@ -34,7 +34,7 @@ impl Person {
         Ok(Some(answer.trim().to_owned()).filter(|answer| !answer.is_empty()))
     }
 
-    /// Whether somebody says yes.
+    /// Prompts for yes or no.
     ///
     /// # Errors
     /// As [`Self::text`].
@@ -42,10 +42,10 @@ impl Person {
         Ok(self.text(&format!("{question} [y/N]"))?.is_some_and(|answer| answer.to_lowercase().starts_with('y')))
     }
 
-    /// The place of one of `choices`, of which there are several.
+    /// Prompts for one of several `choices`, and returns its index.
     ///
     /// # Errors
-    /// If nobody chooses: `flag` says how a script does it.
+    /// If nothing is chosen. The message names `flag`, which a script can use instead.
     pub fn choice(&self, what: &str, choices: &[String], flag: &str) -> Result<usize> {
         let list = choices.join(", ");
         let Some(answer) = self.text(&format!("{what}: {list}. Which one?"))? else {

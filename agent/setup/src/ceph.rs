@@ -1,7 +1,7 @@
-//! A Ceph cluster, reached as its administrator: for the daemon's user, a short `ceph.conf`, and the numbers of pools.
+//! Administrator access to a Ceph cluster: creates the daemon's user, and reads a minimal `ceph.conf` and pool ids.
 //!
-//! In: a `ceph.conf` with the administrator's keyring, or what Rook keeps in its cluster. Out: what the daemon needs to log in. Start
-//! reading at [`Ceph`].
+//! The login is a `ceph.conf` with the administrator's keyring, or is taken from Rook's objects. Start reading at
+//! [`Ceph`].
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::cluster::Cluster;
 /// The daemon's user.
 pub const CLIENT: &str = "client.understudy";
 
-/// What it may do: `profile rbd` may add an address to the blocklist, but not remove it.
+/// The user's capabilities. `profile rbd` may add an address to the blocklist, but not remove it.
 pub const RIGHTS: [&str; 6] = [
     "mon",
     r#"profile rbd, allow r, allow command "osd blocklist" with blocklistop=rm"#,
@@ -34,22 +34,22 @@ pub struct Ceph {
     words: Vec<String>,
     /// Where the login was found.
     pub from: String,
-    /// Holds what was found in the cluster, and is deleted with this.
+    /// The temporary files with the login from the cluster. They are deleted on drop.
     _found: Option<Scratch>,
 }
 
-/// A directory that only we can read.
+/// A temporary directory that only its owner can read.
 struct Scratch(PathBuf);
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        // Nothing more can be done about it at the end of a command.
+        // The command is ending, so an error cannot be handled.
         drop(std::fs::remove_dir_all(&self.0));
     }
 }
 
 impl Ceph {
-    /// By a `ceph.conf`, and a keyring if that does not name it.
+    /// Logs in with a `ceph.conf`, and with a keyring if that file names none.
     #[must_use]
     pub fn of_files(conf: &Path, keyring: Option<&Path>) -> Self {
         let mut words = vec!["ceph".to_owned(), "--conf".into(), conf.display().to_string()];
@@ -57,7 +57,7 @@ impl Ceph {
         Self { words, from: conf.display().to_string(), _found: None }
     }
 
-    /// By what Rook keeps in its namespace; none if there is no Rook.
+    /// Logs in with the objects in Rook's namespace; `None` if there is no Rook.
     ///
     /// # Errors
     /// If the API server does not answer, or the files can not be written.
@@ -79,7 +79,7 @@ impl Ceph {
         Ok(Some(Self { from: format!("Rook in {namespace}"), _found: Some(scratch), ..found }))
     }
 
-    /// What the daemon needs to find the monitors.
+    /// A minimal `ceph.conf` with the addresses of the monitors.
     ///
     /// # Errors
     /// If `ceph` is not installed, or the cluster does not answer.
@@ -87,14 +87,15 @@ impl Ceph {
         self.call(&["config", "generate-minimal-conf"]).await
     }
 
-    /// The keyring of the daemon's user; with `make` the user is made, or gets its rights if it exists. None if there is no such user.
+    /// The keyring of the daemon's user; `None` if there is no such user. With `make`, the user is created or its
+    /// capabilities are updated.
     ///
     /// # Errors
     /// As [`Self::short_conf`].
     pub async fn keyring(&self, make: bool) -> Result<Option<String>> {
         if make {
             let made = self.call(&[&["auth", "get-or-create", CLIENT][..], &RIGHTS].concat()).await;
-            // It refuses a user that has other rights.
+            // `get-or-create` fails for an existing user with other capabilities.
             if made.is_err() {
                 self.call(&[&["auth", "caps", CLIENT][..], &RIGHTS].concat()).await?;
             }
@@ -109,7 +110,7 @@ impl Ceph {
         said("auth get", &answer).map(Some)
     }
 
-    /// The number of a pool.
+    /// The id of a pool.
     ///
     /// # Errors
     /// As [`Self::short_conf`], or if there is no such pool.

@@ -17,24 +17,24 @@ use kube::runtime::{WatchStreamExt as _, watcher};
 use serde_json::{Value, json};
 use understudy_clients::tls;
 
-/// For each request.
+/// The timeout of each request.
 const WITHIN: Duration = Duration::from_secs(15);
 
 /// The API server writes the token of a new service account within a second.
 const TOKEN_WITHIN: Duration = Duration::from_secs(20);
 
-/// The name under which fields are owned at the API server.
+/// The field manager for server-side apply.
 const MANAGER: &str = "understudy-init";
 
 /// One of the two clusters.
 pub struct Cluster {
     client: Client,
-    /// As the kubeconfig has it.
+    /// The URL of the API server, from the kubeconfig.
     pub server: String,
     pub proxy: Option<String>,
-    /// The roots to trust, PEM; none if those of the system do.
+    /// The CA certificates as PEM; `None` to use the system's.
     authority: Option<String>,
-    /// The name in its certificate, if that is not the one in the address.
+    /// The name in the server's certificate, if it differs from the host of the URL.
     name: Option<String>,
     is_unchecked: bool,
 }
@@ -59,7 +59,7 @@ impl Cluster {
         Ok(Self { client, server, proxy, authority, name, is_unchecked })
     }
 
-    /// An object or a list; none if there is no such thing.
+    /// Gets an object or a list; `None` if it does not exist.
     ///
     /// # Errors
     /// If the API server does not answer or refuses.
@@ -72,7 +72,7 @@ impl Cluster {
         }
     }
 
-    /// The objects of a list; nothing if there is no such kind.
+    /// The items of a list; empty if the kind does not exist.
     ///
     /// # Errors
     /// As [`Self::get`].
@@ -81,7 +81,7 @@ impl Cluster {
         Ok(list["items"].as_array().cloned().unwrap_or_default())
     }
 
-    /// Makes `object`, or makes what exists like it; what others have added to it stays.
+    /// Applies `object` with server-side apply. Fields that others have added are kept.
     ///
     /// # Errors
     /// If the API server refuses.
@@ -95,7 +95,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// A kubeconfig with the token that the Secret `name` holds; none if there is no such Secret, or, without `wait`, no token in it yet.
+    /// A kubeconfig with the token in the Secret `name`. `None` if the Secret does not exist, or if it has no token yet
+    /// and `wait` is false.
     ///
     /// # Errors
     /// If the API server does not answer, or writes no token in time.
@@ -119,7 +120,7 @@ impl Cluster {
         }
         let Some((token, own_root)) = login else { return Ok(None) };
         let mut cluster = json!({ "server": self.server });
-        // An administrator may have switched the check of the certificate off. The daemon never does.
+        // An administrator's kubeconfig may disable certificate verification. The daemon's never does.
         let own_root = own_root.filter(|_| self.is_unchecked);
         if let Some(authority) = self.authority.clone().map(String::into_bytes).or(own_root) {
             cluster["certificate-authority-data"] = json!(STANDARD.encode(authority));
@@ -156,7 +157,7 @@ pub fn name_of(object: &Value) -> String {
     }
 }
 
-/// Where an object of a shipped manifest stands at the API server. All of their kinds have a regular plural.
+/// The API path of an object from a shipped manifest. All of their kinds have a regular plural.
 fn path_of(object: &Value) -> Result<String> {
     let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str);
     let (Some(version), Some(kind), Some(name)) = (text("/apiVersion"), text("/kind"), text("/metadata/name")) else {

@@ -1,4 +1,4 @@
-//! Writes files that only their owner and group can read, and never over something that somebody has changed.
+//! Writes files that only their owner and group can read. A file that the user has edited is never overwritten.
 //!
 //! Start reading at [`Folder::put`].
 
@@ -15,19 +15,19 @@ pub struct Folder {
     pub path: PathBuf,
 }
 
-/// What became of a file.
+/// The result of writing a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Put {
-    /// It is as it was, or new, or renewed.
+    /// The file was created, updated or already up to date.
     Written,
-    /// It differs from what stands there, which was kept: what is new lies beside it.
+    /// The existing file was edited and is kept. The new content is in a file beside it.
     Beside { new: PathBuf, diff: String },
 }
 
-/// Makes a directory that only its owner can read, and those above it.
+/// Creates a directory that only its owner can read, and its parents.
 ///
 /// # Errors
-/// If it can not be made.
+/// If it cannot be created.
 pub fn make_private(path: &Path) -> Result<()> {
     std::fs::DirBuilder::new()
         .recursive(true)
@@ -38,13 +38,13 @@ pub fn make_private(path: &Path) -> Result<()> {
 
 impl Folder {
     /// # Errors
-    /// If it can not be made.
+    /// If it cannot be created.
     pub fn make(path: PathBuf) -> Result<Self> {
         make_private(&path)?;
         Ok(Self { path })
     }
 
-    /// Writes a file that a program made and nobody edits.
+    /// Writes a generated file that users do not edit.
     ///
     /// # Errors
     /// If it can not be written.
@@ -58,7 +58,7 @@ impl Folder {
             .with_context(|| format!("{} can not be written", path.display()))
     }
 
-    /// Writes a file that people edit: one that somebody has changed since is kept.
+    /// Writes a file that users may edit. If it has been edited, it is kept.
     ///
     /// # Errors
     /// If it can not be read or written.

@@ -1,7 +1,8 @@
-//! `understudy init`: from two administrators' kubeconfigs to the files of a guarded Nexus.
+//! `understudy init`: generates the files that protect a Nexus, from an administrator's kubeconfig for each site.
 //!
-//! In: how both sites are reached, and what no program can know. Out: a directory for each site, with settings, kubeconfigs, keyrings,
-//! secrets and the objects of Nexus. The administrators' logins are never stored. Start reading at [`set_up`].
+//! It inspects both sites and prompts for the rest. The output is a directory for each site, with settings,
+//! kubeconfigs, keyrings, secrets and Nexus' objects. The administrators' logins are never stored. Start reading at
+//! [`set_up`].
 
 pub mod account;
 pub mod ask;
@@ -50,17 +51,17 @@ pub struct Access {
     /// What the site is called.
     pub name: String,
     pub kubeconfig: PathBuf,
-    /// Another context than the current one.
+    /// The kubeconfig context, if not the current one.
     pub context: Option<String>,
-    /// `ceph.conf` and keyring of the administrator; without them Rook is asked.
+    /// `ceph.conf` and keyring of the administrator. Without them, the login is taken from Rook.
     pub ceph: Option<(PathBuf, Option<PathBuf>)>,
-    /// Where Nexus is reached at this site itself.
+    /// The site's own address of Nexus.
     pub address: Option<IpAddr>,
 }
 
-/// What `understudy init` was told.
+/// The options of `understudy init`.
 pub struct Wanted {
-    /// Where a directory for each site is made.
+    /// The parent of the two site directories.
     pub directory: PathBuf,
     /// Where Nexus runs now.
     pub active: Access,
@@ -70,9 +71,9 @@ pub struct Wanted {
     pub url: Option<Url>,
     pub ca: Option<PathBuf>,
     pub login: Option<Login>,
-    /// How the name is switched; none = ask.
+    /// How the name is switched; `None` to prompt.
     pub route: Option<RouteKind>,
-    /// What the name leads to at the standby site, if not to its address.
+    /// The DNS records for the standby site, if they are not its address.
     pub route_to: Option<Destination>,
     /// The webhook provider of external-dns.
     pub external_dns: Option<Url>,
@@ -80,14 +81,14 @@ pub struct Wanted {
     pub tsig: Option<PathBuf>,
     pub notify: Vec<Url>,
     pub rpo_max: String,
-    /// Whether accounts and rights are made at both sites.
+    /// Whether to create accounts and permissions at both sites.
     pub apply: bool,
-    /// Whether the daemon drills as soon as it can; none = ask.
+    /// Whether the daemon runs a drill as soon as it can; `None` to prompt.
     pub drill: Option<bool>,
 }
 
 impl Wanted {
-    /// The settings at the standby site, without what only the sites can tell.
+    /// The settings for the standby site, without the values that must be read from the sites.
     fn settings(&self, resource: String, url: Url, route: &Route) -> Settings {
         let site = |access: &Access| settings::Site { name: access.name.clone(), address: access.address };
         Settings {
@@ -119,11 +120,12 @@ impl Wanted {
 pub struct Made {
     /// The settings at the standby site.
     pub settings: PathBuf,
-    /// What is still needed, a sentence each.
+    /// What the user still has to do, one sentence for each item.
     pub missing: Vec<String>,
 }
 
-/// Reads both sites, makes accounts and rights if that is wanted, and writes the files. `say` gets what it finds, line by line.
+/// Reads both sites, creates accounts and permissions if requested, and writes the files. Progress goes to `say`, line
+/// by line.
 ///
 /// # Errors
 /// If the active site has no Nexus, or files can not be written.
@@ -184,7 +186,7 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
         accounts.make(say).await?;
     }
     let admin = account::find_login(&place, wanted.login.take(), &parts.secrets).await?;
-    // A restored Nexus gets its password from there, whoever names it.
+    // A restored Nexus needs this Secret for its password, even if no object refers to it.
     admin.iter().filter_map(|admin| admin.secret.as_deref()).for_each(|name| parts.keep_secret(name));
     nexus_password(&folders, &place, admin.filter(|_| wanted.apply), &mut missing, say).await?;
     exports_key(&folders)?;
@@ -211,7 +213,8 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
     Ok(Made { settings: folders[1].path.join("understudy.yaml"), missing })
 }
 
-/// Asks what no program can know: addresses, the route, and who is told. What nobody answers is missing.
+/// Prompts for what cannot be discovered: addresses, the route and the receivers. Unanswered items are listed as
+/// missing.
 async fn ask(
     wanted: &mut Wanted,
     host: &str,
@@ -275,7 +278,7 @@ async fn choose(active: &Site, wanted: &Wanted, person: &Person) -> Result<Workl
     Ok(all.swap_remove(chosen))
 }
 
-/// The public URL, which must lead to a Nexus now, and the other host names.
+/// The public URL, at which a Nexus must respond now, and the other host names.
 async fn public_place(
     active: &Site,
     workload: &Workload,
@@ -302,7 +305,7 @@ async fn public_place(
     Ok((place, others))
 }
 
-/// Where the public name leads now, if Nexus answers there.
+/// The current address of the public name, if Nexus responds there.
 async fn address_of_active(place: &Place, public: &[IpAddr]) -> Option<IpAddr> {
     if let Some(Host::Ipv4(ip)) = place.url.host() {
         return Some(ip.into());
@@ -317,13 +320,14 @@ async fn address_of_active(place: &Place, public: &[IpAddr]) -> Option<IpAddr> {
     None
 }
 
-/// Leaves the DNSEndpoint that the route needs as a file. It is never applied: after a failover that would switch the name back.
+/// Writes the DNSEndpoint that the route needs to a file. It is never applied: after a failover that would switch the
+/// name back.
 fn leave_endpoint(route: &Route, wanted: &Wanted) -> Result<()> {
     let Some(endpoint) = &route.endpoint else { return Ok(()) };
     Folder::make(wanted.directory.join("apply"))?.renew("dns-endpoint.yaml", &serde_saphyr::to_string(endpoint)?)
 }
 
-/// The password of the daemon's user in Nexus: the one of before if Nexus takes it, else a new one.
+/// The password of the daemon's user in Nexus: the existing one if Nexus accepts it, or else a new one.
 async fn nexus_password(
     folders: &[Folder; 2],
     place: &Place,
@@ -339,7 +343,7 @@ async fn nexus_password(
         return folders.iter().try_for_each(|folder| folder.renew("secrets/nexus", known.expose_secret()));
     }
     let password = known.unwrap_or_else(new_secret);
-    // Before Nexus knows it: if the answer is lost, the next run finds that it is taken.
+    // Save it before sending it: if the response is lost, the next run finds that Nexus accepts it.
     folders.iter().try_for_each(|folder| folder.renew("secrets/nexus", password.expose_secret()))?;
     match admin {
         Some(admin) => {
@@ -355,7 +359,7 @@ async fn nexus_password(
     Ok(())
 }
 
-/// What encrypts the objects that the daemon exports: the key of before, without which what it has stored could not be read any more.
+/// The key that encrypts exported objects. An existing key is kept, or the stored exports would become unreadable.
 fn exports_key(folders: &[Folder; 2]) -> Result<()> {
     const NAME: &str = "secrets/exports";
     let known = folders.iter().find_map(|folder| std::fs::read_to_string(folder.path.join(NAME)).ok());
@@ -367,7 +371,7 @@ fn new_secret() -> SecretString {
     format!("{}{}", uuid::Uuid::new_v4().simple(), uuid::Uuid::new_v4().simple()).into()
 }
 
-/// An artifact that the standby's copy must have: an old one of a hosted repository that Nexus does not generate.
+/// An artifact that the standby's copy must contain: an old, uploaded file in a hosted repository.
 async fn artifact(place: &Place, folder: &Folder) -> Option<(String, String)> {
     let password = SecretRef::File(folder.path.join("secrets/nexus").display().to_string());
     let nexus = NexusApi::open(place, Some(&Credentials { user: account::USER.into(), password })).await.ok()?;
@@ -378,7 +382,7 @@ async fn artifact(place: &Place, folder: &Folder) -> Option<(String, String)> {
 fn objects(folder: &Folder, workload: &Workload, parts: &Parts) -> Result<()> {
     let text = |object: &Value| -> Result<String> {
         let mut object = object.clone();
-        // Who set which field: as long as the object itself, and of no use to people.
+        // `managedFields` is as long as the object itself, and of no use to a reader.
         if let Some(metadata) = object["metadata"].as_object_mut() {
             metadata.remove("managedFields");
         }

@@ -1,6 +1,6 @@
-//! The DNS zone of a public name, and the records that a name has now.
+//! Looks up the DNS zone of a public name, and the current records of a name.
 //!
-//! In: a name. Out: what the system's resolver says of it. Start reading at [`zone_of`].
+//! Start reading at [`zone_of`].
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -12,13 +12,13 @@ use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use understudy_clients::dns::{self, Carried};
 use understudy_config::Destination;
 
-/// For a query to a server that was named.
+/// The timeout of a query to a given server.
 const WITHIN: Duration = Duration::from_secs(3);
 
-/// A zone, and the server that takes its updates.
+/// A zone, and the server that accepts its updates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Zone {
-    /// Without the dot at its end.
+    /// Without the trailing dot.
     pub name: String,
     pub server: Option<IpAddr>,
 }
@@ -27,23 +27,23 @@ fn resolver() -> Result<TokioResolver> {
     Ok(TokioResolver::builder_tokio().and_then(|builder| builder.build())?)
 }
 
-/// The addresses of `name`; none if nobody knows it.
+/// The addresses of `name`; empty if it does not resolve.
 pub async fn addresses(name: &str) -> Vec<IpAddr> {
     let Ok(resolver) = resolver() else { return Vec::new() };
     resolver.lookup_ip(name).await.map(|found| found.iter().collect()).unwrap_or_default()
 }
 
-/// What a name has now.
+/// The current records of a name.
 #[derive(Debug, Clone, Default)]
 pub struct Records {
     /// The target of its CNAME.
     pub alias: Option<String>,
-    /// Its own, or those that the alias leads to.
+    /// Its own addresses, or those of the CNAME target.
     pub addresses: BTreeSet<IpAddr>,
 }
 
 impl Records {
-    /// Those of the name itself.
+    /// The records of the name itself.
     pub fn own(&self) -> Destination {
         let addresses = if self.alias.is_some() { BTreeSet::new() } else { self.addresses.clone() };
         Destination { addresses, alias: self.alias.clone() }
@@ -80,7 +80,7 @@ pub async fn records(name: &str, server: Option<IpAddr>) -> Records {
     records
 }
 
-/// The zone that `name` stands in; none if neither the system's resolver nor `server` tells.
+/// The zone that contains `name`; `None` if neither the system's resolver nor `server` reports one.
 pub async fn zone_of(name: &str, server: Option<IpAddr>) -> Option<Zone> {
     let (resolver, mut zone) = (resolver().ok(), absolute(name)?);
     while zone.num_labels() > 1 {

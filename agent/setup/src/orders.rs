@@ -1,7 +1,8 @@
-//! The accounts that the daemons need at both sites: made, or left as files for somebody who may make them.
+//! The accounts that the daemons need at both sites. They are created, or written to files for an administrator to
+//! apply.
 //!
-//! Each site has two in its cluster: one for the daemon that runs there, and one with fewer rights for that of the other site. In Ceph it is
-//! one user. Start reading at [`Accounts`].
+//! Each cluster has two service accounts: one for the local daemon, and one with fewer permissions for the daemon of
+//! the other site. Each Ceph cluster has one user. Start reading at [`Accounts`].
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -15,14 +16,14 @@ use crate::rights::{self, Account};
 use crate::sites::Site;
 use crate::workload::Workload;
 
-/// Those of one site.
+/// The accounts of one site.
 struct OfSite<'s> {
     site: &'s Site,
     own: Account,
     other: Account,
 }
 
-/// All that the daemons need.
+/// The accounts of both sites.
 pub struct Accounts<'s>(Vec<OfSite<'s>>);
 
 impl<'s> Accounts<'s> {
@@ -50,7 +51,7 @@ impl<'s> Accounts<'s> {
         }
     }
 
-    /// What would be made, for somebody who is asked.
+    /// Lists what would be created, for the confirmation prompt.
     pub fn lines(&self) -> Vec<String> {
         let of_site = |one: &OfSite<'_>| {
             let objects = one.own.objects.len() + one.other.objects.len();
@@ -60,7 +61,7 @@ impl<'s> Accounts<'s> {
         self.0.iter().map(of_site).collect()
     }
 
-    /// Makes them; what exists is brought up to date.
+    /// Creates the accounts, or updates those that exist.
     ///
     /// # Errors
     /// If a site refuses.
@@ -78,7 +79,7 @@ impl<'s> Accounts<'s> {
         Ok(())
     }
 
-    /// Writes how the daemon at `here` reaches `site`, and says what is still missing for it.
+    /// Writes the credentials with which the daemon at `here` reaches `site`, and returns what is still missing.
     ///
     /// # Errors
     /// If the site does not answer, or a file can not be written.
@@ -108,7 +109,7 @@ impl<'s> Accounts<'s> {
         Ok(missing)
     }
 
-    /// Leaves the orders as files: manifests for `kubectl apply -f`, and the command for Ceph.
+    /// Writes the accounts to files: manifests for `kubectl apply -f`, and the command for Ceph.
     ///
     /// # Errors
     /// If they can not be written.

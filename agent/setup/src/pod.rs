@@ -1,4 +1,4 @@
-//! What the running pod of Nexus says: its port, its database, and how long it may take to start and to stop.
+//! Facts from the running pod of Nexus: its port, its database, and how long it may take to start and to stop.
 //!
 //! In: the pod as JSON. Pure. Start reading at [`Pod`].
 
@@ -11,14 +11,14 @@ use serde_json::Value;
 /// The default of Nexus.
 const API_PORT: u64 = 8081;
 
-/// For what no probe covers: volume, images and init containers.
+/// Time for what no startup probe covers: attaching the volume, pulling images, and init containers.
 const BEFORE_START: Duration = Duration::from_secs(600);
 
 /// Init containers may take this many times longer at the standby site: a clone copies each object that is written,
 /// caches are cold, and the volume grows. It is an estimate.
 const SLOWER: u32 = 4;
 
-/// The pod of Nexus. Where none runs it is null, and the defaults of Kubernetes hold.
+/// The pod of Nexus. If none runs, it is null and the defaults of Kubernetes apply.
 #[derive(Debug, Default)]
 pub struct Pod(pub Value);
 
@@ -50,7 +50,7 @@ impl Pod {
         self.0["status"]["hostIP"].as_str()?.parse().ok()
     }
 
-    /// Whether Nexus is told to use PostgreSQL. A chart makes that URL itself, so that its resource does not show it.
+    /// Whether Nexus is configured for PostgreSQL. A chart may build the URL itself, so the resource does not show it.
     pub fn uses_postgresql(&self) -> bool {
         let names_it = |text: &Value| text.as_str().is_some_and(|text| text.contains("jdbc:postgresql:"));
         // The value of this variable may come from a Secret.
@@ -60,12 +60,12 @@ impl Pod {
             || items(&nexus["args"]).chain(items(&nexus["command"])).any(names_it)
     }
 
-    /// How long it may stay once it is deleted.
+    /// Its termination grace period.
     pub fn grace(&self) -> Duration {
         Duration::from_secs(self.0["spec"]["terminationGracePeriodSeconds"].as_u64().unwrap_or(30))
     }
 
-    /// How long a start may take before Kubernetes itself would give it up.
+    /// How long a start may take before Kubernetes restarts the container.
     pub fn starts_within(&self) -> Duration {
         let nexus = self.nexus();
         let probes = ["startupProbe", "readinessProbe"].into_iter().filter_map(|name| nexus.get(name));

@@ -1,4 +1,5 @@
-//! Where users reach a Nexus, as its Services and Ingresses say. Those of Docker registries lead to other ports of the same pod.
+//! Finds the URL of a Nexus from its Services and Ingresses. Those for Docker registries point to other ports of the
+//! same pod.
 //!
 //! In: objects as JSON. Out: a URL, and the other host names. Pure. Start reading at [`Published::url`].
 
@@ -17,7 +18,7 @@ pub struct Published<'a> {
     pub ingresses: Vec<Value>,
 }
 
-/// What a port of a Service leads to; the best first.
+/// What a Service port points to, best match first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Target {
     /// The port of Nexus' API.
@@ -45,7 +46,7 @@ impl Published<'_> {
         rules.filter_map(|rule| rule["host"].as_str()).filter(|host| *host != public).map(str::to_owned).collect()
     }
 
-    /// The URL of each path of each Ingress, with what it leads to.
+    /// The URL of each path of each Ingress, with its backend.
     fn rules(&self) -> impl Iterator<Item = (Target, Url)> {
         self.ingresses.iter().map(|ingress| &ingress["spec"]).flat_map(move |spec| {
             items(&spec["rules"]).flat_map(move |rule| {
@@ -97,10 +98,10 @@ fn url_of_rule(ingress: &Value, rule: &Value, path: &Value) -> Option<Url> {
     let host = rule["host"].as_str().filter(|host| !host.starts_with('*'))?;
     let wildcard = host.split_once('.').map(|(_, domain)| format!("*.{domain}"));
     let covers = |name: &str| name == host || wildcard.as_deref() == Some(name);
-    // An entry without hosts holds for all.
+    // An entry without hosts applies to all.
     let secures = |tls: &Value| tls["hosts"].is_null() || items(&tls["hosts"]).filter_map(Value::as_str).any(covers);
     let scheme = if items(&ingress["tls"]).any(secures) { "https" } else { "http" };
-    // Some controllers take patterns.
+    // Some controllers accept patterns.
     let is_plain = |path: &&str| path.chars().all(|c| c.is_ascii_alphanumeric() || "/-_".contains(c));
     Url::parse(&format!("{scheme}://{host}{}", path["path"].as_str().filter(is_plain).unwrap_or_default())).ok()
 }

@@ -1,12 +1,13 @@
-//! Who is paged and asked, by the address that somebody gives.
+//! Turns the URL of a receiver into its entry in the settings.
 //!
-//! Whoever knows the address of a chat room may write there, so that it goes into a file of its own, as other secrets do. Start reading at
+//! Anyone who knows the URL of a chat room can post there, so the URL goes into a secret file. Start reading at
 //! [`written`].
 
 use understudy_config::ChatService;
 use url::Url;
 
-/// The `n`th receiver, as it stands in `notify`. Alertmanager is known by its port or name; what nobody knows is a webhook.
+/// The entry in `notify` for the `n`th receiver. An Alertmanager is recognized by its port or host name; an unknown
+/// service is a webhook.
 pub fn written(n: usize, url: &Url) -> String {
     if let Some(chat) = ChatService::at(url).map(ChatService::key) {
         return format!("{{ {chat}: 'file:{}' }}", file(n));

@@ -1,4 +1,4 @@
-//! The daemon's rights in both clusters: those of the shipped manifests, for one pair.
+//! The daemon's RBAC objects for both clusters: those of the shipped manifests, adapted to one pair.
 //!
 //! In: the manifests of `deploy/kubernetes`. Out: the same objects with the names of the pair. Pure. Start reading at [`own`].
 
@@ -27,7 +27,7 @@ impl Account {
     }
 }
 
-/// The right to switch the DNSEndpoint `NAMESPACE/NAME`.
+/// The permission to patch the DNSEndpoint `NAMESPACE/NAME`.
 pub fn of_dns_endpoint(object: &str, subjects: &[Value]) -> [Value; 2] {
     let (namespace, name) = object.split_once('/').unwrap_or_default();
     let rule = json!({
@@ -36,7 +36,7 @@ pub fn of_dns_endpoint(object: &str, subjects: &[Value]) -> [Value; 2] {
     granted("Role", &json!({ "name": format!("understudy-route-{name}"), "namespace": namespace }), &rule, subjects)
 }
 
-/// The right by which `preflight` finds an external-dns that would write a name back.
+/// The permission that `preflight` needs to find an external-dns that would revert a switch.
 pub fn to_find_external_dns(subject: Value) -> [Value; 2] {
     let rule = json!({ "apiGroups": ["apps"], "resources": ["deployments"], "verbs": ["list"] });
     granted("ClusterRole", &json!({ "name": "understudy-find-external-dns" }), &rule, &[subject])
@@ -52,7 +52,7 @@ fn granted(kind: &str, metadata: &Value, rule: &Value, subjects: &[Value]) -> [V
     ]
 }
 
-/// For the daemon at its own site.
+/// The account of the daemon at its own site.
 ///
 /// # Errors
 /// If the manifest can not be read.
@@ -60,7 +60,7 @@ pub fn own(workload: &Workload, namespaces: &[String]) -> Result<Account> {
     account(OWN, workload, namespaces)
 }
 
-/// For the daemon of the other site.
+/// The account of the other site's daemon.
 ///
 /// # Errors
 /// If the manifest can not be read.
@@ -68,7 +68,8 @@ pub fn other(workload: &Workload, namespaces: &[String]) -> Result<Account> {
     account(OTHER, workload, namespaces)
 }
 
-/// `namespaces`: those of the cluster. Rights in others are left out, since the API server would refuse them.
+/// `namespaces` are those that exist in the cluster. Permissions in others are left out, because the API server would
+/// refuse them.
 fn account(text: &str, workload: &Workload, namespaces: &[String]) -> Result<Account> {
     let shipped = manifest::read_bytes("the shipped manifest", text.as_bytes())?;
     let mut objects: Vec<Value> = shipped.into_iter().map(|one| one.object).collect();
@@ -88,7 +89,7 @@ fn name_of(object: &Value) -> Option<String> {
     Some(object["metadata"]["name"].as_str()?.to_owned())
 }
 
-/// The manifests are written for the pair of the examples.
+/// The shipped manifests use the names of the example pair.
 fn rename(value: &mut Value, workload: &Workload) {
     match value {
         Value::String(text) if text == "nexus-dr" => text.clone_from(&workload.namespace),

@@ -1,4 +1,4 @@
-//! How the names of Nexus are switched: what the sites and the DNS offer, what the administrator chooses, and the targets.
+//! Sets up the route: finds the options that the sites and the DNS offer, prompts for a choice, and builds the targets.
 //!
 //! Start reading at [`choose`].
 
@@ -20,7 +20,7 @@ use crate::settings::{DnsUpdate, How, Target};
 use crate::sites::Site;
 use crate::tsig::Key;
 
-/// The ways that `init` can set up.
+/// The kinds of route that `init` can set up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RouteKind {
     DnsUpdate,
@@ -46,14 +46,14 @@ impl FromStr for RouteKind {
     }
 }
 
-/// What the clusters show of the route.
+/// What the clusters offer for the route.
 #[derive(Default)]
 pub struct Offered {
     /// The host names of Nexus beside the public one.
     pub other_hosts: BTreeSet<String>,
     /// `NAMESPACE/NAME` for a new DNSEndpoint.
     pub new_endpoint: String,
-    /// Those at the standby site.
+    /// The external-dns instances at the standby site.
     pub external_dns: Vec<Instance>,
     /// The DNSEndpoints there, as `NAMESPACE/NAME`, by their host names.
     pub endpoints: BTreeMap<String, String>,
@@ -94,7 +94,7 @@ impl Route {
     }
 }
 
-/// Asks how `host` is switched, and makes a target for each name of Nexus that can move with it.
+/// Prompts for how `host` is switched, and builds a target for each name of Nexus that can be switched the same way.
 ///
 /// # Errors
 /// If an answer or the key cannot be used.
@@ -193,13 +193,13 @@ pub async fn choose(
     Ok(route)
 }
 
-/// The zone of `host`, and the server that takes its updates.
+/// The zone of `host`, and the server that accepts its updates.
 async fn primary_of(host: &str, wanted: &Wanted) -> Option<(String, IpAddr)> {
     let zone = names::zone_of(host, wanted.dns_server).await?;
     Some((zone.name, wanted.dns_server.or(zone.server)?))
 }
 
-/// What the arguments say, or somebody answers. Nobody is given a DNSEndpoint without having chosen it.
+/// The kind from the command line, or from a prompt. A DNSEndpoint is never chosen by default.
 fn kind(
     host: &str,
     primary: Option<&(String, IpAddr)>,
@@ -240,7 +240,8 @@ fn key(wanted: &Wanted, person: &Person) -> Result<Option<Key>> {
     key.transpose()
 }
 
-/// The records at the standby site, where they are not just its address. Only a name that has more than an address needs the question.
+/// The records for the standby site, if they are not just its address. The user is prompted only if the name has more
+/// than one address record.
 fn route_to((host, now): &(&str, Records), wanted: &Wanted, person: &Person) -> Result<Option<Destination>> {
     if wanted.route_to.is_some() || (now.alias.is_none() && now.addresses.len() < 2) {
         return Ok(wanted.route_to.clone());
@@ -253,7 +254,7 @@ fn route_to((host, now): &(&str, Records), wanted: &Wanted, person: &Person) -> 
     answer.map(|answer| answer.parse().map_err(|why: String| anyhow!(why))).transpose()
 }
 
-/// Why a further name with these `records` gets no target.
+/// Why an additional name with these `records` gets no target.
 ///
 /// - `all`: every name of Nexus, the public one first.
 fn without_target(records: &Records, all: &[(&str, Records)], active: Option<IpAddr>, site: &str) -> Option<String> {

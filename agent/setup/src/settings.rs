@@ -1,4 +1,4 @@
-//! The short settings of a pair, as text with a word on each line that people may want to change.
+//! Renders the short settings of a pair, with a comment on each line that users may want to change.
 //!
 //! In: what was found. Out: `understudy.yaml`. Pure. Start reading at [`Settings::text`].
 
@@ -11,7 +11,7 @@ use url::Url;
 use crate::receivers;
 use crate::takeover::{Takeover, Timing};
 
-/// Where Nexus is, or shall be, at a site.
+/// The address of Nexus at a site.
 #[derive(Debug, Clone)]
 pub struct Site {
     pub name: String,
@@ -50,7 +50,7 @@ pub struct Target {
     pub values: Option<[Destination; 2]>,
 }
 
-/// How the standby's storage differs from what the volumes say.
+/// How the standby's storage differs from that in the exported volumes.
 #[derive(Debug, Clone, Default)]
 pub struct Restore {
     pub storage_class: Option<String>,
@@ -58,7 +58,7 @@ pub struct Restore {
     pub pool_id: Option<u64>,
 }
 
-/// All that a short file says.
+/// The content of a short settings file.
 #[derive(Debug, Clone)]
 pub struct Settings {
     pub here: String,
@@ -99,7 +99,7 @@ fn remarked(setting: &str, remark: &str) -> String {
 }
 
 impl Settings {
-    /// The targets, each with `here` as the site that it leads to.
+    /// The targets, each switching to `here`.
     fn route_lines(&self) -> Vec<String> {
         match self.route.iter().map(|target| self.target(target)).collect::<Vec<_>>().as_slice() {
             [] => vec!["    # route: how users are led to the other site; docs/routes.md has examples".into()],
@@ -178,7 +178,7 @@ impl Settings {
     }
 
     /// # Panics
-    /// Never: a text takes everything.
+    /// Never: writing to a string does not fail.
     #[must_use]
     pub fn text(&self) -> String {
         let mut text = String::new();
@@ -199,7 +199,7 @@ impl Settings {
             let name = quoted(&site.name);
             let [kubeconfig, conf, keyring] =
                 ["kubeconfig", "conf", "keyring"].map(|end| quoted(&format!("{}.{end}", site.name)));
-            // An address that nobody knows yet is left out: `check` asks for it.
+            // An unknown address is left out, and `check` asks for it.
             let nexus = site.address.map_or(String::new(), |address| format!("nexus: '{address}', "));
             line(format!(
                 "  {name}: {{ cluster: {{ kubeconfig: {kubeconfig} }}, {nexus}ceph: {{ config: {conf}, user: client.understudy, keyring: {keyring} }} }}"

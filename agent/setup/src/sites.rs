@@ -1,4 +1,4 @@
-//! A site as its administrator sees it.
+//! Administrator access to one site.
 //!
 //! In: kubeconfig and `ceph.conf`. Out: a [`Site`] that answers. Start reading at [`Site::open`].
 
@@ -11,14 +11,14 @@ use crate::cluster::Cluster;
 use crate::settings::Restore;
 use crate::workload::Volume;
 
-/// One of the two.
+/// One of the two sites.
 pub struct Site {
     pub name: String,
     pub cluster: Cluster,
-    /// None if nobody said how it is reached, and the cluster has no Rook.
+    /// `None` if no login was given and the cluster has no Rook.
     pub ceph: Option<Ceph>,
     pub namespaces: Vec<String>,
-    /// Those that run in its cluster.
+    /// The external-dns instances in its cluster.
     pub external_dns: Vec<Instance>,
 }
 
@@ -34,7 +34,7 @@ impl Site {
             Some((conf, keyring)) => Some(Ceph::of_files(conf, keyring.as_deref())),
             None => Ceph::of_rook(&cluster).await?,
         };
-        // It is only offered, so an administrator who may not list them goes on without it.
+        // This is optional, so an administrator who may not list them continues without it.
         let deployments = cluster.list("/apis/apps/v1/deployments").await.unwrap_or_default();
         let external_dns = deployments.iter().filter_map(Instance::of).collect();
         Ok(Self { name: access.name.clone(), cluster, ceph, namespaces, external_dns })

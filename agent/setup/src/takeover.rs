@@ -19,7 +19,7 @@ const MARGIN: Duration = Duration::from_secs(30);
 /// Nexus stops within seconds. The rest of a long grace period is spent on sidecars that ignore the signal.
 const GRACEFUL: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(30)];
 
-/// What is written about the takeover. The default is for a Nexus that was not seen.
+/// The takeover settings. The default is for a Nexus that could not be inspected.
 #[derive(Debug, Clone, Default)]
 pub struct Takeover {
     /// Why Nexus cannot run on a clone; none = it can.
@@ -65,8 +65,9 @@ impl Takeover {
     }
 }
 
-/// The usual conditions that this operator reports for a running Nexus. A stock helm-operator has no `Running`, and
-/// another one may ask Nexus for it, which an isolated clone does not answer. A ready pod is waited for in any case.
+/// The common conditions that this operator reports for a running Nexus. A stock helm-operator has no `Running`;
+/// another operator may set it by calling Nexus, which an isolated clone does not answer. The steps always wait for a
+/// ready pod as well.
 fn conditions(resource: &Value, on_clone: bool) -> Vec<&'static str> {
     let holds = |name: &&str| {
         let is_true = |one: &Value| one["status"].as_str().is_some_and(|status| status.eq_ignore_ascii_case("true"));

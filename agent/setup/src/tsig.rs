@@ -1,4 +1,4 @@
-//! A key for signed DNS updates, as people have it: BIND's key file, or the secret alone.
+//! Parses a TSIG key from a BIND key file, or from the bare secret.
 //!
 //! Start reading at [`Key::read`].
 

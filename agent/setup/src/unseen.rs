@@ -1,6 +1,6 @@
-//! `init` while the active site is out of reach: the files say what is known, and the rest is listed.
+//! `init` while the active site is unreachable: writes what is known, and lists what is missing.
 //!
-//! Run again when that site answers, `init` completes them. Start reading at [`set_up`].
+//! Running `init` again when the site is back completes the files. Start reading at [`set_up`].
 
 use anyhow::{Result, bail};
 
@@ -14,7 +14,7 @@ use crate::{Made, Wanted, ask, exports_key, leave_endpoint, write};
 /// - `why`: why the active site does not answer.
 ///
 /// # Errors
-/// If nobody says which Nexus is meant, or files can not be written.
+/// If `--nexus` is not given, or files cannot be written.
 pub async fn set_up(mut wanted: Wanted, person: &Person, why: &anyhow::Error, say: &dyn Fn(&str)) -> Result<Made> {
     let there = wanted.active.name.clone();
     say(&format!("{there} is out of reach: {why:#}"));

@@ -19,7 +19,7 @@ use crate::published::Published;
 pub struct Workload {
     pub namespace: String,
     pub name: String,
-    /// How the API server calls its kind.
+    /// The API group of its kind.
     pub group: String,
     pub plural: String,
     pub object: Value,
@@ -38,7 +38,7 @@ pub struct Volume {
     pub encrypted: bool,
 }
 
-/// What the standby needs of the active site's cluster.
+/// The objects of the active cluster that the standby site needs.
 #[derive(Debug, Default)]
 pub struct Parts {
     /// The pod that mounts the volumes.
@@ -51,7 +51,7 @@ pub struct Parts {
 }
 
 impl Parts {
-    /// Has the Secret of this name restored, too.
+    /// Adds the Secret of this name to the objects to restore.
     pub fn keep_secret(&mut self, name: &str) {
         let is_it = |object: &&Value| object["kind"] == "Secret" && object["metadata"]["name"] == name;
         if !self.objects.iter().any(|object| is_it(&object)) {
@@ -64,7 +64,7 @@ fn text<'v>(object: &'v Value, pointer: &str) -> Option<&'v str> {
     object.pointer(pointer).and_then(Value::as_str).filter(|text| !text.is_empty())
 }
 
-/// Every Nexus of the cluster. Without an operator: what runs an image of Nexus on a volume of its own.
+/// Every Nexus in the cluster: custom resources, and workloads that run a Nexus image on their own volume.
 ///
 /// # Errors
 /// If the API server does not answer.
@@ -127,7 +127,7 @@ impl Workload {
     /// Its volumes, and the objects that a failover restores at the standby site.
     ///
     /// # Errors
-    /// If the API server does not answer, or a volume is none of Ceph's.
+    /// If the API server does not answer, or a volume is not a Ceph volume.
     pub async fn parts(&self, cluster: &Cluster) -> Result<Parts> {
         let core = format!("/api/v1/namespaces/{}", self.namespace);
         let pods = cluster.list(&format!("{core}/pods")).await?;
@@ -155,7 +155,7 @@ impl Workload {
         pods.iter().map(|pod| &pod["spec"]).chain([&self.object["spec"]]).for_each(|spec| named.add(spec));
         for (plural, names) in [("secrets", &named.secrets), ("configmaps", &named.config_maps)] {
             for name in names {
-                // What each cluster makes by itself is not restored.
+                // Objects that every cluster creates by itself are not restored.
                 let own = name.starts_with("default-token-") || name == "kube-root-ca.crt";
                 let found = if own { None } else { cluster.get(&format!("{core}/{plural}/{name}")).await? };
                 let token = |object: &Value| object["type"] == "kubernetes.io/service-account-token";
@@ -186,7 +186,7 @@ impl Workload {
         Ok(Published { pod, services, ingresses })
     }
 
-    /// What users call it, and where that was found.
+    /// Its public URL, and where that was found.
     pub fn url(&self, published: &Published<'_>) -> Option<(Url, &'static str)> {
         let external = text(&self.object, "/spec/externalURL").and_then(|url| Url::parse(url).ok());
         external.map(|url| (url, "spec.externalURL")).or_else(|| published.url())

@@ -1,4 +1,4 @@
-//! Addresses that can be compared: do two settings lead to the same machine?
+//! Normalized addresses, to find out whether two settings refer to the same machine.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,7 +19,7 @@ enum Host {
     Name(String),
 }
 
-/// What tells one machine from another. Loopback is everybody's own, so that there the port has to tell.
+/// Identifies a machine. On loopback the port is part of the identity, because one machine then plays several roles.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Machine {
     host: Host,
@@ -52,12 +52,12 @@ impl Address {
         Some(Self { host, port: url.port_or_known_default().unwrap_or(0) })
     }
 
-    /// The machine that the DNS calls `name`.
+    /// The machine with the DNS name `name`.
     pub(super) fn of_name(name: &str) -> Self {
         Self { host: Host::named(name), port: 0 }
     }
 
-    /// Where `url` leads with `connect_to` in the place of the DNS.
+    /// The address that `url` connects to, taking `connect_to` into account.
     pub(super) fn of_target(url: &url::Url, connect_to: Option<ConnectTo>) -> Option<Self> {
         match connect_to {
             Some(to) => Some(to.socket(url.port_or_known_default().unwrap_or(0)).into()),

@@ -1,6 +1,6 @@
-//! The files and secrets that the settings name: are they there, are they what they should be, and who may read them?
+//! Checks the files and secrets that the settings name: existence, content and permissions.
 //!
-//! Manifests are judged by the steps that send them.
+//! Manifests are checked by the code of the steps that apply them.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt;
@@ -23,7 +23,7 @@ const MAX_PEM_BYTES: u64 = 1024 * 1024;
 
 /// What is wrong with the files, secrets and programs that a failover of `pair` needs. Manifests are not among them.
 ///
-/// - `at`: where the settings of the pair stand.
+/// - `at`: the key of the pair in the settings.
 #[must_use]
 pub fn check_failover_files(pair: &Pair, at: &Key) -> Vec<CheckResult> {
     let mut files = Files::default();
@@ -31,11 +31,11 @@ pub fn check_failover_files(pair: &Pair, at: &Key) -> Vec<CheckResult> {
     files.faults
 }
 
-/// What was looked at so far.
+/// The files that were checked so far.
 #[derive(Default)]
 struct Files {
     faults: Vec<CheckResult>,
-    /// Many settings may name one file, and one fault is enough.
+    /// Many settings may name the same file. It is reported once.
     looked_at: BTreeSet<(&'static str, PathBuf)>,
     commands: Vec<(Key, Vec<String>)>,
 }
@@ -45,7 +45,7 @@ impl Files {
         self.faults.push(CheckResult::of_setting(Severity::Error, key, message.into(), remedy.into()));
     }
 
-    /// Whether nobody looked at `path` for the same before.
+    /// Whether `path` has not been checked for this purpose yet.
     fn first_look(&mut self, what: &'static str, path: impl Into<PathBuf>) -> bool {
         self.looked_at.insert((what, path.into()))
     }
@@ -59,7 +59,7 @@ pub(super) fn check(lint: &mut Lint<'_>) {
     say_once(lint);
 }
 
-/// Many settings may name one missing file: it is missed once, at the first.
+/// Reports a missing file once, at the first setting that names it.
 fn say_once(lint: &mut Lint<'_>) {
     let mut said = BTreeSet::new();
     lint.found.retain(|(_, finding)| {
@@ -155,7 +155,7 @@ fn room(files: &mut Files, room: &Room, at: &Key) {
     certificates(files, &room.ca, at);
 }
 
-/// What no failover can do without.
+/// Checks the files that a failover needs.
 fn check_failover(files: &mut Files, pair: &Pair, at: &Key) {
     if let Some(nexus) = &pair.nexus {
         let key = at.key("nexus");
@@ -180,13 +180,13 @@ fn check_failover(files: &mut Files, pair: &Pair, at: &Key) {
         match target {
             RouteTarget::Webhook(target) => webhook(files, &target.call, &at),
             RouteTarget::DnsUpdate(update) => tsig(files, &update.tsig, &at.key("tsig")),
-            // Its kind judges what it needs.
+            // Each kind of switch checks its own settings.
             RouteTarget::Switch(_) => {}
         }
     }
 }
 
-/// The roots that the settings at `at` trust.
+/// Checks the CA file of the settings at `at`.
 fn certificates(files: &mut Files, ca: &Option<PathBuf>, at: &Key) {
     ca.iter().for_each(|ca| pem(files, ca, "CERTIFICATE", &at.key("ca")));
 }
@@ -245,7 +245,7 @@ fn kubeconfig(files: &mut Files, path: &Path, key: &Key) {
     }
 }
 
-/// A key of a DNS server.
+/// Checks a TSIG key.
 fn tsig(files: &mut Files, reference: &SecretRef, key: &Key) {
     if read(files, "tsig", reference, key).is_some_and(|secret| !is_base64(secret.expose_secret())) {
         let remedy = "write there only the value of secret that tsig-keygen prints, without its quotes";
@@ -253,7 +253,7 @@ fn tsig(files: &mut Files, reference: &SecretRef, key: &Key) {
     }
 }
 
-/// What signs a webhook: `whsec_` and base64, or any text.
+/// Checks the signing secret of a webhook: `whsec_` followed by base64, or any text.
 fn signing_secret(files: &mut Files, reference: &SecretRef, key: &Key) {
     let Some(secret) = read(files, "signing", reference, key) else { return };
     if secret.expose_secret().strip_prefix("whsec_").is_some_and(|encoded| !is_base64(encoded)) {
@@ -266,12 +266,12 @@ fn is_base64(text: &str) -> bool {
     STANDARD.decode(text).is_ok()
 }
 
-/// A secret that may be any text.
+/// Checks a secret that may be any text.
 fn secret(files: &mut Files, reference: &SecretRef, key: &Key) {
     read(files, "secret", reference, key);
 }
 
-/// The secret, if it can be read and nobody looked at it for the same before.
+/// The secret, if it can be read and has not been checked for this purpose yet.
 fn read(files: &mut Files, what: &'static str, reference: &SecretRef, key: &Key) -> Option<SecretString> {
     if !files.first_look(what, reference.to_string()) {
         return None;
@@ -336,7 +336,8 @@ fn world_accessible(path: &Path) -> bool {
     std::fs::metadata(path).is_ok_and(|metadata| metadata.permissions().mode() & 0o007 != 0)
 }
 
-/// A program by its path must be there; one by its name is looked for by the daemon, on the machine that runs it.
+/// A program that is given by its path must exist. One that is given by name is looked up in the daemon's `PATH` by the
+/// readiness check.
 fn program(files: &mut Files, command: &[String], key: &Key) {
     files.commands.push((key.clone(), command.to_vec()));
     let Some(program) = command.first().filter(|program| program.contains('/')) else { return };

@@ -1,4 +1,4 @@
-//! What every check works with: the settings, and the findings so far.
+//! The state that all checks of the settings share.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use super::result::{CheckResult, Severity};
 use crate::host::kubeconfig::Kubeconfig;
 use crate::{Cluster, Config, DnsUpdate, Hook, Key, Loaded, Pair, Position, Probe, RouteTarget, Span, Storage, Which};
 
-/// The findings so far, and what they are made from.
+/// The settings, and the results so far.
 pub(super) struct Lint<'a> {
     pub(super) loaded: &'a Loaded,
     primary: Option<Kubeconfig>,
     standby: Option<Kubeconfig>,
-    /// The first place of each image so far.
+    /// The key at which each image was first seen.
     pub(super) images: BTreeMap<&'a str, Key>,
     pub(super) found: Vec<(Position, CheckResult)>,
 }
@@ -34,27 +34,27 @@ impl<'a> Lint<'a> {
         &self.loaded.config
     }
 
-    /// What the other site is called, which is taken over from.
+    /// The name of the active site.
     pub(super) fn active(&self) -> &'a str {
         self.config().other_site.as_deref().unwrap_or("the active site")
     }
 
-    /// What the site is called that the daemon runs at.
+    /// The name of the standby site, where the daemon runs.
     pub(super) fn standby(&self) -> &'a str {
         Some(self.config().site.as_str()).filter(|name| !name.is_empty()).unwrap_or("the standby site")
     }
 
-    /// What the site of a cluster is called.
+    /// The name of the site of a cluster.
     pub(super) fn site(&self, which: Which) -> &'a str {
         if which == Which::Primary { self.active() } else { self.standby() }
     }
 
-    /// Where a cluster's API server is, if a kubeconfig says so.
+    /// The address of a cluster's API server, if a kubeconfig gives it.
     pub(super) fn api_server(&self, which: Which) -> Option<Address> {
         Address::of_url(&self.kubeconfig(which)?.server)
     }
 
-    /// The proxy that leads to a cluster's API server.
+    /// The proxy for a cluster's API server.
     pub(super) fn proxy(&self, which: Which) -> Option<Address> {
         Address::of_url(self.kubeconfig(which)?.proxy.as_ref()?)
     }
@@ -70,7 +70,7 @@ impl<'a> Lint<'a> {
         Key::root().key("pairs").each(&self.config().pairs)
     }
 
-    /// Those of which something can be moved from one site to another.
+    /// The pairs that can fail over or switch a route, as opposed to those that are only monitored.
     pub(super) fn moved(&self) -> impl Iterator<Item = (&'a Pair, Key)> + use<'a> {
         self.pairs().filter(|(pair, _)| pair.purpose() != Purpose::Watch)
     }
@@ -92,14 +92,14 @@ impl<'a> Lint<'a> {
         self.found.push((position, result.located(self.loaded)));
     }
 
-    /// A time within which something has to happen.
+    /// Checks that a timeout is not zero.
     pub(super) fn more_than_zero(&mut self, key: &Key, time: Span) {
         if time.0.is_zero() {
             self.error(key, "0s are over before anything can happen", "write more, or remove the key");
         }
     }
 
-    /// What stands at `key` is of no use without that cluster.
+    /// Checks that the cluster which the setting `key` needs is configured.
     pub(super) fn needs_cluster(&mut self, key: &Key, which: Which) {
         let clusters = &self.config().clusters;
         let cluster = if which == Which::Primary { &clusters.primary } else { &clusters.standby };
@@ -109,7 +109,7 @@ impl<'a> Lint<'a> {
         }
     }
 
-    /// Names that stand twice, among things that are told apart by their names.
+    /// Reports duplicate names.
     pub(super) fn unique<'n>(&mut self, names: impl IntoIterator<Item = (&'n str, Key)>) {
         let mut seen = BTreeMap::new();
         for (name, key) in names {
@@ -141,7 +141,7 @@ pub(super) fn targets<'a>(pair: &'a Pair, at: &Key) -> impl Iterator<Item = (&'a
     })
 }
 
-/// Those of them that are updates of the DNS.
+/// The targets of its route that are DNS updates.
 pub(super) fn dns_updates<'a>(pair: &'a Pair, at: &Key) -> impl Iterator<Item = (&'a DnsUpdate, Key)> {
     targets(pair, at).filter_map(|(target, at)| match target {
         RouteTarget::DnsUpdate(update) => Some((update, at)),

@@ -1,4 +1,4 @@
-//! What concerns the whole file: names, the HTTP API, clusters, our own hygiene.
+//! Checks the global settings: names, the HTTP API, clusters and self-check limits.
 
 use understudy_core::Mode;
 
@@ -60,7 +60,7 @@ pub(super) fn check(lint: &mut Lint<'_>) {
     }
 }
 
-/// A closed segment begins with a record of its own; smaller ones would be mostly that.
+/// Each segment starts with a snapshot record. Smaller segments would contain little else.
 const SMALLEST_SEGMENT_BYTES: u64 = 4096;
 
 fn check_pairs(lint: &mut Lint<'_>) {
@@ -81,7 +81,7 @@ fn check_pairs(lint: &mut Lint<'_>) {
     }
 }
 
-/// A Lease is named after the pair, so that the rules of Kubernetes apply, with room for what stands around it.
+/// A Lease is named after the pair, so Kubernetes' naming rules apply, and the prefix must fit too.
 fn is_label(name: &str) -> bool {
     let inner = name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
     inner && (1..=40).contains(&name.len()) && !name.starts_with('-') && !name.ends_with('-')
@@ -132,7 +132,7 @@ fn check_login_proxy(lint: &mut Lint<'_>, listen: &Listen, at: &Key) {
     }
 }
 
-/// The address in links must lead to the page, which is served over TLS alone, also to a proxy.
+/// The URL in links must reach the web UI, which is only served over TLS, even to a proxy.
 fn check_links(lint: &mut Lint<'_>, listen: &Listen, at: &Key) {
     let key = at.key("public_url");
     let Some(url) = &listen.public_url else {

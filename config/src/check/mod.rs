@@ -1,7 +1,7 @@
-//! What is wrong with settings that can be read: every finding names its place and its remedy.
+//! Checks settings that were parsed successfully. Every result names its location and its remedy.
 //!
-//! In: [`Loaded`] settings, and the files that they name. Out: [`CheckResult`]s. An error is what makes a failover impossible or
-//! unsafe: `understudy check` and `run` refuse. A warning is what an engineer should know. Start reading at [`check`].
+//! An error makes a failover impossible or unsafe: `understudy check` fails and `understudy run` refuses to start. A
+//! warning is something that the operator should know. Start reading at [`check`].
 
 mod address;
 mod files;
@@ -41,7 +41,8 @@ pub fn check(loaded: &Loaded) -> Vec<CheckResult> {
     lint.sorted()
 }
 
-/// The part of [`check`] that looks at no secret and at no file but the kubeconfigs: for a machine that is not the standby's.
+/// The part of [`check`] that reads no secrets and no files except kubeconfigs. Use it on a machine other than the
+/// daemon's.
 #[must_use]
 pub fn check_settings(loaded: &Loaded) -> Vec<CheckResult> {
     let mut lint = Lint::new(loaded);

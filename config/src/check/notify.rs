@@ -1,4 +1,4 @@
-//! Who is paged and asked.
+//! Checks the receivers of alerts and approval requests.
 
 use understudy_core::{Mode, Purpose};
 

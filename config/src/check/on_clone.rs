@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::lint::Lint;
 use crate::{Key, Pair, Span, Takeover};
 
-/// Each recovery point has the whole file system written to the disk first.
+/// Each recovery point syncs the whole file system first.
 const NOT_SOONER: Span = Span(Duration::from_secs(10));
 
 pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
@@ -67,7 +67,7 @@ fn check_volume(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     }
 }
 
-/// What is asked of either site.
+/// Checks the access that a clone needs at each site.
 fn check_access(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let takeover = at.key("takeover");
     if pair.nexus.is_none() {

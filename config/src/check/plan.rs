@@ -1,4 +1,5 @@
-//! Loss and limits: can the gates open, does every write end within the lease, and every step before it is overdue?
+//! Checks loss and time limits: the gates must be able to open, every write must end within the lease, and every step
+//! before it is overdue.
 
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use understudy_core::WitnessKind;
 use super::lint::{Lint, targets};
 use crate::{Hook, Key, Look, Nexus, NexusLook, NodeId, Pair, RouteTarget, Span, Verify};
 
-/// When the time of a step is over, it may still have a call under way. None to an API server lasts longer.
+/// When a step times out, one call may still be in progress. No call to an API server takes longer than this.
 pub(super) const LAST_CALL: Duration = Duration::from_secs(10);
 
 pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
@@ -89,7 +90,7 @@ fn check_limits(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     }
 }
 
-/// A step that waits for the world must end by itself before it is overdue. Deploy's limit follows its own time.
+/// A step that waits must time out before it becomes overdue. The limit of `deploy` is derived from its own timeout.
 fn check_waits(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let overdue = pair.limits.step_overdue;
     if overdue.0 <= LAST_CALL {
@@ -117,7 +118,7 @@ fn waits(pair: &Pair, at: &Key) -> Vec<(Key, Span)> {
     [fence, bound, verify, proof].into_iter().flatten().collect()
 }
 
-/// A write that is under way when the lease ends may meet the write of another holder (S1).
+/// A write that is still in progress when the lease expires may overlap with a write of the next holder (S1).
 fn check_calls(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let mut calls: Vec<(Key, Span)> = Vec::new();
     if let Some(rbd) = pair.storage.rbd() {
@@ -187,7 +188,7 @@ fn check_nexus(lint: &mut Lint<'_>, pair: &Pair, nexus: &Nexus, at: &Key) {
         let message = "no node is listed, so that every Nexus counts as another one";
         lint.error(&at.key("nexus").key("node_id"), message, "write the nodeId of each, or remove the key");
     }
-    // Another Nexus has neither the login nor the repository of the canaries.
+    // A different Nexus would have neither the login nor the canary repository.
     let writes_canaries = pair.probes.iter().any(|probe| matches!(probe.look, Look::Nexus(NexusLook::Canary)));
     if nexus.node_id.is_none() && !writes_canaries {
         let message = "another Nexus that answers at this address would be taken for yours";

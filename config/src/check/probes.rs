@@ -1,4 +1,4 @@
-//! Probes: their periods and time-outs, and what each kind needs.
+//! Checks probes: their periods and timeouts, and what each kind needs.
 
 use std::time::Duration;
 
@@ -6,10 +6,11 @@ use super::address::Address;
 use super::lint::{Lint, probes};
 use crate::{COPY_AGE, Key, Look, NexusLook, Pair, Probe, Span, Which};
 
-/// The first SYN is sent again only after this (RFC 6298, section 2.1), so that a shorter time-out makes one lost packet a failure.
+/// The first SYN is retransmitted after this time (RFC 6298, section 2.1). With a shorter timeout, one lost packet is a
+/// failure.
 const SYN_AGAIN: Duration = Duration::from_secs(1);
 
-/// What every kind of probe has.
+/// The timing that every kind of probe has.
 struct Grid<'a> {
     name: &'a str,
     period: Span,
@@ -41,7 +42,7 @@ pub(super) fn check_self_checks(lint: &mut Lint<'_>) {
     }
 }
 
-/// The age of a copy counts only between clocks that were compared, and only Nexus tells its own.
+/// The age of a copy is only valid if the clocks were compared, and only a Nexus probe reads the other clock.
 fn check_clock(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let has_an_age = pair.storage.rbd().is_some() || pair.storage.copy_age().is_some();
     if has_an_age && !pair.probes.iter().any(|probe| matches!(probe.look, Look::Nexus(_))) {
@@ -118,7 +119,7 @@ fn check_grid(lint: &mut Lint<'_>, grid: &Grid<'_>, at: &Key) {
 }
 
 fn check_lost_syn(lint: &mut Lint<'_>, grid: &Grid<'_>, far: Option<Address>, at: &Key) {
-    // Two thirds of the whole if it is not written: see `Probe::connect_timeout`.
+    // Two thirds of `timeout` by default: see `Probe::connect_timeout`.
     let connect = grid.connect_timeout.map_or(grid.timeout.0 * 2 / 3, |written| written.0.min(grid.timeout.0));
     if connect > SYN_AGAIN || far.is_none_or(|far| far.is_loopback()) {
         return;
@@ -142,7 +143,7 @@ fn far_address(lint: &Lint<'_>, pair: Option<&Pair>, look: &Look) -> Option<Addr
     }
 }
 
-/// What a kind of probe needs, self-checks included.
+/// Checks the settings of one kind of probe or self-check.
 fn check_look(lint: &mut Lint<'_>, look: &Look, at: &Key) {
     let at = at.key(look.kind());
     match look {
@@ -173,7 +174,7 @@ fn check_look(lint: &mut Lint<'_>, look: &Look, at: &Key) {
     }
 }
 
-/// A probe asks the cluster of the `site` that it watches.
+/// A probe must query the cluster of the `site` that it monitors.
 fn check_site(lint: &mut Lint<'_>, probe: &Probe, site: Which, at: &Key) {
     if matches!(probe.look, Look::Kubernetes(which) if which != site) {
         let message = format!("{:?} probes the other site", probe.name);

@@ -1,4 +1,5 @@
-//! When the active site counts as down: can the quorum be reached, and is the hold-down long enough to be witnessed?
+//! Checks when the active site counts as down: the quorum must be reachable, and the hold-down must cover enough probe
+//! rounds.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +8,7 @@ use understudy_core::{Domain, Mode, WitnessKind};
 use super::lint::Lint;
 use crate::{Key, Look, Pair, Probe, Span};
 
-/// A hold-down is witnessed by at least so many rounds of the slowest probe (S5).
+/// A hold-down must cover at least this many rounds of the slowest probe (S5).
 const ROUNDS: u32 = 3;
 
 pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
@@ -25,7 +26,7 @@ fn check_reachable(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     if quorum.at_least == 0 {
         lint.error(&at.key("at_least"), "0 domains are always Down", "write at least 1; 2 or more is wise");
     }
-    // A proxy that is down looks the same as the server behind it.
+    // An outage of a proxy looks the same as one of the server behind it.
     let by_proxy = |probe: &Probe| matches!(probe.look, Look::Kubernetes(which) if lint.proxy(which).is_some());
     let voters = pair.probes.iter().filter(|probe| probe.votes() && !by_proxy(probe));
     let able: BTreeSet<Domain> = voters.map(Probe::speaks_about).collect();

@@ -1,4 +1,5 @@
-//! What is at which site: nothing that a failover needs may be at the active one, and each site is probed at its own address.
+//! Checks where things are located: nothing that a failover needs may be at the active site, and each site must be
+//! probed at its own address.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -11,7 +12,7 @@ use super::lint::{Lint, dns_updates, probes, storage_hooks, targets};
 use super::result::Severity;
 use crate::{Hook, Key, Look, Notify, Pair, Probe, RouteTarget, Which};
 
-/// What users know, and what routes switch: no site's own address.
+/// The public names, which routes switch. They belong to neither site.
 type Public = BTreeSet<Machine>;
 
 pub(super) fn check(lint: &mut Lint<'_>) {
@@ -48,7 +49,7 @@ fn everything_of_active(lint: &Lint<'_>, public: &Public) -> Machines {
     let mut found = Machines::default();
     found.add(lint.api_server(Which::Primary), Key::root().key("clusters").key("primary"));
     let own = |address: &Address| !public.contains(&address.machine());
-    // Beside its address a machine has a name, for whoever asks the DNS.
+    // A machine is known by its DNS name as well as by its address.
     let name_in = |url: &url::Url| Address::of_url(url).filter(Address::is_name).filter(own);
     for (pair, at) in lint.moved() {
         if let Some(nexus) = &pair.nexus {
@@ -65,7 +66,7 @@ fn everything_of_active(lint: &Lint<'_>, public: &Public) -> Machines {
     found
 }
 
-/// An error if `what` is at the active site: it fails together with that.
+/// Reports an error if `what` is at the active site, because it would fail with that site.
 fn needed(lint: &mut Lint<'_>, of_active: &Machines, address: Option<Address>, key: &Key, what: &str) {
     fails_with_it(lint, Severity::Error, of_active, address, key, what);
 }
@@ -142,7 +143,7 @@ fn check_clusters(lint: &mut Lint<'_>, of_active: &Machines) {
     needed(lint, of_active, lint.proxy(Which::Standby), &key, &format!("the proxy to {server}"));
 }
 
-/// Each place another address.
+/// Checks that the addresses of Nexus differ from each other.
 fn check_places(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let Some(nexus) = &pair.nexus else { return };
     let key = at.key("nexus");
@@ -179,7 +180,8 @@ fn check_own_addresses(lint: &mut Lint<'_>, public: &Public, pair: &Pair, at: &K
     }
 }
 
-/// By what `probe` finds its site, if not by one of the pair's places, and what to do should that move.
+/// The address by which `probe` reaches its site, unless it is one of Nexus' addresses, and the remedy if that address
+/// moves.
 fn written_address(lint: &Lint<'_>, probe: &Probe) -> Option<(Address, &'static str)> {
     match &probe.look {
         Look::Http(http) if http.connect_to.is_none() => {
@@ -202,7 +204,7 @@ fn by_public_name(lint: &mut Lint<'_>, key: &Key, what: &str, remedy: String) {
     lint.error(key, format!("{what} uses the public name, which a failover moves"), remedy);
 }
 
-/// Whoever is called in a failover.
+/// Checks the endpoints that are called during a failover.
 fn check_needed(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key) {
     let mut need = |address, key: Key, what| needed(lint, of_active, address, &key, what);
     let proxy = |proxy: &Option<url::Url>| proxy.as_ref().and_then(Address::of_url);
@@ -252,7 +254,7 @@ fn check_needed(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key
     need(verified, at.key("verify").key("http").key("url"), "the URL that verify checks");
 }
 
-/// Who is asked where the public name leads, and where it must lead.
+/// Checks the servers and the expected addresses of `route_check`.
 fn check_proof(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key) {
     let mut of_standby: Vec<_> = dns_updates(pair, at).map(|(update, at)| (&update.to, at.key("to"))).collect();
     if let Some(check) = &pair.route_check {

@@ -1,4 +1,4 @@
-//! Do users reach the standby site: the targets of the route, and the proof from outside.
+//! Checks the targets of the route, and `route_check`.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
             "nothing proves that external-dns publishes the DNSEndpoint",
             "add route_check with name and authoritative",
         ),
-        // What is switched is read back.
+        // A switch always reads its value back.
         None if !pair.purpose().is_failover() => {}
         None => lint.warn(
             &at.key("route_check"),

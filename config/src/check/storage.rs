@@ -1,4 +1,4 @@
-//! The volumes, the fence, and what is deployed at the standby site.
+//! Checks the volumes, the fence, and what is deployed at the standby site.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -60,7 +60,7 @@ fn check_rbd(lint: &mut Lint<'_>, rbd: &Rbd, at: &Key) {
     }
 }
 
-/// Claims and objects of csi-addons; the images were looked at before.
+/// Checks the claims and objects of csi-addons. The images are checked separately.
 fn check_replication(lint: &mut Lint<'_>, pair: &Pair, replication: &VolumeReplication, of_pair: &Key) {
     let at = of_pair.key("storage").key("volume_replication");
     let list = at.key("volumes");
@@ -128,7 +128,7 @@ fn is_interval(text: &str) -> bool {
     number.len() + 1 == text.len() && number.parse::<u32>().is_ok_and(|number| number > 0)
 }
 
-/// Over all pairs: two plans that promote one image would be two writers.
+/// Checked across all pairs: two pairs that promote the same image would be two writers.
 fn check_images_once<'a>(lint: &mut Lint<'a>, rbd: &'a Rbd, at: &Key) {
     for (image, here) in at.key("images").each(&rbd.images) {
         let first = lint.images.entry(image).or_insert_with(|| here.clone());

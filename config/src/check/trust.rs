@@ -1,6 +1,6 @@
-//! Who beside the daemon's own people could give it orders: by its files, by a program that it runs, by a token.
+//! Checks who else could control the daemon: through its files, through a program that it runs, or with a weak token.
 //!
-//! All of it is a warning: a daemon that ran with it yesterday must start today.
+//! These are only warnings, so that a daemon that started before an upgrade still starts after it.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -12,10 +12,10 @@ use super::lint::Lint;
 use crate::host::ownership::{Hand, Who, hands_on, has_others};
 use crate::{ApiRole, Key, Token};
 
-/// So many random letters and digits are beyond guessing (95 bits).
+/// This many random letters and digits cannot be guessed (95 bits).
 const SHORTEST_TOKEN: usize = 16;
 
-/// The settings, the state directory and the tokens. Programs come one by one, to [`program`].
+/// Checks the settings file, the state directory and the tokens. Programs are checked by [`program`].
 pub(super) fn check(lint: &mut Lint<'_>) {
     let root = Key::root();
     let settings = Path::new(lint.loaded.file());
@@ -31,14 +31,15 @@ pub(super) fn check(lint: &mut Lint<'_>) {
     tokens(lint);
 }
 
-/// A program that the daemon runs, and the files among its arguments: behind an interpreter one of them is the program.
+/// Checks a program that the daemon runs, and the files among its arguments: with an interpreter, one of them is the
+/// real program.
 pub(super) fn program(lint: &mut Lint<'_>, command: &[String], key: &Key) {
     for word in command.iter().map(Path::new).filter(|word| word.is_absolute() && word.is_file()) {
         file(lint, word, "which the daemon runs or has read", key);
     }
 }
 
-/// The message begins as those about files do, so that it is said once, however many settings name the file.
+/// The message starts like those about files, so it is reported once even if many settings name the file.
 fn file(lint: &mut Lint<'_>, path: &Path, what: &str, key: &Key) {
     let Some(hand) = hand_on(path) else { return };
     let message = format!("file {}, {what}, can be changed by {}", path.display(), by(&hand, path));
@@ -50,11 +51,12 @@ fn file(lint: &mut Lint<'_>, path: &Path, what: &str, key: &Key) {
     lint.warn(key, message, remedy);
 }
 
-/// Somebody who can change what lies at `path` and is neither its owner, nor root, nor who asks; everybody before a single one.
+/// A user or group that can modify `path`, other than its owner, root and the current user. "Everybody" takes
+/// precedence.
 fn hand_on(path: &Path) -> Option<Hand> {
     let owner = std::fs::metadata(path).ok().map(|found| found.uid());
     let trusted: Vec<u32> = owner.into_iter().chain([geteuid().as_raw()]).collect();
-    // What can not be looked at is told where it is needed.
+    // A path that cannot be inspected is reported by the check that needs it.
     let mut hands = hands_on(path, &trusted).unwrap_or_default();
     hands.retain(|hand| !matches!(hand.who, Who::Group(group) if !has_others(group, &trusted)));
     hands.iter().find(|hand| hand.who == Who::Everybody).or(hands.first()).cloned()
@@ -68,7 +70,7 @@ fn tokens(lint: &mut Lint<'_>) {
     let Some(listen) = &lint.config().listen else { return };
     let mut known: Vec<(SecretString, &Token)> = Vec::new();
     for (n, token) in listen.tokens.iter().enumerate() {
-        // One that can not be read is an error of its own.
+        // An unreadable token is reported separately.
         let Ok(secret) = token.token.read() else { continue };
         let key = Key::root().key("listen").key("tokens").item(n).key("token");
         let length = secret.expose_secret().chars().count();

@@ -1,4 +1,4 @@
-//! Addresses as people paste them: with a login, a placeholder, or the path of something else.
+//! Catches common mistakes in pasted URLs: an embedded login, a placeholder, or the wrong path.
 
 use ::url::Url;
 use understudy_core::Purpose;
@@ -6,7 +6,7 @@ use understudy_core::Purpose;
 use super::lint::Lint;
 use crate::{Key, Pair, SecretRef};
 
-/// An address beside which `user` and `password` can be written.
+/// Checks a URL whose setting also has `user` and `password`.
 pub(super) fn check_with_login(lint: &mut Lint<'_>, url: &Url, at: &Key, remedy: &str) {
     if !matches!(url.scheme(), "http" | "https") {
         lint.error(at, format!("{} is not HTTP", url.scheme()), "write https://…");

@@ -1,4 +1,4 @@
-//! HTTP calls: address, method, headers, and the variables of the body.
+//! Checks webhooks: URL, method, headers, and the variables in the body.
 
 use serde_json::Value;
 
@@ -10,15 +10,15 @@ use crate::{Key, Webhook};
 pub const BODY_VARIABLES: [&str; 10] =
     ["pair", "site", "run", "step", "epoch", "key", "event", "message", "before", "to"];
 
-/// The address of the page, which only notices have.
+/// The link to the web UI, which only notices have.
 const OF_NOTICES: &str = "link";
 
-/// Before the name of one of the webhook's `secrets`.
+/// The prefix of a variable that names one of the webhook's `secrets`.
 const SECRET: &str = "secret:";
 
 const METHODS: [&str; 5] = ["POST", "PUT", "PATCH", "GET", "DELETE"];
 
-/// Headers whose value is a secret wherever they stand.
+/// Headers whose values are always secrets.
 const SECRET_HEADERS: [&str; 4] = ["authorization", "proxy-authorization", "cookie", "x-api-key"];
 
 pub(crate) fn is_secret_header(name: &str) -> bool {
@@ -29,7 +29,7 @@ pub(super) fn check(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key) {
     check_call(lint, webhook, at, &BODY_VARIABLES);
 }
 
-/// The same for one that takes notices.
+/// Checks a webhook that receives notices.
 pub(super) fn check_of_notices(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key) {
     check_call(lint, webhook, at, &[&BODY_VARIABLES[..], &[OF_NOTICES]].concat());
 }
@@ -126,7 +126,7 @@ pub(super) fn check_pointer(lint: &mut Lint<'_>, pointer: &str, at: &Key) {
     }
 }
 
-/// What stands between braces in the texts of `body` and is no variable.
+/// The names between braces in `body` that are not variables.
 fn unknown_variables(body: &Value, is_known: &dyn Fn(&str) -> bool) -> Vec<String> {
     match body {
         Value::String(text) => unknown_in_text(text, is_known),

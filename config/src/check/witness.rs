@@ -1,6 +1,8 @@
-//! Is a witness somebody else? As much of it as the file shows: the daemon compares again with whoever answers.
+//! Checks that a witness is independent of this daemon, as far as the settings show. The daemon checks again when the
+//! witness responds.
 //!
-//! A wrong witness at a third site lets `mode: auto` act on the observations of the standby site alone. Start reading at [`check`].
+//! A witness that is wrongly declared to be at a third site would let `mode: auto` act on the standby site's
+//! observations alone. Start reading at [`check`].
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -36,7 +38,8 @@ pub(super) fn check(lint: &mut Lint<'_>) {
     }
 }
 
-/// Why `witness` is not at another site than this daemon. One at the primary site can only veto, so that its place is its own affair.
+/// Why `witness` seems to be at this daemon's own site. A witness at the active site can only veto, so its address is
+/// not checked.
 fn not_elsewhere(lint: &Lint<'_>, of_b: &Machines, witness: &Witness) -> Option<String> {
     let (name, address) = (&witness.name, address(&witness.url)?);
     if let Some(listen) = lint.config().listen.as_ref().filter(|listen| leads_to(&address, listen.address)) {
@@ -49,7 +52,7 @@ fn not_elsewhere(lint: &Lint<'_>, of_b: &Machines, witness: &Witness) -> Option<
     Some(format!("witness {name:?} is at {} ({address}, see {said_by}), not at a third site", lint.standby()))
 }
 
-/// Whether whoever connects to `address` from here reaches what listens on `listen`.
+/// Whether a connection from this machine to `address` would reach the socket `listen`.
 fn leads_to(address: &Address, listen: SocketAddr) -> bool {
     let own: &[IpAddr] = match listen.ip() {
         ip if ip.is_unspecified() => &[IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)],
@@ -58,7 +61,7 @@ fn leads_to(address: &Address, listen: SocketAddr) -> bool {
     own.iter().any(|ip| *address == SocketAddr::new(*ip, listen.port()).into())
 }
 
-/// What the settings name of the standby site. Where a name moves with the route it is no site's own.
+/// The machines of the standby site that the settings name. A name that moves with the route belongs to neither site.
 fn everything_of_b(lint: &Lint<'_>) -> Machines {
     let mut found = Machines::default();
     let root = Key::root();
@@ -81,26 +84,26 @@ fn everything_of_b(lint: &Lint<'_>) -> Machines {
     found
 }
 
-/// Where a probe looks, if its own settings say so. A name server that it asks may be anywhere.
+/// The address of a probe, if its own settings give one. A name server is ignored, because it may be anywhere.
 fn target(probe: &Probe) -> Option<Address> {
     Address::of_look(&probe.look).filter(|_| !matches!(probe.look, Look::Dns(_)))
 }
 
-/// Where `url` leads, however its address is spelled.
+/// The normalized address of `url`.
 fn address(url: &Url) -> Option<Address> {
     let Some(Host::Ipv6(ip)) = url.host() else { return Address::of_url(url) };
     let port = url.port_or_known_default().unwrap_or(0);
     Some(SocketAddr::new(ip.to_canonical(), port).into())
 }
 
-/// What tells one witness from another: several may share an address behind a proxy.
+/// Identifies a witness. Several may share an address behind a proxy.
 fn place(url: &Url) -> (Option<Address>, &str) {
     (address(url), url.path().trim_end_matches('/'))
 }
 
 impl Pair {
-    /// Whether every address of the active site is this machine's own loopback: then one machine plays all sites, as in a rehearsal, and no
-    /// machine tells a third one from ours.
+    /// Whether every address of the active site is on loopback. One machine then plays all sites, as in a rehearsal,
+    /// and addresses cannot show which site a witness is at.
     #[must_use]
     pub fn is_rehearsed(&self) -> bool {
         let nexus = self.nexus.iter().map(|nexus| Address::of_place(&nexus.primary));

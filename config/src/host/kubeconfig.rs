@@ -1,6 +1,7 @@
-//! Whether a kubeconfig file can be used, and which server it leads to.
+//! Validates a kubeconfig file, and finds its API server.
 //!
-//! `check` asks it, and so does whoever connects, before `kube` reads the file. Start reading at [`Kubeconfig::read`].
+//! Both `check` and the Kubernetes client use this, before `kube` reads the file. Start reading at
+//! [`Kubeconfig::read`].
 
 use std::path::{Path, PathBuf};
 
@@ -10,15 +11,15 @@ use serde::de::IgnoredAny;
 use crate::host::proxy::{self, ProxyError};
 use crate::yaml::explain::bounded;
 
-/// Where a kubeconfig leads.
+/// The API server of a kubeconfig.
 #[derive(Debug, Clone)]
 pub struct Kubeconfig {
     pub(crate) server: url::Url,
-    /// The proxy that leads there.
+    /// The proxy for that server.
     pub proxy: Option<url::Url>,
 }
 
-/// Why a kubeconfig is of no use.
+/// Why a kubeconfig cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum KubeconfigError {
     #[error("{} can not be read: {source}", path.display())]
@@ -56,7 +57,7 @@ struct File {
     users: Vec<Named<User>>,
 }
 
-/// kubeconfig has its own word for each kind beside the name.
+/// A named entry. The key of its content differs for clusters, users and contexts.
 #[derive(Deserialize)]
 struct Named<T> {
     name: String,
@@ -117,14 +118,14 @@ impl Kubeconfig {
     /// Reads the current context of the file at `path`.
     ///
     /// # Errors
-    /// [`KubeconfigError`] if nobody could connect by it.
+    /// [`KubeconfigError`] if it cannot be used to connect.
     pub fn read(path: &Path) -> Result<Self, KubeconfigError> {
         let text = crate::yaml::text::read_bounded(path, MAX_BYTES)
             .map_err(|source| KubeconfigError::Read { path: path.into(), source })?;
         Self::of_text(path, &text)
     }
 
-    /// The same, of what stands in the file at `path`.
+    /// Like [`Kubeconfig::read`], given the content of the file at `path`.
     pub(crate) fn of_text(path: &Path, text: &str) -> Result<Self, KubeconfigError> {
         let options = serde_saphyr::options! { with_snippet: false };
         let file: File = serde_saphyr::from_str_with_options(text, options).map_err(|error| {

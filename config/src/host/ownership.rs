@@ -1,7 +1,7 @@
-//! Who can change what lies at a path: by its own mode, or by putting something else in its place.
+//! Finds who can modify a path, either by writing to it or by replacing it.
 //!
-//! In: a path, and who is trusted beside root. Out: a [`Hand`] for each way by which somebody else gets at it, from the root
-//! directory down. Only modes are read: what an access list allows to others than the group is not seen. Start reading at [`hands_on`].
+//! The result has one entry for each untrusted user or group with write access, from the root directory down. Only file
+//! modes are read, not ACLs. Start reading at [`hands_on`].
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, Metadata};
@@ -11,7 +11,7 @@ use std::path::{Component, Path, PathBuf};
 
 use rustix::fs::{StatVfsMountFlags, statvfs};
 
-/// As many as Linux follows.
+/// The most symbolic links that Linux follows.
 const MOST_LINKS: usize = 40;
 
 const USERS: &str = "/etc/passwd";
@@ -21,16 +21,16 @@ const STICKY: u32 = 0o1000;
 const OF_GROUP: u32 = 0o020;
 const OF_ALL: u32 = 0o002;
 
-/// Somebody, and where he can get at the path.
+/// Write access of a user or group that allows modifying a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hand {
-    /// The file, or the directory that it or something on the way to it stands in.
+    /// The writable file, or a writable directory on the way to it.
     pub at: PathBuf,
-    /// Who.
+    /// Who has the access.
     pub who: Who,
 }
 
-/// Somebody on this machine.
+/// A user, a group or everybody.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Who {
     /// This user.
@@ -52,10 +52,10 @@ impl std::fmt::Display for Who {
     }
 }
 
-/// Everybody but root and `trusted` who can change what lies at `path`. If nothing lies there, what would lie there.
+/// Everybody except root and `trusted` who can modify `path`, or create it if it does not exist.
 ///
 /// # Errors
-/// If something on the way can not be looked at.
+/// If a component of the path cannot be inspected.
 pub fn hands_on(path: &Path, trusted: &[u32]) -> io::Result<Vec<Hand>> {
     let mut hands = Vec::new();
     let mut at = PathBuf::from("/");
@@ -71,7 +71,7 @@ pub fn hands_on(path: &Path, trusted: &[u32]) -> io::Result<Vec<Hand>> {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(error),
         };
-        // Behind the sticky bit an entry is safe in the hands of its owner.
+        // In a sticky directory, only its owner can replace an entry.
         let owner = entry.as_ref().map(Metadata::uid);
         let is_kept = |mode| mode & STICKY != 0 && owner.is_none_or(|owner| owner == 0 || trusted.contains(&owner));
         add(&mut hands, &at, trusted, is_kept)?;
@@ -105,11 +105,12 @@ fn names_of(path: &Path) -> Vec<OsString> {
     names.map(OsStr::to_owned).collect()
 }
 
-/// Adds whoever can write to the file or directory `at`, unless what counts of it `is_kept` from all but its owner.
+/// Adds those who can write to `at`. If `is_kept`, the sticky bit protects the entry from all but the owner.
 fn add(hands: &mut Vec<Hand>, at: &Path, trusted: &[u32], is_kept: impl Fn(u32) -> bool) -> io::Result<()> {
     let metadata = fs::metadata(at)?;
     let writers = writers(metadata.uid(), metadata.gid(), metadata.mode(), trusted, is_kept(metadata.mode()));
-    // Nobody writes there, whatever the mode: so it is with what a pod has mounted of ConfigMaps and Secrets.
+    // A read-only file system cannot be written, whatever the mode says. ConfigMaps and Secrets in a pod are mounted
+    // like this.
     if writers.is_empty() || statvfs(at)?.f_flag.contains(StatVfsMountFlags::RDONLY) {
         return Ok(());
     }
@@ -127,7 +128,7 @@ fn writers(owner: u32, group: u32, mode: u32, trusted: &[u32], is_kept: bool) ->
     [of_owner, of_group, of_all].into_iter().flatten().collect()
 }
 
-/// Whether anybody but root and `trusted` is known to be in `group`. Many a user has a group for himself alone.
+/// Whether `group` has a known member other than root and `trusted`. Many users have a private group.
 pub(crate) fn has_others(group: u32, trusted: &[u32]) -> bool {
     others_in(&Table::read(USERS), &Table::read(GROUPS), group, trusted)
 }
@@ -140,7 +141,7 @@ fn others_in(users: &Table, groups: &Table, group: u32, trusted: &[u32]) -> bool
     users.0.iter().any(|user| is_other(user) && is_in(user))
 }
 
-/// What `/etc/passwd` or `/etc/group` says; nothing if it can not be read.
+/// The rows of `/etc/passwd` or `/etc/group`; empty if the file cannot be read.
 struct Table(Vec<Row>);
 
 struct Row {
@@ -176,7 +177,7 @@ mod tests {
 
     use super::*;
 
-    /// A directory that nobody but us can write to, and a file in it.
+    /// A directory that only the current user can write to, and a file in it.
     fn place() -> (tempfile::TempDir, PathBuf, Vec<u32>) {
         let place = tempfile::tempdir().unwrap();
         create_dir(place.path().join("hooks")).unwrap();
@@ -225,7 +226,7 @@ mod tests {
         assert_eq!(found(&file, &us), [(hooks.clone(), Who::Everybody)]);
         chmod(&hooks, 0o1777);
         assert_eq!(found(&file, &us), []);
-        // Into the directory itself everybody can still put something.
+        // Everybody can still create files in the directory itself.
         assert!(found(&hooks, &us).contains(&(hooks, Who::Everybody)));
     }
 

@@ -1,8 +1,8 @@
-//! Every program that we start is made here, so that none is given what the daemon alone may know.
+//! Builds the command for every child process, so that none inherits the daemon's secrets.
 //!
-//! A hook may rest on whatever the daemon's environment holds (`PATH`, `HOME`, `KUBECONFIG`, a proxy, a token of its own), so it
-//! gets all of it but the daemon's secrets: no variable that a setting names as the place of one, and none in which one may stand
-//! in plain text (the URL of a pager, the headers for a collector of traces). Start reading at [`program`].
+//! A hook may depend on the daemon's environment (`PATH`, `HOME`, `KUBECONFIG`, a proxy, its own token), so it inherits
+//! everything except secrets: variables that a setting refers to with `env:`, and variables that may contain a secret
+//! in clear text, such as a receiver's URL or the OTLP headers. Start reading at [`program`].
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -11,18 +11,18 @@ use std::sync::{Mutex, PoisonError};
 
 use crate::host::site::{HERE, site};
 
-/// The variables that settings have named as the place of a secret since this process began. One that is named no more after a
-/// reload is still kept back: it still holds the secret.
+/// The variables that the settings have referred to as secrets since this process started. A variable stays here after
+/// a reload, because it still holds the secret.
 static SECRETS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
-/// Variables that lie over settings begin like this. Those with a URL are secrets, as URLs are wherever we tell of them; the others
-/// are needed by an `understudy` in a hook, which reads the same settings.
+/// The prefix of variables that override settings. Those with a URL are treated as secrets. The others are inherited,
+/// because an `understudy` in a hook must read the same settings.
 const SETTING: &str = "UNDERSTUDY__";
 
-/// What we say to the collector of traces, with its key: the variables end in `_HEADERS`.
+/// The prefix of the OTLP variables. Those that end in `_HEADERS` may contain an API key.
 const TRACES: &str = "OTEL_EXPORTER_OTLP";
 
-/// `program`, to be run with all of our environment that is no secret.
+/// A command for `program` that inherits the environment without secrets.
 #[must_use]
 pub fn program(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
@@ -36,7 +36,7 @@ pub fn program(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// Keeps `variable` from every program from here on: a setting names it as the place of a secret.
+/// Marks `variable` as a secret, so that no child process inherits it from now on.
 pub(crate) fn keep_back(variable: &str) {
     SECRETS.lock().unwrap_or_else(PoisonError::into_inner).insert(variable.to_owned());
 }
@@ -44,7 +44,7 @@ pub(crate) fn keep_back(variable: &str) {
 fn is_secret(variable: &str, value: &str) -> bool {
     let in_plain_text = (variable.starts_with(SETTING) && value.contains("://"))
         || (variable.starts_with(TRACES) && variable.ends_with("_HEADERS"));
-    // Nothing is found without PATH, whatever a setting says of it.
+    // Programs cannot be found without PATH, so it is always inherited.
     let named = || SECRETS.lock().unwrap_or_else(PoisonError::into_inner).contains(variable);
     in_plain_text || (variable != "PATH" && named())
 }

@@ -1,4 +1,4 @@
-//! Which proxy leads to an API server, as kubectl chooses it: that of the kubeconfig, or else that of the environment.
+//! Selects the proxy for an API server as kubectl does: the kubeconfig's, or else the environment's.
 //!
 //! Start reading at [`to`].
 
@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use url::{Host, Url};
 
-/// A proxy that can not be used. It is not repeated, since it may hold a password.
+/// A proxy URL that cannot be used. The error does not repeat it, because it may contain a password.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{from} names a proxy that can not be used{why}: write http://HOST:PORT or socks5://HOST:PORT")]
 pub struct ProxyError {
@@ -22,13 +22,13 @@ pub fn proxy_of_environment(server: &Url) -> Option<Url> {
     found.ok().flatten().filter(|proxy| proxy.scheme() == "http")
 }
 
-/// The proxy that leads to `server`, if there is one.
+/// The proxy for `server`, if there is one.
 ///
-/// - `own`: `proxy-url` of its kubeconfig, which NO_PROXY does not concern.
+/// - `own`: the `proxy-url` of its kubeconfig, to which NO_PROXY does not apply.
 /// - `variable`: reads a variable of the environment.
 ///
 /// # Errors
-/// [`ProxyError`]: going there without it would not be what was asked for.
+/// [`ProxyError`] if the proxy cannot be used. Connecting directly would ignore the configuration.
 pub(crate) fn to(
     server: &Url,
     own: Option<&str>,
@@ -57,14 +57,14 @@ fn usable(text: &str, from: &'static str) -> Result<Url, ProxyError> {
         "socks5" if !proxy.username().is_empty() => {
             return Err(wrong(", since a password is only sent to one of HTTP"));
         }
-        // Else the port of HTTP would be taken.
+        // Otherwise the default port of HTTP would be used.
         "socks5" => proxy.set_port(proxy.port().or(Some(1080))).map_err(|()| wrong(""))?,
         _ => return Err(wrong(", since it is of another kind")),
     }
     Ok(proxy)
 }
 
-/// Whether NO_PROXY excepts `server`, or it is this machine.
+/// Whether `server` is in NO_PROXY, or is this machine.
 fn is_direct(server: &Url, excepted: &str) -> bool {
     let ip: Option<IpAddr> = match server.host() {
         Some(Host::Ipv4(ip)) => Some(ip.into()),

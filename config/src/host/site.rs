@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-/// Names the site that the daemon runs at, whatever the file says.
+/// The variable that overrides `here`.
 pub(crate) const HERE: &str = "UNDERSTUDY_HERE";
 
 /// The argument of [`run_at`].

@@ -1,5 +1,4 @@
-//! Other YAML files than the settings, read as strictly: an unknown key, a wrong unit or a duplicate names its line and the
-//! remedy.
+//! Loads other YAML files, such as scenarios, as strictly as the settings. Every error names its line and a remedy.
 //!
 //! In: text and a type. Out: a [`Document`], which knows the place of each of its keys.
 
@@ -12,10 +11,10 @@ use crate::yaml::explain::Problem;
 use crate::yaml::options;
 use crate::yaml::tree::{Key, Position, Tree};
 
-/// What a YAML file holds, and where each part of it stands.
+/// The content of a YAML file, and the position of each key.
 #[derive(Debug, Clone)]
 pub struct Document<T> {
-    /// What it holds.
+    /// The content.
     pub content: T,
     file: String,
     tree: Tree,
@@ -43,13 +42,13 @@ impl<T: DeserializeOwned> Document<T> {
 }
 
 impl<T> Document<T> {
-    /// Where `key` stands; the nearest thing around it if it is not written there.
+    /// The position of `key`, or of the nearest enclosing key if it is not written.
     #[must_use]
     pub fn place(&self, key: &Key) -> Position {
         self.tree.place(key)
     }
 
-    /// What is wrong at `key`, beyond what the types tell.
+    /// An error at `key` that deserialization cannot detect.
     #[must_use]
     pub fn problem(&self, key: &Key, message: impl Into<String>) -> Problem {
         Problem { file: self.file.clone(), at: Some(self.place(key)), message: message.into(), snippet: None }

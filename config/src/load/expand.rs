@@ -1,7 +1,7 @@
-//! What follows from the short form: from two sites and `here`, everything that the full form says of the active and the standby site.
+//! Expands the short form: derives the full settings of the active and the standby site from `sites` and `here`.
 //!
-//! In: settings as they were written. Out: the same with keys of the full form added, each where nothing is written. The other
-//! site than `here` is the active one, `primary` in the full form. Start reading at [`complete`].
+//! A key is only added where the user has not written it. The site that is not `here` is the active one, called
+//! `primary` in the full form. Start reading at [`complete`].
 
 pub(crate) mod route_only;
 pub(crate) mod watch_only;
@@ -22,7 +22,7 @@ struct Site {
     name: String,
     key: Key,
     parts: SiteParts,
-    /// What the full form calls it.
+    /// Its key in the full form: `primary` or `standby`.
     called: &'static str,
     /// The address of its Nexus.
     address: IpAddr,
@@ -34,10 +34,10 @@ impl Site {
     }
 }
 
-/// Adds to `written`, which stands in the file `path`, what follows from it.
+/// Expands `written`, which was read from the file `path`.
 ///
 /// # Errors
-/// If the short form is not complete, or says something else than the full form.
+/// If the short form is incomplete, or contradicts a key of the full form.
 pub(crate) fn complete(written: &mut Written, path: &Path) -> Result<(), Wrong> {
     let root = Key::root();
     let list = root.key("pairs");
@@ -80,7 +80,7 @@ pub(crate) fn complete(written: &mut Written, path: &Path) -> Result<(), Wrong> 
     Ok(())
 }
 
-/// The short keys of a pair, which need no sites.
+/// Expands the short keys of a pair that do not depend on `sites`.
 fn short_keys(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
     written.copy(&pair.key("notify"), &Key::root().key("notify"));
     let nexus = pair.key("nexus");
@@ -158,9 +158,9 @@ fn whole_file(written: &mut Written, here: &Key, remote: &Site, local: &Site) ->
     Ok(())
 }
 
-/// The objects to restore and to deploy lie beside the settings, named after the pair.
+/// By default, the objects to restore and to deploy are beside the settings file, named after the pair.
 fn objects(written: &mut Written, pair: &Key, directory: &Path, local: &Site) {
-    // As the shipped rights of the daemon have it.
+    // The namespace that the shipped RBAC manifests allow.
     written.add(&pair.key("limits").key("lease_namespace"), json!("understudy"), Origin::Default);
     let name = written.text(&pair.key("name")).map(str::to_owned);
     let Some(text) = name.filter(|_| local.parts.cluster.is_some()) else { return };
@@ -169,7 +169,7 @@ fn objects(written: &mut Written, pair: &Key, directory: &Path, local: &Site) {
     written.add(&pair.key("deploy").key("manifest"), json!(manifest), Origin::Default);
 }
 
-/// Each site's own way to Nexus: the public URL at the site's address.
+/// Derives each site's address of Nexus: the public URL, connected to the site's own address.
 fn places(written: &mut Written, pair: &Key, sites: [&Site; 2]) {
     let nexus = pair.key("nexus");
     if written.get(&nexus).is_none() {
@@ -203,14 +203,14 @@ fn storage(written: &mut Written, pair: &Key, remote: &Site, local: &Site) -> Re
     if remote.parts.cluster.is_some() && written.get(&pair.key("deploy")).is_some() {
         written.add(&fence.key("workload"), json!(true), Origin::Follows(remote.key.key("cluster")));
     }
-    // What csi-addons promotes it demotes, too.
+    // If csi-addons promotes the images, it also demotes them.
     if let (Some(ceph), true) = (&remote.parts.ceph, rbd == Some(storage.key("rbd"))) {
         written.add(&fence.key("demote"), command("rbd", ceph), Origin::Follows(remote.key.key("ceph")));
     }
     Ok(())
 }
 
-/// Where the images of the pair stand.
+/// The key of the pair's `rbd` settings.
 fn rbd(written: &Written, pair: &Key) -> Option<Key> {
     let storage = pair.key("storage");
     let keys = [storage.key("rbd"), storage.key("volume_replication").key("rbd")];
@@ -224,7 +224,7 @@ fn command(program: &str, ceph: &CephAccess) -> Value {
     json!(words)
 }
 
-/// The probes of both sites, and what counts as the loss of the active one.
+/// Derives the probes of both sites, and the quorum for an outage of the active one.
 fn probes(written: &mut Written, pair: &Key, [remote, local]: [&Site; 2]) -> Result<(), Wrong> {
     let pool = rbd(written, pair).and_then(|rbd| {
         let first = written.text(&rbd.key("images").item(0))?;
@@ -252,12 +252,12 @@ fn probes(written: &mut Written, pair: &Key, [remote, local]: [&Site; 2]) -> Res
     watch_only::all_must_agree(written, pair).map(drop)
 }
 
-/// The probes of a site, each with the part of the site that it follows from.
+/// The probes of a site, each with the key that it is derived from.
 fn probes_of(site: &Site, has_nexus: bool, pool: Option<&str>) -> Vec<(&'static str, Value)> {
     let Site { name, parts, called, .. } = site;
     let mut probes = Vec::new();
     if has_nexus {
-        // All of a site's probes must agree that it is lost, so that the slowest of them decides how soon somebody is asked.
+        // All probes must agree on an outage, so the slowest one determines how soon approval is requested.
         let slow = |what: &str, look: &str, period: &str| json!({ "name": format!("{name}-{what}"), "nexus": look, "period": period, "timeout": "8s", "fall": 2 });
         let status = json!({ "name": format!("{name}-nexus"), "nexus": "status" });
         let deep = [slow("health", "checks", "10s"), slow("canary", "canary", "15s")];
@@ -277,7 +277,8 @@ fn probes_of(site: &Site, has_nexus: bool, pool: Option<&str>) -> Vec<(&'static 
     probes
 }
 
-/// A false alarm costs little where nothing is promoted, so that a shorter hold-down will do: three rounds of the slowest probe.
+/// A false alarm costs little if nothing is promoted, so a shorter hold-down is enough: three rounds of the slowest
+/// probe.
 fn patience(written: &mut Written, pair: &Key) {
     let takeover = pair.key("takeover");
     if written.text(&takeover) == Some("clone") {
@@ -285,7 +286,7 @@ fn patience(written: &mut Written, pair: &Key) {
     }
 }
 
-/// A question expires before the loss that it names is greater than `rpo_max`.
+/// An approval request must expire before the loss that it reports exceeds `rpo_max`.
 fn loss(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
     let rpo_max = pair.key("rpo_max");
     written.add(&rpo_max, json!("30m"), Origin::Default);
@@ -294,7 +295,7 @@ fn loss(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
     let mut lacking = time(pair.key("hold_down"), defaults::hold_down())?;
     lacking += time(pair.key("writeback_window"), defaults::writeback())?;
     if written.text(&pair.key("takeover")) == Some("clone") {
-        // The newest recovery point may be as old as that when the site is lost.
+        // The newest recovery point may be this old when the site fails.
         lacking += time(pair.key("clone").key("every"), OnClone::default().every)?;
     }
     let most = Span(time(rpo_max.clone(), Span::secs(0))?.saturating_sub(lacking));
@@ -304,9 +305,9 @@ fn loss(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
     Ok(())
 }
 
-/// DNS records change from the address of one site to that of the other, and are looked up afterwards.
+/// Derives the route: DNS records change from one site's address to the other's, and are checked afterwards.
 ///
-/// - `is_switched`: whether nothing else is moved. A load balancer is read back, and needs no further proof then.
+/// - `is_switched`: whether only the route moves. A load balancer is read back, so it needs no `route_check` then.
 fn route(written: &mut Written, pair: &Key, remote: &Site, local: &Site, is_switched: bool) {
     let (list, other) = (pair.key("route"), pair.key("url"));
     let url = if written.get(&other).is_some() { other } else { pair.key("nexus").key("public").key("url") };

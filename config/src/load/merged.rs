@@ -1,7 +1,6 @@
-//! Settings put together from the file, from variables, and from what follows from both, with the origin of each.
+//! The settings tree, merged from the file, the environment and the expanded short form, with the origin of each value.
 //!
-//! In: the [`Tree`] of the file, and values to lay over it or to add where nothing is written. Out: settings by their types
-//! ([`Written::read`]), and for each key the place that it comes from.
+//! [`Written::read`] deserializes the result, or a part of it.
 
 use std::collections::BTreeMap;
 use std::fmt::{Arguments, Write};
@@ -16,7 +15,7 @@ use crate::yaml::{explain, options};
 #[derive(Debug, Clone)]
 pub(crate) struct Written {
     tree: Tree,
-    /// Of what the file does not have as it stands here.
+    /// The origin of each value that is not taken from the file as it is.
     origins: BTreeMap<Key, Origin>,
     is_changed: bool,
 }
@@ -24,11 +23,11 @@ pub(crate) struct Written {
 /// Where a setting comes from, if not from the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// From this variable, or argument of the command line.
+    /// Set by this variable or command-line argument.
     Given(String),
-    /// It follows from this key.
+    /// Derived from this key.
     Follows(Key),
-    /// It is so where nobody says otherwise.
+    /// A default.
     Default,
 }
 
@@ -47,7 +46,7 @@ impl Written {
         Self { tree, origins: BTreeMap::new(), is_changed: false }
     }
 
-    /// Whether it is no longer what the file says.
+    /// Whether anything was added to the file's content, or overridden.
     pub(crate) fn is_changed(&self) -> bool {
         self.is_changed
     }
@@ -64,7 +63,7 @@ impl Written {
         self.get(key)?.text()
     }
 
-    /// Lays `value` over what is written at `key`; of a map only the keys that it has.
+    /// Overrides the value at `key`. For a map, only the keys in `value` are overridden.
     pub(crate) fn lay_over(&mut self, key: &Key, value: Tree, given_by: &str) {
         match (self.get(key).map(|known| &known.node), value.node) {
             (Some(Node::Map(_)), Node::Map(entries)) => {
@@ -74,29 +73,29 @@ impl Written {
         }
     }
 
-    /// Adds `value` at `key` if nothing is written there, nor anything else than a map around it.
+    /// Adds `value` at `key`, unless that key is set or one of its parents is not a map.
     pub(crate) fn add(&mut self, key: &Key, value: impl Into<Node>, origin: Origin) {
         if self.get(key).is_none() && self.has_room(key) {
             self.set(key, value.into(), origin);
         }
     }
 
-    /// Says more exactly where a part of what was added comes from.
+    /// Records a more precise origin for a part of an added value.
     pub(crate) fn attribute(&mut self, key: &Key, origin: Origin) {
         self.origins.insert(key.clone(), origin);
     }
 
-    /// Adds what stands at `source` at `key`, too, if nothing is written there.
+    /// Copies the value at `source` to `key`, unless `key` is set.
     pub(crate) fn copy(&mut self, key: &Key, source: &Key) {
         if let Some(value) = self.get(source).cloned() {
             self.add(key, value.node, Origin::Follows(source.clone()));
         }
     }
 
-    /// Has at `key` what stands at `source`.
+    /// Makes `key` equal to `source`.
     ///
     /// # Errors
-    /// If something else is written there: one fact has one place.
+    /// If `key` is set to a different value.
     pub(crate) fn same(&mut self, key: &Key, source: &Key) -> Result<(), Wrong> {
         match (self.get(key), self.get(source)) {
             (Some(known), Some(value)) if known != value => {
@@ -109,14 +108,14 @@ impl Written {
         }
     }
 
-    /// Puts `value` in the place of what is written at `key` and means the same.
+    /// Replaces the value at `key` by a normalized one with the same meaning.
     pub(crate) fn correct(&mut self, key: &Key, value: Node) {
         let at = self.tree.place(key);
         self.tree.set(key, value, at);
         self.is_changed = true;
     }
 
-    /// Has every relative path begin at the directory of `file`, which is returned.
+    /// Resolves every relative path against the directory of `file`, and returns that directory.
     pub(crate) fn resolve_paths_beside(&mut self, file: &Path) -> PathBuf {
         let file = std::path::absolute(file).ok();
         let directory = file.and_then(|file| Some(file.parent()?.to_owned())).unwrap_or_default();
@@ -143,7 +142,7 @@ impl Written {
         self.is_changed = true;
     }
 
-    /// Where `key` is written: what follows from another key is corrected there.
+    /// The key that the user wrote and `key` is derived from. That is where an error must be fixed.
     pub(crate) fn written_at<'a>(&'a self, key: &'a Key) -> &'a Key {
         match self.origin(key) {
             Some(Origin::Follows(source)) => self.written_at(source),
@@ -151,12 +150,12 @@ impl Written {
         }
     }
 
-    /// Where `key` comes from, if it does not stand in the file.
+    /// The origin of `key`, unless it is written in the file.
     pub(crate) fn origin(&self, key: &Key) -> Option<&Origin> {
         self.origins.get(key).or_else(|| self.origin(&key.parent()?))
     }
 
-    /// The variable that `key` comes from in the end.
+    /// The variable that `key` ultimately comes from.
     pub(crate) fn given_by(&self, key: &Key) -> Option<&str> {
         match self.origin(key)? {
             Origin::Given(name) => Some(name),
@@ -171,13 +170,13 @@ impl Written {
         Wrong { key: key.clone(), at: self.tree.place(key), message: message.into(), shown }
     }
 
-    /// What stands at `key`, by its type.
+    /// Deserializes the value at `key`.
     ///
     /// # Errors
-    /// What is wrong with it, and the key.
+    /// The error, and the key that causes it.
     pub(crate) fn read<T: DeserializeOwned>(&self, key: &Key) -> Result<T, Wrong> {
         let Some(tree) = self.get(key) else { return Err(self.wrong(key, format!("{key} is missing: add it"))) };
-        // The parser's errors name a line; with one value in each line it is that of a key.
+        // The parser's errors name a line. With one value on each line, that identifies the key.
         serde_saphyr::from_str_with_options(&in_lines(tree), options()).map_err(|error| {
             let explain::Fault { at, message, shown } = explain::Fault::of(&error);
             let (key, at) = at_line(tree, key, at.map_or(1, |at| at.line));
@@ -189,14 +188,14 @@ impl Written {
 /// The keys whose values are paths.
 const PATHS: [&str; 9] = ["bundle", "ca", "certificate", "config", "file", "key", "keyring", "kubeconfig", "manifest"];
 
-/// The keys with texts of others, which are none of our paths.
+/// The keys whose content belongs to other programs, and has no paths to resolve.
 const NOT_OURS: [&str; 6] = ["body", "equals", "headers", "image_registry", "patch", "private"];
 
 fn resolve(tree: &mut Tree, key: &str, directory: &Path) {
     match &mut tree.node {
         Node::Scalar(Scalar::Text(text)) => match text.strip_prefix("file:") {
             Some(path) => *text = format!("file:{}", directory.join(path).display()),
-            // Where a secret may stand, too, it may be in a variable.
+            // A secret may also be a reference to a variable.
             None if PATHS.contains(&key) && !text.starts_with("env:") => {
                 *text = directory.join(&*text).display().to_string()
             }
@@ -211,19 +210,19 @@ fn resolve(tree: &mut Tree, key: &str, directory: &Path) {
     }
 }
 
-/// `tree` as JSON with each key and each value in a line of its own.
+/// `tree` as JSON, with each key and each value on its own line.
 fn in_lines(tree: &Tree) -> String {
     let mut text = String::new();
     lines(tree, &Key::root(), "", &mut |line, _, _| writeln!(text, "{line}").expect("a text takes everything"));
     text
 }
 
-/// `tree` as it may stand behind a key.
+/// `tree` on one line.
 pub(crate) fn one_line(tree: &Tree) -> String {
     in_lines(tree).replace(":\n", ": ").replace('\n', "")
 }
 
-/// What [`in_lines`] wrote into line `wanted`, counted from 1: its key, and where that stands in the file.
+/// The key on line `wanted` (from 1) of the output of [`in_lines`], and its position in the file.
 fn at_line(tree: &Tree, key: &Key, wanted: u64) -> (Key, Position) {
     let (mut number, mut found) = (0, (key.clone(), tree.at));
     lines(tree, key, "", &mut |_, key, at| {
@@ -235,7 +234,7 @@ fn at_line(tree: &Tree, key: &Key, wanted: u64) -> (Key, Position) {
     found
 }
 
-/// Gives each line of [`in_lines`] to `line`, with its key and the place of that.
+/// Calls `line` for each line of [`in_lines`], with its key and that key's position.
 fn lines(tree: &Tree, key: &Key, before: &str, line: &mut impl FnMut(Arguments<'_>, &Key, Position)) {
     let comma = |n| if n == 0 { "" } else { "," };
     match &tree.node {

@@ -1,4 +1,4 @@
-//! `UNDERSTUDY__…` variables, laid over the file. The `config` crate takes them out of the environment.
+//! `UNDERSTUDY__…` variables, which override values of the file. The `config` crate reads them from the environment.
 //!
 //! `UNDERSTUDY__PAIRS__0__HOLD_DOWN=2m` stands for `pairs[0].hold_down`. The value is YAML, so that a list or a map can be given
 //! too. A key is written in capitals, two underscores separate it from the next, and a number is an item of a list that the file has.
@@ -14,7 +14,7 @@ use crate::yaml::tree::{Key, Position, Tree};
 
 const PREFIX: &str = "UNDERSTUDY__";
 
-/// One variable of ours.
+/// One override.
 #[derive(Debug, Clone)]
 pub(crate) struct Variable {
     pub(crate) name: String,
@@ -37,7 +37,7 @@ impl Unfit {
     }
 }
 
-/// Those of `variables` that are ours, by name.
+/// The overrides among `variables`, sorted by name.
 pub(crate) fn ours(variables: impl IntoIterator<Item = (OsString, OsString)>) -> Result<Vec<Variable>, Unfit> {
     let (mut ours, mut texts) = (Vec::new(), HashMap::new());
     for (name, value) in variables {
@@ -62,12 +62,12 @@ pub(crate) fn ours(variables: impl IntoIterator<Item = (OsString, OsString)>) ->
         let name = format!("{PREFIX}{}", path.to_ascii_uppercase().replace('.', "__"));
         ours.push(variable(name, &path, &value.into_string().unwrap_or_default())?);
     }
-    // The shorter key first: a whole map, then what is changed in it.
+    // Apply the shorter key first: a whole map, then changes within it.
     ours.sort_by(|left: &Variable, right| left.key.cmp(&right.key));
     Ok(ours)
 }
 
-/// - `path`: the key's names in small letters, with dots between them.
+/// - `path`: the parts of the key in lower case, separated by dots.
 fn variable(name: String, path: &str, text: &str) -> Result<Variable, Unfit> {
     let mut key = Key::root();
     for segment in path.split('.') {
@@ -82,10 +82,10 @@ fn variable(name: String, path: &str, text: &str) -> Result<Variable, Unfit> {
     Ok(Variable { name, key, value })
 }
 
-/// Lays `variables` over what the file says.
+/// Applies the overrides.
 pub(crate) fn lay_over(written: &mut Written, variables: &[Variable]) -> Result<(), Unfit> {
     for Variable { name, key, value } in variables {
-        // A list is changed in place and never grows: an item past its end would leave a hole.
+        // A list never grows, because an item past its end would leave a gap.
         for (list, number) in key.items() {
             let has = written.get(&list).map_or(0, Tree::len);
             if number >= has {

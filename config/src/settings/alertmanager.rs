@@ -20,7 +20,7 @@ const REPEAT: Span = Span::secs(60);
 #[schemars(with = "Written")]
 pub struct Alertmanager(pub AlertmanagerKeys);
 
-/// Everything that can be said of an Alertmanager.
+/// All settings of an Alertmanager.
 #[derive(Debug, Clone, PartialEq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AlertmanagerKeys {
@@ -41,13 +41,13 @@ pub struct AlertmanagerKeys {
     /// PEM file with the roots to trust instead of the system's.
     #[serde(default)]
     pub ca: Option<PathBuf>,
-    /// An HTTP proxy that leads there.
+    /// The HTTP proxy to use.
     #[serde(default)]
     pub proxy: Option<Url>,
     /// Added to every alert.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
-    /// The annotation of this name; `{kind}` in it stands for the alert's kind.
+    /// Sets the annotation `runbook_url`; `{kind}` is replaced by the kind of the alert.
     #[serde(default)]
     pub runbook_url: Option<String>,
     /// How often open alerts are sent again; 1m if left out.
@@ -71,7 +71,7 @@ impl Alertmanager {
         self.0.url.0.first().expect("an empty list is refused when it is read")
     }
 
-    /// Whether nothing but addresses is said.
+    /// Whether only addresses are set.
     #[must_use]
     pub fn is_plain(&self) -> bool {
         self.0 == AlertmanagerKeys { url: self.0.url.clone(), ..AlertmanagerKeys::default() }
@@ -126,7 +126,7 @@ impl<'de> Deserialize<'de> for Urls {
     }
 }
 
-/// Reads each form by itself: an untagged enum would hide which key is wrong.
+/// Parses each form separately: an untagged enum would hide which key is wrong.
 struct Forms {
     takes_keys: bool,
 }

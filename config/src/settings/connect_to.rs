@@ -5,12 +5,12 @@ use std::net::{IpAddr, SocketAddr};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// `IP` or `IP:PORT`; without a port the URL's own.
+/// `IP` or `IP:PORT`. Without a port, the URL's port is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConnectTo {
     /// The address.
     pub ip: IpAddr,
-    /// Another port than the URL's.
+    /// The port, if it differs from the URL's.
     pub port: Option<u16>,
 }
 

@@ -1,8 +1,8 @@
-//! What a setting is when the file does not say.
+//! The default values of the settings.
 
 use crate::Span;
 
-/// For a time that only one setting has, and that is written beside it.
+/// For a default that only one setting has, so that it can be written at that setting.
 pub(super) fn secs<const SECONDS: u64>() -> Span {
     Span::secs(SECONDS)
 }
@@ -63,7 +63,7 @@ pub(super) fn ceph() -> Vec<String> {
     vec!["ceph".into()]
 }
 
-/// As csi-addons' own manifests have it, from 0.5 to 0.14.
+/// The names in csi-addons' own manifests, from 0.5 to 0.14.
 pub(super) fn leases() -> Vec<String> {
     vec!["csi-addons-system/e8cd140a.openshift.io".into()]
 }
@@ -92,7 +92,7 @@ pub(super) fn algorithm() -> String {
     "hmac-sha256".into()
 }
 
-/// The service regions of the US; those of the EU have an address of their own.
+/// The US service region. The EU region has another address.
 pub(super) fn pagerduty() -> url::Url {
     "https://events.pagerduty.com/v2/enqueue".parse().expect("it is a URL")
 }

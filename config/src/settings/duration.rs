@@ -7,7 +7,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A length of time as it stands in the file.
+/// A duration in the settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Span(pub Duration);
 
@@ -21,7 +21,7 @@ impl Span {
         Self(Duration::from_secs(seconds))
     }
 
-    /// What `text` says; a day has 24 hours. None if it is no length of time.
+    /// Parses `text`; a day has 24 hours. `None` if it is not a duration.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let of_days = || text.parse::<jiff::Span>().ok()?.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).ok();

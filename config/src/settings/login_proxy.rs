@@ -1,4 +1,4 @@
-//! A reverse proxy that logs people in, and names them in headers.
+//! A reverse proxy that authenticates users, and passes their names in headers.
 
 use std::net::IpAddr;
 
@@ -7,19 +7,19 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 settings! {
-    /// A reverse proxy that logs people in to the page. Whoever it names may read.
+    /// A reverse proxy that authenticates users of the web UI. Every user that it names may read.
     pub struct LoginProxy {
-        /// Its addresses or networks. The headers of anybody else are ignored.
+        /// The addresses or networks of the proxy. The headers are ignored in requests from elsewhere.
         pub from: Vec<Network>,
         /// The header in which it names the user.
         pub user_header: String,
-        /// The header in which it names the user's groups, with commas between them.
+        /// The header with the user's groups, separated by commas.
         #[serde(default)]
         pub groups_header: Option<String>,
-        /// Users who may answer questions.
+        /// Users who may approve or decline.
         #[serde(default)]
         pub approvers: Vec<String>,
-        /// Groups whose members may answer questions.
+        /// Groups whose members may approve or decline.
         #[serde(default)]
         pub approver_groups: Vec<String>,
     }
@@ -32,7 +32,7 @@ settings! {
 pub struct Network(IpNet);
 
 impl Network {
-    /// Whether `address` is in it, also as a socket of IPv6 reports one of IPv4.
+    /// Whether it contains `address`, which may be an IPv4-mapped IPv6 address.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
         self.0.contains(&address.to_canonical())

@@ -1,4 +1,4 @@
-//! The file, as types. Each field is a key of `example.yaml`, which is the manual.
+//! The types of the settings file. Each field is a key of `example.yaml`, which documents them.
 //!
 //! Start reading at [`Config`]. Every enum of kinds is written as a map with one key: `storage: { rbd: … }`. A probe's kind is
 //! one flat key beside its settings: `nexus: status`.
@@ -50,12 +50,12 @@ pub use sites::*;
 pub use storage::*;
 
 settings! {
-    /// The whole file.
+    /// The settings file.
     pub struct Config {
-        /// Short form: which of `sites` the daemon runs at. `--here` and `UNDERSTUDY_HERE` go before it.
+        /// Short form: which of `sites` the daemon runs at. `--here` and `UNDERSTUDY_HERE` override it.
         #[serde(default, skip_serializing)]
         pub here: Short<String>,
-        /// Short form: the two sites. What is not written elsewhere follows from them.
+        /// Short form: the two sites. Settings that are left out are derived from them.
         #[serde(default, skip_serializing)]
         pub sites: Short<Sites>,
         /// Short form: `notify` of each pair that has none of its own.
@@ -77,15 +77,15 @@ settings! {
         /// How the two clusters are reached.
         #[serde(default)]
         pub clusters: Clusters,
-        /// What must work so that the daemon can judge the active site.
+        /// What must work before the daemon trusts its probes of the active site.
         pub self_checks: Vec<SelfCheck>,
-        /// When the daemon does not trust itself, and limits over all pairs.
+        /// When failover is suspended after a problem of the daemon itself, and limits across all pairs.
         #[serde(default)]
         pub doubt: Doubt,
         /// Where logs and traces go.
         #[serde(default)]
         pub telemetry: Telemetry,
-        /// A heartbeat to a dead-man service, which pages when it stops.
+        /// A heartbeat to a dead man's switch, which alerts when it stops.
         #[serde(default)]
         pub heartbeat: Option<Heartbeat>,
         /// The protected pairs.
@@ -109,19 +109,20 @@ settings! {
     pub struct Listen {
         /// Where it listens.
         pub address: std::net::SocketAddr,
-        /// Certificate and key; without, only `/live`, `/ready` and, if wanted, `/metrics` and the witness are served.
+        /// Certificate and key. Without them, only `/live`, `/ready` and, if enabled, `/metrics` and the witness are
+        /// served.
         #[serde(default)]
         pub tls: Option<Tls>,
-        /// Who may do what.
+        /// The bearer tokens of the API.
         #[serde(default)]
         pub tokens: Vec<Token>,
-        /// A reverse proxy that logs people in to the page.
+        /// A reverse proxy that authenticates users of the web UI.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub login_proxy: Option<LoginProxy>,
-        /// The address at which people reach the page, here or at a proxy before it. Notices then carry links to it.
+        /// The public URL of the web UI, on this daemon or on a proxy in front of it. Notices then contain links.
         #[serde(default)]
         pub public_url: Option<url::Url>,
-        /// Whether the holder of a question's link may answer it without a log-in.
+        /// Whether anyone with the link of an approval request may answer it without logging in.
         #[serde(default)]
         pub answer_by_link: bool,
         /// Whether `/metrics` is served here.
@@ -134,9 +135,9 @@ settings! {
 }
 
 settings! {
-    /// How this daemon is a witness.
+    /// The settings of this daemon as a witness.
     pub struct Testify {
-        /// Where it runs. It is part of each signed answer, so that no daemon can take it for another kind.
+        /// Where it runs. Each signed response includes this, so that no daemon mistakes it for another kind.
         #[schemars(with = "names::WitnessKindName")]
         pub kind: understudy_core::WitnessKind,
         /// Signs what this daemon reports.
@@ -157,7 +158,7 @@ settings! {
 settings! {
     /// A bearer token.
     pub struct Token {
-        /// Whose it is; journaled as the author.
+        /// The owner, who is journaled as the author of commands.
         pub subject: String,
         /// What it allows.
         pub role: ApiRole,
@@ -172,23 +173,23 @@ settings! {
 pub enum ApiRole {
     /// May read.
     Viewer,
-    /// May answer requests.
+    /// May also approve or decline.
     Approver,
-    /// May order plans, retry, skip, abandon, pause.
+    /// May also start runs, retry, skip, abandon and pause.
     Operator,
 }
 
-/// When the daemon does not trust itself, and limits over all pairs.
+/// When failover is suspended after a problem of the daemon itself, and limits across all pairs.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Doubt {
-    /// The daemon was stopped for longer than this: a stall.
+    /// A pause of the daemon that is longer than this is a stall.
     pub stall: Span,
     /// The wall clock may jump by this much.
     pub clock_jump: Span,
     /// Failover stays suspended for this long after a failed self-check, a stall or a jump.
     pub blind_for: Span,
-    /// A failed self-check, a copy older than `rpo_max` or a missing standby is an alert after this time.
+    /// A failed self-check, a copy older than `rpo_max` or a missing standby raises an alert after this time.
     pub page_after: Span,
     /// At most this many automatic failovers over all pairs ...
     pub automatic_max: u32,
@@ -231,18 +232,18 @@ impl Default for Telemetry {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LogFormat {
-    /// For the eye.
+    /// For people.
     Text,
-    /// For the machine.
+    /// For log collectors.
     Json,
 }
 
 settings! {
-    /// A heartbeat to a dead-man service.
+    /// A heartbeat to a dead man's switch.
     pub struct Heartbeat {
-        /// Where it goes.
+        /// The URL to call.
         pub url: url::Url,
-        /// How often.
+        /// The interval.
         #[serde(default = "defaults::secs::<30>")]
         pub every: Span,
     }

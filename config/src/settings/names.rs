@@ -1,4 +1,4 @@
-//! The core's words by their names in the file, for the schema alone: the core reads and writes them, and knows no schema.
+//! Copies of the core's enums for the JSON Schema of the settings.
 
 #![expect(dead_code, reason = "the schema is all that is wanted of them")]
 

@@ -1,7 +1,7 @@
 //! The services that alerts and events can go to.
 //!
-//! The address of a chat room lets everybody write there who knows it, so that it stands here by reference, like any secret. Start
-//! reading at [`Notify`].
+//! Anyone who knows the URL of a chat room can post there, so the settings refer to it like any secret. Start reading
+//! at [`Notify`].
 
 use std::path::PathBuf;
 
@@ -56,18 +56,18 @@ impl Serialize for Notify {
     }
 }
 
-/// A chat room: its address, or more.
+/// A chat room: its URL alone, or a map with more keys.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(from = "WrittenRoom", into = "WrittenRoom")]
 #[schemars(with = "WrittenRoom")]
 pub struct Room {
     /// Its address, which is a secret.
     pub url: SecretRef,
-    /// Signs each message, where the room asks for that.
+    /// The secret that signs each message, if the room requires one.
     pub secret: Option<SecretRef>,
     /// PEM file with the roots to trust instead of the system's.
     pub ca: Option<PathBuf>,
-    /// An HTTP proxy that leads there.
+    /// The HTTP proxy to use.
     pub proxy: Option<Url>,
 }
 
@@ -92,7 +92,7 @@ struct MoreOfRoom {
     /// PEM file with the roots to trust instead of the system's.
     #[serde(default)]
     ca: Option<PathBuf>,
-    /// An HTTP proxy that leads there.
+    /// The HTTP proxy to use.
     #[serde(default)]
     proxy: Option<Url>,
 }
@@ -115,7 +115,7 @@ impl From<Room> for WrittenRoom {
     }
 }
 
-/// A service of PagerDuty: its integration key, or more.
+/// A PagerDuty service: its integration key alone, or a map with more keys.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(from = "WrittenPagerduty", into = "WrittenPagerduty")]
 #[schemars(with = "WrittenPagerduty")]
@@ -126,7 +126,7 @@ pub struct Pagerduty {
     pub url: Url,
     /// PEM file with the roots to trust instead of the system's.
     pub ca: Option<PathBuf>,
-    /// An HTTP proxy that leads there.
+    /// The HTTP proxy to use.
     pub proxy: Option<Url>,
 }
 
@@ -151,7 +151,7 @@ struct MoreOfPagerduty {
     /// PEM file with the roots to trust instead of the system's.
     #[serde(default)]
     ca: Option<PathBuf>,
-    /// An HTTP proxy that leads there.
+    /// The HTTP proxy to use.
     #[serde(default)]
     proxy: Option<Url>,
 }
@@ -174,7 +174,7 @@ impl From<Pagerduty> for WrittenPagerduty {
     }
 }
 
-/// A program with its arguments, or with its time-out too.
+/// A program: a list with its arguments, or a map that also has a timeout.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(from = "WrittenProgram", into = "WrittenProgram")]
 #[schemars(with = "WrittenProgram")]

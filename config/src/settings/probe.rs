@@ -11,19 +11,19 @@ use super::certificate::CertificateProbe;
 use super::{defaults, names};
 use crate::{ConnectTo, SecretRef, Span};
 
-/// What must work so that the daemon can judge the active site.
+/// What must work before the daemon trusts its probes of the active site.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(try_from = "WrittenSelfCheck")]
 #[schemars(with = "WrittenSelfCheck")]
 pub struct SelfCheck {
     /// Its name.
     pub name: String,
-    /// How it is read.
+    /// Its kind.
     #[serde(flatten)]
     pub look: Look,
-    /// Checks of one group stand in for each other: one that works is enough.
+    /// Checks of one group are alternatives: one that works is enough.
     pub group: Option<String>,
-    /// Start-to-start time of its grid.
+    /// The time from one start to the next.
     pub period: Span,
     /// Total time-out of one probe.
     pub timeout: Span,
@@ -41,20 +41,20 @@ pub struct Probe {
     /// Its kind.
     #[serde(flatten)]
     pub look: Look,
-    /// Start-to-start time of its grid.
+    /// The time from one start to the next.
     pub period: Span,
     /// Total time-out of one probe.
     pub timeout: Span,
     /// Time-out of the connection alone; two thirds of `timeout` if left out.
     pub connect_timeout: Option<Span>,
-    /// Consecutive Down readings that count.
+    /// How many consecutive Down readings make it down.
     pub fall: u32,
-    /// Consecutive Up readings that count.
+    /// How many consecutive Up readings make it up.
     pub rise: u32,
 }
 
 impl Probe {
-    /// What it reports on, by its kind if the file does not say.
+    /// Its domain: the configured one, or the default of its kind.
     #[must_use]
     pub fn speaks_about(&self) -> Domain {
         self.domain.unwrap_or(match self.look {
@@ -66,8 +66,8 @@ impl Probe {
         })
     }
 
-    /// Whether it can report Down. A mirror never is, since it looks the same whether the active site or
-    /// the line to it is down; nor is Rook, which reports what it saw a minute ago.
+    /// Whether it can report Down. `rbd_mirror` cannot, because an outage of the active site and one of the network
+    /// look the same to it. Nor can `rook`, whose data is up to a minute old, or the certificate probe.
     #[must_use]
     pub fn votes(&self) -> bool {
         !matches!(self.look, Look::RbdMirror(_) | Look::Rook(_) | Look::Kind(_))
@@ -78,7 +78,7 @@ impl Probe {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Look {
-    /// A Nexus of this pair, one of its aspects.
+    /// One aspect of the pair's Nexus.
     Nexus(NexusLook),
     /// An API server: `primary` or `standby` of `clusters`.
     Kubernetes(Which),
@@ -92,7 +92,7 @@ pub enum Look {
     Http(HttpLook),
     /// A TCP connection.
     Tcp(TcpLook),
-    /// A DNS question.
+    /// A DNS query.
     Dns(DnsLook),
     /// A program: exit 0 = Up, 1 = Down, anything else Unknown.
     Exec(ExecLook),
@@ -101,7 +101,7 @@ pub enum Look {
 }
 
 impl Look {
-    /// The key that it is written as.
+    /// Its key in the settings.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -119,7 +119,7 @@ impl Look {
     }
 }
 
-/// What has to be written with its kind as a flat key: serde's `flatten` would lose the line of every error.
+/// Defines a struct with one optional key for each kind. With serde's `flatten`, errors would lose their line.
 macro_rules! with_look {
     ($(#[$doc:meta])* struct $name:ident { $($(#[$fdoc:meta])* $field:ident: $type:ty,)* }) => {
         $(#[$doc])*
@@ -128,7 +128,7 @@ macro_rules! with_look {
         #[schemars(extend("oneOf" = KINDS.map(|kind| serde_json::json!({ "required": [kind] }))))]
         struct $name {
             $($(#[$fdoc])* $field: $type,)*
-            /// A Nexus of this pair, one of its aspects.
+            /// One aspect of the pair's Nexus.
             #[serde(default)]
             nexus: Option<NexusLook>,
             /// An API server: `primary` or `standby` of `clusters`.
@@ -149,13 +149,13 @@ macro_rules! with_look {
             /// A TCP connection.
             #[serde(default)]
             tcp: Option<TcpLook>,
-            /// A DNS question.
+            /// A DNS query.
             #[serde(default)]
             dns: Option<DnsLook>,
             /// A program: exit 0 = Up, 1 = Down, anything else Unknown.
             #[serde(default)]
             exec: Option<ExecLook>,
-            /// `certificate`: the certificate of the public name, long before it expires.
+            /// `certificate`: warns before the certificate of the public name expires.
             #[serde(default)]
             kind: Option<CertificateProbe>,
         }
@@ -194,15 +194,15 @@ fn only_look(name: &str, mut found: Vec<Look>) -> Result<Look, String> {
 }
 
 with_look! {
-    /// What must work so that the daemon can judge the active site.
+    /// What must work before the daemon trusts its probes of the active site.
     struct WrittenSelfCheck {
         /// Its name.
         name: String,
-        /// Checks of one group stand in for each other: one that works is enough. `http`, `tcp` and `dns` are in the group
-        /// `neutral` if left out; any other kind stands alone and must itself work.
+        /// Checks of one group are alternatives: one that works is enough. `http`, `tcp` and `dns` are in the group
+        /// `neutral` by default. Any other kind has no group, and must work.
         #[serde(default)]
         group: Option<String>,
-        /// Start-to-start time of its grid.
+        /// The time from one start to the next.
         #[serde(default = "defaults::period")]
         period: Span,
         /// Total time-out of one probe.
@@ -230,7 +230,7 @@ with_look! {
         #[serde(default)]
         #[schemars(with = "Option<names::DomainName>")]
         domain: Option<Domain>,
-        /// Start-to-start time of its grid.
+        /// The time from one start to the next.
         #[serde(default = "defaults::period")]
         period: Span,
         /// Total time-out of one probe.
@@ -239,10 +239,10 @@ with_look! {
         /// Time-out of the connection alone; two thirds of `timeout` if left out.
         #[serde(default)]
         connect_timeout: Option<Span>,
-        /// Consecutive Down readings that count.
+        /// How many consecutive Down readings make it down.
         #[serde(default = "defaults::fall")]
         fall: u32,
-        /// Consecutive Up readings that count.
+        /// How many consecutive Up readings make it up.
         #[serde(default = "defaults::rise")]
         rise: u32,
     }
@@ -258,13 +258,13 @@ impl TryFrom<WrittenProbe> for Probe {
     }
 }
 
-/// Which aspect of a Nexus.
+/// The aspect of a Nexus to probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum NexusLook {
-    /// Does the web layer answer, and is it the right one?
+    /// The web layer responds, and it is the configured Nexus.
     Status,
-    /// Does it report that it takes writes?
+    /// Nexus reports that it accepts writes.
     Writable,
     /// The named system checks.
     Checks,
@@ -276,14 +276,14 @@ pub enum NexusLook {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Which {
-    /// That of the active site.
+    /// The cluster of the active site.
     Primary,
-    /// That of the standby site.
+    /// The cluster of the standby site.
     Standby,
 }
 
 impl Which {
-    /// The key that it is written as.
+    /// Its key in the settings.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Which::Primary => "primary",
@@ -331,7 +331,7 @@ settings! {
 }
 
 impl CephLook {
-    /// The program with the arguments that lead it to this cluster.
+    /// The `rbd` program with the arguments that select this cluster.
     #[must_use]
     pub fn command(&self) -> Vec<String> {
         let mut words = self.rbd.clone();
@@ -345,15 +345,15 @@ impl CephLook {
 settings! {
     /// An HTTP GET on a new connection. Redirects are followed unless `expect` names their code.
     pub struct HttpLook {
-        /// What to get.
+        /// The URL to request.
         pub url: url::Url,
-        /// Where to connect instead.
+        /// Where to connect instead of resolving the URL's host.
         #[serde(default)]
         pub connect_to: Option<ConnectTo>,
         /// Codes that are Up; any of 2xx if left out.
         #[serde(default)]
         pub expect: Vec<u16>,
-        /// A text that the right answer contains.
+        /// A text that the response must contain.
         #[serde(default)]
         pub contains: Option<String>,
         /// PEM file with the roots to trust instead of the system's.
@@ -377,7 +377,7 @@ settings! {
 }
 
 settings! {
-    /// A DNS question.
+    /// A DNS query.
     pub struct DnsLook {
         /// The name to ask for.
         pub name: String,

@@ -8,7 +8,7 @@ use understudy_core::AlertSeverity;
 use super::chat::chat_services;
 use super::{Alertmanager, AlertmanagerKeys, ChatService, Notify, Pagerduty, Program, Room, Urls, Webhook};
 
-/// Who gets alerts and events.
+/// A receiver of alerts and events.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(try_from = "WrittenReceiver")]
 #[schemars(with = "WrittenReceiver")]
@@ -24,7 +24,7 @@ pub struct Receiver {
 /// What a receiver is sent, and how.
 #[derive(Debug, Clone, PartialEq, Default, Serialize)]
 pub struct Wishes {
-    /// Nothing of a lower severity.
+    /// The lowest severity that is sent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub severity: Option<AlertSeverity>,
     /// Only these events.
@@ -33,7 +33,7 @@ pub struct Wishes {
     /// The language of messages for people.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub language: Option<NoticeLanguage>,
-    /// The zone of the times in them.
+    /// The time zone of those messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
 }
@@ -44,7 +44,7 @@ pub struct Wishes {
 pub enum EventName {
     /// An alert has opened.
     Page,
-    /// An alert is over.
+    /// An alert is resolved.
     Recovered,
     /// An approval is requested.
     Request,
@@ -61,7 +61,7 @@ pub enum EventName {
 }
 
 impl EventName {
-    /// As it is written.
+    /// Its name in the settings.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -99,7 +99,7 @@ impl Wishes {
 }
 
 impl Receiver {
-    /// One receiver for each server: the members of an Alertmanager's cluster are kept up to date one by one.
+    /// One receiver for each server: every member of an Alertmanager cluster is updated separately.
     #[must_use]
     pub fn each_server(&self) -> Vec<Receiver> {
         let Notify::Alertmanager(cluster) = &self.to else { return vec![self.clone()] };
@@ -124,7 +124,7 @@ fn one_service() -> Vec<serde_json::Value> {
 
 macro_rules! written_receiver {
     ($($(#[$doc:meta])* $variant:ident: $key:ident, hosts $hosts:expr, signed $signed:literal;)*) => {
-        /// Who gets alerts and events: one service, and what it is sent.
+        /// A receiver of alerts and events: one service, and what it is sent.
         #[derive(Deserialize, JsonSchema)]
         #[serde(deny_unknown_fields)]
         #[schemars(extend("oneOf" = one_service()))]
@@ -153,10 +153,10 @@ macro_rules! written_receiver {
             /// Only these events are sent.
             #[serde(default)]
             events: Option<Vec<EventName>>,
-            /// Of chat messages and e-mail; `en` if left out.
+            /// The language of chat messages and e-mail; `en` if left out.
             #[serde(default)]
             language: Option<NoticeLanguage>,
-            /// Of the times in them, such as `Asia/Shanghai` or `'+08:00'`; UTC if left out.
+            /// Their time zone, such as `Asia/Shanghai` or `'+08:00'`; UTC if left out.
             #[serde(default)]
             time_zone: Option<String>,
         }

@@ -1,4 +1,4 @@
-//! Is it the right Nexus, and do users reach it: verify and route.
+//! The settings of the steps `verify`, `route` and `route-check`.
 
 mod destination;
 mod dns_update;
@@ -16,18 +16,18 @@ use super::{HttpLook, defaults};
 use crate::{SecretRef, Span};
 
 settings! {
-    /// Is it the right Nexus, with the right data?
+    /// Checks that the right Nexus runs, with the right data.
     pub struct Verify {
         /// Repositories that must be there.
         #[serde(default)]
         pub repositories: Vec<String>,
-        /// Artifacts that must come back whole.
+        /// Artifacts that must be downloaded intact.
         #[serde(default)]
         pub artifacts: Vec<Artifact>,
-        /// For a service that is no Nexus: a GET at the standby site that must be 2xx.
+        /// For a service other than Nexus: a GET at the standby site that must return 2xx.
         #[serde(default)]
         pub http: Option<HttpLook>,
-        /// Time for the whole step.
+        /// The timeout of the step.
         #[serde(default = "defaults::secs::<120>")]
         pub within: Span,
         /// The route may be switched for this long after `verify`.
@@ -60,7 +60,7 @@ pub enum RouteTarget {
 }
 
 impl RouteTarget {
-    /// The records that a name has after the switch, if the value that means the standby site can be read as such.
+    /// The records of the name after the switch, if the standby site's value is a list of DNS records.
     #[must_use]
     pub fn destination(&self) -> Option<Destination> {
         match self {
@@ -70,7 +70,7 @@ impl RouteTarget {
         }
     }
 
-    /// Has it lead to the active site instead of the standby site.
+    /// Reverses the target, so that it routes to the active site.
     pub(super) fn turn(&mut self) -> Result<(), &'static str> {
         match self {
             RouteTarget::DnsUpdate(update) => {
@@ -79,7 +79,7 @@ impl RouteTarget {
             }
             RouteTarget::Switch(switch) => {
                 std::mem::swap(&mut switch.from, &mut switch.to);
-                // The object stays where it is, and the two clusters trade their roles.
+                // The object stays in its cluster, but the two clusters swap roles.
                 if let (Switch::KUBERNETES, Some(with)) = (switch.kind.as_str(), switch.with.as_object_mut()) {
                     let is_primary = with.get("cluster").is_some_and(|cluster| cluster == "primary");
                     with.insert("cluster".into(), if is_primary { "standby" } else { "primary" }.into());
@@ -105,13 +105,13 @@ settings! {
     pub struct Switch {
         /// The kind: `kubernetes`, `external_dns` or `program`.
         pub kind: String,
-        /// The value that means the active site; any other value than these two stops the step.
+        /// The value for the active site. A value other than `from` or `to` stops the step.
         #[schemars(default)]
         pub from: String,
-        /// The value that means the standby site.
+        /// The value for the standby site.
         #[schemars(default)]
         pub to: String,
-        /// What the kind needs: docs/routes.md has the keys of each.
+        /// The settings of the kind; see docs/routes.md.
         #[schemars(default, with = "serde_json::Map<String, serde_json::Value>")]
         pub with: serde_json::Value,
         /// Total time-out of each call.
@@ -135,54 +135,56 @@ pub struct RouteWebhook {
     /// The call that switches.
     #[serde(flatten)]
     pub call: Webhook,
-    /// The call that reads the value back; without it the answer to the switch counts.
+    /// The call that reads the value back. Without it, the response to the switch is trusted.
     pub read: Option<ReadBack>,
 }
 
 settings! {
     /// A call that reads a value.
     pub struct ReadBack {
-        /// A GET.
+        /// The URL to GET.
         pub url: url::Url,
         /// JSON pointer (RFC 6901) into the answer.
         pub pointer: String,
-        /// The value that means the standby site.
+        /// The value for the standby site.
         pub expect: String,
-        /// The value that means the active site; any other value than these two stops the step.
+        /// The value for the active site. A value other than `from` or `to` stops the step.
         #[serde(default)]
         pub before: Option<String>,
     }
 }
 
-/// The keys of a webhook, for the two types that hold them: serde's `flatten` would lose the line of every error.
+/// Defines a struct with the keys of a webhook. With serde's `flatten`, errors would lose their line.
 macro_rules! with_webhook {
     ($(#[$doc:meta])* $vis:vis struct $name:ident { $($(#[$fdoc:meta])* pub $field:ident: $type:ty,)* }) => {
         $(#[$doc])*
         #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
         #[serde(deny_unknown_fields)]
         $vis struct $name {
-            /// Where.
+            /// The URL to call.
             pub url: url::Url,
-            /// How.
+            /// The HTTP method.
             #[serde(default = "defaults::method")]
             pub method: String,
-            /// More headers.
+            /// Additional headers.
             #[serde(default)]
             pub headers: BTreeMap<String, String>,
             /// Headers whose value is a secret, such as `authorization`.
             #[serde(default)]
             pub secret_headers: BTreeMap<String, SecretRef>,
-            /// The body: any JSON, in whose texts `{{pair}}`, `{{site}}`, `{{run}}`, `{{step}}`, `{{epoch}}`, `{{key}}`, `{{event}}`, `{{message}}`, `{{link}}`, `{{before}}`, `{{to}}` and `{{secret:NAME}}` are replaced. A standard event if left out.
+            /// The body: any JSON. In its strings, `{{pair}}`, `{{site}}`, `{{run}}`, `{{step}}`, `{{epoch}}`,
+            /// `{{key}}`, `{{event}}`, `{{message}}`, `{{link}}`, `{{before}}`, `{{to}}` and `{{secret:NAME}}` are
+            /// replaced. A standard event if left out.
             #[serde(default)]
             #[schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")]
             pub body: Option<serde_json::Value>,
             /// The secrets that the body may use as `{{secret:NAME}}`, by their names.
             #[serde(default)]
             pub secrets: BTreeMap<String, SecretRef>,
-            /// The secret that signs (`whsec_…` or raw).
+            /// The signing secret (`whsec_…` or raw).
             #[serde(default)]
             pub secret: Option<SecretRef>,
-            /// Codes that mean done; any of 2xx if left out.
+            /// Status codes that mean success; any 2xx if left out.
             #[serde(default)]
             pub expect: Vec<u16>,
             /// A field of the answer that must have a value.
@@ -194,8 +196,8 @@ macro_rules! with_webhook {
             /// PEM file with the roots to trust instead of the system's.
             #[serde(default)]
             pub ca: Option<PathBuf>,
-            /// An HTTP proxy that leads there. Without it there is none, but for notices that can not be delivered directly: these take
-            /// that of the environment.
+            /// The HTTP proxy to use. Without it the call is direct; only a notice that cannot be delivered directly
+            /// tries the proxy of the environment.
             #[serde(default, skip_serializing_if = "Option::is_none")]
             pub proxy: Option<url::Url>,
             $($(#[$fdoc])* pub $field: $type,)*
@@ -211,7 +213,7 @@ with_webhook! {
 with_webhook! {
     /// A route switched by webhook, and read back.
     struct WrittenRouteWebhook {
-        /// The call that reads the value back; without it the answer to the switch counts.
+        /// The call that reads the value back. Without it, the response to the switch is trusted.
         #[serde(default)]
         pub read: Option<ReadBack>,
     }
@@ -249,7 +251,7 @@ settings! {
 }
 
 settings! {
-    /// Proof from outside that the public name leads to the standby site.
+    /// Checks from outside that the public name resolves to the standby site.
     pub struct RouteCheck {
         /// The name to resolve; the public URL's host if left out.
         #[serde(default)]
@@ -257,7 +259,8 @@ settings! {
         /// Authoritative servers: all must answer with the new address.
         #[serde(default)]
         pub authoritative: Vec<std::net::SocketAddr>,
-        /// Resolvers with caches: asked until the TTL ends; those with the old address are named.
+        /// Caching resolvers. They are queried until the TTL expires, and those that still have the old address are
+        /// reported.
         #[serde(default)]
         pub resolvers: Vec<std::net::SocketAddr>,
         /// The addresses of the standby site.
@@ -266,7 +269,7 @@ settings! {
         /// Whether the nonce artifact of verify must be readable at the public address.
         #[serde(default = "defaults::yes")]
         pub nonce_through_public: bool,
-        /// Time for the whole step.
+        /// The timeout of the step.
         #[serde(default = "defaults::secs::<120>")]
         pub within: Span,
     }

@@ -1,4 +1,4 @@
-//! Secrets stand in the file by reference only: `file:PATH` or `env:NAME`, read when they are used.
+//! The settings contain only references to secrets, `file:PATH` or `env:NAME`. A secret is read when it is used.
 
 use std::fmt;
 use std::io::{ErrorKind, Read};
@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::yaml::text::decode;
 
-/// Where a secret lies. Never the secret itself.
+/// A reference to a secret, never its value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SecretRef {
     /// A file, readable by its owner and group alone.
@@ -25,15 +25,15 @@ pub enum SecretError {
     /// The file is missing or unreadable: create it, or give the daemon's user the right to read it.
     #[error("failed to read secret {path}")]
     Read {
-        /// Which file.
+        /// The path of the file.
         path: String,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
     /// Everybody may read it: `chmod o-rwx`.
     #[error("secret {path} is world-accessible (mode {mode:o}): run chmod o-rwx {path}")]
     WorldReadable {
-        /// Which file.
+        /// The path of the file.
         path: String,
         /// Its mode.
         mode: u32,
@@ -46,7 +46,7 @@ pub enum SecretError {
     Empty(String),
 }
 
-/// No secret of ours is longer; anything that is, is not one.
+/// No secret that we use is longer.
 const MAX_SECRET_BYTES: u64 = 64 * 1024;
 
 impl SecretRef {

@@ -1,4 +1,4 @@
-//! Clusters, and the short form: two sites and where each has its parts. `sites.rs` of this crate says what follows from it.
+//! The clusters, and `sites` of the short form. `load/expand.rs` derives the full settings from `sites`.
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -13,10 +13,10 @@ use crate::ConnectTo;
 #[derive(Debug, Clone, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Clusters {
-    /// That of the active site: probed and fenced, nothing required waits for it.
+    /// The cluster of the active site. It is probed and fenced, but no required step waits for it.
     #[serde(default)]
     pub primary: Option<Cluster>,
-    /// That of the standby site.
+    /// The cluster of the standby site.
     #[serde(default)]
     pub standby: Option<Cluster>,
 }
@@ -35,7 +35,7 @@ pub enum Cluster {
 pub type Sites = BTreeMap<String, SiteParts>;
 
 settings! {
-    /// Where a site has its parts.
+    /// How the parts of a site are reached.
     pub struct SiteParts {
         /// How its Kubernetes cluster is reached.
         #[serde(default)]
@@ -57,13 +57,14 @@ settings! {
         /// The user, such as `client.understudy`; `client.admin` if left out.
         #[serde(default)]
         pub user: Option<String>,
-        /// Keyring of that user; where `ceph.conf` says if left out.
+        /// The keyring of that user; the one in `ceph.conf` if left out.
         #[serde(default)]
         pub keyring: Option<PathBuf>,
     }
 }
 
-/// A key of the short form. Other keys follow from it before it is read by its type, so that its value is forgotten then.
+/// A key of the short form. It has been expanded into other keys before deserialization, so its value is only validated
+/// and then dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Short<T>(PhantomData<T>);
 

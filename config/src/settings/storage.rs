@@ -1,4 +1,4 @@
-//! The volumes, what is stopped at the active site, and what is deployed at the standby site.
+//! The settings of storage, fence, restore and deploy.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -20,7 +20,7 @@ pub enum Storage {
     Rbd(Rbd),
     /// The same images under csi-addons: each is promoted by an object beside its claim.
     VolumeReplication(VolumeReplication),
-    /// Any other block storage, by commands or webhooks of yours.
+    /// Any other block storage, through your own commands or webhooks.
     Hooks(StorageHooks),
     /// None: nothing of the pair is moved.
     None,
@@ -36,7 +36,7 @@ impl Storage {
         }
     }
 
-    /// The images and how they are read and stopped, whoever promotes them.
+    /// The RBD settings, whether `rbd` or csi-addons promotes the images.
     #[must_use]
     pub fn rbd(&self) -> Option<&Rbd> {
         match self {
@@ -46,7 +46,7 @@ impl Storage {
         }
     }
 
-    /// Where [`Storage::rbd`] stands in the file, below `storage`.
+    /// The key of [`Storage::rbd`] below `storage`.
     #[must_use]
     pub fn key_of_rbd(&self, storage: &Key) -> Key {
         match self {
@@ -61,7 +61,7 @@ settings! {
     pub struct Rbd {
         /// `POOL/IMAGE`, each volume of the pair.
         pub images: Vec<String>,
-        /// Not from a file: what the file names, if the pair has got another image since.
+        /// Not a key of the file: the images that the file names, if a reprotect has replaced them since.
         #[serde(skip)]
         pub replaced: Vec<String>,
         /// Program and leading arguments of `rbd` for the standby site, such as `[rbd, -c, /etc/ceph/b.conf]` or a `kubectl exec` into a toolbox.
@@ -73,7 +73,7 @@ settings! {
         /// Time-out of every call but the promote.
         #[serde(default = "defaults::call")]
         pub timeout: Span,
-        /// How rbd-mirror at the standby site is stopped, beside the blocklist.
+        /// How rbd-mirror at the standby site is stopped, in addition to the blocklist.
         #[serde(default)]
         pub quiesce: Quiesce,
         /// Whether a snapshot of the promoted image is kept as an undo point.
@@ -86,11 +86,11 @@ settings! {
 }
 
 settings! {
-    /// RBD images that csi-addons promotes: a VolumeReplication beside each claim says who is primary.
+    /// RBD images that csi-addons promotes. A VolumeReplication for each claim sets its role.
     pub struct VolumeReplication {
         /// The VolumeReplicationClass at the standby site, for objects that do not exist yet.
         pub class: String,
-        /// The claims that lead to the images, each with its object. They are of the pair's namespace.
+        /// The claims of the images, each with its VolumeReplication. They are in the pair's namespace.
         pub volumes: Vec<ReplicatedVolume>,
         /// The images, and how they are read and stopped: the keys of `storage: { rbd: … }`.
         pub rbd: Rbd,
@@ -119,7 +119,7 @@ impl ReplicatedVolume {
     }
 }
 
-/// How rbd-mirror at the standby site is stopped, beside the blocklist.
+/// How rbd-mirror at the standby site is stopped, in addition to the blocklist.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Quiesce {
@@ -145,8 +145,8 @@ settings! {
 settings! {
     /// Commands that stop and start rbd-mirror.
     pub struct QuiesceCommand {
-        /// Stops it; exit 0 = stopped, or sure to stop. It should not wait for the end, since rbd-mirror does not end while the
-        /// active site is down: `systemctl stop --no-block …`.
+        /// Stops it. Exit code 0 means that it has stopped or will stop. The command should not wait, because
+        /// rbd-mirror does not exit while the active site is down: `systemctl stop --no-block …`.
         pub stop: Vec<String>,
         /// Starts it; exit 0 = started.
         pub start: Vec<String>,
@@ -158,11 +158,12 @@ settings! {
     pub struct StorageHooks {
         /// Prints the role of the copy at the standby site: `primary`, `secondary` or `unknown`.
         pub status: Hook,
-        /// Makes the copy at the standby site primary. It must be safe to repeat, and must itself ensure that the copy is usable and not being written: the
-        /// plan has no consistency point and no quiesce here. A command is never killed; its time-out does not hold.
+        /// Makes the copy at the standby site primary. It must be safe to repeat, and must itself ensure that the copy
+        /// is usable and not being written: the plan has no consistency point and no quiesce here. A command is never
+        /// killed; its timeout does not apply.
         pub promote: Hook,
-        /// Prints the age of the copy in whole seconds: all that was written before is in it. It runs every 30 s, and right after
-        /// the fence. Without it the possible loss is unknown.
+        /// Prints the age of the copy in whole seconds; everything written before then is in the copy. It runs every 30
+        /// s, and right after the fence. Without it the possible loss is unknown.
         #[serde(default)]
         pub age: Option<Hook>,
     }
@@ -180,7 +181,7 @@ pub enum Hook {
 }
 
 impl Hook {
-    /// The longest that it takes where it is not a promote.
+    /// Its timeout, which does not apply to a promotion.
     #[must_use]
     pub fn timeout(&self) -> Duration {
         match self {
@@ -208,7 +209,8 @@ pub enum Takeover {
     /// By promoting the mirrored images.
     #[default]
     Promote,
-    /// On a clone of the newest recovery point, on which Nexus runs before anybody has said yes. Nothing at the active site is overwritten.
+    /// On a clone of the newest recovery point. Nexus can start on it before the approval, and nothing at the active
+    /// site is overwritten.
     Clone,
 }
 
@@ -222,11 +224,11 @@ pub struct OnClone {
     pub every: Span,
     /// How many recovery points are kept.
     pub keep: u32,
-    /// Whether Nexus is started on a clone at the first suspicion of an outage, before anybody has said yes.
+    /// Whether Nexus is started on a clone as soon as an outage is suspected, before the approval.
     pub prepare: bool,
     /// For Nexus Pro: Sonatype has confirmed that a second instance may run for drills and failovers.
     pub licensed: bool,
-    /// Time between two drills that begin by themselves.
+    /// The interval of automatic drills.
     pub drill_every: Option<Span>,
     /// With `drill_every`: whether the first drill follows the first recovery point at once, or after that time.
     pub first_drill: bool,
@@ -234,13 +236,14 @@ pub struct OnClone {
     pub drill_on_change: bool,
     /// A drill that did not succeed is repeated after this time, doubled for each further one up to a day.
     pub drill_retry: Option<Span>,
-    /// A JSON merge patch for the manifest while Nexus is only prepared: without what would publish its name.
+    /// A JSON merge patch for the manifest while Nexus is only prepared. It must remove whatever would publish its
+    /// name.
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub private: serde_json::Value,
 }
 
 impl OnClone {
-    /// When drills begin by themselves, beside `drill_every`.
+    /// When automatic drills start, in addition to `drill_every`.
     #[must_use]
     pub fn drills(&self) -> DrillPolicy {
         let retry = self.drill_retry.map(|retry| retry.0);
@@ -306,14 +309,14 @@ settings! {
         /// Every PVC must be Bound within this time.
         #[serde(default = "defaults::secs::<60>")]
         pub bound_within: Span,
-        /// How the daemon exports the objects by itself; without it, it only says when the files are out of date.
+        /// Automatic export of the objects. Without it, the daemon only reports when the files are out of date.
         #[serde(default)]
         pub capture: Option<Capture>,
     }
 }
 
 impl Restore {
-    /// What opens encrypted exports.
+    /// The key of encrypted exports.
     #[must_use]
     pub fn encryption_key(&self) -> Option<&SecretRef> {
         self.capture.as_ref()?.encryption_key.as_ref()
@@ -326,7 +329,7 @@ impl Restore {
 pub struct Capture {
     /// Time between two comparisons with the active site.
     pub every: Span,
-    /// How many versions are kept; the newest proven one always is.
+    /// How many versions are kept. The newest validated one is always kept.
     pub keep: u32,
     /// Encrypts the versions: at least 32 characters. Without it only file permissions protect them.
     pub encryption_key: Option<SecretRef>,
@@ -350,7 +353,7 @@ settings! {
         #[serde(default)]
         #[schemars(with = "Vec<serde_json::Map<String, serde_json::Value>>")]
         pub patch: Vec<serde_json::Value>,
-        /// Images of this registry prefix are taken from that one.
+        /// Replaces registry prefixes in image names: old prefix to new prefix.
         #[serde(default)]
         pub image_registry: BTreeMap<String, String>,
         /// Conditions of `status` that must be true.

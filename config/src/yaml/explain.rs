@@ -1,7 +1,6 @@
-//! What is wrong with a YAML file, in words that name the place and the remedy.
+//! Turns an error of the YAML parser into a message with the position and a remedy.
 //!
-//! In: an error of the parser and the text. Out: a [`Problem`]. The value beside a key is never shown, for it may be a secret
-//! that was written at the wrong place.
+//! The value of a key is never shown, because it may be a secret that was written in the wrong place. See [`Problem`].
 
 use std::fmt;
 
@@ -16,7 +15,7 @@ use crate::yaml::{MAX_NODES, MAX_REPEATED};
 pub struct Problem {
     /// The file.
     pub file: String,
-    /// Where in it.
+    /// The position in the file.
     pub at: Option<Position>,
     /// What is wrong and what to write instead.
     pub message: String,
@@ -38,10 +37,9 @@ impl fmt::Display for Problem {
     }
 }
 
-/// A message with its end cut off, should it be longer than anybody reads: names that were written may stand in it, and those
-/// may be of any length.
+/// Truncates a long message. It may quote names from the file, which can have any length.
 pub(crate) fn bounded(mut message: String) -> String {
-    /// Characters.
+    /// In characters.
     const LONGEST: usize = 1000;
     if let Some((end, _)) = message.char_indices().nth(LONGEST) {
         message.truncate(end);
@@ -77,7 +75,7 @@ impl Problem {
     }
 }
 
-/// Characters that word processors, chats and Chinese keyboards put in the place of those that YAML knows.
+/// Characters that word processors, chat programs and Chinese keyboards substitute for YAML's punctuation.
 const LOOK_ALIKES: [(&[char], &str); 6] = [
     (&['\u{a0}', '\u{2002}', '\u{2003}', '\u{2009}', '\u{202f}', '\u{3000}'], "a space"),
     (&['\t'], "spaces"),
@@ -87,7 +85,7 @@ const LOOK_ALIKES: [(&[char], &str); 6] = [
     (&['–', '—', '－'], "a hyphen (-)"),
 ];
 
-/// The first of [`LOOK_ALIKES`] in the line of a fault or in the one before, where what broke it may stand.
+/// The first of [`LOOK_ALIKES`] on the line of an error or on the line before, which may have caused it.
 fn look_alike(text: &str, at: Position) -> Option<(usize, char, &'static str)> {
     let last = usize::try_from(at.line).ok()?;
     let lines = text.lines().enumerate().take(last).skip(last.saturating_sub(2));
@@ -101,7 +99,7 @@ fn look_alike(text: &str, at: Position) -> Option<(usize, char, &'static str)> {
     found.last()
 }
 
-/// What the parser says, in our words.
+/// A parser error, reworded.
 #[derive(Debug)]
 pub(crate) struct Fault {
     /// Where in the text that was parsed.
@@ -180,7 +178,7 @@ fn message(error: &Error) -> String {
     }
 }
 
-/// What the readers of URLs and addresses say, with the remedy and without the value.
+/// Rewords errors of URL and address parsers: with a remedy, and without the value.
 fn address(message: &str) -> String {
     const OF_URLS: [&str; 7] = [
         "relative URL without a base",
@@ -201,7 +199,7 @@ fn address(message: &str) -> String {
     }
 }
 
-/// Without control characters, which a file could steer a terminal with.
+/// Removes control characters, with which a file could manipulate the terminal.
 fn printable(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
 }
@@ -242,7 +240,7 @@ fn kind_of(unexpected: &str) -> &'static str {
     KINDS.iter().find(|(start, _)| unexpected.starts_with(start)).map_or("something else", |(_, kind)| kind)
 }
 
-/// serde's words for what it wanted, without the names of our types.
+/// What serde expected, without the names of Rust types.
 fn plain(expected: &str) -> String {
     match expected {
         text if text.starts_with("struct ") => "a map of keys and values".to_owned(),
@@ -271,7 +269,7 @@ fn shown(error: &Error) -> usize {
     }
 }
 
-/// Of a line that is wider than a screen nothing is shown: line and column say where it is.
+/// A line that is wider than a screen is not shown. Line and column locate the error.
 const WIDEST: usize = 200;
 
 fn snippet(text: &str, at: Position, shown: usize) -> Option<String> {

@@ -1,9 +1,10 @@
-//! Files as text, whoever wrote them.
+//! Reads text files in the encodings that Linux and Windows tools write.
 
 use std::io::{ErrorKind, Read};
 use std::path::Path;
 
-/// The text of a file of at most `limit` bytes. A larger one is refused before it is read, one without an end after as much.
+/// Reads a text file of at most `limit` bytes. A larger file is refused without being read, and an endless stream at
+/// the limit.
 pub(crate) fn read_bounded(path: &Path, limit: u64) -> std::io::Result<String> {
     let too_large = |size: String| {
         let message = format!("too large: {size}, at most {} kB are read", limit / 1024);
@@ -22,8 +23,7 @@ pub(crate) fn read_bounded(path: &Path, limit: u64) -> std::io::Result<String> {
     decode(&text).ok_or_else(|| std::io::Error::new(ErrorKind::InvalidData, "it is no UTF-8 text"))
 }
 
-/// The text that a file holds; none if it is no text. Windows marks texts by their first character, and PowerShell writes
-/// UTF-16.
+/// Decodes a file; `None` if it is not text. Windows tools add a byte order mark, and PowerShell writes UTF-16.
 #[must_use]
 pub fn decode(bytes: &[u8]) -> Option<String> {
     let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {

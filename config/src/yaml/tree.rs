@@ -1,7 +1,7 @@
-//! The file as it is written: values with the place of each.
+//! A YAML document as a tree of values with their positions.
 //!
-//! In: YAML text. Out: a [`Tree`], from which the lint takes lines and the merge with the environment takes values. The settings
-//! themselves are read by their types; see [`load`](crate::load).
+//! Checks take line numbers from it, and overrides from the environment are merged into it. For deserialization, see
+//! [`load`](crate::load).
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use serde_saphyr::Spanned;
 
 use crate::yaml::{escaped, options};
 
-/// A value and where it stands.
+/// A value and its position.
 #[derive(Debug, Clone)]
 pub(crate) struct Tree {
     pub(crate) at: Position,
@@ -26,7 +26,7 @@ pub struct Position {
     pub column: u64,
 }
 
-/// A value without its place.
+/// A value without its position.
 #[derive(Debug, Clone)]
 pub(crate) enum Node {
     Scalar(Scalar),
@@ -71,7 +71,7 @@ impl From<serde_json::Value> for Node {
     }
 }
 
-/// As YAML and JSON both have it.
+/// In a form that is both YAML and JSON.
 impl fmt::Display for Scalar {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -87,7 +87,7 @@ impl fmt::Display for Scalar {
     }
 }
 
-/// Where a value stands is no part of it.
+/// The position is ignored.
 impl PartialEq for Tree {
     fn eq(&self, other: &Self) -> bool {
         match (&self.node, &other.node) {
@@ -106,12 +106,12 @@ impl Tree {
     /// Reads `text`.
     ///
     /// # Errors
-    /// Whatever keeps it from being one YAML document.
+    /// If it is not exactly one YAML document.
     pub(crate) fn read(text: &str) -> Result<Self, serde_saphyr::Error> {
         serde_saphyr::from_str_with_options(text, options())
     }
 
-    /// Where `key` stands: the key itself where there is one, else the nearest thing around it.
+    /// The position of `key`, or of the nearest enclosing key if it is not written.
     pub(crate) fn place(&self, key: &Key) -> Position {
         let (mut at, mut tree) = (self.at, self);
         for segment in &key.0 {
@@ -121,12 +121,12 @@ impl Tree {
         at
     }
 
-    /// What stands at `key`.
+    /// The value at `key`.
     pub(crate) fn get(&self, key: &Key) -> Option<&Tree> {
         key.0.iter().try_fold(self, |tree, segment| Some(tree.below(segment)?.1))
     }
 
-    /// Where `segment` stands in this map or list, and its value.
+    /// The position and the value of `segment` in this map or list.
     fn below(&self, segment: &Segment) -> Option<(Position, &Tree)> {
         match (segment, &self.node) {
             (Segment::Name(name), Node::Map(entries)) => {
@@ -137,7 +137,7 @@ impl Tree {
         }
     }
 
-    /// Puts `value` at `key`, which then counts as written at `at`. Maps on the way are made; items of lists must be there.
+    /// Sets `key` to `value`, with the position `at`. Missing maps on the way are created; list items must exist.
     pub(crate) fn set(&mut self, key: &Key, value: Node, at: Position) {
         let mut tree = self;
         for segment in &key.0 {
@@ -164,7 +164,7 @@ impl Tree {
         *tree = Tree::of(value, at);
     }
 
-    /// `node`, all of it written at one place.
+    /// `node`, with the same position for all of its parts.
     pub(crate) fn of(node: Node, at: Position) -> Self {
         let node = match node {
             Node::Scalar(scalar) => Node::Scalar(scalar),
@@ -176,7 +176,7 @@ impl Tree {
         Self { at, node }
     }
 
-    /// The text that stands here, if it is one.
+    /// The value, if it is a string.
     pub(crate) fn text(&self) -> Option<&str> {
         match &self.node {
             Node::Scalar(Scalar::Text(text)) => Some(text),
@@ -184,7 +184,7 @@ impl Tree {
         }
     }
 
-    /// How many items the list has that stands here; none if it is something else.
+    /// The number of items; 0 if the value is not a list.
     pub(crate) fn len(&self) -> usize {
         match &self.node {
             Node::List(items) => items.len(),
@@ -263,7 +263,7 @@ impl<'de> Visitor<'de> for AnyNode {
     }
 }
 
-/// The way to a setting: `pairs[0].probes[1].timeout`.
+/// The path of a setting: `pairs[0].probes[1].timeout`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key(Vec<Segment>);
 
@@ -274,7 +274,7 @@ enum Segment {
 }
 
 impl Key {
-    /// The way to the whole file.
+    /// The path of the whole file.
     #[must_use]
     pub fn root() -> Self {
         Self::default()
@@ -297,13 +297,13 @@ impl Key {
         items.iter().enumerate().map(move |(number, item)| (item, self.item(number)))
     }
 
-    /// The key that this one stands in; none for the whole file.
+    /// The enclosing key; `None` for the root.
     pub(crate) fn parent(&self) -> Option<Self> {
         let (_, above) = self.0.split_last()?;
         Some(Self(above.to_vec()))
     }
 
-    /// The last name, if it is no item of a list.
+    /// The last segment, unless it is a list index.
     pub(crate) fn name(&self) -> Option<&str> {
         match self.0.last()? {
             Segment::Name(name) => Some(name),
@@ -311,7 +311,7 @@ impl Key {
         }
     }
 
-    /// Each list on the way, with the number of the item that is taken from it.
+    /// Each list in the path, with the index of the item.
     pub(crate) fn items(&self) -> impl Iterator<Item = (Key, usize)> {
         self.0.iter().enumerate().filter_map(|(at, segment)| match segment {
             Segment::Number(number) => Some((Key(self.0[..at].to_vec()), *number)),

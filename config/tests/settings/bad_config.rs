@@ -16,11 +16,11 @@ fn each_bad_configuration_gives_exactly_the_message_that_it_expects() {
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
-/// What `row` gives if it is not what it expects.
+/// The messages of `row`, if they are not the expected ones.
 fn difference(name: &str, row: &Row, world: &world::World) -> Option<String> {
     assert!(!row.says.is_empty(), "{name} expects nothing");
     let given = given(&world.place(&row.settings()));
-    // Beside an error only the errors count; a row about a warning gives nothing else.
+    // If there is an error, warnings are ignored. A row about a warning must give nothing else.
     let errors = given.iter().any(|(severity, _)| *severity == Severity::Error);
     let counts = |severity: Severity| !errors || severity == Severity::Error;
     let given: Vec<String> =
@@ -29,7 +29,7 @@ fn difference(name: &str, row: &Row, world: &world::World) -> Option<String> {
     (given != expected).then(|| format!("{name}\nexpected {expected:#?}\ngiven {given:#?}"))
 }
 
-/// What `understudy check` says, from the line on, without the snippet below a fault of the file itself.
+/// The messages of `understudy check`, starting at the line number and without snippets.
 fn given(text: &str) -> Vec<(Severity, String)> {
     let found = match Config::from_text("", text, []) {
         Ok(loaded) => {

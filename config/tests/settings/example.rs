@@ -1,4 +1,4 @@
-//! The example is the manual: it loads, nothing in it is wrong, and every key is in it.
+//! `example.yaml` documents the settings: it must load, pass the checks, and mention every key.
 
 use crate::world;
 use std::collections::BTreeSet;
@@ -58,7 +58,7 @@ fn every_key_of_the_example_has_a_comment() {
         .windows(2)
         .filter(|two| is_key(two[1]) && !two[1].contains(" #") && !two[0].trim_start().starts_with('#'))
         .map(|two| two[1])
-        // Their own lines say it: these only open a map whose every key is explained.
+        // These keys only open a map, and each key inside has its own comment.
         .filter(|line| !["state:", "ceph:", "http:", "rbd:"].contains(&line.trim()))
         .collect();
 
@@ -86,7 +86,7 @@ fn texts(findings: Vec<CheckResult>) -> Vec<String> {
     findings.iter().map(CheckResult::to_string).collect()
 }
 
-/// As a key of its own, whether active or commented out.
+/// Whether the key appears, active or commented out.
 fn mentions(key: &str) -> bool {
     let text = [include_str!("../../short.yaml"), EXAMPLE].concat();
     text.match_indices(&format!("{key}:"))

@@ -1,4 +1,4 @@
-//! What settings mean, and what `understudy check` says of them.
+//! Tests of how settings are loaded, and of what `understudy check` reports.
 
 mod bad_config;
 mod digest;

@@ -1,4 +1,4 @@
-//! The short form: two sites in one file, from which everything else follows; and `effective`, which prints what follows.
+//! The short form, from which the full settings are derived, and `effective`, which prints them.
 
 use crate::world;
 use std::ffi::OsString;
@@ -122,7 +122,7 @@ fn a_file_of_the_full_form_gives_what_it_gave_whether_or_not_something_lies_over
     let rows = rows.values().map(|row| row.settings().replace("@DIR@", "/etc/understudy"));
     let mut compared = 0;
     for text in rows.chain([EXAMPLE.to_owned()]) {
-        // Nothing follows here, so that the file is read by its types as it stands.
+        // Nothing is derived here, so the file is deserialized directly.
         let Ok(plain) = load(&text, &[]) else { continue };
         let rewritten = loaded(&text, &[("UNDERSTUDY__TELEMETRY", "{}")]);
 

@@ -1,7 +1,6 @@
-//! What follows for a pair whose users are led to another site, and nothing else: the addresses of both sites and a route are enough.
+//! Expands a pair that only switches a route and moves no data. The addresses of both sites and a route are enough.
 //!
-//! In: settings as they were written. Out: the same with keys of the full form added, each where nothing is written. Start reading
-//! at [`complete`].
+//! A key is only added where the user has not written it. Start reading at [`complete`].
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -14,18 +13,18 @@ use crate::load::merged::{Origin, Written, Wrong};
 use crate::settings::{SiteParts, Switch};
 use crate::yaml::tree::{Key, Tree};
 
-/// What is said of a pair only if its data moves, too.
+/// The keys that show that a pair has data to move.
 const OF_DATA: [&str; 9] =
     ["clone", "deploy", "fence", "restore", "rpo_max", "skew_max", "storage", "takeover", "writeback_window"];
 
 /// A site as this form needs it.
 pub(crate) struct Place<'a> {
     pub(crate) name: &'a str,
-    /// Where the address of its service stands.
+    /// The key of its service's address.
     pub(crate) address: Key,
 }
 
-/// Whether `pair` names a route, and nothing of it or of the `sites` has to do with data.
+/// Whether `pair` has a route, and neither it nor `sites` has a key about data.
 pub(crate) fn is_switched(written: &Written, pair: &Key, sites: [&SiteParts; 2]) -> bool {
     let needs_cluster = patches_an_object(written, pair);
     written.get(&pair.key("route")).is_some()
@@ -40,10 +39,10 @@ fn patches_an_object(written: &Written, pair: &Key) -> bool {
     (0..written.get(&route).map_or(0, Tree::len)).any(|n| kind(n) == Some(Switch::KUBERNETES))
 }
 
-/// Adds what follows for a pair that [`is_switched`].
+/// Expands a pair for which [`is_switched`] is true.
 ///
 /// # Errors
-/// If nothing says what users know.
+/// If the pair has no public URL.
 pub(crate) fn complete(written: &mut Written, pair: &Key, [remote, local]: &[Place<'_>; 2]) -> Result<(), Wrong> {
     let Some(known) = Known::of(written, pair)? else {
         let message = "nothing says what users know: add url: 'https://…', or nexus: { url: 'https://…' }";
@@ -52,11 +51,11 @@ pub(crate) fn complete(written: &mut Written, pair: &Key, [remote, local]: &[Pla
     written.add(&pair.key("name"), json!(known.label()), Origin::Follows(known.key.clone()));
     for (list, place) in [("probes", remote), ("standby_probes", local)] {
         let probes = known.probes(place.name, written.text(&place.address));
-        // One certificate is shown at both sites.
+        // Both sites present the same certificate.
         let probes = if list == "probes" { probes } else { json!([probes[0]]) };
         written.add(&pair.key(list), probes, Origin::Follows(place.address.clone()));
     }
-    // Nobody is led to a site that does not serve.
+    // Traffic is only routed to a site that serves.
     let look = known.look(written.text(&local.address));
     written.add(&pair.key("verify"), json!({ "http": look }), Origin::Follows(local.address.clone()));
     written.add(&pair.key("site_down_when"), json!({ "at_least": 1, "of": ["service"] }), Origin::Default);
@@ -64,20 +63,20 @@ pub(crate) fn complete(written: &mut Written, pair: &Key, [remote, local]: &[Pla
     written.add(&pair.key("storage"), json!("none"), Origin::Default);
     no_loss(written, pair);
     if patches_an_object(written, pair) {
-        // With a cluster the lease is kept there: in the namespace that the shipped rights allow.
+        // If there is a cluster, the lease is kept there, in the namespace that the shipped RBAC manifests allow.
         written.add(&pair.key("limits").key("lease_namespace"), json!("understudy"), Origin::Default);
     }
     Ok(())
 }
 
-/// Where no data moves none is lost.
+/// No data moves, so none can be lost.
 pub(crate) fn no_loss(written: &mut Written, pair: &Key) {
     if written.text(&pair.key("storage")) == Some("none") {
         written.add(&pair.key("rpo_max"), json!("0s"), Origin::Default);
     }
 }
 
-/// What shows that this machine is not cut off itself: the service at its own site answers, or whoever is paged.
+/// Derives self-checks that show that this machine is not isolated: the local service or a receiver must respond.
 pub(crate) fn self_checks(written: &mut Written, pair: &Key, local: &Place<'_>) {
     let of = |key: &Key| Url::parse(written.text(key)?).ok();
     let port_of = |url: Url| Some((url.host_str()?.to_owned(), url.port_or_known_default()?));

@@ -1,7 +1,6 @@
-//! What follows for a pair that is only watched: the address of a web service is enough.
+//! Expands a pair that is only monitored. The URL of a web service is enough.
 //!
-//! In: settings as they were written. Out: the same with keys of the full form added, each where nothing is written. Start reading
-//! at [`complete`].
+//! A key is only added where the user has not written it. Start reading at [`complete`].
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -16,10 +15,11 @@ use crate::settings::Probe;
 use crate::yaml::tree::Key;
 use crate::{Config, Span};
 
-/// So long a service is down before anybody is paged, or three rounds of its slowest probe: a false alarm costs a look.
+/// The default hold-down, unless three rounds of the slowest probe take longer. It is short because a false alarm
+/// changes nothing.
 pub(crate) const SOON: Duration = Duration::from_secs(30);
 
-/// What is said of a pair only if something of it can be moved.
+/// The keys that show that a pair is more than monitored.
 pub(crate) const OF_A_MOVE: [&str; 16] = [
     "approval_ttl",
     "clone",
@@ -39,7 +39,7 @@ pub(crate) const OF_A_MOVE: [&str; 16] = [
     "writeback_window",
 ];
 
-/// The keys that have no effect where nothing is moved, or only a route, so that nobody needs to see them.
+/// The keys that have no effect for a pair that is only monitored or only switches a route. `--explain` omits them.
 pub(crate) fn unused_keys(config: &Config) -> BTreeSet<Key> {
     let (root, mut unused) = (Key::root(), BTreeSet::new());
     if config.pairs.iter().all(|pair| pair.purpose() == Purpose::Watch) {
@@ -63,14 +63,14 @@ pub(crate) fn unused_keys(config: &Config) -> BTreeSet<Key> {
     unused
 }
 
-/// Adds what follows to every pair that is only watched, and to the file if it has no other.
+/// Expands every pair that is only monitored, and the global keys if there is no other kind of pair.
 ///
-/// - `path`: where the file lies.
+/// - `path`: the settings file.
 ///
 /// # Errors
-/// If nothing says what is to be watched.
+/// If a pair has no URL to monitor.
 pub(crate) fn complete(written: &mut Written, pairs: &[Key], path: &Path) -> Result<(), Wrong> {
-    // Short keys and a route, but nothing says from where to where.
+    // There are short keys and a route, but no `sites` to switch between.
     let lost = |pair: &&Key| {
         let nexus = pair.key("nexus");
         let is_short = written.get(&pair.key("url")).is_some()
@@ -102,12 +102,12 @@ fn whole_file(written: &mut Written) {
     written.add(&root.key("self_checks"), json!([]), Origin::Default);
 }
 
-/// What users know of a service.
+/// A service at its public URL.
 pub(crate) struct Known {
-    /// Where its address stands.
+    /// The key of its URL.
     pub(crate) key: Key,
     pub(crate) url: Url,
-    /// What is asked to see whether it is up. A Nexus behind a proxy may have no header of its own left, so that its answer counts alone.
+    /// The URL to probe. A proxy may hide the `Server` header of a Nexus, so only the response counts.
     asked: Url,
     /// The roots to trust.
     ca: Option<String>,
@@ -116,7 +116,7 @@ pub(crate) struct Known {
 }
 
 impl Known {
-    /// Of `pair`; none if neither `url` nor `nexus` says it.
+    /// The service of `pair`; `None` if neither `url` nor `nexus` gives a URL.
     ///
     /// # Errors
     /// If both do.
@@ -146,12 +146,13 @@ impl Known {
         Ok(Some(Self { key, url, asked, ca, login: [user, password] }))
     }
 
-    /// The name of its host as a pair may be called.
+    /// Its host name, changed into a valid name for a pair.
     pub(crate) fn label(&self) -> String {
         as_name(self.url.host_str().unwrap_or_default(), LONGEST_NAME)
     }
 
-    /// A name that is not among `taken`: the first service of a host is called after it, further ones also after port and path.
+    /// A name that is not in `taken`: the host name for the first service of a host, with port and path for further
+    /// ones.
     fn free_name(&self, taken: &BTreeSet<String>) -> String {
         let port = self.url.port().map_or_else(String::new, |port| format!("-{port}"));
         let full = format!("{}{port}{}", self.url.host_str().unwrap_or_default(), self.url.path());
@@ -160,7 +161,7 @@ impl Known {
         names.find(|name| !taken.contains(name)).expect("the numbers do not end")
     }
 
-    /// The GET that shows whether it is up; `connect_to` names the site that is asked.
+    /// The HTTP probe for the service; `connect_to` selects the site.
     pub(crate) fn look(&self, connect_to: Option<&str>) -> Value {
         let mut look = self.at(&self.asked, connect_to);
         for (key, value) in ["user", "password"].into_iter().zip(&self.login) {
@@ -188,7 +189,7 @@ impl Known {
     }
 }
 
-/// As long as the name of a pair may be.
+/// The longest name of a pair.
 const LONGEST_NAME: usize = 40;
 
 fn as_name(text: &str, longest: usize) -> String {
@@ -196,7 +197,7 @@ fn as_name(text: &str, longest: usize) -> String {
     text.chars().map(fits).take(longest).collect::<String>().trim_matches('-').to_owned()
 }
 
-/// - `names`: of the pairs so far.
+/// - `names`: the names of the pairs so far.
 fn complete_pair(written: &mut Written, pair: &Key, names: &mut BTreeSet<String>) -> Result<(), Wrong> {
     let (nexus, list) = (pair.key("nexus"), pair.key("probes"));
     if let Some(known) = Known::of(written, pair)? {
@@ -224,7 +225,7 @@ fn complete_pair(written: &mut Written, pair: &Key, names: &mut BTreeSet<String>
     Ok(())
 }
 
-/// Has the active site count as down when all domains are that a probe can report Down. Returns those probes.
+/// Sets the quorum to all domains that have a probe which can report Down. Returns those probes.
 pub(crate) fn all_must_agree(written: &mut Written, pair: &Key) -> Result<Vec<Probe>, Wrong> {
     let list = pair.key("probes");
     let mut voters: Vec<Probe> = written.read(&list)?;

@@ -1,4 +1,4 @@
-//! Where a host name leads: to addresses, or to another name by a CNAME record.
+//! The records of a host name: addresses, or a CNAME.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -79,7 +79,7 @@ pub struct Destination {
 
 impl Destination {
     /// # Errors
-    /// If a host name is not alone: DNS allows no other record beside a CNAME.
+    /// If a host name is mixed with other values: DNS allows no other record beside a CNAME.
     pub fn of(values: &[RecordValue]) -> Result<Self, String> {
         let mut all = Self::default();
         for value in values {
@@ -108,7 +108,7 @@ impl Destination {
     }
 }
 
-/// Values with commas between them.
+/// Values separated by commas.
 impl FromStr for Destination {
     type Err = String;
 

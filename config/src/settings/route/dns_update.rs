@@ -27,7 +27,7 @@ pub struct DnsUpdate {
     pub from: Vec<IpAddr>,
     /// The target of the CNAME that means the active site.
     pub from_alias: Option<String>,
-    /// Time to live of the new record; none = that of the old one, but at most [`DnsUpdate::longest_ttl`].
+    /// The TTL of the new record. `None` keeps that of the old one, but at most [`DnsUpdate::longest_ttl`].
     pub ttl: Option<Span>,
     /// Name of the TSIG key.
     pub key_name: String,
@@ -71,7 +71,7 @@ struct Written {
     name: String,
     /// The addresses of the standby site, or one host name for a CNAME; never empty.
     to: Vec<RecordValue>,
-    /// The same of the active site; any other value stops the step.
+    /// The same for the active site. Any other value stops the step.
     from: Vec<RecordValue>,
     /// Time to live of the new record; if left out that of the old one, but at most 60s.
     #[serde(default)]

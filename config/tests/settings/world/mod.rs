@@ -1,4 +1,4 @@
-//! The files that settings name, in a directory of their own that is gone afterwards. In a text, `@DIR@` stands for it.
+//! The files that test settings name, in a temporary directory. `@DIR@` in a text is replaced by its path.
 
 pub mod rows;
 
@@ -22,7 +22,7 @@ key \"understudy\" {
 ";
 
 impl World {
-    /// Everything that the example names, and each of it as it should not be beside it.
+    /// Creates every file that the example names, and a broken variant of each.
     pub fn new() -> Self {
         let world = Self(tempfile::tempdir().expect("a temporary directory can be made"));
         world.kubeconfigs();
@@ -39,7 +39,7 @@ impl World {
         world
     }
 
-    /// `text` with its `@DIR@`s.
+    /// `text` with `@DIR@` replaced.
     pub fn place(&self, text: &str) -> String {
         text.replace("@DIR@", &self.path().display().to_string())
     }

@@ -1,4 +1,4 @@
-//! The table of `tests/bad`: settings that are wrong in one way, and what `understudy check` says of each.
+//! The table in `bad/rows.yaml`: settings with one mistake each, and what `understudy check` reports.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +11,12 @@ const BASE: &str = include_str!("../bad/base.yaml");
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Row {
-    /// What stands in [`BASE`], and what stands there instead.
+    /// Texts in [`BASE`], and their replacements.
     #[serde(default)]
     change: BTreeMap<String, String>,
-    /// The whole text, where too much is different.
+    /// The complete settings, if they differ too much from [`BASE`].
     text: Option<String>,
-    /// Each message from its line on.
+    /// The expected messages, starting at the line number.
     pub says: Vec<String>,
 }
 
