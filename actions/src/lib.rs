@@ -33,11 +33,6 @@ pub use self::{
     steps::storage::promote_supervisor,
     steps::{failback, route, storage},
 };
-pub use fuzzing as boundary; // OLD NAME
-pub use preflight as proofs; // OLD NAME
-pub use route::current as route_seen; // OLD NAME
-pub use route::switch as switches; // OLD NAME
-pub use steps::storage::promote_supervisor as promote_keeper; // OLD NAME
 
 #[cfg(test)]
 extern crate self as understudy_actions;

@@ -1,4 +1,4 @@
-//! Every place of this crate where bytes from outside become values; see [`understudy_config::boundary`].
+//! Every place of this crate where bytes from outside become values; see [`understudy_config::fuzzing`].
 //!
 //! In: bytes of which nothing is known: a file of the journal, the body of an order. Out: what the daemon takes them for,
 //! as far as into the core: an order is judged, and what comes of it is written down and read again. Start reading at [`ALL`].
@@ -9,7 +9,7 @@ use axum::http::header::AUTHORIZATION;
 use axum::http::{HeaderMap, HeaderValue};
 use understudy_checker::{Seen, check};
 use understudy_config::Document;
-use understudy_config::boundary::{Boundary, Read, example, parts, said};
+use understudy_config::fuzzing::{Boundary, Read, example, parts, said};
 use understudy_core::{Command, Event, Now, PairId, Policy, Record, State, Ticket, resume, step};
 use understudy_scenario::{Story, file};
 

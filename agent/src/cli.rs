@@ -32,7 +32,7 @@ use anyhow::Context as _;
 use arguments::{Arguments, Command, GlobalArgs, Journal, Notify};
 use clap::{CommandFactory, Parser};
 use outcome::{Exit, Failure, Outcome, print_json};
-use understudy_actions::promote_keeper;
+use understudy_actions::promote_supervisor;
 use understudy_config::{Config, Loaded, Severity};
 use understudy_core::{Purpose, millis};
 use understudy_scenario::forecast::forecast;
@@ -58,12 +58,11 @@ where
 {
     let words: Vec<OsString> = words.iter().cloned().map(Into::into).collect();
     // The keeper of a promote outlives the daemon. It starts before everything that could fail here.
-    if words.get(1).is_some_and(|word| word == promote_keeper::KEEPER_COMMAND) {
-        return promote_keeper::keeper_main(words.into_iter().skip(2));
+    if words.get(1).is_some_and(|word| word == promote_supervisor::KEEPER_COMMAND) {
+        return promote_supervisor::keeper_main(words.into_iter().skip(2));
     }
     // A second installation fails, and the first one is as good.
     drop(rustls::crypto::ring::default_provider().install_default());
-    understudy_probes::make_kinds_known();
     match Arguments::try_parse_from(words) {
         Ok(arguments) => ended(obey(arguments, watcher)),
         Err(error) => {

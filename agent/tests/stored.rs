@@ -14,7 +14,7 @@ use understudy_actions::exports::in_use;
 use understudy_agent::journal::{Journal, read_all};
 use understudy_agent::replay::replay;
 use understudy_checker::{Checker, Seen};
-use understudy_config::boundary::example;
+use understudy_config::fuzzing::example;
 use understudy_core::{Ending, Now, PairId, Phase, Record, Role, RunKind, State, Step, StepStatus, resume};
 
 #[test]

@@ -17,7 +17,6 @@ mod settings;
 mod yaml;
 
 pub use check::{BODY_VARIABLES, CheckResult, Location, Severity, check, check_failover_files, check_settings};
-pub use fuzzing as boundary; // OLD NAME
 pub use host::kubeconfig::{Kubeconfig, KubeconfigError};
 pub use host::ownership::{Hand, Who, hands_on};
 pub use host::program::program;

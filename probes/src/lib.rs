@@ -20,7 +20,6 @@ mod witness;
 
 pub use context::shared::Shared;
 pub use error::ProbeError;
-pub use fuzzing as boundary; // OLD NAME
 pub use probe::Probe;
 pub use result::Look;
 pub use schedule::{BootClock, Clock, Grid, Late, Looks, Round, look_now, watch};

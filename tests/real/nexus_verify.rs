@@ -12,8 +12,8 @@ use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::time::Instant;
-use understudy_actions::proofs::{self, Found};
-use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError, run};
+use understudy_actions::{Gatekeeper, Later, Permit, StepError, run};
+use understudy_actions::{ReadContext, preflight};
 use understudy_config::{Config, Pair};
 use understudy_core::Reading::{self, Down, Unknown, Up};
 use understudy_core::{Failure, Finding, LossBound, Reason, Site, SiteNames, Step, StepOrder, StepResult};
@@ -121,14 +121,14 @@ async fn the_user_that_the_manual_creates_has_every_right_of_a_failover_and_no_o
     let verified = nexus.step(Step::Verify, &settings, &Notes::default()).await;
     let active = settings.replace("http://a.invalid", &nexus.url);
     let pair: Pair = serde_saphyr::from_str(&active).unwrap();
-    let tried = proofs::all(&proofs::context(Arc::new(pair), SiteNames::default(), None, None)).await;
+    let tried = preflight::all(&ReadContext::new(Arc::new(pair), SiteNames::default())).await;
     let frozen = nexus.client.post(format!("{}/service/rest/v1/read-only/freeze", nexus.url));
     let frozen = frozen.basic_auth("understudy", Some(password.trim())).send().await.unwrap().status();
 
     assert!(matches!(verified, StepResult::Done { .. }), "{verified:?}");
-    let of_nexus: Vec<_> = tried.iter().filter(|proof| proof.name.starts_with("nexus")).collect();
+    let of_nexus: Vec<_> = tried.iter().filter(|proof| proof.key.starts_with("nexus")).collect();
     assert_eq!(of_nexus.len(), 5, "{of_nexus:?}");
-    assert!(of_nexus.iter().all(|proof| matches!(proof.found, Found::Proven(_))), "{of_nexus:?}");
+    assert!(of_nexus.iter().all(|proof| proof.severity == understudy_config::Severity::Ok), "{of_nexus:?}");
     assert_eq!(frozen, StatusCode::FORBIDDEN);
 }
 
@@ -271,7 +271,7 @@ impl RealNexus {
         let bound = Some(LossBound::AtMost(60_000));
         let order = StepOrder { notes: notes.taken(), bound, ..order("nexus-1-failover", step) };
         let gate = Arc::new(Gate { notes: notes.clone(), step });
-        run(Context { state: self.dir.path().into(), ..context(order, pair, gate) }).await
+        run(context(order, pair, gate).with(|read| read.state = self.dir.path().into())).await
     }
 }
 

@@ -11,7 +11,7 @@ mod strict;
 
 use std::time::{Duration, Instant};
 
-pub use understudy_config::boundary::Boundary;
+pub use understudy_config::fuzzing::Boundary;
 
 /// An input longer than this is not tried: every parser has a limit of its own, and these are known.
 pub const LONGEST: usize = 64 * 1024;
@@ -24,9 +24,9 @@ const LONGEST_REFUSAL: usize = 4000;
 
 /// Every boundary of the product.
 pub fn all() -> impl Iterator<Item = &'static Boundary> {
-    let [config, clients] = [understudy_config::boundary::ALL, understudy_clients::boundary::ALL];
-    let probes = understudy_probes::boundary::ALL;
-    let [actions, agent] = [understudy_actions::boundary::ALL, understudy_agent::boundary::ALL];
+    let [config, clients] = [understudy_config::fuzzing::ALL, understudy_clients::fuzzing::ALL];
+    let probes = understudy_probes::fuzzing::ALL;
+    let [actions, agent] = [understudy_actions::fuzzing::ALL, understudy_agent::boundary::ALL];
     [config, clients, probes, actions, agent].into_iter().flatten()
 }
 

@@ -182,7 +182,7 @@ fn said_something(server: SocketAddr, name: &Name, answer: Message) -> Result<Me
     }
 }
 
-/// Parses `bytes` as the answer to a query for `name` with that number; for [`crate::boundary`].
+/// Parses `bytes` as the answer to a query for `name` with that number; for [`crate::fuzzing`].
 pub fn read_whole(server: SocketAddr, name: &Name, number: u16, bytes: &[u8]) -> Result<Found, DnsError> {
     let mut question = Message::query();
     question.metadata.id = number;

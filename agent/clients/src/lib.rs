@@ -23,5 +23,3 @@ pub mod name_server;
 #[cfg(test)]
 #[path = "../tests/support/servers.rs"]
 pub mod servers;
-
-pub use fuzzing as boundary; // OLD NAME

@@ -576,7 +576,7 @@ fn understood<T: DeserializeOwned>(what: &str, body: &[u8]) -> Result<T, NexusEr
     serde_json::from_str(text).map_err(|error| garbled(error.to_string()))
 }
 
-/// Parses `body` as each of the used answers; for [`crate::boundary`].
+/// Parses `body` as each of the used answers; for [`crate::fuzzing`].
 pub fn read_any(body: &[u8]) -> Result<String, NexusError> {
     fn read<T: DeserializeOwned + std::fmt::Debug>(what: &str, body: &[u8]) -> Result<String, NexusError> {
         understood::<T>(what, body).map(|value| format!("{value:?}"))

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use understudy_actions::Context;
+use understudy_actions::ReadContext;
 use understudy_actions::capture::{changes, renew};
 use understudy_actions::exports::{self, Account, Trial, Version, may_read, versions};
 use understudy_config::{Loaded, Pair};
@@ -83,7 +83,7 @@ async fn stands_by(socket: &Path, pair: &str) -> Result<(), Failure> {
     Err(Failure::new(Exit::Refused, anyhow::anyhow!(message)))
 }
 
-async fn one_round(page: &mut Page, ctx: &Context, dry_run: bool) -> Outcome {
+async fn one_round(page: &mut Page, ctx: &ReadContext, dry_run: bool) -> Outcome {
     let name = &ctx.pair.name;
     if dry_run {
         let changes = exports::changes(ctx).await.map_err(|fault| Failure::new(Exit::Failed, fault))?;

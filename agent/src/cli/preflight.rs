@@ -5,16 +5,16 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use understudy_actions::exports::{in_use, may_read};
 use understudy_actions::images_in_use;
-use understudy_actions::proofs::{self, Found, Proof};
+use understudy_actions::preflight;
 use understudy_clients::text::chain;
-use understudy_config::{Config, Key, Loaded, Pair, Severity};
+use understudy_config::{CheckResult, Config, Key, Loaded, Pair, Severity};
 use understudy_core::{ProbeFault, Purpose, Reading, Reason, Site, SiteNames};
 use understudy_probes::{Probe, Shared};
 use understudy_words::text::{Page, no_such_pair, say};
 
 use super::outcome::{Exit, Failure, Outcome, print_json};
 use crate::monitor::probes::Clients;
-use crate::monitor::readiness::files::flaws;
+use crate::monitor::readiness::files;
 
 /// Tries the pairs, prints what came of it, worst first, and fails if something is broken.
 pub async fn preflight(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
@@ -31,16 +31,19 @@ pub async fn preflight(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outco
             let what = if pair.purpose() == Purpose::Watch { "who is told" } else { "what a failover needs" };
             eprintln!("{}: trying {what}; nothing is changed", pair.name);
         }
-        let mut proofs = of_pair(config, pair, &policy.pairs[n].sites, &clients).await;
-        proofs.extend(unusable.iter().map(|why| Proof { name: "clusters".into(), found: Found::Broken(why.clone()) }));
-        all.push((pair, proofs));
+        let mut results = of_pair(config, pair, &policy.pairs[n].sites, &clients).await;
+        results.extend(unusable.iter().map(|why| CheckResult::error(why.clone()).named("clusters")));
+        all.push((pair, results));
     }
-    let is_broken = all.iter().flat_map(|(_, proofs)| proofs).any(|proof| matches!(proof.found, Found::Broken(_)));
+    let is_broken = all.iter().flat_map(|(_, results)| results).any(CheckResult::is_error);
     if json {
-        let pairs = all.into_iter().map(|(pair, proofs)| serde_json::json!({ "pair": pair.name, "proofs": proofs }));
+        let pairs = all.into_iter().map(|(pair, results)| {
+            let results: Vec<_> = results.iter().map(json_of).collect();
+            serde_json::json!({ "pair": pair.name, "proofs": results })
+        });
         print_json(&pairs.collect::<Vec<_>>())?;
     } else {
-        all.iter().for_each(|(pair, proofs)| say(&page(&pair.name, proofs)));
+        all.iter().for_each(|(pair, results)| say(&page(&pair.name, results)));
     }
     Ok(if is_broken { Exit::NotWell } else { Exit::Done })
 }
@@ -62,29 +65,24 @@ pub(super) fn chosen<'c>(config: &'c Config, name: Option<&str>) -> Result<Vec<(
     Ok(chosen)
 }
 
-async fn of_pair(config: &Config, pair: &Pair, sites: &SiteNames, clients: &Clients) -> Vec<Proof> {
+async fn of_pair(config: &Config, pair: &Pair, sites: &SiteNames, clients: &Clients) -> Vec<CheckResult> {
     let pair = in_use(&Arc::new(pair.clone()), &config.state.file).pair;
-    let files = flaws(&pair, &Key::root(), std::env::var_os("PATH").as_deref());
-    let files = files.into_iter().map(|flaw| {
-        let found = if flaw.severity == Severity::Error { Found::Broken } else { Found::Warning };
-        Proof { name: flaw.key.to_string(), found: found(flaw.fault.to_string()) }
-    });
-    let mut proofs: Vec<Proof> = files.collect();
-    if proofs.is_empty() && pair.purpose() != Purpose::Watch {
-        proofs.push(Proof { name: "files".into(), found: Found::Proven("all can be read and used".into()) });
+    let mut results = files::check(&pair, &Key::root(), std::env::var_os("PATH").as_deref());
+    if results.is_empty() && pair.purpose() != Purpose::Watch {
+        results.push(CheckResult::ok("all can be read and used".into()).named("files"));
     }
     if pair.deploy.is_some() && config.clusters.standby.is_none() {
         let why = "the settings name no API server of the standby site: add it".into();
-        proofs.push(Proof { name: "clusters.standby".into(), found: Found::Broken(why) });
+        results.push(CheckResult::error(why).named("clusters.standby"));
     }
-    proofs.extend(serves(config, &pair, sites).await);
+    results.extend(serves(config, &pair, sites).await);
     let ctx = clients.context(pair, sites, &config.state.file);
-    proofs.extend(Box::pin(proofs::all(&ctx)).await);
-    proofs
+    results.extend(Box::pin(preflight::all(&ctx)).await);
+    results
 }
 
 /// Probes what must serve already: a standby that only a route leads to, or the service that is only watched.
-async fn serves(config: &Config, pair: &Pair, sites: &SiteNames) -> Vec<Proof> {
+async fn serves(config: &Config, pair: &Pair, sites: &SiteNames) -> Vec<CheckResult> {
     let (settings, site, what) = match pair.purpose() {
         Purpose::Route => {
             (&pair.standby_probes, Site::Local, format!("{} would not serve", sites.name(Site::Local, Site::Remote)))
@@ -92,7 +90,7 @@ async fn serves(config: &Config, pair: &Pair, sites: &SiteNames) -> Vec<Proof> {
         Purpose::Watch => (&pair.probes, Site::Remote, "the daemon would report an outage".to_owned()),
         Purpose::Failover => return Vec::new(),
     };
-    let (mut shared, mut proofs) = (Shared::new(), Vec::new());
+    let (mut shared, mut results) = (Shared::new(), Vec::new());
     for setting in settings {
         let seen = match Probe::of_pair(setting, pair, site, config, &mut shared).await {
             Ok(probe) => Ok(Box::pin(probe.look()).await.observation),
@@ -100,28 +98,36 @@ async fn serves(config: &Config, pair: &Pair, sites: &SiteNames) -> Vec<Proof> {
         };
         let found = match seen.map(|seen| (seen.reading, seen.detail)) {
             Ok((Reading::Unknown(Reason::NoVote), _)) => continue,
-            Ok((Reading::Up, _)) => Found::Proven("it answers as it should".into()),
+            Ok((Reading::Up, _)) => CheckResult::ok("it answers as it should".into()),
             Ok((Reading::Down(reason) | Reading::Unknown(reason), detail)) => {
                 let why = format!("{what}: {}", ProbeFault { probe: setting.name.clone(), reason, detail });
                 // That a watched service is down does not keep the daemon from doing its work.
-                if site == Site::Local { Found::Broken(why) } else { Found::Warning(why) }
+                if site == Site::Local { CheckResult::error(why) } else { CheckResult::warning(why) }
             }
-            Err(why) => Found::Broken(why),
+            Err(why) => CheckResult::error(why),
         };
-        proofs.push(Proof { name: format!("probe {}", setting.name), found });
+        results.push(found.named(format!("probe {}", setting.name)));
     }
-    proofs
+    results
 }
 
-fn page(pair: &str, proofs: &[Proof]) -> Page {
-    let rows = |state: &str, of: fn(&Found) -> Option<&String>| -> Vec<Vec<String>> {
-        let row = |proof: &Proof| Some(vec![state.to_owned(), proof.name.clone(), of(&proof.found)?.clone()]);
-        proofs.iter().filter_map(row).collect()
+fn json_of(result: &CheckResult) -> serde_json::Value {
+    let state = match result.severity {
+        Severity::Error => "broken",
+        Severity::Warning => "warning",
+        Severity::Skipped => "untried",
+        Severity::Ok => "proven",
     };
-    let broken = rows("BROKEN", |found| if let Found::Broken(why) = found { Some(why) } else { None });
-    let warned = rows("warning", |found| if let Found::Warning(why) = found { Some(why) } else { None });
-    let untried = rows("not tried", |found| if let Found::Untried(why) = found { Some(why) } else { None });
-    let proven = rows("ok", |found| if let Found::Proven(detail) = found { Some(detail) } else { None });
+    serde_json::json!({ "name": result.key, "state": state, "detail": result.detail() })
+}
+
+fn page(pair: &str, results: &[CheckResult]) -> Page {
+    let rows = |state: &str, severity: Severity| -> Vec<Vec<String>> {
+        let matching = results.iter().filter(|result| result.severity == severity);
+        matching.map(|result| vec![state.to_owned(), result.key.clone(), result.detail()]).collect()
+    };
+    let (broken, warned) = (rows("BROKEN", Severity::Error), rows("warning", Severity::Warning));
+    let (untried, proven) = (rows("not tried", Severity::Skipped), rows("ok", Severity::Ok));
     let mut page = Page::default();
     let counts = [(&broken, "broken"), (&warned, "warnings"), (&untried, "not tried"), (&proven, "ok")];
     page.line(format!("{pair}: {}", counts.map(|(rows, state)| format!("{} {state}", rows.len())).join(", ")));
@@ -134,15 +140,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_json_keeps_its_field_names_and_states() {
+        let results = [CheckResult::ok, CheckResult::error, CheckResult::warning, CheckResult::skipped];
+
+        for (result, state) in results.into_iter().zip(["proven", "broken", "warning", "untried"]) {
+            let expected = serde_json::json!({ "name": "lease", "state": state, "detail": "why" });
+            assert_eq!(json_of(&result("why".into()).named("lease")), expected);
+        }
+    }
+
+    #[test]
     fn what_is_broken_stands_first() {
-        let proof = |name: &str, found| Proof { name: name.into(), found };
-        let proofs = [
-            proof("storage", Found::Proven("fine".into())),
-            proof("route-0", Found::Untried("nothing reads it back".into())),
-            proof("lease", Found::Broken("403 Forbidden: no\nright".into())),
+        let proof = |name: &str, found: CheckResult| found.named(name);
+        let results = [
+            proof("storage", CheckResult::ok("fine".into())),
+            proof("route-0", CheckResult::skipped("nothing reads it back".into())),
+            proof("lease", CheckResult::error("403 Forbidden: no\nright".into())),
         ];
 
-        let text = page("nexus", &proofs).to_string();
+        let text = page("nexus", &results).to_string();
 
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines[0], "nexus: 1 broken, 0 warnings, 1 not tried, 1 ok");

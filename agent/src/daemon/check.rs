@@ -8,22 +8,22 @@ use std::sync::Arc;
 use anyhow::ensure;
 use understudy_actions::exports::in_use;
 use understudy_clients::kubernetes::credentials;
-use understudy_config::{Cluster, Finding, Key, Loaded, Severity};
+use understudy_config::{CheckResult, Cluster, Key, Loaded, Severity};
 
-use crate::monitor::readiness::files::{Flaw, flaws};
+use crate::monitor::readiness::files;
 use crate::telemetry;
 
 /// Everything that is wrong with `loaded`.
 #[must_use]
-pub fn check(loaded: &Loaded) -> Vec<Finding> {
+pub fn check(loaded: &Loaded) -> Vec<CheckResult> {
     let mut findings = understudy_config::check(loaded);
     findings.extend(unreadable_filter(loaded));
     findings.extend(unusable_credentials(loaded));
     let errors = findings.iter().filter(|finding| finding.severity == Severity::Error);
     let told: BTreeSet<String> = errors.flat_map(|finding| [finding.key.clone(), finding.message.clone()]).collect();
-    let is_new = |finding: &Finding| !told.contains(&finding.key) && !told.contains(&finding.message);
+    let is_new = |finding: &CheckResult| !told.contains(&finding.key) && !told.contains(&finding.message);
     findings.extend(check_files(loaded).into_iter().filter(is_new));
-    findings.sort_by_key(|finding| (finding.severity, finding.line));
+    findings.sort_by_key(|finding| (finding.severity, finding.line()));
     findings
 }
 
@@ -37,7 +37,7 @@ pub fn check(loaded: &Loaded) -> Vec<Finding> {
 pub fn accept_files(loaded: &Loaded, before: Option<&Loaded>) -> anyhow::Result<()> {
     let findings = check_files(loaded);
     findings.iter().for_each(|finding| tracing::warn!("{finding}"));
-    let mut worse: Vec<&Finding> = findings.iter().filter(|finding| finding.severity == Severity::Error).collect();
+    let mut worse: Vec<&CheckResult> = findings.iter().filter(|finding| finding.severity == Severity::Error).collect();
     if let Some(before) = before.filter(|_| !worse.is_empty()) {
         let known = check_files(before);
         worse.retain(|finding| known.iter().all(|known| known.message != finding.message));
@@ -47,38 +47,36 @@ pub fn accept_files(loaded: &Loaded, before: Option<&Loaded>) -> anyhow::Result<
     Ok(())
 }
 
-fn check_files(loaded: &Loaded) -> Vec<Finding> {
+fn check_files(loaded: &Loaded) -> Vec<CheckResult> {
     let list = Key::root().key("pairs");
     let pairs = loaded.config.pairs.iter().enumerate();
-    let flaws = pairs.flat_map(|(at, pair)| {
+    let results = pairs.flat_map(|(at, pair)| {
         let used = in_use(&Arc::new(pair.clone()), &loaded.config.state.file).pair;
-        flaws(&used, &list.item(at), None)
+        files::check(&used, &list.item(at), None)
     });
-    flaws
-        .map(|Flaw { severity, key, fault }| Finding::new(loaded, severity, &key, fault.message, fault.remedy))
-        .collect()
+    results.map(|result| result.located(loaded)).collect()
 }
 
 /// Certificates and keys in a kubeconfig that would keep the daemon from connecting.
-fn unusable_credentials(loaded: &Loaded) -> Vec<Finding> {
+fn unusable_credentials(loaded: &Loaded) -> Vec<CheckResult> {
     let clusters = &loaded.config.clusters;
     let finding = |(name, cluster): (&str, &Option<Cluster>)| {
         let Some(Cluster::Kubeconfig(path)) = cluster else { return None };
         let found = credentials::unusable(path)?;
         let key = Key::root().key("clusters").key(name).key("kubeconfig");
         let message = format!("file {} {}", path.display(), found.what);
-        Some(Finding::new(loaded, Severity::Error, &key, message, found.remedy.into()))
+        Some(CheckResult::of_setting(Severity::Error, &key, message, found.remedy.into()).located(loaded))
     };
     [("primary", &clusters.primary), ("standby", &clusters.standby)].into_iter().filter_map(finding).collect()
 }
 
 /// A log filter that would keep the daemon from starting.
-fn unreadable_filter(loaded: &Loaded) -> Option<Finding> {
+fn unreadable_filter(loaded: &Loaded) -> Option<CheckResult> {
     let settings = &loaded.config.telemetry;
     let error = telemetry::filter(settings).err()?;
     let key = Key::root().key("telemetry").key("log_filter");
     let message = format!("{:?} is no filter: {error}", settings.log_filter);
-    Some(Finding::new(loaded, Severity::Error, &key, message, "write one such as `info`".into()))
+    Some(CheckResult::of_setting(Severity::Error, &key, message, "write one such as `info`".into()).located(loaded))
 }
 
 #[cfg(test)]

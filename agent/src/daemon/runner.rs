@@ -11,7 +11,7 @@ use futures::FutureExt;
 use jiff::Timestamp;
 use tokio::task::AbortHandle;
 use tracing::Instrument;
-use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError, exports};
+use understudy_actions::{Context, Gatekeeper, Later, Permit, ReadContext, StepError, exports};
 use understudy_core::{
     Event, Failure, Finding, PairId, PairName, Record, RecoveryPoint, RunId, Step, StepOrder, StepResult,
 };
@@ -91,12 +91,14 @@ impl Runner {
             progress: self.progress.clone(),
         };
         let ctx = Context {
+            read: ReadContext {
+                pair: resources.pair.clone(),
+                sites: resources.sites.clone(),
+                primary: resources.primary.clone(),
+                standby: resources.standby.clone(),
+                state: self.state.clone(),
+            },
             order: order.clone(),
-            pair: resources.pair.clone(),
-            sites: resources.sites.clone(),
-            primary: resources.primary.clone(),
-            standby: resources.standby.clone(),
-            state: self.state.clone(),
             program: self.program.clone(),
             gate: Arc::new(gate),
         };

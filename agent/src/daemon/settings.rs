@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use understudy_actions::images_in_use;
-use understudy_config::{Config, Finding, Loaded, Severity, check};
+use understudy_config::{CheckResult, Config, Loaded, Severity, check};
 
 /// Reads the file; warnings are logged, errors refused, all of them at once.
 ///
@@ -19,7 +19,7 @@ pub fn load_checked(path: &Path) -> anyhow::Result<Loaded> {
 /// # Errors
 /// Each finding with file, line and fix.
 pub fn checked(mut loaded: Loaded) -> anyhow::Result<Loaded> {
-    let (errors, warnings): (Vec<Finding>, Vec<Finding>) =
+    let (errors, warnings): (Vec<CheckResult>, Vec<CheckResult>) =
         check(&loaded).into_iter().partition(|finding| finding.severity == Severity::Error);
     for warning in &warnings {
         tracing::warn!("{warning}");

@@ -11,9 +11,8 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use understudy_actions::{StepError, storage};
-use understudy_config::{Key, Severity};
+use understudy_config::{CheckResult, Key};
 use understudy_core::{Event, PairId};
-use understudy_words::sites;
 
 use crate::resources::inbox::Inbox;
 use crate::resources::pair::PairResources;
@@ -40,13 +39,9 @@ pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
         // On the heap while they last, so that the waiting tasks of a thousand pairs stay small.
         let mut missing = Box::pin(missing(&resources)).await;
         if storage.is_due() {
-            let looked =
-                Box::pin(storage::fitness(&resources.pair, sites::to(&resources.sites), resources.standby.as_ref()))
-                    .await;
-            let path = std::env::var_os("PATH");
-            let unfenced = programs::faults(programs::of_fence(&resources.pair, &Key::root()), path.as_deref());
-            let unfenced = unfenced.iter().map(|(key, fault)| format!("{key}: {fault}")).collect();
-            storage.take(&resources.pair.name, looked.map(|warnings| [warnings, unfenced].concat()));
+            let mut results = Box::pin(storage::check(&resources.context())).await;
+            results.extend(files::fence_programs(&resources.pair, &Key::root(), std::env::var_os("PATH").as_deref()));
+            storage.take(&resources.pair.name, &results);
         }
         missing.extend(storage.fault());
         inbox.event(Event::Readiness { pair, missing }).await;
@@ -62,7 +57,7 @@ struct OwnStorage {
     faults: u32,
     last: Option<String>,
     /// What a failover copes with, as it was told last.
-    warnings: Vec<String>,
+    warnings: Vec<CheckResult>,
 }
 
 impl OwnStorage {
@@ -72,18 +67,17 @@ impl OwnStorage {
         due
     }
 
-    fn take(&mut self, pair: &str, looked: Result<Vec<String>, String>) {
-        match looked {
-            Ok(warnings) => {
-                (self.faults, self.last) = (0, None);
-                // Once for each change.
-                for warning in warnings.iter().filter(|warning| !self.warnings.contains(warning)) {
-                    tracing::warn!(pair, "{warning}");
-                }
-                self.warnings = warnings;
-            }
-            Err(fault) => (self.faults, self.last) = (self.faults.saturating_add(1), Some(fault)),
+    fn take(&mut self, pair: &str, results: &[CheckResult]) {
+        if let Some(error) = results.iter().find(|result| result.is_error()) {
+            (self.faults, self.last) = (self.faults.saturating_add(1), Some(error.detail()));
+            return;
         }
+        (self.faults, self.last) = (0, None);
+        // Once for each change.
+        for warning in results.iter().filter(|warning| !self.warnings.contains(warning)) {
+            tracing::warn!(pair, "{warning}");
+        }
+        self.warnings = results.to_vec();
     }
 
     fn fault(&self) -> Option<String> {
@@ -107,9 +101,8 @@ async fn read_files(resources: PairResources) -> Vec<String> {
 }
 
 fn unreadable_files(resources: &PairResources) -> Vec<String> {
-    let mut flaws = files::flaws(&resources.pair, &Key::root(), std::env::var_os("PATH").as_deref());
-    flaws.retain(|flaw| flaw.severity == Severity::Error);
-    flaws.iter().map(|flaw| format!("{}: {}", flaw.key, flaw.fault)).collect()
+    let results = files::check(&resources.pair, &Key::root(), std::env::var_os("PATH").as_deref());
+    results.iter().filter(|result| result.is_error()).map(ToString::to_string).collect()
 }
 
 async fn api_silent(client: &kube::Client) -> Option<String> {
@@ -146,7 +139,7 @@ mod tests {
     use axum::Router;
     use http::StatusCode;
     use rustix::fs::{CWD, Mode, mkfifoat};
-    use understudy_config::boundary::example;
+    use understudy_config::fuzzing::example;
     use understudy_core::SiteNames;
 
     use super::*;
@@ -218,12 +211,12 @@ mod tests {
         let mut storage = OwnStorage::default();
 
         assert!(storage.is_due(), "at the start");
-        storage.take("nexus", Err("the cluster does not answer".into()));
+        storage.take("nexus", &[CheckResult::error("the cluster does not answer".into())]);
         assert_eq!(storage.fault(), None);
         assert!(storage.is_due(), "a fault is looked at again at once");
-        storage.take("nexus", Err("the cluster does not answer".into()));
+        storage.take("nexus", &[CheckResult::error("the cluster does not answer".into())]);
         assert_eq!(storage.fault().as_deref(), Some("the cluster does not answer"));
-        storage.take("nexus", Ok(vec!["a promote copes with it".into()]));
+        storage.take("nexus", &[CheckResult::warning("a promote copes with it".into())]);
         assert_eq!(storage.fault(), None);
     }
 

@@ -7,7 +7,7 @@ use axum::http::{StatusCode, Uri};
 use serde_json::Value;
 use tokio::sync::mpsc;
 use understudy_config::Pair;
-use understudy_config::boundary::example;
+use understudy_config::fuzzing::example;
 use understudy_core::{PageKind, Verdict};
 
 use super::*;

@@ -143,7 +143,7 @@ fn key(path: &Path) -> io::Result<[u8; KEY_BYTES]> {
 mod tests {
     use std::os::unix::fs::PermissionsExt;
 
-    use understudy_config::boundary::example;
+    use understudy_config::fuzzing::example;
 
     use super::*;
     use crate::samples::{at, request};

@@ -37,17 +37,14 @@ pub struct Store {
 ///
 /// - `twin`: how many other receivers have the same address.
 pub fn name_of_outbox(to: &Notify, twin: u32) -> String {
-    let (service, address) = match to {
-        Notify::Webhook(hook) => ("webhook", hook.url.to_string()),
-        Notify::Alertmanager(one) => ("alertmanager", one.url().to_string()),
-        Notify::Slack(room) => ("slack", room.url.to_string()),
-        Notify::Teams(room) => ("teams", room.url.to_string()),
-        Notify::Feishu(room) => ("feishu", room.url.to_string()),
-        Notify::Dingtalk(room) => ("dingtalk", room.url.to_string()),
-        Notify::Wecom(room) => ("wecom", room.url.to_string()),
-        Notify::Pagerduty(service) => ("pagerduty", service.key.to_string()),
-        Notify::Command(Program(hook)) => ("command", hook.command.join("\0")),
+    let address = match to {
+        Notify::Webhook(hook) => hook.url.to_string(),
+        Notify::Alertmanager(one) => one.url().to_string(),
+        Notify::Chat(_, room) => room.url.to_string(),
+        Notify::Pagerduty(service) => service.key.to_string(),
+        Notify::Command(Program(hook)) => hook.command.join("\0"),
     };
+    let service = to.key();
     format!("{service}-{}-{twin}", HEXLOWER.encode(&Sha256::digest(address)[..8]))
 }
 

@@ -1,6 +1,6 @@
 use serde_json::Value;
 use understudy_config::Pair;
-use understudy_config::boundary::example;
+use understudy_config::fuzzing::example;
 use understudy_core::{LossBound, Question, Reading, Request};
 
 use super::*;

@@ -21,12 +21,7 @@ impl Audience {
         match to {
             Notify::Webhook(_) => Audience::Webhook,
             Notify::Alertmanager(_) | Notify::Pagerduty(_) => Audience::Pager,
-            Notify::Slack(_)
-            | Notify::Teams(_)
-            | Notify::Feishu(_)
-            | Notify::Dingtalk(_)
-            | Notify::Wecom(_)
-            | Notify::Command(_) => Audience::People,
+            Notify::Chat(..) | Notify::Command(_) => Audience::People,
         }
     }
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
-use understudy_actions::{Context, exports, proofs};
+use understudy_actions::{ReadContext, exports};
 use understudy_config::Pair;
 use understudy_core::SiteNames;
 
@@ -29,10 +29,10 @@ pub struct PairResources {
 }
 
 impl PairResources {
-    /// What proofs and exports work with.
-    pub fn context(&self) -> Context {
+    /// The context for preflight checks and exports.
+    pub fn context(&self) -> ReadContext {
         let Self { pair, sites, primary, standby, state, .. } = self.clone();
-        Context { state: state.to_path_buf(), ..proofs::context(pair, sites, primary, standby) }
+        ReadContext { pair, sites, primary, standby, state: state.to_path_buf() }
     }
 
     /// The same with the exported objects that a failover would use now.

@@ -6,7 +6,7 @@ use data_encoding::HEXLOWER;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
-use understudy_config::boundary::parts;
+use understudy_config::fuzzing::parts;
 
 type Verdict = Result<(), String>;
 

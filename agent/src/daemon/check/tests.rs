@@ -10,8 +10,8 @@ use axum::body::Bytes;
 use http::{Method, StatusCode};
 use tempfile::TempDir;
 use tokio::time::Instant;
-use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError};
-use understudy_config::boundary::example;
+use understudy_actions::{Gatekeeper, Later, Permit, StepError};
+use understudy_config::fuzzing::example;
 use understudy_config::{Config, Pair};
 use understudy_core::{SiteNames, Step, StepResult};
 
@@ -337,10 +337,10 @@ fn exports_without_a_key_are_a_warning_and_so_is_a_key_that_can_not_be_used() {
     ] {
         let site = Site::new(&[("settings", "DIR/bundle }", capture)]);
 
-        let flaws = flaws(&site.pair(), &Key::root(), None);
+        let flaws = files::check(&site.pair(), &Key::root(), None);
 
-        let told = flaws.iter().find(|flaw| flaw.key.to_string() == "restore.capture").unwrap();
-        assert!(told.severity == Severity::Warning && told.fault.to_string().starts_with(expected), "{told:?}");
+        let told = flaws.iter().find(|flaw| flaw.key == "restore.capture").unwrap();
+        assert!(told.severity == Severity::Warning && told.detail().starts_with(expected), "{told:?}");
     }
 }
 
@@ -462,7 +462,7 @@ impl Site {
             let asked = Arc::new(AtomicUsize::new(0));
             let client = api_server(asked.clone());
             let ctx = context(order("nexus-1", step), self.pair(), Arc::new(Open));
-            let result = understudy_actions::run(Context { standby: Some(client), ..ctx }).await;
+            let result = understudy_actions::run(ctx.with(|read| read.standby = Some(client))).await;
             if let (StepResult::Failed { message, .. }, 0) = (result, asked.load(Ordering::Relaxed)) {
                 refused.push(message);
             }

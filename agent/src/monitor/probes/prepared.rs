@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use understudy_actions::{Context, proofs};
+use understudy_actions::ReadContext;
 use understudy_clients::kubernetes::{self, Patience};
 use understudy_config::{Cluster, Clusters, Config, Pair};
 use understudy_core::{PairPolicy, Policy, SiteNames};
@@ -113,9 +113,9 @@ impl Clients {
         })
     }
 
-    /// What proofs and exports of `pair` work with, where there is no daemon.
-    pub fn context(&self, pair: Arc<Pair>, sites: &SiteNames, state: &Path) -> Context {
-        let context = proofs::context(pair, sites.clone(), self.primary.clone(), self.standby.clone());
-        Context { state: state.to_owned(), ..context }
+    /// The context for preflight checks and exports of `pair` in a command that runs without the daemon.
+    pub fn context(&self, pair: Arc<Pair>, sites: &SiteNames, state: &Path) -> ReadContext {
+        let (primary, standby) = (self.primary.clone(), self.standby.clone());
+        ReadContext { pair, sites: sites.clone(), primary, standby, state: state.to_owned() }
     }
 }

@@ -96,7 +96,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use serde_json::json;
-    use understudy_config::boundary::example;
+    use understudy_config::fuzzing::example;
 
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use understudy_actions::route_seen;
+use understudy_actions::route::current;
 use understudy_core::{Event, PairId};
 
 use crate::resources::inbox::Inbox;
@@ -13,12 +13,12 @@ const EVERY: Duration = Duration::from_secs(20);
 
 /// Reads the route of a pair, and tells the loop where it leads.
 pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
-    if !route_seen::is_readable(&resources.pair) {
+    if !current::is_readable(&resources.pair) {
         return;
     }
     let ctx = resources.context();
     loop {
-        let seen = Box::pin(route_seen::now(&ctx)).await;
+        let seen = Box::pin(current::now(&ctx)).await;
         inbox.event(Event::RouteRead { pair, leads: seen.leads, ttl_s: seen.ttl.map(|ttl| ttl.as_secs()) }).await;
         tokio::time::sleep(EVERY).await;
     }

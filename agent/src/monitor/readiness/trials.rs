@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
-use understudy_actions::proofs::{self, Found, Proof};
+use understudy_actions::preflight;
+use understudy_config::CheckResult;
 use understudy_core::{Event, PairId};
 
 use crate::resources::inbox::Inbox;
@@ -26,17 +27,13 @@ pub async fn renew(pair: PairId, resources: PairResources, inbox: Inbox) {
     }
 }
 
-async fn tried(resources: &PairResources) -> Vec<Proof> {
+async fn tried(resources: &PairResources) -> Vec<CheckResult> {
     let _turn = AT_ONCE.acquire().await.expect("the semaphore is never closed");
     let ctx = resources.with_exports().await.context();
-    Box::pin(proofs::all(&ctx)).await
+    Box::pin(preflight::all(&ctx)).await
 }
 
 /// What is wrong, in words.
-fn broken(proofs: &[Proof]) -> Vec<String> {
-    let fault = |proof: &Proof| match &proof.found {
-        Found::Broken(why) => Some(format!("{}: {why}", proof.name)),
-        Found::Proven(_) | Found::Warning(_) | Found::Untried(_) => None,
-    };
-    proofs.iter().filter_map(fault).collect()
+fn broken(results: &[CheckResult]) -> Vec<String> {
+    results.iter().filter(|result| result.is_error()).map(ToString::to_string).collect()
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use understudy_actions::promote_keeper::{Folder, Process, State};
+use understudy_actions::promote_supervisor::{Folder, Process, State};
 use understudy_core::{Ending, ImagePoint, LossBound, Question, Record, Role, Step, StepResult, Verdict};
 
 use super::{RUN, SOON, WORD, b_serves, die_and_approve, verdict};
