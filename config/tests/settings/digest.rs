@@ -42,7 +42,10 @@ fn settings_have_the_digests_that_earlier_releases_stored() {
 
 #[test]
 fn keys_that_were_added_later_have_a_fixed_digest_too() {
-    assert_eq!(load(include_str!("digest/later.yaml")).digest, "@LATER");
+    assert_eq!(
+        load(include_str!("digest/later.yaml")).digest,
+        "551fc8ca0818513f5035d63f8f001405f985631fbccc7605eeb5124352a42665"
+    );
 }
 
 #[test]
