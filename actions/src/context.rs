@@ -1,4 +1,4 @@
-//! What a step works with: its order, the settings, the clients, and the permission to write.
+//! What a step works with: its command from the core, the settings, the clients, and the permission to write.
 
 pub(crate) mod check;
 pub(crate) mod done;
@@ -29,7 +29,7 @@ pub struct Permit {
     deadline: Instant,
     /// A write that was delayed beyond this reads the lease again first.
     begin_by: Instant,
-    /// The same, in milliseconds since boot, by the clock that continues while the machine is suspended.
+    /// `begin_by` in milliseconds since boot. That clock keeps running while the machine is suspended.
     begin_by_boot_ms: u64,
 }
 
@@ -53,7 +53,7 @@ impl Permit {
         if self.to_begin().is_zero() { Duration::ZERO } else { self.deadline.saturating_duration_since(Instant::now()) }
     }
 
-    /// Spends it on a write, and returns the time left for that. If there is none, the error says `why`.
+    /// Consumes the permit and returns the time left for the write. If none is left, the error says `why`.
     pub(crate) fn time_or(self, why: impl Into<String>) -> Result<Duration, StepError> {
         Some(self.remaining()).filter(|left| !left.is_zero()).ok_or_else(|| StepError::NoLease(why.into()))
     }
@@ -69,7 +69,7 @@ impl Permit {
 /// A boxed future, so that [`Gatekeeper`] can be a trait object.
 pub type Later<'a, T> = futures::future::BoxFuture<'a, T>;
 
-/// What the agent does for a step: lease, journal, progress.
+/// The services that the daemon provides to a step: permits, journal notes and progress.
 pub trait Gatekeeper: Send + Sync {
     /// Reads the lease again and permits one write.
     ///
@@ -122,14 +122,14 @@ impl Context {
         self
     }
 
-    /// The same seen from the other end: the service goes to the site that it was taken over from.
+    /// The context for a move in the opposite direction, back to the original site.
     ///
     /// # Errors
-    /// [`StepError::Permanent`] if a route can not be led back.
+    /// [`StepError::Permanent`] if a route cannot be reversed.
     pub fn turned(&self) -> Result<Self, StepError> {
         let mut pair = self.pair.turned().map_err(StepError::permanent)?;
         if self.order.kind.swaps_roles() {
-            // It names an address of this site, where Nexus is stopped by then.
+            // This check has an address of this site, where Nexus is stopped by then.
             pair.verify.http = None;
         }
         Ok(self.with_sites_swapped().with(|read| read.pair = Arc::new(pair)))

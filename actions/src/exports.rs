@@ -1,4 +1,5 @@
-//! The objects of the active site, exported by the daemon itself and tried at the standby site before a failover uses them.
+//! Automatic export of the active site's objects. Each version is validated at the standby site before a failover uses
+//! it.
 //!
 //! ```text
 //! gather   reads the objects at the active site
@@ -8,8 +9,8 @@
 //! chosen   what a failover uses: the newest proven version, else the files that the settings name
 //! ```
 //!
-//! A version is read by the code that reads a user's files: the pair's settings name the version in their place. Start reading at
-//! [`round()`] and [`in_use`].
+//! A version is read by the same code as a user's files: its paths replace those in the pair's settings. Start reading
+//! at [`round()`] and [`in_use`].
 
 pub mod capture;
 mod chosen;

@@ -1,4 +1,4 @@
-//! Every place of this crate that parses outside data; see [`understudy_config::fuzzing`].
+//! Entry points for fuzzing: every parser of untrusted input in this crate. See [`understudy_config::fuzzing`].
 //!
 //! In: untrusted bytes: an API server's object, a receiver's answer, a manifest. Out: what a step reads from them.
 //! Start reading at [`ALL`].

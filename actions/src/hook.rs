@@ -1,4 +1,4 @@
-//! Runs a hook of the user: a program or a webhook.
+//! Runs a user-supplied hook: a program or a webhook.
 //!
 //! In: the hook and its [`Words`]. Out: what it printed or answered. A program runs without a shell, with the limits of
 //! [`understudy_clients::process`]. Start reading at [`read`] and [`write()`].
@@ -52,8 +52,8 @@ pub async fn write(hook: &Hook, words: &Words, permit: Permit, gate: &dyn Gateke
 
 /// Runs a program that needs no lease, such as one that delivers a notice.
 ///
-/// - `env`: variables beside those of every hook.
-/// - `stdin`: what it reads.
+/// - `env`: variables in addition to those of every hook.
+/// - `stdin`: its standard input.
 ///
 /// # Errors
 /// [`ProgramError`].
@@ -79,7 +79,7 @@ pub(crate) async fn webhook(call: &Webhook, words: &Words, limit: Duration) -> R
 /// Why a program did not succeed.
 #[derive(Debug, thiserror::Error)]
 pub enum ProgramError {
-    /// There is no answer of it.
+    /// It could not be run to its end.
     #[error(transparent)]
     Call(#[from] CallError),
     /// It exited with a code other than 0.

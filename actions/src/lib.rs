@@ -23,7 +23,7 @@ pub use context::{Context, Gatekeeper, Later, Permit};
 pub use hook::template::{Secrets, UnknownVariable, VARIABLES, Words, fill};
 pub use steps::run;
 
-// What the daemon and `init` use of the private folders.
+// The parts of the private folders that the daemon and `init` use.
 pub use self::{
     context::state_file,
     exports::capture,

@@ -27,7 +27,7 @@ pub use self::pagerduty::incident;
 use crate::hook::webhook::WebhookError;
 use crate::hook::{self, ProgramError};
 
-/// After an answer that may mean a delivery, so that a receiver that did take it is not flooded.
+/// The delay after a response that may have been a delivery, so that the receiver is not flooded with duplicates.
 const AFTER_UNEXPECTED: Duration = Duration::from_secs(120);
 
 /// A slower heartbeat is too late anyway.
@@ -42,7 +42,7 @@ pub struct Untold {
 }
 
 impl Untold {
-    /// Whether the fault may lie in this message, so that the receiver would take another one.
+    /// Whether this message may be the cause, so that the receiver might accept another one.
     #[must_use]
     pub fn may_be_the_content(&self) -> bool {
         match &self.source {
@@ -55,7 +55,7 @@ impl Untold {
         }
     }
 
-    /// Whether the receiver may well take it in a moment.
+    /// Whether the failure is probably temporary.
     #[must_use]
     pub fn may_pass(&self) -> bool {
         match &self.source {
@@ -64,7 +64,7 @@ impl Untold {
         }
     }
 
-    /// The least time before the next attempt.
+    /// The minimum delay before the next attempt.
     #[must_use]
     pub fn retry_after(&self) -> Option<Duration> {
         match &self.source {
@@ -78,10 +78,10 @@ impl Untold {
 /// Why an attempt failed.
 #[derive(Debug, thiserror::Error)]
 pub enum NotTaken {
-    /// The call.
+    /// The HTTP call failed.
     #[error(transparent)]
     Call(#[from] WebhookError),
-    /// The program.
+    /// The program failed.
     #[error(transparent)]
     Program(#[from] ProgramError),
 }
@@ -89,7 +89,7 @@ pub enum NotTaken {
 /// Makes one attempt. Returns the beginning of the receiver's answer.
 ///
 /// # Errors
-/// Why it did not take the message.
+/// Why the message was not delivered.
 pub async fn send(to: &Notify, message: &Message) -> Result<String, Untold> {
     deliver(to, message, proxy_of_environment).await.map_err(|source| Untold { target: name(to), source })
 }
@@ -121,12 +121,13 @@ pub fn rate_limits(to: &Notify) -> &'static [(usize, Duration)] {
 /// The address of a chat room.
 ///
 /// # Errors
-/// If its secret can not be read, or is no address.
+/// If its secret cannot be read, or is not a URL.
 pub fn address(room: &Room) -> Result<Url, WebhookError> {
     calls::address("chat room", room)
 }
 
-/// Notifies a receiver once; by a proxy if it can not be reached directly and the settings name no other way.
+/// Makes one delivery attempt. If the receiver cannot be reached directly and has no proxy of its own, `proxy` is
+/// tried.
 async fn deliver(to: &Notify, words: &Message, proxy: impl Fn(&Url) -> Option<Url>) -> Result<String, NotTaken> {
     if let Notify::Command(Program(hook)) = to {
         let (variables, input) = (mail::variables(words), mail::input(&hook.command, words));
@@ -152,7 +153,7 @@ pub enum Unheard {
 }
 
 /// Sends one heartbeat: a GET, which every dead man's switch service accepts. It is not retried: the next one follows
-/// soon. Like a notice, it takes the proxy of the environment if there is no other way.
+/// soon. Like a notice, it falls back to the proxy of the environment.
 ///
 /// # Errors
 /// [`Unheard`].

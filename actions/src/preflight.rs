@@ -1,8 +1,7 @@
-//! What a failover needs, tried while there is time.
+//! Preflight checks: tests in advance everything that a failover needs.
 //!
-//! In: a pair's settings, and the API servers of both sites. Out: a list of named [`CheckResult`]s. Each is tried by the code of the step that
-//! needs it, as far as that is possible, and changes nothing: an object is only judged by the API server, and what is deleted, such as an
-//! address of a name, does not exist. Start reading at [`all`].
+//! Each check uses the code of the step that it covers, as far as possible, and changes nothing: writes are server-side
+//! dry runs, or deletions of something that does not exist. Start reading at [`all`].
 
 mod address;
 mod ceph;
@@ -33,10 +32,10 @@ use crate::steps::storage::{self, volume_replication};
 
 use crate::context::check::at_standby;
 
-/// A part that takes longer is given up.
+/// A group of checks that takes longer is skipped.
 const WITHIN: Duration = Duration::from_secs(60);
 
-/// Tries everything that a failover of the pair needs, all at once. What is only watched needs somebody who is told.
+/// Runs all checks of the pair concurrently. For a pair that is only monitored, only the receivers are checked.
 pub async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     match ctx.pair.purpose() {
         Purpose::Watch => return receivers::all(ctx).await,
@@ -92,7 +91,8 @@ async fn images(ctx: &ReadContext) -> Vec<CheckResult> {
     results
 }
 
-/// An object that asks csi-addons for the opposite of what `rbd` would do. A switchover leaves one at the site that had one.
+/// Finds a VolumeReplication that would make csi-addons undo a promotion by `rbd`. A switchover leaves one at the site
+/// that had one.
 async fn rival(ctx: &ReadContext) -> Option<CheckResult> {
     let objects = volume_replication::existing::of_claims(ctx).await.ok()?;
     let (name, site) = (objects.iter().find(|object| !object.asks_for_primary())?.name(), ctx.standby_site());

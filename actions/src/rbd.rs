@@ -1,8 +1,7 @@
-//! What a failed `rbd` or `ceph` means for a step.
+//! RBD images and their mirroring, as the steps use them. This file maps failures of `rbd` and `ceph` to [`StepError`].
 //!
-//! In: an [`RbdError`], or a call that changes something with its [`Permit`]. Out: a [`StepError`] that says whether a
-//! retry is safe. Forced promotes run elsewhere: see [`promote_keeper`](crate::steps::storage::promote_supervisor). Start reading at
-//! [`change`].
+//! The error says whether a retry is safe. Forced promotions run in a separate process: see
+//! [`promote_supervisor`](crate::promote_supervisor). Start reading at [`change`].
 
 pub(crate) mod blocklist;
 pub(crate) mod copying;

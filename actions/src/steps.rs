@@ -1,4 +1,4 @@
-//! Passes an order to its step.
+//! The steps. Each has a file with its name; this file dispatches a command from the core to it.
 
 pub mod failback;
 pub(crate) mod fence;
@@ -80,7 +80,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
     }
 }
 
-/// Leads users to the site that the run is for, once Nexus there is the right one.
+/// Runs the steps that verify the destination site and route traffic to it.
 async fn lead(ctx: &Context) -> Result<StepDone, StepError> {
     let turned = if ctx.order.kind.is_return() { Some(ctx.turned()?) } else { None };
     let ctx = turned.as_ref().unwrap_or(ctx);

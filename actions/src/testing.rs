@@ -62,7 +62,7 @@ impl Gate {
         *self.permits.lock().unwrap()
     }
 
-    /// The lease is lost after so many permits.
+    /// The lease is lost after this many permits.
     pub fn lease_lasts(&self, permits: u32) {
         *self.lease_lasts.lock().unwrap() = Some(permits);
     }

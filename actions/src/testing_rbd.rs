@@ -236,7 +236,7 @@ impl Site {
         self.context_with(step, |_| {})
     }
 
-    /// The same, with another order. It contains the notes so far.
+    /// Like `context`, with changes to the command. It contains the notes so far.
     pub fn context_with(&self, step: Step, change: impl FnOnce(&mut StepOrder)) -> Context {
         let mut ctx = context(pair(""), step, &self.gate);
         let mut order = (*ctx.order).clone();

@@ -63,7 +63,7 @@ impl StepError {
         StepError::Permanent { what: what.into(), source: None }
     }
 
-    /// The same with its cause. For the three kinds above: the others are a text alone.
+    /// Adds a cause. Only for transient, unknown and permanent errors; the others hold just a text.
     #[must_use]
     pub(crate) fn because(mut self, cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
         if let Self::Transient { source, .. } | Self::Unknown { source, .. } | Self::Permanent { source, .. } =
@@ -74,7 +74,7 @@ impl StepError {
         self
     }
 
-    /// What may be done about it.
+    /// Classifies the failure for the core.
     #[must_use]
     pub fn failure(&self) -> Failure {
         match self {
@@ -86,8 +86,8 @@ impl StepError {
         }
     }
 
-    /// The error with its causes, on one line of at most `LONGEST_WHOLE` characters: a cause may repeat a whole answer
-    /// of another program, and the journal is never shortened.
+    /// The error with its causes, on one line of at most `LONGEST_WHOLE` characters: a cause may contain a complete
+    /// response of another program, and the journal is never shortened.
     #[must_use]
     pub fn whole(&self) -> String {
         one_line(&chain(self), LONGEST_WHOLE)

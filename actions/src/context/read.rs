@@ -66,7 +66,7 @@ impl ReadContext {
         self.standby.as_ref().ok_or_else(|| StepError::permanent("there is no clusters.standby in the settings"))
     }
 
-    /// The same of the active site.
+    /// The API server of the active site, for a step that needs it.
     pub(crate) fn primary(&self) -> Result<&kube::Client, StepError> {
         let site = self.active_site();
         let missing = || format!("there is no API server of {site} in the settings: add clusters.primary");

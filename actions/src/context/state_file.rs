@@ -1,4 +1,4 @@
-//! Files beside the journal, each of which is whole or not there at all.
+//! State files beside the journal. Each is replaced atomically.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
@@ -12,7 +12,7 @@ use crate::StepError;
 /// Only the daemon's user may read it: the values of a chart may be secrets.
 pub const PRIVATE: u32 = 0o600;
 
-/// Saves what a step must find again after any crash, in a folder that need not be there yet.
+/// Saves a value as JSON so that it survives a crash, and creates its directory if necessary.
 pub(crate) fn save(path: &Path, content: &str) -> Result<(), StepError> {
     let made = path.parent().map_or(Ok(()), make_folder);
     let saved = made.and_then(|()| replace(path, content.as_bytes(), PRIVATE));
@@ -24,7 +24,7 @@ pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> io::Result<T> {
     Ok(serde_json::from_slice(&std::fs::read(path)?)?)
 }
 
-/// A new folder survives a power cut only when the one above it is flushed.
+/// A new directory survives a power failure only after its parent is synced.
 pub(crate) fn make_folder(folder: &Path) -> io::Result<()> {
     let Some(above) = folder.parent().filter(|_| !folder.is_dir()) else { return Ok(()) };
     make_folder(above)?;
@@ -32,10 +32,11 @@ pub(crate) fn make_folder(folder: &Path) -> io::Result<()> {
     File::open(folder.join(".."))?.sync_all()
 }
 
-/// Writes `path` in a directory that is there. A reader sees the old file or the new one, after any crash.
+/// Replaces `path` atomically, so that a reader sees the old or the new file even after a crash. The directory must
+/// exist.
 ///
 /// # Errors
-/// If it can not be written; the old file is there then.
+/// If it cannot be written. The old file is then unchanged.
 pub fn replace(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     let unnamed = path.with_added_extension("new");
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(&unnamed)?;

@@ -1,8 +1,8 @@
 //! Runs a program that changes something, for as long as we hold the lease (S1).
 //!
-//! In: the program, and its permit. Out: its answer. Some programs, such as one that switches off a rack's power, take
-//! longer than a lease lasts: the agent renews the lease, it is read again before the time runs out, and the program is
-//! killed if the lease is lost. Start reading at [`run`].
+//! Some programs, such as one that powers off a rack, run longer than a lease lasts. The daemon renews the lease
+//! meanwhile, this module reads it again before the permit expires, and the program is killed if the lease is lost.
+//! Start reading at [`run`].
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub(crate) async fn run(
     Ok(ended.unwrap_or_else(|why| Err(CallError::Stopped { name, why })))
 }
 
-/// Awaits `work` for as long as we hold the lease; why it was given up, if it was.
+/// Awaits `work` while we hold the lease. The inner error says why it was abandoned.
 ///
 /// # Errors
 /// [`StepError::NoLease`] if the permit leaves no time to start.
@@ -47,7 +47,7 @@ pub(crate) async fn hold<T>(
     })
 }
 
-/// Returns when the lease, which is ours until `until`, is lost; with the reason.
+/// Returns the reason when the lease is lost. It is known to be ours until `until`.
 async fn lease_ends(gate: &dyn Gatekeeper, mut until: Instant) -> String {
     loop {
         let left = until.saturating_duration_since(Instant::now());

@@ -1,7 +1,7 @@
-//! The exported files of a pair, compared with the objects at the active site, and renewed.
+//! Compares the user's exported files with the objects at the active site, and updates them.
 //!
-//! In: the pair's files, and the API server of the active site. Out: what has changed since the export, without any secret. Claims and
-//! volumes are not renewed: another volume needs other settings, too. Start reading at [`changes`].
+//! Differences are reported without secrets. Claims and volumes are never updated, because another volume needs other
+//! settings too. Start reading at [`changes`].
 
 use std::io::Write as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
@@ -19,7 +19,7 @@ use crate::manifests::compare::differences;
 use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::manifest::{Fault, Manifest, read_file};
 
-/// An object that is not any more as it was exported.
+/// An object that has changed since it was exported.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Change {
     /// Kind and name.
@@ -62,7 +62,7 @@ pub async fn renew(pair: &Pair, active: &kube::Client) -> Result<Vec<Change>, Fa
     Ok(changes)
 }
 
-/// In the format that the file has by its name.
+/// In the format that the file's extension implies.
 fn text_of(path: &Path, objects: &[Value]) -> Result<String, Fault> {
     if path.extension().is_some_and(|end| end == "json") {
         return Ok(format!("{:#}\n", json!({ "apiVersion": "v1", "kind": "List", "items": objects })));
@@ -71,7 +71,7 @@ fn text_of(path: &Path, objects: &[Value]) -> Result<String, Fault> {
     Ok(texts.map_err(|error| Fault::new(error, "export it with kubectl get … -o yaml"))?.join("---\n"))
 }
 
-/// Where the old version of a file is kept. The bundle itself is read whole, so not in it.
+/// Where the old version of a file is kept. It must be outside the bundle, because every file in there is read.
 fn before(pair: &Pair, path: &Path) -> PathBuf {
     let directory = pair.restore.as_ref().map_or(path, |restore| restore.bundle.as_path());
     let mut name = directory.as_os_str().to_owned();
@@ -88,7 +88,7 @@ fn replace(path: &Path, text: &str, before: &Path) -> std::io::Result<()> {
     let new = path.with_extension("new");
     drop(std::fs::remove_file(&new));
     let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(metadata.mode() & 0o777).open(&new)?;
-    // Only root can give a file to the daemon's group again; for anybody else it is the own one.
+    // Only root can restore the file's group. For other users the new file gets their own group.
     drop(std::os::unix::fs::fchown(&file, Some(metadata.uid()), Some(metadata.gid())));
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
@@ -117,7 +117,7 @@ async fn compare(pair: &Pair, active: &kube::Client) -> Result<(Vec<Change>, Vec
     Ok((changes, renewals))
 }
 
-/// The object at the active site; none if it is not there any more, or not of a kind that is renewed.
+/// The object at the active site; `None` if it is gone, or is of a kind that is not updated.
 async fn now(pair: &Pair, active: &kube::Client, manifest: &Manifest) -> Result<Option<Value>, Fault> {
     let Manifest { kind, name, .. } = manifest;
     let at = match kind.as_str() {
@@ -130,7 +130,7 @@ async fn now(pair: &Pair, active: &kube::Client, manifest: &Manifest) -> Result<
     let found = get(&at.api, kind, name).await.map_err(unanswered)?;
     Ok(found.map(|found| {
         let mut object = json!(found);
-        // Objects that are read one by one have both, but `kube` keeps them apart.
+        // `kube` stores `apiVersion` and `kind` apart from the rest of the object.
         (object["apiVersion"], object["kind"]) = (json!(manifest.api_version), json!(manifest.kind));
         if let Some(metadata) = object["metadata"].as_object_mut() {
             metadata.remove("managedFields");

@@ -1,4 +1,5 @@
-//! What a failover uses: the newest proven version of the exported objects, else the files that the settings name.
+//! Chooses the objects for a failover: the newest validated version of the export, or else the files that the settings
+//! name.
 //!
 //! A run notes its choice in the journal before it does anything, and keeps it. Start reading at [`in_use`] and [`of_run`].
 
@@ -15,10 +16,10 @@ use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::manifest::Fault;
 use crate::{Context, StepError};
 
-/// The note of a run: its name, and that of the version.
+/// The journal note with the name of the run and that of its version.
 const NOTE: &str = "exports";
 
-/// In the place of a version: the files that the settings name.
+/// Noted instead of a version if the run uses the files of the settings.
 const FILES: &str = "files";
 
 /// What a failover would use now.
@@ -28,7 +29,7 @@ pub struct InUse {
     pub pair: Arc<Pair>,
     /// None if it is the user's files.
     pub version: Option<Version>,
-    /// Why newer proven versions can not be used.
+    /// Why newer validated versions cannot be used.
     pub unusable: Vec<String>,
 }
 
@@ -38,11 +39,11 @@ pub fn in_use(pair: &Arc<Pair>, state: &Path) -> InUse {
     proven_by(pair, state, Timestamp::MAX)
 }
 
-/// The newest version that was proven by then, and that can be read with the settings of now.
+/// The newest version that was validated by that time, and that can be read with the current settings.
 fn proven_by(pair: &Arc<Pair>, state: &Path, end: Timestamp) -> InUse {
     let (mut unusable, now) = (Vec::new(), Timestamp::now());
     if pair.restore.as_ref().is_some_and(|restore| restore.capture.is_some()) {
-        // Nothing is proven in the future: the clock was set back since.
+        // A validation time in the future means that the clock was set back since.
         let was_proven = |version: &Version| matches!(version.trial, Trial::Proven { at } if at <= end || at > now);
         for version in versions(pair, state).into_iter().filter(was_proven) {
             let with = with_version(pair, state, &version.name);
@@ -63,7 +64,7 @@ pub(super) fn readable(pair: &Pair) -> Result<(), Fault> {
 
 /// The context of a step with the objects that its run uses.
 ///
-/// - `began`: when the run did. A version that was proven later is not for it.
+/// - `began`: when the run started. Versions that were validated later are ignored.
 ///
 /// # Errors
 /// [`StepError::NotNoted`] if the choice can not be journaled.
@@ -89,7 +90,7 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
     Ok(ctx.with(|read| read.pair = pair))
 }
 
-/// Nothing is written down in front of a step that can not wait and restores nothing.
+/// An urgent step that needs no objects must not wait for a journal write.
 fn needs_objects(step: Step) -> bool {
     match step {
         Step::Fence
@@ -134,7 +135,7 @@ fn needs_objects(step: Step) -> bool {
     }
 }
 
-/// What the run has chosen. One that takes a clone back, or keeps it, goes on with the objects of that clone.
+/// The version that the run has chosen. A run that discards or keeps a clone uses the objects of that clone.
 fn noted(order: &StepOrder) -> Option<&str> {
     let mut notes = order.notes.iter().filter(|(key, _)| key.rsplit('/').next() == Some(NOTE));
     let own = notes.find_map(|(_, note)| note.split_once(' ').filter(|(run, _)| *run == order.run.as_str()));

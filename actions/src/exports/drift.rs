@@ -63,7 +63,7 @@ pub(crate) fn fields(path: &str, before: &Value, now: &Value, found: &mut Vec<St
                 Value::Object(_) | Value::Array(_) => "a list or map".to_owned(),
                 other => other.to_string().chars().take(60).collect(),
             };
-            // What Nexus is started with may hold a password.
+            // The start-up options of Nexus may contain a password.
             let secret = ["password", "secret", "token"].iter().any(|word| path.to_lowercase().contains(word));
             found.push(if secret {
                 format!("{path} has another value")

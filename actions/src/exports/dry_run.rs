@@ -1,6 +1,6 @@
-//! Each object that a failover makes at the standby site, judged by the API server there without being stored.
+//! Validates each object that a failover creates at the standby site, by a server-side dry run.
 //!
-//! One that exists is compared, as the step does. Start reading at [`all`].
+//! An object that already exists is compared, as the step `restore` does. Start reading at [`all`].
 
 use serde_json::json;
 use understudy_config::CheckResult;

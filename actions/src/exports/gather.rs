@@ -1,8 +1,8 @@
 //! Reads the objects of Nexus at the active site.
 //!
-//! In: the pair's settings, and what was exported so far. Out: the same objects as they are now, and the Secrets and ConfigMaps that
-//! Nexus has begun to use since. What each cluster makes itself, what the daemon works with, and what another controller keeps up to date is
-//! left out. Start reading at [`gather`].
+//! It reads the objects that were exported so far, and the Secrets and ConfigMaps that Nexus has started to use since.
+//! It leaves out objects that every cluster creates itself, the daemon's own, and those that another controller
+//! maintains. Start reading at [`gather`].
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ const VOLUME: &str = "PersistentVolume";
 /// What was exported so far.
 #[derive(Default)]
 pub(super) struct Known {
-    /// By a user, or by `understudy init`: an object that the active site does not have stays as it is there.
+    /// Exported by a user or by `understudy init`. An object that the active site lacks is taken from here unchanged.
     pub(super) files: Vec<Manifest>,
     /// The newest version.
     pub(super) newest: Option<Export>,
@@ -38,7 +38,7 @@ pub(super) struct Known {
 /// - `pair`: its `deploy.manifest` names the resource of Nexus.
 ///
 /// # Errors
-/// [`Fault`] if the site does not answer, or has no such Nexus: nothing may be concluded from what it lacks then.
+/// [`Fault`] if the site does not respond or has no such Nexus. Missing objects mean nothing in that case.
 pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known: &Known) -> Result<Export, Fault> {
     let reader = Reader { site, active, namespace: namespace_of(pair)?, known };
     let resource = match &pair.deploy {
@@ -78,7 +78,8 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// The objects of a kind that were exported so far. Which claims belong to Nexus the files say, if they name any.
+    /// The objects of a kind that were exported so far. If the files contain claims, they determine which claims belong
+    /// to Nexus.
     fn names(&self, kind: &str) -> BTreeSet<String> {
         let of_kind = |all: &[Manifest]| -> BTreeSet<String> {
             all.iter().filter(|one| one.kind == kind).map(|one| one.name.clone()).collect()
@@ -141,17 +142,17 @@ impl Reader<'_> {
 
 fn exported(kind: &str, api_version: &str, found: &DynamicObject) -> Manifest {
     let mut object = json!(found);
-    // Objects that are read one by one have both, but `kube` keeps them apart.
+    // `kube` stores `apiVersion` and `kind` apart from the rest of the object.
     (object["apiVersion"], object["kind"]) = (json!(api_version), json!(kind));
     let name = found.metadata.name.clone().unwrap_or_default();
     let (api_version, kind) = (api_version.to_owned(), kind.to_owned());
     cleaned(Manifest { file: String::new(), api_version, kind, name, object })
 }
 
-/// As it is stored: without what belongs to the API server that it was read from.
+/// The object as it is stored, without the fields that belong to its API server.
 fn cleaned(mut manifest: Manifest) -> Manifest {
     manifest.object = clean(&manifest);
-    // Those of the run that has made it, if this site has taken over before.
+    // Remove our own annotations, which exist if this site has taken over before.
     if let Some(annotations) = manifest.object.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) {
         annotations.retain(|key, _| !key.starts_with(OURS));
     }
@@ -161,14 +162,15 @@ fn cleaned(mut manifest: Manifest) -> Manifest {
     manifest
 }
 
-/// What no failover restores: made by each cluster itself, or the daemon's own.
+/// Whether no failover restores the object: every cluster creates it, or it is the daemon's own.
 fn is_foreign(manifest: &Manifest) -> bool {
     let of_daemon = manifest.name == "understudy" || manifest.name.starts_with("understudy-");
     let is_labelled = manifest.object["metadata"]["labels"]["app.kubernetes.io/name"] == "understudy";
     of_daemon || is_labelled || is_made_by_cluster(manifest)
 }
 
-/// Whether something else than Nexus keeps an object up to date, such as cert-manager: it does so at the standby site, too.
+/// Whether a controller other than Nexus maintains the object, such as cert-manager. It will do so at the standby site
+/// too.
 fn is_kept_by_other(found: &DynamicObject, nexus: &str) -> bool {
     let mut owners = found.metadata.owner_references.iter().flatten();
     owners.any(|owner| {

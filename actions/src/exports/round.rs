@@ -1,6 +1,7 @@
-//! A round: reads the active site, stores a version if something has changed, and tries it at the standby site.
+//! One export round: reads the active site, stores a new version if something has changed, and validates it at the
+//! standby site.
 //!
-//! In: a context that permits no write; both sites are only read and asked to judge. Out: an [`Account`]. Start reading at [`round`].
+//! Neither site is changed. Start reading at [`round`].
 
 use std::sync::Arc;
 
@@ -18,20 +19,20 @@ use crate::manifests::bundle::read_directory;
 use crate::manifests::custom_resource::read_resource;
 use crate::manifests::manifest::Fault;
 
-/// What a round has come to.
+/// The result of a round.
 #[derive(Debug)]
 pub struct Account {
-    /// What has changed at the active site since the newest version before.
+    /// What has changed at the active site since the previous version.
     pub changes: Vec<String>,
-    /// All that are stored now, the newest first.
+    /// All stored versions, newest first.
     pub versions: Vec<Version>,
 }
 
 /// Does one round.
 ///
 /// # Errors
-/// [`Fault`] if the active site can not be read, or the version can not be stored. That the standby site refuses a version is none: it is
-/// in the [`Account`].
+/// [`Fault`] if the active site cannot be read, or the version cannot be stored. A version that the standby site
+/// refuses is not an error, but part of the result.
 pub async fn round(ctx: &ReadContext) -> Result<Account, Fault> {
     let store = Store::of(&ctx.pair, &ctx.state).ok_or_else(not_wanted)?;
     let _lock = store.lock()?;
@@ -40,7 +41,7 @@ pub async fn round(ctx: &ReadContext) -> Result<Account, Fault> {
     let changes = changes_of(before.as_ref(), &now, versions.is_empty());
     if !changes.is_empty() {
         let (store, changes) = (store.clone(), changes.clone());
-        // It waits for the disk, and probes share the threads of this task.
+        // Blocking file I/O must not delay the probes, which share this runtime's threads.
         let written = spawn_blocking(move || store.write(&now, changes)).await;
         let written = written.map_err(|error| Fault::new(error, "see the log"))?;
         versions.insert(0, written?);
@@ -81,7 +82,7 @@ fn not_wanted() -> Fault {
 async fn compare(ctx: &ReadContext) -> Result<(Option<Export>, Export), Fault> {
     let active = ctx.primary.as_ref();
     let active = active.ok_or_else(|| Fault::new("the settings name no API server of the active site", "add it"))?;
-    // Files that can not be read are told by `understudy check`; what they name is in the newest version, too.
+    // `understudy check` reports unreadable files. Their objects are in the newest version too.
     let files = ctx.pair.restore.as_ref().and_then(|restore| read_directory(restore).ok()).unwrap_or_default();
     let known = Known { files, newest: newest(ctx) };
     let used = in_use(&ctx.pair, &ctx.state).pair;
@@ -101,7 +102,7 @@ fn newest(ctx: &ReadContext) -> Option<Export> {
     Some(Export { objects, resource })
 }
 
-/// Whether a failover could use the version: read as the steps read it, and judged by the API server that would get it.
+/// Validates a version: reads it as the steps do, and sends it to the standby site's API server as a dry run.
 async fn tried(ctx: &ReadContext, name: &str) -> Trial {
     let pair = Arc::new(with_version(&ctx.pair, &ctx.state, name));
     match refusal(&ReadContext { pair, ..ctx.clone() }).await {

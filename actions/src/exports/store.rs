@@ -1,8 +1,8 @@
 //! Versions of the exported objects on disk.
 //!
-//! `STATE/exports/PAIR/VERSION` has a file for each object in `objects/`, the resource of Nexus in `resource.json`, when and why it was
-//! taken in `version.json`, and what came of trying it in `trial.json`. The first three are written as a whole and never changed. Start
-//! reading at [`Store::write`].
+//! `STATE/exports/PAIR/VERSION` has a file for each object in `objects/`, the resource of Nexus in `resource.json`, the
+//! time and the changes in `version.json`, and the result of its validation in `trial.json`. The first three are
+//! written atomically and never changed. Start reading at [`Store::write`].
 
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Write as _};
@@ -18,7 +18,7 @@ use crate::context::state_file::{PRIVATE, load, replace};
 use crate::manifests::manifest::{Fault, Manifest};
 use crate::manifests::sealed::{SealError, check_key, seal};
 
-/// Of the files of a version. A newer one is left alone.
+/// The format of a version's files. Versions in a newer format are ignored.
 const FORMAT: u32 = 1;
 
 const OBJECTS: &str = "objects";
@@ -26,10 +26,10 @@ const RESOURCE: &str = "resource.json";
 const VERSION: &str = "version.json";
 const TRIAL: &str = "trial.json";
 
-/// A version that is being written, or that a crash has left half written.
+/// Marks a version that is being written, or that a crash left incomplete.
 const UNNAMED: &str = "new";
 
-/// The objects of one moment.
+/// The objects at one point in time.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Export {
     /// Namespace, Secrets, ConfigMaps, claims and volumes.
@@ -41,7 +41,7 @@ pub(super) struct Export {
 /// A stored export.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Version {
-    /// The name of its directory. Later ones sort behind it.
+    /// The name of its directory. Names sort by age.
     pub name: String,
     pub taken: Timestamp,
     /// What was different from the version before, without any value of a Secret.
@@ -49,16 +49,16 @@ pub struct Version {
     pub trial: Trial,
 }
 
-/// What came of trying a version at the standby site.
+/// The result of validating a version at the standby site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "result")]
 pub enum Trial {
     Untried,
-    /// The API server there would take each object.
+    /// The API server would accept every object.
     Proven {
         at: Timestamp,
     },
-    /// It would not, or it could not be asked.
+    /// It would refuse one, or could not be reached.
     Refused {
         why: String,
     },
@@ -79,7 +79,7 @@ pub fn versions(pair: &Pair, state: &Path) -> Vec<Version> {
     names(&folder).into_iter().map(|name| read(&folder, name)).collect()
 }
 
-/// Whether the user of this process may read the versions: to anybody else there seem to be none.
+/// Checks that the current user may read the versions. Otherwise there would silently seem to be none.
 ///
 /// # Errors
 /// [`Fault`] if not.
@@ -94,7 +94,7 @@ pub fn may_read(state: &Path) -> Result<(), Fault> {
     }
 }
 
-/// The settings of `pair` with the files of a version in the place of the user's.
+/// The settings of `pair`, with the paths of a version instead of the user's files.
 pub(super) fn with_version(pair: &Pair, state: &Path, name: &str) -> Pair {
     let (mut pair, version) = (pair.clone(), folder_of(pair, state).join(name));
     pair.restore.iter_mut().for_each(|restore| restore.bundle = version.join(OBJECTS));
@@ -127,7 +127,7 @@ fn names(folder: &Path) -> Vec<String> {
     names
 }
 
-/// Versions are counted, since a clock may be set back.
+/// Versions are numbered, because a clock may be set back.
 fn number_of(name: &str) -> Option<u64> {
     name.split_once('-')?.0.parse().ok()
 }
@@ -158,7 +158,7 @@ pub(super) struct Store {
 }
 
 impl Store {
-    /// None if the pair's settings want no versions.
+    /// `None` if the pair has no `restore.capture`.
     pub(super) fn of(pair: &Pair, state: &Path) -> Option<Self> {
         let capture = pair.restore.as_ref()?.capture.clone()?;
         Some(Self { state: state.to_owned(), folder: folder_of(pair, state), capture })
@@ -167,7 +167,7 @@ impl Store {
     /// Held by one writer at a time: the daemon, or an operator.
     ///
     /// # Errors
-    /// [`Fault`] if another one is at work, or the state directory can not be written.
+    /// [`Fault`] if another writer holds the lock, or the state directory cannot be written.
     pub(super) fn lock(&self) -> Result<File, Fault> {
         let exports = self.folder.parent().unwrap_or(&self.state);
         for folder in [exports, &self.folder] {
@@ -191,7 +191,7 @@ impl Store {
         }
     }
 
-    /// Stores a new version. After a crash it is there as a whole, or not at all.
+    /// Stores a new version atomically.
     ///
     /// # Errors
     /// [`Fault`] if it can not be encrypted or written.
@@ -242,7 +242,7 @@ impl Store {
         File::open(&self.folder)?.sync_all()
     }
 
-    /// An administrator may do a round as root, and the daemon must be able to read what it wrote.
+    /// An administrator may run `understudy capture` as root, and the daemon must still be able to read the result.
     fn give_to_daemon(&self, path: &Path) -> io::Result<()> {
         if !rustix::process::geteuid().is_root() {
             return Ok(());
@@ -257,7 +257,7 @@ impl Store {
         Ok(())
     }
 
-    /// Writes down what came of trying a version.
+    /// Stores the result of a version's validation.
     ///
     /// # Errors
     /// [`Fault`] if that is not possible.
@@ -267,7 +267,7 @@ impl Store {
         written.and_then(|()| self.give_to_daemon(&path)).map_err(|error| unwritable(&path, &error))
     }
 
-    /// Removes what is too old. The newest proven version stays, however old it is.
+    /// Removes old versions. The newest validated version is always kept.
     ///
     /// - `versions`: all, the newest first.
     pub(super) fn prune(&self, versions: &mut Vec<Version>) {

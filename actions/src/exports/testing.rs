@@ -1,4 +1,4 @@
-//! Two sites: one with a Nexus and what it uses, one that would take it over.
+//! Two fake sites: one with a Nexus and its objects, and one that would take over.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -22,7 +22,7 @@ pub struct Sites {
     pub active: Shelf,
     pub standby: Shelf,
     pub ctx: ReadContext,
-    /// The standby refuses what ends with this.
+    /// The standby site refuses requests whose path ends with this.
     pub refuses: Arc<Mutex<Option<&'static str>>>,
 }
 
@@ -66,7 +66,7 @@ impl Sites {
         &self.ctx.state
     }
 
-    /// Somebody changes the password of Nexus at the active site.
+    /// Changes the password of Nexus at the active site.
     pub fn change_password(&self, to: &str) {
         let mut secret = self.active.at(SECRET).unwrap();
         secret["data"]["password"] = json!(to);
@@ -112,7 +112,7 @@ impl Sites {
     }
 }
 
-/// What the version in use holds of Secret `root`.
+/// The content of the Secret `root` in the version in use.
 pub fn password(used: &InUse) -> Value {
     let bundle = crate::manifests::bundle::Bundle::of(&used.pair).unwrap();
     let root = bundle.before.iter().find(|item| item.name == "root").unwrap();

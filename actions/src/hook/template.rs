@@ -19,7 +19,7 @@ pub use understudy_config::BODY_VARIABLES as VARIABLES;
 /// The secrets that a body may use as `{{secret:NAME}}`, by their names.
 pub type Secrets = BTreeMap<String, SecretString>;
 
-/// Before the name of a secret.
+/// The prefix of a variable that names a secret.
 const SECRET: &str = "secret:";
 
 /// A body uses a variable that does not exist, or does not close one.
@@ -49,11 +49,11 @@ pub struct Words {
     pub event: String,
     /// A sentence for the reader.
     pub message: String,
-    /// Where the page about the pair is; empty if nobody reaches it, and in a step.
+    /// The link to the pair in the web UI; empty in a step, or if the web UI has no public URL.
     pub link: String,
-    /// Of a route that is read back: the value that it has.
+    /// For a route that is read back: its current value.
     pub before: String,
-    /// The value that it is to have.
+    /// The value to set.
     pub to: String,
 }
 

@@ -46,7 +46,7 @@ pub enum WebhookError {
     NotNow {
         target: String,
         said: String,
-        /// How long it wants to be left alone.
+        /// How long the receiver asks us to wait.
         after: Option<Duration>,
     },
     /// The receiver accepted it, but its answer is not the configured one: it may have taken effect, and the next
@@ -89,7 +89,7 @@ impl WebhookError {
         )
     }
 
-    /// How long the receiver wants to be left alone.
+    /// How long the receiver asks us to wait before a retry.
     #[must_use]
     pub fn retry_after(&self) -> Option<Duration> {
         if let WebhookError::NotNow { after, .. } = self { *after } else { None }
@@ -121,14 +121,14 @@ pub async fn call(hook: &Webhook, words: &Words, data: Value, limit: Duration) -
     send(hook, &words.key, |method| body_of(hook, method, words, data), limit).await
 }
 
-/// The same with a body that is complete: no text in it is taken for a variable.
+/// Like [`call`], with a finished body in which no variables are replaced.
 pub(crate) async fn post(hook: &Webhook, id: &str, body: &Value, limit: Duration) -> Result<Bytes, WebhookError> {
     send(hook, id, |_| Ok((body.to_string(), JSON)), limit).await
 }
 
 type Body = (String, &'static str);
 
-/// - `body`: gives the body for a method, and its content type.
+/// - `body`: returns the body and its content type, given the method.
 async fn send(
     hook: &Webhook,
     id: &str,
@@ -302,7 +302,7 @@ pub(crate) fn judge(hook: &Webhook, target: &str, answer: Answer) -> Result<Byte
             }
             StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED => WebhookError::Conflict { target, said },
             status if status.is_success() => WebhookError::Unexpected { target, said },
-            // The receiver or a gateway before it may have failed after the change.
+            // The receiver, or a gateway in front of it, may have failed after making the change.
             status if status.is_server_error() || status == StatusCode::REQUEST_TIMEOUT => {
                 WebhookError::Unclear { target, said }
             }
@@ -353,7 +353,7 @@ fn said(hook: &Webhook, status: StatusCode, body: &[u8]) -> String {
 /// The beginning of an answer to `hook`. Path and query of its URL may be secrets, and many servers repeat them in
 /// their errors, as they are or decoded, or a part of the body (X2).
 pub(crate) fn excerpt(hook: &Webhook, text: &str) -> String {
-    // No text contains this character, so no secret is found in a mark.
+    // No text contains this character, so a mask is never mistaken for a secret.
     const MARK: &str = "\0";
     let of_body = secrets_of_body(hook).unwrap_or_default();
     let of_body = of_body.values().map(ExposeSecret::expose_secret).filter(|secret| secret.len() >= SHORTEST_SECRET);
@@ -375,10 +375,10 @@ fn secrets_of(url: &Url) -> Vec<String> {
     secrets
 }
 
-/// Shorter segments of a path are normal words that a message needs, in bytes.
+/// In bytes. Shorter segments of a path are ordinary words that a message needs.
 const SHORTEST_SEGMENT: usize = 8;
 
-/// Shorter texts are not secrets, and too likely to be in any text, in bytes.
+/// In bytes. Shorter texts are not secrets, and would match by chance.
 const SHORTEST_SECRET: usize = 4;
 
 #[cfg(test)]

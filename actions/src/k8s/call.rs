@@ -74,14 +74,14 @@ impl CallFault {
         }
     }
 
-    /// Whether the object itself is in the way: it exists, was changed, or has another owner. The server also answers 409 if it could
-    /// not note what a quota has left: then the same write may succeed at once.
+    /// Whether the write conflicts with the object: it exists, was changed, or has another owner. The server also
+    /// responds with 409 if it could not update a quota's status; that write may succeed if it is repeated at once.
     pub(crate) fn is_conflict(&self) -> bool {
         let of_quota = "Operation cannot be fulfilled on resourcequotas";
         matches!(self, CallFault::Refused { code: 409, message, .. } if !message.contains(of_quota))
     }
 
-    /// The same for the write of a Secret: the server's message may repeat its values.
+    /// Removes the server's message, which may repeat the values of a Secret.
     pub(crate) fn without_content(self) -> Self {
         match self {
             CallFault::Refused { code: code @ (400 | 422 | 500..), reason, .. } => {
@@ -101,8 +101,8 @@ impl CallFault {
     pub(crate) fn of_write(self, what: String) -> StepError {
         let error = match &self {
             CallFault::NotSent(_) => StepError::transient(what),
-            // These may pass: rights are granted, tokens renewed, limits lifted; a starting server answers 403 until
-            // its rules are loaded.
+            // These may be temporary: permissions are granted, tokens renewed, limits lifted. A starting server
+            // responds with 403 until its RBAC rules are loaded.
             CallFault::Refused { code: 401 | 403 | 409 | 429, .. } => StepError::transient(what),
             CallFault::Refused { code: 400..=499, .. } => StepError::permanent(what),
             CallFault::Refused { .. } | CallFault::Lost(_) | CallFault::TimedOut(_) => StepError::unknown(what),
@@ -146,7 +146,7 @@ pub(crate) fn is_absent(status: &Status, name: &str) -> bool {
     status.reason == "NotFound" && named
 }
 
-/// Deletes the object with this uid, not a later one of the same name.
+/// Delete options that match only the object with this uid, not a later one of the same name.
 pub(crate) fn only(uid: &str) -> DeleteParams {
     let uid = Some(uid.to_owned());
     DeleteParams { preconditions: Some(Preconditions { uid, resource_version: None }), ..DeleteParams::default() }
@@ -161,7 +161,7 @@ where
     api.patch(name, &params, &Patch::Merge(change)).await
 }
 
-/// Sends a write that the server only judges: a dry run.
+/// Sends a server-side dry run.
 pub(crate) async fn judged<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, CallFault> {
     within(READ_WITHIN, call).await
 }
@@ -212,7 +212,7 @@ pub(crate) fn is_silence(error: &(dyn StdError + 'static)) -> bool {
     matches!(cause(error), Some(CallFault::NotSent(_) | CallFault::TimedOut(_)))
 }
 
-/// Whether the account lacks the right for the call. Admission refuses with 403, too, but in other words.
+/// Whether RBAC refused the call. Admission control uses 403 too, but with other messages.
 pub(crate) fn is_forbidden(error: &(dyn StdError + 'static)) -> bool {
     matches!(cause(error), Some(CallFault::Refused { code: 403, message, .. }) if message.contains("\" cannot "))
 }

@@ -1,4 +1,4 @@
-//! An external-dns that runs in a cluster, as its Deployment describes it: which names it manages, and as whose.
+//! Reads from the Deployment of an external-dns which names it manages, and with which owner id.
 //!
 //! Pure. Start reading at [`Instance::of`].
 //!
@@ -36,7 +36,7 @@ impl Instance {
         if deployment["spec"]["replicas"] == 0 {
             return None;
         }
-        // A provider beside it has an image such as external-dns-NAME-webhook.
+        // A provider in a sidecar has an image such as external-dns-NAME-webhook.
         let container = items(&deployment["spec"]["template"]["spec"]["containers"]).find(|container| {
             let image = container["image"].as_str().and_then(|image| image.split('@').next()?.rsplit('/').next());
             image.and_then(|image| image.split(':').next()) == Some("external-dns")
@@ -103,7 +103,8 @@ impl Instance {
         self.one("txt-owner-id").unwrap_or("default")
     }
 
-    /// The names of the TXT records that may name the owner of `host`; none if its records of owners cannot be read there.
+    /// The names of the TXT records that may contain the owner of `host`; `None` if its ownership records cannot be
+    /// read from DNS.
     #[must_use]
     pub fn owner_records(&self, host: &str) -> Option<Vec<String>> {
         let is_plain = self.one("registry").is_none_or(|registry| registry == "txt")

@@ -1,11 +1,10 @@
 //! The lease of a pair at the API server of the standby site: only one daemon writes, even if two run with separate
 //! state directories (S1).
 //!
-//! In: calls of the keeper. Out: until when the lease is ours, by our own clock. The lease is taken by compare-and-swap
-//! on the object's resourceVersion. A lease of another holder is taken over only after we have seen it unchanged for
-//! its whole duration by our own clock, because the clocks of two machines can not be compared. The lease contains the
-//! pair's epoch: a new holder raises it, and nothing is written at an epoch that is not in the lease, so two holders
-//! never share one. Start reading at [`LeaseKeeper::turn`].
+//! The lease is acquired by compare-and-swap on the object's resourceVersion. Another holder's lease is taken over only
+//! after it has stayed unchanged for its whole duration by our own clock, because the clocks of two machines cannot be
+//! compared. The lease contains the pair's epoch. A new holder raises it, and nothing is written at an epoch that is
+//! not in the lease, so two holders never share one. Start reading at [`LeaseKeeper::turn`].
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -32,7 +31,7 @@ pub fn name(pair: &str) -> String {
     format!("understudy-{pair}")
 }
 
-/// Has the API server judge a write of the lease, without storing it.
+/// Tests a write of the lease by a server-side dry run.
 pub(crate) async fn try_out(client: &kube::Client, namespace: &str, name: &str) -> Result<String, StepError> {
     let leases: Api<Lease> = Api::namespaced(client.clone(), namespace);
     let found = get(&leases, "Lease", name).await?;
@@ -52,10 +51,10 @@ pub(crate) async fn try_out(client: &kube::Client, namespace: &str, name: &str) 
     }
 }
 
-/// The result of a turn.
+/// The result of an attempt to acquire or renew the lease.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Turn {
-    /// It is ours until then.
+    /// We hold it.
     Ours {
         /// By our own clock, counted from before the write was sent.
         until: Instant,
@@ -68,7 +67,7 @@ pub enum Turn {
     Unknown { why: String },
 }
 
-/// Takes and keeps the lease of one pair.
+/// Acquires and renews the lease of one pair.
 pub struct LeaseKeeper {
     /// The client changes after a reload.
     leases: Mutex<Api<Lease>>,
@@ -90,7 +89,7 @@ struct State {
     seen: Option<(String, Instant)>,
 }
 
-/// An end by two clocks. The clock of tokio's timers stops while the machine is suspended; the lease still expires.
+/// An expiry time by two clocks: tokio's clock stops while the machine is suspended, but the lease still expires.
 #[derive(Clone, Copy)]
 struct End {
     running: Instant,
@@ -98,7 +97,7 @@ struct End {
 }
 
 impl LeaseKeeper {
-    /// A keeper of the lease `name` in `namespace`.
+    /// A holder of the lease `name` in `namespace`.
     ///
     /// - `holder`: the same for every process that uses one state directory on one machine, and for no other.
     #[must_use]
@@ -121,7 +120,7 @@ impl LeaseKeeper {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes or renews the lease, or reports its holder.
+    /// Acquires or renews the lease, or reports its holder.
     pub async fn turn(&self) -> Turn {
         let turn = self.try_turn().await.unwrap_or_else(|why| Turn::Unknown { why });
         if !matches!(turn, Turn::Ours { .. }) {
@@ -240,7 +239,8 @@ impl LeaseKeeper {
         Ok(Permit::until(Instant::now() + left).begun_within(margin))
     }
 
-    /// Reads the lease again, which must be ours, for an order of `epoch`. Returns it if its epoch is older.
+    /// Reads the lease again for a write at `epoch`. It must be ours. Returns it if its epoch is older and must be
+    /// raised.
     async fn behind(&self, epoch: u64) -> Result<Option<Lease>, String> {
         let name = &self.name;
         let lease = self.read().await.map_err(|why| format!("lease {name} can not be read: {why}"))?;

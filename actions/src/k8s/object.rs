@@ -43,7 +43,7 @@ impl Object {
         Self { api: collection(client, resource, namespace), kind: resource.kind.clone(), name: name.to_owned() }
     }
 
-    /// One of the core group. Namespaces and volumes are in no `namespace`.
+    /// An object of the core API group. `namespace` is ignored for namespaces and volumes.
     pub(crate) fn core(client: &kube::Client, namespace: &str, kind: &str, name: &str) -> Self {
         let namespace = (!matches!(kind, "Namespace" | "PersistentVolume")).then_some(namespace);
         Self::new(client, &ApiResource::from_gvk(&GroupVersionKind::gvk("", "v1", kind)), namespace, name)
@@ -88,10 +88,10 @@ impl Object {
         Err(error)
     }
 
-    /// Has the server judge what [`Object::apply`] would send, without storing it.
+    /// A server-side dry run of [`Object::apply`].
     ///
     /// # Errors
-    /// [`StepError::Permanent`] with what the server says against it.
+    /// [`StepError::Permanent`] with the server's reason for refusing it.
     pub(crate) async fn try_apply(&self, ctx: &ReadContext, object: &Value) -> Result<(), StepError> {
         let params = PatchParams::apply(FIELD_MANAGER).dry_run();
         let fault =
@@ -119,7 +119,7 @@ impl Object {
         Ok(json!(write(&*ctx.gate, what, merge_patch(&self.api, &self.name, &change)).await?))
     }
 
-    /// Has a volume outlive its claim.
+    /// Sets the reclaim policy of a volume to `Retain`, so that it outlives its claim.
     pub(crate) async fn retain(&self, ctx: &Context, current: &Value) -> Result<Value, StepError> {
         let change = json!({ "spec": { "persistentVolumeReclaimPolicy": "Retain" } });
         self.amend(ctx, &format!("set the reclaim policy of {self} to Retain"), current, change).await
@@ -162,7 +162,7 @@ pub(crate) fn run_of(object: &DynamicObject) -> Option<&str> {
     object.annotations().get(&format!("{OURS}run")).map(String::as_str)
 }
 
-/// The part of an object that somebody wrote, without what its API server added.
+/// The object without the fields that its API server added.
 pub(crate) fn written(mut object: Value) -> Value {
     if let Some(fields) = object.as_object_mut() {
         fields.remove("status");

@@ -1,6 +1,6 @@
-//! A script in the pod of Nexus, as `kubectl exec` runs it.
+//! Runs a script in the pod of Nexus, like `kubectl exec`.
 //!
-//! In: the pods of a namespace, and the claims of Nexus. Out: what the script has written. Start reading at [`Shell::of`].
+//! Start reading at [`Shell::of`].
 
 use k8s_openapi::api::core::v1::{Container, Pod};
 use kube::api::AttachParams;
@@ -10,7 +10,7 @@ use tokio::io::AsyncReadExt;
 use crate::k8s::call::shortened;
 use crate::k8s::pods;
 
-/// Where Nexus has its data: `$1` of a script.
+/// A container of Nexus, and its data directory, which a script gets as `$1`.
 pub(crate) struct Shell<'p> {
     pub(crate) pod: &'p Pod,
     pub(crate) container: &'p Container,
@@ -18,7 +18,7 @@ pub(crate) struct Shell<'p> {
 }
 
 impl<'p> Shell<'p> {
-    /// The running one of `all` that mounts one of `claims`, if there is one.
+    /// The running pod among `all` that mounts one of `claims`, if there is one.
     pub(crate) fn of<'c>(all: &'p [Pod], mut claims: impl Iterator<Item = &'c str>) -> Option<Self> {
         claims.find_map(|claim| {
             let pod = all.iter().find(|pod| pods::is_running(pod) && pods::mounts(pod, claim))?;
@@ -27,7 +27,7 @@ impl<'p> Shell<'p> {
         })
     }
 
-    /// Runs `script` to its end, which must be a success, and returns what it has written.
+    /// Runs `script`, which must succeed, and returns its output.
     ///
     /// # Errors
     /// Why that failed.
@@ -54,7 +54,8 @@ impl<'p> Shell<'p> {
     }
 }
 
-/// `script` with a line on standard error ten times a second: a silent connection is closed after some seconds.
+/// Wraps `script` so that it prints to standard error ten times a second: an idle connection is closed after a few
+/// seconds.
 ///
 /// Java is process 1 of the pod and reaps no orphans, so each process here is waited for by its parent. No signal is sent, and a
 /// connection that ends early does not end the shell before its child.

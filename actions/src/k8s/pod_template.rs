@@ -1,7 +1,7 @@
-//! The pod of Nexus at the active site, as far as another pod needs it to run in its place.
+//! The parts of Nexus' pod at the active site that another pod needs to run like it.
 //!
-//! In: that pod, at each recovery point. Out: a file in the state directory, for the time when the active site is down. It has no
-//! environment and no arguments, which may hold secrets. Start reading at [`PodTemplate`].
+//! They are saved in the state directory at each recovery point, for use while the active site is down. Environment and
+//! arguments are left out, because they may contain secrets. Start reading at [`PodTemplate`].
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -101,8 +101,8 @@ fn path(state: &Path, pair: &Pair) -> PathBuf {
     state.join("pods").join(format!("{}.json", pair.name))
 }
 
-/// The containers of a pod with their ports, such as `nexus:8081:5000 log`: what a chart changes in the pod when a connector is
-/// switched off.
+/// The containers of a pod with their ports, such as `nexus:8081:5000 log`. This is what a chart changes when a
+/// connector is disabled.
 pub(crate) fn layout(pod: &Pod) -> String {
     let one = |container: &Container| {
         let ports = container.ports.iter().flatten().map(|port| port.container_port.to_string());

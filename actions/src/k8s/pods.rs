@@ -10,10 +10,10 @@ use crate::k8s::call::{only, shortened, try_write};
 use crate::k8s::watch::Watched;
 use crate::{Context, StepError};
 
-/// In seconds. With 0 the object would go at once, while its containers still have the volume.
+/// In seconds. With 0 the object would disappear at once, while its containers still have the volume mounted.
 const SHORT_GRACE: u32 = 1;
 
-/// So many pods are named in a text; the rest are counted.
+/// At most this many pods are named in a message; the rest are counted.
 const NAMED: usize = 5;
 
 pub(crate) async fn list(client: &kube::Client, namespace: &str) -> Result<Vec<Pod>, StepError> {
@@ -49,8 +49,8 @@ pub(crate) fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
         .flat_map(|status| status.init_container_statuses.iter().chain(&status.container_statuses).flatten())
 }
 
-/// Deletes a pod without its grace period. One that is terminating already is left alone: the kubelet keeps the period that it has
-/// begun with (tried on 1.34).
+/// Deletes a pod with a minimal grace period. A terminating pod is left alone, because the kubelet keeps its original
+/// period (tested on 1.34).
 pub(crate) async fn kill(ctx: &Context, client: &kube::Client, namespace: &str, pod: &Pod) -> Result<(), StepError> {
     if pod.metadata.deletion_timestamp.is_some() {
         return Ok(());

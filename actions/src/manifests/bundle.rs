@@ -1,4 +1,5 @@
-//! What the steps `restore` and `bound` send: a directory of manifests, checked as a whole before any of it is applied.
+//! The bundle: a directory of manifests that the steps `restore` and `bound` use. All of it is checked before any is
+//! applied.
 //!
 //! In: a pair's settings. Out: objects ready to be applied, each claim with its volume, or a [`Fault`].
 //! `understudy check`, the readiness of a pair and the steps call the same function. Start reading at [`Bundle::of`].
@@ -73,7 +74,7 @@ impl Claim {
         };
         csi["volumeHandle"] = json!(handle);
         csi["volumeAttributes"]["imageName"] = json!(image);
-        // ceph-csi records a volume by its name, so the old name would lead to the old image.
+        // ceph-csi identifies a volume by its name, so the old name would resolve to the old image.
         self.rename_volume(image);
         Ok(())
     }
@@ -257,8 +258,9 @@ pub(crate) fn is_made_by_cluster(manifest: &Manifest) -> bool {
     }
 }
 
-/// Removes the volumes of other applications, which `kubectl get pv` exports too, and returns their names. A volume with an image of
-/// the pair stays, as do all volumes of a bundle without claims: then a claim is missing.
+/// Removes the volumes of other applications, which `kubectl get pv` exports too, and returns their names. A volume
+/// with an image of the pair is kept, and so are all volumes of a bundle without claims, so that the missing claim is
+/// reported.
 fn leave_out_other_volumes(found: &mut Vec<Manifest>, pair: &Pair) -> Vec<String> {
     let claims = found.iter().filter(|manifest| manifest.kind == CLAIM);
     let used: BTreeSet<String> = claims.filter_map(|claim| claim.text("/spec/volumeName")).map(str::to_owned).collect();

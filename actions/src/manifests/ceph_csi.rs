@@ -31,7 +31,8 @@ pub(crate) fn is_encrypted(volume: &Value) -> bool {
     flag.is_some_and(|flag| matches!(flag.to_lowercase().as_str(), "true" | "t" | "1"))
 }
 
-/// The handle of the volume whose image is `image`, beside the one with `handle`; none if no provisioner has named that image.
+/// The handle of the volume for `image`, in the same cluster and pool as `handle`; `None` if `image` was not named by a
+/// provisioner.
 pub(crate) fn handle_of_image(handle: &str, image: &str) -> Option<String> {
     const LENGTH: usize = uuid::fmt::Hyphenated::LENGTH;
     let uuid = image.get(image.len().checked_sub(LENGTH)?..).filter(|uuid| uuid::Uuid::try_parse(uuid).is_ok())?;

@@ -74,7 +74,7 @@ fn of_other_sources(wanted: &Value, current: &Value) -> Vec<String> {
     if includes(&current, &wanted) { Vec::new() } else { vec![format!("its source is {current}, not {wanted}")] }
 }
 
-/// Whether `whole` contains all of `part`; the server adds defaults.
+/// Whether `whole` contains all of `part`. The server adds defaults, so they need not be equal.
 fn includes(whole: &Value, part: &Value) -> bool {
     match (whole, part) {
         (Value::Object(whole), Value::Object(part)) => {

@@ -134,7 +134,7 @@ impl CustomResource {
         missing.map(warn).collect()
     }
 
-    /// Where it is at an API server.
+    /// The object's location at an API server.
     ///
     /// # Errors
     /// [`StepError::Permanent`] if the server does not know the kind.

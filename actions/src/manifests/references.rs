@@ -1,4 +1,4 @@
-//! What a Nexus uses beside its volumes: the Secrets and ConfigMaps that its objects name, and which pods are its own.
+//! Finds the Secrets and ConfigMaps that Nexus' objects refer to, and the objects that belong to Nexus.
 //!
 //! In: objects as JSON. Out: names. Pure. Start reading at [`References::add`].
 
@@ -39,7 +39,7 @@ impl References {
                 self.secrets.extend(list.filter_map(|one| one["name"].as_str().or(one.as_str())).map(str::to_owned));
             }
             "configMap" | "configMapRef" | "configMapKeyRef" => self.config_maps.extend(named),
-            // A volume that is made of several.
+            // A projected volume.
             "secret" => self.secrets.extend(named),
             _ => {}
         }

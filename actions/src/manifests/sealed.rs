@@ -1,6 +1,6 @@
-//! Encrypts a file for one who has the key: ChaCha20-Poly1305, with a key of its own for each file.
+//! Encrypts files with ChaCha20-Poly1305, using a key that is derived for each file.
 //!
-//! In: bytes, and the secret of the settings. Out: `understudy-sealed-1`, a salt, and the encrypted bytes. Start reading at [`seal`].
+//! The format is `understudy-sealed-1`, a salt, and the ciphertext. Start reading at [`seal`].
 
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use ring::hkdf::{HKDF_SHA256, Salt};
@@ -13,7 +13,7 @@ const HEAD: &[u8] = b"understudy-sealed-1\n";
 
 const SALT_BYTES: usize = 32;
 
-/// A shorter secret could be guessed: the key is derived without any delay.
+/// A shorter secret could be guessed, because the key derivation is fast.
 const SHORTEST: usize = 32;
 
 /// Why something could not be sealed or opened. It never repeats a secret.
@@ -58,7 +58,7 @@ pub(crate) fn seal(text: &[u8], key: &SecretRef) -> Result<Vec<u8>, SealError> {
     Ok([HEAD, &salt, &sealed].concat())
 }
 
-/// `bytes` as they were before [`seal`]; those that were never sealed as they are.
+/// Decrypts the output of [`seal`]. Bytes that are not encrypted are returned unchanged.
 pub(crate) fn open(bytes: Vec<u8>, key: Option<&SecretRef>) -> Result<Vec<u8>, SealError> {
     let Some(rest) = bytes.strip_prefix(HEAD) else { return Ok(bytes) };
     let (salt, sealed) = rest.split_at_checked(SALT_BYTES).ok_or(SealError::WrongKey)?;
@@ -80,7 +80,7 @@ fn key_of(secret: &SecretString, salt: &[u8]) -> Result<LessSafeKey, SealError> 
     Ok(LessSafeKey::new(UnboundKey::from(material)))
 }
 
-/// Each key encrypts one text, so that its nonce may always be the same.
+/// Each key encrypts only one text, so the nonce may be constant.
 fn only_once() -> Nonce {
     Nonce::assume_unique_for_key([0; 12])
 }

@@ -35,7 +35,7 @@ pub(crate) const DAMAGED: &str = "the database is damaged";
 /// What the operator should do about a damaged database.
 const REMEDY: &str = "what to do: docs/on-call.md, \"A database that came over damaged\"";
 
-/// The same for a disk.
+/// What the operator should do about a failed disk.
 const REMEDY_OF_A_DISK: &str = "make room or have it checked, delete its pod, then retry";
 
 /// The state of the Nexus whose log is read.

@@ -13,10 +13,10 @@ use crate::StepError;
 /// The note of `verify` that holds it.
 pub(crate) const NOTE: &str = "nonce";
 
-/// The note of `verify` that Nexus took none, since its licence allows no more.
+/// The note by which `verify` records that Nexus refused the nonce because of its licence limit.
 pub(crate) const REFUSED: &str = "nonce-refused";
 
-/// Whether there is none to be found in this run.
+/// Whether this run has no nonce because Nexus refused it.
 pub(crate) fn was_refused(order: &StepOrder) -> bool {
     order.nonce.is_none() && order.notes.contains_key(&format!("{}/{REFUSED}", Step::Verify))
 }

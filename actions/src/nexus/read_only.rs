@@ -1,4 +1,4 @@
-//! The read-only mode of Nexus, which it keeps over a restart. Nexus 3.91 and later have none.
+//! The read-only mode of Nexus, which persists across restarts. Nexus 3.91 and later have none.
 
 use std::time::Duration;
 
@@ -7,13 +7,13 @@ use understudy_clients::nexus::{Again, NexusApi, NexusError, ReadOnly};
 
 use crate::{Context, Failed, StepError};
 
-/// How long a Nexus may take to say what it is.
+/// The timeout for reading the state.
 const WITHIN: Duration = Duration::from_secs(3);
 
 /// The note that this run has made a Nexus read-only.
 pub(crate) const FROZEN: &str = "frozen";
 
-/// Has a Nexus take no more writes, and reads that back.
+/// Makes a Nexus read-only, and reads the state back.
 pub(crate) async fn freeze(ctx: &Context, api: &NexusApi) -> Result<(), StepError> {
     let permit = ctx.gate.permit().await?;
     let told = api.freeze(permit.remaining()).await;
@@ -45,7 +45,7 @@ pub(crate) async fn release(ctx: &Context, api: &NexusApi) -> Result<(), StepErr
     }
 }
 
-/// As the failure of an order that is safe to repeat.
+/// Maps the failure of a command that is safe to repeat.
 fn of_order(what: &str, error: NexusError) -> StepError {
     match error {
         NexusError::Http(error) => error.of_write(what),

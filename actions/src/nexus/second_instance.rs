@@ -1,7 +1,8 @@
 //! Whether a second Nexus may be started on a clone: its licence allows that, and it would share nothing with the active one.
 //!
-//! In: a running Nexus, and its pod. Out: a [`Survey`] of licence, database and blob stores. `preflight` shows it, the step `check` repeats
-//! it on the clone, and no recovery point is taken against it, so that such a Nexus is never started. Start reading at [`survey`].
+//! A [`Survey`] covers the licence, the database and the blob stores. `preflight` shows it, and the step `check`
+//! repeats it on the clone. If it fails, no recovery point is taken, so such a Nexus is never started. Start reading at
+//! [`survey`].
 
 mod pod;
 
@@ -16,13 +17,13 @@ use crate::context::state_file::{load, save};
 use crate::manifests::bundle::Bundle;
 use crate::nexus::api_of;
 
-/// The answer to one question.
+/// The result for one part.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fit {
     Yes(String),
-    /// What stands against a second Nexus.
+    /// Why a second Nexus must not run.
     No(String),
-    /// Nexus answers and does not say, which a retry does not change.
+    /// Nexus responds but withholds the information. A retry will not help.
     Withheld(String),
     /// It could not be asked.
     Unknown(String),
@@ -49,12 +50,12 @@ pub(crate) async fn survey(pair: &Pair, site: &str, api: &NexusApi, pod: Option<
     Survey { licence: licence(pair, site, &installation), database: database(&installation, pod), blob_stores }
 }
 
-/// Why no second Nexus may run beside the active one, if so. What cannot be asked now counts as it was last answered.
+/// Why no second Nexus may run beside the active one, if so. A part that cannot be checked now keeps its last result.
 ///
 /// - `state`: the state directory.
 pub(crate) async fn refusal(pair: &Pair, site: &str, active: &kube::Client, state: &Path) -> Option<String> {
     let nexus = pair.nexus.as_ref()?;
-    // With a password that cannot be read, the edition and the pod still tell something.
+    // If the password cannot be read, the edition and the pod can still be checked.
     let api = match api_of(&nexus.primary, nexus).await {
         Ok(api) => api,
         Err(_) => NexusApi::open(&nexus.primary, None).await.ok()?,
@@ -82,7 +83,7 @@ pub(crate) async fn refusal(pair: &Pair, site: &str, active: &kube::Client, stat
     now.into_iter().next().map(|(name, why)| if name == "licence" { why } else { shared(&why) })
 }
 
-/// A [`Fit::No`] of the database or the blob stores, with what follows for a clone.
+/// The message for a database or blob store that a clone would share with the active Nexus.
 pub(crate) fn shared(why: &str) -> String {
     format!("{why}, so Nexus on a clone would share it with the active one: write takeover: promote")
 }
@@ -103,7 +104,7 @@ fn licence(pair: &Pair, site: &str, installation: &Result<Installation, NexusErr
     }
 }
 
-/// What Nexus reports counts before what its pod suggests: the database may be named in a file of the volume.
+/// Nexus' own report takes precedence over its pod: the database may be configured in a file on the volume.
 fn database(installation: &Result<Installation, NexusError>, pod: Option<&Layout>) -> Fit {
     let in_pod = pod.and_then(Layout::external_database);
     match (installation.as_ref().map(|found| found.uses_postgresql), in_pod) {

@@ -1,7 +1,7 @@
 //! Alerts for the API v2 of an Alertmanager, as Prometheus sends them.
 //!
-//! The labels identify an alert, so they never change while it is open. `endsAt` lies ahead while it is open, and is its end
-//! afterwards. Start reading at [`alerts`].
+//! The labels identify an alert, so they never change while it is open. `endsAt` is in the future while it is open, and
+//! is its real end afterwards. Start reading at [`alerts`].
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use super::text::cut;
 
 /// For how long Alertmanager keeps an alert that is not repeated: enough for a reboot of the daemon's machine.
 const LASTS: SignedDuration = SignedDuration::from_mins(15);
-/// The same for a message that is no alert, such as a test: longer than the default `group_wait` of 30 s.
+/// The lifetime of a message that is not an alert, such as a test. It is longer than the default `group_wait` of 30 s.
 const EVENT_LASTS: SignedDuration = SignedDuration::from_mins(5);
 /// The longest annotation, in characters.
 const LONGEST: usize = 3000;
@@ -44,7 +44,7 @@ fn of_alert(to: &Alertmanager, site: &str, state: &AlertState, now: Timestamp) -
     linked(json!({ "labels": labels, "annotations": annotations, "startsAt": starts, "endsAt": ends }), link)
 }
 
-/// A test, or a page that the receivers of another pair did not take. Nothing resolves it.
+/// A test, or an alert that the receivers of another pair did not accept. Nothing resolves it.
 fn of_event(to: &Alertmanager, message: &Message, now: Timestamp) -> Value {
     let (severity, kind) = if message.event == "test" { ("info", "test") } else { ("critical", "undelivered") };
     let alert = json!({

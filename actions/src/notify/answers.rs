@@ -1,44 +1,44 @@
-//! What the answer of each service means.
+//! Interprets the responses of notification services.
 //!
-//! Many say 200 whatever became of the message, and the rest in the body. Start reading at [`Dialect::judge`].
+//! Many return 200 even for a failure, and report it in the body. Start reading at [`Dialect::judge`].
 
 use std::time::Duration;
 
 use serde_json::Value;
 
-/// Codes by which Feishu (9499, 11232), DingTalk (130101, 410100) and WeCom (45009) ask for fewer messages.
+/// The rate-limit codes of Feishu (9499, 11232), DingTalk (130101, 410100) and WeCom (45009).
 const TOO_MANY: [i64; 5] = [9499, 11_232, 130_101, 410_100, 45_009];
 
 pub const SECOND: Duration = Duration::from_secs(1);
-/// With a margin: the service counts by arrival.
+/// A minute with a margin, because the service counts by arrival time.
 pub const MINUTE: Duration = Duration::from_secs(62);
 
-/// How a service says that it has taken a message.
+/// How a service reports that it accepted a message.
 #[derive(Debug, Clone, Copy)]
 pub enum Dialect {
-    /// The settings say which answer is right.
+    /// The settings define the expected response.
     Configured,
-    /// Any answer of 2xx that is no web page and reports no failure.
+    /// Any 2xx response that is not a web page and reports no failure.
     Status,
     /// One of these fields is 0.
     Code(&'static [&'static str]),
 }
 
-/// Why an answer of 2xx is no delivery.
+/// Why a 2xx response is not a delivery.
 #[derive(Debug, PartialEq, Eq)]
 pub enum NoDelivery {
-    /// It asks for fewer messages.
+    /// The rate limit was hit.
     TooMany,
     /// It reports a failure.
     Failure,
-    /// It is a web page, such as that of a login.
+    /// It is a web page, such as a login form.
     WebPage,
     /// It is not an answer of this service.
     Foreign,
 }
 
 impl Dialect {
-    /// Judges the body of an answer of 2xx.
+    /// Interprets the body of a 2xx response.
     pub fn judge(self, body: &str) -> Result<(), NoDelivery> {
         let json = serde_json::from_str::<Value>(body).unwrap_or_default();
         let start: String = body.trim_start_matches(['\u{feff}', ' ', '\t', '\r', '\n']).chars().take(16).collect();
@@ -66,7 +66,7 @@ impl Dialect {
     }
 }
 
-/// Whether the text of a refusal asks for fewer messages: Feishu does that with the status 400.
+/// Whether a refusal is a rate limit. Feishu reports that with status 400.
 pub fn asks_for_fewer(refusal: &str) -> bool {
     refusal.contains("too many request") || refusal.contains("11232")
 }

@@ -1,7 +1,7 @@
-//! The HTTP calls that tell a receiver of a notice, and what its answer means.
+//! Builds and sends the HTTP calls that deliver a notice.
 //!
-//! In: a receiver of the settings and a notice. Out: calls that are ready. They are made anew for each attempt: addresses are secrets
-//! that may be replaced, and signatures hold for a short time. Start reading at [`Call::all`].
+//! The calls are built again for each attempt, because secret URLs may be rotated and signatures expire. Start reading
+//! at [`Call::all`].
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,25 +19,25 @@ use super::message::Message;
 use super::{alertmanager, chat, pagerduty};
 use crate::hook::webhook::{self, WebhookError};
 
-/// Where an Alertmanager takes alerts, below its address.
+/// The path of Alertmanager's alerts API.
 const ALERTS: &str = "/api/v2/alerts";
 
 /// Longer than any chat service needs, and as long as a webhook without a timeout of its own.
 const WITHIN: Duration = Duration::from_secs(10);
 
-/// One attempt, whatever the receiver's own timeout.
+/// The limit of one attempt, whatever the receiver's own timeout is.
 const TRY_WITHIN: Duration = Duration::from_secs(15);
 
 /// One call.
 pub struct Call {
     hook: Webhook,
-    /// What is sent; none = what the settings of the webhook say.
+    /// The body; `None` to use the webhook's configured one.
     body: Option<Value>,
     dialect: Dialect,
 }
 
 impl Call {
-    /// Those that deliver `words` to `to`, in their order.
+    /// The calls that deliver `words` to `to`, in order.
     ///
     /// # Errors
     /// [`WebhookError::Unusable`] if a secret can not be read or is no address.
@@ -55,8 +55,8 @@ impl Call {
         })
     }
 
-    /// Makes the call; by `proxy` if it can not be made directly and the settings name no other way. Returns the beginning
-    /// of the answer.
+    /// Sends the call, and returns the start of the response. If it cannot be sent directly and the settings have no
+    /// proxy, `proxy` is tried.
     ///
     /// # Errors
     /// [`WebhookError`].
@@ -99,12 +99,12 @@ impl Call {
 
 fn to_alertmanager(to: &Alertmanager, words: &Message) -> Result<Call, WebhookError> {
     let (keys, mut url) = (&to.0, to.url().clone());
-    // People also write the address that they know from `curl`.
+    // Users may also write the full API URL, as they do for `curl`.
     url.set_path(&format!("{}{ALERTS}", url.path().trim_end_matches('/').trim_end_matches(ALERTS)));
     let mut hook = Webhook {
         headers: keys.headers.clone(),
         secret_headers: keys.secret_headers.clone(),
-        // So that it is hidden where an answer repeats it.
+        // Listed so that it is masked if a response repeats it.
         secrets: keys.password.iter().map(|password| ("password".to_owned(), password.clone())).collect(),
         ca: keys.ca.clone(),
         proxy: keys.proxy.clone(),
@@ -133,7 +133,7 @@ fn unusable(name: &str, source: impl Into<Box<dyn std::error::Error + Send + Syn
     WebhookError::Unusable { target: name.to_owned(), source: source.into() }
 }
 
-/// A call without any settings of its own.
+/// A POST with default settings.
 fn post_to(url: Url) -> Webhook {
     Webhook {
         url,
@@ -167,7 +167,7 @@ fn to_pagerduty(service: &Pagerduty, words: &Message) -> Result<Vec<Call>, Webho
     let hook = Webhook {
         ca: service.ca.clone(),
         proxy: service.proxy.clone(),
-        // So that it is hidden where an answer repeats it.
+        // Listed so that it is masked if a response repeats it.
         secrets: BTreeMap::from([("key".to_owned(), service.key.clone())]),
         ..post_to(service.url.clone())
     };

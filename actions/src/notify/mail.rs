@@ -1,7 +1,7 @@
-//! What a program reads that delivers notices, such as `sendmail` or `mail`.
+//! The input for a program that delivers notices, such as `sendmail` or `mail`.
 //!
-//! It is the message and the link, one below the other. A program that takes a whole e-mail gets a subject above it: without one it
-//! would take the beginning of the message for a header. Start reading at [`input`].
+//! It is the message, followed by the link. A program that reads a complete e-mail also gets a subject header, or it
+//! would parse the start of the message as headers. Start reading at [`input`].
 
 use std::path::Path;
 
@@ -17,7 +17,7 @@ const MAILERS: [&str; 2] = ["sendmail", "msmtp"];
 /// Bytes of an encoded word: its line then has at most 76 characters (RFC 2047, section 2).
 const WORD: usize = 39;
 
-/// What `command` reads.
+/// The standard input for `command`.
 pub fn input(command: &[String], words: &Message) -> Vec<u8> {
     let link = link(words).map(|link| format!("\n{}: {link}\n", label(words))).unwrap_or_default();
     let text = format!("{}\n{link}", message(words));
@@ -29,7 +29,7 @@ pub fn input(command: &[String], words: &Message) -> Vec<u8> {
     format!("Subject: {}\n{kind}\n\n{text}", header(&heading(words))).into()
 }
 
-/// The variables that a program gets beside those of every hook.
+/// The variables that the program gets in addition to those of every hook.
 pub fn variables(words: &Message) -> Vec<(String, String)> {
     [
         ("UNDERSTUDY_EVENT", words.event.clone()),

@@ -22,16 +22,16 @@ pub struct Message {
     pub alerts: Vec<AlertState>,
 }
 
-/// An alert as a service is to have it.
+/// The state of an alert, for services that track alerts.
 #[derive(Debug, Clone)]
 pub struct AlertState {
     /// The pair's name; empty for the daemon.
     pub pair: String,
     /// The alert.
     pub alert: Alert,
-    /// Its whole text.
+    /// Its full text.
     pub text: String,
-    /// Where people see it; empty if nowhere.
+    /// The link to the web UI; empty if there is none.
     pub link: String,
     /// When it ended, in milliseconds since the Unix epoch; none = it is open.
     pub ended_wall_ms: Option<i64>,

@@ -1,7 +1,7 @@
 //! Incidents at PagerDuty: triggered when an alert opens or changes, and resolved when it ends.
 //!
-//! In: a message. Out: events for its Events API v2. The `dedup_key` tells incidents apart, so that a repeated event is harmless, and
-//! an outage and its approval requests are one incident. Start reading at [`events`].
+//! In: a message. Out: events for its Events API v2. The `dedup_key` identifies an incident, so that a repeated event
+//! is harmless, and an outage and its approval requests are one incident. Start reading at [`events`].
 
 use serde_json::{Value, json};
 use understudy_core::{Alert, AlertKind};
@@ -26,7 +26,7 @@ pub fn incident(alert: &Alert) -> String {
 
 /// The events for `words`, in their order.
 ///
-/// - `key`: of the integration.
+/// - `key`: the integration key.
 pub fn events(words: &Message, key: &str) -> Vec<Value> {
     let resolve =
         |what: &str| json!({ "routing_key": key, "event_action": "resolve", "dedup_key": dedup_key(words, what) });
@@ -38,9 +38,9 @@ pub fn events(words: &Message, key: &str) -> Vec<Value> {
             event["payload"]["custom_details"]["command"] = json!(alert.command);
             vec![event]
         }
-        // Shows that both work, and leaves nobody with an open incident.
+        // A test triggers and resolves, which shows that both work and leaves no open incident.
         None if words.event == "test" => vec![trigger(words, key, "test", "info"), resolve("test")],
-        // A page that the receivers of another pair did not take.
+        // An alert that the receivers of another pair did not accept.
         None => vec![trigger(words, key, "undelivered", "critical")],
     }
 }

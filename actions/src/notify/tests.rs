@@ -128,7 +128,7 @@ async fn rooms_that_ask_for_a_signature_get_one_for_each_attempt() {
     let (secrets, room_of_all) = (tempfile::tempdir().unwrap(), Receiver::answering([]).await);
     let signed = |kind| room(kind, secrets.path(), &room_of_all.url, "SECsigns");
 
-    // Its answer has no code, which is no yes; what it was sent counts.
+    // The response has no code, so the delivery fails. Only the request matters here.
     drop(send(&signed("feishu"), &words()).await);
     drop(send(&signed("dingtalk"), &words()).await);
 
@@ -198,7 +198,7 @@ async fn a_secret_in_a_body_reaches_the_receiver_and_nobody_else() {
     assert!(refused.is_err() && !format!("{refused:?}").contains("s3cr3t"), "{refused:?}");
 }
 
-/// A chat room of this kind, whose secrets lie in `directory`.
+/// A chat room of this kind, with its secrets in `directory`.
 fn room(kind: &str, directory: &std::path::Path, address: &str, signs: &str) -> Notify {
     let (url, key) = (directory.join(kind), directory.join("signs"));
     secret(&url, address);

@@ -1,16 +1,17 @@
-//! The words that the bodies of all services are made of, cut and escaped as each service needs it.
+//! The texts of chat messages, truncated and escaped as each service requires.
 //!
-//! What probes, steps and operators have said may hold anything: a link, a mention of a whole room, a tag. It must stay text.
+//! Text from probes, steps and operators may contain anything: a link, a mention of the whole room, a tag. It must stay
+//! plain text.
 
 use super::message::Message;
 
 /// Enough for every notice of ours, in characters. The smallest limits are 20 KB for a card of Feishu and 28 KB for one of Teams.
 const LONGEST: usize = 3000;
 
-/// What stands behind a text that was cut.
+/// Appended to a truncated text.
 const CUT: &str = "… (cut)";
 
-/// Breaks what looks like markup, and is not seen.
+/// A zero-width space, which breaks markup invisibly.
 const BREAK: char = '\u{200b}';
 
 /// What kind of notice it is, and about what.
@@ -23,7 +24,7 @@ pub fn message(words: &Message) -> String {
     cut(&words.message, LONGEST)
 }
 
-/// What the link is for.
+/// The text of the link.
 pub fn label(message: &Message) -> &str {
     &message.link_text
 }
@@ -33,7 +34,7 @@ pub fn link(words: &Message) -> Option<&str> {
     Some(words.link.as_str()).filter(|link| !link.is_empty())
 }
 
-/// `text` with at most so many characters.
+/// `text` with at most `most` characters.
 pub fn cut(text: &str, most: usize) -> String {
     let clean = |text: &str| text.chars().map(|c| if c.is_control() && c != '\n' { ' ' } else { c }).collect();
     match text.char_indices().nth(most) {
@@ -45,7 +46,7 @@ pub fn cut(text: &str, most: usize) -> String {
     }
 }
 
-/// `text` with at most so many bytes.
+/// `text` with at most `most` bytes.
 pub fn cut_bytes(text: &str, most: usize) -> String {
     if text.len() <= most {
         return text.to_owned();
@@ -53,12 +54,12 @@ pub fn cut_bytes(text: &str, most: usize) -> String {
     format!("{}{CUT}", &text[..text.floor_char_boundary(most.saturating_sub(CUT.len()))])
 }
 
-/// For Slack and those that read its format. Mattermost and Rocket.Chat also read markdown and mentions by name.
+/// Escapes text for Slack and compatible services. Mattermost and Rocket.Chat also parse Markdown and mentions.
 pub fn for_slack(text: &str) -> String {
     without_markup(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-/// For markdown: no link, image, mention or tag comes about, and commands can still be copied.
+/// Escapes Markdown, so that it has no link, image, mention or tag, while commands can still be copied.
 pub fn for_markdown(text: &str) -> String {
     without_markup(text).replace('<', &format!("<{BREAK}"))
 }

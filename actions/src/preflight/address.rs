@@ -1,7 +1,8 @@
-//! Whether a machine has the address that users will be led to, and whether it will speak the scheme of the standby's URL.
+//! Checks that a machine has the address that traffic will be routed to, and that it will use the scheme of the
+//! standby's URL.
 //!
-//! No request is sent: a refused connection shows as well that somebody is there, and the answer to the first message of TLS shows what it
-//! speaks. Start reading at [`all`].
+//! No request is sent. Even a refused connection shows that the machine exists, and the response to a TLS ClientHello
+//! shows the protocol. Start reading at [`all`].
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -61,7 +62,8 @@ fn heard(ctx: &ReadContext, standby: &Place, speaks_tls: bool) -> CheckResult {
     ))
 }
 
-/// Nothing listens before Nexus does. It gets the same resource as at the active site, so it will speak the same, unless that is patched.
+/// Nothing listens until Nexus runs. It gets the same resource as at the active site, so it will use the same scheme
+/// unless that is patched.
 fn expected(ctx: &ReadContext, Nexus { primary, standby, .. }: &Nexus) -> Option<CheckResult> {
     let (site, active, url, port) = (ctx.standby_site(), ctx.active_site(), shown(&standby.url), port_of(standby));
     let is_same = ctx.pair.deploy.as_ref().is_some_and(|deploy| deploy.patch.is_empty());

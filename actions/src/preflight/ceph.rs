@@ -1,7 +1,7 @@
-//! Whether the daemon's users of Ceph may do more than read.
+//! Checks that the daemon's Ceph users have write permissions.
 //!
-//! Each right is tried by taking something away that does not exist: Ceph refuses a user without the right before it looks (Ceph 16). The
-//! right to add to the blocklist can not be tried like that. Start reading at [`all`].
+//! Each permission is tested by removing something that does not exist: Ceph 16 checks the permission first. The
+//! permission to add to the blocklist cannot be tested this way. Start reading at [`all`].
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use crate::ReadContext;
 
-/// From the addresses for documentation: no client has it.
+/// An address from the documentation range, which no client has.
 ///
 /// # Source
 /// RFC 5737.

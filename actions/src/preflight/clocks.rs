@@ -1,7 +1,7 @@
 //! The clocks of both sites, compared with that of this machine.
 //!
-//! The age of a copy is the difference of two clocks, so that their error is added to each possible loss. In: the `Date` of the answers of
-//! API servers and of Nexus, in whole seconds. Start reading at [`all`].
+//! The age of a copy is the difference between two clocks, so their error is added to every possible loss. The clocks
+//! are read from the `Date` headers of the API servers and of Nexus, in whole seconds. Start reading at [`all`].
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use understudy_config::CheckResult;
 use crate::ReadContext;
 use crate::nexus::api_of;
 
-/// Clocks that NTP keeps are far closer.
+/// Clocks that are synchronized by NTP differ far less.
 const SMALL: SignedDuration = SignedDuration::from_secs(5);
 
 /// For one answer: a slow one says little about a clock.
@@ -46,7 +46,7 @@ fn judged(site: &str, ahead: SignedDuration, rpo_max: Duration) -> CheckResult {
         "the clock of {site} is {} s {side} that of this machine, which makes each possible loss look larger: synchronise both by NTP",
         ahead.abs().as_secs()
     );
-    // With as much again for the age of the copy, no failover would be within the accepted loss.
+    // If the age of the copy is as large again, no failover would be within the accepted loss.
     if ahead.unsigned_abs() > rpo_max / 2 { CheckResult::error(why) } else { CheckResult::warning(why) }
 }
 
@@ -67,7 +67,7 @@ async fn ahead(asked: Asked<'_>) -> Option<SignedDuration> {
     Some(between(before, date, Timestamp::now()))
 }
 
-/// - `date`: read between the other two, and without the part of its second.
+/// - `date`: read between the other two times, and truncated to whole seconds.
 fn between(before: Timestamp, date: Timestamp, after: Timestamp) -> SignedDuration {
     let (least, most) = (date.duration_since(after), date.duration_since(before) + SignedDuration::from_secs(1));
     if least.is_positive() { least } else { most.min(SignedDuration::ZERO) }

@@ -1,4 +1,4 @@
-//! What kind of volume Nexus has, and what kind it would get.
+//! Checks the kind of volume that Nexus has, and the kind that a clone would get.
 //!
 //! An encrypted volume cannot be cloned, and a static one can only be mounted. Start reading at [`all`].
 

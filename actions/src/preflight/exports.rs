@@ -1,4 +1,4 @@
-//! Whether the exported objects are still what the active site has.
+//! Checks that the exported objects still match those at the active site.
 
 use understudy_config::CheckResult;
 
@@ -31,7 +31,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     vec![found.named("exports")]
 }
 
-/// The daemon compares them with the active site by itself.
+/// Reports the state of the automatic export, which does the comparison itself.
 fn of_version(ctx: &ReadContext, newest: &Version) -> CheckResult {
     let version = format!("the objects of {} as of {}", ctx.active_site(), newest.taken.strftime("%Y-%m-%d %H:%M UTC"));
     match &newest.trial {

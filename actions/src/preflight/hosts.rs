@@ -25,7 +25,7 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Check
     }
     let (mut moved, mut unknown) = (BTreeSet::new(), Vec::new());
     for (n, (target, reading)) in ctx.pair.route.iter().zip(readings).enumerate() {
-        // A target that cannot be read now has a line of its own.
+        // A target that cannot be read now is reported separately.
         let written = match target {
             RouteTarget::DnsUpdate(update) => Some(update.absolute_name()),
             RouteTarget::Switch(switch) => switch.with["name"].as_str().map(str::to_owned),
@@ -38,7 +38,7 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Check
     }
     let mut behind = Vec::new();
     for name in &hosts {
-        // A target without names is there for the public one.
+        // A target without names is assumed to switch the public name.
         let is_meant = !unknown.is_empty() && Some(name) == public.as_ref();
         if !is_meant && !moves(ctx, name, &moved).await {
             behind.push(name.as_str());
@@ -85,7 +85,7 @@ async fn of_nexus(ctx: &ReadContext) -> BTreeSet<String> {
     if let Some(client) = &ctx.primary {
         let ingresses = Watched::<Ingress>::of_namespace(client, "ingresses", &nexus.namespace).list().await;
         let all: Vec<Value> = ingresses.into_iter().flat_map(|list| list.items).map(|one| json!(one)).collect();
-        // As `init` counts them.
+        // The same rule as in `init`.
         let is_own =
             |one: &&Value| all.len() == 1 || is_part_of(one, &nexus.name) || one["metadata"]["name"] == nexus.name;
         all.iter().filter(is_own).for_each(|one| collect(&one["spec"], true, &mut hosts));

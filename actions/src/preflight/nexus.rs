@@ -1,4 +1,4 @@
-//! What the settings say of Nexus, compared with the one that is active now, and what that one can do.
+//! Compares the settings with the active Nexus, and checks the capabilities of that Nexus.
 //!
 //! Start reading at [`all`].
 
@@ -22,15 +22,15 @@ const WITHIN: Duration = Duration::from_secs(50);
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(nexus) = &ctx.pair.nexus else { return Vec::new() };
-    // A password that can not be read is a fault of the files.
+    // An unreadable password is reported by the check of the files.
     let Ok(api) = api_of(&nexus.primary, nexus).await else { return Vec::new() };
     let api = api.with_downloads_within(WITHIN);
-    // Messages name the site that is asked.
+    // Swap the names, so that messages name the site that is queried.
     let asked = SiteNames { local: Some(ctx.active_site().to_owned()), remote: Some(ctx.standby_site().to_owned()) };
     let there = ReadContext { sites: asked, ..ctx.clone() };
     let tried = verify::settings(&there, nexus, &api, Instant::now() + WITHIN).await;
     if let Some((_, Err(error))) = tried.iter().find(|(_, tried)| matches!(tried, Err(StepError::Transient { .. }))) {
-        // Once is enough.
+        // Report an unreachable Nexus once, not for every check.
         return vec![at_active("nexus", Err(StepError::transient(error.whole())))];
     }
     let mut results: Vec<CheckResult> = tried.into_iter().map(|(name, tried)| at_active(name, tried)).collect();
@@ -54,7 +54,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     results
 }
 
-/// On a clone is only what lies on the volume.
+/// A clone contains only what is on the volume.
 fn for_a_clone(Survey { licence, database, blob_stores }: Survey) -> [CheckResult; 3] {
     let found = |fit, no: fn(&str) -> String, withheld: fn(String) -> CheckResult| match fit {
         Fit::Yes(detail) => CheckResult::ok(detail),
@@ -70,7 +70,7 @@ fn for_a_clone(Survey { licence, database, blob_stores }: Survey) -> [CheckResul
     ]
 }
 
-/// A promote moves only the volumes, too, but only one Nexus runs at a time.
+/// A promotion also moves only the volumes, but only one Nexus runs at a time.
 fn for_a_promote(survey: Survey, site: &str) -> Vec<CheckResult> {
     let warning = |(name, fit)| {
         let Fit::No(why) = fit else { return None };
@@ -111,7 +111,7 @@ async fn fence(ctx: &ReadContext, api: &NexusApi) -> CheckResult {
     }
 }
 
-/// Known artifacts that are right today, and may not be in an outage.
+/// Warns of known artifacts that are intact today but may be unavailable in an outage.
 async fn choice_of_artifacts(ctx: &ReadContext, api: &NexusApi) -> Option<CheckResult> {
     ctx.pair.verify.artifacts.first()?;
     let repositories = api.repositories().await.ok()?;
@@ -140,7 +140,7 @@ async fn request_limit(ctx: &ReadContext, api: &NexusApi) -> Option<CheckResult>
     is_limited.then(|| CheckResult::ok(detail).named("nexus request limit"))
 }
 
-/// What `verify` will do beside reading artifacts.
+/// Checks the permission to upload canaries, which `verify` needs.
 async fn canaries(user: &str, canaries: &str, api: &NexusApi) -> CheckResult {
     match api.may_write(canaries).await {
         Ok(true) => CheckResult::ok(format!("{user} may write to {canaries}")),

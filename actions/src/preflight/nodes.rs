@@ -41,7 +41,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     vec![found.named("nodes"), images(ctx, &fitting, pod).named("images")]
 }
 
-/// The first ones: a site may have a thousand nodes.
+/// Lists only the first few: a site may have a thousand nodes.
 fn few(all: &[String]) -> String {
     const NAMED: usize = 5;
     let rest = all.len().saturating_sub(NAMED);
@@ -53,7 +53,7 @@ fn untried(name: &str, why: String) -> CheckResult {
     CheckResult::skipped(why).named(name)
 }
 
-/// What the pods of Nexus ask for.
+/// The scheduling constraints of Nexus' pods.
 struct Wanted {
     spec: PodSpec,
     /// Read from the pod at the active site: the other site's may ask for other nodes.
@@ -65,7 +65,7 @@ fn of_manifest(resource: &CustomResource) -> Option<Wanted> {
     Some(Wanted { spec: serde_json::from_value(template.clone()).ok()?, is_guess: false })
 }
 
-/// Only its operator knows what a custom resource becomes.
+/// Reads the pod at the active site, because only the operator knows which pod a custom resource becomes.
 async fn of_active_site(ctx: &ReadContext, bundle: &Bundle) -> Option<Wanted> {
     let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
     let spec = bundle.pods(&all).next()?.spec.clone()?;
@@ -115,7 +115,7 @@ fn affinity(claim: &Claim) -> Option<(String, Vec<NodeSelectorTerm>)> {
     Some((claim.volume.name.clone(), serde_json::from_value(terms.clone()).ok()?))
 }
 
-/// A kubelet reports only some of its images, so that one which is not seen may be there.
+/// A kubelet reports only some of its images, so an unlisted image may still be present.
 fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<Wanted>) -> CheckResult {
     let Some(Wanted { spec, .. }) = pod else {
         return CheckResult::skipped(format!(

@@ -30,7 +30,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Some(bundle)) = (&ctx.standby, dry_run::bundle(ctx)) else { return Vec::new() };
     let Ok(resource) = deploy::load(ctx, Some(&bundle)) else { return Vec::new() };
     let untried = |why: String| vec![CheckResult::skipped(why).named("pod")];
-    // The results of the objects name a namespace that is missing or cannot be read.
+    // A missing or unreadable namespace is reported by the checks of the objects.
     if !matches!(Object::core(client, "", "Namespace", &bundle.namespace).get().await, Ok(Some(_))) {
         return untried(format!("namespace {} was not found at {}", bundle.namespace, ctx.standby_site()));
     }

@@ -1,6 +1,7 @@
 //! Whether the node ports and host names of Nexus are free at the standby site.
 //!
-//! A prepared Nexus is not published, so a drill does not meet a conflict: it would show only after the fence. Start reading at [`all`].
+//! A prepared Nexus is not published, so a drill would not find a conflict. It would only show after the fence. Start
+//! reading at [`all`].
 
 use std::collections::BTreeSet;
 
@@ -48,7 +49,7 @@ async fn conflict(
     }
     let ingresses = Watched::<Ingress>::all(Api::all(client.clone()), "the ingresses").list().await?.items;
     Ok(match taken(&ingresses, nexus, |used| used.hosts.intersection(&wanted.hosts).next().cloned()) {
-        // Some controllers merge two of them.
+        // Some ingress controllers merge two Ingresses for one host.
         Some((host, ingress)) => CheckResult::warning(format!(
             "Ingress {ingress} at {site} has the host {host} of Nexus, so that of Nexus may be refused or ignored: remove it"
         )),
@@ -56,7 +57,8 @@ async fn conflict(
     })
 }
 
-/// What `shared` finds in the first of `all` that is no part of Nexus, and the name of that object.
+/// The first object in `all` that is not part of Nexus and for which `shared` finds a conflict: the conflict and the
+/// object's name.
 fn taken<K: ResourceExt + serde::Serialize>(
     all: &[K],
     nexus: &CustomResource,

@@ -1,7 +1,7 @@
-//! Whether the receivers of pages and questions can be reached.
+//! Checks that the receivers of alerts and approval requests can be reached.
 //!
-//! Nothing is sent to them: only the root of their server is asked for, whose answer shows that name, way and certificate are right.
-//! `understudy notify test` sends a message. Start reading at [`all`].
+//! No message is sent. Only the root path of each server is requested, which tests DNS, the network path and the
+//! certificate. `understudy notify test` sends a message. Start reading at [`all`].
 
 use std::path::Path;
 use std::time::Duration;
@@ -43,7 +43,7 @@ fn reach<'a>(url: &'a Url, ca: Option<&'a Path>, proxy: Option<&'a Url>) -> Reac
 
 async fn answers(reach: Reach<'_>) -> CheckResult {
     match ask(reach).await {
-        // Whatever it says, it is there.
+        // Any response shows that the server is reachable.
         Ok(()) | Err(HttpError::TooLong { .. }) => {
             CheckResult::ok("it answers; `understudy notify test` shows whether it takes a message".into())
         }
@@ -52,7 +52,7 @@ async fn answers(reach: Reach<'_>) -> CheckResult {
 }
 
 async fn ask(reach: Reach<'_>) -> Result<(), HttpError> {
-    // A request of the whole URL might count as a message.
+    // A request to the full URL might count as a message.
     let mut root = reach.url.clone();
     root.set_path("/");
     root.set_query(None);

@@ -1,4 +1,4 @@
-//! Where each target of the route leads now, whether it may be switched, and how soon users would follow.
+//! Checks each target of the route: its current value, the permission to switch it, and how soon clients would follow.
 //!
 //! Start reading at [`all`].
 
@@ -17,7 +17,7 @@ use crate::steps::route::backend::{Reading, Trial};
 use crate::steps::route::{dns_update, route_check, switch, webhook};
 use crate::{ReadContext, StepError};
 
-/// A TTL up to this is never warned of: few DNS services offer less.
+/// A TTL up to this never causes a warning: few DNS services offer less.
 const SHORT_TTL: Duration = Duration::from_secs(60);
 
 /// About what a failover needs after the hold-down to start Nexus.
@@ -69,7 +69,7 @@ async fn try_out(ctx: &ReadContext, target: &RouteTarget) -> Result<Option<Trial
     }
 }
 
-/// A TTL that keeps users away for longer than the failover itself.
+/// Warns of a TTL that would keep users away for longer than the failover itself.
 fn long_ttl(ctx: &ReadContext, reading: &Reading) -> Option<String> {
     let start = if ctx.pair.purpose().is_failover() { NEXUS_STARTS } else { Duration::ZERO };
     let failover = ctx.pair.hold_down.0 + start;
@@ -84,7 +84,7 @@ fn long_ttl(ctx: &ReadContext, reading: &Reading) -> Option<String> {
     ))
 }
 
-/// Users do not ask a hidden primary, so its answer does not prove that they follow.
+/// Clients do not query a hidden primary, so its answer does not show that they follow the switch.
 async fn hidden_primary(ctx: &ReadContext) -> Option<CheckResult> {
     let check = ctx.pair.route_check.as_ref()?;
     let name = route_check::name(ctx, check).ok()?;

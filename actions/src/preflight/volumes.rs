@@ -1,7 +1,7 @@
 //! Whether ceph-csi at the standby site can mount the volumes of the bundle.
 //!
-//! A volume that is written by hand names a driver, a Ceph cluster and a Secret, and the API server takes any text: only a pod would
-//! notice. The storage classes of the site tell what is known there. Start reading at [`all`].
+//! A restored volume names a driver, a Ceph cluster and a Secret. The API server accepts any value, so only a pod would
+//! notice a mistake. The site's storage classes show which values are valid there. Start reading at [`all`].
 
 use std::collections::BTreeMap;
 

@@ -30,7 +30,7 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Check
         return None;
     }
     let site = ctx.active_site();
-    // Other routes need no right to look for it, so nothing is said if they lack it.
+    // Other routes do not need the permission to list Deployments, so its absence is not reported for them.
     let is_likely = ctx.pair.route.iter().any(|target| {
         matches!(target, RouteTarget::Switch(switch) if [Switch::KUBERNETES, Switch::EXTERNAL_DNS].contains(&switch.kind.as_str()))
     });
@@ -66,7 +66,7 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Check
     (is_likely || !instances.is_empty()).then(|| proven.named(NAME))
 }
 
-/// Whether a TXT record gives `host` to `instance`; none if no authoritative server tells.
+/// Whether a TXT record names `instance` as the owner of `host`; `None` if no authoritative server answers.
 async fn owns(ctx: &ReadContext, instance: &Instance, host: &str) -> Option<bool> {
     let mark = format!("external-dns/owner={}", instance.owner());
     for name in instance.owner_records(host)? {

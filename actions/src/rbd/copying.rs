@@ -19,7 +19,7 @@ use crate::{Context, StepError};
 /// The note of the stalled copies: the next step does not wait for them again.
 const STALLED: &str = "stalled";
 
-/// How long a copy is waited for.
+/// The timeouts for waiting on a copy.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Patience {
     /// In total.
@@ -80,7 +80,7 @@ pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, patience: Patience) -> Re
     }
 }
 
-/// Whether the previous step saw the same state. An operator who retries may have changed something.
+/// Whether the previous step saw the same state. On a retry, the operator may have changed something.
 fn stood_still(ctx: &Context, text: &str) -> bool {
     let noted = ctx.noted_by(Step::ConsistencyPoint, STALLED);
     ctx.order.step != Step::ConsistencyPoint && !ctx.order.resumed && noted == Some(text)

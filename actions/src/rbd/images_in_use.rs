@@ -1,7 +1,8 @@
-//! The images that a pair uses by now, where these are others than its settings name: after `understudy reprotect` nobody has to edit them.
+//! The images that a pair uses now, if they differ from its settings. This saves editing the settings after
+//! `understudy reprotect`.
 //!
-//! In: a file of the state directory, written by the step `copy`. Out: settings with the images of now. An operator who names others has the
-//! last word. Start reading at [`follow`].
+//! The step `copy` writes them to a file in the state directory. If the operator changes the images in the settings
+//! later, the settings win. Start reading at [`follow`].
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,10 +15,10 @@ use understudy_core::ImageName;
 
 use crate::context::state_file::{PRIVATE, load, replace};
 
-/// Of one pair.
+/// The entry of one pair.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct InUse {
-    /// What the settings named then.
+    /// The images in the settings when the entry was written.
     settings: Vec<String>,
     now: Vec<String>,
 }
@@ -35,7 +36,7 @@ fn read(state: &Path) -> io::Result<All> {
     }
 }
 
-/// Writes down that `pair` uses `images` from now on.
+/// Records that `pair` uses `images` from now on.
 ///
 /// # Errors
 /// If the file can not be read or written.
@@ -48,7 +49,7 @@ pub fn write(state: &Path, pair: &Pair, images: &[ImageName]) -> io::Result<()> 
     replace(&path(state), json!(all).to_string().as_bytes(), PRIVATE)
 }
 
-/// Gives each pair the images that it uses now.
+/// Replaces the images in the settings by those that each pair uses now.
 ///
 /// # Errors
 /// If the file is there and can not be read.
@@ -63,7 +64,8 @@ pub fn follow(config: &mut Config) -> io::Result<()> {
     Ok(())
 }
 
-/// Lets a running daemon take over images that a pair has got by itself: `before` has them, too, afterwards.
+/// Updates the old settings `before` with images that a reprotect has replaced, so that a reload does not treat them as
+/// a change.
 ///
 /// # Errors
 /// As [`follow`].

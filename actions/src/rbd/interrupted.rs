@@ -56,7 +56,8 @@ impl<'a> Copies<'a> {
     }
 }
 
-/// A stop whose answer was lost may have come in the middle of a copy that began later. It is noted before rbd-mirror goes on with it.
+/// A stop whose response was lost may have interrupted a copy that started later. That copy is noted before rbd-mirror
+/// resumes it.
 pub(crate) async fn note_what_a_late_stop_left(ctx: &Context, cli: &Cli<'_>) -> Result<(), StepError> {
     let images = images::read_all(cli, &ctx.order.images).await?;
     let copied = images.iter().any(|facts| under_way(facts).is_some());
@@ -114,7 +115,7 @@ mod tests {
         let at = |object| InterruptedCopy { image_id: "1".into(), snapshot: 6, object, resumed: false };
         let in_doubt = InterruptedCopy { resumed: true, ..at(3) };
         let table = [
-            // noted, now, interrupted before this read: the new note
+            // Columns: the old note, the current state, whether it was interrupted before this read, the new note.
             (None, None, true, None),
             (None, Some(at(3)), false, Some(CopyNote::Interrupted(at(3)))),
             (None, Some(at(3)), true, Some(CopyNote::Interrupted(at(3)))),

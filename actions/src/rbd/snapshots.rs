@@ -22,7 +22,7 @@ pub(crate) fn point_of_base(name: &str) -> Option<RecoveryPoint> {
     Some(RecoveryPoint { taken_ms: name.strip_prefix(BASE)?.parse().ok()? })
 }
 
-/// A new name for a pass. `number` tells apart those of the same millisecond.
+/// A new snapshot name for a pass. `number` distinguishes passes within one millisecond.
 pub(crate) fn new_pass(number: u32) -> String {
     format!("{PASS}{}-{number}", wall_ms())
 }
@@ -32,7 +32,7 @@ pub(crate) fn time_of_pass(name: &str) -> Option<i64> {
     name.strip_prefix(PASS)?.split_once('-')?.0.parse().ok()
 }
 
-/// Whether it is a base or that of a pass.
+/// Whether the snapshot is a base or belongs to a pass.
 pub(crate) fn is_temporary(name: &str) -> bool {
     point_of_base(name).is_some() || time_of_pass(name).is_some()
 }
@@ -55,7 +55,7 @@ pub(crate) async fn ensure(
     change_again(cli.take_snapshot(&format!("{image}@{name}")), gate.permit().await?).await
 }
 
-/// Removes the snapshots whose names `goes` chooses.
+/// Removes the snapshots for whose names `goes` is true.
 pub(crate) async fn remove(
     cli: &Cli<'_>,
     image: &ImageName,

@@ -54,7 +54,7 @@ impl Reply {
         Reply::status(404, "NotFound", &format!("\"{name}\" not found"), json!({ "name": name }))
     }
 
-    /// The server could not note what a quota has left, since another write did so at the same moment.
+    /// The conflict that a server reports when two writes update a quota's status at the same time.
     pub fn quota_in_use() -> Self {
         let what = "Operation cannot be fulfilled on resourcequotas \"all\": the object has been modified; please apply your changes to \
                     the latest version and try again";

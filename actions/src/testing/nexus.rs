@@ -21,13 +21,13 @@ pub struct Inside {
     pub repositories: Vec<String>,
     /// By `REPOSITORY/PATH`. Without content the blob is lost: the file is served with this length and no body.
     pub files: BTreeMap<String, (Result<Bytes, usize>, i64)>,
-    /// So many more requests are refused, as by a proxy before a starting Nexus.
+    /// This many more requests are refused, as by a proxy in front of a starting Nexus.
     pub starting: u32,
     pub frozen: Option<&'static str>,
     pub ill: Option<&'static str>,
-    /// So many reads of `status/check` until it is healthy.
+    /// `status/check` reports a fault for this many reads.
     pub ill_for: u32,
-    /// What its only blob store is; empty if the login may not see it.
+    /// The type of its only blob store; empty if the login may not see it.
     pub store: &'static str,
     pub store_path: &'static str,
     /// None if it has no web UI, which reports edition and database.
@@ -297,7 +297,7 @@ async fn delete(State(inside): State<Shared>, Path(path): Path<String>, headers:
     }
 }
 
-/// Stands for the SHA-1 of a content, of which only the length counts here.
+/// A fake SHA-1 that depends only on the length of the content.
 fn short(digest: &str) -> &str {
     &digest[..40]
 }

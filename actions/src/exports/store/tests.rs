@@ -4,7 +4,7 @@ use super::super::testing::{Sites, password};
 use super::*;
 use crate::testing::secret_file;
 
-/// As the first release that stores versions has written one, with the key `0123…` of 64 characters.
+/// Written by the first release that stored versions, with the 64-character key `0123…`.
 const SEALED: &str = include_str!("sealed-format-1.txt");
 
 fn store(sites: &Sites) -> Store {

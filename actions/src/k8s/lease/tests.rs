@@ -116,7 +116,7 @@ async fn a_lost_answer_to_a_renewal_shortens_nothing_and_prolongs_nothing() {
     site.silence(false);
 
     let left = keeper.permit(MARGIN, 0).await.unwrap().remaining();
-    // 5 s before and 4 s of patience are gone of the 30 s.
+    // Of the 30 s, 5 s had passed before, and the call waited 4 s.
     assert!(left <= Duration::from_secs(21) && left > Duration::from_secs(20), "{left:?}");
 }
 

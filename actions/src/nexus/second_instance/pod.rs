@@ -1,4 +1,4 @@
-//! What the pod of Nexus shows of where its data lies. Start reading at [`Layout::of`].
+//! Finds where Nexus keeps its data, from the spec of its pod. Start reading at [`Layout::of`].
 
 use std::path::{Component, Path, PathBuf};
 
@@ -59,7 +59,7 @@ impl Layout {
         (!nearest.is_some_and(|mount| self.ours.contains(&mount.name))).then_some(directory)
     }
 
-    /// What names an external database, if anything does. Never its URL, which may hold a password.
+    /// The setting that configures an external database, if there is one. Never its URL, which may contain a password.
     pub(super) fn external_database(&self) -> Option<String> {
         let names_one = |text: &str| text.split("jdbc:").skip(1).any(|url| !url.starts_with("h2:"));
         let is_external = |variable: &&EnvVar| match &variable.value {

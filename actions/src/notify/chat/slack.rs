@@ -12,6 +12,6 @@ pub const API: ChatApi = ChatApi { body, sign: None, dialect: Dialect::Status, r
 fn body(words: &Message) -> Value {
     let link = link(words).map(|link| format!("\n<{}|{}>", for_slack(link), label(words)));
     let text = format!("*{}*\n{}{}", for_slack(&heading(words)), for_slack(&message(words)), link.unwrap_or_default());
-    // Slack would open each link to show what is there.
+    // Otherwise Slack would open each link to show a preview.
     json!({ "text": text, "unfurl_links": false, "unfurl_media": false })
 }

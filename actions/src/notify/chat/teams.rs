@@ -10,7 +10,7 @@ use crate::notify::text::{heading, label, link, message};
 pub const API: ChatApi = ChatApi { body, sign: None, dialect: Dialect::Status, rate_limits: &[(4, SECOND)] };
 
 fn body(words: &Message) -> Value {
-    // Text in this block is no markdown.
+    // Text in this block is not parsed as Markdown.
     let block = |text: String, weight: &str| json!({ "type": "RichTextBlock", "inlines": [{ "type": "TextRun", "text": text, "weight": weight }] });
     let open = |link| json!({ "type": "Action.OpenUrl", "title": label(words), "url": link });
     let card = json!({

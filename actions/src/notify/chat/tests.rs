@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::notify::Message;
 
-/// What somebody says to reach a whole room, or to look like a link of ours.
+/// Hostile text that tries to mention the whole room, or to look like one of our links.
 const FORGED: &str = "<!channel> @all <a href='x'>y</a> [z](https://elsewhere.example) \"quoted\" {{message}}";
 const LINK: &str = "https://dr.example.net/pairs/nexus";
 

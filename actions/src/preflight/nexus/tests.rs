@@ -1,4 +1,5 @@
-//! The steps and results that depend on what a Nexus can do: with and without read-only mode, with and without its `Server` header.
+//! Tests of the steps and checks that depend on the capabilities of a Nexus: its read-only mode and its `Server`
+//! header.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -235,7 +236,7 @@ fn artifacts(paths: &[&str]) -> String {
     format!("artifacts: [{}]", each.collect::<Vec<_>>().join(", "))
 }
 
-/// A Nexus and its API server, which stand for either site.
+/// A Nexus and its API server, which play both sites.
 struct Site {
     nexus: FakeNexus,
     shelf: Shelf,

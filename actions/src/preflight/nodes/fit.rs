@@ -1,4 +1,4 @@
-//! What the scheduler would say of a node.
+//! Predicts whether the scheduler would accept a node.
 //!
 //! # Source
 //! The `NodeUnschedulable`, `TaintToleration`, `NodeAffinity` and `VolumeBinding` plugins of kube-scheduler.
@@ -81,7 +81,7 @@ pub(super) fn has_image(node: &Node, image: &str) -> bool {
     all.flat_map(|image| image.names.iter().flatten()).any(|name| full_name(name) == wanted)
 }
 
-/// `nginx` is `docker.io/library/nginx:latest`. A digest outweighs a tag.
+/// `nginx` is `docker.io/library/nginx:latest`. A digest takes precedence over a tag.
 fn full_name(image: &str) -> String {
     let (name, digest) = image.split_once('@').map_or((image, None), |(name, digest)| (name, Some(digest)));
     let (registry, path) = match name.split_once('/') {
