@@ -1,4 +1,4 @@
-//! A return from a clone: the image of the old site is made equal to the clone, by the blocks that have changed.
+//! A return from a clone: copies the changed blocks, so that the old site's image becomes equal to the clone.
 //!
 //! ```text
 //! survey     finds the clone by its claim, and checks both sites

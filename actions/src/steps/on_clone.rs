@@ -1,4 +1,4 @@
-//! Nexus on a clone of the newest recovery point: the steps that make it, let it serve, and take it away again.
+//! The steps for Nexus on a clone of the newest recovery point: they create it, release it to users, and delete it.
 //!
 //! ```text
 //! clone    make      clone the snapshot; Secrets, a claim, and a volume of the provisioner for it (provision)
@@ -12,8 +12,8 @@
 //! carry    carry     what only an old site has is uploaded to the one that serves
 //! ```
 //!
-//! Every object has the mark of the run that made it, and the journal names the clone: nothing else is ever deleted (X3). Start
-//! reading at [`Clone::of`].
+//! Every object is annotated with the run that created it, and the journal names the clone. Nothing else is ever
+//! deleted (X3). Start reading at [`Clone::of`].
 
 mod blobs;
 pub(crate) mod carry;
@@ -42,7 +42,7 @@ use crate::context::read::NO_RUN;
 use crate::manifests::bundle::Bundle;
 use crate::{Context, ReadContext, StepError};
 
-/// The names of our objects begin with it, and the name of the run follows.
+/// The prefix of the names of our objects. The name of the run follows.
 const PREFIX: &str = "understudy-";
 
 /// Notes of the step `clone`: the run that has made the clone, the name of its objects, and then either its provisioned volume or the
@@ -55,11 +55,11 @@ const IMAGE: &str = "image";
 /// The note of the recovery point that the clone holds.
 pub(crate) const POINT: &str = "point";
 
-/// A clone, and who has made it.
+/// A clone, and the run that created it.
 pub(crate) struct Clone {
-    /// The run whose mark its objects have.
+    /// The run that its objects are annotated with.
     pub(crate) run: String,
-    /// Of the init pod, the NetworkPolicy, and a static volume with its image.
+    /// The name of the init pod, of the NetworkPolicy, and of a static volume and its image.
     name: String,
     /// None until there is a volume.
     image: Option<ImageName>,
@@ -68,7 +68,7 @@ pub(crate) struct Clone {
 }
 
 impl Clone {
-    /// The clone that the order is about: this run's own, or that of the takeover that it follows.
+    /// The clone that the step works on: this run's own, or that of the preceding takeover.
     ///
     /// # Errors
     /// [`StepError::Permanent`] if no step has noted one.
@@ -91,7 +91,7 @@ impl Clone {
         ctx.noted_by(Step::Clone, POINT).filter(|_| is_same).and_then(RecoveryPoint::named)
     }
 
-    /// Notes it for the later steps of this run. The name comes last: with it the notes count.
+    /// Notes the clone for the later steps of this run. The name is written last, and makes the other notes valid.
     pub(crate) async fn note(&self, ctx: &Context) -> Result<(), StepError> {
         ctx.gate.note(RUN, self.run.clone()).await?;
         match &self.provisioned {
@@ -111,7 +111,8 @@ impl Clone {
         Some(Self { run: run.to_owned(), name: name.to_owned(), image, provisioned })
     }
 
-    /// The one that this run makes. The daemon of another site numbers its runs alike, and its clone may lie here as a mirrored image.
+    /// The clone that this run creates. Its name includes the site: the other site's daemon numbers its runs the same
+    /// way, and its clone may be mirrored here.
     fn new(ctx: &Context) -> Self {
         Self::named(ctx, ctx.order.run.as_str())
     }
@@ -131,7 +132,7 @@ impl Clone {
         format!("{}/{}", pool_of(source), self.name).into()
     }
 
-    /// The objects of the pair with the clone in the place of the mirrored image.
+    /// The objects of the pair, with the clone instead of the mirrored image.
     fn bundle(&self, ctx: &ReadContext) -> Result<Bundle, StepError> {
         let mut bundle = ctx.bundle()?;
         for claim in &mut bundle.claims {
@@ -154,7 +155,7 @@ fn as_label(name: &str) -> String {
     name.chars().take(30).map(letter).collect::<String>().trim_matches('-').to_owned()
 }
 
-/// The objects that the step `clone` would make, to have them judged.
+/// The objects that the step `clone` would create, for a dry run.
 pub(crate) fn bundle_to_try(ctx: &ReadContext) -> Result<Bundle, StepError> {
     Clone::named(ctx, NO_RUN).bundle(ctx)
 }

@@ -1,4 +1,5 @@
-//! A site whose service has moved away for good stands by again: what it has is set aside, and it gets a new copy.
+//! Reprotect: turns a site whose service has moved away permanently into a standby again. Its image is set aside, and
+//! it gets a new copy.
 //!
 //! ```text
 //! survey   survey   which image Nexus uses at each site; nothing goes on before an operator has named the one that is set aside

@@ -1,5 +1,5 @@
-//! The step `route-N`: switches one target of the route. If it fails while users are split between the sites, its
-//! message says which name leads where.
+//! Step `route-N`: switches one target of the route. If it fails while traffic is split between the sites, its message
+//! says which name points where.
 
 pub(crate) mod backend;
 pub mod current;

@@ -59,7 +59,7 @@ async fn fitness(pair: &Pair, site: &str, standby: Option<&kube::Client>) -> Res
     Ok(warnings)
 }
 
-/// The same for the images alone.
+/// Checks the images alone.
 pub(crate) async fn images(pair: &Pair, site: &str) -> Result<Vec<String>, String> {
     match pair.storage.rbd() {
         Some(settings) => Ok(in_other_pools(pair, settings, site, &look_at_images(settings, site).await?)),

@@ -21,7 +21,7 @@ use crate::servers::{NameServer, PATIENCE, Started, directory, done, free_addres
 use crate::steps::{A, B, Gate, OTHER, context_of, failed};
 use crate::support::until;
 
-/// An API server takes long to start, so one serves all cases.
+/// An API server takes long to start, so all cases share one.
 #[tokio::test]
 #[ignore = "needs a real API server and a real BIND"]
 async fn the_objects_of_the_manual_go_there_and_back_through_every_fault() {

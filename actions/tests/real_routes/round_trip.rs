@@ -1,4 +1,5 @@
-//! What every kind of route must get through: there and back, with a second writer, a lost answer and an interrupted step.
+//! The test that every kind of route must pass: to the standby site and back, with a second writer, a lost response and
+//! an interrupted step.
 //!
 //! Start reading at [`RoundTrip::play`].
 
@@ -91,7 +92,7 @@ pub fn is_http_write(bytes: &[u8]) -> bool {
     bytes.starts_with(b"POST ") || bytes.starts_with(b"PATCH ")
 }
 
-/// One target, and a way to it that does not depend on understudy.
+/// One target, and access to it that does not depend on understudy.
 pub struct RoundTrip<'a> {
     /// They reach the server through `relay`.
     pub settings: &'a str,
@@ -144,7 +145,7 @@ impl RoundTrip<'_> {
             assert_eq!(failure, Failure::Unknown, "{kind:?}: {message}");
             finds_it_done(&lost).await;
 
-            // All that a killed daemon leaves of a step are its notes.
+            // A killed daemon leaves only the notes of a step.
             let (killed, nothing) = (self.relay.at_the_write(Fault::Held), Gate::default());
             tokio::select! {
                 ended = attempt(killed.clone(), &nothing) => panic!("{kind:?} ended without its answer: {ended:?}"),
@@ -168,7 +169,7 @@ impl RoundTrip<'_> {
         ctx
     }
 
-    /// The server has `value`, and the daemon that follows the route takes it for `site`.
+    /// Asserts that the server has `value`, and that the daemon reads it as `site`.
     async fn is_at(&self, value: &str, site: Option<Site>) {
         let seen = route::current::now(&self.context(RunKind::Failover, Arc::default(), &Gate::default())).await;
         assert_eq!(((self.get)().as_str(), seen.leads), (value, site));

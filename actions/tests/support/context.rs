@@ -1,4 +1,4 @@
-//! The only place that lists every field of an order and of a context, for tests.
+//! The only place in the tests that lists every field of a step command and of a context.
 
 use std::sync::Arc;
 

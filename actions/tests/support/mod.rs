@@ -1,4 +1,5 @@
-//! Shared by every test of a step, in this crate and with real systems: an order, a context, and a wait with a limit.
+//! Shared by every test of a step, in this crate and with real systems: a step command, a context, and a wait with a
+//! timeout.
 
 mod context;
 mod until;

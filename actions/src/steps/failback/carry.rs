@@ -1,7 +1,8 @@
-//! Step `carry` of a return: what the old site took after the recovery point is uploaded to the clone, as far as that can be done.
+//! Step `carry` of a return: files that were uploaded to the old site after the recovery point are copied to the clone,
+//! where possible.
 //!
-//! It is never the only copy: the step `preserve` keeps everything. So a Nexus that does not start there is a warning. Start reading at
-//! [`run`].
+//! The step `preserve` keeps a snapshot of everything, so a Nexus that does not start there is only a warning. Start
+//! reading at [`run`].
 
 use jiff::Timestamp;
 use understudy_core::WAITS;
@@ -42,7 +43,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Ok(api) = until_it_answers(&from).await? else {
         return warn(ctx, format!("Nexus at {there} does not answer, so its last uploads")).await;
     };
-    // What it took from here on would be missing from the list.
+    // Later uploads would be missing from the list.
     if let Err(error @ StepError::NoLease(_)) = read_only::freeze(ctx, &api).await {
         return Err(error);
     }

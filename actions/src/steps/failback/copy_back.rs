@@ -1,4 +1,5 @@
-//! Step `copy-back`: passes of changes to the old site while users work, until little is left for `hand-over`. Start reading at [`run`].
+//! Step `copy-back`: copies changes to the old site in passes while users work, until little is left for `hand-over`.
+//! Start reading at [`run`].
 
 use std::time::Duration;
 
@@ -13,22 +14,22 @@ use crate::{Context, StepDone, StepError};
 /// A pass that writes no more than this is the last one.
 const LITTLE: u64 = 32 << 20;
 
-/// So is one that takes no longer than this: little was uploaded meanwhile.
+/// A pass that takes no longer than this is also the last one, because little was uploaded meanwhile.
 const QUICK: Duration = Duration::from_secs(10);
 
-/// Where users upload as fast as the link copies.
+/// The limit of passes, in case users upload as fast as the link copies.
 const MOST_PASSES: u32 = 8;
 
-/// For so long a link that is down, or a mirror that stands still, is waited for. Users are served meanwhile.
+/// How long a broken link or a stalled mirror is waited for. Users are served meanwhile.
 const PATIENCE: Duration = Duration::from_secs(1800);
 
-/// Between two tries.
+/// The pause between two attempts.
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// Runs the step.
 ///
 /// # Errors
-/// [`StepError`] if the old site stays away, or its image differs from what was written.
+/// [`StepError`] if the old site stays unreachable, or its image differs from what was written.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (sites, mut passes, mut failing_since) = (Sites::of(ctx).await?, Passes::noted(ctx), None);
     loop {
@@ -45,12 +46,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             }
             Err(error) if error.failure() == Failure::Permanent => return Err(error),
             Err(error) => {
-                // A try that has worked for long before it failed begins a new wait.
+                // An attempt that made progress for a long time before it failed restarts the timeout.
                 failing_since = failing_since.filter(|_| began.elapsed() < PATIENCE / 2);
                 if failing_since.get_or_insert_with(Instant::now).elapsed() >= PATIENCE {
                     return Err(error);
                 }
-                // A run that was cancelled or paused waits for nothing.
+                // Stop waiting if the run was cancelled or paused.
                 ctx.gate.note("interrupted", error.whole()).await?;
                 ctx.gate.permit().await?;
                 ctx.gate.progress(format!("interrupted, and tried again: {}", error.whole()));
@@ -60,7 +61,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
 }
 
-/// A pass, and its way back through rbd-mirror: what is copied now is not waited for while uploads are refused.
+/// Runs a pass and waits until rbd-mirror has copied it back. That shortens the wait later, while uploads are refused.
 async fn round(ctx: &Context, sites: &Sites, passes: &mut Passes) -> Result<u64, StepError> {
     let bytes = passes.run(ctx, sites).await?;
     let (local, remote, equal) = (sites.here.cli(), sites.there.cli(), passes.equal.clone().unwrap_or_default());

@@ -1,5 +1,5 @@
-//! Step `hand-over`: Nexus on the clone takes no more writes, and the last changes are copied. Then the image of the old site equals the
-//! clone, and gets a recovery point. Start reading at [`run`].
+//! Step `hand-over`: Nexus on the clone stops accepting writes, and the last changes are copied. The old site's image
+//! then equals the clone, and gets a recovery point. Start reading at [`run`].
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub(super) const POINT: &str = "point";
 /// [`StepError`] if writes cannot be stopped, or the pass fails.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (sites, mut passes, nexus) = (Sites::of(ctx).await?, Passes::noted(ctx), ctx.nexus()?);
-    // Somebody may have ended the read-only mode since an earlier attempt has begun it.
+    // Someone may have released the read-only mode since an earlier attempt set it.
     if passes.open.is_some() {
         passes.run(ctx, &sites).await?;
     }
@@ -59,7 +59,7 @@ async fn stop_writes(ctx: &Context, sites: &Sites, api: &NexusApi) -> Result<boo
         if read_only::state(api).await? != ReadOnly::Absent {
             ctx.gate.note(FROZEN, format!("Nexus at {here}")).await?;
             read_only::freeze(ctx, api).await?;
-            // Its database writes what was acknowledged to its file within this time.
+            // The database flushes acknowledged writes to its file within this time.
             sleep(Duration::from_millis(UNTOLD_MS)).await;
             recovery_point::sync_pod(&ctx.bundle()?, here, ctx.standby()?).await?;
             return Ok(true);

@@ -20,7 +20,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (api, within) = (api_of(&nexus.primary, nexus).await?, service::within(&there));
     let deadline = Instant::now() + within;
     service::start(&there).await?;
-    // Another attempt would have users wait as long again.
+    // Another attempt would make users wait as long again.
     let late = || StepError::permanent(format!("Nexus at {} took no writes within {within:?}", there.name()));
     match timeout_at(deadline, until_writable(ctx, &api, deadline)).await {
         Ok(Ok(true)) => Ok(StepDone::saying(format!("Nexus at {} takes writes", there.name()))),
@@ -34,7 +34,7 @@ async fn until_writable(ctx: &Context, api: &NexusApi, deadline: Instant) -> Res
     loop {
         match api.writable().await {
             Ok(Writable::Yes) => return Ok(true),
-            // The read-only mode of the clone is in its data.
+            // The read-only mode was copied with the clone's data.
             Ok(Writable::Frozen { .. }) => {
                 release(ctx, api).await?;
                 looks = Looks::until(deadline);
@@ -43,7 +43,7 @@ async fn until_writable(ctx: &Context, api: &NexusApi, deadline: Instant) -> Res
                 ctx.gate.progress(format!("waiting for Nexus at {} to start", ctx.active_site()))
             }
         }
-        // A run that was cancelled gets none, so that users can upload to the clone again at once.
+        // A cancelled run gets no permit. That ends the wait, so users can upload to the clone again at once.
         ctx.gate.permit().await?;
         if !looks.next().await {
             return Ok(false);

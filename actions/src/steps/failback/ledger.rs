@@ -1,6 +1,7 @@
-//! What a pass has written to the old site: a line with offset, length and SHA-256 for each block, in a file of the run.
+//! The ledger of a pass: a file with offset, length and SHA-256 of each block that was written to the old site.
 //!
-//! A pass resumes behind its last line, and what the old site reports afterwards is compared with it. Start reading at [`Ledger::open`].
+//! A pass resumes after the last line, and the changes that the old site reports afterwards are compared with it. Start
+//! reading at [`Ledger::open`].
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, Lines, Write};
@@ -18,7 +19,7 @@ const OBJECT: u64 = 4 << 20;
 
 pub(super) struct Ledger {
     file: File,
-    /// The offset behind the last block.
+    /// The offset after the last block.
     pub end: u64,
     /// The size of all blocks.
     pub bytes: u64,
@@ -81,7 +82,7 @@ pub(super) struct Comparison {
     entry: Option<Entry>,
     seen: u64,
     digest: Sha256,
-    /// The offset behind the entry before.
+    /// The offset after the previous entry.
     previous_end: Option<u64>,
 }
 
@@ -93,7 +94,7 @@ impl Comparison {
         Ok(comparison)
     }
 
-    /// Takes the next changed block.
+    /// Compares the next changed block.
     ///
     /// # Errors
     /// What differs.
@@ -141,7 +142,7 @@ impl Comparison {
         Ok(())
     }
 
-    /// A line that cannot be read ends the ledger, so that the changes behind it count as foreign.
+    /// An unreadable line ends the ledger, so later changes count as someone else's.
     fn advance(&mut self) {
         (self.entry, self.seen) = (self.lines.next().and_then(|line| Entry::parse(&line.ok()?)), 0);
     }

@@ -1,4 +1,4 @@
-//! One pass of a return: the image of the old site becomes equal to a new snapshot of the clone, and is compared.
+//! One pass of a return: makes the old site's image equal to a new snapshot of the clone, and verifies the result.
 //!
 //! The first pass writes every byte that either site has changed since the recovery point. Each later one writes what the clone has changed
 //! since the pass before. Afterwards both images have a snapshot of the same name, with the same content. Start reading at
@@ -20,18 +20,18 @@ use crate::context::under_lease;
 use crate::rbd::{change_again, snapshots};
 use crate::{Context, StepError};
 
-/// One call of `rbd` writes about so many bytes. They are in memory, and an interruption costs no more than these.
+/// One call of `rbd` writes about this many bytes. They are held in memory, and an interruption loses no more.
 const BATCH: usize = 32 << 20;
 
 /// The note of [`Passes`].
 const NOTE: &str = "passes";
 
-/// How far a return is.
+/// The progress of a return.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Passes {
     /// The newest snapshot that is equal at both sites.
     pub equal: Option<String>,
-    /// The pass that was begun and is not compared yet.
+    /// The pass that has started and is not verified yet.
     pub open: Option<Pass>,
     /// How many are complete.
     pub count: u32,
@@ -41,14 +41,14 @@ pub(super) struct Passes {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Pass {
-    /// Of its snapshots.
+    /// The name of its snapshots.
     name: String,
     /// The snapshot of the old site's image before it.
     since: String,
 }
 
 impl Passes {
-    /// As this step, or else `copy-back`, has left them.
+    /// The state that this step has noted, or else the one of `copy-back`.
     pub fn noted(ctx: &Context) -> Self {
         let note = ctx.noted(NOTE).or_else(|| ctx.noted_by(Step::CopyBack, NOTE));
         note.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
@@ -57,7 +57,7 @@ impl Passes {
     /// Completes the open pass, or makes a new one. Returns how many bytes it has written.
     ///
     /// # Errors
-    /// [`StepError::Permanent`] if the images differ afterwards. The next pass is a first one then.
+    /// [`StepError::Permanent`] if the images differ afterwards. The next pass then starts from the beginning.
     pub async fn run(&mut self, ctx: &Context, sites: &Sites) -> Result<u64, StepError> {
         // Reading may take long between two writes, and must end when the run does.
         let ended =
@@ -167,7 +167,7 @@ async fn copy(
     }
 }
 
-/// Reads back all that has changed at the old site during the pass. Inside: what differs.
+/// Reads back everything that changed at the old site during the pass. The inner error says what differs.
 async fn compare(
     sites: &Sites,
     pass: &Pass,

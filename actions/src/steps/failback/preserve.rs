@@ -1,4 +1,5 @@
-//! Step `preserve`: Nexus at the old site stops, and a snapshot keeps all that its image has. Only an operator removes that snapshot (X8).
+//! Step `preserve`: stops Nexus at the old site, and takes a snapshot of its image. Only an operator removes that
+//! snapshot (X8).
 
 use understudy_clients::clock::wall_ms;
 use understudy_core::KeptSnapshot;

@@ -12,7 +12,8 @@ use crate::steps::fence::workload;
 use crate::steps::on_clone::Clone;
 use crate::{Context, StepDone, StepError};
 
-/// Users may be waiting for `unfence`, which comes next. A pod that is still terminating then is reached by nobody.
+/// Users may be waiting for `unfence`, which comes next. A pod that is still terminating after this time gets no
+/// traffic.
 const STOP_WITHIN: Duration = Duration::from_secs(10);
 
 /// A site that does not answer is not waited for.

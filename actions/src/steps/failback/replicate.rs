@@ -1,5 +1,5 @@
-//! Step `replicate`: the recovery point with all that the clone has is complete at this site. From then on the old site can be lost again
-//! at any moment, and the clone is no longer needed (X8).
+//! Step `replicate`: waits until the recovery point with all of the clone's data is mirrored to this site. From then on
+//! the old site may fail again at any moment, and the clone is no longer needed (X8).
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::rbd::{change_again, snapshots};
 use crate::steps::on_clone::discard::REPLICATED;
 use crate::{Context, StepDone, StepError};
 
-/// Uploads are refused meanwhile, so a mirror that stands still for this long cancels the return.
+/// Uploads are refused meanwhile, so a mirror that stalls for this long cancels the return.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// Runs the step.

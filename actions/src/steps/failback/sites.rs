@@ -20,7 +20,7 @@ pub(super) struct Sites {
     pub clone: ImageName,
     /// The image of the old site. Its copy here has the same name.
     pub image: ImageName,
-    /// What the clone was made of, if anything still tells.
+    /// The recovery point that the clone was created from, if that is still known.
     pub point: Option<RecoveryPoint>,
 }
 
@@ -29,12 +29,12 @@ pub(super) struct Difference {
     pub extents: Vec<Extent>,
     /// How many of these bytes the old site has written.
     pub written_there: u64,
-    /// Why it is all data of both images, and not what has changed.
+    /// Why all data of both images is copied, and not only the changes.
     pub is_everything: Option<String>,
 }
 
 impl Sites {
-    /// Those of a run whose `survey` is done.
+    /// The sites of a run whose `survey` is done.
     pub async fn of(ctx: &Context) -> Result<Self, StepError> {
         Self::with(ctx, &Clone::of(ctx)?).await
     }
@@ -64,7 +64,7 @@ impl Sites {
             |image: &ImageName, name: Option<&str>| name.map_or(image.to_string(), |name| format!("{image}@{name}"));
         let (clone, image) = (at(&self.clone, of_clone), at(&self.image, of_image));
         let base = base.filter(|_| is_everything.is_none());
-        // What the old site has not written since the point it shares with the first state of the clone.
+        // Blocks that the old site has not written since the recovery point are equal to the clone's first state.
         let (ours, theirs, info) = tokio::try_join!(
             local.changed(&clone, base.as_deref()),
             remote.changed(&image, point.as_deref()),
@@ -105,7 +105,7 @@ impl Sites {
     }
 }
 
-/// A number of bytes for people.
+/// Formats a number of bytes in MiB or GiB.
 pub(super) fn size(bytes: u64) -> String {
     let (unit, name) = if bytes < 1 << 30 { (1 << 20, "MiB") } else { (1 << 30, "GiB") };
     let tenths = bytes.saturating_mul(10).div_ceil(unit);

@@ -57,7 +57,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// What a return would do now, a line for each part.
 ///
 /// # Errors
-/// What stands against it.
+/// Why a return is not possible.
 pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
     let ctx = dry_run::context(ctx);
     let Survey { sites, difference, room, interruption, .. } = survey(&ctx).await?;
@@ -159,11 +159,11 @@ async fn interruption(ctx: &Context, sites: &Sites) -> Result<String, StepError>
     Ok(format!("Nexus is unavailable for {}, because it cannot be made read-only", about(grace)))
 }
 
-/// None if it is not ready, or has become so again after a restart.
+/// `None` if the pod is not ready, or was restarted.
 fn seconds_to_start(pod: &Pod) -> Option<i64> {
     let status = pod.status.as_ref().filter(|_| pods::containers(pod).all(|one| one.restart_count == 0))?;
     let ready = status.conditions.iter().flatten().find(|one| one.type_ == "Ready" && one.status == "True")?;
     let seconds = ready.last_transition_time.as_ref()?.0.as_second() - status.start_time.as_ref()?.0.as_second();
-    // A probe that failed for a while moves that time, too.
+    // A readiness probe that failed for a while changes that time too.
     (0..3600).contains(&seconds).then_some(seconds)
 }

@@ -1,7 +1,8 @@
-//! What was uploaded here, as the blob store of Nexus tells it: beside each content a small file says whose it is.
+//! Lists recent uploads from the blob store of Nexus, where each blob has a properties file with its repository and
+//! path.
 //!
-//! Nexus itself lists ten files at a time, and that takes the longer the more there are: 45 s for 3,000 files, measured. Its list is read
-//! only where this one can not be had. In: since when. Out: the files by repository. Start reading at [`since`].
+//! Nexus' API returns ten files at a time and slows down as they grow: 45 s for 3,000 files. It is only used if the
+//! blob store cannot be read. Start reading at [`since`].
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,17 +15,17 @@ use crate::Context;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
 
-/// Some hundred thousand files.
+/// Enough for several hundred thousand files.
 const WITHIN: Duration = Duration::from_secs(300);
 
-/// What ends a list that is whole.
+/// Marks the end of a complete list.
 const END: &str = "#end\n";
 
 /// `$2`: a number of minutes. Only root may read `lost+found`, and `tmp$…` belongs to uploads that are under way.
 const LIST: &str = r#"find "$1" -path "$1/lost+found" -prune -o \
     -path '*/content/*' -name '*.properties' ! -name 'tmp$*' -mmin "-$2" -exec cat {} + && echo '#end'"#;
 
-/// By repository. Some of them may be older, and some deleted since.
+/// Paths by repository. Some files may be older, and some may have been deleted since.
 pub(super) type Files = BTreeMap<String, Vec<Asset>>;
 
 /// Whether it is one of the daemon's own.
@@ -32,7 +33,7 @@ pub(super) fn is_canary(file: &Asset) -> bool {
     file.path.starts_with("understudy/")
 }
 
-/// Which files were written here since the data parted from that of the other site.
+/// The files that were written here since the two sites diverged.
 ///
 /// # Errors
 /// Why the blob store can not be read.
@@ -46,7 +47,7 @@ pub(super) async fn since(ctx: &Context, parted: Timestamp) -> Result<Files, Str
     let listed = listed.map_err(|_late| format!("its blob store was not listed within {WITHIN:?}"))??;
     let text = String::from_utf8(listed).map_err(|error| error.to_string())?;
     let files = read(&text).ok_or("its blob store is not as expected")?;
-    // A probe uploads one all the time. Without it this is not where uploads go.
+    // The canary probe uploads all the time. If no canary is found, uploads go to another blob store.
     let canaries = files.get(&ctx.nexus().map_err(|error| error.to_string())?.canary_repository);
     match canaries.is_some_and(|files| files.iter().any(is_canary)) {
         true => Ok(files),
@@ -54,7 +55,7 @@ pub(super) async fn since(ctx: &Context, parted: Timestamp) -> Result<Files, Str
     }
 }
 
-/// Reads files of Java's `Properties`, one after the other. Each begins with a comment. None = something is not as expected.
+/// Parses concatenated Java properties files, each of which starts with a comment. `None` if the format is unexpected.
 fn read(text: &str) -> Option<Files> {
     let text = text.strip_suffix(END)?;
     // An older content of the same file may still be there.

@@ -1,7 +1,8 @@
-//! Step `carry`: what was uploaded to a site after the sites parted is uploaded to the one that serves users.
+//! Step `carry`: copies the files that were uploaded to one site after the sites diverged to the site that serves
+//! users.
 //!
-//! In: both Nexus, and the time at which their data parted. Out: each new file is there too, and a download of it has the same SHA-256. What
-//! cannot be copied is listed in a file of the run; it stays in the image or snapshot that the run keeps. Safe to repeat. Start reading at
+//! Each copied file is downloaded again, and its SHA-256 is compared. Files that cannot be copied are listed in a file
+//! of the run, and remain in the image or snapshot that the run keeps. Safe to repeat. Start reading at
 //! [`copy_new_files`].
 
 use std::time::Duration;
@@ -19,20 +20,20 @@ use crate::nexus::api_of;
 use crate::steps::reprotect::apart;
 use crate::{Context, StepDone, StepError};
 
-/// A blob is created a moment before the database has its file, and the clock of Nexus is read in whole seconds. A file of these seconds
-/// that the other site lacks is copied, although somebody may have deleted it there.
+/// A blob is created shortly before the database lists it, and Nexus' clock is read in whole seconds. A file from this
+/// margin that the other site lacks is copied, although it may have been deleted there.
 const SLACK: SignedDuration = SignedDuration::from_secs(5);
 
-/// One file: some gigabytes over a slow link.
+/// The timeout for one file, which may be several gigabytes over a slow link.
 const FILE_WITHIN: Duration = Duration::from_secs(3600);
 
-/// So many files are copied at a time.
+/// This many files are copied concurrently.
 const AT_ONCE: usize = 8;
 
 /// The file of the run that lists what was not copied.
 const LIST: &str = "only-at-the-old-site.txt";
 
-/// The step in a reprotect.
+/// Runs the step in a reprotect.
 ///
 /// # Errors
 /// [`StepError`] if one of the two does not answer.
@@ -50,14 +51,15 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     copy_new_files(ctx, parted).await
 }
 
-/// Nexus at the standby site of `ctx`, which may still be starting. Inside: why it has not answered in time.
+/// Waits for Nexus at the standby site of `ctx`, which may still be starting. The inner error says why it did not
+/// respond in time.
 pub(crate) async fn until_it_answers(ctx: &Context) -> Result<Result<NexusApi, NexusError>, StepError> {
     let (nexus, site) = (ctx.nexus()?, ctx.standby_site());
     let within = ctx.pair.deploy.as_ref().map_or(ctx.pair.verify.within, |deploy| deploy.ready_within).0;
     let (api, mut looks) = (api_of(&nexus.standby, nexus).await?, Looks::within(within));
     while let Err(error) = api.repositories().await {
         ctx.gate.progress(format!("waiting for Nexus at {site}, which may have uploads that nobody else has"));
-        // A run that was cancelled gets none.
+        // A cancelled run gets no permit, which ends the wait.
         ctx.gate.permit().await?;
         if !looks.next().await {
             return Ok(Err(error));
@@ -103,7 +105,7 @@ struct Sum {
     left: Vec<String>,
 }
 
-/// What became of a file.
+/// The result for one file.
 enum Outcome {
     Copied,
     IsThere,
@@ -117,7 +119,7 @@ struct Carrier<'a> {
     ctx: &'a Context,
     from: NexusApi,
     to: NexusApi,
-    /// By our own clock.
+    /// When the sites diverged, by our own clock.
     parted: Timestamp,
 }
 
@@ -160,7 +162,7 @@ impl Carrier<'_> {
         Ok(sum)
     }
 
-    /// When the sites parted, by the clock of `api`.
+    /// When the sites diverged, by the clock of `api`.
     async fn parted_by(&self, api: &NexusApi) -> Result<Timestamp, StepError> {
         let theirs = api.date().await.map_err(failed("read the time of Nexus"))?;
         let ahead = theirs.map(|theirs| theirs.duration_since(Timestamp::now())).unwrap_or_default();
@@ -223,9 +225,9 @@ fn is_new(asset: &Asset, parted: Timestamp) -> bool {
     asset.blob_created.or(asset.last_modified).is_none_or(|at| parted.duration_since(at) <= SLACK)
 }
 
-/// Downloads a file. Inside: what it means if that is not possible.
+/// Downloads a file. The inner error is the outcome if that is not possible.
 async fn content(api: &NexusApi, path: &str) -> Result<Result<Downloaded, Outcome>, StepError> {
-    // A connection that ends early looks like lost content, but not twice.
+    // A connection that closes early looks like lost content, so it is tried twice.
     let downloaded = match api.download(path, u64::MAX).await {
         Err(NexusError::Broken { .. }) => api.download(path, u64::MAX).await,
         downloaded => downloaded,

@@ -1,5 +1,5 @@
-//! Step `check`: has the clone the right data, and does it share none with the active site? Asked inside the pod, since nobody else reaches
-//! it.
+//! Step `check`: checks that the clone has the right data, and shares none with the active site. Nexus is isolated, so
+//! requests are forwarded into its pod.
 //!
 //! In: the Nexus that the step `start` has started. Out: its identity, repositories and known artifacts are right, and it is read-only if
 //! it has such a mode. Nothing is uploaded. Start reading at [`run`].
@@ -42,19 +42,19 @@ pub(crate) async fn of_nexus(
     Ok(format!("{said}; {}", protection(api).await?))
 }
 
-/// The old Nexus would go on with files that this one deletes.
+/// Refuses storage that both instances share: the old Nexus would keep using files that this one deletes.
 async fn refuse_shared(ctx: &Context, api: &NexusApi, pod: Option<&Layout>) -> Result<(), StepError> {
     let survey = second_instance::survey(&ctx.pair, ctx.standby_site(), api, pod).await;
     match (survey.database, survey.blob_stores) {
         (Fit::No(why), _) | (_, Fit::No(why)) => Err(StepError::permanent(shared(&why))),
         (_, Fit::Withheld(why)) => Err(StepError::permanent(format!("Nexus on the clone: {why}"))),
         (_, Fit::Unknown(why)) => Err(StepError::transient(format!("Nexus on the clone: {why}"))),
-        // A Nexus that has started without any network has its database with it.
+        // A Nexus that has started without a network must have a local database.
         (_, Fit::Yes(_)) => Ok(()),
     }
 }
 
-/// What keeps it from changing anything until it is released.
+/// What prevents it from changing anything until it is released.
 async fn protection(api: &NexusApi) -> Result<&'static str, StepError> {
     let unread = |error| StepError::transient("failed to ask whether the clone is read-only").because(error);
     match api.read_only().await.map_err(unread)? {

@@ -1,7 +1,7 @@
 //! Step `clone`: a clone of the newest recovery point, with Secrets, a volume and a claim of its own.
 //!
-//! In: the mirrored image at the standby site, whatever the active site does. Out: the claim is Bound to the clone. Each name is noted
-//! before the thing is made. Start reading at [`run`].
+//! It only needs the mirrored image at the standby site. Each name is noted before the object is created, and the step
+//! ends when the claim is Bound to the clone. Start reading at [`run`].
 
 use std::time::Duration;
 
@@ -32,9 +32,9 @@ const PROVISIONER_WITHIN: Duration = Duration::from_secs(30);
 /// ceph-csi, `ResyncVolume` in `internal/csi-addons/rbd/replication.go`.
 const DEMOTED_AT: &str = ".rbd.image.creation_time";
 
-/// How long a copy that was under way when the site went down may take. Its storage may still be up.
+/// How long to wait for a copy that was in progress when the site failed. Its storage may still be up.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(30);
-/// One that stands still for so long does not arrive.
+/// A copy that stalls for this long will not complete.
 const STANDS_STILL: Duration = Duration::from_secs(3);
 
 /// Runs the step.
@@ -52,7 +52,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let mut clone = match Clone::noted(ctx) {
         Some(clone) => clone,
         None => {
-            // Without a point nothing is made.
+            // Nothing is created without a recovery point.
             arrived(ctx, &cli, source).await?;
             chosen(ctx, &cli, source).await?;
             begin(ctx, &cli, &exported, claim, source).await?
@@ -66,12 +66,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let is_made = exists(&cli, image).await? && cli.info(image).await?.is_clone;
     let snapshot = match ctx.noted(POINT) {
         Some(snapshot) if is_made => snapshot.to_owned(),
-        // One that was noted may have expired since.
+        // A point that was noted earlier may have been pruned since.
         _ => make(ctx, &cli, source, &clone).await?,
     };
     let point = RecoveryPoint::named(&snapshot);
     if let Some(point) = point {
-        // Without it a return could not tell what has changed. Nothing has mounted the clone yet.
+        // A return needs this snapshot to find what has changed. Nothing has mounted the clone yet.
         snapshots::ensure(&cli, image, &snapshots::base_of(point), &*ctx.gate).await?;
     }
     let bundle = clone.bundle(ctx)?;
@@ -99,8 +99,8 @@ pub(crate) fn cloneable(bundle: &Bundle) -> Result<&Claim, StepError> {
     Ok(claim)
 }
 
-/// Notes that this run makes a clone. From then on what has its mark and its names counts as its own, so none of that may exist yet:
-/// a daemon with a new state directory numbers its runs from the beginning.
+/// Notes that this run creates a clone. From then on, objects with its annotations and names count as its own, so none
+/// may exist yet: a daemon with a new state directory numbers its runs from the beginning.
 async fn begin(
     ctx: &Context,
     cli: &Cli<'_>,
@@ -122,7 +122,7 @@ async fn begin(
     Ok(clone)
 }
 
-/// Gives `clone` a volume of the provisioner, or else the name of a static one: in an outage that is better than none.
+/// Gets a provisioned volume for `clone`, or else falls back to a static one, which in an outage is better than none.
 async fn choose_volume(
     ctx: &Context,
     cli: &Cli<'_>,
@@ -204,7 +204,7 @@ fn newest_usable(ctx: &Context, source: &ImageName, points: &[RecoveryPoint]) ->
     })
 }
 
-/// Makes the clone what ceph-csi takes the image of `volume` for. Safe to repeat.
+/// Creates the clone under the name that ceph-csi expects for `volume`. Safe to repeat.
 async fn adjust(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -> Result<(), StepError> {
     let image = &volume.image;
     // The claim was expanded after the recovery point.
@@ -217,7 +217,7 @@ async fn adjust(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -> Result<()
     Ok(())
 }
 
-/// Waits for a recovery point that is on its way: each is a minute's uploads.
+/// Waits for a recovery point that is still being copied: each one holds a minute of uploads.
 async fn arrived(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<(), StepError> {
     let (mut looks, mut seen, mut moved) = (Looks::within(ARRIVES_WITHIN), None, Instant::now());
     loop {
@@ -233,7 +233,7 @@ async fn arrived(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<(),
     }
 }
 
-/// How many objects of the copy that is under way are here, if there is one.
+/// How many objects of the copy in progress have arrived, if there is one.
 fn under_way(snapshots: &[Snapshot]) -> Option<u64> {
     let newest = snapshots.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref())?;
     (newest.is_copy() && !newest.complete).then(|| newest.last_copied_object_number.unwrap_or_default())

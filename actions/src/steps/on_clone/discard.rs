@@ -1,7 +1,7 @@
-//! Step `discard`: deletes Nexus on the clone, the clone, and all that was made for it.
+//! Step `discard`: deletes Nexus on the clone, the clone, and everything that was created for it.
 //!
-//! In: the clone that a run has noted. Out: no object with the mark of that run is left, nor its clone. An object with another mark, or
-//! none, was there before and stays. So does the namespace. Start reading at [`run`].
+//! Only objects that are annotated with the clone's run are deleted. Other objects and the namespace stay. Start
+//! reading at [`run`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,8 +57,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     Ok(StepDone::saying(format!("{image} and {gone} objects are gone{left}")))
 }
 
-/// Removes what an earlier run has left, if this run was told of any. Only its objects are in the way, so an image that cannot be deleted
-/// stays.
+/// Removes what an earlier run has left, if the core has named one. Only its objects are in the way, so an image that
+/// cannot be deleted stays.
 ///
 /// # Errors
 /// [`StepError`] if an object is left.
@@ -91,7 +91,7 @@ async fn why_needed(ctx: &Context) -> Result<Option<&'static str>, StepError> {
     changed_after_return(ctx).await
 }
 
-/// It is noted, since a later attempt finds no Nexus that it could ask.
+/// The result is noted, because a later attempt finds no Nexus to query.
 async fn changed_after_return(ctx: &Context) -> Result<Option<&'static str>, StepError> {
     if !Clone::is_noted_by(ctx, Step::Survey) {
         return Ok(None);
@@ -112,7 +112,7 @@ async fn keep(ctx: &Context, image: &ImageName, why: &str) -> Result<String, Ste
     Ok(warning)
 }
 
-/// Returns how many objects that were.
+/// Returns the number of deleted objects.
 async fn remove_objects(ctx: &Context, clone: &Clone) -> Result<usize, StepError> {
     let (client, bundle) = (ctx.standby()?, clone.bundle(ctx)?);
     let mut gone = stop_nexus(ctx, clone, &bundle).await?;
@@ -130,10 +130,10 @@ async fn remove_objects(ctx: &Context, clone: &Clone) -> Result<usize, StepError
     Ok(gone)
 }
 
-/// Deletes the custom resource if it is ours, and waits until its pods are gone. Returns how many objects of ours that were.
+/// Deletes the custom resource if it is ours, and waits until its pods are gone. Returns the number of deleted objects.
 ///
-/// The pods go first, and without their grace period: a sidecar that ignores SIGTERM would use up all of it, an outage would wait for
-/// that, and their data are deleted anyway.
+/// Delete the pods first, without a grace period. A sidecar that ignores SIGTERM would use all of it and prolong an
+/// outage, and the data is deleted anyway.
 async fn stop_nexus(ctx: &Context, clone: &Clone, bundle: &Bundle) -> Result<usize, StepError> {
     let client = ctx.standby()?;
     let nexus = deploy::load(ctx, Some(bundle))?.at(client).await?;
@@ -150,7 +150,7 @@ async fn stop_nexus(ctx: &Context, clone: &Clone, bundle: &Bundle) -> Result<usi
     }
     let mut looks = Looks::within(WITHIN + grace);
     loop {
-        // Without a resource of ours a pod that is not terminating is somebody else's.
+        // If there is no resource of ours, a pod that is not terminating belongs to someone else.
         left.retain(|pod| found.is_some() || pod.metadata.deletion_timestamp.is_some());
         for pod in &left {
             pods::kill(ctx, client, &bundle.namespace, pod).await?;
@@ -174,7 +174,7 @@ async fn pods_of(client: &kube::Client, bundle: &Bundle, name: &str) -> Result<V
     Ok(bundle.pods(&all).filter(|pod| is_part_of(&json!(pod), name)).cloned().collect())
 }
 
-/// Deletes the clone. One that is mirrored, or in use, is somebody's data.
+/// Deletes the clone, unless it is mirrored or in use: then it holds someone's data.
 async fn remove(ctx: &Context, image: &ImageName, looks: &mut Looks) -> Result<(), StepError> {
     let cli = cli(ctx)?;
     while exists(&cli, image).await? {

@@ -1,8 +1,8 @@
 //! Step `flatten`: copies the rest of the data into the clone, while Nexus serves from it.
 //!
-//! In: the clone of the takeover. Out: it depends on no other image, so that the copy of the old site may be made anew. It is safe to
-//! interrupt and to repeat: what was copied stays. ceph-csi mounts no image that another client has open, so the copy pauses while a pod
-//! is replaced. Start reading at [`run`].
+//! Afterwards the clone depends on no other image, so the old site's copy can be rebuilt. The step is safe to interrupt
+//! and to repeat. ceph-csi does not mount an image that another client has open, so copying pauses while a pod is
+//! replaced. Start reading at [`run`].
 
 use std::time::Duration;
 
@@ -29,16 +29,16 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1800);
 /// Runs the step.
 ///
 /// # Errors
-/// [`StepError::Unknown`] if it was cut off.
+/// [`StepError::Unknown`] if it was interrupted.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (cli, clone) = (cli(ctx)?, clone(ctx).await?);
     let (image, bundle) = (clone.image()?, clone.bundle(ctx)?);
-    // A return that was abandoned has left it so.
+    // An abandoned return has left Nexus read-only.
     if ctx.noted_by(Step::HandOver, FROZEN).is_some() {
         let nexus = ctx.nexus()?;
         read_only::release(ctx, &api_of(&nexus.standby, nexus).await?).await?;
     }
-    // A snapshot would go on needing the other image.
+    // A snapshot would still depend on the parent image.
     snapshots::remove(&cli, image, snapshots::is_temporary, &*ctx.gate).await?;
     let watched = Watched::of_namespace(ctx.standby()?, "pods", &bundle.namespace);
     while cli.info(image).await?.is_clone {
@@ -69,7 +69,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     Ok(StepDone::saying(format!("{image} has all its data of its own")))
 }
 
-/// The one that the journal names, if it is flattened already; else the one that the claim is on.
+/// The clone that the journal names, if it is already flattened; otherwise the one that the claim is bound to.
 async fn clone(ctx: &Context) -> Result<Clone, StepError> {
     if let Some(noted) = Clone::noted(ctx)
         && let Some(image) = &noted.image
@@ -81,7 +81,7 @@ async fn clone(ctx: &Context) -> Result<Clone, StepError> {
     found.note(ctx).await.map(|()| found)
 }
 
-/// Returns when the pods are as `wanted`. An API server that does not answer is asked again.
+/// Waits until the pods satisfy `wanted`. Failed reads are repeated.
 async fn until(watched: &Watched<Pod>, wanted: impl Fn(&[Pod]) -> bool) {
     loop {
         match watched.list().await {

@@ -13,7 +13,7 @@ use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
 use crate::{Context, StepDone, StepError};
 
-/// The note of when it ends, in milliseconds since the Unix epoch.
+/// The note with the end time, in milliseconds since the Unix epoch.
 const UNTIL: &str = "until";
 
 /// Runs the step.

@@ -55,7 +55,8 @@ sync -f "$data" 2>/dev/null || sync"#;
 /// How long each container waits for the network, in seconds.
 const LIMIT: &str = "45";
 
-/// Runs the pod to its end, and deletes it. Each attempt starts a new pod: the test needs this process from beginning to end.
+/// Runs the pod to completion, and deletes it. Each attempt starts a new pod, because this process must drive the test
+/// from start to end.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if the volume holds no Nexus, or the isolation is not proven.
@@ -87,13 +88,13 @@ pub(super) async fn run(
     objects::delete_and_wait(ctx, &at, clone, &mut Looks::within(GONE_WITHIN)).await.map(drop)
 }
 
-/// `pod` as the API server accepts it, by a dry run. The chart may create the service account only later, and this site may lack the
-/// priority class: then it goes without them.
+/// Adapts `pod` until the API server accepts it in a dry run. The service account and the priority class are dropped if
+/// necessary: the chart may create the account later, and this site may lack the class.
 ///
 /// # Errors
-/// What the server says against it.
+/// The server's reason for refusing it.
 pub(crate) async fn accepted(ctx: &ReadContext, at: &Object, mut pod: Value) -> Result<Value, StepError> {
-    // An existing pod of the same name would make this an update, of which the server allows few.
+    // If a pod of the same name exists, this would be an update, and the server allows few of those.
     let mut probe = pod.clone();
     let probe_at = at.named(&format!("{}-dry-run", at.name));
     probe["metadata"]["name"] = json!(probe_at.name);
@@ -117,7 +118,7 @@ enum Ended {
     Unschedulable,
 }
 
-/// Waits for the pod. When its first container has connected, the exception from the isolation is taken away.
+/// Waits for the pod. When its first container has connected, its exception from the isolation is removed.
 async fn wait(ctx: &Context, clone: &Clone, bundle: &Bundle, is_placed: bool) -> Result<Ended, StepError> {
     let (client, name) = (ctx.standby()?, &clone.name);
     let watched = Watched::<Pod>::one(Api::namespaced(client.clone(), &bundle.namespace), format!("pod {name}"), name);
@@ -129,7 +130,7 @@ async fn wait(ctx: &Context, clone: &Clone, bundle: &Bundle, is_placed: bool) ->
         };
         let status = seen.items.first().and_then(|pod| pod.status.clone()).unwrap_or_default();
         let (first, second) = (ended(&status.init_container_statuses), ended(&status.container_statuses));
-        // The second container has judged the network while it was still allowed to connect.
+        // The second container tested the network while connections were still allowed.
         if is_allowed && second.is_some_and(|end| matches!(end.exit_code, 0 | NOT_ISOLATED)) {
             return Err(StepError::transient("the test of the isolation was interrupted"));
         }
@@ -179,7 +180,7 @@ fn refusal(ctx: &Context, end: &ContainerStateTerminated) -> StepError {
     })
 }
 
-/// What Nexus shows as the reason.
+/// The content of the marker file, with the reason that Nexus shows.
 fn marker(run: &str) -> String {
     let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.000Z").to_string();
     let reason = format!("prepared by understudy, run {run}");
@@ -218,7 +219,7 @@ pub(crate) fn manifest(
         // Otherwise the kubelet changes the owner of every file.
         security["fsGroupChangePolicy"] = json!("OnRootMismatch");
     }
-    // The manifest for this site goes before the pod of the other one.
+    // This site's manifest takes precedence over the other site's pod.
     let placed = |key: &str, known: &Value| find(&resource.object["spec"], key).unwrap_or(known).clone();
     let mut pod = json!({
         "apiVersion": "v1",
@@ -240,7 +241,7 @@ pub(crate) fn manifest(
             "containers": [container("mark", MARK)],
         },
     });
-    // As for Nexus: the registry of the site that is lost does not answer.
+    // As for Nexus itself: the failed site's registry is unreachable.
     if let Some(deploy) = &ctx.pair.deploy {
         replace_registries(&mut pod, &deploy.image_registry);
     }

@@ -1,7 +1,7 @@
-//! Nexus in its pod, reached through the API server: while it is prepared nothing else leads there.
+//! Reaches Nexus in its pod through the API server, which is the only way while it is isolated.
 //!
-//! In: the claim that the pod mounts. Out: a [`NexusApi`] whose connections are forwarded into the pod, as `kubectl port-forward` does it.
-//! The way is open as long as [`Inside`] lives. Start reading at [`Inside::open`].
+//! Connections of the [`NexusApi`] are forwarded into the pod, like `kubectl port-forward`, until [`Inside`] is
+//! dropped. Start reading at [`Inside::open`].
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::{Context, StepError};
 /// Where Nexus listens if its container does not say.
 const PORT: u16 = 8081;
 
-/// A way into a pod.
+/// A port forward into a pod.
 pub(crate) struct Inside {
     pub(crate) api: NexusApi,
     forwards: JoinHandle<()>,
@@ -36,7 +36,7 @@ impl Drop for Inside {
 }
 
 impl Inside {
-    /// Opens a way to the Nexus that mounts a claim of `bundle`.
+    /// Forwards to the Nexus that mounts a claim of `bundle`.
     ///
     /// # Errors
     /// [`StepError::Transient`] if there is no such pod.
@@ -57,7 +57,7 @@ impl Inside {
         let address = listener.local_addr().map_err(failed)?;
         let forwards = tokio::spawn(forward(listener, Api::namespaced(client.clone(), &bundle.namespace), pod, port));
         let mut url = nexus.standby.url.clone();
-        // In its pod Nexus speaks without TLS.
+        // Inside its pod, Nexus uses plain HTTP.
         let _ = url.set_scheme("http");
         let _ = url.set_port(None);
         let place =

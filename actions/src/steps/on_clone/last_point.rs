@@ -1,5 +1,5 @@
-//! Step `last-point`: a recovery point of a Nexus that takes no uploads any more, complete at the standby site. Nothing is lost by what
-//! follows.
+//! Step `last-point`: takes a recovery point after Nexus has stopped accepting uploads, and waits until it is mirrored.
+//! The move then loses nothing.
 //!
 //! Start reading at [`run`].
 
@@ -16,7 +16,7 @@ use crate::rbd::recovery_point;
 use crate::steps::fence::stop;
 use crate::{Context, StepDone, StepError};
 
-/// One minute's uploads are copied within this, also over a slow line.
+/// One minute of uploads is copied within this time, even over a slow link.
 const WITHIN: Duration = Duration::from_secs(900);
 
 /// Runs the step.
@@ -31,7 +31,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let active = ctx.primary()?;
     let is_stopped = stop::was_begun(ctx);
     if !is_stopped {
-        // The database of Nexus tells the file within this what was acknowledged.
+        // The database flushes acknowledged writes to its file within this time.
         sleep(Duration::from_millis(UNTOLD_MS)).await;
     }
     let point = RecoveryPoint { taken_ms: wall_ms() };
@@ -46,7 +46,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (cli, mut looks) = (cli(ctx)?, Looks::within(WITHIN));
     while recovery_points(&cli.snapshots(image).await?).last() != Some(&point) {
         ctx.gate.progress(format!("copying the last uploads to {}", ctx.standby_site()));
-        // A run that was cancelled gets none.
+        // A cancelled run gets no permit, which ends the wait.
         ctx.gate.permit().await?;
         if !looks.next().await {
             return Err(StepError::transient(format!("{image}@{point} did not arrive within {WITHIN:?}")));

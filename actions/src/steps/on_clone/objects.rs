@@ -1,4 +1,5 @@
-//! Deletes the objects that were made for a clone. An object without the mark of the clone's run is never deleted (X3).
+//! Deletes the objects that were created for a clone. An object that is not annotated with the clone's run is never
+//! deleted (X3).
 
 use kube::api::DynamicObject;
 use serde_json::json;
@@ -10,13 +11,13 @@ use crate::k8s::pods;
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::{Context, StepError};
 
-/// Deletes an object if it has the mark of the clone's run. Returns whether there was one.
+/// Deletes an object if it is annotated with the clone's run. Returns whether there was one.
 pub(super) async fn delete(ctx: &Context, object: &Object, clone: &Clone) -> Result<bool, StepError> {
     let Some(found) = object.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(false) };
     object.delete(ctx, &found).await.map(|()| true)
 }
 
-/// The same, and waits until it is gone. Returns how many objects that were.
+/// Like [`delete`], and waits until it is gone. Returns the number of deleted objects.
 pub(super) async fn delete_and_wait(
     ctx: &Context,
     object: &Object,
@@ -33,7 +34,7 @@ pub(super) async fn delete_and_wait(
     Ok(gone)
 }
 
-/// Deletes the claim if it is ours, once no pod mounts it. Returns how many objects that were.
+/// Deletes the claim if it is ours, once no pod mounts it. Returns the number of deleted objects.
 pub(super) async fn delete_claim(
     ctx: &Context,
     clone: &Clone,
@@ -56,8 +57,8 @@ pub(super) async fn delete_claim(
     delete_and_wait(ctx, &at, clone, looks).await
 }
 
-/// Decides what becomes of a volume that never got the clone. One that was made for `claim` is empty, and goes with it. Any other was
-/// there before and may hold data: it must outlive the claim, whatever its reclaim policy was.
+/// Handles a volume that never got the clone. One that was provisioned for `claim` is empty, and is deleted with it.
+/// Any other existed before and may hold data, so it must outlive the claim whatever its reclaim policy was.
 async fn release_unused(ctx: &Context, claim: &DynamicObject) -> Result<(), StepError> {
     let Some(name) = claim.data["spec"]["volumeName"].as_str() else { return Ok(()) };
     let at = Object::volume(ctx.standby()?, name);

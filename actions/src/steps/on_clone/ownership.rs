@@ -1,11 +1,11 @@
-//! What a start of Nexus has spent on changing the owner of every file. That time grows with the number of files.
+//! Measures how long a start of Nexus spent changing the owner of every file. That time grows with the number of files.
 //!
 //! In: a pod that has started. Out: a warning with the time, and the setting that avoids it. Pure. Start reading at [`cost`].
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
 
-/// The init container of Alauda's chart for 3.76 that a value switches off.
+/// The init container of Alauda's chart for 3.76, which a chart value can disable.
 const OPTIONAL: &str = "volume-permissions";
 
 /// None if the pod changes no owner at its start.

@@ -1,7 +1,8 @@
 //! Keeps a prepared Nexus unpublished: no Ingress with a real host name, no NodePort, no LoadBalancer.
 //!
-//! [`unpublished`] changes the values by which charts publish, and none that changes the pod: taking them back after the approval
-//! restarts nothing. [`published`] reads what the chart has really made. What else publishes is left to `clone.private`.
+//! [`unpublished`] changes the chart values that publish Nexus, and none that changes the pod, so reverting them after
+//! the approval restarts nothing. [`published`] reads what the chart has actually created. Anything else must be
+//! handled by `clone.private`.
 
 use std::collections::BTreeMap;
 
@@ -14,14 +15,14 @@ use crate::StepError;
 use crate::k8s::watch::Watched;
 use crate::manifests::custom_resource::merge;
 
-/// Keys below which charts describe a way in from outside; `enabled` switches it.
+/// The keys below which charts describe external access, which `enabled` turns on or off.
 const WAYS_IN: [&str; 4] = ["ingress", "httproute", "gateway", "route"];
 
-/// Beginnings of the fields that the API server refuses in a Service of the type ClusterIP, in lower case.
+/// Prefixes, in lower case, of the fields that the API server refuses in a ClusterIP Service.
 const ONLY_IF_PUBLISHED: [&str; 5] =
     ["nodeport", "loadbalancer", "externaltrafficpolicy", "healthchecknodeport", "allocateloadbalancernodeports"];
 
-/// The end of a host name that never resolves.
+/// A suffix for host names that never resolves.
 ///
 /// # Source
 /// RFC 6761, section 6.4.

@@ -1,4 +1,4 @@
-//! A volume of the standby's provisioner, with the clone in the place of its empty image.
+//! Gets a volume from the standby's provisioner, and replaces its empty image by the clone.
 //!
 //! Such a volume has a regular handle, so that it can be expanded, snapshotted and replicated. A static volume can only be mounted; it is
 //! used where [`obstacle`] finds a reason. ceph-csi keeps the id of each image in the pool, and stores a missing one anew. Start reading
@@ -139,7 +139,8 @@ fn unbound(claim: &Claim) -> Value {
     object
 }
 
-/// Reads the volume that the claim has got. The binder prefers an existing volume to a new one: that would be somebody's data.
+/// Reads the volume that the claim was bound to. The binder prefers an existing volume to a new one, and that would
+/// hold someone's data.
 async fn read(ctx: &Context, cli: &Cli<'_>, name: &str, source: &ImageName) -> Result<Provisioned, StepError> {
     let at = Object::volume(ctx.standby()?, name);
     let volume = json!(at.get().await?.ok_or_else(|| StepError::transient(format!("{at} does not exist yet")))?);
@@ -189,7 +190,7 @@ async fn refuse_if_used(cli: &Cli<'_>, image: &ImageName) -> Result<(), StepErro
     )))
 }
 
-/// Has the provisioner delete a volume of ours once its claim is gone, with its records in the pool.
+/// Lets the provisioner delete our volume and its records in the pool, once the claim is gone.
 pub(super) async fn give_back(ctx: &Context, at: &Object, current: &Value) -> Result<(), StepError> {
     let change = json!({ "spec": { "persistentVolumeReclaimPolicy": "Delete" } });
     at.amend(ctx, &format!("set the reclaim policy of {at} to Delete"), current, change).await.map(drop)

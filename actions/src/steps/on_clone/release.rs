@@ -1,7 +1,7 @@
 //! Step `release`: Nexus on the clone takes writes, and may be reached.
 //!
-//! In: a Nexus that is ready, and a site that can not write any more. Out: the read-only mode is over, the custom resource is as it is
-//! deployed elsewhere, and the pod is isolated no longer. Each part is safe to repeat. Start reading at [`run`].
+//! It runs when Nexus is ready and the old site can no longer write. It releases the read-only mode, applies the
+//! regular custom resource, and removes the isolation. Each part is safe to repeat. Start reading at [`run`].
 
 use std::time::Duration;
 

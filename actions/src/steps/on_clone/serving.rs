@@ -1,4 +1,5 @@
-//! Finds the clone that serves users by its claim, whatever the journal knows: it may be new, or end with a run that was abandoned.
+//! Finds the clone that serves users through its claim. The journal may not know it: it may be new, or end with an
+//! abandoned run.
 
 use serde_json::json;
 use understudy_clients::nexus::Writable;

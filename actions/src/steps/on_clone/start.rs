@@ -1,7 +1,7 @@
 //! Step `start`: starts Nexus on the clone, read-only and isolated, and waits until it is ready.
 //!
-//! In: the claim of the step `clone`. Out: the pod of Nexus is ready, and cannot be reached from outside. An object of somebody else with
-//! the same name is never changed. Start reading at [`run`].
+//! Afterwards the pod of Nexus is ready, and cannot be reached from outside. Someone else's object with the same name
+//! is never changed. Start reading at [`run`].
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
@@ -54,7 +54,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     Ok(StepDone::saying(format!("{}; isolated", ready.detail)))
 }
 
-/// Checks the pod that the chart has really made, and notes what an operator should know about it.
+/// Checks the pod that the chart has actually created, and notes what an operator should know about it.
 async fn inspect(ctx: &Context, bundle: &Bundle, template: &PodTemplate) -> Result<(), StepError> {
     let client = ctx.standby()?;
     let all = pods::list(client, &bundle.namespace).await?;

@@ -1,4 +1,4 @@
-//! Since when this site may have uploads that the active one lacks. Only reads.
+//! Finds since when this site may have uploads that the active site lacks. Only reads.
 //!
 //! Start reading at [`since`].
 
@@ -10,10 +10,10 @@ use super::{HERE, storage, surveyed};
 use crate::k8s::pods;
 use crate::{Context, StepError};
 
-/// The time of the oldest recovery point on the image of this site: the active one began from that or a later one.
+/// The time of the oldest recovery point on this site's image. The active site started from that one or a later one.
 ///
 /// # Errors
-/// [`StepError`] if that can not be read. Inside: why there is nothing to compare.
+/// [`StepError`] if that cannot be read. The inner error says why there is nothing to compare.
 pub(crate) async fn since(ctx: &Context) -> Result<Result<Timestamp, String>, StepError> {
     let (site, bundle) = (ctx.standby_site(), ctx.bundle()?);
     let Some(here) = surveyed(ctx, HERE) else { return Ok(Err(format!("{site} has nothing of its own"))) };

@@ -1,7 +1,8 @@
-//! Step `clear`: Nexus at this site goes, with its claim and its volume, so that a takeover finds their names free. The image stays.
+//! Step `clear`: deletes Nexus at this site with its claim and its volume, so that a takeover can use their names. The
+//! image stays.
 //!
-//! In: what `survey` has found here. Out: nothing here writes to the image any more, and no other site has a copy of it. Safe to repeat:
-//! what is gone is not looked for again. Start reading at [`run`].
+//! Afterwards nothing here writes to the image, and no other site has a copy of it. Safe to repeat. Start reading at
+//! [`run`].
 
 use std::time::Duration;
 
@@ -51,7 +52,7 @@ async fn stop(ctx: &Context) -> Result<(), StepError> {
     }
 }
 
-/// Removes claim and volume. The volume is made to outlive that in Ceph first.
+/// Removes claim and volume. The reclaim policy is set to `Retain` first, so that the image stays.
 async fn remove_objects(ctx: &Context, bundle: &Bundle) -> Result<(), StepError> {
     let client = ctx.standby()?;
     let mut looks = Looks::within(WITHIN);
@@ -70,7 +71,7 @@ async fn remove_objects(ctx: &Context, bundle: &Bundle) -> Result<(), StepError>
             // csi-addons needs both until it has disabled the mirror.
             Some((at, replication)) => at.delete(ctx, &replication).await?,
             None => {
-                // The volume goes with its claim: the API server protects it until then.
+                // Delete the volume together with its claim: the API server protects it until the claim is gone.
                 if let Some((at, volume)) = &volume {
                     at.delete(ctx, volume).await?;
                 }
@@ -83,13 +84,13 @@ async fn remove_objects(ctx: &Context, bundle: &Bundle) -> Result<(), StepError>
     }
 }
 
-/// The object by which csi-addons mirrors the volume of `claim`, if there is one. It holds the claim back.
+/// The VolumeReplication of `claim`, if there is one. It blocks the deletion of the claim.
 async fn replication_of(client: &kube::Client, bundle: &Bundle, claim: &DynamicObject) -> Result<Found, StepError> {
     let Some(name) = claim.annotations().get(OWNER) else { return Ok(None) };
     find(Object::new(client, &resource(), Some(&bundle.namespace), name)).await
 }
 
-/// Writes an object down that is about to be deleted: with it the old Nexus can be started again.
+/// Saves a copy of an object before it is deleted, so that the old Nexus can be started again.
 fn keep(ctx: &Context, kind: &str, object: &DynamicObject) -> Result<(), StepError> {
     let path = ctx.folder_of(ctx.order.run.as_str()).join(format!("{kind}.json"));
     if path.exists() {
@@ -98,7 +99,7 @@ fn keep(ctx: &Context, kind: &str, object: &DynamicObject) -> Result<(), StepErr
     save(&path, &json!(object).to_string())
 }
 
-/// Has the image mirrored no more, and leaves its name to the new copy where that needs it. Returns how it is called now.
+/// Disables mirroring of the image, and renames it if the new copy needs its name. Returns its current name.
 async fn set_aside(ctx: &Context, here: &ImageName) -> Result<ImageName, StepError> {
     let cli = Cli::of(storage(ctx)?);
     let needs_name = image_there(ctx)? == *here;
@@ -106,7 +107,8 @@ async fn set_aside(ctx: &Context, here: &ImageName) -> Result<ImageName, StepErr
     let mut looks = Looks::within(WITHIN);
     while exists(&cli, here).await? {
         match cli.info(here).await?.mirroring {
-            // An earlier attempt has made way, and this is the new copy already; or this one was demoted, and keeps its name.
+            // Either an earlier attempt has renamed it and this is already the new copy, or it was demoted and keeps
+            // its name.
             Some(mirroring) if !mirroring.primary => return Ok(aside),
             Some(_) => change(cli.disable_mirroring(here), ctx.gate.permit().await?).await?,
             None if !needs_name => return Ok(aside),

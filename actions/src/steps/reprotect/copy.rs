@@ -1,6 +1,6 @@
-//! Step `copy`: the image that the active site uses is mirrored to this one, until its copy is complete.
+//! Step `copy`: mirrors the active site's image to this site, and waits until the copy is complete.
 //!
-//! In: what `survey` has found there. Out: a complete copy here, and the daemon knows its name. Start reading at [`run`].
+//! It then records the image's name for the daemon. Start reading at [`run`].
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::rbd::images::{exists, read};
 use crate::rbd::{change_again, images_in_use};
 use crate::{Context, StepDone, StepError};
 
-/// A terabyte over a line of 100 Mbit/s.
+/// Enough for a terabyte at 100 Mbit/s.
 const WITHIN: Duration = Duration::from_secs(24 * 3600);
 
 /// rbd-mirror looks for new images every 30 s.
@@ -50,7 +50,7 @@ async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began
         let mut is_there = false;
         if exists(local, image).await? {
             let info = local.info(image).await?;
-            // It is there a moment before it is mirrored.
+            // The image exists a moment before mirroring is enabled on it.
             if info.mirroring.is_some() {
                 let (_, facts) = read(local, image, None).await?;
                 if facts.primary {
@@ -79,7 +79,7 @@ async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began
     }
 }
 
-/// How long the rest takes if it goes on like this.
+/// The estimated remaining time.
 fn left(elapsed: Duration, copied: u64, of: u64) -> String {
     let rest = elapsed.as_secs().saturating_mul(of.saturating_sub(copied)) / copied;
     if rest < 60 { ", less than a minute left".into() } else { format!(", about {} min left", rest.div_ceil(60)) }

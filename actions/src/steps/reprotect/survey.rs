@@ -12,7 +12,7 @@ use crate::{Context, StepDone, StepError};
 /// Runs the step.
 ///
 /// # Errors
-/// [`StepError::Permanent`] with what an operator has to do or to say first.
+/// [`StepError::Permanent`] with what an operator has to do or confirm first.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (bundle, local) = (ctx.bundle()?, Cli::of(storage(ctx)?));
     let (site, elsewhere) = (ctx.standby_site(), ctx.active_site());
@@ -34,7 +34,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     let here = match image_at(ctx, ctx.standby()?, &bundle).await? {
         Some(image) if exists(&local, &image).await? => Some(image),
-        // Without a claim the image that is mirrored under the same name may still lie there.
+        // Even without a claim, a mirrored image of the same name may still exist.
         _ if exists(&local, &there).await? => Some(there.clone()),
         _ => None,
     };
@@ -57,7 +57,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     Ok(StepDone::saying(format!("{elsewhere} uses {there}; {here} at {site} is set aside")))
 }
 
-/// A copy that follows the active site needs nothing. One that does not is copied anew only by Ceph itself.
+/// A copy that follows the active site needs nothing. One that does not can only be resynced by Ceph itself.
 async fn follows(ctx: &Context, local: &Cli<'_>, image: &ImageName) -> Result<StepDone, StepError> {
     let (status, _) = local.status(image).await?;
     if status.replay.is_some() {

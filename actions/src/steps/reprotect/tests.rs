@@ -55,7 +55,7 @@ impl Sites {
         Self { here: local, there: remote, api, api_there, asked, shelf, settings, state, _files: [objects, resource] }
     }
 
-    /// With what the steps have noted, and the word of an operator.
+    /// With the notes of earlier steps, and an operator's confirmation.
     fn context(&self, step: Step, set_aside: Option<&str>) -> Context {
         let mut settings = pair(&self.settings);
         settings.storage = Storage::Rbd(self.here.settings(""));

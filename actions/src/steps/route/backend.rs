@@ -1,4 +1,4 @@
-//! The interface of a kind of `switch`, and what reading or trying any target of a route gives.
+//! The interface that each kind of `switch` implements, and the results of reading and testing any route target.
 
 use std::time::Duration;
 
@@ -15,16 +15,17 @@ pub(crate) const BEFORE: &str = "before";
 
 /// Something that routes traffic to a site, and can be read and set.
 pub trait Route: Send + Sync {
-    /// What messages call it.
+    /// Its name in messages.
     fn name(&self) -> String;
 
     /// Reads its current value. `order` is that of the running step, if there is one.
     fn read<'a>(&'a self, ctx: &'a ReadContext, order: Option<&'a StepOrder>) -> Later<'a, Result<Seen, StepError>>;
 
-    /// Leads it to the standby site. If the other end can compare, only while it still has what was `seen`.
+    /// Routes traffic to the standby site. If the backend supports compare-and-set, only while it still has the value
+    /// in `seen`.
     fn set<'a>(&'a self, ctx: &'a Context, seen: &'a Seen, permit: Permit) -> Later<'a, Result<(), StepError>>;
 
-    /// Tries [`Route::set`] without changing anything, as far as that is possible. Returns what this has proven.
+    /// Tests [`Route::set`] without changing anything, as far as possible. Returns what the test has shown.
     fn try_out<'a>(&'a self, _: &'a ReadContext, _: &'a Seen) -> Later<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async { Ok(None) })
     }
@@ -37,13 +38,13 @@ pub struct Seen {
     pub(crate) value: String,
     /// Its site is none if the value is neither `from` nor `to`.
     pub(crate) reading: Reading,
-    /// Whether it is what a switch in several writes leaves if it is interrupted.
+    /// Whether this is the state that an interrupted switch of several writes leaves.
     pub(crate) is_partial: bool,
     /// What `set` needs of the answer. No secrets: it is journaled.
     pub(crate) details: Value,
 }
 
-/// Where a target of any kind leads.
+/// The current state of a target of any kind.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Reading {
     pub(crate) site: Option<Site>,
@@ -53,7 +54,7 @@ pub(crate) struct Reading {
     pub(crate) ttl: Option<Duration>,
 }
 
-/// A target that can be switched.
+/// The result of testing a target that can be switched.
 #[derive(Debug)]
 pub(crate) struct Trial {
     pub(crate) detail: String,
@@ -62,7 +63,7 @@ pub(crate) struct Trial {
     pub(crate) reading: Reading,
 }
 
-/// The site whose value in the settings `is_there`.
+/// The site whose value in the settings satisfies `is_there`.
 pub(crate) fn site_of(switch: &Switch, is_there: impl Fn(&str) -> bool) -> Option<Site> {
     [(&switch.to, Site::Local), (&switch.from, Site::Remote)]
         .into_iter()

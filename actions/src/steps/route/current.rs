@@ -12,19 +12,19 @@ use crate::steps::route::backend::Reading;
 use crate::steps::route::{dns_update, switch, webhook};
 use crate::{Context, ReadContext};
 
-/// The message of a failed step does not wait longer for the other targets.
+/// The error message of a failed step waits at most this long for the other targets.
 const ACCOUNT_WITHIN: Duration = Duration::from_secs(3);
 
-/// What the targets that can be read say together.
+/// The combined state of the targets that can be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Overall {
-    /// The site to which every target leads; none = to neither, not to the same, or one does not answer.
+    /// The site that every target points to; `None` if they disagree, point to neither site, or one does not respond.
     pub leads: Option<Site>,
     /// The longest TTL that a target reports.
     pub ttl: Option<Duration>,
 }
 
-/// Whether anything shows where the route of `pair` leads.
+/// Whether any target of `pair` can be read.
 #[must_use]
 pub fn is_readable(pair: &Pair) -> bool {
     pair.route.iter().any(can_be_read)
@@ -41,12 +41,12 @@ pub async fn now(ctx: &ReadContext) -> Overall {
     Overall { leads, ttl: all.iter().filter_map(|one| one.ttl).max() }
 }
 
-/// Where each of these targets leads.
+/// The site that each readable target points to.
 pub(crate) async fn each(ctx: &Context) -> Vec<Option<Site>> {
     readings(ctx, Some(&ctx.order)).await.into_iter().map(|one| one.site).collect()
 }
 
-/// Which name leads where, if the targets do not all lead to the active site.
+/// Describes which name points where, unless all targets point to the active site.
 pub(crate) async fn account(ctx: &Context) -> Option<String> {
     let read =
         |target| async move { timeout(ACCOUNT_WITHIN, of(ctx, Some(&ctx.order), target)).await.unwrap_or_default() };

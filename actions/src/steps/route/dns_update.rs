@@ -62,8 +62,8 @@ pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepErro
     )))
 }
 
-/// Where the name leads now, and whether the key may change it: if it still leads there, the server is told to delete records that
-/// it does not have, which changes nothing.
+/// Reads the name, and tests whether the key may change it. The test deletes records that the name does not have, which
+/// changes nothing.
 pub(crate) async fn try_out(ctx: &ReadContext, update: &DnsUpdate) -> Result<Trial, StepError> {
     let plan = plan(update)?;
     let (name, standby, active) = (&plan.name, ctx.standby_site(), ctx.active_site());
@@ -167,7 +167,8 @@ impl Plan<'_> {
             return Some(Site::Remote);
         }
         let Records::Addresses(from) = &self.from else { return None };
-        // The settings may know only one family of a dual-stack name. The other one must not stay behind.
+        // The settings may list only one address family of a dual-stack name. The other one must not keep pointing to
+        // the old site.
         let is_known = |address: &IpAddr| from.iter().any(|known| known.is_ipv4() == address.is_ipv4());
         let of_known_families: BTreeSet<IpAddr> = found.addresses.iter().copied().filter(is_known).collect();
         (!from.is_empty() && of_known_families == *from).then_some(Site::Remote)
@@ -185,8 +186,8 @@ impl Plan<'_> {
         u32::try_from(old.map_or(most, |old| most.min(*old)).as_secs()).unwrap_or(u32::MAX)
     }
 
-    /// The change from `before`. An answer does not show whether it comes from a wildcard. So if one has the same records,
-    /// the server is asked by updates that have only conditions.
+    /// Builds the change from `before`. A response does not show whether it comes from a wildcard. So if a wildcard has
+    /// the same records, updates that contain only prerequisites are used to find out.
     async fn change(&self, before: &Found) -> Result<Change<'_>, StepError> {
         let records = Records::of(before);
         let of = |owner| Change { zone: &self.zone, name: &self.name, owner, before: records.clone(), to: &self.to };

@@ -1,7 +1,7 @@
-//! Switches one target of the route that can be read and set, and reads it back.
+//! Switches a route target of the type `switch`, and reads it back. Each kind has a file in `switch/`.
 //!
-//! A value that means neither site stops the step before anything is set. After a lost answer the next attempt starts
-//! with a read. The kind gets what was read, and has the other end compare if it can. Start reading at [`run`].
+//! A value that matches neither site stops the step before anything is set. After a lost response, the next attempt
+//! starts with a read. Each kind uses compare-and-set where its backend has it. Start reading at [`run`].
 
 pub(crate) mod external_dns;
 pub(crate) mod kubernetes;
@@ -32,7 +32,7 @@ pub fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
     }
 }
 
-/// Leads the route to the standby site. Safe to repeat.
+/// Routes traffic to the standby site. Safe to repeat.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if the settings are wrong or the value means neither site.
@@ -72,7 +72,7 @@ pub(crate) async fn try_out(ctx: &ReadContext, switch: &Switch) -> Result<Trial,
     Ok(Trial { detail: format!("{name} leads to {from}{proven}"), warning: None, reading: seen.reading })
 }
 
-/// What messages call it.
+/// Its name in messages.
 pub(crate) fn name(switch: &Switch) -> String {
     made(switch).map_or_else(|_| format!("the route by {}", switch.kind), |route| route.name())
 }
@@ -104,7 +104,7 @@ fn shown(seen: &Seen) -> String {
 
 /// Reads until the value means the standby site, for as long as a call may take.
 async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, before: &Seen) -> Result<(), StepError> {
-    // The kind compares with what was there at first, as it does in a later attempt.
+    // Let the backend compare with the original value, as it does in a later attempt.
     let mut order = (*ctx.order).clone();
     order.notes.entry(format!("{}/{BEFORE}", order.step)).or_insert_with(|| before.details.to_string());
     let mut looks = Looks::within(switch.timeout.0);

@@ -1,4 +1,5 @@
-//! Reads at the standby site which snapshot of each image a forced promote would keep. This can not be read afterwards.
+//! Step `consistency-point`: reads which snapshot of each image a forced promotion would keep. This cannot be read
+//! afterwards.
 //!
 //! In: the pair's images. Out: [`Finding::Mirror`]; the core decides which snapshot counts and whether the loss is
 //! acceptable. The step only reads, and first waits for a copy that can still complete. Start reading at [`run`].

@@ -1,4 +1,4 @@
-//! Storage that is promoted by hooks of the user.
+//! Storage that is promoted by user-supplied hooks.
 //!
 //! The status hook prints `primary`, `secondary` or `unknown`; its output after the promote decides. A promote hook
 //! that is a command runs like a forced promote: as a separate process that is never killed, so its timeout does not
@@ -26,7 +26,7 @@ const ASKED: &str = "asked";
 /// The value of that note if no call has had an effect.
 const IN_VAIN: &str = "in vain";
 
-/// An age hook that reports no age is asked again for so long.
+/// An age hook that reports no age is retried for this long.
 const AGE_WITHIN: Duration = Duration::from_secs(10);
 
 /// Older than any copy.

@@ -1,4 +1,5 @@
-//! Restores the local rbd-mirror to its state before the quiesce, and adds the schedule for the way back.
+//! Step `mirror-back`: restores the local rbd-mirror to its state before the quiesce, and adds the snapshot schedule
+//! for the reverse direction.
 //!
 //! It runs after the promote, and when a run is cancelled before it. In: the notes of the step `quiesce`. Out: our
 //! addresses removed from the blocklist, rbd-mirror started again, Rook's operator enabled again, and a schedule of

@@ -1,10 +1,10 @@
-//! Promotes all images of the pair at the standby site, by force.
+//! Step `promote`: promotes all images of the pair at the standby site, by force.
 //!
 //! This is the point of no return. First the promotes of earlier attempts are waited for and checked
-//! ([`promote_try`](crate::steps::storage::promote_attempt)). Then *all* remaining images are checked: no client has them open, no
-//! unfinished promote has touched them, their snapshots are those of the consistency point, and the order's
-//! preconditions are recent. Only then all of them are promoted at the same time: each needs four commits of Ceph's
-//! monitor, which they share.
+//! ([`promote_attempt`](crate::steps::storage::promote_attempt)). Then *all* remaining images are checked: no client
+//! has them open, no unfinished promote has touched them, their snapshots are those of the consistency point, and the
+//! preconditions of the step are recent. Only then all of them are promoted at the same time: each needs four commits
+//! of Ceph's monitor, which they share.
 //!
 //! In: the images, and their consistency points. Out: every image primary, or which one is not. Start reading at
 //! [`run`].

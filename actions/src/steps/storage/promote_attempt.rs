@@ -6,8 +6,8 @@
 //! 2. An earlier attempt still runs: wait for it without limit.
 //! 3. An earlier attempt has run and the subject is not primary: notify an operator. Only a retry that is ordered after
 //!    that continues.
-//! 4. Start its promote as a separate process ([`promote_keeper`](crate::steps::storage::promote_supervisor)) and wait for it. The state of
-//!    the storage afterwards counts, not the exit code.
+//! 4. Start its promote as a separate process ([`promote_supervisor`](crate::steps::storage::promote_supervisor)) and
+//!    wait for it. The state of the storage afterwards counts, not the exit code.
 //!
 //! Each attempt has its own [`Folder`], `runs/RUN/promote-SUBJECT-NUMBER` in the state directory. If keeper and promote
 //! were both killed without a result, it is unknown whether the promote had any effect. A subject that is not primary
@@ -66,7 +66,7 @@ pub(crate) struct Promote<'a, S> {
 }
 
 /// No promote starts if its preconditions were checked too long ago: the daemon may have been down for an hour since
-/// the order (S2).
+/// the core issued the command (S2).
 ///
 /// # Errors
 /// [`StepError::NotBegun`], which [`by_what_was_begun`] corrects if an attempt has started.
@@ -210,7 +210,7 @@ impl<'a, S: Subject> Promote<'a, S> {
         Ok(None)
     }
 
-    /// Waits until no attempt of this run is at work, and none can still start, whatever became of them.
+    /// Waits until no attempt of this run is running and none can still start, whatever their results are.
     pub(crate) async fn come_to_rest(&self) -> Result<(), StepError> {
         for folder in self.folders()? {
             match self.state(&folder)? {
@@ -262,7 +262,7 @@ impl<'a, S: Subject> Promote<'a, S> {
         }
     }
 
-    /// Whether an operator was notified of the end of this attempt before ordering the present one.
+    /// Whether an operator was notified of the end of that attempt before requesting the current one.
     fn is_spent(&self, folder: &Folder) -> Result<bool, StepError> {
         let judged = folder.judged().map_err(|source| self.unreadable(folder.path(), source))?;
         Ok(judged.is_some_and(|attempt| attempt < self.ctx.order.attempt))
@@ -277,8 +277,8 @@ impl<'a, S: Subject> Promote<'a, S> {
         })?;
         let left = self.ctx.gate.permit().await?.to_begin();
         let leave_ends = boot_ms() + u64::try_from(left.as_millis()).unwrap_or(u64::MAX / 2);
-        // Whatever delays the daemon or the keeper from now on: neither the lease nor the order's preconditions may
-        // have expired (S1, S2).
+        // However long the daemon or the supervisor is delayed from now on, the promotion must not start after the
+        // lease or its preconditions have expired (S1, S2).
         let start_before_ms = self.ctx.order.start_before_ms.unwrap_or(u64::MAX).min(leave_ends);
         Ok(Ready { promote: self, folder, start_before_ms })
     }
@@ -397,7 +397,7 @@ fn text(ended: Option<&Ended>) -> String {
     ended.map_or_else(|| "ended together with its keeper, and its result is unknown".into(), Ended::to_string)
 }
 
-/// A name as part of a path, with everything escaped that could lead elsewhere.
+/// Escapes a name for use as one component of a path.
 pub(crate) fn as_file_name(name: &str) -> String {
     let safe = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     name.bytes().map(|byte| if safe(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()

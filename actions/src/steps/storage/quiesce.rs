@@ -1,4 +1,5 @@
-//! Stops the local rbd-mirror from using the images, so that a forced promote can not meet it in the middle of a sync.
+//! Step `quiesce`: stops the local rbd-mirror from using the images, so that a forced promotion cannot collide with a
+//! sync.
 //!
 //! The original state is noted before anything changes, so that [`mirror_back`](crate::steps::storage::mirror_back) can restore it.
 //! Stopping rbd-mirror alone is not enough: while the active site is down it does not end by itself, and if it is
@@ -39,8 +40,8 @@ pub(crate) const COMMAND_WITHIN: Duration = Duration::from_secs(120);
 struct Patience {
     /// The copy in progress.
     copy: copying::Patience,
-    /// A working rbd-mirror after it was told to stop: it first completes the copies that it has started. Kubernetes
-    /// kills it after the same time.
+    /// For a working rbd-mirror to stop: it first completes the copies that it has started. Kubernetes kills it after
+    /// the same time.
     ends: Duration,
     /// Clients that have an image open.
     open: blocklist::Patience,

@@ -1,4 +1,5 @@
-//! Takes a snapshot of each promoted image before Nexus starts, so that an operator can return to this state.
+//! Step `undo-point`: takes a snapshot of each promoted image before Nexus starts, so that an operator can return to
+//! this state.
 //!
 //! In: the images. Out: a snapshot `understudy-RUN` on each. No snapshot is ever deleted (S7). Start reading at
 //! [`run`].

@@ -3,15 +3,15 @@
 //!
 //! Once an object asks for `primary`, this can not be undone: csi-addons promotes, and uses force as soon as Ceph
 //! refuses. So this write is the promote, and needs all checks of a forced promote before it: csi-addons runs
-//! (otherwise it carries out the order whenever it is back, even if the active site is up again by then), no client has
-//! an image open, the copy is the one that was read, and the recheck is recent.
+//! (otherwise it carries out the request whenever it is back, even if the active site is up again by then), no client
+//! has an image open, the copy is the one that was read, and the recheck is recent.
 //!
 //! It never creates a second object for a claim, and never deletes one: csi-addons ignores the second, but switches the
 //! replication off when it is deleted.
 //!
-//! After the write the step waits without limit and repeats nothing. An object without news is reported as hanging.
-//! csi-addons retries at intervals that grow to 17 minutes; when an operator has fixed the cause and orders a retry, a
-//! meaningless change of the spec triggers it at once.
+//! After the write the step waits without limit and repeats nothing. An object whose status does not change is reported
+//! as hanging. csi-addons retries at intervals that grow to 17 minutes; when an operator has fixed the cause and
+//! requests a retry, a meaningless change of the spec triggers it at once.
 //!
 //! In: the claims and their objects. Out: every image primary, according to both `rbd` and csi-addons: if both sites
 //! are primary, both objects look healthy. Start reading at [`run`].
@@ -54,13 +54,13 @@ const WRITES: u32 = 5;
 /// How long the step checks whether a write without an answer was stored.
 const LANDS: Duration = Duration::from_secs(10);
 
-/// How long the step waits for what.
+/// The timeouts of the step.
 #[derive(Debug, Clone, Copy)]
 struct Patience {
-    /// For news of an object. ceph-csi kills a hanging promote after 120 s.
+    /// For a change of an object's status. ceph-csi kills a hanging promotion after 120 s.
     news: Duration,
-    /// For a failure to pass: a restarted sidecar is reached again after 15 s, and in 30 s csi-addons tries a dozen
-    /// times.
+    /// For a failure to clear: a restarted sidecar is reached again after 15 s, and csi-addons tries a dozen times in
+    /// 30 s.
     failure: Duration,
     /// For `rbd` to agree after csi-addons has reported the volume as primary.
     lag: Duration,
@@ -96,11 +96,11 @@ async fn run_with(ctx: &Context, settings: &VolumeReplication, patience: Patienc
     }
 }
 
-/// Refuses while csi-addons still has an order to promote a copy, from any run: it retries without end and uses force.
+/// Refuses while csi-addons still has a request to promote a copy, from any run: it retries without end and uses force.
 /// If rbd-mirror has started a sync by then, the promote hangs and leaves a partial copy (S6).
 ///
 /// # Errors
-/// [`StepError::Permanent`] if there is such an order, with the way to revoke it.
+/// [`StepError::Permanent`] if there is such a request. The message says how to revoke it.
 pub(crate) async fn no_order_is_left(ctx: &Context, settings: &VolumeReplication) -> Result<(), StepError> {
     Desk::at(ctx, settings, PATIENCE)?.no_order_is_left().await
 }
@@ -117,14 +117,13 @@ struct Volume<'a> {
 enum Move {
     /// Everything reports it as primary.
     Settled,
-    /// The order exists: wait for it.
+    /// The object already requests `primary`: wait for it.
     Follow,
     /// There is no object.
     Create,
     /// Its object asks for something else: change it.
     Turn,
-    /// An earlier attempt gave the order without success so far, or this very change was interrupted: trigger
-    /// csi-addons.
+    /// An earlier attempt made the request without success so far, or this change was interrupted: trigger csi-addons.
     Nudge,
 }
 
@@ -133,7 +132,7 @@ impl Move {
         self.begins() || *self == Move::Nudge
     }
 
-    /// Whether csi-addons has no order yet. An existing order is carried out whatever the checks find.
+    /// Whether csi-addons has no request yet. An existing one is carried out whatever the checks find.
     fn begins(&self) -> bool {
         matches!(self, Move::Create | Move::Turn)
     }
@@ -201,7 +200,7 @@ impl<'a> Desk<'a> {
         Ok((volumes, moves))
     }
 
-    /// The attempt of this run that last ordered the promote of a volume, or was about to.
+    /// The attempt of this run that last requested the promotion of a volume, or was about to.
     fn asked(&self, volume: &Volume<'_>) -> Option<&str> {
         self.ctx.noted(volume.image.as_str())
     }
@@ -264,7 +263,7 @@ impl<'a> Desk<'a> {
         Ok(patiently(|| all.list()).await?.items.into_iter().map(Replication::from))
     }
 
-    /// Whether csi-addons has an order to promote a copy. If this can not be read, it is checked again before
+    /// Whether csi-addons has a request to promote a copy. If this cannot be read, it is checked again before
     /// rbd-mirror starts.
     async fn has_order(&self) -> bool {
         matches!(self.no_order_is_left().await, Err(StepError::Permanent { .. }))
@@ -276,7 +275,7 @@ impl<'a> Desk<'a> {
             let Some(volume) = of_pair else { continue };
             let is_primary = match self.volume(volume).await {
                 Ok(volume) => matches!(self.image(&volume).look_patiently().await?, Seen::Primary),
-                // The order takes effect once the claim is repaired.
+                // The request takes effect once the claim is repaired.
                 Err(StepError::Permanent { .. }) => false,
                 Err(error) => return Err(error),
             };
@@ -339,7 +338,7 @@ impl<'a> Desk<'a> {
         })
     }
 
-    /// Whether csi-addons may get the order: it runs, and no client would collide with its promote.
+    /// Whether the request may be made: csi-addons runs, and no client would collide with its promotion.
     async fn may_write(&self, volumes: &[Volume<'_>], moves: &[Move]) -> Result<(), StepError> {
         match life(self.client, &self.settings.leases, self.ctx.standby_site()).await {
             Life::Alive => {}
@@ -356,7 +355,7 @@ impl<'a> Desk<'a> {
         let image = self.image(volume);
         match image.look_patiently().await? {
             Seen::Primary => return Ok(()),
-            // It is not triggered if that would do harm. Before a first order more is checked, below.
+            // Do not trigger it if that would do harm. A first request has more checks, below.
             Seen::Copy(facts) if !chosen.begins() => promotable::check(self.ctx, &self.cli, &facts).await?,
             Seen::Copy(_) | Seen::Unclean(_) => {}
         }
@@ -382,7 +381,7 @@ impl<'a> Desk<'a> {
             Move::Create => self.create(volume).await?,
             Move::Turn => self.change(volume, &primary).await?,
             Move::Nudge => {
-                // csi-addons ignores this field for a volume that is ordered to be primary.
+                // csi-addons ignores this field for a volume that is requested to be primary.
                 self.change(volume, &json!({ "autoResync": true })).await?;
                 self.change(volume, &primary).await?;
             }

@@ -1,4 +1,5 @@
-//! Has csi-addons change the role of a site's volumes, where their claims have VolumeReplications. Start reading at [`ask`].
+//! Changes the role of a site's volumes through csi-addons, if their claims have VolumeReplications. Start reading at
+//! [`ask`].
 
 use kube::api::PostParams;
 use serde_json::json;
@@ -18,7 +19,8 @@ pub(super) enum Wanted {
     Secondary,
 }
 
-/// Orders the role, and waits until csi-addons reports it. False: csi-addons does not manage the volumes of this site.
+/// Requests the role, and waits until csi-addons reports it. Returns `false` if csi-addons does not manage this site's
+/// volumes.
 pub(super) async fn ask(side: &Side, wanted: Wanted) -> Result<bool, StepError> {
     if wanted == Wanted::Primary {
         create_missing(side).await?;
@@ -29,7 +31,7 @@ pub(super) async fn ask(side: &Side, wanted: Wanted) -> Result<bool, StepError> 
     side.until(|| turn(side, wanted)).await.map(|()| true)
 }
 
-/// Changes the objects that ask for something else, and names one that is not there yet.
+/// Changes the objects that request another role, and names one that has not reached this one yet.
 async fn turn(side: &Side, wanted: Wanted) -> Result<Option<String>, StepError> {
     let state = if wanted == Wanted::Primary { "primary" } else { "secondary" };
     // With autoResync csi-addons deletes a healthy copy after a planned move.

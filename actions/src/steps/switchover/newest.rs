@@ -13,7 +13,7 @@ pub(super) enum Newest {
     Copy {
         of: u64,
         demotion: bool,
-        /// How many objects are here, while it is incomplete.
+        /// How many objects have arrived, while it is incomplete.
         partly: Option<u64>,
     },
     /// None, or the mark of a forced promote that did not finish.
@@ -36,7 +36,8 @@ impl Newest {
         }
     }
 
-    /// Whether this site may be primary without a loss: the other one writes no more, and all that it wrote is here.
+    /// Whether this site can become primary without a loss: the other site no longer writes, and all of its data is
+    /// here.
     pub fn has_all_of(self, other: Newest) -> bool {
         match (self, other) {
             (Newest::Copy { of, demotion: true, partly: None }, Newest::Demoted(id)) => of == id,

@@ -23,7 +23,7 @@ use crate::steps::storage::volume_replication::existing::of_claims;
 /// rbd-mirror keeps an image locked for a second or two after it has copied a demotion, and Ceph refuses a promote meanwhile.
 const LOCKED: Duration = Duration::from_secs(10);
 
-/// Takes a mirror snapshot, and waits until it is copied and the way back is open.
+/// Takes a mirror snapshot, and waits until it is copied and mirroring in the reverse direction is possible.
 pub(super) async fn catch_up(from: &Side, to: &Side) -> Result<(), StepError> {
     let by_addons = !of_claims(&from.ctx).await?.is_empty();
     for image in &from.ctx.order.images {
@@ -33,7 +33,7 @@ pub(super) async fn catch_up(from: &Side, to: &Side) -> Result<(), StepError> {
             let is = words(image, (from, source), (to, copy));
             return Err(StepError::permanent(format!("{is}: `understudy reprotect` makes a site a standby again")));
         };
-        // Where csi-addons demotes, our user of Ceph needs no right to write.
+        // If csi-addons demotes, our Ceph user needs no write permission.
         if let (Err(error), false) = (taken, by_addons) {
             if error.failure() == Failure::Transient {
                 return Err(error);
@@ -47,7 +47,7 @@ pub(super) async fn catch_up(from: &Side, to: &Side) -> Result<(), StepError> {
 }
 
 async fn behind(from: &Side, to: &Side, image: &ImageName, wanted: u64) -> Result<Option<String>, StepError> {
-    // Ceph shows no status to a user who may only read, so that of the other site is taken from ours.
+    // Ceph shows no status to a read-only user, so the other site's status is taken from ours.
     let (status, _) = if to.is_local { to } else { from }.cli().status(image).await?;
     let states = |side: &Side| if side.is_local { std::slice::from_ref(&status.state) } else { &status.peer_states };
     for (side, needed) in [(to, "up+replaying"), (from, "up+stopped")] {
@@ -91,7 +91,7 @@ pub(super) async fn until_followed(side: &Side, follower: &Side) -> Result<(), S
     until(side, follower, follows).await
 }
 
-/// Refuses if something else than this run has promoted an image at `side`, or may have.
+/// Refuses if something other than this run has promoted an image at `side`, or may have.
 pub(super) async fn is_untouched(side: &Side, origin: &Side) -> Result<(), StepError> {
     for image in &side.ctx.order.images {
         let own = patiently(|| newest(origin, image)).await?;
@@ -156,7 +156,7 @@ async fn stays_primary(side: &Side) -> Result<bool, StepError> {
     Ok(wanted && newest.iter().all(|newest| matches!(newest, Newest::Primary(_))))
 }
 
-/// csi-addons answers a refusal with force, so that it is not asked too early.
+/// csi-addons uses force if Ceph refuses, so it must not be asked too early.
 async fn until_unlocked(side: &Side, image: &ImageName) -> Result<(), StepError> {
     let mut looks = Looks::within(LOCKED);
     if matches!(newest(side, image).await?, Newest::Copy { .. }) {

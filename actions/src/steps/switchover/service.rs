@@ -36,8 +36,8 @@ pub(crate) async fn keep(side: &Side) -> Result<(), StepError> {
     save(&path(side), &object.to_string())
 }
 
-/// The same where Nexus may be stopped already. Then it is the resource that a fence has saved in `fenced`, the one of an earlier stop, or
-/// the exported one.
+/// Like [`keep`], for a Nexus that may already be stopped. It then uses the resource that a fence saved in `fenced`,
+/// that of an earlier stop, or the exported one.
 pub(crate) async fn remember(side: &Side, fenced: &Path) -> Result<(), StepError> {
     if exists(side).await? {
         return keep(side).await;
@@ -79,7 +79,7 @@ pub(super) fn kept(side: &Side) -> Result<Value, StepError> {
     })
 }
 
-/// Refuses unless a move that fails could stop Nexus at this site again, and would stop only its own.
+/// Refuses if Nexus exists at this site: a failed move must be able to stop it again, and must only stop its own.
 pub(super) async fn is_absent(side: &Side) -> Result<(), StepError> {
     let ((resource, nexus), at) = (resource(side).await?, side.name());
     let delete = format!("kubectl -n {} delete {nexus}", resource.namespace);

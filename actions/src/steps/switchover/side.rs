@@ -15,7 +15,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 const STALLED: Duration = Duration::from_secs(120);
 
 pub(crate) struct Side {
-    /// With this site as the standby site.
+    /// The context with this site as the standby site.
     pub ctx: Context,
     /// Whether the daemon runs here.
     pub is_local: bool,
@@ -47,7 +47,7 @@ impl Side {
         Cli::of_rbd(&self.rbd, self.timeout)
     }
 
-    /// Waits until `left` names nothing any more, as long as what it names keeps changing.
+    /// Waits until `left` returns `None`. It fails if the text that `left` returns stops changing.
     pub async fn until<F>(&self, left: impl Fn() -> F) -> Result<(), StepError>
     where
         F: Future<Output = Result<Option<String>, StepError>>,
@@ -55,7 +55,7 @@ impl Side {
         self.until_within(STALLED.min(self.ctx.limits().step_overdue.0), left).await
     }
 
-    /// The same, with the time after which no news is a failure.
+    /// Like [`Side::until`], with the time after which an unchanged text is a failure.
     pub async fn until_within<F>(&self, patience: Duration, left: impl Fn() -> F) -> Result<(), StepError>
     where
         F: Future<Output = Result<Option<String>, StepError>>,
@@ -65,7 +65,7 @@ impl Side {
             let text = match left().await {
                 Ok(None) => return Ok(()),
                 Ok(Some(text)) => {
-                    // What goes round in a circle makes no progress.
+                    // A text that was seen before is no progress.
                     if seen.insert(text.clone()) {
                         news = Instant::now();
                     }
@@ -78,7 +78,7 @@ impl Side {
                 return Err(StepError::permanent(format!("no progress for {} s: {text}", patience.as_secs())));
             }
             self.ctx.gate.progress(text);
-            // A run that was cancelled gets none, so that its way back need not wait for the copy.
+            // A cancelled run gets no permit. That ends the wait, so the roll-back need not wait for the copy.
             self.ctx.gate.permit().await?;
             sleep(PAUSE).await;
         }

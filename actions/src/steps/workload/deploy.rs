@@ -74,7 +74,7 @@ pub(crate) async fn until_ready(
     Wait { ctx, client, resource, bundle, ready, watched, pods }.until_ready().await
 }
 
-/// Returns when the operator reports that it could not carry out the custom resource; never, if it does not.
+/// Returns when the operator reports that it could not reconcile the custom resource. Otherwise it never returns.
 pub(crate) async fn until_failed(ctx: &Context) -> StepError {
     let at = async { load(ctx, None)?.at(ctx.standby()?).await };
     let Ok(at) = at.await else { return std::future::pending().await };
@@ -121,7 +121,7 @@ enum State {
 struct Reading {
     state: State,
     pods: Vec<Pod>,
-    /// Of the two lists.
+    /// The resource versions of the two lists.
     versions: [String; 2],
 }
 
@@ -236,7 +236,7 @@ fn failure(current: &Value) -> Option<String> {
     Some(format!("the operator reports {} ({}): {}", text("type"), text("reason"), shortened(text("message"))))
 }
 
-/// What `resource`, as it is `current`ly, still lacks; none if it is ready.
+/// What the `current` state of `resource` still lacks; `None` if it is ready.
 pub(crate) fn not_ready(ctx: &Context, resource: &CustomResource, current: &Value) -> Option<String> {
     let wanted = ctx.pair.deploy.as_ref().map_or(&[][..], |deploy| &deploy.conditions);
     if resource.is_workload() { not_running(current) } else { unmet(current, wanted) }

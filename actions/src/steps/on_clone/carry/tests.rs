@@ -6,7 +6,7 @@ use super::*;
 use crate::testing::nexus::FakeNexus;
 use crate::testing::{Gate, context, pair, secret_file};
 
-/// When the two sites parted, in seconds.
+/// When the two sites diverged, in seconds.
 const PARTED: i64 = 1_000_000;
 
 /// The old site, and the one that serves users.

@@ -48,7 +48,7 @@ impl std::fmt::Display for Records {
 pub(super) struct Change<'a> {
     pub(super) zone: &'a Name,
     pub(super) name: &'a Name,
-    /// Whose records `before` are: the name itself, or the wildcard that answers for it.
+    /// The owner of the records in `before`: the name itself, or the wildcard that covers it.
     pub(super) owner: Name,
     pub(super) before: Records,
     pub(super) to: &'a Records,
@@ -80,8 +80,8 @@ impl Change<'_> {
         message
     }
 
-    /// Deletes records that the name does not have, one of each type that the switch writes: this needs the same rights.
-    /// Had the name been switched meanwhile, this would empty it, so it has the conditions of the switch.
+    /// Deletes records that the name does not have, one of each type that the switch writes, which needs the same
+    /// permissions. It has the prerequisites of the switch, because it would empty a name that was switched meanwhile.
     ///
     /// # Source
     /// RFC 2136, section 3.4.2.4: a record that does not exist is deleted without an effect or an error.

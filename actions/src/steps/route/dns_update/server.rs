@@ -56,8 +56,8 @@ impl<'a> Server<'a> {
         Ok(Self { update, signer: signer(update)? })
     }
 
-    /// Where `name` leads in the view that the key selects. A server that takes no signed query, such as a secondary
-    /// that does not know the key, is asked without it.
+    /// Resolves `name` in the view that the key selects. A server that refuses signed queries, such as a secondary
+    /// without the key, is queried unsigned.
     pub(crate) async fn look_up(&self, name: &Name) -> Result<Found, DnsError> {
         let (server, within) = (self.update.server, self.update.timeout.0);
         match dns::look_up_signed(server, name, &self.signer, within).await {

@@ -65,7 +65,7 @@ impl RecordSet {
         self.rest.get("setIdentifier").and_then(Value::as_str).unwrap_or_default()
     }
 
-    /// In one spelling.
+    /// Its targets, normalized.
     fn values(&self) -> BTreeSet<String> {
         let spelled =
             |text: &String| text.parse::<RecordValue>().map_or_else(|_| text.clone(), |value| value.to_string());
@@ -134,7 +134,7 @@ impl Provider {
         endpoint.call(request, limit).await
     }
 
-    /// The error for an answer that is no success. `if_failed` makes that for a failure of the provider itself.
+    /// The error for an unsuccessful response. `if_failed` builds the error for a failure of the provider itself.
     fn refusal(&self, what: &str, answer: &Answer, if_failed: fn(String) -> StepError) -> StepError {
         let (status, text) = (answer.status, brief(&String::from_utf8_lossy(&answer.body)));
         let said = format!("{what}: {} answered {status} {text}", self.address());
@@ -182,7 +182,8 @@ impl Provider {
         }
     }
 
-    /// What gives the records of the standby site to each identifier, such as each carrier line of a Chinese provider.
+    /// The changes that give the standby site's records to each identifier, such as each carrier line of a Chinese
+    /// provider.
     ///
     /// - `now`: what was just read.
     /// - `first`: what the first attempt had read, if this is a later one.
@@ -237,7 +238,7 @@ impl Route for Provider {
             }
             let sets = self.sets_in(&answer.body)?;
             let mut seen = self.seen(&sets);
-            // An identifier that an interrupted attempt has deleted leaves no value by which it would be missed.
+            // An identifier that an interrupted attempt has deleted leaves no trace, so compare with the first read.
             if self.first_read(order).iter().any(|first| sets.iter().all(|set| set.identifier() != first.identifier()))
             {
                 seen.is_partial |= seen.reading.site.take().is_some();

@@ -104,7 +104,7 @@ pub(super) fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
 }
 
 impl Object {
-    /// The API server that has the object, and what messages call its site.
+    /// The API server that has the object, and the name of its site.
     fn cluster<'a>(&self, ctx: &'a ReadContext) -> Result<(&'a kube::Client, &'a str), StepError> {
         Ok(match self.with.cluster {
             Cluster::Standby => (ctx.standby()?, ctx.standby_site()),
@@ -270,7 +270,7 @@ impl Route for Object {
     }
 }
 
-/// A field as the settings have it: a list of texts with commas between them, anything but a text as JSON.
+/// A field in the form of the settings: a list of strings is joined by commas, and any other non-string is JSON.
 fn text_of(field: &Value) -> String {
     match field {
         Value::String(text) => text.clone(),

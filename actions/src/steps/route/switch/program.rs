@@ -1,4 +1,4 @@
-//! A route that a program switches: `COMMAND get` prints where it leads, `COMMAND set VALUE` leads it there.
+//! A route that a program switches: `COMMAND get` prints its value, and `COMMAND set VALUE` sets it.
 //!
 //! `set` finds what `get` has printed in `UNDERSTUDY_BEFORE`, so that it can compare. `deploy/routes` has such programs.
 

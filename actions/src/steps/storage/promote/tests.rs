@@ -575,7 +575,7 @@ fn promote_in_toolbox(site: &Site, attempt: u32) -> impl Future<Output = Result<
     async move { run(&ctx, &settings).await }
 }
 
-/// As ordered by a daemon whose recheck was long ago.
+/// Promotes as a daemon would whose recheck was long ago.
 fn promote_late(site: &Site, attempt: u32) -> impl Future<Output = Result<StepDone, StepError>> + use<> {
     let ctx = site.context_with(Step::Promote, |order| (order.attempt, order.start_before_ms) = (attempt, Some(1)));
     let settings = site.settings("");

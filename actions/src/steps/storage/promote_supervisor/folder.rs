@@ -19,13 +19,13 @@ use rustix::fs::{FlockOperation, flock};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// A daemon that checks the lock holds it for a moment itself, so the keeper tries so often ...
+/// A daemon that checks the lock holds it briefly itself, so the supervisor tries this many times ...
 const LOCK_TRIES: u32 = 200;
 
 /// ... with this much time in between.
 const LOCK_PAUSE: Duration = Duration::from_millis(5);
 
-/// No file of a folder that we read as a whole is longer.
+/// The size limit of the files that are read completely.
 const MAX_FILE_BYTES: u64 = 64 * 1024;
 
 /// A process that can be distinguished from a later one with the same number.
@@ -289,7 +289,7 @@ impl Folder {
         serde_json::from_str(&text).map(Some).map_err(io::Error::from)
     }
 
-    /// Writes the whole file or nothing; it is on disk when this returns. `false`: it existed already.
+    /// Creates the file atomically, and syncs it. Returns `false` if it already existed.
     fn write_once(&self, name: &str, what: &impl Serialize) -> io::Result<bool> {
         self.put(name, what, File::sync_all)
     }

@@ -23,7 +23,7 @@ pub(crate) async fn of_claims(ctx: &ReadContext) -> Result<Vec<Replication>, Ste
     Ok(all.into_iter().map(Replication::from).filter(is_ours).collect())
 }
 
-/// Where they are.
+/// The API of the VolumeReplications in the pair's namespace.
 pub(crate) fn api(ctx: &ReadContext) -> Result<Api<DynamicObject>, StepError> {
     Ok(collection(ctx.standby()?, &resource(), Some(&ctx.bundle()?.namespace)))
 }

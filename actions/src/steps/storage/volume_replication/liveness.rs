@@ -20,7 +20,7 @@ const LASTS: Duration = Duration::from_secs(15);
 /// A renewal is seen with at most this delay.
 const LATE: Duration = Duration::from_secs(3);
 
-/// Whether csi-addons would carry out an order.
+/// Whether csi-addons would act on a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Life {
     /// Every Lease is renewed.

@@ -1,6 +1,6 @@
 //! Parses a VolumeReplication of csi-addons, from 0.5, whose status has few fields, to 0.14.
 //!
-//! In: the object. Out: its claim, its order, and what csi-addons reports about it. Pure. Start reading at
+//! In: the object. Out: its claim, its requested state, and what csi-addons reports about it. Pure. Start reading at
 //! [`Replication::word`].
 
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
@@ -27,7 +27,7 @@ fn of_kind(kind: &str) -> ApiResource {
     ApiResource::from_gvk(&GroupVersionKind::gvk(GROUP, "v1alpha1", kind))
 }
 
-/// What csi-addons reports about the current order.
+/// What csi-addons reports about the current spec.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Word {
     /// Nothing. A promote in progress, one that hangs and a controller that is down look the same.

@@ -8,7 +8,7 @@ use understudy_config::{Pair, VolumeReplication};
 
 use super::*;
 
-/// Warnings about a csi-addons that would accept the order.
+/// Warnings about a csi-addons that would accept the request.
 ///
 /// # Errors
 /// The first fault: the promote would refuse it too.
@@ -44,7 +44,7 @@ async fn look(
             return Err(StepError::permanent(what));
         }
         Err(error @ StepError::Permanent { .. }) => return Err(error),
-        // Only we may lack the right to read it, not csi-addons.
+        // The daemon may lack the permission to read it, but csi-addons has it.
         Err(error) => warnings.push(error.whole()),
     }
     match life(client, &settings.leases, site).await {

@@ -242,7 +242,7 @@ async fn the_mirror_is_not_brought_back_into_a_promote_that_csi_addons_may_still
     bench.standby(|_| {});
     back().await.unwrap();
 
-    // An earlier run has ordered it, and was abandoned.
+    // An earlier run has requested it, and was abandoned.
     bench.standby(|object| object["spec"]["replicationState"] = json!("primary"));
     let message = permanent(back().await);
     assert!(message.contains("VolumeReplication data at sh still asks for primary"), "{message}");
@@ -443,7 +443,7 @@ pub(super) struct Bench {
 }
 
 impl Bench {
-    /// csi-addons carries out its orders.
+    /// csi-addons carries out the requests.
     pub(super) fn new() -> Self {
         Self::with(promote)
     }

@@ -9,11 +9,11 @@ use understudy_core::{LossBound, bound_after};
 use crate::Context;
 use crate::nexus::nonce::Nonce;
 
-/// So many of the newest canaries are downloaded. Those of the last half minute are expected to be empty, and each
-/// further one is older by a period of the canary probe.
+/// This many of the newest canaries are downloaded. Those of the last half minute are expected to be empty, and each
+/// further one is older by one period of the canary probe.
 const MOST_DOWNLOADS: usize = 40;
 
-/// If the probe that writes canaries runs in another daemon.
+/// The period to assume if the canary probe runs in another daemon.
 const USUAL_PERIOD: Duration = Duration::from_secs(30);
 
 /// A canary is a few hundred bytes.

@@ -14,7 +14,7 @@ use crate::{Context, Failed, StepError};
 /// Limit of one request.
 const CALL_WITHIN: Duration = Duration::from_secs(10);
 
-/// Asks until the answer is as `look` wants it, and says so.
+/// Repeats the request until the response is as configured, and describes it.
 pub(super) async fn answer(ctx: &Context, look: &HttpLook, deadline: Instant) -> Result<String, StepError> {
     let what = || format!("failed to get {}", look.url.path());
     let endpoint = Endpoint::open(Reach::from(look), CALL_WITHIN).map_err(|error| error.of_read(what()))?;
