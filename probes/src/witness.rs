@@ -201,7 +201,7 @@ impl Witness {
         }
         let testimony = signed_testimony(&self.secret, &nonce, &answer.body, answer.header(SIGNATURE))?;
         if testimony.nonce != nonce {
-            return Err("it answers another question: its nonce is not ours".into());
+            return Err("it answers another request: its nonce is not ours".into());
         }
         let is_long = |speaker: &Speaker| speaker.id.len().max(speaker.site.len()) > LONGEST_NAME;
         if testimony.speaker.as_ref().is_some_and(is_long) {

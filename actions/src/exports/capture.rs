@@ -53,7 +53,7 @@ pub async fn renew(pair: &Pair, active: &kube::Client) -> Result<Vec<Change>, Fa
         let text = text_of(&path, &objects)?;
         let unwritable = |error| {
             Fault::new(
-                format!("{} can not be renewed: {error}", path.display()),
+                format!("{} cannot be renewed: {error}", path.display()),
                 "run this as a user who may write there",
             )
         };

@@ -77,7 +77,7 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
         None if ctx.pair.restore.as_ref().is_none_or(|restore| restore.capture.is_none()) => return Ok(ctx),
         None => {
             let InUse { version, unusable, .. } = proven_by(&ctx.pair, &ctx.state, began);
-            unusable.iter().for_each(|why| tracing::error!(pair = ctx.pair.name, "a failover can not use {why}"));
+            unusable.iter().for_each(|why| tracing::error!(pair = ctx.pair.name, "a failover cannot use {why}"));
             let name = version.map_or(FILES.to_owned(), |version| version.name);
             ctx.gate.note(NOTE, format!("{} {name}", ctx.order.run)).await?;
             name

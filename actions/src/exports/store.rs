@@ -289,7 +289,7 @@ fn unwritable(path: &Path, error: &io::Error) -> Fault {
         io::ErrorKind::NotFound => "start the daemon first: its state directory is missing",
         _ => "see that the disk has room and can be written",
     };
-    Fault::new(format!("{} can not be written: {error}", path.display()), remedy)
+    Fault::new(format!("{} cannot be written: {error}", path.display()), remedy)
 }
 
 #[cfg(test)]

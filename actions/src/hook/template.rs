@@ -24,7 +24,7 @@ const SECRET: &str = "secret:";
 
 /// A body uses a variable that does not exist, or does not close one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{{{{{name}}}}} is no variable of a body; there are: {}", VARIABLES.join(", "))]
+#[error("{{{{{name}}}}} is not a variable of a body; there are: {}", VARIABLES.join(", "))]
 pub struct UnknownVariable {
     /// The text between the braces.
     pub name: String,
@@ -160,7 +160,7 @@ mod tests {
 
         assert_eq!(
             error.to_string(),
-            "{{pears}} is no variable of a body; there are: pair, site, run, step, epoch, key, event, message, before, to"
+            "{{pears}} is not a variable of a body; there are: pair, site, run, step, epoch, key, event, message, before, to"
         );
     }
 

@@ -46,7 +46,7 @@ pub(crate) async fn try_out(client: &kube::Client, namespace: &str, name: &str) 
     match tried {
         // Another daemon has renewed it since it was read, or another write has used the quota.
         Err(fault) if fault.code() != Some(409) || found.is_none() && fault.is_conflict() => Err(fault
-            .of_write(format!("lease {name} in namespace {namespace} can not be written: see limits.lease_namespace"))),
+            .of_write(format!("lease {name} in namespace {namespace} cannot be written: see limits.lease_namespace"))),
         _ => Ok(format!("{namespace}/{name} can be written")),
     }
 }
@@ -252,7 +252,7 @@ impl LeaseKeeper {
         }
         match epoch_of(&lease)? {
             known if known > epoch => {
-                Err(format!("lease {name} is at epoch {known}, but this order is of epoch {epoch}"))
+                Err(format!("lease {name} is at epoch {known}, but this step is of epoch {epoch}"))
             }
             known => Ok((known < epoch).then_some(lease)),
         }
@@ -294,7 +294,7 @@ fn holder_of(lease: &Lease) -> &str {
 /// The epoch in the lease; 0 if there is none.
 fn epoch_of(lease: &Lease) -> Result<u64, String> {
     let Some(text) = lease.metadata.annotations.as_ref().and_then(|all| all.get(EPOCH)) else { return Ok(0) };
-    text.parse().map_err(|_| format!("the lease's annotation {EPOCH} is no number: {text:?}"))
+    text.parse().map_err(|_| format!("the lease's annotation {EPOCH} is not a number: {text:?}"))
 }
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ const KINDS: [&str; 5] = ["Namespace", "Secret", "ConfigMap", VOLUME, CLAIM];
 
 /// Measured on csi-addons 0.12 with Ceph 16, although nothing had diverged.
 pub(crate) const AUTO_RESYNC: &str = "autoResync: true destroys the healthy copy in every planned move: the demoted side \
-                                      deletes its image and copies all of it anew; set it to false at both sites";
+                                      deletes its image and copies all of it again; set it to false at both sites";
 
 /// What is restored at the standby site.
 #[derive(Debug)]
@@ -95,7 +95,7 @@ impl Claim {
     pub(crate) fn make_static(&mut self, image: &str) -> Result<(), Fault> {
         let volume = &mut self.volume;
         let Some(csi) = volume.object.pointer_mut("/spec/csi").and_then(Value::as_object_mut) else {
-            let message = "the volume is not one of ceph-csi, so that it can not lead to another image";
+            let message = "the volume is not one of ceph-csi, so it cannot be pointed at another image";
             return Err(Fault::new(message, "export it with kubectl get pv … -o yaml, or set takeover: promote"));
         };
         for secret in ["controllerPublishSecretRef", "controllerExpandSecretRef", "nodeExpandSecretRef"] {

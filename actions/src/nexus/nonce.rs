@@ -50,7 +50,7 @@ impl Nonce {
     /// As a note.
     pub(crate) fn note(&self) -> Result<String, StepError> {
         serde_json::to_string(self)
-            .map_err(|source| StepError::permanent("the nonce artifact can not be written down").because(source))
+            .map_err(|source| StepError::permanent("the nonce artifact cannot be written down").because(source))
     }
 
     /// Whether `path` may belong to such an artifact.

@@ -22,7 +22,7 @@ pub(crate) async fn freeze(ctx: &Context, api: &NexusApi) -> Result<(), StepErro
         ReadOnly::Frozen { .. } => Ok(()),
         ReadOnly::Absent => Err(StepError::permanent("this Nexus has no read-only mode")),
         ReadOnly::Off | ReadOnly::ByTask => {
-            Err(StepError::transient("Nexus was told to be read-only, and does not say so"))
+            Err(StepError::transient("Nexus was set to read-only, but does not report it"))
         }
     }
 }
@@ -40,7 +40,7 @@ pub(crate) async fn release(ctx: &Context, api: &NexusApi) -> Result<(), StepErr
     let permit = ctx.gate.permit().await?;
     api.release(permit.remaining()).await.map_err(|error| of_order("failed to end the read-only mode", error))?;
     match state(api).await? {
-        ReadOnly::Frozen { .. } => Err(StepError::transient("Nexus was told to take writes, and is still read-only")),
+        ReadOnly::Frozen { .. } => Err(StepError::transient("Nexus was released, but is still read-only")),
         ReadOnly::Absent | ReadOnly::Off | ReadOnly::ByTask => Ok(()),
     }
 }

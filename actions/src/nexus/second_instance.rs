@@ -78,7 +78,7 @@ pub(crate) async fn refusal(pair: &Pair, site: &str, active: &kube::Client, stat
     if now != before
         && let Err(error) = save(&path, &serde_json::json!(now).to_string())
     {
-        tracing::warn!(cause = %error.whole(), "failed to store what stands against a second Nexus");
+        tracing::warn!(cause = %error.whole(), "failed to store why no second Nexus may run");
     }
     now.into_iter().next().map(|(name, why)| if name == "licence" { why } else { shared(&why) })
 }
@@ -125,14 +125,14 @@ async fn blob_stores(api: &NexusApi, pod: Option<&Layout>) -> Result<Fit, NexusE
     // The members of a group are listed, too.
     if let Some(BlobStore { name, sort }) = stores.iter().find(|store| !matches!(store.sort.as_str(), "File" | "Group"))
     {
-        return Ok(Fit::No(format!("blob store {name} lies in {sort}")));
+        return Ok(Fit::No(format!("blob store {name} is in {sort}")));
     }
     let Some(pod) = pod else {
         return Ok(Fit::Unknown("no running pod of Nexus shows where its volume is mounted".into()));
     };
     for BlobStore { name, .. } in stores.iter().filter(|store| store.sort == "File") {
         if let Some(path) = pod.outside_the_volume(&api.path_of_blob_store(name).await?) {
-            return Ok(Fit::No(format!("blob store {name} lies in {}, outside the volume", path.display())));
+            return Ok(Fit::No(format!("blob store {name} is in {}, outside the volume", path.display())));
         }
     }
     Ok(Fit::Yes("all of them are on the volume".into()))

@@ -125,7 +125,7 @@ fn to_alertmanager(to: &Alertmanager, words: &Message) -> Result<Call, WebhookEr
 /// [`WebhookError::Unusable`], which names the place of the secret and never the secret.
 pub fn address(name: &str, room: &Room) -> Result<Url, WebhookError> {
     let text = room.url.read().map_err(|source| unusable(name, source))?;
-    let no_url = || format!("secret {} is no URL: put the whole address there that the chat service shows", room.url);
+    let no_url = || format!("secret {} is not a URL: put the full address there that the chat service shows", room.url);
     text.expose_secret().parse().map_err(|_| unusable(name, no_url()))
 }
 

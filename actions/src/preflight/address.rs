@@ -44,7 +44,7 @@ fn judged(address: SocketAddr, site: &str, connected: io::Result<()>) -> CheckRe
             CheckResult::ok(format!("a machine has {}", address.ip()))
         }
         Err(error) => CheckResult::warning(format!(
-            "no machine answers at {address}, to which a failover leads users: {error}. That is right if a Service at {site} gets the \
+            "no machine answers at {address}, to which a failover routes traffic: {error}. That is right if a Service at {site} gets the \
              address only then; else correct the address of Nexus at {site}"
         )),
     }

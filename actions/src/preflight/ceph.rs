@@ -60,7 +60,7 @@ async fn read_only(cli: &Cli<'_>, settings: &Rbd, site: &str) -> Result<Option<S
 async fn blocklist(cli: &Cli<'_>, site: &str) -> CheckResult {
     match answer(cli.blocklist_remove(NOBODY)).await {
         Ok(_) => CheckResult::ok(
-            "the user may remove from it; whether it may add to it can not be tried without doing so".into(),
+            "the user may remove from it; whether it may add to it cannot be tried without doing so".into(),
         ),
         Err(error) if error.code() == Some(EACCES) => CheckResult::warning(format!(
             "the user may not remove from the blocklist of {site}, so that rbd-mirror stays off after a failover: give it mon \

@@ -32,7 +32,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     clocks.extend(ctx.standby.iter().map(|client| (standby, Box::pin(of_api_server(client)) as Asked<'_>)));
     let read = join_all(clocks.into_iter().map(async |(site, asked)| Some((site, ahead(asked).await?)))).await;
     let Some((site, ahead)) = read.into_iter().flatten().max_by_key(|(_, ahead)| ahead.abs()) else {
-        return vec![CheckResult::skipped("neither site tells its time".into()).named("clocks")];
+        return vec![CheckResult::skipped("neither site reports its time".into()).named("clocks")];
     };
     vec![judged(site, ahead, ctx.pair.rpo_max.0).named("clocks")]
 }

@@ -91,7 +91,7 @@ async fn fence(ctx: &ReadContext, api: &NexusApi) -> CheckResult {
     let site = ctx.active_site();
     match api.read_only().await {
         Ok(ReadOnly::Absent) => {}
-        Ok(_) => return CheckResult::ok(format!("Nexus at {site} is made read-only, and goes on serving downloads")),
+        Ok(_) => return CheckResult::ok(format!("Nexus at {site} is made read-only, and keeps serving downloads")),
         Err(error) => return CheckResult::skipped(error.to_string()),
     }
     let absent = format!("Nexus at {site} has no read-only mode");

@@ -25,7 +25,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
             Notify::Alertmanager(one) => answers(reach(one.url(), one.0.ca.as_deref(), one.0.proxy.as_ref())).await,
             Notify::Chat(_, room) => match notify::address(room) {
                 Ok(url) => answers(reach(&url, room.ca.as_deref(), room.proxy.as_ref())).await,
-                Err(error) => CheckResult::warning(format!("nobody would be told by it: {}", chain(&error))),
+                Err(error) => CheckResult::warning(format!("notices would not be delivered: {}", chain(&error))),
             },
             Notify::Pagerduty(service) => {
                 answers(reach(&service.url, service.ca.as_deref(), service.proxy.as_ref())).await
@@ -47,7 +47,7 @@ async fn answers(reach: Reach<'_>) -> CheckResult {
         Ok(()) | Err(HttpError::TooLong { .. }) => {
             CheckResult::ok("it answers; `understudy notify test` shows whether it takes a message".into())
         }
-        Err(error) => CheckResult::warning(format!("nobody would be told by it: {}", chain(&error))),
+        Err(error) => CheckResult::warning(format!("notices would not be delivered: {}", chain(&error))),
     }
 }
 

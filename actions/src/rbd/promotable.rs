@@ -48,7 +48,7 @@ fn not_half_demoted(ctx: &Context, facts: &ImageFacts) -> Result<(), StepError> 
     let image = &facts.image;
     let progress = facts.progress.map_or_else(String::new, |(copied, of)| format!(", {copied} of {of} objects so far"));
     let then = match ctx.order.step == Step::Promote || has_begun(ctx) {
-        true => "abandon this run, which starts rbd-mirror again, wait until the copy is complete, and order a new one",
+        true => "abandon this run, which starts rbd-mirror again, wait until the copy is complete, and start a new one",
         false => "wait until the copy is complete, then retry",
     };
     Err(StepError::permanent(format!(
@@ -79,7 +79,7 @@ async fn crashes_nothing(ctx: &Context, cli: &Cli<'_>, facts: &ImageFacts) -> Re
         }
     };
     Err(StepError::permanent(format!(
-        "snapshot {} of {image} lies between the copy under way and the last complete one, where a forced promote crashes in each \
+        "snapshot {} of {image} is between the copy in progress and the last complete one, where a forced promote crashes in each \
          client of Ceph before 18.2.5 and 19.2.3; {remedy}. For other ways see {MANUAL}. Never run `rbd mirror image disable \
          --force {image}`: it crashes too, and leaves mirroring half disabled",
         snapshot.name

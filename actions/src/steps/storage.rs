@@ -166,7 +166,7 @@ fn no_storage(ctx: &Context) -> StepError {
 fn mirrored(ctx: &Context) -> Result<&Rbd, StepError> {
     ctx.pair.storage.rbd().ok_or_else(|| {
         StepError::permanent(format!(
-            "storage by hooks has no step {}: the settings changed while the run was under way",
+            "storage by hooks has no step {}: the settings changed while the run was in progress",
             ctx.order.step
         ))
     })

@@ -82,7 +82,7 @@ async fn a_provider_of_external_dns_that_reports_success_and_changes_nothing_is_
     let (failure, message) = failed(example::switch(&settings, Arc::default()).await);
 
     assert_eq!(failure, Failure::Unknown);
-    assert!(message.contains("it still leads to 10.1.0.20"), "{message}");
+    assert!(message.contains("it still points to 10.1.0.20"), "{message}");
 }
 
 /// Both clients: two carrier lines and a disabled record, in files. The first write to the second line fails.
@@ -128,7 +128,7 @@ async fn the_programs_for_alibaba_and_tencent_switch_every_line_and_finish_after
         detail(run(again.clone()).await);
 
         assert_eq!(failure, Failure::Unknown, "{message}");
-        assert!(by_a_stranger.contains("leads to 10.1.0.20,10.2.0.20, which is neither"), "{by_a_stranger}");
+        assert!(by_a_stranger.contains("points to 10.1.0.20,10.2.0.20, which is neither"), "{by_a_stranger}");
         assert_eq!(["1", "2", "3"].map(read), [B, B, OTHER]);
         assert_eq!(read("calls").lines().skip(1).collect::<Vec<_>>(), [last_call]);
         assert_eq!(understudy_actions::route::current::now(&again).await.ttl, Some(Duration::from_secs(600)));

@@ -18,9 +18,9 @@ async fn a_real_server_switches_with_the_right_key_and_a_second_time_changes_not
     let first = Update::at(bind.address).run().await;
     let second = Update::at(bind.address).run().await;
 
-    let expected = "nexus.example.net. led to 10.1.0.20 (ttl 4 s) and leads to 10.2.0.20 (ttl 4 s) now";
+    let expected = "nexus.example.net. pointed to 10.1.0.20 (ttl 4 s) and points to 10.2.0.20 (ttl 4 s) now";
     assert_eq!(detail(first), expected);
-    assert_eq!(detail(second), "nexus.example.net. leads to 10.2.0.20 already");
+    assert_eq!(detail(second), "nexus.example.net. points to 10.2.0.20 already");
     assert_eq!(bind.addresses(), [B]);
 }
 
@@ -146,9 +146,9 @@ async fn a_name_that_leads_elsewhere_stops_the_step_before_it_asks_for_leave() {
     let (_, nothing) = failed(Update { name: "nobody", ..Update::at(bind.address) }.run_with(gate.clone()).await);
 
     assert_eq!(failure, Failure::Permanent);
-    assert!(stale.contains("leads to 10.3.0.20, which is neither gz (10.1.0.20) nor sh (10.2.0.20)"), "{stale}");
-    assert!(alias.contains("leads to alias of nexus.example.net."), "{alias}");
-    assert!(nothing.contains("leads to nothing"), "{nothing}");
+    assert!(stale.contains("points to 10.3.0.20, which is neither gz (10.1.0.20) nor sh (10.2.0.20)"), "{stale}");
+    assert!(alias.contains("points to alias of nexus.example.net."), "{alias}");
+    assert!(nothing.contains("points to nothing"), "{nothing}");
     assert_eq!(gate.permits(), 0);
     assert_eq!(bind.addresses(), [OTHER]);
 }
@@ -191,7 +191,7 @@ async fn a_second_writer_who_switched_to_b_himself_has_done_the_work() {
     let again = detail(Update::at(bind.address).run().await);
 
     assert_eq!(failure, Failure::Transient);
-    assert_eq!(again, "nexus.example.net. leads to 10.2.0.20 already");
+    assert_eq!(again, "nexus.example.net. points to 10.2.0.20 already");
 }
 
 #[tokio::test]
@@ -209,7 +209,7 @@ async fn an_update_whose_answer_is_lost_is_unknown_and_the_next_try_finds_it_don
 
     assert_eq!(failure, Failure::Unknown, "{message}");
     assert!(message.contains("no answer from the DNS server"), "{message}");
-    assert_eq!(again, "nexus.example.net. leads to 10.2.0.20 already");
+    assert_eq!(again, "nexus.example.net. points to 10.2.0.20 already");
 }
 
 #[tokio::test]

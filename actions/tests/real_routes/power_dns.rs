@@ -29,7 +29,7 @@ async fn power_dns_is_switched_by_its_api_and_proven_past_a_cache_and_a_second_t
     let second = detail(switch(&settings.text, gate.clone()).await);
 
     let (before, after) = (records(A), records(B));
-    assert!(first.contains(&format!("led to {before} and leads to {after} now")), "{first}");
+    assert!(first.contains(&format!("pointed to {before} and points to {after} now")), "{first}");
     assert!(proof.contains(&format!("resolver {} answers with the address of sh", cache.address)), "{proof}");
     assert!(second.contains("already"), "{second}");
     assert_eq!(gate.permits(), 0);
@@ -110,8 +110,8 @@ async fn power_dns_takes_a_dns_update_and_a_second_time_changes_nothing() {
     let first = detail(Update::at(power.server.address).run().await);
     let second = detail(Update::at(power.server.address).run().await);
 
-    assert_eq!(first, "nexus.example.net. led to 10.1.0.20 (ttl 4 s) and leads to 10.2.0.20 (ttl 4 s) now");
-    assert_eq!(second, "nexus.example.net. leads to 10.2.0.20 already");
+    assert_eq!(first, "nexus.example.net. pointed to 10.1.0.20 (ttl 4 s) and points to 10.2.0.20 (ttl 4 s) now");
+    assert_eq!(second, "nexus.example.net. points to 10.2.0.20 already");
     assert_eq!(power.server.addresses(), [B]);
 }
 

@@ -117,7 +117,7 @@ async fn a_name_that_the_provider_does_not_have_is_never_created() {
     let (failure, message) = failed(example::switch(&settings(address, [A, B]), Arc::default()).await);
 
     assert_eq!(failure, Failure::Permanent);
-    assert!(message.starts_with("nexus.example.net leads to nothing"), "{message}");
+    assert!(message.starts_with("nexus.example.net points to nothing"), "{message}");
     assert_eq!(records(address), [Value::Null; 0]);
 }
 

@@ -27,9 +27,9 @@ async fn users_are_led_to_b_and_a_second_time_changes_nothing_and_a_restart_keep
         let second = detail(switch(&settings.text, gate.clone()).await);
         proxy.kill_and_start_again().await;
 
-        assert!(first.contains("led to primary-a and leads to standby-b now"), "{kind:?}: {first}");
+        assert!(first.contains("pointed to primary-a and points to standby-b now"), "{kind:?}: {first}");
         assert_eq!(after.as_deref(), Some("standby-b"), "{kind:?}");
-        assert!(second.contains("leads to standby-b already"), "{kind:?}: {second}");
+        assert!(second.contains("points to standby-b already"), "{kind:?}: {second}");
         assert_eq!(gate.permits(), 0, "{kind:?}");
         assert_eq!(proxy.leads_to().as_deref(), Some("standby-b"), "{kind:?} after a restart");
     }
@@ -96,7 +96,7 @@ async fn a_proxy_that_leads_elsewhere_stops_the_step_before_it_asks_for_leave() 
         let (failure, message) = failed(switch(&proxy.example().text, gate.clone()).await);
 
         assert_eq!(failure, Failure::Permanent, "{kind:?}");
-        assert!(message.contains("leads to \"maintenance\", which is neither gz"), "{kind:?}: {message}");
+        assert!(message.contains("points to \"maintenance\", which is neither gz"), "{kind:?}: {message}");
         assert_eq!(gate.permits(), 0, "{kind:?}");
         // Users reach no site, and in particular not the old one.
         assert_eq!(proxy.leads_to(), None, "{kind:?}");
@@ -116,7 +116,7 @@ async fn a_second_writer_between_read_and_write_wins_at_the_hook() {
         let again = failed(switch(&settings.text, Arc::default()).await);
 
         assert_eq!(failure, Failure::Transient, "{kind:?}: {message}");
-        assert!(message.contains("it leads to maintenance, and not to primary-a any more"), "{kind:?}: {message}");
+        assert!(message.contains("it points to maintenance, and not to primary-a any more"), "{kind:?}: {message}");
         assert_eq!(again.0, Failure::Permanent, "{kind:?}: {}", again.1);
         assert_eq!(proxy.leads_to(), None, "{kind:?}");
     }

@@ -126,7 +126,7 @@ async fn an_alias_that_the_settings_do_not_name_is_replaced_and_its_target_is_le
     let said = settings.switch_and_prove().await;
 
     assert!(tried.contains("route-0: Ok") && tried.contains("write from: [ingress.example.net.]"), "{tried}");
-    assert!(said.ends_with("leads to 10.2.0.20 (ttl 30 s) now"), "{said}");
+    assert!(said.ends_with("points to 10.2.0.20 (ttl 30 s) now"), "{said}");
     assert_eq!([bind.addresses(), dig(bind.address, "ingress.example.net", "A")], [[B], [A]]);
 }
 
@@ -261,7 +261,7 @@ async fn if_the_second_name_cannot_be_switched_the_message_says_which_name_leads
 
     let (failure, message) = failed(step(Step::Route(1), &settings.text, Arc::default()).await);
 
-    let expected = "the route is only partly switched (nexus.example.net leads to sh; docker.example.net leads to gz): \
+    let expected = "the route is only partly switched (nexus.example.net points to sh; docker.example.net points to gz): \
         failed to update docker.example.net.";
     assert_eq!(failure, Failure::Permanent);
     assert!(message.starts_with(expected), "{message}");

@@ -201,7 +201,7 @@ async fn by_tcp(server: SocketAddr, question: &Message, deadline: Instant) -> Re
 fn answer_to(server: SocketAddr, question: &Message, bytes: &[u8]) -> Result<Message, DnsError> {
     let answer = decode(server, bytes)?;
     if !answers(&answer, question) {
-        return Err(DnsError::Garbled { server, why: "it is the answer to another question".into() });
+        return Err(DnsError::Garbled { server, why: "it is the answer to another query".into() });
     }
     Ok(answer)
 }

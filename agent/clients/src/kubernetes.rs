@@ -56,7 +56,7 @@ pub enum KubeClientError {
     #[error("kubeconfig {path} is not usable: try `kubectl --kubeconfig {path} get --raw /version`")]
     Unusable { path: PathBuf, source: Box<dyn std::error::Error + Send + Sync> },
     /// Correct the variable. For example, `kube` rejects empty entries.
-    #[error("the environment's NO_PROXY can not be used: write names, addresses and networks with a comma between two")]
+    #[error("the environment's NO_PROXY cannot be used: write names, addresses and networks with a comma between two")]
     NoProxy(#[source] NoProxyError),
     /// The daemon does not run in a pod, or the pod has no service account.
     #[error("no service account of a pod found: run in a cluster, or name a kubeconfig")]

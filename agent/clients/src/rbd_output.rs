@@ -33,7 +33,7 @@ fn parse_object<T: DeserializeOwned>(what: &'static str, json: &[u8]) -> Result<
     if json.trim_ascii_start().starts_with(b"{") {
         parse(what, json)
     } else {
-        Err(Unreadable { what, why: "it is no object".into() })
+        Err(Unreadable { what, why: "it is not an object".into() })
     }
 }
 
@@ -284,7 +284,7 @@ pub fn pool_status(json: &[u8]) -> Result<PoolStatus, Unreadable> {
     let daemons = raw.daemons.iter().chain(raw.images.iter().filter_map(|image| image.daemon_service.as_ref()));
     // Right after its start a daemon is listed, and has not reported its number yet.
     let told = daemons.map(|daemon| daemon.instance_id.as_str()).filter(|id| !id.is_empty());
-    let no_number = |id| Unreadable { what: WHAT, why: format!("instance_id {:?} is no number", brief(id)) };
+    let no_number = |id| Unreadable { what: WHAT, why: format!("instance_id {:?} is not a number", brief(id)) };
     let instance_ids = told.map(|id| id.parse().map_err(|_| no_number(id))).collect::<Result<_, _>>()?;
     Ok(PoolStatus { daemon_health: raw.summary.daemon_health, instance_ids })
 }
@@ -348,7 +348,7 @@ pub fn blocklist(json: &[u8]) -> Result<Vec<String>, Unreadable> {
     };
     match (clients.and_then(|list| texts(list, "addr")), ranges.map(|list| texts(list, "range"))) {
         (Some(clients), None | Some(Some(_))) => Ok(clients),
-        _ => Err(unreadable("it is no list of clients, with or without one of ranges".into())),
+        _ => Err(unreadable("it is not a list of clients, with or without one of ranges".into())),
     }
 }
 

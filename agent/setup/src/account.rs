@@ -132,7 +132,7 @@ async fn call(
 ) -> Result<(StatusCode, Value)> {
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
     let query: Vec<(&str, &str)> = query.split_once('=').into_iter().collect();
-    let endpoint = Endpoint::open(Reach::from(place), WITHIN).context("Nexus can not be called")?;
+    let endpoint = Endpoint::open(Reach::from(place), WITHIN).context("Nexus cannot be called")?;
     let mut request = endpoint.request_below(method, path, &query);
     if let Some(body) = &body {
         request = request.json(body);

@@ -46,7 +46,7 @@ impl Cluster {
     /// If it can not be used.
     pub async fn open(path: &Path, context: Option<&str>) -> Result<Self> {
         tls::install_provider();
-        let named = || format!("kubeconfig {} can not be used", path.display());
+        let named = || format!("kubeconfig {} cannot be used", path.display());
         let kubeconfig = Kubeconfig::read_from(path).with_context(named)?;
         let options = KubeConfigOptions { context: context.map(str::to_owned), ..KubeConfigOptions::default() };
         let mut config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await.with_context(named)?;
@@ -127,7 +127,7 @@ impl Cluster {
         }
         self.name.iter().for_each(|name| cluster["tls-server-name"] = json!(name));
         self.proxy.iter().for_each(|proxy| cluster["proxy-url"] = json!(proxy));
-        let token = String::from_utf8(token).context("the token is no text")?;
+        let token = String::from_utf8(token).context("the token is not text")?;
         let kubeconfig = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": "site",
             "contexts": [{ "name": "site", "context": { "cluster": "site", "user": "understudy" } }],

@@ -33,7 +33,7 @@ pub fn make_private(path: &Path) -> Result<()> {
         .recursive(true)
         .mode(0o750)
         .create(path)
-        .with_context(|| format!("{} can not be made", path.display()))
+        .with_context(|| format!("{} cannot be made", path.display()))
 }
 
 impl Folder {
@@ -55,7 +55,7 @@ impl Folder {
             return Ok(());
         }
         state_file::replace(&path, content.as_bytes(), 0o640)
-            .with_context(|| format!("{} can not be written", path.display()))
+            .with_context(|| format!("{} cannot be written", path.display()))
     }
 
     /// Writes a file that users may edit. If it has been edited, it is kept.

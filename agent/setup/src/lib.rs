@@ -235,11 +235,12 @@ async fn ask(
     }
     let route = route::choose(host, offered, wanted, person, missing, say).await?;
     if wanted.notify.is_empty() {
-        let answer = person.text("The URL of Alertmanager, of a chat room's webhook or of another one, to page you")?;
+        let answer =
+            person.text("The URL of Alertmanager, of a chat room's webhook or of another webhook, for alerts")?;
         wanted.notify.extend(answer.map(|url| url.parse()).transpose()?);
     }
     if wanted.notify.is_empty() {
-        missing.push("somebody who is told: use --notify URL, or add `notify` to the settings".into());
+        missing.push("a receiver for alerts: use --notify URL, or add `notify` to the settings".into());
     }
     Ok(route)
 }
@@ -254,7 +255,7 @@ fn write(folder: &Folder, own: &Settings, wanted: &Wanted, tsig: Option<&Key>, s
     }
     if let Put::Beside { new, diff } = folder.put("understudy.yaml", &own.text())? {
         let path = folder.path.join("understudy.yaml");
-        say(&format!("{} was edited, and stays as it is. What is new lies in {}:", path.display(), new.display()));
+        say(&format!("{} was edited, and stays as it is. The new content is in {}:", path.display(), new.display()));
         diff.lines().for_each(|line| say(&format!("  {line}")));
     }
     Ok(())

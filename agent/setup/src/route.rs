@@ -225,7 +225,7 @@ fn kind(
     let answer = person.text(&format!(
         "How is {host} switched? dns-update, dns-endpoint, external-dns (its provider beside the daemon, for cloud DNS) or later [{usual}]"
     ))?;
-    answer.as_deref().unwrap_or(usual).parse().map_err(|why| anyhow!("this is no kind of route: {why}"))
+    answer.as_deref().unwrap_or(usual).parse().map_err(|why| anyhow!("unknown kind of route: {why}"))
 }
 
 fn key(wanted: &Wanted, person: &Person) -> Result<Option<Key>> {
@@ -247,7 +247,7 @@ fn route_to((host, now): &(&str, Records), wanted: &Wanted, person: &Person) -> 
         return Ok(wanted.route_to.clone());
     }
     let answer = person.text(&format!(
-        "{host} leads to {} now. The host name or the addresses that it shall lead to at {} [the address of Nexus there]",
+        "{host} points to {} now. The host name or the addresses that it should point to at {} [the address of Nexus there]",
         now.own(),
         wanted.standby.name
     ))?;
@@ -267,7 +267,9 @@ fn without_target(records: &Records, all: &[(&str, Records)], active: Option<IpA
     let is_same_place = records.own() == all[0].1.own() || active.is_some_and(|ip| records.addresses.contains(&ip));
     let elsewhere = || {
         let own = records.own();
-        format!("leads to {own}, unlike the public name: it stays at {site} in a failover unless you add it to `route`")
+        format!(
+            "points to {own}, unlike the public name: it stays at {site} in a failover unless you add it to `route`"
+        )
     };
     (!is_same_place).then(elsewhere)
 }
@@ -316,7 +318,7 @@ mod tests {
             (records(None, &["10.1.0.20"]), None),
             (records(Some("ingress.example.net"), &["10.1.0.20"]), None),
             (records(Some("nexus.example.net"), &["10.1.0.20"]), Some("is a CNAME of nexus.example.net")),
-            (records(None, &["10.1.0.99"]), Some("leads to 10.1.0.99, unlike the public name: it stays at gz")),
+            (records(None, &["10.1.0.99"]), Some("points to 10.1.0.99, unlike the public name: it stays at gz")),
             (records(None, &[]), Some("is not in the DNS")),
         ] {
             let why = without_target(&records, &all, sites()[0], "gz");

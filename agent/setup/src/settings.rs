@@ -193,7 +193,7 @@ impl Settings {
                 .into(),
         );
         line(format!("here: {}", quoted(&self.here)));
-        line(remarked("mode: confirm", "you are asked before a failover; observe takes no snapshots and only pages"));
+        line(remarked("mode: confirm", "you are asked before a failover; observe takes no snapshots and only alerts"));
         line("sites:".into());
         for site in &self.sites {
             let name = quoted(&site.name);
@@ -233,7 +233,7 @@ impl Settings {
         let notify: Vec<String> = self.notify.iter().enumerate().map(|(n, url)| receivers::written(n, url)).collect();
         if notify.is_empty() {
             line(
-                "# notify: [{ alertmanager: 'http://alertmanager.example.org:9093' }]   # who is paged and asked"
+                "# notify: [{ alertmanager: 'http://alertmanager.example.org:9093' }]   # who gets alerts and approval requests"
                     .into(),
             );
         } else {

@@ -37,7 +37,7 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, why: &anyhow::Error, sa
         );
     };
     let mut missing = vec![format!(
-        "what only {there} can tell: the volumes, the exported objects and the accounts there. Run this again when it answers, or follow \
+        "what must be read from {there}: the volumes, the exported objects and the accounts there. Run this again when it answers, or follow \
          docs/by-hand.md"
     )];
     let host = url.host_str().unwrap_or_default().to_owned();

@@ -197,7 +197,7 @@ fn volume_of(claim: &Value, volume: &Value) -> Result<Volume> {
     let csi = &volume["spec"]["csi"];
     let is_of_ceph = text(csi, "/driver").is_some_and(|driver| driver.contains("rbd"));
     let Some(image) = ceph_csi::image_of(volume).filter(|_| is_of_ceph) else {
-        let why = "is no volume of ceph-csi: describe its storage by `hooks`, as config/example.yaml has it";
+        let why = "is not a volume of ceph-csi: describe its storage by `hooks`, as config/example.yaml has it";
         bail!("{} {why}", name_of(volume));
     };
     let attribute = |name: &str| csi["volumeAttributes"][name].as_str().map(str::to_owned);

@@ -148,8 +148,8 @@ fn room(files: &mut Files, room: &Room, at: &Key) {
     if let Some(found) = read(files, "address", &room.url, &url)
         && !found.expose_secret().parse::<url::Url>().is_ok_and(|url| matches!(url.scheme(), "http" | "https"))
     {
-        let remedy = "put the whole address there that the chat service shows for its webhook";
-        files.error(&url, format!("{SECRET}{} is no address of a chat room", room.url), remedy);
+        let remedy = "put the full address there that the chat service shows for its webhook";
+        files.error(&url, format!("{SECRET}{} is not an address of a chat room", room.url), remedy);
     }
     room.secret.iter().for_each(|reference| secret(files, reference, &at.key("secret")));
     certificates(files, &room.ca, at);
@@ -257,7 +257,7 @@ fn tsig(files: &mut Files, reference: &SecretRef, key: &Key) {
 fn signing_secret(files: &mut Files, reference: &SecretRef, key: &Key) {
     let Some(secret) = read(files, "signing", reference, key) else { return };
     if secret.expose_secret().strip_prefix("whsec_").is_some_and(|encoded| !is_base64(encoded)) {
-        let remedy = "copy the whole secret of the receiver anew, or write one without whsec_ at both ends";
+        let remedy = "copy the receiver's complete secret again, or write one without whsec_ at both ends";
         files.error(key, format!("{SECRET}{reference} begins with whsec_ and is not base64 after it"), remedy);
     }
 }
@@ -349,7 +349,7 @@ fn program(files: &mut Files, command: &[String], key: &Key) {
         Ok(_) => {
             files.error(
                 key,
-                format!("{FILE}{program} is no program"),
+                format!("{FILE}{program} is not a program"),
                 format!("run chmod +x {program}, or correct the path"),
             );
         }

@@ -95,7 +95,7 @@ impl<'a> Lint<'a> {
     /// Checks that a timeout is not zero.
     pub(super) fn more_than_zero(&mut self, key: &Key, time: Span) {
         if time.0.is_zero() {
-            self.error(key, "0s are over before anything can happen", "write more, or remove the key");
+            self.error(key, "0s leaves no time for anything to happen", "write more, or remove the key");
         }
     }
 
@@ -104,7 +104,7 @@ impl<'a> Lint<'a> {
         let clusters = &self.config().clusters;
         let cluster = if which == Which::Primary { &clusters.primary } else { &clusters.standby };
         if cluster.is_none() {
-            let message = format!("nothing says how to reach the cluster of {}", self.site(which));
+            let message = format!("the settings do not say how to reach the cluster of {}", self.site(which));
             self.error(key, message, format!("add clusters: {{ {}: {{ kubeconfig: PATH }} }}", which.name()));
         }
     }

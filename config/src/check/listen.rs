@@ -71,7 +71,7 @@ fn check_pairs(lint: &mut Lint<'_>) {
     lint.unique(lint.pairs().map(|(pair, at)| (pair.name.as_str(), at.key("name"))));
     for (pair, at) in lint.pairs() {
         if !is_label(&pair.name) {
-            let message = format!("{:?} can not be part of the name of a run, a Lease or a metric", pair.name);
+            let message = format!("{:?} cannot be part of the name of a run, a Lease or a metric", pair.name);
             lint.error(
                 &at.key("name"),
                 message,
@@ -94,7 +94,7 @@ fn check_api(lint: &mut Lint<'_>) {
     match (&listen.tls, listen.tokens.is_empty()) {
         (None, false) if open => lint.error(
             &at,
-            format!("tokens would cross the network in clear text, since {} is no loopback address", listen.address),
+            format!("tokens would cross the network in clear text, since {} is not a loopback address", listen.address),
             "add tls, or listen on 127.0.0.1",
         ),
         (None, false) => lint.error(
@@ -115,7 +115,7 @@ fn check_api(lint: &mut Lint<'_>) {
 fn check_login_proxy(lint: &mut Lint<'_>, listen: &Listen, at: &Key) {
     let Some(proxy) = &listen.login_proxy else { return };
     if listen.tls.is_none() {
-        lint.error(at, "the page is only served over TLS", "add listen.tls, and let the proxy forward over https");
+        lint.error(at, "the web UI is only served over TLS", "add listen.tls, and let the proxy forward over https");
     }
     if proxy.from.is_empty() {
         lint.error(&at.key("from"), "no proxy is named", "write the address that it connects from");
@@ -124,7 +124,7 @@ fn check_login_proxy(lint: &mut Lint<'_>, listen: &Listen, at: &Key) {
         |name: &String| !name.is_empty() && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b));
     for (key, header) in [("user_header", Some(&proxy.user_header)), ("groups_header", proxy.groups_header.as_ref())] {
         if !header.is_none_or(is_name) {
-            lint.error(&at.key(key), "this is no name of a header", "write the name alone, like X-Forwarded-User");
+            lint.error(&at.key(key), "this is not a valid header name", "write the name alone, like X-Forwarded-User");
         }
     }
     if !proxy.approver_groups.is_empty() && proxy.groups_header.is_none() {
@@ -137,24 +137,24 @@ fn check_links(lint: &mut Lint<'_>, listen: &Listen, at: &Key) {
     let key = at.key("public_url");
     let Some(url) = &listen.public_url else {
         if listen.answer_by_link {
-            let remedy = "add public_url, the address at which people reach the page";
+            let remedy = "add public_url, the address at which users reach the web UI";
             lint.error(&at.key("answer_by_link"), "no notice carries a link", remedy);
         }
         return;
     };
     if url.scheme() != "https" {
-        lint.error(&key, "the page is only served over TLS", "write https://HOST");
+        lint.error(&key, "the web UI is only served over TLS", "write https://HOST");
     }
     if !url.username().is_empty() || url.password().is_some() {
         lint.error(&key, "every notice would carry this login", "write https://HOST");
     }
     if url.path() != "/" || url.query().is_some() || url.fragment().is_some() {
         let remedy = "write https://HOST, and let a proxy forward the whole host";
-        lint.error(&key, "the page has no path of its own", remedy);
+        lint.error(&key, "the web UI cannot be served below a path", remedy);
     }
     if listen.tls.is_none() {
-        let remedy = "add tls and tokens; a proxy before the page must forward over https, too";
-        lint.error(&key, "links would lead to no page, which is only served with listen.tls", remedy);
+        let remedy = "add tls and tokens; a proxy in front of the web UI must forward over https, too";
+        lint.error(&key, "links would not work: the web UI is only served with listen.tls", remedy);
     }
 }
 
@@ -182,7 +182,8 @@ mod tests {
             ))
         };
 
-        for (from, said) in [("0.0.0.0/0", "anybody could claim any name"), ("proxy.example.net", "is no address")] {
+        for (from, said) in [("0.0.0.0/0", "anybody could claim any name"), ("proxy.example.net", "is not an address")]
+        {
             let error = with(&format!("from: ['{from}'], user_header: X-User")).unwrap_err().to_string();
             assert!(error.contains(said), "{error}");
         }
@@ -200,12 +201,12 @@ mod tests {
 
         assert_eq!(with_tls("https://dr.example.net"), Vec::<String>::new());
         assert_eq!(with_tls("https://dr.example.net:8443/"), Vec::<String>::new());
-        assert_eq!(with_tls("http://dr.example.net"), ["the page is only served over TLS"]);
+        assert_eq!(with_tls("http://dr.example.net"), ["the web UI is only served over TLS"]);
         assert_eq!(with_tls("https://me:secret@dr.example.net"), ["every notice would carry this login"]);
         for path in ["dr", "?a=b", "#top"] {
             assert_eq!(
                 with_tls(&format!("https://dr.example.net/{path}")),
-                ["the page has no path of its own"],
+                ["the web UI cannot be served below a path"],
                 "{path}"
             );
         }

@@ -13,13 +13,13 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let list = at.key("notify");
     let mode = pair.effective_mode(lint.config().mode);
     if pair.notify.is_empty() && pair.purpose() == Purpose::Watch {
-        lint.error(&list, "nobody would hear of an outage", "add notify: [{ alertmanager: 'http://…:9093' }]");
+        lint.error(&list, "an outage would not be reported", "add notify: [{ alertmanager: 'http://…:9093' }]");
     } else if pair.notify.is_empty() && mode != Mode::Observe {
-        lint.warn(&list, "nobody is notified or asked", "add notify: [{ webhook: { url: … } }]");
+        lint.warn(&list, "no receiver gets alerts or approval requests", "add notify: [{ webhook: { url: … } }]");
     }
     let pages = |receiver: &Receiver| receiver.wishes.events.as_ref().is_none_or(|all| all.contains(&EventName::Page));
     if !pair.notify.is_empty() && !pair.notify.iter().any(pages) {
-        lint.warn(&list, "no receiver would hear of an outage", "add page to the events of one");
+        lint.warn(&list, "no receiver would get outage alerts", "add page to the events of one");
     }
     for (receiver, at) in list.each(&pair.notify) {
         check_receiver(lint, &receiver.to, &at);
@@ -54,7 +54,7 @@ fn check_alertmanager(lint: &mut Lint<'_>, alertmanager: &Alertmanager, at: &Key
     keys.proxy.iter().for_each(|proxy| webhook::check_proxy(lint, proxy, &at.key("proxy")));
     for name in keys.headers.keys().filter(|name| webhook::is_secret_header(name)) {
         let remedy = "write it below secret_headers, as file:PATH or env:NAME";
-        lint.error(&at.key("headers").key(name), "a secret stands here in clear text", remedy);
+        lint.error(&at.key("headers").key(name), "a secret is written in clear text", remedy);
     }
     for name in keys.labels.keys() {
         let (at, fits) = (at.key("labels").key(name), |c: char| c.is_ascii_alphanumeric() || c == '_');

@@ -20,11 +20,11 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
         lint.error(&at.key("every"), message, format!("write at least {NOT_SOONER}"));
     }
     if clone.keep < 2 {
-        let message = "the newest recovery point may not have arrived yet when the one before it goes";
+        let message = "the newest recovery point may not have arrived yet when the previous one is removed";
         lint.error(&at.key("keep"), message, "write at least 2");
     }
     if let Err(why) = pair.turned() {
-        lint.warn(&takeover, format!("`understudy return` will not work: {why}"), "or lead users back by hand");
+        lint.warn(&takeover, format!("`understudy return` will not work: {why}"), "or switch the route back by hand");
     }
     if let Some(every) = clone.drill_every {
         lint.more_than_zero(&at.key("drill_every"), every);
@@ -71,7 +71,7 @@ fn check_volume(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
 fn check_access(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let takeover = at.key("takeover");
     if pair.nexus.is_none() {
-        let message = "Nexus is made read-only by its API, and nothing says how to reach it";
+        let message = "Nexus is made read-only by its API, and the settings do not say how to reach it";
         lint.error(&takeover, message, "add nexus, or write takeover: promote");
     }
     if lint.config().clusters.primary.is_none() {
@@ -79,7 +79,7 @@ fn check_access(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
         lint.error(&takeover, message, "add clusters: { primary: { kubeconfig: PATH } }");
     }
     if pair.rbd_of_active().is_none_or(<[String]>::is_empty) {
-        let message = format!("nothing says how to take a snapshot at {}", lint.active());
+        let message = format!("the settings do not say how to take a snapshot at {}", lint.active());
         lint.error(&at.key("clone").key("rbd"), message, "write the program and its first arguments: [rbd, -c, PATH]");
     }
 }

@@ -209,7 +209,7 @@ fn check_mirror(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
     let holds = |image: &String| image.split_once('/').is_some_and(|(pool, _)| pool == mirror.pool);
     let images_are_right = !rbd.images.is_empty() && rbd.images.iter().all(|image| super::storage::is_image(image));
     if images_are_right && !rbd.images.iter().any(holds) {
-        let message = format!("no image of the pair lies in pool {:?}", mirror.pool);
+        let message = format!("no image of the pair is in pool {:?}", mirror.pool);
         lint.error(&at.key("pool"), message, "write the pool of the pair's images");
     }
 }

@@ -43,7 +43,7 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
         None if !pair.purpose().is_failover() => {}
         None => lint.warn(
             &at.key("route_check"),
-            format!("nothing proves from outside that the public name leads to {}", lint.standby()),
+            format!("nothing proves from outside that the public name points to {}", lint.standby()),
             "add route_check",
         ),
     }
@@ -69,7 +69,7 @@ fn check_cluster(lint: &mut Lint<'_>, switch: &Switch, at: &Key) {
 fn check_webhook(lint: &mut Lint<'_>, target: &RouteWebhook, at: &Key) {
     webhook::check(lint, &target.call, at);
     if target.call.secret.is_none() && target.call.secret_headers.is_empty() {
-        let message = "the receiver can not verify who sends the request";
+        let message = "the receiver cannot verify who sends the request";
         lint.warn(&at.key("secret"), message, "add secret: file:PATH, and check the signature there");
     }
     match &target.read {
@@ -97,7 +97,7 @@ fn check_update(lint: &mut Lint<'_>, update: &DnsUpdate, at: &Key) {
         }
     }
     if let Some(both) = update.standby().values().intersection(&update.active().values()).next() {
-        let message = format!("{both} stands in from and in to");
+        let message = format!("{both} is in both from and to");
         lint.error(&at.key("to"), message, format!("write only the addresses of {}", lint.standby()));
     }
     if update.to_alias.as_ref().is_some_and(|alias| alias.eq_ignore_ascii_case(&update.absolute_name())) {
@@ -107,7 +107,7 @@ fn check_update(lint: &mut Lint<'_>, update: &DnsUpdate, at: &Key) {
     lint.more_than_zero(&at.key("timeout"), update.timeout);
     let ttl = update.longest_ttl();
     if ttl.0.subsec_nanos() != 0 || ttl.0.as_secs() > u64::from(u32::MAX >> 1) {
-        lint.error(&at.key("ttl"), format!("{ttl} is no time to live"), "write whole seconds");
+        lint.error(&at.key("ttl"), format!("{ttl} is not a valid TTL"), "write whole seconds");
     } else if ttl.0 > LONG_TTL {
         let message = format!("resolvers may send users to {} for {ttl} more", lint.active());
         lint.warn(&at.key("ttl"), message, "write at most 5m");
@@ -148,7 +148,7 @@ fn check_proof(lint: &mut Lint<'_>, pair: &Pair, check: &RouteCheck, at: &Key) {
     }
     if check.expect.is_empty() && pair.route.iter().all(|target| target.destination().is_none()) {
         let message = format!("there is no address of {} to compare with", lint.standby());
-        lint.error(&at.key("expect"), message, "write the addresses that the name must lead to");
+        lint.error(&at.key("expect"), message, "write the addresses that the name must point to");
     }
     if let Some(ttl) = longest_ttl.filter(|ttl| *ttl >= check.within && !check.resolvers.is_empty()) {
         let message =

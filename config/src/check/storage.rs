@@ -147,7 +147,7 @@ fn check_fence(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let at = at.key("fence");
     if !fence.workload && fence.demote.is_none() && fence.hooks.is_empty() {
         let message =
-            format!("{} can not be fenced, so that every failover needs approve --accept-unfenced", lint.active());
+            format!("{} cannot be fenced, so that every failover needs approve --accept-unfenced", lint.active());
         lint.warn(&at, message, "add workload: true, demote, or a hook for power or network");
     }
     if fence.workload {
@@ -184,7 +184,7 @@ fn check_fence_by_replication(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
         lint.error(at, message, "use storage: volume_replication, or write demote");
     }
     if !pair.fence.workload {
-        let message = format!("a volume in use can not be demoted, and nothing stops Nexus at {}", lint.active());
+        let message = format!("a volume in use cannot be demoted, and nothing stops Nexus at {}", lint.active());
         lint.error(at, message, "add workload: true");
     }
     if pair.fence.within.is_none_or(|within| within < SETTLES) {
@@ -230,14 +230,17 @@ fn check_capture(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
         lint.error(&at.key("keep"), "no version would be kept", "write 1 or more");
     }
     if lint.config().clusters.primary.is_none() {
-        let message = format!("nothing says how to reach the cluster of {}, whose objects are exported", lint.active());
+        let message = format!(
+            "the settings do not say how to reach the cluster of {}, whose objects are exported",
+            lint.active()
+        );
         lint.error(at, message, "add clusters: { primary: { kubeconfig: PATH } }, or remove capture");
     }
 }
 
 fn needs_standby(lint: &mut Lint<'_>, at: &Key) {
     if lint.config().clusters.standby.is_none() {
-        let message = format!("nothing says how to reach the cluster of {}", lint.standby());
+        let message = format!("the settings do not say how to reach the cluster of {}", lint.standby());
         lint.error(at, message, "add clusters: { standby: { kubeconfig: PATH } } or { in_cluster: true }");
     }
 }

@@ -81,8 +81,7 @@ fn tokens(lint: &mut Lint<'_>) {
         let same = known.iter().find(|(other, _)| other.expose_secret() == secret.expose_secret());
         if let Some((_, first)) = same {
             let (first, last) = (in_words(first), in_words(token));
-            let message =
-                format!("one token stands for {first} and for {last}: whoever has it counts as the last of them");
+            let message = format!("{first} and {last} have the same token: whoever has it counts as the last of them");
             lint.warn(&key, message, "give each subject its own token");
         }
         known.push((secret, token));

@@ -12,7 +12,7 @@ pub(super) fn check_with_login(lint: &mut Lint<'_>, url: &Url, at: &Key, remedy:
         lint.error(at, format!("{} is not HTTP", url.scheme()), "write https://…");
     }
     if !url.username().is_empty() || url.password().is_some() {
-        lint.error(at, "a login stands here in clear text", remedy);
+        lint.error(at, "a login is written in clear text", remedy);
     }
     if url.host_str().is_some_and(|host| host.contains(['$', '{'])) {
         let remedy = "write the host, or set the whole value by a variable such as UNDERSTUDY__PAIRS__0__URL";

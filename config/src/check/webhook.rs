@@ -67,10 +67,10 @@ fn check_call(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key, variables: &[&st
 
 pub(super) fn check_proxy(lint: &mut Lint<'_>, proxy: &url::Url, at: &Key) {
     if !matches!(proxy.scheme(), "http" | "https") {
-        let message = format!("{} is no kind of proxy that is known here", proxy.scheme());
+        let message = format!("{} is not a supported kind of proxy", proxy.scheme());
         lint.error(at, message, "write http://HOST:PORT");
     } else if !proxy.username().is_empty() || proxy.password().is_some() {
-        lint.error(at, "a password stands here in clear text", "name a proxy that wants none");
+        lint.error(at, "a password is written in clear text", "name a proxy that wants none");
     }
 }
 
@@ -81,7 +81,7 @@ fn check_headers(lint: &mut Lint<'_>, webhook: &Webhook, at: &Key) {
         if is_secret_header(name) {
             lint.error(
                 &at,
-                "a secret stands here in clear text",
+                "a secret is written in clear text",
                 "write it below secret_headers, as file:PATH or env:NAME",
             );
         }
@@ -113,7 +113,7 @@ pub(super) fn check_url(lint: &mut Lint<'_>, url: &url::Url, at: &Key) {
     if !url.username().is_empty() || url.password().is_some() {
         lint.error(
             at,
-            "a login stands here in clear text",
+            "a login is written in clear text",
             "write it below secret_headers or credentials, by reference",
         );
     }

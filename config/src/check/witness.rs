@@ -27,7 +27,7 @@ pub(super) fn check(lint: &mut Lint<'_>) {
                 && !pair.is_rehearsed()
             {
                 let message = format!("witness {:?} has an address of this machine ({address})", witness.name);
-                lint.warn(&url, message, format!("{remedy}, unless a tunnel leads from here to one"));
+                lint.warn(&url, message, format!("{remedy}, unless a tunnel connects this address to one"));
             }
             let same = |other: &Witness| place(&other.url) == place(&witness.url);
             if let Some(first) = pair.witnesses[..n].iter().position(same) {

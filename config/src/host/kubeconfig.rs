@@ -24,7 +24,7 @@ pub struct Kubeconfig {
 pub enum KubeconfigError {
     #[error("{} can not be read: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
-    #[error("{} is no kubeconfig{}", path.display(), line.map_or(String::new(), |line| format!(" (line {line})")))]
+    #[error("{} is not a kubeconfig{}", path.display(), line.map_or(String::new(), |line| format!(" (line {line})")))]
     NotOne { path: PathBuf, line: Option<u64> },
     #[error("{} has no current-context", path.display())]
     NoContext { path: PathBuf },
@@ -224,14 +224,14 @@ users: [{ name: watcher, user: { token: hunter2 } }]
             (
                 "cluster: { server",
                 "cluster: { proxy-url: 'https://10.2.0.9:3128', server",
-                "config: proxy-url names a proxy that can not be used, since it is of another kind: write http://HOST:PORT or socks5://HOST:PORT",
+                "config: proxy-url names a proxy that cannot be used, since it is of another kind: write http://HOST:PORT or socks5://HOST:PORT",
             ),
             (
                 "token: hunter2",
                 "token: hunter2, client-key: gone.pem",
                 "config needs gone.pem, which can not be read: No such file or directory (os error 2)",
             ),
-            ("{ token: hunter2 }", "hunter2", "config is no kubeconfig (line 6)"),
+            ("{ token: hunter2 }", "hunter2", "config is not a kubeconfig (line 6)"),
             (
                 "token: hunter2",
                 "token: REDACTED",

@@ -9,7 +9,7 @@ use url::{Host, Url};
 
 /// A proxy URL that cannot be used. The error does not repeat it, because it may contain a password.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{from} names a proxy that can not be used{why}: write http://HOST:PORT or socks5://HOST:PORT")]
+#[error("{from} names a proxy that cannot be used{why}: write http://HOST:PORT or socks5://HOST:PORT")]
 pub struct ProxyError {
     from: &'static str,
     why: &'static str,
@@ -148,10 +148,10 @@ mod tests {
         for (proxy, why) in [
             (
                 "https://u:hunter2@10.9.0.1",
-                "proxy-url names a proxy that can not be used, since it is of another kind: write ",
+                "proxy-url names a proxy that cannot be used, since it is of another kind: write ",
             ),
-            ("socks5://u:hunter2@10.9.0.1", "can not be used, since a password is only sent to one of HTTP: write "),
-            ("http://", "proxy-url names a proxy that can not be used: write "),
+            ("socks5://u:hunter2@10.9.0.1", "cannot be used, since a password is only sent to one of HTTP: write "),
+            ("http://", "proxy-url names a proxy that cannot be used: write "),
         ] {
             let error = found("https://10.1.0.1:6443", Some(proxy), &[]).unwrap_err();
 

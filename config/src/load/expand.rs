@@ -112,13 +112,13 @@ fn two_sites(written: &Written, here: &Key, list: &Key) -> Result<(Site, Site), 
     let [one, two] = names[..] else {
         let message = match names.len() {
             0 | 1 => "two sites belong here: add the other one".to_owned(),
-            more => format!("{more} sites stand here: keep two; at a third place run `understudy witness`"),
+            more => format!("{more} sites are listed: keep two; at a third place run `understudy witness`"),
         };
         return Err(written.wrong(list, message));
     };
     let is_name = |name: &&str| !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c));
     if let Some(name) = names.iter().find(|name| !is_name(name)) {
-        let message = format!("{name:?} can not be the name of a site: use letters, digits, - and _");
+        let message = format!("{name:?} cannot be the name of a site: use letters, digits, - and _");
         return Err(written.wrong(&list.key(name), message));
     }
     if written.get(here).is_none() {
@@ -129,7 +129,7 @@ fn two_sites(written: &Written, here: &Key, list: &Key) -> Result<(Site, Site), 
     let remote = match local.as_str() {
         name if name == one => two,
         name if name == two => one,
-        other => return Err(written.wrong(here, format!("{other:?} is none of the sites: write {one} or {two}"))),
+        other => return Err(written.wrong(here, format!("{other:?} is not one of the sites: write {one} or {two}"))),
     };
     let site = |name: &str, called| {
         let (key, parts) = (list.key(name), sites[name].clone());

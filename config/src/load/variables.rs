@@ -77,7 +77,7 @@ fn variable(name: String, path: &str, text: &str) -> Result<Variable, Unfit> {
         }
         key = segment.parse().map_or_else(|_| key.key(segment), |number| key.item(number));
     }
-    let unread = "its value can not be read: write it as it would stand in the file";
+    let unread = "its value can not be read: write it as you would in the file";
     let value = Tree::read(text).map_err(|_| Unfit::new(&name, unread))?;
     Ok(Variable { name, key, value })
 }

@@ -29,7 +29,7 @@ impl<'de> Deserialize<'de> for ConnectTo {
             return Ok(Self { ip, port: None });
         }
         let socket: SocketAddr = text.parse().map_err(|_| {
-            serde::de::Error::custom(format!("{text:?} is no address: write IP or IP:PORT, never a name"))
+            serde::de::Error::custom(format!("{text:?} is not an address: write IP or IP:PORT, never a name"))
         })?;
         Ok(Self { ip: socket.ip(), port: Some(socket.port()) })
     }

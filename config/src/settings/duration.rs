@@ -78,7 +78,7 @@ impl Visitor<'_> for Written {
 }
 
 fn refused<E: de::Error>(written: impl fmt::Display) -> E {
-    E::custom(format!("{written:.40} is no duration: write a number with its unit, such as 30s, 5m or 250ms"))
+    E::custom(format!("{written:.40} is not a duration: write a number with its unit, such as 30s, 5m or 250ms"))
 }
 
 impl Serialize for Span {

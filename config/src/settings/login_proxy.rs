@@ -48,7 +48,9 @@ impl TryFrom<String> for Network {
                 Err(format!("with {all} anybody could claim any name: write the address of the proxy"))
             }
             Ok(network) => Ok(Self(network)),
-            Err(_) => Err(format!("{text:?} is no address: write one like 10.2.0.5, or a network like 10.2.0.0/28")),
+            Err(_) => {
+                Err(format!("{text:?} is not an address: write one like 10.2.0.5, or a network like 10.2.0.0/28"))
+            }
         }
     }
 }

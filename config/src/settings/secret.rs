@@ -99,7 +99,7 @@ impl<'de> Deserialize<'de> for SecretRef {
             return Ok(SecretRef::Env(name.to_owned()));
         }
         // The text may be the secret itself, so it is not repeated.
-        Err(serde::de::Error::custom("a secret stands here by reference only: write file:PATH or env:NAME"))
+        Err(serde::de::Error::custom("a secret must be given by reference: write file:PATH or env:NAME"))
     }
 }
 
@@ -115,7 +115,7 @@ impl JsonSchema for SecretRef {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "type": "string", "pattern": "^(file|env):.+", "description": "where the secret lies: file:PATH or env:NAME" })
+        json_schema!({ "type": "string", "pattern": "^(file|env):.+", "description": "where the secret is: file:PATH or env:NAME" })
     }
 }
 

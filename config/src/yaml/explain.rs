@@ -130,26 +130,26 @@ fn message(error: &Error) -> String {
         Error::SerdeUnknownVariant { variant, expected, .. } => unknown("value", variant, expected),
         Error::SerdeMissingField { field, .. } => format!("key {field:?} is missing: add it"),
         Error::DuplicateMappingKey { key: Some(key), .. } => {
-            format!("key {key:?} stands here twice: keep one of the two")
+            format!("duplicate key {key:?}: keep one of the two")
         }
         Error::SerdeInvalidType { unexpected, expected, .. }
         | Error::SerdeInvalidValue { unexpected, expected, .. } => {
-            format!("{} stands here: write {}", kind_of(unexpected), plain(expected))
+            format!("found {}: write {}", kind_of(unexpected), plain(expected))
         }
         Error::InvalidScalar { ty, .. } => format!("write {} here", scalar(ty)),
         Error::Unexpected { expected: "mapping start", .. } => "write a map of keys and values here".to_owned(),
         Error::Unexpected { expected: "sequence start", .. } => "write a list here".to_owned(),
         Error::Unexpected { expected: "string scalar" | "scalar", .. } => "write a single value here".to_owned(),
         Error::UnknownAnchor { .. } => {
-            "no & of this name stands before this *: write the value itself, or its anchor first".to_owned()
+            "this alias has no anchor before it: write the value itself, or its anchor first".to_owned()
         }
         Error::InvalidBooleanStrict { .. } => "write true or false here".to_owned(),
-        Error::NullIntoString { .. } => "nothing stands here: write a text, or remove the key".to_owned(),
+        Error::NullIntoString { .. } => "the value is empty: write a text, or remove the key".to_owned(),
         Error::QuotingRequired { value, .. } => {
             format!("a text is wanted here, and {value} is read as something else: write it in quotes")
         }
         Error::ExpectedMappingEndAfterEnumVariantValue { .. } => {
-            "exactly one kind may stand here: remove the others".to_owned()
+            "exactly one kind is allowed: remove the others".to_owned()
         }
         Error::ExternallyTaggedEnumExpectedScalarOrMapping { .. }
         | Error::ExpectedStringKeyForExternallyTaggedEnum { .. }
@@ -160,7 +160,7 @@ fn message(error: &Error) -> String {
             "a second document begins here: one file is one document, so remove the line with ---".to_owned()
         }
         Error::Budget { breach: BudgetBreach::Depth { depth }, .. } => {
-            format!("lists and maps stand {depth} deep in each other here: no setting needs that, look at the brackets")
+            format!("lists and maps are nested {depth} deep: no setting needs that, check the brackets")
         }
         Error::Budget { .. } => format!(
             "the file holds more than {MAX_NODES} keys and values: give some of its pairs to a daemon of their own"
@@ -172,7 +172,7 @@ fn message(error: &Error) -> String {
         }
         Error::Eof { .. } => "the file is empty: start from config/example.yaml".to_owned(),
         Error::ExternalMessage { msg, .. } => {
-            format!("{}: look at indentation, brackets and quotes here", printable(msg))
+            format!("{}: check the indentation, brackets and quotes here", printable(msg))
         }
         other => address(&printable(&DefaultMessageFormatter.format_message(other))),
     }
@@ -193,8 +193,8 @@ fn address(message: &str) -> String {
         return "this is no URL: write https://HOST/PATH".to_owned();
     }
     match message {
-        "invalid socket address syntax" => "this is no address: write IP:PORT, never a name".to_owned(),
-        "invalid IP address syntax" => "this is no address: write an IP address, never a name".to_owned(),
+        "invalid socket address syntax" => "this is not an address: write IP:PORT, never a name".to_owned(),
+        "invalid IP address syntax" => "this is not an address: write an IP address, never a name".to_owned(),
         other => other.to_owned(),
     }
 }

@@ -151,12 +151,12 @@ fn settings_that_do_not_fit_are_refused_in_one_sentence_with_the_remedy() {
     let sh = "  sh: { cluster: { kubeconfig: sh.kubeconfig }, nexus: 10.2.0.20,";
     for (from, to, expected) in [
         ("here: sh ", "# ", "5:1: at which site does this daemon run? Write here: gz or here: sh, or use --here"),
-        ("here: sh ", "here: bj ", "4:1: \"bj\" is none of the sites: write gz or sh"),
+        ("here: sh ", "here: bj ", "4:1: \"bj\" is not one of the sites: write gz or sh"),
         ("here: sh ", "here: sh\nsite: b ", "5:1: site and here contradict each other: remove site"),
         (
             "here: sh ",
             "here： sh ",
-            "4:43: comment intercepting the multiline text: look at indentation, brackets and quotes here. Line 4 has '：' where YAML needs a colon (:)",
+            "4:43: comment intercepting the multiline text: check the indentation, brackets and quotes here. Line 4 has '：' where YAML needs a colon (:)",
         ),
         (
             "here: sh ",
@@ -173,15 +173,11 @@ fn settings_that_do_not_fit_are_refused_in_one_sentence_with_the_remedy() {
         (
             sh,
             "  sh: { nexus: sh.example.net,",
-            "7:16: \"sh.example.net\" is no address: write IP or IP:PORT, never a name",
+            "7:16: \"sh.example.net\" is not an address: write IP or IP:PORT, never a name",
         ),
         (sh, "  sh: { ", "7:3: sites.sh has no address: add nexus: IP, the address of Nexus at sh itself"),
         (sh, "  sh: { nexus:10.2.0.20,", "7:9: unknown key \"nexus:10.2.0.20\": write a space behind the colon."),
-        (
-            sh,
-            "  ‘sh’: { nexus: 10.2.0.20,",
-            "7:3: \"‘sh’\" can not be the name of a site: use letters, digits, - and _",
-        ),
+        (sh, "  ‘sh’: { nexus: 10.2.0.20,", "7:3: \"‘sh’\" cannot be the name of a site: use letters, digits, - and _"),
         ("nexus-dr/nexus-ddrs", "nexus-ddrs", "10:14: write the custom resource of Nexus as NAMESPACE/NAME"),
         (
             "    storage:",
@@ -200,7 +196,7 @@ fn settings_that_do_not_fit_are_refused_in_one_sentence_with_the_remedy() {
     let of_variable = load(SHORT, &[("UNDERSTUDY__SITES__GZ__NEXUS", "gz")]).unwrap_err().to_string();
     assert_eq!(
         of_variable,
-        "variable UNDERSTUDY__SITES__GZ__NEXUS: \"gz\" is no address: write IP or IP:PORT, never a name"
+        "variable UNDERSTUDY__SITES__GZ__NEXUS: \"gz\" is not an address: write IP or IP:PORT, never a name"
     );
     let without_sites = load(EXAMPLE, &[("UNDERSTUDY_HERE", "sh")]).unwrap_err().to_string();
     assert_eq!(

@@ -80,14 +80,14 @@ fn a_slow_probe_is_given_three_rounds() {
 #[test]
 fn what_is_missing_is_named_with_the_remedy() {
     for (pair, expected) in [
-        ("{ name: nexus }", "1:9: nothing says what to watch: add url: 'https://…', or nexus: { url: 'https://…' }"),
+        ("{ name: nexus }", "1:9: the URL to monitor is missing: add url: 'https://…', or nexus: { url: 'https://…' }"),
         (
             "{ url: 'http://a/', nexus: { url: 'http://b/' } }",
             "1:11: url is for a service that is no Nexus: keep url or nexus",
         ),
         (
             "{ url: 'http://a/', route: [] }",
-            "1:29: a route leads from one site to another, and the file names none: add here and sites",
+            "1:29: a route switches between two sites, but the file names none: add here and sites",
         ),
     ] {
         let message = load(&format!("pairs: [{pair}]\n{NOTIFY}")).expect_err(pair).to_string();
@@ -95,7 +95,7 @@ fn what_is_missing_is_named_with_the_remedy() {
         assert!(message.starts_with(&format!("/etc/understudy/understudy.yaml:{expected}")), "{pair}: {message}");
     }
     let nobody = check(&loaded("pairs: [{ url: 'http://10.1.0.20/' }]\n"));
-    assert!(nobody[0].to_string().contains("error: pairs[0].notify: nobody would hear of an outage"), "{}", nobody[0]);
+    assert!(nobody[0].to_string().contains("error: pairs[0].notify: an outage would not be reported"), "{}", nobody[0]);
 }
 
 #[test]

@@ -75,7 +75,7 @@ impl Certificate {
         let days = (ends_s - now_s).div_euclid(24 * 3600);
         let day = Timestamp::from_second(ends_s).map_or_else(|_| "?".into(), |at| at.strftime("%Y-%m-%d").to_string());
         let what = format!("the certificate of {} expires on {day}, in {days} days", self.host);
-        let warning = (days < ENOUGH_DAYS).then(|| format!("{what}: users can not reach Nexus after that. Renew it"));
+        let warning = (days < ENOUGH_DAYS).then(|| format!("{what}: users cannot reach Nexus after that. Renew it"));
         (what, warning)
     }
 }

@@ -93,7 +93,7 @@ impl Access {
         let config = kubernetes::config(cluster).await.map_err(|error| chain(&error))?;
         let AuthInfo { impersonate, impersonate_uid, impersonate_groups, .. } = &config.auth_info;
         if impersonate.is_some() || impersonate_uid.is_some() || impersonate_groups.is_some() {
-            return Err("impersonation can not be used by a probe; write a token or a client certificate".into());
+            return Err("impersonation cannot be used by a probe; write a token or a client certificate".into());
         }
         let url: Url = config.cluster_url.to_string().parse().map_err(|error| format!("its address: {error}"))?;
         let tls = match url.scheme() {

@@ -136,7 +136,7 @@ impl Target {
                 let at = Reach { url: proxy, connect_to: None, ca: None, proxy: None };
                 let host = proxy.host().ok_or_else(|| unusable(proxy, "it has no host".into()))?;
                 let way = Way::through(proxy, destination(&host, &at, net)?, url);
-                Some(way.ok_or_else(|| unusable(proxy, "it can not be used as a proxy".into()))?)
+                Some(way.ok_or_else(|| unusable(proxy, "it cannot be used as a proxy".into()))?)
             }
             None => None,
         };
@@ -154,8 +154,10 @@ impl Target {
     /// Verifies the certificate against `name` instead of the URL's host.
     pub(crate) fn named(mut self, name: &str) -> Result<Self, ProbeError> {
         if let Some(tls) = &mut self.tls {
-            tls.name = ServerName::try_from(name.to_owned())
-                .map_err(|_| ProbeError::Setting { what: "tls-server-name", why: format!("{name:?} is no name") })?;
+            tls.name = ServerName::try_from(name.to_owned()).map_err(|_| ProbeError::Setting {
+                what: "tls-server-name",
+                why: format!("{name:?} is not a valid name"),
+            })?;
         }
         Ok(self)
     }
@@ -368,7 +370,7 @@ fn server_name(host: &Host<&str>, url: &Url) -> Result<ServerName<'static>, Prob
         Host::Ipv4(ip) => Ok(ServerName::IpAddress((*ip).into())),
         Host::Ipv6(ip) => Ok(ServerName::IpAddress((*ip).into())),
         Host::Domain(name) => ServerName::try_from((*name).to_owned())
-            .map_err(|_| unusable(url, format!("{name:?} can not stand in a certificate"))),
+            .map_err(|_| unusable(url, format!("{name:?} is not valid in a certificate"))),
     }
 }
 

@@ -57,8 +57,7 @@ impl Way {
             .unwrap_or_else(|_elapsed| Err(format!("no answer within {patience:?}")))
             .map(TokioIo::into_inner)
             .map_err(|why| {
-                let detail =
-                    format!("proxy {} does not lead there: {why}", uri.authority().map_or("", |at| at.as_str()));
+                let detail = format!("proxy {} did not connect: {why}", uri.authority().map_or("", |at| at.as_str()));
                 Fault::new(Stage::Connect, Reading::Unknown(Reason::Unreachable), detail)
             })
     }

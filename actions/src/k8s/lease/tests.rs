@@ -160,7 +160,7 @@ async fn an_order_of_an_epoch_that_is_over_gets_no_leave() {
 
     let refused = keeper.permit(MARGIN, 6).await.unwrap_err().to_string();
 
-    assert!(refused.contains("is at epoch 7, but this order is of epoch 6"), "{refused}");
+    assert!(refused.contains("is at epoch 7, but this step is of epoch 6"), "{refused}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -196,7 +196,7 @@ async fn an_epoch_that_is_no_number_is_neither_taken_nor_written_over() {
     let metadata = json!({ "resourceVersion": "1", "annotations": { "understudy/epoch": "seven" } });
     site.put(json!({ "metadata": metadata, "spec": { "holderIdentity": "" } }));
 
-    assert!(matches!(keeper.turn().await, Turn::Unknown { why } if why.contains("is no number")));
+    assert!(matches!(keeper.turn().await, Turn::Unknown { why } if why.contains("is not a number")));
     assert!(site.asked.writes().is_empty());
 }
 

@@ -214,7 +214,7 @@ async fn a_known_artifact_that_a_proxy_repository_would_fetch_stops_no_check_and
     assert!(site.check().await.unwrap().contains("central/a.jar is left to `verify`"));
 
     site.nexus.put("central/a.jar", "the bytes", 1);
-    assert!(site.check().await.unwrap().contains("1 artifacts whole"));
+    assert!(site.check().await.unwrap().contains("1 artifacts intact"));
     let result = site.result("nexus choice of artifacts").await;
     assert!(
         matches!(&result, Some(CheckResult { severity: Severity::Warning, message: why, .. }) if why.contains("not in a hosted repository")),
@@ -228,7 +228,7 @@ async fn a_known_artifact_is_found_by_its_name_and_by_its_url() {
     site.nexus.put("raw/a[1] 5%", "the bytes", 1);
     site.nexus.put("raw/b%20c", "the bytes", 1);
 
-    assert!(site.check().await.unwrap().contains("3 artifacts whole"));
+    assert!(site.check().await.unwrap().contains("3 artifacts intact"));
 }
 
 fn artifacts(paths: &[&str]) -> String {

@@ -44,7 +44,7 @@ fn a_volume_that_no_storage_class_of_the_site_would_know_is_told_with_the_settin
         ),
     ];
     for (volume, wanted) in cases {
-        let told = told(volume).expect("it can not be mounted");
+        let told = told(volume).expect("it cannot be mounted");
         assert!(told.starts_with(wanted), "{told}");
     }
 }

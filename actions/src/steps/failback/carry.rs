@@ -28,7 +28,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Some(parted) = parted_ms.and_then(|ms| Timestamp::from_millisecond(ms).ok()) else {
         return warn(
             ctx,
-            format!("nothing tells from which recovery point the clone was made, so the last uploads to {there}"),
+            format!("it is unknown from which recovery point the clone was made, so the last uploads to {there}"),
         )
         .await;
     };

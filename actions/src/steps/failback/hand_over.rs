@@ -37,7 +37,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let point = RecoveryPoint { taken_ms: wall_ms() };
     let bytes = passes.run(ctx, &sites).await?;
     if is_frozen && !matches!(read_only::state(&api).await?, ReadOnly::Frozen { .. }) {
-        return Err(StepError::transient(format!("somebody has ended the read-only mode at {}", sites.here.name())));
+        return Err(StepError::transient(format!("the read-only mode was released at {}", sites.here.name())));
     }
     sites.confirm_stopped().await?;
     let remote = sites.there.cli();

@@ -152,7 +152,7 @@ async fn interruption(ctx: &Context, sites: &Sites) -> Result<String, StepError>
     };
     let api = api_of(&nexus.standby, nexus).await?;
     if matches!(read_only::state(&api).await, Ok(ReadOnly::Frozen { .. } | ReadOnly::Off | ReadOnly::ByTask)) {
-        return Ok(format!("uploads are refused for {}, and downloads go on", about(0)));
+        return Ok(format!("uploads are refused for {}, and downloads continue", about(0)));
     }
     refuse_claims_that_go_with_it(&sites.there.ctx).await?;
     let grace = pod.and_then(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).unwrap_or_default();

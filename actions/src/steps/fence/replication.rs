@@ -84,7 +84,7 @@ pub(super) async fn demote(
 
 fn incomplete(ctx: &Context, left: &str) -> Verdict {
     Verdict::Incomplete(format!(
-        "volumes of {}: {left}; {} may lack the last writes: fix that, or give fence.within more time, then order it again; without \
+        "volumes of {}: {left}; {} may lack the last writes: fix that, or give fence.within more time, then request it again; without \
          fence.replication the failover continues and loses these writes",
         ctx.active_site(),
         ctx.standby_site()

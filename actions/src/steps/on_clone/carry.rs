@@ -58,7 +58,7 @@ pub(crate) async fn until_it_answers(ctx: &Context) -> Result<Result<NexusApi, N
     let within = ctx.pair.deploy.as_ref().map_or(ctx.pair.verify.within, |deploy| deploy.ready_within).0;
     let (api, mut looks) = (api_of(&nexus.standby, nexus).await?, Looks::within(within));
     while let Err(error) = api.repositories().await {
-        ctx.gate.progress(format!("waiting for Nexus at {site}, which may have uploads that nobody else has"));
+        ctx.gate.progress(format!("waiting for Nexus at {site}, which may have uploads that the other site lacks"));
         // A cancelled run gets no permit, which ends the wait.
         ctx.gate.permit().await?;
         if !looks.next().await {

@@ -102,7 +102,7 @@ async fn changed_after_return(ctx: &Context) -> Result<Option<&'static str>, Ste
         return Ok(None);
     }
     ctx.gate.note(WRITABLE, "true".into()).await?;
-    Ok(Some("somebody has ended its read-only mode after the last copy"))
+    Ok(Some("its read-only mode was released after the last copy"))
 }
 
 async fn keep(ctx: &Context, image: &ImageName, why: &str) -> Result<String, StepError> {

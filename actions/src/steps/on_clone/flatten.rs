@@ -66,7 +66,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             }
         }
     }
-    Ok(StepDone::saying(format!("{image} has all its data of its own")))
+    Ok(StepDone::saying(format!("{image} no longer depends on another image")))
 }
 
 /// The clone that the journal names, if it is already flattened; otherwise the one that the claim is bound to.

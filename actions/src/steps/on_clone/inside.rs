@@ -52,7 +52,7 @@ impl Inside {
             .ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
         let (pod, port) = (shell.pod.name_any(), port_of(shell.container));
         let failed =
-            |error: std::io::Error| StepError::transient(format!("failed to open a way into pod {pod}: {error}"));
+            |error: std::io::Error| StepError::transient(format!("failed to forward a port into pod {pod}: {error}"));
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
         let forwards = tokio::spawn(forward(listener, Api::namespaced(client.clone(), &bundle.namespace), pod, port));

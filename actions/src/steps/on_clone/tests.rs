@@ -253,7 +253,7 @@ async fn the_copy_pauses_while_a_pod_waits_for_the_volume() {
 
     let (done, ()) = tokio::join!(flatten::run(&ctx), kubelet);
 
-    assert_eq!(done.unwrap().detail, format!("{NEW_IMAGE} has all its data of its own"));
+    assert_eq!(done.unwrap().detail, format!("{NEW_IMAGE} no longer depends on another image"));
 }
 
 #[tokio::test]

@@ -34,7 +34,7 @@ const WITHIN: Duration = Duration::from_secs(100);
 /// [`StepError::Transient`] while Nexus still runs, or something uses the image.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Some(here) = surveyed(ctx, HERE) else {
-        return Ok(StepDone::saying(format!("{} has nothing of its own", ctx.standby_site())));
+        return Ok(StepDone::saying(format!("{} has no data that the other site lacks", ctx.standby_site())));
     };
     let bundle = ctx.bundle()?;
     stop(ctx).await?;

@@ -54,7 +54,7 @@ async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began
             if info.mirroring.is_some() {
                 let (_, facts) = read(local, image, None).await?;
                 if facts.primary {
-                    return Err(StepError::permanent(format!("{image} is primary at {site}, too: it is no copy")));
+                    return Err(StepError::permanent(format!("{image} is primary at {site}, too: it is not a copy")));
                 }
                 if facts.newest_complete.is_some() {
                     return Ok(());
@@ -93,7 +93,7 @@ async fn check_room(ctx: &Context, local: &Cli<'_>, remote: &Cli<'_>, image: &Im
     }
     let [needs, has] = [used, room].map(|bytes| bytes as f64 / GIB);
     Err(StepError::permanent(format!(
-        "{image} takes {needs:.1} GiB, and its pool at {} has room for {has:.1} GiB: delete what nobody needs there, such as the image that \
+        "{image} takes {needs:.1} GiB, and its pool at {} has room for {has:.1} GiB: delete what is no longer needed there, such as the image that \
          was set aside, then retry",
         ctx.standby_site()
     )))

@@ -48,7 +48,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     if ctx.order.notes.get(SET_ASIDE).map(String::as_str) != Some(here.as_str()) {
         return Err(StepError::permanent(format!(
-            "{site} has data of its own on {here}, which would no longer be used; the image is kept. If nobody needs it: \
+            "{site} has data of its own on {here}, which would no longer be used; the image is kept. If it is not needed: \
              `understudy reprotect {} --set-aside {here}`",
             ctx.pair.name
         )));
@@ -68,8 +68,7 @@ async fn follows(ctx: &Context, local: &Cli<'_>, image: &ImageName) -> Result<St
         )));
     }
     Err(StepError::permanent(format!(
-        "{image} at {site} is a copy that does not follow {}: {} ({}). `rbd mirror image resync {image}` at {site} deletes it and copies \
-         it anew; then order this again",
+        "{image} at {site} is a copy that does not follow {}: {} ({}). `rbd mirror image resync {image}` at {site} deletes it and copies it again; then repeat this command",
         ctx.active_site(),
         status.state,
         status.description,

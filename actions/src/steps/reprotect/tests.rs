@@ -195,7 +195,7 @@ async fn the_image_of_the_active_site_is_copied_and_used_from_then_on() {
     sites.here.write("room", "1000");
 
     let why = permanent(copy::run(&sites.context(Step::Copy, None)).await);
-    assert!(why.contains("delete what nobody needs there"), "{why}");
+    assert!(why.contains("delete what is no longer needed there"), "{why}");
     assert!(sites.there.calls("rbd mirror image enable").is_empty());
     sites.here.write("room", "3000");
     copy::run(&sites.context(Step::Copy, None)).await.unwrap();

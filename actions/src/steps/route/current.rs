@@ -56,7 +56,7 @@ pub(crate) async fn account(ctx: &Context) -> Option<String> {
         match reading.site {
             Some(Site::Local) => format!("{name} leads to {}", ctx.standby_site()),
             Some(Site::Remote) => format!("{name} leads to {}", ctx.active_site()),
-            None => format!("{name} leads to neither site, or cannot be read"),
+            None => format!("{name} points to neither site, or cannot be read"),
         }
     });
     all.iter().any(|one| one.site != Some(Site::Remote)).then(|| said.collect::<Vec<_>>().join("; "))

@@ -44,7 +44,7 @@ struct Plan<'a> {
 pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepError> {
     let plan = plan(update)?;
     let (Site::Remote, before) = plan.check(ctx).await? else {
-        return Ok(StepDone::saying(format!("{} leads to {} already", plan.name, plan.to)));
+        return Ok(StepDone::saying(format!("{} points to {} already", plan.name, plan.to)));
     };
     let change = plan.change(&before).await?;
     let (old_ttl, ttl) = (before.own_ttls.last().map_or(0, Duration::as_secs), plan.new_ttl(&before));
@@ -57,7 +57,7 @@ pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepErro
     plan.await_done(ctx).await?;
     let by = if change.is_by_wildcard() { format!(" by {}", change.owner) } else { String::new() };
     Ok(StepDone::saying(format!(
-        "{} led to {before}{by} (ttl {old_ttl} s) and leads to {} (ttl {ttl} s) now",
+        "{} pointed to {before}{by} (ttl {old_ttl} s) and points to {} (ttl {ttl} s) now",
         plan.name, plan.to
     )))
 }
@@ -68,7 +68,7 @@ pub(crate) async fn try_out(ctx: &ReadContext, update: &DnsUpdate) -> Result<Tri
     let plan = plan(update)?;
     let (name, standby, active) = (&plan.name, ctx.standby_site(), ctx.active_site());
     let (Site::Remote, before) = plan.check(ctx).await? else {
-        return Err(StepError::permanent(format!("{name} leads to {standby} already, and not to {active}")));
+        return Err(StepError::permanent(format!("{name} points to {standby} already, and not to {active}")));
     };
     let change = plan.change(&before).await?;
     let sent = plan.server.send(change.harmless(), update.timeout.0, &format!("{name} may not be changed")).await;
@@ -87,7 +87,7 @@ pub(crate) async fn try_out(ctx: &ReadContext, update: &DnsUpdate) -> Result<Tri
             plan.from
         ),
     });
-    let detail = format!("{name} leads to {before}{by}, and the key may change it");
+    let detail = format!("{name} points to {before}{by}, and the key may change it");
     Ok(Trial { detail, warning, reading: plan.reading(Site::Remote, &before) })
 }
 
@@ -129,7 +129,7 @@ impl Plan<'_> {
             None => "correct `from` and `to`, or the record".into(),
         };
         Err(StepError::permanent(format!(
-            "{name} leads to {found}, which is neither {active} ({}) nor {standby} ({}): {fix}",
+            "{name} points to {found}, which is neither {active} ({}) nor {standby} ({}): {fix}",
             self.from, self.to
         )))
     }
@@ -222,7 +222,7 @@ impl Plan<'_> {
         }
         let why = match self.found().await {
             Ok(now) if Records::of(&now) != change.before => {
-                format!("it was changed since it was read, and leads to {now}")
+                format!("it was changed since it was read, and points to {now}")
             }
             Ok(now) => format!(
                 "queries still get {now}, so the server may answer them from another view, or from a copy of the zone that lags behind"
@@ -237,10 +237,10 @@ impl Plan<'_> {
         let mut looks = Looks::within(self.update.timeout.0);
         loop {
             let (Site::Remote, found) = self.check(ctx).await? else { return Ok(()) };
-            ctx.gate.progress(format!("{} still leads to {found}", self.name));
+            ctx.gate.progress(format!("{} still points to {found}", self.name));
             if !looks.next().await {
                 return Err(StepError::unknown(format!(
-                    "{} took the update and {} still leads to {found} after {:?}",
+                    "{} took the update and {} still points to {found} after {:?}",
                     self.update.server, self.name, self.update.timeout.0
                 )));
             }
@@ -271,7 +271,7 @@ fn name_in(zone: &Name, text: &str) -> Result<Name, StepError> {
         return Ok(name);
     }
     if text.ends_with('.') {
-        return Err(StepError::permanent(format!("{name} does not lie in the zone {zone}")));
+        return Err(StepError::permanent(format!("{name} is not in the zone {zone}")));
     }
     name.append_domain(zone).map_err(|source| {
         StepError::permanent(format!("{text:?} is not a DNS name of the zone {zone}")).because(source)

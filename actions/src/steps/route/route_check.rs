@@ -273,7 +273,7 @@ impl Server {
                 let authority = if found.authoritative { "" } else { ", without authority" };
                 format!("answers with {found}{ttl}{authority}")
             }
-            Some(Err(error)) => format!("does not tell: {}", chain(error)),
+            Some(Err(error)) => format!("gives no answer: {}", chain(error)),
             None => "was not asked".into(),
         }
     }

@@ -41,7 +41,7 @@ pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, Step
     let (name, seen) = (route.name(), route.read(ctx, Some(&ctx.order)).await?);
     let has_begun = ctx.noted(BEFORE).is_some();
     match seen.reading.site {
-        Some(Site::Local) => return Ok(StepDone::saying(format!("{name} leads to {to} already"))),
+        Some(Site::Local) => return Ok(StepDone::saying(format!("{name} points to {to} already"))),
         Some(Site::Remote) => {}
         None if seen.is_partial && has_begun => {}
         None => return Err(neither(ctx, &*route, switch, &seen)),
@@ -51,7 +51,7 @@ pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, Step
     }
     route.set(ctx, &seen, ctx.gate.permit().await?).await?;
     await_done(ctx, &*route, switch, &seen).await?;
-    Ok(StepDone::saying(format!("{name} led to {from} and leads to {to} now")))
+    Ok(StepDone::saying(format!("{name} pointed to {from} and points to {to} now")))
 }
 
 /// The site to which it leads.
@@ -65,7 +65,7 @@ pub(crate) async fn try_out(ctx: &ReadContext, switch: &Switch) -> Result<Trial,
     let (name, seen) = (route.name(), route.read(ctx, None).await?);
     match seen.reading.site {
         Some(Site::Remote) => {}
-        Some(Site::Local) => return Err(StepError::permanent(format!("{name} leads to {to} already"))),
+        Some(Site::Local) => return Err(StepError::permanent(format!("{name} points to {to} already"))),
         None => return Err(neither(ctx, &*route, switch, &seen)),
     }
     let proven = route.try_out(ctx, &seen).await?.map_or_else(String::new, |proven| format!(", and {proven}"));
@@ -88,7 +88,7 @@ fn neither(ctx: &ReadContext, route: &dyn Route, switch: &Switch, seen: &Seen) -
         false => "correct `from` and `to`, or the route",
     };
     StepError::permanent(format!(
-        "{} leads to {}, which is neither {} ({:?}) nor {} ({:?}): {fix}",
+        "{} points to {}, which is neither {} ({:?}) nor {} ({:?}): {fix}",
         route.name(),
         shown(seen),
         ctx.active_site(),
@@ -116,7 +116,7 @@ async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, before: &
             Some(Site::Remote) | None => {}
         }
         let (name, value) = (route.name(), shown(&seen));
-        let state = if seen.is_partial { "is only partly switched: it leads" } else { "still leads" };
+        let state = if seen.is_partial { "is only partly switched: it points" } else { "still leads" };
         ctx.gate.progress(format!("{name} {state} to {value}"));
         if !looks.next().await {
             let waited = switch.timeout.0;
@@ -144,8 +144,8 @@ mod tests {
         let (first, gate) = run_in(place.path()).await;
         let (second, again) = run_in(place.path()).await;
 
-        assert_eq!(first.unwrap().detail, "the route by program led to gz and leads to sh now");
-        assert_eq!(second.unwrap().detail, "the route by program leads to sh already");
+        assert_eq!(first.unwrap().detail, "the route by program pointed to gz and points to sh now");
+        assert_eq!(second.unwrap().detail, "the route by program points to sh already");
         assert_eq!((gate.permits(), again.permits()), (1, 0));
     }
 
@@ -173,7 +173,7 @@ mod tests {
         let error = run_in(place.path()).await.0.unwrap_err();
 
         assert_eq!(error.failure(), Failure::Unknown);
-        assert!(error.to_string().contains("still leads to gz"), "{error}");
+        assert!(error.to_string().contains("still points to gz"), "{error}");
     }
 
     /// A program that keeps the route in a file.

@@ -34,13 +34,18 @@ pub async fn run(ctx: &Context, route: &RouteWebhook) -> Result<StepDone, StepEr
     let Some(read) = &route.read else { return run_unread(ctx, &route.call).await };
     let before = match check(ctx, &route.call, read).await? {
         Where::Standby => {
-            return Ok(StepDone::saying(format!("{} leads to {} already", name(&route.call), read.expect)));
+            return Ok(StepDone::saying(format!("{} points to {} already", name(&route.call), read.expect)));
         }
         Where::Active(before) => before,
     };
     apply(ctx, &route.call, Some((&before, &read.expect))).await?;
     await_done(ctx, &route.call, read).await?;
-    Ok(StepDone::saying(format!("{} led to {} and leads to {} now", name(&route.call), brief(&before), read.expect)))
+    Ok(StepDone::saying(format!(
+        "{} pointed to {} and points to {} now",
+        name(&route.call),
+        brief(&before),
+        read.expect
+    )))
 }
 
 /// The site to which it leads; none = the settings do not say which value means the active one.
@@ -57,7 +62,7 @@ pub(crate) async fn try_out(ctx: &ReadContext, route: &RouteWebhook) -> Result<O
     match check(ctx, &route.call, read).await? {
         Where::Active(value) => Ok(Some(format!("{} leads to {}", name(&route.call), brief(&value)))),
         Where::Standby => Err(StepError::permanent(format!(
-            "{} leads to {} already, and not to {}",
+            "{} points to {} already, and not to {}",
             name(&route.call),
             ctx.standby_site(),
             ctx.active_site()
@@ -90,7 +95,7 @@ async fn run_unread(ctx: &Context, call: &Webhook) -> Result<StepDone, StepError
 
 fn unread(ctx: &Context, call: &Webhook, why: Box<dyn std::error::Error + Send + Sync>) -> StepError {
     let what = format!(
-        "it is unknown whether {} has switched the route, because no `read` is configured: check where it leads, then `skip` this \
+        "it is unknown whether {} has switched the route, because no `read` is configured: check where it points, then `skip` this \
          step if that is {}, else `retry` it",
         name(call),
         ctx.standby_site()
@@ -105,7 +110,7 @@ async fn check(ctx: &ReadContext, call: &Webhook, read: &ReadBack) -> Result<Whe
     }
     match &read.before {
         Some(before) if !same(&value, before) => Err(StepError::permanent(format!(
-            "{} leads to {:?}, which is neither {} ({before:?}) nor {} ({:?}): correct `before` and `expect`, or the route",
+            "{} points to {:?}, which is neither {} ({before:?}) nor {} ({:?}): correct `before` and `expect`, or the route",
             name(call),
             brief(&value),
             ctx.active_site(),
@@ -154,10 +159,10 @@ async fn await_done(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<()
     let mut looks = Looks::within(call.timeout.0);
     loop {
         let Where::Active(value) = check(ctx, call, read).await? else { return Ok(()) };
-        ctx.gate.progress(format!("{} still leads to {value}", name(call)));
+        ctx.gate.progress(format!("{} still points to {value}", name(call)));
         if !looks.next().await {
             return Err(StepError::unknown(format!(
-                "{} took the switch and still leads to {value} after {:?}",
+                "{} took the switch and still points to {value} after {:?}",
                 name(call),
                 call.timeout.0
             )));

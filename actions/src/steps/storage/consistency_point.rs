@@ -38,10 +38,10 @@ fn sentence(facts: &ImageFacts) -> String {
         (true, ..) => format!("{image} is primary already"),
         (false, None, _) => format!("{image} is in sync at snapshot {newest}"),
         (false, Some(id), Some((copied, of))) => format!(
-            "{image} is in the middle of a sync: {copied} of {of} objects of snapshot {id}, newest whole snapshot {newest}"
+            "{image} is in the middle of a sync: {copied} of {of} objects of snapshot {id}, newest complete snapshot {newest}"
         ),
         (false, Some(id), None) => {
-            format!("{image} is in the middle of a sync of snapshot {id}, newest whole snapshot {newest}")
+            format!("{image} is in the middle of a sync of snapshot {id}, newest complete snapshot {newest}")
         }
     }
 }

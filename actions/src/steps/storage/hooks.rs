@@ -124,8 +124,7 @@ async fn call(ctx: &Context, promote: &Webhook, words: &Words) -> Result<(), Not
 /// [`StepError::Permanent`] if there is no age hook.
 pub(crate) async fn consistency_point(ctx: &Context, hooks: &StorageHooks) -> Result<StepDone, StepError> {
     let Some(age) = &hooks.age else {
-        let what =
-            "storage by hooks has no consistency point without `age`: the settings changed while the run was under way";
+        let what = "storage by hooks has no consistency point without `age`: the settings changed while the run was in progress";
         return Err(StepError::permanent(what));
     };
     let words = Words::of_step(ctx, format!("how old is the copy of {} at {}?", ctx.pair.name, ctx.standby_site()));

@@ -192,7 +192,7 @@ fn same_copy(point: &ImagePoint, facts: &ImageFacts) -> Result<(), StepError> {
     }
     let say = |(newest, mid_sync): (Option<u64>, bool)| {
         let newest = newest.map_or("none".into(), |id| id.to_string());
-        format!("newest whole snapshot {newest}, {}", if mid_sync { "in the middle of a sync" } else { "in step" })
+        format!("newest complete snapshot {newest}, {}", if mid_sync { "in the middle of a sync" } else { "in step" })
     };
     Err(StepError::permanent(format!(
         "nothing was promoted: the copy of {} changed since it was read: then {}, now {}; abandon this run and start a new one",

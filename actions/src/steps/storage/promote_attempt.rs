@@ -105,7 +105,7 @@ pub(crate) fn none_is_at_work(ctx: &Context) -> Result<(), StepError> {
             pid_of(process),
             folder.display()
         ))),
-        Err(source) => Err(StepError::permanent("failed to find out whether a promote is at work").because(source)),
+        Err(source) => Err(StepError::permanent("failed to find out whether a promotion is running").because(source)),
     }
 }
 

@@ -218,7 +218,7 @@ impl<'a> Desk<'a> {
             None => Ok(volumes),
             Some(image) => {
                 let what =
-                    format!("no claim of the pair leads to {image}: name it in storage.volume_replication.volumes");
+                    format!("no claim of the pair points to {image}: name it in storage.volume_replication.volumes");
                 Err(StepError::permanent(what))
             }
         }
@@ -248,7 +248,7 @@ impl<'a> Desk<'a> {
         })?;
         let is_it = |image: &&ImageName| image.as_str().rsplit('/').next() == Some(leads_to.as_str());
         let image = self.ctx.order.images.iter().find(is_it).ok_or_else(|| {
-            StepError::permanent(format!("claim {claim} leads to image {leads_to}, which the pair does not promote"))
+            StepError::permanent(format!("claim {claim} points to image {leads_to}, which the pair does not promote"))
         })?;
         Ok(Volume { claim, object, image })
     }
@@ -461,7 +461,7 @@ impl<'a> Desk<'a> {
                 Ok(seen) => {
                     let Some(object) = seen.items.into_iter().next().map(Replication::from) else {
                         return Err(StepError::permanent(format!(
-                            "VolumeReplication {} is gone, which switches the replication off: look at `rbd info {}` at both sites",
+                            "VolumeReplication {} is gone, which switches the replication off: check `rbd info {}` at both sites",
                             volume.object, volume.image
                         )));
                     };

@@ -11,7 +11,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         if ctx.turned()?.pair.nexus.is_none() {
             let site = to.name();
             return Err(StepError::permanent(format!(
-                "without `nexus` in the settings nothing can verify {site}: order a switchover from a daemon at {site}"
+                "without `nexus` in the settings nothing can verify {site}: request a switchover from a daemon at {site}"
             )));
         }
         service::kept(&to)?;

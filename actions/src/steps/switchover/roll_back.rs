@@ -16,8 +16,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if current::each(ctx).await.contains(&Some(if to.is_local { Site::Local } else { Site::Remote })) {
         let (run, from, to) = (&ctx.order.run, from.name(), to.name());
         return Err(StepError::permanent(format!(
-            "somebody has led users to {to}, so nothing is stopped there: `understudy skip {run} roll-back` leaves the service at {to}; \
-             or lead the route back to {from}, then retry"
+            "traffic is already routed to {to}, so nothing is stopped there: `understudy skip {run} roll-back` leaves the service at {to}; \
+             or switch the route back to {from}, then retry"
         )));
     }
     if has_begun(ctx, Step::CleanPromote) {

@@ -86,7 +86,7 @@ pub(super) async fn is_absent(side: &Side) -> Result<(), StepError> {
     let site = Site::new(side.ctx.standby()?.clone(), resource, &side.ctx.bundle()?).await?;
     if let Some(left) = site.look().await?.left(&site) {
         return Err(StepError::permanent(format!(
-            "{at} has a Nexus already: {left}. If nobody uses it, run `{delete}` there"
+            "{at} has a Nexus already: {left}. If it is unused, run `{delete}` there"
         )));
     }
     may_stop(side).await

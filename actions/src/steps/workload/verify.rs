@@ -207,7 +207,7 @@ impl Checks<'_> {
     async fn login(&self, account: &mut Account) -> Result<(), StepError> {
         if !self.api.has_login() {
             if self.nexus.node_id.is_some() {
-                return Err(StepError::permanent("`node_id` can not be compared without `credentials`"));
+                return Err(StepError::permanent("`node_id` cannot be compared without `credentials`"));
             }
             account.said.push("no credentials, so login, node id and system checks were not verified".into());
             return Ok(());
@@ -238,7 +238,7 @@ impl Checks<'_> {
         self.canaries(ctx, account).await?;
         if account.is_unseen && account.own == 0 {
             return Err(StepError::permanent(
-                "the login may not see the node's id, and there is neither a known artifact nor a canary to tell it by: name one under \
+                "the login may not see the node's id, and there is neither a known artifact nor a canary to identify it by: name one under \
                  verify.artifacts, or give the login a role with nexus:*",
             ));
         }

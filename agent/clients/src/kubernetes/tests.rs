@@ -33,7 +33,7 @@ async fn a_kubeconfig_that_everybody_may_read_is_refused_with_the_remedy() {
 #[tokio::test]
 async fn what_check_refuses_is_refused_in_its_words() {
     let (_keep, path) = file("nonsense", 0o600);
-    assert!(fail(&Cluster::Kubeconfig(path)).await.ends_with("is no kubeconfig (line 1)"));
+    assert!(fail(&Cluster::Kubeconfig(path)).await.ends_with("is not a kubeconfig (line 1)"));
 
     let user = "{exec: {apiVersion: client.authentication.k8s.io/v1, command: aws}}";
     let (_keep, path) = kubeconfig("https://127.0.0.1:1", user, 0o600);

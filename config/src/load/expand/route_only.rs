@@ -45,7 +45,7 @@ fn patches_an_object(written: &Written, pair: &Key) -> bool {
 /// If the pair has no public URL.
 pub(crate) fn complete(written: &mut Written, pair: &Key, [remote, local]: &[Place<'_>; 2]) -> Result<(), Wrong> {
     let Some(known) = Known::of(written, pair)? else {
-        let message = "nothing says what users know: add url: 'https://…', or nexus: { url: 'https://…' }";
+        let message = "the public URL is missing: add url: 'https://…', or nexus: { url: 'https://…' }";
         return Err(written.wrong(pair, message));
     };
     written.add(&pair.key("name"), json!(known.label()), Origin::Follows(known.key.clone()));

@@ -78,7 +78,8 @@ pub(crate) fn complete(written: &mut Written, pairs: &[Key], path: &Path) -> Res
         is_short && written.get(&pair.key("route")).is_some()
     };
     if let Some(pair) = pairs.iter().find(lost) {
-        let message = "a route leads from one site to another, and the file names none: add here and sites, as in config/switch.yaml";
+        let message =
+            "a route switches between two sites, but the file names none: add here and sites, as in config/switch.yaml";
         return Err(written.wrong(&pair.key("route"), message));
     }
     let watched: Vec<&Key> = pairs.iter().filter(|pair| is_watched(written, pair)).collect();
@@ -209,7 +210,7 @@ fn complete_pair(written: &mut Written, pair: &Key, names: &mut BTreeSet<String>
         written.add(&list, known.probes("web", None), Origin::Follows(known.key));
     }
     if written.get(&list).is_none() {
-        let message = "nothing says what to watch: add url: 'https://…', or nexus: { url: 'https://…' }";
+        let message = "the URL to monitor is missing: add url: 'https://…', or nexus: { url: 'https://…' }";
         return Err(written.wrong(pair, message));
     }
     for site in ["primary", "standby"] {

@@ -6,7 +6,7 @@ approval-outlives-the-rpo:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
     'rpo_max: 30m': 'rpo_max: 15m'
   says:
-    - '12: warning: pairs[0].approval_ttl: when a question expires after 15m, the possible loss is at least 17m 5s, which is more than rpo_max 15m; write at most 12m 55s, or a larger rpo_max'
+    - '12: warning: pairs[0].approval_ttl: when an approval request expires after 15m, the possible loss is at least 17m 5s, which is more than rpo_max 15m; write at most 12m 55s, or a larger rpo_max'
 attempts-zero:
   change:
     'hold_down: 90s': "hold_down: 90s\n    limits: { attempts: 0 }"
@@ -98,7 +98,7 @@ connect-to-a-name:
   change:
     'standby: { url: ''https://nexus.example.net'', connect_to: 10.2.0.20 }': 'standby: { url: ''https://nexus.example.net'', connect_to: nexus-b.example.net }'
   says:
-    - '16:64: "nexus-b.example.net" is no address: write IP or IP:PORT, never a name'
+    - '16:64: "nexus-b.example.net" is not an address: write IP or IP:PORT, never a name'
 domain-unknown:
   change:
     'site_down_when: { at_least: 2, of: [service, control_plane] }': 'site_down_when: { at_least: 2, of: [service, control-plane] }'
@@ -113,12 +113,12 @@ duration-negative:
   change:
     'hold_down: 90s': 'hold_down: -90s'
   says:
-    - '25:16: -90s is no duration: write a number with its unit, such as 30s, 5m or 250ms'
+    - '25:16: -90s is not a duration: write a number with its unit, such as 30s, 5m or 250ms'
 duration-with-a-wrong-unit:
   change:
     'hold_down: 90s': 'hold_down: 90 parsecs'
   says:
-    - '25:16: 90 parsecs is no duration: write a number with its unit, such as 30s, 5m or 250ms'
+    - '25:16: 90 parsecs is not a duration: write a number with its unit, such as 30s, 5m or 250ms'
 duration-without-end:
   change:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
@@ -140,7 +140,7 @@ fence-of-nothing:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
     'fence: { workload: true }': 'fence: {}'
   says:
-    - '30: warning: pairs[0].fence: the active site can not be fenced, so that every failover needs approve --accept-unfenced; add workload: true, demote, or a hook for power or network'
+    - '30: warning: pairs[0].fence: the active site cannot be fenced, so that every failover needs approve --accept-unfenced; add workload: true, demote, or a hook for power or network'
 fence-polite-for-ever:
   change:
     'fence: { workload: true }': 'fence: { workload: true, polite: 2m, within: 1m }'
@@ -157,7 +157,7 @@ fence-replication-of-a-running-nexus:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
     "rbd: { images: [myblock/csi-vol-459e6f28-a158-4ae9-b5da-163448c35119] }\n    fence: { workload: true }": "volume_replication:\n        class: rbd\n        volumes: [{ claim: nexus-data }]\n        rbd: { images: [myblock/csi-vol-459e6f28-a158-4ae9-b5da-163448c35119] }\n    fence: { replication: true, within: 90s, hooks: [{ webhook: { url: 'https://power.example.org/off' } }] }"
   says:
-    - '33: error: pairs[0].fence.replication: a volume in use can not be demoted, and nothing stops Nexus at the active site; add workload: true'
+    - '33: error: pairs[0].fence.replication: a volume in use cannot be demoted, and nothing stops Nexus at the active site; add workload: true'
 fence-replication-without-csi-addons:
   change:
     'fence: { workload: true }': 'fence: { workload: true, replication: true, within: 1m }'
@@ -182,12 +182,12 @@ file-hook-no-program:
   change:
     'fence: { workload: true }': 'fence: { hooks: [{ command: { command: [@DIR@/hooks/no-program] } }] }'
   says:
-    - '29: error: pairs[0].fence.hooks[0].command.command: file @DIR@/hooks/no-program is no program; run chmod +x @DIR@/hooks/no-program, or correct the path'
+    - '29: error: pairs[0].fence.hooks[0].command.command: file @DIR@/hooks/no-program is not a program; run chmod +x @DIR@/hooks/no-program, or correct the path'
 file-rbd-of-clone-no-program:
   change:
     'fence: { workload: true }': "fence: { workload: true }\n    takeover: clone\n    clone: { rbd: [@DIR@/hooks/no-program] }"
   says:
-    - '31: error: pairs[0].clone.rbd: file @DIR@/hooks/no-program is no program; run chmod +x @DIR@/hooks/no-program, or correct the path'
+    - '31: error: pairs[0].clone.rbd: file @DIR@/hooks/no-program is not a program; run chmod +x @DIR@/hooks/no-program, or correct the path'
 file-kubeconfig-for-all:
   change:
     'standby: { kubeconfig: @DIR@/standby.kubeconfig }': 'standby: { kubeconfig: @DIR@/standby-for-all.kubeconfig }'
@@ -208,7 +208,7 @@ file-kubeconfig-proxy-of-another-kind:
   change:
     'standby: { kubeconfig: @DIR@/standby.kubeconfig }': 'standby: { kubeconfig: @DIR@/standby-by-https-proxy.kubeconfig }'
   says:
-    - '7: error: clusters.standby.kubeconfig: file @DIR@/standby-by-https-proxy.kubeconfig: proxy-url names a proxy that can not be used, since it is of another kind: write http://HOST:PORT or socks5://HOST:PORT; write the path of a kubeconfig whose current context is the cluster'
+    - '7: error: clusters.standby.kubeconfig: file @DIR@/standby-by-https-proxy.kubeconfig: proxy-url names a proxy that cannot be used, since it is of another kind: write http://HOST:PORT or socks5://HOST:PORT; write the path of a kubeconfig whose current context is the cluster'
 file-kubeconfig-without-context:
   change:
     'standby: { kubeconfig: @DIR@/standby.kubeconfig }': 'standby: { kubeconfig: @DIR@/standby-no-context.kubeconfig }'
@@ -239,7 +239,7 @@ file-signing-secret-cut-off:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
     'secret: file:@DIR@/secrets/lb-hook': 'secret: file:@DIR@/secrets/whsec-cut-off'
   says:
-    - '38: error: pairs[0].route[0].webhook.secret: secret file:@DIR@/secrets/whsec-cut-off begins with whsec_ and is not base64 after it; copy the whole secret of the receiver anew, or write one without whsec_ at both ends'
+    - '38: error: pairs[0].route[0].webhook.secret: secret file:@DIR@/secrets/whsec-cut-off begins with whsec_ and is not base64 after it; copy the receiver's complete secret again, or write one without whsec_ at both ends'
 file-tls-key-for-all:
   change:
     'mode: confirm': "mode: confirm\nlisten:\n  address: '0.0.0.0:7070'\n  tls: { certificate: @DIR@/tls/api.crt, key: @DIR@/tls/for-all.key }\n  tokens: [{ subject: on-call, role: approver, token: 'file:@DIR@/secrets/on-call' }]"
@@ -373,7 +373,7 @@ listen-tokens-in-clear:
   change:
     'mode: confirm': "mode: confirm\nlisten: { address: '0.0.0.0:7070', tokens: [{ subject: on-call, role: approver, token: 'file:@DIR@/secrets/on-call' }] }"
   says:
-    - '3: error: listen: tokens would cross the network in clear text, since 0.0.0.0:7070 is no loopback address; add tls, or listen on 127.0.0.1'
+    - '3: error: listen: tokens would cross the network in clear text, since 0.0.0.0:7070 is not a loopback address; add tls, or listen on 127.0.0.1'
 listen-tokens-without-tls:
   change:
     'mode: confirm': "mode: confirm\nlisten: { address: '127.0.0.1:7070', tokens: [{ subject: on-call, role: approver, token: 'file:@DIR@/secrets/on-call' }] }"
@@ -388,7 +388,7 @@ mirror-of-another-pool:
   change:
     '- { name: peer, rbd_mirror: { pool: myblock } }': '- { name: peer, rbd_mirror: { pool: other } }'
   says:
-    - '23: error: pairs[0].probes[3].rbd_mirror.pool: no image of the pair lies in pool "other"; write the pool of the pair''s images'
+    - '23: error: pairs[0].probes[3].rbd_mirror.pool: no image of the pair is in pool "other"; write the pool of the pair''s images'
 mode-unknown:
   change:
     'mode: confirm': 'mode: automatic'
@@ -436,7 +436,7 @@ pair-name-unfit:
   change:
     '- name: nexus-ddrs': '- name: Nexus_DDRS'
   says:
-    - '12: error: pairs[0].name: "Nexus_DDRS" can not be part of the name of a run, a Lease or a metric; write at most 40 of a-z, 0-9 and -, beginning and ending with a letter or digit'
+    - '12: error: pairs[0].name: "Nexus_DDRS" cannot be part of the name of a run, a Lease or a metric; write at most 40 of a-z, 0-9 and -, beginning and ending with a letter or digit'
 pair-twice:
   text: |
     site: standby-b
@@ -552,8 +552,8 @@ probe-of-a-missing-cluster:
   change:
     "  primary: { kubeconfig: @DIR@/primary.kubeconfig }\n": ''
   says:
-    - '21: error: pairs[0].probes[2].kubernetes: nothing says how to reach the cluster of the active site; add clusters: { primary: { kubeconfig: PATH } }'
-    - '28: error: pairs[0].fence.workload: nothing says how to reach the cluster of the active site; add clusters: { primary: { kubeconfig: PATH } }'
+    - '21: error: pairs[0].probes[2].kubernetes: the settings do not say how to reach the cluster of the active site; add clusters: { primary: { kubeconfig: PATH } }'
+    - '28: error: pairs[0].fence.workload: the settings do not say how to reach the cluster of the active site; add clusters: { primary: { kubeconfig: PATH } }'
 probe-tcp-without-port:
   change:
     '- { name: api, kubernetes: primary }': "- { name: api, kubernetes: primary }\n      - { name: ssh, tcp: { address: bastion } }"
@@ -651,9 +651,9 @@ replication-without-a-standby:
     "  - { name: own-api, kubernetes: standby }\n": ''
     'rbd: { images: [myblock/csi-vol-459e6f28-a158-4ae9-b5da-163448c35119] }': "volume_replication:\n        class: rbd\n        volumes: [{ claim: nexus-data }]\n        rbd: { images: [myblock/csi-vol-459e6f28-a158-4ae9-b5da-163448c35119] }"
   says:
-    - '26: error: pairs[0].storage.volume_replication: nothing says how to reach the cluster of standby-b; add clusters: { standby: { kubeconfig: PATH } } or { in_cluster: true }'
-    - '31: error: pairs[0].restore: nothing says how to reach the cluster of standby-b; add clusters: { standby: { kubeconfig: PATH } } or { in_cluster: true }'
-    - '32: error: pairs[0].deploy: nothing says how to reach the cluster of standby-b; add clusters: { standby: { kubeconfig: PATH } } or { in_cluster: true }'
+    - '26: error: pairs[0].storage.volume_replication: the settings do not say how to reach the cluster of standby-b; add clusters: { standby: { kubeconfig: PATH } } or { in_cluster: true }'
+    - '31: error: pairs[0].restore: the settings do not say how to reach the cluster of standby-b; add clusters: { standby: { kubeconfig: PATH } } or { in_cluster: true }'
+    - '32: error: pairs[0].deploy: the settings do not say how to reach the cluster of standby-b; add clusters: { standby: { kubeconfig: PATH } } or { in_cluster: true }'
 resolver-in-a:
   change:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
@@ -688,7 +688,7 @@ route-check-missing:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
     "    route_check: { resolvers: ['192.0.2.53:53'], expect: [10.2.0.20] }\n": ''
   says:
-    - '12: warning: pairs[0].route_check: nothing proves from outside that the public name leads to standby-b; add route_check'
+    - '12: warning: pairs[0].route_check: nothing proves from outside that the public name points to standby-b; add route_check'
 route-check-of-nothing:
   change:
     'route_check: { resolvers: [''192.0.2.53:53''], expect: [10.2.0.20] }': 'route_check: { nonce_through_public: false }'
@@ -704,7 +704,7 @@ route-check-without-addresses:
   change:
     'route_check: { resolvers: [''192.0.2.53:53''], expect: [10.2.0.20] }': 'route_check: { resolvers: [''192.0.2.53:53''] }'
   says:
-    - '39: error: pairs[0].route_check.expect: there is no address of standby-b to compare with; write the addresses that the name must lead to'
+    - '39: error: pairs[0].route_check.expect: there is no address of standby-b to compare with; write the addresses that the name must point to'
 route-dns-server-in-a:
   change:
     'read: { url: ''https://lb.example.org/pools/nexus'', pointer: /active, expect: b }': "read: { url: 'https://lb.example.org/pools/nexus', pointer: /active, expect: b }\n      - dns_update: { server: '10.1.0.1:53', zone: example.net, name: nexus, to: [10.2.0.20], from: [10.1.0.20], key_name: k, tsig: 'file:@DIR@/secrets/tsig' }"
@@ -735,7 +735,7 @@ route-to-a:
   change:
     'read: { url: ''https://lb.example.org/pools/nexus'', pointer: /active, expect: b }': "read: { url: 'https://lb.example.org/pools/nexus', pointer: /active, expect: b }\n      - dns_update: { server: '10.2.0.53:53', zone: example.net, name: nexus, to: [10.1.0.20], from: [10.1.0.20], key_name: k, tsig: 'file:@DIR@/secrets/tsig' }"
   says:
-    - '39: error: pairs[0].route[1].dns_update.to: 10.1.0.20 stands in from and in to; write only the addresses of standby-b'
+    - '39: error: pairs[0].route[1].dns_update.to: 10.1.0.20 is in both from and to; write only the addresses of standby-b'
     - '39: error: pairs[0].route[1].dns_update.to: 10.1.0.20 is an address of the active site (see pairs[0].nexus.primary); write the addresses of standby-b'
 route-to-nowhere:
   change:
@@ -746,7 +746,7 @@ route-ttl-in-milliseconds:
   change:
     'read: { url: ''https://lb.example.org/pools/nexus'', pointer: /active, expect: b }': "read: { url: 'https://lb.example.org/pools/nexus', pointer: /active, expect: b }\n      - dns_update: { server: '10.2.0.53:53', zone: example.net, name: nexus, to: [10.2.0.20], from: [10.1.0.20], key_name: k, ttl: 1500ms, tsig: 'file:@DIR@/secrets/tsig' }"
   says:
-    - '39: error: pairs[0].route[1].dns_update.ttl: 1s 500ms is no time to live; write whole seconds'
+    - '39: error: pairs[0].route[1].dns_update.ttl: 1s 500ms is not a valid TTL; write whole seconds'
 route-ttl-too-long:
   change:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
@@ -764,7 +764,7 @@ route-without-secret:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
     "          secret: file:@DIR@/secrets/lb-hook\n": ''
   says:
-    - '36: warning: pairs[0].route[0].webhook.secret: the receiver can not verify who sends the request; add secret: file:PATH, and check the signature there'
+    - '36: warning: pairs[0].route[0].webhook.secret: the receiver cannot verify who sends the request; add secret: file:PATH, and check the signature there'
 rpo-below-the-hold-down:
   change:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
@@ -785,7 +785,7 @@ secret-written-out:
   change:
     'secret: file:@DIR@/secrets/lb-hook': 'secret: hunter2'
   says:
-    - '37:19: a secret stands here by reference only: write file:PATH or env:NAME'
+    - '37:19: a secret must be given by reference: write file:PATH or env:NAME'
 segments-tiny:
   change:
     'state: { file: /var/lib/understudy }': 'state: { file: /var/lib/understudy, segment_bytes: 10 }'
@@ -827,7 +827,7 @@ socket-without-port:
   change:
     'mode: confirm': "mode: confirm\nlisten: { address: localhost }"
   says:
-    - '3:20: this is no address: write IP:PORT, never a name'
+    - '3:20: this is not an address: write IP:PORT, never a name'
 state-that-everybody-can-change:
   change:
     'state: { file: /var/lib/understudy }': 'state: { file: @DIR@/open }'
@@ -855,7 +855,7 @@ storage-of-two-kinds:
   change:
     'storage:': "storage:\n      hooks: { status: { command: { command: [a] } }, promote: { command: { command: [b] } } }"
   says:
-    - '29:7: exactly one kind may stand here: remove the others'
+    - '29:7: exactly one kind is allowed: remove the others'
 template-variable-not-closed:
   change:
     'secret: file:@DIR@/secrets/lb-hook': "secret: file:@DIR@/secrets/lb-hook\n          body: { active: '{{site' }"
@@ -934,22 +934,22 @@ times-of-nothing:
         notify: [{ webhook: { url: 'https://hooks.example.org/pager' } }]
   says:
     - '3: error: doubt.clock_jump: every moment would count as a jump; write 2s, or at least a few ticks'
-    - '3: error: doubt.automatic_window: 0s are over before anything can happen; write more, or remove the key'
-    - '22: error: pairs[0].probes[0].connect_timeout: 0s are over before anything can happen; write more, or remove the key'
-    - '27: error: pairs[0].approval_ttl: 0s are over before anything can happen; write more, or remove the key'
-    - '28: error: pairs[0].limits.promote_overdue: 0s are over before anything can happen; write more, or remove the key'
-    - '28: error: pairs[0].limits.lease: 0s are over before anything can happen; write more, or remove the key'
-    - '28: error: pairs[0].limits.lease_margin: 0s are over before anything can happen; write more, or remove the key'
-    - '32: error: pairs[0].storage.rbd.timeout: 0s are over before anything can happen; write more, or remove the key'
-    - '33: error: pairs[0].fence.within: 0s are over before anything can happen; write more, or remove the key'
-    - '33: error: pairs[0].fence.hooks[0].command.timeout: 0s are over before anything can happen; write more, or remove the key'
-    - '34: error: pairs[0].restore.bound_within: 0s are over before anything can happen; write more, or remove the key'
-    - '35: error: pairs[0].deploy.ready_within: 0s are over before anything can happen; write more, or remove the key'
-    - '37: error: pairs[0].verify.within: 0s are over before anything can happen; write more, or remove the key'
-    - '38: error: pairs[0].verify.valid: 0s are over before anything can happen; write more, or remove the key'
-    - '44: error: pairs[0].route[0].webhook.timeout: 0s are over before anything can happen; write more, or remove the key'
-    - '46: error: pairs[0].route[1].dns_update.timeout: 0s are over before anything can happen; write more, or remove the key'
-    - '47: error: pairs[0].route_check.within: 0s are over before anything can happen; write more, or remove the key'
+    - '3: error: doubt.automatic_window: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '22: error: pairs[0].probes[0].connect_timeout: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '27: error: pairs[0].approval_ttl: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '28: error: pairs[0].limits.promote_overdue: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '28: error: pairs[0].limits.lease: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '28: error: pairs[0].limits.lease_margin: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '32: error: pairs[0].storage.rbd.timeout: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '33: error: pairs[0].fence.within: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '33: error: pairs[0].fence.hooks[0].command.timeout: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '34: error: pairs[0].restore.bound_within: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '35: error: pairs[0].deploy.ready_within: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '37: error: pairs[0].verify.within: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '38: error: pairs[0].verify.valid: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '44: error: pairs[0].route[0].webhook.timeout: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '46: error: pairs[0].route[1].dns_update.timeout: 0s leaves no time for anything to happen; write more, or remove the key'
+    - '47: error: pairs[0].route_check.within: 0s leaves no time for anything to happen; write more, or remove the key'
 url-relative:
   change:
     'url: ''https://lb.example.org/hooks/nexus''': 'url: ''/hooks/nexus'''
@@ -984,7 +984,7 @@ webhook-login-in-url:
   change:
     'url: ''https://lb.example.org/hooks/nexus''': 'url: ''https://admin:hunter2@lb.example.org/hooks/nexus'''
   says:
-    - '36: error: pairs[0].route[0].webhook.url: a login stands here in clear text; write it below secret_headers or credentials, by reference'
+    - '36: error: pairs[0].route[0].webhook.url: a login is written in clear text; write it below secret_headers or credentials, by reference'
 webhook-method-unknown:
   change:
     'secret: file:@DIR@/secrets/lb-hook': "secret: file:@DIR@/secrets/lb-hook\n          method: post"
@@ -1004,7 +1004,7 @@ webhook-secret-header-in-clear:
   change:
     'secret: file:@DIR@/secrets/lb-hook': "secret: file:@DIR@/secrets/lb-hook\n          headers: { Authorization: Bearer hunter2 }"
   says:
-    - '38: error: pairs[0].route[0].webhook.headers.Authorization: a secret stands here in clear text; write it below secret_headers, as file:PATH or env:NAME'
+    - '38: error: pairs[0].route[0].webhook.headers.Authorization: a secret is written in clear text; write it below secret_headers, as file:PATH or env:NAME'
 witness-at-the-standby-site:
   change:
     'hold_down: 90s': "hold_down: 90s\n    witnesses: [{ name: office, kind: third_site, url: 'http://[::ffff:10.2.0.20]:7071', secret: 'file:@DIR@/secrets/witness' }]"
@@ -1032,7 +1032,7 @@ witness-on-this-machine:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
     'hold_down: 90s': "hold_down: 90s\n    witnesses: [{ name: office, kind: third_site, url: 'http://127.0.0.1:7071', secret: 'file:@DIR@/secrets/witness' }]"
   says:
-    - '27: warning: pairs[0].witnesses[0].url: witness "office" has an address of this machine (127.0.0.1:7071); write the address of an `understudy witness` at a third site, unless a tunnel leads from here to one'
+    - '27: warning: pairs[0].witnesses[0].url: witness "office" has an address of this machine (127.0.0.1:7071); write the address of an `understudy witness` at a third site, unless a tunnel connects this address to one'
 witness-twice:
   change:
     'hold_down: 90s': "hold_down: 90s\n    witnesses:\n      - { name: office, kind: third_site, url: 'https://witness.example.org', secret: 'file:@DIR@/secrets/witness' }\n      - { name: home, kind: primary_site, url: 'HTTPS://Witness.Example.org.:443/', secret: 'file:@DIR@/secrets/witness' }"
@@ -1042,7 +1042,7 @@ yaml-broken:
   change:
     ' hold_down: 90s': 'hold_down: 90s'
   says:
-    - '25:4: while parsing a block collection, did not find expected ''-'' indicator: look at indentation, brackets and quotes here'
+    - '25:4: while parsing a block collection, did not find expected ''-'' indicator: check the indentation, brackets and quotes here'
 yaml-two-documents:
   change:
     'rpo_max: 30m': "rpo_max: 30m\n---"
@@ -1052,4 +1052,4 @@ yaml-unknown-anchor:
   change:
     'hold_down: 90s': 'hold_down: *wait'
   says:
-    - '25:16: no & of this name stands before this *: write the value itself, or its anchor first'
+    - '25:16: this alias has no anchor before it: write the value itself, or its anchor first'

@@ -149,10 +149,10 @@ async fn behind_a_proxy_the_server_answers_and_silence_says_nothing_of_it() {
         assert_eq!(look(kind, to_nobody, &alive).await.reading, Unknown(Reason::Unreachable), "{kind}");
         let without = look(kind, gone, &alive).await;
         assert_eq!(without.reading, Unknown(Reason::Unreachable), "{kind}");
-        assert!(without.detail.unwrap().starts_with(&format!("proxy {gone} does not lead there: ")));
+        assert!(without.detail.unwrap().starts_with(&format!("proxy {gone} did not connect: ")));
     }
     let readyz = look("http", proxy_to(dying.server.address).await, &dying).await;
-    assert_eq!(readyz.reading, Unknown(Reason::Unmapped), "the quorum read can not tell");
+    assert_eq!(readyz.reading, Unknown(Reason::Unmapped), "the quorum read cannot tell");
 }
 
 #[tokio::test]

@@ -69,7 +69,7 @@ async fn what_is_still_on_its_way_when_the_time_is_over_is_told() {
     assert_eq!(
         why,
         "volumes of gz: VolumeReplication data: volume is marked secondary and is degraded; sh may lack the last writes: fix that, \
-         or give fence.within more time, then order it again; without fence.replication the failover continues and loses these writes"
+         or give fence.within more time, then request it again; without fence.replication the failover continues and loses these writes"
     );
     assert_eq!(began.elapsed(), WITHIN);
 }

@@ -21,7 +21,7 @@ async fn the_name_is_switched_with_the_right_key_and_read_back() {
 
     assert_eq!(
         result.unwrap().detail,
-        "nexus.example.net. led to 10.1.0.20 (ttl 300 s) and leads to 10.2.0.20 (ttl 60 s) now"
+        "nexus.example.net. pointed to 10.1.0.20 (ttl 300 s) and points to 10.2.0.20 (ttl 60 s) now"
     );
     assert_eq!(server.records().await, [(B.to_owned(), 60)]);
     assert_eq!(gate.permits(), 1);
@@ -76,7 +76,7 @@ async fn an_address_that_nobody_configured_stops_the_step() {
     let error = result.unwrap_err();
     assert_eq!(error.failure(), Failure::Permanent);
     assert!(
-        error.to_string().contains("leads to 10.1.0.20, 10.3.0.20, which is neither gz (10.1.0.20) nor sh"),
+        error.to_string().contains("points to 10.1.0.20, 10.3.0.20, which is neither gz (10.1.0.20) nor sh"),
         "{error}"
     );
     assert_eq!(gate.permits(), 0);
@@ -90,8 +90,8 @@ async fn an_alias_or_nothing_at_all_stops_the_step() {
     server.set_alias("elsewhere.example.org.").await;
     let alias = run_at(server.address, "").await.0.unwrap_err();
 
-    assert!(nothing.to_string().contains("leads to nothing"), "{nothing}");
-    assert!(alias.to_string().contains("leads to alias of elsewhere.example.org."), "{alias}");
+    assert!(nothing.to_string().contains("points to nothing"), "{nothing}");
+    assert!(alias.to_string().contains("points to alias of elsewhere.example.org."), "{alias}");
     assert!(alias.to_string().contains("if this CNAME means gz, write from: [elsewhere.example.org.]"), "{alias}");
 }
 
@@ -111,7 +111,7 @@ async fn what_leads_to_b_already_is_left_alone() {
 
     let (result, gate) = run_at(server.address, "").await;
 
-    assert_eq!(result.unwrap().detail, "nexus.example.net. leads to 10.2.0.20 already");
+    assert_eq!(result.unwrap().detail, "nexus.example.net. points to 10.2.0.20 already");
     assert_eq!(gate.permits(), 0);
     assert_eq!(server.records().await, [(B.to_owned(), 300)]);
 }
@@ -127,7 +127,7 @@ async fn the_right_to_change_the_name_is_tried_without_changing_it() {
     let mine = tried(&key_text()).await;
     let other = tried(&STANDARD.encode("another key of thirty-two bytes!")).await;
 
-    assert_eq!(mine.unwrap().detail, "nexus.example.net. leads to 10.1.0.20, and the key may change it");
+    assert_eq!(mine.unwrap().detail, "nexus.example.net. points to 10.1.0.20, and the key may change it");
     assert!(other.unwrap_err().to_string().contains("nexus.example.net. may not be changed"));
     assert_eq!(server.records().await, [(A.to_owned(), 300)]);
 }
@@ -222,7 +222,7 @@ async fn settings_that_can_not_work_are_refused_before_anything_is_asked() {
     let garbled = secret_file("S3CRET!");
     let table = [
         ("to: [],".to_owned(), "never left without an address"),
-        ("name: nexus.example.org.,".to_owned(), "does not lie in the zone"),
+        ("name: nexus.example.org.,".to_owned(), "is not in the zone"),
         ("algorithm: hmac-md5,".to_owned(), "not a supported TSIG algorithm"),
         (format!("tsig: 'file:{}',", garbled.path().display()), "is not base64"),
         ("tsig: 'file:/no/such/key',".to_owned(), "/no/such/key"),

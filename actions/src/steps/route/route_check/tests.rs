@@ -210,7 +210,7 @@ async fn a_resolver_that_does_not_answer_or_knows_no_name_is_named_and_not_waite
     let detail = try_.run().await.0.unwrap().detail;
 
     assert!(detail.contains(&format!("resolver {} answers with nothing", empty.address)), "{detail}");
-    assert!(detail.contains(&format!("resolver {nobody} does not tell: ")), "{detail}");
+    assert!(detail.contains(&format!("resolver {nobody} gives no answer: ")), "{detail}");
 }
 
 #[tokio::test]

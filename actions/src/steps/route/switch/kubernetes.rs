@@ -230,7 +230,7 @@ impl Object {
             && now.details != before.details
         {
             let now = brief(&now.value);
-            return StepError::transient(format!("{what}: it was changed since it was read, and leads to {now}"));
+            return StepError::transient(format!("{what}: it was changed since it was read, and points to {now}"));
         }
         fault.of_write(what)
     }

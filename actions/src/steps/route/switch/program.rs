@@ -121,6 +121,6 @@ mod tests {
         assert_eq!(read("login"), "-k -t /etc/understudy/secrets/dns.keytab understudy\n");
         assert!(read("sent").contains("prereq yxrrset nexus.example.net A 10.1.0.20\n"), "{}", read("sent"));
         std::fs::write(&is_at, "10.9.9.9\n").unwrap();
-        assert_eq!(run(&["get"]), (false, String::new()), "it leads to neither site");
+        assert_eq!(run(&["get"]), (false, String::new()), "it points to neither site");
     }
 }

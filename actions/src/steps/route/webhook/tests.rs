@@ -16,7 +16,7 @@ async fn the_route_is_switched_and_read_back() {
 
     let (result, gate) = balancer.run("").await;
 
-    let expected = format!("http://{0} led to a and leads to b now", balancer.address);
+    let expected = format!("http://{0} pointed to a and points to b now", balancer.address);
     assert_eq!(result.unwrap().detail, expected);
     assert_eq!(balancer.switches(), [("nexus-7-failover/route-0".to_owned(), "7".to_owned())]);
     assert_eq!(gate.permits(), 1);
@@ -67,7 +67,7 @@ async fn a_receiver_that_says_yes_and_does_nothing_is_found_out() {
 
     let error = result.unwrap_err();
     assert_eq!(error.failure(), Failure::Unknown);
-    assert!(error.to_string().contains("still leads to a after 500ms"), "{error}");
+    assert!(error.to_string().contains("still points to a after 500ms"), "{error}");
     assert!(!gate.shown.lock().unwrap().is_empty());
 }
 
@@ -178,7 +178,7 @@ async fn a_lost_answer_that_nothing_reads_back_is_for_a_human_and_not_sent_again
     let error = run(&step(&Arc::default()), &route).await.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Permanent);
-    assert!(error.to_string().contains("check where it leads, then `skip` this step if that is sh"), "{error}");
+    assert!(error.to_string().contains("check where it points, then `skip` this step if that is sh"), "{error}");
     assert_eq!(balancer.switches().len(), 1);
 }
 

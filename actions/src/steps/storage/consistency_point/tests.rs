@@ -16,8 +16,7 @@ async fn what_each_image_holds_is_handed_to_the_core() {
     assert_eq!((facts.images[1].newest_complete, facts.images[1].syncing), (Some(5), Some(6)));
     assert_eq!(
         done.detail,
-        "rbd/data is in sync at snapshot 5; rbd/db is in the middle of a sync: 3 of 16 objects of snapshot 6, newest whole \
-         snapshot 5"
+        "rbd/data is in sync at snapshot 5; rbd/db is in the middle of a sync: 3 of 16 objects of snapshot 6, newest complete snapshot 5"
     );
     assert_eq!(site.gate.permits(), 0);
 }

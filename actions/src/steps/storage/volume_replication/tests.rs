@@ -139,7 +139,7 @@ async fn a_claim_that_is_not_there_not_bound_or_of_another_image_stops_it() {
     for (path, change, says) in [
         (CLAIM, json!({ "status": { "phase": "Pending" } }), "claim data is Pending at sh"),
         (CLAIM, json!({ "metadata": { "deletionTimestamp": "2026-11-24T00:00:00Z" } }), "claim data is being deleted"),
-        (VOLUME, json!({ "spec": { "csi": { "volumeAttributes": { "imageName": "db" } } } }), "leads to image db"),
+        (VOLUME, json!({ "spec": { "csi": { "volumeAttributes": { "imageName": "db" } } } }), "points to image db"),
     ] {
         let bench = Bench::new();
         bench.patch(path, change);

@@ -31,7 +31,7 @@ async fn a_nexus_with_the_right_data_passes_and_holds_the_nonce_afterwards() {
         "node NODE-A",
         "2 checks healthy",
         "1 repositories",
-        "1 artifacts whole (9 bytes)",
+        "1 artifacts intact (9 bytes)",
         "newest canary of 1970-01-01T00:00:20Z",
     ] {
         assert!(done.detail.contains(part), "{part}: {}", done.detail);
