@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_too_large_is_refused_before_it_is_read_whole() {
+    fn a_file_that_is_too_large_is_refused_before_it_is_read_completely() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("large.yaml");
         std::fs::File::create(&path).unwrap().set_len(MAX_FILE_BYTES + 1).unwrap();
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn a_variable_lies_over_the_file() {
+    fn a_variable_overrides_the_file() {
         let loaded = load_with(
             LEAST,
             &[
@@ -420,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn the_digest_follows_the_settings_and_not_the_looks_of_the_file() {
+    fn the_digest_follows_the_settings_and_not_the_formatting_of_the_file() {
         let digest = |text: &str| load(text).unwrap().digest;
 
         assert_eq!(digest(LEAST), digest(&format!("# a comment\n{LEAST}")));

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn targets_that_trade_places_change_the_plan_and_a_mended_one_does_not() {
+    fn reordered_targets_change_the_plan_and_a_corrected_one_does_not() {
         let [balancer, moved] = ["https://lb.example.org/a?x=1", "https://lb2.example.org/a"]
             .map(|url| format!("webhook: {{ url: '{url}', timeout: 10s }}"));
         let [proxy, mended] =
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn targets_at_one_address_that_trade_places_are_told_by_the_rest() {
+    fn reordered_targets_at_one_address_are_distinguished_by_their_other_settings() {
         let [one, two] = ["one", "two"]
             .map(|name| format!("webhook: {{ url: 'https://dns.example.org/', body: {{ name: {name} }} }}"));
 

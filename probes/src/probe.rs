@@ -168,7 +168,7 @@ mod tests {
     use crate::testing::{Server, Then, config, crowded, nobody, probe};
 
     #[tokio::test]
-    async fn each_kind_of_the_file_makes_its_look() {
+    async fn each_kind_in_the_settings_creates_its_probe() {
         let at = nobody().await;
         let refused = Reading::Down(Reason::Refused);
         let table = [
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_look_tells_when_it_began_and_how_long_it_took() {
+    async fn a_probe_reports_when_it_started_and_how_long_it_took() {
         let address = Server::listener(b"", Then::Hang).await;
         let probe = probe(&config(address, "", &format!("tcp: {{ address: '{address}' }}"))).await.unwrap();
 
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_self_check_can_not_look_at_what_only_a_pair_has() {
+    async fn a_self_check_cannot_use_a_kind_that_needs_a_pair() {
         let at = nobody().await;
         let checked = |look: &str| {
             let config = config(at, "", look);

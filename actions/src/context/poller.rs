@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn looks_come_ever_slower_and_end_with_the_time() {
+    async fn polls_get_slower_and_end_at_the_deadline() {
         let mut looks = Looks::within(Duration::from_secs(10));
         let start = Instant::now();
 

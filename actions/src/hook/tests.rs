@@ -4,7 +4,7 @@ use super::*;
 use crate::testing::{Gate, nobody, permit, scripted, yaml};
 
 #[tokio::test]
-async fn a_program_is_told_the_run_by_its_environment_and_its_output_comes_back() {
+async fn a_program_gets_the_run_in_its_environment_and_its_output_is_returned() {
     let script = r#"echo "$UNDERSTUDY_PAIR $UNDERSTUDY_SITE $UNDERSTUDY_RUN $UNDERSTUDY_STEP $UNDERSTUDY_KEY $UNDERSTUDY_EPOCH""#;
 
     let printed = read(&shell(script, "5s"), &words()).await.unwrap();

@@ -13,7 +13,7 @@ use crate::hook::webhook::signature;
 use crate::testing::{nobody, scripted, serve, yaml};
 
 #[tokio::test]
-async fn every_receiver_is_told_in_its_own_words() {
+async fn every_receiver_gets_its_own_format() {
     let (standard, robot) = (Receiver::answering([]).await, Receiver::answering([]).await);
     let own = "body: { text: '[{{event}}] {{pair}} at {{site}}: {{message}}' }";
 
@@ -28,7 +28,7 @@ async fn every_receiver_is_told_in_its_own_words() {
 }
 
 #[tokio::test]
-async fn a_receiver_that_can_not_be_reached_is_told_by_a_proxy() {
+async fn an_unreachable_receiver_is_notified_through_a_proxy() {
     let (proxy, nobody) = (Receiver::answering([403]).await, nobody().await);
     let at: Url = proxy.url.parse().unwrap();
     let told = async |url: &str, own: &str| deliver(&to(url, own), &words(), |_| Some(at.clone())).await;
@@ -73,7 +73,7 @@ async fn feishu_limits_the_rate_with_the_status_400_and_a_login_page_is_no_chat_
 }
 
 #[tokio::test]
-async fn one_that_says_yes_with_a_wrong_code_in_its_body_was_not_told() {
+async fn status_200_with_an_error_code_in_the_body_is_not_a_delivery() {
     // As chat robots answer: 200 and an error code.
     let robot =
         format!("http://{}/", scripted(b"HTTP/1.1 200 OK\r\ncontent-length: 18\r\n\r\n{\"errcode\": 93000}").await);
@@ -98,7 +98,7 @@ async fn a_heartbeat_is_heard_or_it_is_said_why_not() {
 }
 
 #[tokio::test]
-async fn a_chat_room_is_told_at_its_secret_address_and_says_by_a_code_whether_it_took_it() {
+async fn a_chat_room_is_called_at_its_secret_url_and_reports_the_result_by_a_code() {
     let secrets = tempfile::tempdir().unwrap();
     let answers: [(&str, &[u8], bool); 5] = [
         ("feishu", br#"{"code":0,"msg":"success"}"#, true),
@@ -181,7 +181,7 @@ async fn a_program_gets_the_message_on_standard_input_and_in_its_environment() {
 }
 
 #[tokio::test]
-async fn a_secret_in_a_body_reaches_the_receiver_and_nobody_else() {
+async fn a_secret_in_a_body_reaches_only_the_receiver() {
     let secrets = tempfile::tempdir().unwrap();
     secret(&secrets.path().join("key"), "s3cr3t-k3y");
     let own = format!(

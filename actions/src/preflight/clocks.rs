@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_is_told_and_one_of_half_the_accepted_loss_is_a_fault() {
+    fn a_difference_is_reported_and_one_of_half_the_accepted_loss_is_a_fault() {
         let judged = |seconds| judged("gz", SignedDuration::from_secs(seconds), Duration::from_secs(600));
 
         assert!(matches!(judged(-4), CheckResult { severity: Severity::Ok, .. }));

@@ -72,7 +72,7 @@ mod tests {
     use crate::testing::{nobody, pair, scripted};
 
     #[tokio::test]
-    async fn a_receiver_that_answers_is_told_from_one_that_is_gone() {
+    async fn a_reachable_receiver_is_distinguished_from_one_that_is_gone() {
         let there = scripted(b"HTTP/1.1 404 Not CheckResult\r\ncontent-length: 0\r\n\r\n").await;
         let hook =
             |address: std::net::SocketAddr| format!("{{ webhook: {{ url: 'http://{address}/hook?key=secret' }} }}");

@@ -213,7 +213,7 @@ fn node(name: &str, ready: &str, taints: serde_json::Value) -> serde_json::Value
 }
 
 #[tokio::test]
-async fn the_images_that_the_active_site_runs_are_looked_for_on_nodes_that_may_run_them() {
+async fn the_images_that_the_active_site_runs_are_searched_on_nodes_that_may_run_them() {
     let taint = json!([{ "key": "ceph", "effect": "NoSchedule" }]);
     for (image, taints, expected) in [
         ("sonatype/nexus3:3.71.0", json!([]), [("nodes", "ok: n-2"), ("images", "ok: on n-2")].as_slice()),

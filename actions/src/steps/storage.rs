@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_full_pool_is_not_fit_if_an_image_of_the_pair_lies_there() {
+    async fn a_full_pool_is_an_error_if_it_holds_an_image_of_the_pair() {
         let site = Site::with(&["rbd/data"]);
         let full = |pool: &str| format!(r#"[{{"pool_name":"{pool}","flags_names":"hashpspool,full,full_quota"}}]"#);
 
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_volume_that_names_another_pool_of_b_is_told_with_the_remedy() {
+    async fn a_volume_that_names_another_pool_of_the_standby_is_reported_with_the_remedy() {
         let site = Site::with(&["rbd/csi-vol-459e6f28"]);
         let bundle = tempfile::tempdir().unwrap();
         let of_claim = "metadata: { name: data, namespace: nexus-dr }, spec: { volumeName: pv-1, accessModes: [ReadWriteOnce], \
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_image_that_can_not_be_looked_at_is_named_with_the_cause() {
+    async fn an_unreadable_image_is_named_with_the_cause() {
         let site = Site::with(&["rbd/data"]);
         site.break_call("info", "exit 2");
 

@@ -12,8 +12,8 @@ use crate::volume::{CLAIM, Site, Volume};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real csi-addons, two real Ceph clusters and two real API servers"]
-async fn a_planned_move_looks_as_recorded_and_auto_resync_discards_the_healthy_copy() {
-    let lab = Lab::free("a_planned_move_looks_as_recorded_and_auto_resync_discards_the_healthy_copy").await;
+async fn a_planned_move_matches_the_recording_and_auto_resync_discards_the_healthy_copy() {
+    let lab = Lab::free("a_planned_move_matches_the_recording_and_auto_resync_discards_the_healthy_copy").await;
     let volume = Volume::at_both(&lab, "planned", 64).await;
     let (a, b) = (&volume.a, &volume.b);
     let trial = volume.trial();
@@ -37,8 +37,8 @@ async fn a_planned_move_looks_as_recorded_and_auto_resync_discards_the_healthy_c
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real csi-addons, two real Ceph clusters and two real API servers"]
-async fn two_primaries_and_the_way_back_look_as_recorded() {
-    let lab = Lab::free("two_primaries_and_the_way_back_look_as_recorded").await;
+async fn two_primaries_and_the_failback_match_the_recording() {
+    let lab = Lab::free("two_primaries_and_the_failback_match_the_recording").await;
     let volume = Volume::at_both(&lab, "forced", 16).await;
     let (a, b) = (&volume.a, &volume.b);
     let trial = volume.trial();

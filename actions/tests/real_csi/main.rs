@@ -28,8 +28,8 @@ use self::volume::{CLAIM, CLASS, Volume, put, settings};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real csi-addons, two real Ceph clusters and two real API servers"]
-async fn in_step_and_a_killed_the_image_is_primary_by_every_word() {
-    let lab = Lab::free("in_step_and_a_killed_the_image_is_primary_by_every_word").await;
+async fn a_copy_in_sync_is_promoted_after_the_active_site_is_killed() {
+    let lab = Lab::free("a_copy_in_sync_is_promoted_after_the_active_site_is_killed").await;
     let volume = Volume::at_both(&lab, "killed", 16).await;
     let mut trial = volume.trial();
     trial.generation(0, 'A').await;
@@ -63,8 +63,8 @@ async fn in_the_middle_of_a_sync_and_a_frozen_csi_addons_meets_no_mirror_and_doe
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real csi-addons, two real Ceph clusters and two real API servers"]
-async fn a_living_a_is_demoted_by_csi_addons_and_what_was_written_last_is_at_b() {
-    let lab = Lab::free("a_living_a_is_demoted_by_csi_addons_and_what_was_written_last_is_at_b").await;
+async fn a_running_active_site_is_demoted_by_csi_addons_and_its_last_write_reaches_the_standby() {
+    let lab = Lab::free("a_running_active_site_is_demoted_by_csi_addons_and_its_last_write_reaches_the_standby").await;
     let volume = Volume::at_both(&lab, "moved", 64).await;
     // A common setting. The demoted image of site A would then be deleted and copied again.
     volume.a.ask("primary", json!({ "autoResync": true })).await;
@@ -132,8 +132,8 @@ async fn nothing_is_asked_of_a_manager_that_does_not_run() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real csi-addons, two real Ceph clusters and two real API servers"]
-async fn a_promote_without_news_is_told_to_be_hanging_and_goes_on_with_csi_addons() {
-    let lab = Lab::free("a_promote_without_news_is_told_to_be_hanging_and_goes_on_with_csi_addons").await;
+async fn a_promotion_without_progress_is_reported_as_hanging_and_continues_with_csi_addons() {
+    let lab = Lab::free("a_promotion_without_progress_is_reported_as_hanging_and_continues_with_csi_addons").await;
     let volume = Volume::at_both(&lab, "hung", 16).await;
     let mut trial = volume.trial();
     trial.generation(0, 'A').await;
@@ -159,8 +159,8 @@ async fn a_promote_without_news_is_told_to_be_hanging_and_goes_on_with_csi_addon
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real csi-addons, two real Ceph clusters and two real API servers"]
-async fn a_missing_secret_is_told_in_csi_addons_words_and_after_the_mending_a_retry_wakes_it() {
-    let name = "a_missing_secret_is_told_in_csi_addons_words_and_after_the_mending_a_retry_wakes_it";
+async fn a_missing_secret_is_reported_as_csi_addons_words_it_and_a_retry_works_after_the_fix() {
+    let name = "a_missing_secret_is_reported_as_csi_addons_words_it_and_a_retry_works_after_the_fix";
     let lab = Lab::free(name).await;
     let volume = Volume::at_both(&lab, "secret", 16).await;
     let site = &volume.b;
@@ -190,8 +190,8 @@ async fn a_missing_secret_is_told_in_csi_addons_words_and_after_the_mending_a_re
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real csi-addons, two real Ceph clusters and two real API servers"]
-async fn a_missing_class_is_told_in_csi_addons_words_and_after_the_mending_a_retry_wakes_it() {
-    let name = "a_missing_class_is_told_in_csi_addons_words_and_after_the_mending_a_retry_wakes_it";
+async fn a_missing_class_is_reported_as_csi_addons_words_it_and_a_retry_works_after_the_fix() {
+    let name = "a_missing_class_is_reported_as_csi_addons_words_it_and_a_retry_works_after_the_fix";
     let lab = Lab::free(name).await;
     let volume = Volume::at_both(&lab, "class", 16).await;
     let site = &volume.b;
@@ -241,8 +241,8 @@ async fn a_second_object_for_a_claim_is_never_made() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real csi-addons, two real Ceph clusters and two real API servers"]
-async fn a_cluster_id_or_a_pool_that_b_does_not_know_is_told_until_it_is_mapped() {
-    let lab = Lab::free("a_cluster_id_or_a_pool_that_b_does_not_know_is_told_until_it_is_mapped").await;
+async fn a_cluster_id_or_a_pool_that_the_standby_does_not_know_is_reported_until_it_is_mapped() {
+    let lab = Lab::free("a_cluster_id_or_a_pool_that_the_standby_does_not_know_is_reported_until_it_is_mapped").await;
     let volume = Volume::at_a(&lab, "mapping", 16).await;
     volume
         .copy_to_b(|volume| {

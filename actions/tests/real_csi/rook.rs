@@ -36,8 +36,8 @@ impl Object {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the real csi-addons, two real Ceph clusters and two real API servers"]
-async fn what_rook_and_csi_addons_say_of_the_mirror_at_a_is_told() {
-    let lab = Lab::free("what_rook_and_csi_addons_say_of_the_mirror_at_a_is_told").await;
+async fn the_mirror_status_of_rook_and_csi_addons_at_the_active_site_is_reported() {
+    let lab = Lab::free("the_mirror_status_of_rook_and_csi_addons_at_the_active_site_is_reported").await;
     let volume = Volume::at_both(&lab, "rook", 16).await;
     end_rook(&volume).await;
     let trial = volume.trial();

@@ -88,7 +88,7 @@ async fn a_volume_of_the_same_name_with_other_data_stops_restore_and_bound() {
 
 #[tokio::test]
 #[ignore = "needs two real API servers"]
-async fn a_claim_that_can_not_bind_fails_with_the_binders_words() {
+async fn a_claim_that_cannot_bind_fails_with_the_binders_words() {
     let bench = Bench::new("pending").await;
     bench.put_claim_alone().await;
     bench.put_volume_of_another_claim().await;
@@ -144,7 +144,7 @@ async fn deploy_without_a_bound_claim_starts_nothing() {
 
 #[tokio::test]
 #[ignore = "needs two real API servers"]
-async fn a_running_workload_at_a_is_stopped_and_seen_detached() {
+async fn a_running_workload_at_the_active_site_is_stopped_and_seen_detached() {
     let bench = Bench::new("fence").await;
     bench.start_at_a().await;
     let began = Instant::now();
@@ -200,7 +200,7 @@ async fn an_attachment_that_stays_leaves_the_fence_unconfirmed() {
 
 #[tokio::test]
 #[ignore = "needs two real API servers"]
-async fn a_frozen_a_is_given_up_quickly_and_the_fence_is_unconfirmed() {
+async fn a_frozen_active_site_is_given_up_quickly_and_the_fence_is_unconfirmed() {
     let bench = Bench::new("frozen").await;
     bench.start_at_a().await;
     let frozen = Frozen::server_a();

@@ -12,8 +12,8 @@ const ALL: usize = LARGE as usize;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two real Ceph clusters"]
-async fn a_copy_that_still_goes_on_is_waited_for_and_promoted_whole() {
-    let lab = Lab::free("a_copy_that_still_goes_on_is_waited_for_and_promoted_whole").await;
+async fn a_copy_in_progress_is_waited_for_and_promoted_intact() {
+    let lab = Lab::free("a_copy_in_progress_is_waited_for_and_promoted_intact").await;
     let mut trial = lab.trial("waited", 1, LARGE).await;
     (trial.other_storage_up, trial.mirror_stops_by) = (true, Some("stop-one"));
     let before = trial.generation(0, 'A').await;
@@ -30,8 +30,8 @@ async fn a_copy_that_still_goes_on_is_waited_for_and_promoted_whole() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two real Ceph clusters"]
-async fn rbd_mirror_that_is_told_to_stop_ends_its_copy_first() {
-    let lab = Lab::free("rbd_mirror_that_is_told_to_stop_ends_its_copy_first").await;
+async fn rbd_mirror_completes_its_copy_before_it_stops() {
+    let lab = Lab::free("rbd_mirror_completes_its_copy_before_it_stops").await;
     let mut trial = lab.trial("ends", 1, LARGE).await;
     trial.generation(0, 'A').await;
     (trial.other_storage_up, trial.mirror_stops_by) = (true, Some("stop-one"));
@@ -132,8 +132,8 @@ async fn a_promote_that_would_crash_on_a_users_snapshot_is_not_begun() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two real Ceph clusters"]
-async fn a_users_snapshot_below_the_last_complete_copy_is_in_nobodys_way() {
-    let lab = Lab::free("a_users_snapshot_below_the_last_complete_copy_is_in_nobodys_way").await;
+async fn a_users_snapshot_below_the_last_complete_copy_does_no_harm() {
+    let lab = Lab::free("a_users_snapshot_below_the_last_complete_copy_does_no_harm").await;
     let mut trial = lab.trial("older", 1, LARGE).await;
     assert!(trial.by_hand("a", &["snap", "create", "--snap", "drill", "--no-progress"], 0).status.success());
     let (_, before) = trial.freeze_in_a_sync(0).await;

@@ -33,8 +33,8 @@ fn keeper_process() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two real Ceph clusters"]
-async fn in_step_and_a_killed_the_newest_generation_is_promoted() {
-    let lab = Lab::free("in_step_and_a_killed_the_newest_generation_is_promoted").await;
+async fn the_newest_generation_is_promoted_after_the_active_site_is_killed() {
+    let lab = Lab::free("the_newest_generation_is_promoted_after_the_active_site_is_killed").await;
     let mut trial = lab.trial("killed", 1, 4).await;
     let id = trial.generation(0, 'A').await;
     lab.site("kill", "a");
@@ -49,8 +49,8 @@ async fn in_step_and_a_killed_the_newest_generation_is_promoted() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two real Ceph clusters"]
-async fn three_images_in_step_and_a_frozen_are_promoted_together() {
-    let lab = Lab::free("three_images_in_step_and_a_frozen_are_promoted_together").await;
+async fn three_images_in_sync_are_promoted_together_after_the_active_site_freezes() {
+    let lab = Lab::free("three_images_in_sync_are_promoted_together_after_the_active_site_freezes").await;
     let mut trial = lab.trial("three", 3, 4).await;
     for image in 0..3 {
         trial.generation(image, 'A').await;
@@ -67,8 +67,8 @@ async fn three_images_in_step_and_a_frozen_are_promoted_together() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two real Ceph clusters"]
-async fn in_the_middle_of_a_sync_and_a_frozen_the_generation_before_the_newest_whole_one_is_left() {
-    let name = "in_the_middle_of_a_sync_and_a_frozen_the_generation_before_the_newest_whole_one_is_left";
+async fn a_freeze_in_the_middle_of_a_sync_leaves_the_generation_before_the_newest_complete_one() {
+    let name = "a_freeze_in_the_middle_of_a_sync_leaves_the_generation_before_the_newest_complete_one";
     let lab = Lab::free(name).await;
     let mut trial = lab.trial("midsync", 1, LARGE).await;
     let (newest, before) = trial.freeze_in_a_sync(0).await;
@@ -83,8 +83,8 @@ async fn in_the_middle_of_a_sync_and_a_frozen_the_generation_before_the_newest_w
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two real Ceph clusters"]
-async fn a_daemon_that_dies_during_the_promote_finds_it_done_by_the_keeper() {
-    let lab = Lab::free("a_daemon_that_dies_during_the_promote_finds_it_done_by_the_keeper").await;
+async fn a_daemon_that_crashes_during_the_promote_finds_it_done_by_the_supervisor() {
+    let lab = Lab::free("a_daemon_that_crashes_during_the_promote_finds_it_done_by_the_supervisor").await;
     let mut trial = lab.trial("daemon", 1, 4).await;
     trial.generation(0, 'A').await;
     lab.site("kill", "a");
@@ -103,8 +103,8 @@ async fn a_daemon_that_dies_during_the_promote_finds_it_done_by_the_keeper() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two real Ceph clusters"]
-async fn keeper_and_promote_killed_at_any_time_are_either_done_or_for_a_human() {
-    let lab = Lab::free("keeper_and_promote_killed_at_any_time_are_either_done_or_for_a_human").await;
+async fn supervisor_and_promotion_killed_at_any_time_are_either_done_or_need_an_operator() {
+    let lab = Lab::free("supervisor_and_promotion_killed_at_any_time_are_either_done_or_need_an_operator").await;
     for (n, after) in [200, 1200, 2200, 3200, 4200].into_iter().enumerate() {
         let mut trial = lab.trial(&format!("dead{n}"), 1, 4).await;
         trial.generation(0, 'A').await;
@@ -119,8 +119,8 @@ async fn keeper_and_promote_killed_at_any_time_are_either_done_or_for_a_human() 
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two real Ceph clusters"]
-async fn keeper_and_promote_killed_in_the_middle_of_a_sync_are_for_a_human() {
-    let lab = Lab::free("keeper_and_promote_killed_in_the_middle_of_a_sync_are_for_a_human").await;
+async fn supervisor_and_promotion_killed_in_the_middle_of_a_sync_need_an_operator() {
+    let lab = Lab::free("supervisor_and_promotion_killed_in_the_middle_of_a_sync_need_an_operator").await;
     let mut trial = lab.trial("deadsync", 1, LARGE).await;
     trial.freeze_in_a_sync(0).await;
 
@@ -132,8 +132,8 @@ async fn keeper_and_promote_killed_in_the_middle_of_a_sync_are_for_a_human() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two real Ceph clusters"]
-async fn a_workload_at_b_is_never_cut_off() {
-    let lab = Lab::free("a_workload_at_b_is_never_cut_off").await;
+async fn a_workload_at_the_standby_is_never_blocklisted() {
+    let lab = Lab::free("a_workload_at_the_standby_is_never_blocklisted").await;
     let mut trial = lab.trial("workload", 1, 4).await;
     trial.generation(0, 'A').await;
     lab.site("kill", "a");
@@ -153,8 +153,8 @@ async fn a_workload_at_b_is_never_cut_off() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two real Ceph clusters"]
-async fn a_living_a_is_demoted_and_a_dead_one_is_unconfirmed_in_time() {
-    let lab = Lab::free("a_living_a_is_demoted_and_a_dead_one_is_unconfirmed_in_time").await;
+async fn a_running_active_site_is_demoted_and_one_that_is_down_is_unconfirmed_in_time() {
+    let lab = Lab::free("a_running_active_site_is_demoted_and_one_that_is_down_is_unconfirmed_in_time").await;
     let trial = lab.trial("demote", 2, 4).await;
     trial.generation(0, 'A').await;
     trial.generation(1, 'A').await;

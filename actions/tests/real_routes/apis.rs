@@ -72,7 +72,7 @@ async fn the_webhooks_for_cloudflare_and_f5_go_there_and_back_through_every_faul
 }
 
 #[tokio::test]
-async fn a_provider_of_external_dns_that_reports_success_and_changes_nothing_is_found_out() {
+async fn a_provider_of_external_dns_that_reports_success_and_changes_nothing_is_detected() {
     let records = Json(json!([{ "dnsName": "nexus.example.net", "recordType": "A", "targets": [A] }]));
     let handlers = post(async || StatusCode::NO_CONTENT).get(async move || records);
     let address = serve(axum::Router::new().route("/records", handlers)).await.to_string();

@@ -120,7 +120,7 @@ async fn a_name_that_a_key_may_not_update_stays_as_it_is() {
 
 #[tokio::test]
 #[ignore = "needs a real BIND"]
-async fn a_zone_that_is_frozen_is_not_updated_and_the_next_try_after_the_thaw_is() {
+async fn a_zone_that_is_frozen_is_not_updated_and_the_next_attempt_after_the_thaw_is() {
     let bind = NameServer::primary().await;
     bind.rndc(&["freeze", "example.net"]);
 
@@ -136,7 +136,7 @@ async fn a_zone_that_is_frozen_is_not_updated_and_the_next_try_after_the_thaw_is
 
 #[tokio::test]
 #[ignore = "needs a real BIND"]
-async fn a_name_that_leads_elsewhere_stops_the_step_before_it_asks_for_leave() {
+async fn a_name_that_points_elsewhere_stops_the_step_before_it_asks_for_a_permit() {
     let bind = NameServer::primary().await;
     overtake(bind.address, &replaced_by(OTHER));
     let gate = Arc::new(Gate::default());
@@ -182,7 +182,7 @@ async fn whatever_a_second_writer_does_between_read_and_write_wins_at_a_real_ser
 
 #[tokio::test]
 #[ignore = "needs a real BIND"]
-async fn a_second_writer_who_switched_to_b_himself_has_done_the_work() {
+async fn a_second_writer_that_switched_to_the_standby_has_done_the_work() {
     let bind = NameServer::primary().await;
     let server = bind.address;
     let overtaken = Gate::before_the_write(move || overtake(server, &replaced_by(B)));
@@ -196,7 +196,7 @@ async fn a_second_writer_who_switched_to_b_himself_has_done_the_work() {
 
 #[tokio::test]
 #[ignore = "needs a real BIND"]
-async fn an_update_whose_answer_is_lost_is_unknown_and_the_next_try_finds_it_done() {
+async fn an_update_whose_answer_is_lost_is_unknown_and_the_next_attempt_finds_it_done() {
     let bind = NameServer::primary().await;
     let process = bind.started.process();
     let frozen = Gate::before_the_write(move || signal(process, "STOP"));
@@ -214,7 +214,7 @@ async fn an_update_whose_answer_is_lost_is_unknown_and_the_next_try_finds_it_don
 
 #[tokio::test]
 #[ignore = "needs a real BIND"]
-async fn a_server_that_is_killed_after_its_yes_still_leads_to_b_when_it_comes_back() {
+async fn a_server_that_is_killed_after_the_update_still_has_it_after_a_restart() {
     let mut bind = NameServer::primary().await;
 
     detail(Update::at(bind.address).run().await);
@@ -225,7 +225,7 @@ async fn a_server_that_is_killed_after_its_yes_still_leads_to_b_when_it_comes_ba
 
 #[tokio::test]
 #[ignore = "needs a real BIND"]
-async fn a_real_secondary_takes_no_update_and_is_told_from_the_primary() {
+async fn a_real_secondary_accepts_no_update_and_is_distinguished_from_the_primary() {
     let bind = NameServer::primary().await;
     let secondary = NameServer::secondary(&bind, "").await;
 
@@ -271,7 +271,7 @@ async fn a_secondary_that_lags_behind_keeps_the_route_unproven_and_is_named() {
 
 #[tokio::test]
 #[ignore = "needs a real BIND"]
-async fn a_secondary_that_is_dead_keeps_the_route_unproven() {
+async fn a_secondary_that_is_down_keeps_the_route_unproven() {
     let bind = NameServer::primary().await;
     let secondary = NameServer::secondary(&bind, "").await;
     detail(Update::at(bind.address).run().await);

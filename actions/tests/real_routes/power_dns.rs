@@ -38,7 +38,7 @@ async fn power_dns_is_switched_by_its_api_and_proven_past_a_cache_and_a_second_t
 
 #[tokio::test]
 #[ignore = "needs a real PowerDNS and a real unbound"]
-async fn a_wrong_api_key_is_refused_and_is_told_nowhere() {
+async fn a_wrong_api_key_is_refused_and_never_shown() {
     let power = PowerDns::start(&[]).await;
     let settings = power.example("not the key", &power.server);
 
@@ -52,7 +52,7 @@ async fn a_wrong_api_key_is_refused_and_is_told_nowhere() {
 
 #[tokio::test]
 #[ignore = "needs a real PowerDNS"]
-async fn an_address_of_somebody_elses_stops_the_step_before_anything_is_sent() {
+async fn an_unknown_address_stops_the_step_before_anything_is_sent() {
     for addresses in [&[OTHER][..], &[A, OTHER]] {
         let power = PowerDns::start(&[]).await;
         set(power.api, addresses);
@@ -86,7 +86,7 @@ async fn the_api_compares_nothing_so_that_a_second_writer_between_read_and_write
 
 #[tokio::test]
 #[ignore = "needs a real PowerDNS"]
-async fn an_api_that_does_not_answer_the_switch_is_unknown_and_the_next_try_finds_it_done() {
+async fn an_api_that_does_not_answer_the_switch_is_unknown_and_the_next_attempt_finds_it_done() {
     let power = PowerDns::start(&[]).await;
     let settings = power.example(API_KEY, &power.server);
     let process = power.server.started.process();

@@ -13,7 +13,7 @@ use crate::steps::{Gate, check_nonce, detail, failed};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a real HAProxy and a real nginx"]
-async fn users_are_led_to_b_and_a_second_time_changes_nothing_and_a_restart_keeps_it() {
+async fn traffic_is_routed_to_the_standby_and_a_repeat_or_a_restart_changes_nothing() {
     for kind in BOTH {
         let mut proxy = Proxy::start(kind).await;
         assert_eq!(proxy.leads_to().as_deref(), Some("primary-a"), "{kind:?}");
@@ -37,7 +37,7 @@ async fn users_are_led_to_b_and_a_second_time_changes_nothing_and_a_restart_keep
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a real HAProxy and a real nginx"]
-async fn the_nonce_comes_back_once_users_are_led_to_b_and_they_are_told_that_a_nexus_answers() {
+async fn the_nonce_is_found_after_the_switch_and_users_see_the_header_of_nexus() {
     for kind in BOTH {
         let proxy = Proxy::start(kind).await;
 
@@ -54,7 +54,7 @@ async fn the_nonce_comes_back_once_users_are_led_to_b_and_they_are_told_that_a_n
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a real HAProxy and a real nginx"]
-async fn an_upload_that_is_under_way_to_a_is_cut_and_not_lost_in_silence() {
+async fn an_upload_in_progress_to_the_old_site_fails_visibly() {
     for kind in BOTH {
         let mut proxy = Proxy::start(kind).await;
         let upload = proxy.begin_upload();
@@ -87,7 +87,7 @@ async fn a_hook_takes_no_switch_that_is_signed_with_another_secret_or_with_none(
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a real HAProxy and a real nginx"]
-async fn a_proxy_that_leads_elsewhere_stops_the_step_before_it_asks_for_leave() {
+async fn a_proxy_that_points_elsewhere_stops_the_step_before_it_asks_for_a_permit() {
     for kind in BOTH {
         let proxy = Proxy::start(kind).await;
         proxy.other_writer()("maintenance");
@@ -124,7 +124,7 @@ async fn a_second_writer_between_read_and_write_wins_at_the_hook() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a real HAProxy and a real nginx"]
-async fn a_hook_whose_answer_is_lost_is_unknown_and_the_next_try_finds_the_work_done() {
+async fn a_hook_whose_answer_is_lost_is_unknown_and_the_next_attempt_finds_the_work_done() {
     for kind in BOTH {
         let proxy = Proxy::start(kind).await;
         let settings = proxy.example();
@@ -143,7 +143,7 @@ async fn a_hook_whose_answer_is_lost_is_unknown_and_the_next_try_finds_the_work_
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a real HAProxy and a real nginx"]
-async fn a_proxy_that_is_frozen_can_not_be_read_and_nothing_is_sent() {
+async fn a_proxy_that_is_frozen_cannot_be_read_and_nothing_is_sent() {
     for kind in BOTH {
         let proxy = Proxy::start(kind).await;
         let settings = proxy.example();

@@ -253,7 +253,7 @@ async fn preflight_warns_only_of_a_ttl_that_outlasts_the_failover() {
 
 #[tokio::test]
 #[ignore = "needs a real BIND"]
-async fn if_the_second_name_cannot_be_switched_the_message_says_which_name_leads_where() {
+async fn if_the_second_name_cannot_be_switched_the_message_says_which_name_points_where() {
     let policy = "type primary; file \"zone.db\"; update-policy { grant understudy name nexus.example.net. A; };";
     let bind = bind(policy, &format!("nexus A {A}\ndocker A {A}")).await;
     let settings = targets(bind.address, &[USUAL, &USUAL.replace("nexus", "docker")]);

@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_that_somebody_edited_is_kept() {
+    fn an_edited_file_is_kept() {
         let directory = tempfile::tempdir().unwrap();
         let folder = Folder::make(directory.path().join("gz")).unwrap();
         assert_eq!(folder.put("a.yaml", "one\n").unwrap(), Put::Written);
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn others_can_not_read_what_is_written() {
+    fn others_cannot_read_what_is_written() {
         let directory = tempfile::tempdir().unwrap();
         let folder = Folder::make(directory.path().to_owned()).unwrap();
         folder.renew("secrets/nexus", "hush").unwrap();

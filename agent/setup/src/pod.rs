@@ -128,7 +128,7 @@ pub mod tests {
     }
 
     #[test]
-    fn postgresql_is_told_by_its_url_and_not_by_the_name_of_a_database() {
+    fn postgresql_is_detected_by_its_url_and_not_by_the_name_of_a_database() {
         let with = |variable: Value| pod(|pod| pod["spec"]["containers"][1]["env"][1] = variable).uses_postgresql();
 
         assert!(!pod(|_| ()).uses_postgresql());

@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn a_further_name_gets_a_target_if_it_leads_where_the_public_one_does() {
+    fn an_additional_name_gets_a_target_if_it_points_where_the_public_one_does() {
         let all = [("nexus.example.net", records(None, &["10.1.0.20"]))];
         for (records, expected) in [
             (records(None, &["10.1.0.20"]), None),

@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_of_route_is_understood_at_both_sites_and_leads_to_the_site_of_its_file() {
+    fn each_kind_of_route_is_valid_at_both_sites_and_points_to_the_site_of_its_file() {
         let endpoint = How::DnsEndpoint { object: "nexus-dr/understudy-nexus".into() };
         for how in [by_update(), endpoint, How::ExternalDns { url: "http://127.0.0.1:8888".into() }] {
             let values = Some(["lb-gz.example.org", "10.2.0.20, 10.2.0.21"].map(|site| site.parse().unwrap()));

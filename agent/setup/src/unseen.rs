@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_does_not_say_which_nexus_is_told_how() {
+    async fn without_a_choice_of_nexus_the_message_says_how_to_make_one() {
         let directory = tempfile::tempdir().unwrap();
 
         let refused = crate::set_up(wanted(directory.path(), None), &Person::new(true), &|_| ()).await;

@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn without_an_operator_the_image_tells() {
+    fn without_an_operator_nexus_is_recognized_by_its_image() {
         let set = |image: &str| json!({ "spec": { "volumeClaimTemplates": [{}], "template": { "spec": { "containers": [{ "image": image }] } } } });
         assert!(runs_nexus(&set("sonatype/nexus3:3.71.0")));
         assert!(!runs_nexus(&set("postgres:16")));

@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn links_lead_to_the_root_of_a_page_that_is_served() {
+    fn links_point_to_the_root_of_a_web_ui_that_is_served() {
         let with_tls =
             |url: &str| wrong(&format!("tls: {{ certificate: c, key: k }}, public_url: '{url}', answer_by_link: true"));
 

@@ -121,12 +121,12 @@ heartbeat: { url: 'http://127.0.0.1:8077/' }
     }
 
     #[test]
-    fn two_sites_on_one_machine_are_told_apart_by_their_ports() {
+    fn two_sites_on_one_machine_are_distinguished_by_their_ports() {
         assert_eq!(findings(ON_LOOPBACK), Vec::<String>::new());
     }
 
     #[test]
-    fn on_one_machine_too_a_receiver_at_the_port_of_a_lies_in_a() {
+    fn on_one_machine_a_receiver_at_the_port_of_the_active_site_is_at_that_site() {
         let in_a = ON_LOOPBACK.replace("127.0.0.1:8079", "127.0.0.1:8081");
         let by_public_name = ON_LOOPBACK.replace("127.0.0.1:8081", "127.0.0.1:8080");
 
@@ -135,7 +135,7 @@ heartbeat: { url: 'http://127.0.0.1:8077/' }
     }
 
     #[test]
-    fn what_users_know_is_nobodys_own_and_lies_in_neither_site() {
+    fn the_public_name_belongs_to_neither_site() {
         let by_name = ON_LOOPBACK
             .replace("'http://127.0.0.1:8081/' }", "'http://nexus.example.net/', connect_to: '127.0.0.1:8081' }")
             .replace("'http://127.0.0.1:8080/' }", "'http://nexus.example.net/' }")
@@ -159,7 +159,7 @@ heartbeat: { url: 'http://127.0.0.1:8077/' }
     }
 
     #[test]
-    fn settings_alone_are_checked_without_a_look_at_files_and_secrets() {
+    fn settings_alone_are_checked_without_reading_files_and_secrets() {
         let text =
             changed("'https://lb.example.org/switch' }", "'https://lb.example.org/switch', secret: 'file:/nowhere' }");
         let loaded = load(&text).unwrap();

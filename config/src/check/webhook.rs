@@ -152,7 +152,7 @@ mod tests {
     use crate::samples::{LEAST, changed, load};
 
     #[test]
-    fn known_variables_pass_wherever_they_stand() {
+    fn known_variables_are_accepted_everywhere() {
         let all: String = BODY_VARIABLES.map(|name| format!("{{{{{name}}}}} ")).concat();
         let body = json!({ "text": all, "deep": [{ "spaced": "{{ pair }}" }], "number": 1, "plain": "} {" });
 

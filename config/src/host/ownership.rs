@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn what_its_owner_alone_can_write_is_in_no_other_hands() {
+    fn a_file_that_only_its_owner_can_write_has_no_other_writers() {
         let (place, file, us) = place();
 
         assert_eq!(found(&file, &us), []);
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_others_can_write_is_in_their_hands() {
+    fn a_file_that_others_can_write_lists_them() {
         let (_place, file, us) = place();
         let group = fs::metadata(&file).unwrap().gid();
 
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn the_way_leads_through_symbolic_links_and_the_directories_that_they_stand_in() {
+    fn symbolic_links_and_their_directories_are_checked() {
         let (place, file, us) = place();
         let (open, shut) = (place.path().join("open"), place.path().join("shut"));
         create_dir(&open).unwrap();
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn links_that_lead_in_a_circle_are_an_error() {
+    fn a_loop_of_links_is_an_error() {
         let place = tempfile::tempdir().unwrap();
         symlink("b", place.path().join("a")).unwrap();
         symlink("a", place.path().join("b")).unwrap();
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn an_owner_who_is_not_trusted_has_his_hands_on_what_is_his_and_root_never_counts() {
+    fn an_untrusted_owner_is_a_writer_and_root_never_is() {
         assert_eq!(writers(998, 998, 0o750, &[1000], false), [Who::User(998)]);
         assert_eq!(writers(0, 998, 0o770, &[1000], false), [Who::Group(998)]);
         assert_eq!(writers(0, 0, 0o755, &[], false), []);
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_has_others_if_another_user_is_its_member_or_has_it_for_his_own() {
+    fn a_group_has_others_if_it_is_another_users_primary_or_supplementary_group() {
         let users =
             Table::of("root:x:0:0:root:/root:/bin/sh\nann:x:1000:1000::/:\nbob:x:1001:100::/:\neve:x:1002:100::/:\n");
         let groups = Table::of("root:x:0:\nann:x:1000:\nusers:x:100:\nops:x:50:ann,bob\n");

@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn a_variable_in_which_a_secret_may_stand_in_plain_text_is_kept_back() {
+    fn a_variable_that_may_contain_a_secret_is_not_inherited() {
         let pager = "[{ webhook: { url: 'https://pager.example.org/k3y' } }]";
         let table = [
             ("UNDERSTUDY__HEARTBEAT__URL", "https://deadman.example.org/k3y", true),

@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_that_can_not_be_used_is_refused_and_its_password_is_not_repeated() {
+    fn a_proxy_that_cannot_be_used_is_refused_and_its_password_is_not_repeated() {
         for (proxy, why) in [
             (
                 "https://u:hunter2@10.9.0.1",

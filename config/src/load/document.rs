@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_beyond_the_types_is_told_at_its_place() {
+    fn an_error_beyond_the_types_is_reported_at_its_position() {
         let read: Document<BTreeMap<String, u32>> = Document::from_text("a.yaml", "one: 1\ntwo: 2\n").unwrap();
 
         let problem = read.problem(&Key::root().key("two"), "two is too many: write one");

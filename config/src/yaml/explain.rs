@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_cut_where_nobody_reads_on() {
+    fn a_very_long_message_is_truncated() {
         assert_eq!(bounded("short".into()), "short");
         assert_eq!(bounded("é".repeat(1001)), "é".repeat(1000) + "…");
     }

@@ -45,7 +45,7 @@ fn a_full_failover_needs_at_most_25_lines_and_has_no_error_where_its_files_are()
 }
 
 #[test]
-fn only_here_tells_which_site_is_taken_over_from() {
+fn only_here_decides_which_site_is_the_active_one() {
     for (here, other, [remote, local]) in
         [("sh", "gz", ["10.1.0.20", "10.2.0.20"]), ("gz", "sh", ["10.2.0.20", "10.1.0.20"])]
     {
@@ -117,7 +117,7 @@ fn no_secret_in_clear_text_is_printed() {
 }
 
 #[test]
-fn a_file_of_the_full_form_gives_what_it_gave_whether_or_not_something_lies_over_it() {
+fn a_file_of_the_full_form_loads_the_same_with_and_without_overrides() {
     let rows = world::rows::rows();
     let rows = rows.values().map(|row| row.settings().replace("@DIR@", "/etc/understudy"));
     let mut compared = 0;

@@ -47,7 +47,7 @@ fn what_is_in_force_has_no_key_of_data_and_gives_the_same_settings_again() {
 }
 
 #[test]
-fn on_the_way_back_the_other_site_is_asked_before_users_are_led_there() {
+fn on_the_way_back_the_other_site_is_verified_before_traffic_is_routed_there() {
     let pair = &loaded(SWITCH, "sh").config.pairs[0];
     let asked = |pair: &understudy_config::Pair| pair.verify.http.as_ref().and_then(|look| look.connect_to).unwrap().ip;
     assert_eq!(asked(pair).to_string(), "10.2.0.20");
@@ -83,7 +83,7 @@ fn errors(loaded: &Loaded) -> Vec<String> {
 }
 
 #[test]
-fn the_lines_in_the_table_of_the_manual_are_whole_routes_that_can_be_led_back() {
+fn the_lines_in_the_table_of_the_manual_are_complete_and_reversible_routes() {
     let cells =
         include_str!("../../../docs/routes.md").split("| `- ").skip(1).filter_map(|rest| rest.split('`').next());
     let targets: Vec<&str> = cells.filter(|target| !target.contains('…')).collect();
@@ -106,7 +106,7 @@ fn the_lines_in_the_table_of_the_manual_are_whole_routes_that_can_be_led_back() 
 }
 
 #[test]
-fn a_cname_stands_alone_and_is_never_the_zone_or_the_name_itself() {
+fn a_cname_is_the_only_record_and_never_the_zone_or_the_name_itself() {
     let with = |keys: &str| SWITCH.replace("zone: example.net,", &format!("zone: example.net, {keys},"));
     for (keys, expected) in
         [("to: [nexus.example.net]", "alias of itself"), ("name: '@', to: [lb.example.org]", "cannot be a CNAME")]

@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn each_look_asks_anew_for_the_name_as_it_is() {
+    async fn each_probe_sends_a_new_query_for_the_exact_name() {
         let (tell, mut told) = tokio::sync::mpsc::unbounded_channel();
         let server = server(move |question| {
             tell.send(question[12..].to_vec()).unwrap();

@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_program_that_is_not_there_or_never_ends_can_not_say_down() {
+    async fn a_program_that_is_not_there_or_never_ends_cannot_say_down() {
         let missing = look(&["/nonexistent/program"], PATIENCE).await;
         let endless = look(&["/bin/sh", "-c", "while :; do wait; sleep 600; done"], Duration::from_millis(100)).await;
 

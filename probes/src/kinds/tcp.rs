@@ -66,12 +66,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nobody_listening_is_refused() {
+    async fn a_closed_port_is_refused() {
         assert_eq!(look(&nobody().await.to_string()).await, Reading::Down(Reason::Refused));
     }
 
     #[tokio::test]
-    async fn a_name_that_nobody_knows_is_a_fault_of_ours() {
+    async fn an_unresolvable_name_is_a_local_fault() {
         assert_eq!(look("nothing.invalid:80").await, Reading::Unknown(Reason::LocalDns));
     }
 

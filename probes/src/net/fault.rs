@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tls_error_is_told_from_an_error_of_the_socket_under_it() {
+    fn a_tls_error_is_distinguished_from_an_error_of_its_socket() {
         let alert = io::Error::new(ErrorKind::InvalidData, rustls::Error::DecryptError);
         let reset = io::Error::from(ErrorKind::ConnectionReset);
 

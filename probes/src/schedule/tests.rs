@@ -10,7 +10,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_millis(800);
 
 #[test]
-fn places_are_the_same_whoever_asks_when() {
+fn the_grid_times_do_not_depend_on_when_they_are_computed() {
     let grid = Grid::new(ms(250), PERIOD);
 
     assert_eq!(grid.next(ms(0)), ms(250));
@@ -44,7 +44,7 @@ fn a_long_period_does_not_overflow() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn rounds_start_at_the_grid_however_long_a_look_takes() {
+async fn rounds_start_at_the_grid_however_long_a_probe_takes() {
     let world = World::new(|n| Plan { takes: ms([0, 799, 300, 1, 500][n % 5]), stall: Duration::ZERO });
 
     let rounds = world.watch(10).await;
@@ -55,7 +55,7 @@ async fn rounds_start_at_the_grid_however_long_a_look_takes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stall_during_a_look_makes_this_round_late_and_no_other() {
+async fn a_stall_during_a_probe_makes_this_round_late_and_no_other() {
     // The third run takes 100 ms, but we read its result 5 s later.
     let world = World::new(|n| Plan { takes: ms(100), stall: if n == 2 { ms(5000) } else { Duration::ZERO } });
 
@@ -99,7 +99,7 @@ async fn a_suspended_machine_makes_the_round_that_slept_through_it_late() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_look_that_overruns_into_the_next_place_does_not_shift_the_grid() {
+async fn a_probe_that_overruns_into_the_next_round_does_not_shift_the_grid() {
     // 1.1 s is within time-out (0.8 s) and allowed lateness (0.3 s), but after the next planned time.
     let world = World::new(|n| Plan { takes: ms(if n == 0 { 1100 } else { 10 }), stall: Duration::ZERO });
 

@@ -26,7 +26,7 @@ async fn a_witness_that_doubts_itself_is_blind() {
 }
 
 #[tokio::test]
-async fn each_question_has_a_nonce_of_its_own() {
+async fn each_request_has_its_own_nonce() {
     let server = Server::with(|asked| signed(asked, |_| {})).await;
     let witness = witness(server.url(("http", "/")));
 
@@ -39,7 +39,7 @@ async fn each_question_has_a_nonce_of_its_own() {
 }
 
 #[tokio::test]
-async fn an_answer_to_another_question_is_absent() {
+async fn a_response_to_another_request_is_absent() {
     let stale = Server::with(|asked| {
         let kept = Asked { path: "/v1/witness/nexus-ddrs?nonce=kept".into(), ..asked.clone() };
         signed(&kept, |_| {})
@@ -64,14 +64,14 @@ async fn testimony_of_another_pair_or_world_is_absent() {
 }
 
 #[tokio::test]
-async fn a_witness_that_stands_elsewhere_than_the_file_says_is_absent() {
+async fn a_witness_of_another_kind_than_configured_is_absent() {
     let server = Server::with(|asked| signed(asked, |t| t.kind = WitnessKind::PrimarySite)).await;
 
     assert_absent(look(&server).await, "it is a primary_site, not a third_site");
 }
 
 #[tokio::test]
-async fn who_answers_is_told_whatever_else_is_wrong_with_a_signed_answer() {
+async fn the_author_of_a_signed_response_is_reported_whatever_else_is_wrong() {
     let speaks = |t: &mut Testimony| t.speaker = Some(somebody());
     let good = Server::with(move |asked| signed(asked, speaks)).await;
     let elsewhere = Server::with(move |asked| {
@@ -93,7 +93,7 @@ async fn who_answers_is_told_whatever_else_is_wrong_with_a_signed_answer() {
 }
 
 #[tokio::test]
-async fn a_witness_that_looks_from_where_we_do_is_beside_us_whatever_it_says() {
+async fn a_witness_on_our_own_machine_is_local_whatever_it_says() {
     let at = |place: Option<u64>| async move {
         let speaker = Speaker { place, is_beside_asker: place.is_none(), ..somebody() };
         let server = Server::with(move |asked| signed(asked, |t| t.speaker = Some(speaker.clone()))).await;
@@ -106,7 +106,7 @@ async fn a_witness_that_looks_from_where_we_do_is_beside_us_whatever_it_says() {
 }
 
 #[tokio::test]
-async fn who_has_a_name_as_long_as_a_book_is_nobody() {
+async fn a_witness_with_an_overlong_name_is_anonymous() {
     let server = Server::with(|asked| {
         signed(asked, |t| t.speaker = Some(Speaker { site: "x".repeat(LONGEST_NAME + 1), ..somebody() }))
     })
@@ -119,7 +119,7 @@ async fn who_has_a_name_as_long_as_a_book_is_nobody() {
 }
 
 #[tokio::test]
-async fn a_nonce_shows_whoever_is_asked_by_itself() {
+async fn a_daemon_that_queries_itself_recognizes_its_nonce() {
     let server = Server::with(|asked| signed(asked, |_| {})).await;
 
     look(&server).await;

@@ -24,7 +24,7 @@ async fn a_changed_secret_becomes_a_version_that_a_failover_uses_once_it_is_prov
 }
 
 #[tokio::test]
-async fn what_the_standby_refuses_is_told_and_the_older_version_stays_in_use() {
+async fn what_the_standby_refuses_is_reported_and_the_older_version_stays_in_use() {
     let sites = Sites::new("");
     sites.round().await.unwrap();
     sites.change_password("bmV3");

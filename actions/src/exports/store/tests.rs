@@ -48,7 +48,7 @@ async fn only_the_daemon_can_read_a_version() {
 }
 
 #[tokio::test]
-async fn what_a_crash_has_left_half_written_is_no_version_and_in_nobodys_way() {
+async fn a_version_that_a_crash_left_incomplete_is_ignored() {
     let sites = Sites::new("");
     sites.round().await.unwrap();
     let left = store(&sites).folder.join(UNNAMED);

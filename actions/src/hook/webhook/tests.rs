@@ -173,7 +173,7 @@ async fn a_long_answer_is_no_error_where_its_status_is_enough() {
 }
 
 #[tokio::test]
-async fn what_can_not_be_sent_is_permanent_and_sends_nothing_and_shows_no_secret() {
+async fn what_cannot_be_sent_is_permanent_and_sends_nothing_and_shows_no_secret() {
     let receiver = Receiver::answering(200, "").await;
     let secrets = tempfile::tempdir().unwrap();
     let broken = secret(&secrets, "broken", "whsec_SECRET!");

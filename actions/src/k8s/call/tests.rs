@@ -66,7 +66,7 @@ async fn an_answer_that_is_no_status_leaves_a_write_unknown() {
 }
 
 #[tokio::test]
-async fn a_write_that_found_nobody_there_did_nothing() {
+async fn a_write_whose_connection_was_refused_did_nothing() {
     let path = tempfile::tempdir().unwrap();
     let file = path.path().join("k");
     let text = format!(

@@ -27,7 +27,7 @@ async fn a_free_lease_is_taken_and_renewed_on_what_was_read() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_living_holders_lease_is_never_taken() {
+async fn the_lease_of_a_running_holder_is_never_taken() {
     let site = Site::new();
     let (one, two) = (site.keeper("one"), site.keeper("two"));
     one.turn().await;
@@ -91,7 +91,7 @@ async fn a_permit_needs_a_lease_that_is_ours_readable_and_long_enough() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_was_held_up_for_longer_than_the_margin_reads_the_lease_again_before_he_writes() {
+async fn a_holder_that_was_delayed_beyond_the_margin_reads_the_lease_again_before_it_writes() {
     let site = Site::new();
     let keeper = site.keeper("one");
     keeper.turn().await;
@@ -137,7 +137,7 @@ async fn a_machine_that_was_suspended_does_not_write_on_an_old_lease() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_leads_after_another_has_an_epoch_of_his_own() {
+async fn a_new_holder_gets_a_new_epoch() {
     let site = Site::new();
     let (one, two) = (site.keeper("one"), site.keeper("two"));
     one.turn().await;
@@ -152,7 +152,7 @@ async fn whoever_leads_after_another_has_an_epoch_of_his_own() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_order_of_an_epoch_that_is_over_gets_no_leave() {
+async fn a_write_of_an_earlier_epoch_gets_no_permit() {
     let site = Site::new();
     let keeper = site.keeper("one");
     keeper.turn().await;
@@ -176,7 +176,7 @@ async fn nothing_is_written_at_an_epoch_that_the_lease_does_not_carry() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn steps_that_begin_side_by_side_at_a_new_epoch_all_get_leave() {
+async fn concurrent_steps_at_a_new_epoch_all_get_a_permit() {
     let site = Site::new();
     let keeper = site.keeper("one");
     keeper.turn().await;
@@ -248,7 +248,7 @@ async fn another_client_goes_on_with_what_is_ours_and_the_old_one_is_not_asked_a
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_does_not_hold_it_releases_nothing() {
+async fn only_the_holder_releases_the_lease() {
     let site = Site::new();
     let (one, two) = (site.keeper("one"), site.keeper("two"));
     one.turn().await;

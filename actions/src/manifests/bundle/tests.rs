@@ -88,7 +88,7 @@ fn a_directory_of_countless_files_is_no_bundle() {
 }
 
 #[test]
-fn a_pair_that_has_got_another_image_since_the_export_leads_its_claim_there() {
+fn the_claim_follows_an_image_that_was_replaced_since_the_export() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(
         directory.path().join("1.yaml"),

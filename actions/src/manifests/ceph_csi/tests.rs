@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn the_image_of_a_volume_is_told_by_its_attributes_or_by_its_handle() {
+fn the_image_of_a_volume_is_found_by_its_attributes_or_by_its_handle() {
     let volume = |csi: Value| json!({ "spec": { "csi": csi } });
     let handle = "0001-0009-rook-ceph-0000000000000002-3cd7e17b-fc16-4793-af13-4666c1aec051";
     let table = [

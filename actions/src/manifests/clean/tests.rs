@@ -5,7 +5,7 @@ use understudy_config::Span;
 use super::*;
 
 #[test]
-fn what_belongs_to_the_life_at_a_is_dropped_and_the_rest_kept() {
+fn fields_of_the_old_api_server_are_dropped_and_the_rest_is_kept() {
     let claim = manifest(json!({
         "apiVersion": "v1", "kind": "PersistentVolumeClaim",
         "metadata": {
@@ -64,7 +64,7 @@ fn a_secret_keeps_its_data() {
 }
 
 #[test]
-fn a_volume_is_kept_reserved_by_name_and_called_as_at_b() {
+fn a_volume_is_retained_reserved_by_name_and_given_the_names_of_the_standby_site() {
     let mut volume = volume();
     let restore = Restore {
         storage_class: Some("b-block".into()),

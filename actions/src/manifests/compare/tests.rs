@@ -36,7 +36,7 @@ fn each_thing_that_makes_a_volume_another_volume_is_named() {
 }
 
 #[test]
-fn a_volume_of_another_kind_of_storage_is_compared_whole() {
+fn a_volume_of_another_kind_of_storage_is_compared_completely() {
     let nfs = |server: &str| json!({ "spec": { "nfs": { "server": server, "path": "/x" }, "capacity": {}, "claimRef": null } });
     let mut with_default = nfs("a");
     with_default["spec"]["nfs"]["readOnly"] = json!(false);

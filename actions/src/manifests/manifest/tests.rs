@@ -83,7 +83,7 @@ fn a_document_without_a_name_is_refused() {
 }
 
 #[test]
-fn a_file_that_is_too_long_is_refused_without_being_read_whole() {
+fn a_file_that_is_too_long_is_refused_without_being_read_completely() {
     let (_keep, path) = file("x.yaml", &"#".repeat(5 * 1024 * 1024));
 
     let error = read_file(&path).unwrap_err();

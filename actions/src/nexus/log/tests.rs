@@ -61,7 +61,7 @@ fn the_store_below_the_database_says_it_in_words_of_its_own() {
 }
 
 #[tokio::test]
-async fn another_failure_and_a_log_that_can_not_be_read_are_no_damage() {
+async fn another_failure_and_a_log_that_cannot_be_read_are_no_damage() {
     for reply in [(200, CLOSED), (200, ""), (403, "forbidden")] {
         let (client, asked) = server(move |_| Reply::Text(reply.0, reply.1));
 
@@ -75,7 +75,7 @@ async fn another_failure_and_a_log_that_can_not_be_read_are_no_damage() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_kubelet_that_does_not_answer_delays_nobody() {
+async fn a_kubelet_that_does_not_answer_delays_nothing() {
     let (client, _) = server(|_| Reply::Never);
     let began = tokio::time::Instant::now();
 

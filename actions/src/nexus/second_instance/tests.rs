@@ -81,7 +81,7 @@ async fn where_nexus_does_not_show_its_database_the_pod_does() {
 }
 
 #[tokio::test]
-async fn a_refusal_stands_while_nexus_does_not_answer_and_ends_when_its_cause_does() {
+async fn a_refusal_is_kept_while_nexus_does_not_answer_and_ends_when_its_cause_does() {
     let (nexus, state) = (FakeNexus::start().await, tempfile::tempdir().unwrap());
     let silent = format!("http://{}", nobody().await);
     let ask = async |url: &str| refused(url, json!({}), state.path()).await.is_some();

@@ -22,7 +22,7 @@ fn volume(driver: &str, cluster: &str, secret: (&str, &str)) -> Value {
 }
 
 #[test]
-fn a_volume_that_no_storage_class_of_the_site_would_know_is_told_with_the_setting() {
+fn a_volume_that_no_storage_class_of_the_site_would_know_is_reported_with_the_setting() {
     const RBD: &str = "rook-ceph.rbd.csi.ceph.com";
     let classes = [class("block", RBD, "rook-ceph"), class("local", "rancher.io/local-path", "")];
     let right = ("rook-ceph", "rook-csi-rbd-node");

@@ -35,7 +35,7 @@ async fn no_copy_is_waited_for_whose_source_is_silent() {
 }
 
 #[tokio::test]
-async fn a_copy_that_stands_still_is_given_up_and_not_waited_for_by_the_next_step() {
+async fn a_stalled_copy_is_given_up_and_not_waited_for_by_the_next_step() {
     let site = Site::with(&["rbd/data"]);
     site.write("rbd/data/snaps", MID_SYNC);
 

@@ -4,7 +4,7 @@ use super::*;
 use crate::testing_rbd::{Site, info};
 
 #[tokio::test]
-async fn every_image_that_is_primary_at_a_is_demoted_and_read_back() {
+async fn every_image_that_is_primary_at_the_active_site_is_demoted_and_read_back() {
     let site = Site::with(&["rbd/data", "rbd/db"]);
     site.write("rbd/data/info", &info(true, true));
 
@@ -39,7 +39,7 @@ async fn a_demotion_that_fails_is_unconfirmed() {
 }
 
 #[tokio::test]
-async fn a_demotion_that_says_yes_and_did_nothing_is_unconfirmed() {
+async fn a_demotion_that_reports_success_and_did_nothing_is_unconfirmed() {
     let site = Site::with(&["rbd/data"]);
     site.write("rbd/data/info", &info(true, true));
     site.break_call("mirror image demote", "exit 0");

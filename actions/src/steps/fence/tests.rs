@@ -18,7 +18,7 @@ const ATTACHMENT: &str = "/apis/storage.k8s.io/v1/volumeattachments/va-1";
 const NODE: &str = "/api/v1/nodes/a-1";
 
 #[tokio::test(start_paused = true)]
-async fn a_polite_stop_is_confirmed_when_a_says_that_everything_is_gone() {
+async fn a_graceful_stop_is_confirmed_when_the_active_site_reports_that_everything_is_gone() {
     let site = Site::running(|shelf, asked| {
         let reply = shelf.answer(asked);
         if asked.line() == format!("DELETE {NEXUS}") {
@@ -42,7 +42,7 @@ async fn a_polite_stop_is_confirmed_when_a_says_that_everything_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_deleted_resource_is_kept_for_whoever_brings_a_back() {
+async fn the_deleted_resource_is_saved_for_restarting_the_active_site() {
     let site = Site::running(|shelf, asked| shelf.answer(asked));
 
     site.fence().await;
@@ -160,7 +160,7 @@ async fn a_pod_of_another_claim_is_left_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_a_that_is_silent_is_given_up_quickly() {
+async fn a_silent_active_site_is_given_up_quickly() {
     let site = Site::new(|_, _| Reply::Never);
 
     let (outcome, took) = site.fence().await;
@@ -170,7 +170,7 @@ async fn an_a_that_is_silent_is_given_up_quickly() {
 }
 
 #[tokio::test]
-async fn an_a_that_refuses_the_connection_is_asked_again_for_a_while_and_never_taken_for_fenced() {
+async fn an_active_site_that_refuses_connections_is_retried_and_never_counts_as_fenced() {
     let mut site = Site::new(|_, _| Reply::Never);
     let kubeconfig = site.kubeconfig(nobody().await);
     site.ctx.primary = Some(client(&kubeconfig, Patience::default()).await.unwrap());
@@ -188,7 +188,7 @@ async fn an_a_that_refuses_the_connection_is_asked_again_for_a_while_and_never_t
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_a_that_freezes_in_between_is_given_up_quickly() {
+async fn an_active_site_that_freezes_in_between_is_given_up_quickly() {
     let began = Instant::now();
     let site = Site::running(
         move |shelf, asked| {
@@ -230,7 +230,7 @@ async fn no_volume_is_demoted_while_the_workload_may_still_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_b_lacks_of_a_demoted_volume_outweighs_a_workload_that_is_gone() {
+async fn missing_data_of_a_demoted_volume_overrides_a_workload_that_is_gone() {
     let (mut whole, mut partly) = (Site::new(Shelf::answer), Site::new(Shelf::answer));
     whole.replicated(SETTLED);
     partly.replicated(DEMOTED);
@@ -248,7 +248,7 @@ async fn what_b_lacks_of_a_demoted_volume_outweighs_a_workload_that_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_is_lost_before_b_has_all_of_it_lets_nobody_go_on() {
+async fn a_lease_that_is_lost_before_the_standby_has_all_data_stops_the_step() {
     let mut site = Site::new(Shelf::answer);
     site.replicated(PRIMARY);
     site.gate.lease_lasts(0);
@@ -259,7 +259,7 @@ async fn a_lease_that_is_lost_before_b_has_all_of_it_lets_nobody_go_on() {
 }
 
 #[tokio::test]
-async fn a_hook_that_says_yes_confirms_even_if_a_does_not_answer() {
+async fn a_successful_hook_confirms_even_if_the_active_site_does_not_answer() {
     let (outcome, permits) = hooks("workload: true, hooks: [{ command: { command: ['true'] } }]").await;
 
     let FenceOutcome::Confirmed { how, at_wall_ms } = outcome else { panic!("{outcome:?}") };
@@ -272,7 +272,7 @@ async fn a_hook_that_says_yes_confirms_even_if_a_does_not_answer() {
 }
 
 #[tokio::test]
-async fn no_hook_outweighs_what_a_itself_still_shows() {
+async fn no_hook_overrides_what_the_active_site_still_reports() {
     let hook: Hook = crate::testing::yaml("{ command: { command: ['true'] } }");
     let mut site = Site::running(|shelf, asked| match asked.method.as_str() {
         "DELETE" => Reply::ok(json!({ "kind": "Status", "status": "Success" })),
@@ -307,7 +307,7 @@ async fn fence_by_hook(then: impl Fn(&Shelf, &Asked) -> Reply + Send + Sync + 's
 }
 
 #[tokio::test]
-async fn a_hook_that_says_yes_counts_once_a_shows_nothing_any_more_or_is_silent_for_long_enough() {
+async fn a_successful_hook_counts_once_the_active_site_reports_nothing_or_is_silent_for_long_enough() {
     let unable = || Reply::status(503, "ServiceUnavailable", "etcd is gone", json!({}));
     let (silent, empty, unable) = tokio::join!(
         fence_by_hook(|_, _| Reply::Never),

@@ -373,7 +373,7 @@ async fn what_was_made_goes_and_what_was_there_before_stays() {
 }
 
 #[tokio::test]
-async fn a_clone_that_is_mirrored_by_now_is_somebodys_data_and_stays() {
+async fn a_clone_that_is_mirrored_by_now_is_not_deleted() {
     let site = Site::new();
     clone::run(&site.context(Step::Clone)).await.unwrap();
     site.ceph.write(&format!("{CLONE}/info"), &crate::testing_rbd::info(true, true));

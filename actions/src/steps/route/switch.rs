@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_program_is_told_what_was_read_without_the_line_of_its_ttl() {
+    async fn a_program_gets_the_value_that_was_read_without_its_ttl_line() {
         let place = place("gz\nttl 600\n", "[ \"$UNDERSTUDY_BEFORE\" = gz ] && echo \"$2\" > value");
 
         run_in(place.path()).await.0.unwrap();
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_program_that_says_yes_and_does_nothing_is_found_out() {
+    async fn a_program_that_reports_success_and_does_nothing_is_detected() {
         let place = place("gz", "true");
 
         let error = run_in(place.path()).await.0.unwrap_err();

@@ -31,7 +31,7 @@ async fn a_name_that_is_not_there_has_no_address() {
 }
 
 #[tokio::test]
-async fn an_alias_is_told() {
+async fn an_alias_is_reported() {
     let server = NameServer::start(&[], 60).await;
     server.set_alias("elsewhere.example.org.").await;
 

@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn what_holds_no_secret_is_handed_on_as_it_is() {
+    fn a_response_without_secrets_is_unchanged() {
         assert_eq!(
             hidden(get("http://x/").header("x-token", sensitive("abc")), "abc is too short"),
             "abc is too short"

@@ -107,7 +107,7 @@ async fn redirects_are_not_followed() {
 }
 
 #[tokio::test]
-async fn connect_to_leads_elsewhere_and_the_server_still_hears_the_name_of_the_url() {
+async fn connect_to_changes_the_address_and_keeps_the_host_name_of_the_url() {
     let host = |headers: HeaderMap| async move { headers["host"].to_str().unwrap().to_owned() };
     let address = serve(Router::new().route("/{*path}", get(host))).await;
     let to = Some(ConnectTo { ip: address.ip(), port: Some(address.port()) });
@@ -168,7 +168,7 @@ async fn tls_is_checked_against_the_urls_host_and_the_given_roots() {
 }
 
 #[tokio::test]
-async fn what_can_not_be_called_is_said_before_anything_is_sent() {
+async fn what_cannot_be_called_is_said_before_anything_is_sent() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let (empty, missing) = (file.path().to_path_buf(), std::path::PathBuf::from("/no/such/ca.pem"));
     let to = Some(ConnectTo { ip: [10, 2, 0, 20].into(), port: None });

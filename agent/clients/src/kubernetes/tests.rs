@@ -98,9 +98,9 @@ fn a_token_that_was_written_by_hand_ends_before_its_newline() {
 }
 
 #[tokio::test]
-async fn a_proxy_of_the_environment_leads_to_the_servers_that_no_proxy_leaves_to_it() {
+async fn a_proxy_of_the_environment_is_used_except_for_hosts_in_no_proxy() {
     if std::env::var_os("HTTPS_PROXY").is_none() {
-        let name = "kubernetes::tests::a_proxy_of_the_environment_leads_to_the_servers_that_no_proxy_leaves_to_it";
+        let name = "kubernetes::tests::a_proxy_of_the_environment_is_used_except_for_hosts_in_no_proxy";
         let mut again = std::process::Command::new(std::env::current_exe().unwrap());
         let environment = [("HTTPS_PROXY", "http://127.0.0.1:1"), ("NO_PROXY", "127.0.0.1,10.2.0.0/16")];
         let output = again.args(["--exact", name]).envs(environment).output().unwrap();

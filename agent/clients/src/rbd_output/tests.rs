@@ -34,7 +34,7 @@ const LEFT_BY_A_DEMOTION: &str = r#"[{"id":13,"name":".mirror.non_primary.582e31
 const OLD_PRIMARY: &[u8] = br#"[{"id":15,"name":".mirror.non_primary.17bd6638-9e62-457c-aa1e-f300ccbfaeb8.bbad78c5-22b7-4ab8-bd04-c1fb97d835c7","size":16777216,"protected":"false","timestamp":"Sun Nov 22 10:54:12 2026","namespace":{"type":"mirror","state":"demoted","mirror_peer_uuids":["4e42786b-62ad-47d8-9611-3ef775c9254b"],"complete":true,"primary_mirror_uuid":"2e0406b3-a496-4ccc-97e4-16ee006ff801","primary_snap_id":17,"last_copied_object_number":4}},{"id":17,"name":".mirror.primary.17bd6638-9e62-457c-aa1e-f300ccbfaeb8.1d8e73dc-52b7-449f-b40e-a07c8de5f48e","size":16777216,"protected":"false","timestamp":"Sun Nov 22 10:54:14 2026","namespace":{"type":"mirror","state":"primary","mirror_peer_uuids":["4e42786b-62ad-47d8-9611-3ef775c9254b"],"complete":true}},{"id":18,"name":".mirror.primary.17bd6638-9e62-457c-aa1e-f300ccbfaeb8.db93ebb1-a0ef-4c87-88b3-9e916f2672a2","size":16777216,"protected":"false","timestamp":"Sun Nov 22 10:54:15 2026","namespace":{"type":"mirror","state":"primary","mirror_peer_uuids":["4e42786b-62ad-47d8-9611-3ef775c9254b"],"complete":true}}]"#;
 
 #[test]
-fn in_step_the_newest_complete_copy_counts_and_its_time_is_the_primarys() {
+fn in_sync_the_newest_complete_copy_counts_and_its_time_is_the_primarys() {
     let facts = look(STANDBY_STATUS, STANDBY_INFO, IN_STEP).unwrap();
 
     assert_eq!((facts.newest_complete, facts.syncing, facts.progress), (Some(4), None, None));
@@ -62,7 +62,7 @@ fn a_recovery_point_counts_once_a_later_snapshot_is_complete_here() {
 }
 
 #[test]
-fn in_the_middle_of_a_sync_the_copy_under_way_and_its_progress_are_seen() {
+fn in_the_middle_of_a_sync_the_copy_in_progress_and_its_progress_are_seen() {
     let info = String::from_utf8(STANDBY_INFO.to_vec()).unwrap().replace("\"objects\":16", "\"objects\":256");
 
     let facts = look(SYNCING_STATUS, info.as_bytes(), MID_SYNC).unwrap();
@@ -245,7 +245,7 @@ fn look(status: &[u8], info_json: &[u8], snap_json: &[u8]) -> Result<understudy_
 }
 
 #[test]
-fn a_daemon_that_has_not_told_its_number_yet_has_none() {
+fn a_daemon_that_has_not_reported_its_number_yet_has_none() {
     let pool = br#"{"summary":{"daemon_health":"OK"},"daemons":[{"instance_id":""},{"instance_id":"4131"}]}"#;
 
     let status = pool_status(pool).unwrap();
@@ -270,7 +270,7 @@ fn a_peer_counts_as_primary_while_its_daemon_runs_and_says_so() {
 }
 
 #[test]
-fn the_copy_that_a_demotion_leaves_is_told_from_any_other() {
+fn the_copy_of_a_demotion_is_distinguished_from_any_other() {
     let changed = |from: &str, to: &str| {
         let snapshots = snapshots(LEFT_BY_A_DEMOTION.replace(from, to).as_bytes()).unwrap();
         is_left_by_a_demotion(&snapshots)
@@ -284,7 +284,7 @@ fn the_copy_that_a_demotion_leaves_is_told_from_any_other() {
 }
 
 #[test]
-fn half_a_demotion_is_told_from_any_other_copy_under_way() {
+fn half_a_demotion_is_distinguished_from_any_other_copy_in_progress() {
     let half = LEFT_BY_A_DEMOTION.replace("\"complete\":true", "\"complete\":false");
 
     assert!(look(NO_STATUS, STANDBY_INFO, half.as_bytes()).unwrap().half_demoted);
@@ -293,7 +293,7 @@ fn half_a_demotion_is_told_from_any_other_copy_under_way() {
 }
 
 #[test]
-fn a_snapshot_of_a_user_crashes_a_promote_only_between_the_copy_under_way_and_the_last_complete_one() {
+fn a_snapshot_of_a_user_crashes_a_promote_only_between_the_copy_in_progress_and_the_last_complete_one() {
     const USER: &str = r#"{"id":N,"name":"drill","namespace":{"type":"user"}}"#;
     let crashes = |mirrored: &str, id: u64| {
         let user = USER.replace('N', &id.to_string());
@@ -314,7 +314,7 @@ fn a_snapshot_of_a_user_crashes_a_promote_only_between_the_copy_under_way_and_th
 }
 
 #[test]
-fn a_client_is_known_by_its_release_whoever_built_it() {
+fn the_release_of_a_client_is_parsed_for_every_distribution() {
     let mended = |version: &str| {
         release(format!("ceph version {version} (618f440) name (stable)\n").as_bytes())
             .unwrap()

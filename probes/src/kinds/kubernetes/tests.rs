@@ -11,7 +11,7 @@ const PASSED: &str = "[+]ping ok\n[+]etcd ok\n[+]shutdown ok\nreadyz check passe
 const NAMESPACE: &str = r#"{"kind":"Namespace","apiVersion":"v1","metadata":{"name":"default"}}"#;
 
 #[tokio::test]
-async fn a_living_server_is_up() {
+async fn a_running_server_is_up() {
     let cluster = Cluster::new(|_| None).await;
 
     assert_eq!(cluster.look().await.reading, Up);
@@ -80,7 +80,7 @@ async fn every_answer_of_the_quorum_read_has_its_reading() {
 }
 
 #[tokio::test]
-async fn what_could_not_be_told_outweighs_what_is_down() {
+async fn unknown_takes_precedence_over_down() {
     let etcd_down = "[-]etcd failed: reason withheld\nreadyz check failed\n";
     let no_right = Cluster::new(move |asked| {
         let ready = asked.path.starts_with("/readyz");
@@ -156,7 +156,7 @@ async fn behind_a_proxy_the_server_answers_and_silence_says_nothing_of_it() {
 }
 
 #[tokio::test]
-async fn a_token_file_is_read_anew_for_each_look() {
+async fn a_token_file_is_read_again_for_each_probe() {
     let identity = Identity::of(&["127.0.0.1"]);
     let server = Server::secure(&identity, answer(|_| None)).await;
     let token = tempfile::NamedTempFile::new().unwrap();
@@ -187,7 +187,7 @@ async fn all_probes_of_a_cluster_share_its_tls_configuration() {
 }
 
 #[tokio::test]
-async fn logins_that_depend_on_somebody_else_are_refused() {
+async fn logins_that_depend_on_another_program_are_refused() {
     let identity = Identity::of(&["127.0.0.1"]);
     for (user, part) in [
         ("exec: { apiVersion: client.authentication.k8s.io/v1, command: aws, interactiveMode: Never }", "exec"),
@@ -201,7 +201,7 @@ async fn logins_that_depend_on_somebody_else_are_refused() {
 }
 
 #[tokio::test]
-async fn a_kubeconfig_that_can_not_be_used_is_named() {
+async fn a_kubeconfig_that_cannot_be_used_is_named() {
     let missing = settings(nobody().await, "", "kubernetes: primary");
 
     let error = crate::testing::probe(&missing).await.err().unwrap().to_string();

@@ -79,7 +79,7 @@ async fn each_aspect_has_its_own_reading_of_a_5xx_of_the_nexus() {
 }
 
 #[tokio::test]
-async fn a_success_of_somebody_else_is_not_ours() {
+async fn a_success_of_another_server_does_not_count() {
     let page = Server::saying(Reply::of(200, &[NGINX], "Welcome to nginx!")).await;
     let empty = Server::saying(Reply::of(200, &[NGINX], "")).await;
     let jetty = Server::saying(Reply::of(200, &[JETTY], "another Java program")).await;
@@ -165,7 +165,7 @@ async fn a_missing_canary_repository_is_no_missing_nexus_behind_a_proxy_that_hid
 }
 
 #[tokio::test]
-async fn another_nexus_is_told_by_its_node_id() {
+async fn another_nexus_is_detected_by_its_node_id() {
     for aspect in ASPECTS {
         for (answer, expected) in [
             (Reply::of(200, &[NEXUS], r#"{"nodeId":"ANOTHER"}"#), Down(Reason::WrongIdentity)),
@@ -322,7 +322,7 @@ async fn at_the_limit_of_its_licence_a_nexus_is_up_while_the_last_canary_comes_b
 }
 
 #[tokio::test]
-async fn at_the_limit_without_any_canary_nothing_can_be_told() {
+async fn at_the_limit_without_any_canary_the_reading_is_unknown() {
     let healthy = healthy();
     let server =
         Server::with(move |asked| if asked.method == "PUT" { Reply::of(402, &[NEXUS], "") } else { healthy(asked) })
@@ -332,7 +332,7 @@ async fn at_the_limit_without_any_canary_nothing_can_be_told() {
 }
 
 #[tokio::test]
-async fn canaries_written_at_b_lie_apart_from_those_that_come_over_from_a() {
+async fn canaries_written_at_the_standby_are_kept_apart_from_the_replicated_ones() {
     let server = Server::with(healthy()).await;
     let config = config(server.address, LOGIN, "nexus: canary");
     let pair = &config.pairs[0];
@@ -406,7 +406,7 @@ async fn freeing_a_place_may_fail_or_hang_and_decides_nothing() {
 }
 
 #[tokio::test]
-async fn nobody_there_is_refused_and_a_huge_answer_is_too_large() {
+async fn a_closed_port_is_refused_and_a_huge_response_is_too_large() {
     let config = config(nobody().await, "", "nexus: status");
     let huge = Server::saying(Reply::of(200, &[NEXUS], "x".repeat(100_000))).await;
 
@@ -417,7 +417,7 @@ async fn nobody_there_is_refused_and_a_huge_answer_is_too_large() {
 }
 
 #[tokio::test]
-async fn an_answer_tells_how_far_as_clock_is_from_ours() {
+async fn a_response_shows_the_clock_error_of_the_active_site() {
     let server = Server::with(|_| {
         let minute_ago = jiff::Timestamp::now() - jiff::SignedDuration::from_secs(60);
         let date = jiff::fmt::rfc2822::DateTimePrinter::new().timestamp_to_rfc9110_string(&minute_ago).unwrap();
@@ -443,7 +443,7 @@ fn the_clock_error_covers_offset_rounding_and_round_trip() {
 }
 
 #[tokio::test]
-async fn settings_that_can_not_be_looked_by_are_refused() {
+async fn unusable_settings_are_refused() {
     let at = nobody().await;
     for (nexus, aspect, part) in [
         ("checks: []", "checks", "no check is named"),

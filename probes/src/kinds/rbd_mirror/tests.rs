@@ -5,7 +5,7 @@ use super::*;
 use crate::testing::{PATIENCE, Script, recorded};
 
 #[tokio::test]
-async fn a_standby_in_step_is_seen_with_the_primarys_time() {
+async fn a_standby_in_sync_is_seen_with_the_primarys_time() {
     let facts =
         facts("1-healthy-standby-image-status", "1-healthy-standby-image-info", "1-healthy-standby-snap-ls-all");
 
@@ -16,7 +16,7 @@ async fn a_standby_in_step_is_seen_with_the_primarys_time() {
 }
 
 #[tokio::test]
-async fn a_sync_under_way_is_seen_with_its_progress_and_the_time_of_what_is_whole() {
+async fn a_sync_in_progress_is_seen_with_its_progress_and_the_time_of_the_complete_snapshot() {
     let facts =
         facts("4-partial-sync-standby-status-12s", "1-healthy-standby-image-info", "4-partial-sync-standby-snap-ls");
 
@@ -136,7 +136,7 @@ async fn garbage_silence_and_floods_have_their_reading_and_none_is_down() {
 }
 
 #[tokio::test]
-async fn an_rbd_that_is_missing_or_too_old_is_told_with_the_remedy() {
+async fn an_rbd_that_is_missing_or_too_old_is_reported_with_the_remedy() {
     let option = Script::new("echo \"rbd: unrecognised option '--rados-osd-op-timeout'\" >&2; exit 1");
     // Ceph's answer to an unknown command; the long list of known ones goes to standard output.
     let command = Script::new("echo usage; echo \"error: unknown option 'mirror image status'\" >&2; exit 1");

@@ -73,7 +73,7 @@ async fn every_state_of_the_pool_has_its_reading() {
 }
 
 #[tokio::test]
-async fn the_daemons_and_the_volumes_replications_are_told_beside_the_pool() {
+async fn the_daemons_and_the_volumes_replications_are_reported_beside_the_pool() {
     let storage = r#"{"volume_replication":{"class":"c","rbd":{"images":["myblock/a"]},
         "volumes":[{"claim":"nexus-data"},{"claim":"blobs","name":"blobs-dr"},{"claim":"gone"}]}}"#;
     let replication = "/apis/replication.storage.openshift.io/v1alpha1/namespaces/nexus-dr/volumereplications";
@@ -96,7 +96,7 @@ async fn the_daemons_and_the_volumes_replications_are_told_beside_the_pool() {
 }
 
 #[tokio::test]
-async fn an_api_server_that_is_gone_is_told_as_such() {
+async fn an_api_server_that_is_gone_is_reported_as_such() {
     let identity = Identity::of(&["127.0.0.1"]);
     let access = kubeconfig(&nobody().await.to_string(), &identity, "token: t0ken");
     let mut config = config(nobody().await, "", "rook: { pool: myblock }");

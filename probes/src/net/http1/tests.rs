@@ -14,7 +14,7 @@ use super::*;
 use crate::testing::{Identity, PATIENCE, Reply, Server, Then, crowded, nobody, reading_of};
 
 #[tokio::test]
-async fn an_answer_comes_back_whole() {
+async fn an_answer_comes_back_intact() {
     let server = Server::saying(Reply::of(418, &[("server", "Teapot")], "short and stout")).await;
 
     let answer = get(&server.url(("http", "/tea?milk=no"))).await.unwrap();
@@ -89,7 +89,7 @@ async fn plain_http_where_tls_is_spoken_is_a_tls_fault() {
 }
 
 #[tokio::test]
-async fn nobody_listening_is_refused() {
+async fn a_closed_port_is_refused() {
     let url = format!("http://{}/", nobody().await).parse().unwrap();
 
     assert_eq!(reading_of(get(&url).await), Reading::Down(Reason::Refused));
@@ -123,7 +123,7 @@ async fn a_connection_that_ends_within_the_handshake_is_reset() {
 }
 
 #[tokio::test]
-async fn a_body_that_breaks_off_is_told_from_a_head_that_does() {
+async fn an_interrupted_body_is_distinguished_from_an_interrupted_head() {
     let server = Server::saying(Reply::raw("HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\n", Then::Close)).await;
 
     assert_eq!(get(&server.url(("http", "/"))).await.unwrap_err().stage, Stage::Body);
@@ -197,7 +197,7 @@ async fn only_as_much_of_the_body_is_read_as_is_wanted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_frozen_server_takes_the_connection_and_then_the_callers_patience() {
+async fn a_frozen_server_accepts_the_connection_and_then_hits_the_callers_timeout() {
     let address = Server::listener(b"", Then::Hang).await;
 
     for scheme in ["http", "https"] {
@@ -209,7 +209,7 @@ async fn a_frozen_server_takes_the_connection_and_then_the_callers_patience() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_body_that_stops_without_an_end_takes_the_callers_patience() {
+async fn a_body_that_stalls_hits_the_callers_timeout() {
     for head in ["content-length: 10", "transfer-encoding: chunked", "x: until the connection ends"] {
         let server = Server::saying(Reply::raw(format!("HTTP/1.1 200 OK\r\n{head}\r\n\r\n5\r\n"), Then::Hang)).await;
 
@@ -220,7 +220,7 @@ async fn a_body_that_stops_without_an_end_takes_the_callers_patience() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_comes_byte_by_byte_comes_back_whole() {
+async fn an_answer_that_comes_byte_by_byte_comes_back_intact() {
     let slow = [
         "content-length: 5\r\n\r\nhello",
         "transfer-encoding: chunked\r\n\r\n2\r\nhe\r\n3\r\nllo\r\n0\r\n\r\n",
@@ -240,7 +240,7 @@ async fn an_answer_that_comes_byte_by_byte_comes_back_whole() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_body_of_thousands_of_chunks_comes_back_whole() {
+async fn a_body_of_thousands_of_chunks_comes_back_intact() {
     let chunks = "1\r\nx\r\n".repeat(LONGEST_BODY);
     let bytes = format!("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n{chunks}0\r\n\r\n");
     let server = Server::saying(Reply::raw(bytes, Then::Hang)).await;
@@ -273,7 +273,7 @@ async fn an_answer_is_not_lost_to_a_task_whose_turn_is_used_up() {
 }
 
 #[test]
-fn an_answer_wakes_its_look_once() {
+fn a_response_wakes_its_probe_once() {
     // Waking the running task again costs a switch to another thread, which is noticeable at a thousand probes per
     // second.
     for bytes in [
@@ -323,7 +323,7 @@ async fn no_connection_in_time_is_timed_out() {
 }
 
 #[tokio::test]
-async fn a_name_that_nobody_knows_is_a_fault_of_ours() {
+async fn an_unresolvable_name_is_a_local_fault() {
     // RFC 6761: never resolves. Whether a resolver says so or can not be reached, the target is not at fault.
     let url = "http://nothing.invalid/".parse().unwrap();
 
@@ -340,7 +340,7 @@ async fn all_addresses_of_a_name_are_tried() {
 }
 
 #[test]
-fn urls_that_can_not_be_looked_at_are_refused_without_repeating_a_secret() {
+fn unusable_urls_are_refused_without_repeating_a_secret() {
     for (url, part) in [("ftp://host/", "only http and https"), ("http://user:hunter2@host/", "credentials")] {
         let error = target(&url.parse().unwrap(), None, None).err().unwrap().to_string();
 

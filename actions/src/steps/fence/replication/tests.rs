@@ -25,7 +25,7 @@ pub(in crate::steps::fence) const REPLICATED: &str =
 const WITHIN: Duration = Duration::from_secs(60);
 
 #[tokio::test(start_paused = true)]
-async fn a_demotion_is_waited_for_until_b_has_all_of_it() {
+async fn a_demotion_is_waited_for_until_the_standby_has_all_of_it() {
     let began = Instant::now();
     let site = Site::at_which(PRIMARY, move |shelf, asked| {
         if asked.is_watch() {
@@ -54,7 +54,7 @@ async fn a_demotion_is_waited_for_until_b_has_all_of_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_still_on_its_way_when_the_time_is_over_is_told() {
+async fn a_demotion_that_is_incomplete_at_the_timeout_is_reported() {
     let site = Site::at_which(PRIMARY, |shelf, asked| {
         let reply = shelf.answer(asked);
         if asked.method == Method::PATCH {
@@ -112,7 +112,7 @@ async fn a_right_that_is_missing_is_named() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_claim_without_an_object_and_an_a_that_falls_silent_bring_nothing_over() {
+async fn a_claim_without_an_object_and_an_active_site_that_falls_silent_are_incomplete() {
     let (bare, silent) = (Site::at_which(PRIMARY, Shelf::answer), Site::at_which(PRIMARY, |_, _| Reply::Never));
     bare.shelf.take(OBJECT);
     let began = Instant::now();

@@ -68,7 +68,7 @@ async fn both_families_are_switched_and_none_is_left_behind() {
 }
 
 #[tokio::test]
-async fn an_address_that_nobody_configured_stops_the_step() {
+async fn an_address_that_is_not_configured_stops_the_step() {
     let server = NameServer::start(&[A, "10.3.0.20"], 300).await;
 
     let (result, gate) = run_at(server.address, "").await;
@@ -106,7 +106,7 @@ async fn a_server_that_is_no_authority_is_named() {
 }
 
 #[tokio::test]
-async fn what_leads_to_b_already_is_left_alone() {
+async fn a_name_that_already_points_to_the_standby_is_left_alone() {
     let server = NameServer::start(&[B], 300).await;
 
     let (result, gate) = run_at(server.address, "").await;
@@ -168,7 +168,7 @@ async fn an_unknown_key_is_named_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn whoever_was_there_first_wins() {
+async fn the_first_of_two_concurrent_updates_wins() {
     let server = Arc::new(NameServer::start(&[A], 300).await);
     let between = wire(server.address, Wire::Overtaken(server.clone(), &["10.3.0.20"])).await;
 
@@ -182,7 +182,7 @@ async fn whoever_was_there_first_wins() {
 }
 
 #[tokio::test]
-async fn a_lost_answer_is_unknown_and_the_next_try_finds_the_work_done() {
+async fn a_lost_answer_is_unknown_and_the_next_attempt_finds_the_work_done() {
     let server = NameServer::start(&[A], 300).await;
     let between = wire(server.address, Wire::AnswerLost).await;
 
@@ -196,7 +196,7 @@ async fn a_lost_answer_is_unknown_and_the_next_try_finds_the_work_done() {
 }
 
 #[tokio::test]
-async fn a_yes_without_a_signature_is_not_believed_and_garbage_is_no_answer() {
+async fn an_unsigned_success_and_an_invalid_response_are_not_accepted() {
     for between in [Wire::Forged, Wire::Garbage] {
         let server = NameServer::start(&[A], 300).await;
         let between = wire(server.address, between).await;
@@ -211,14 +211,14 @@ async fn a_yes_without_a_signature_is_not_believed_and_garbage_is_no_answer() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_not_there_was_told_nothing() {
+async fn nothing_is_sent_to_an_unreachable_server() {
     let error = run_at(nobody().await, "").await.0.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Transient);
 }
 
 #[tokio::test]
-async fn settings_that_can_not_work_are_refused_before_anything_is_asked() {
+async fn settings_that_cannot_work_are_refused_before_anything_is_asked() {
     let garbled = secret_file("S3CRET!");
     let table = [
         ("to: [],".to_owned(), "never left without an address"),

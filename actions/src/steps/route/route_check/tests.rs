@@ -54,7 +54,7 @@ async fn without_a_nonce_that_nexus_would_take_the_authority_alone_proves_the_ro
 }
 
 #[tokio::test]
-async fn the_nonce_is_found_where_the_authority_leads_whatever_our_own_resolver_says() {
+async fn the_nonce_is_fetched_from_the_authoritative_address_whatever_our_own_resolver_says() {
     let (dns, nexus) = (NameServer::start(&["127.0.0.1"], 60).await, FakeNexus::start().await);
     nexus.put(NONCE, "random", 0);
     let mut try_ = Try::of(&nexus).authoritative(&dns);
@@ -67,7 +67,7 @@ async fn the_nonce_is_found_where_the_authority_leads_whatever_our_own_resolver_
 }
 
 #[tokio::test]
-async fn the_nonce_proves_b_behind_a_proxy_that_hides_the_name_of_nexus() {
+async fn the_nonce_identifies_the_standby_behind_a_proxy_that_hides_the_name_of_nexus() {
     let nexus = FakeNexus::start().await;
     nexus.inside().server = "nginx";
     let absent = Try::of(&nexus).within("300ms").run().await.0.unwrap_err();
@@ -114,7 +114,7 @@ async fn every_authoritative_server_must_answer_with_exactly_b() {
 }
 
 #[tokio::test]
-async fn a_server_that_answers_with_b_but_without_authority_is_asked_again() {
+async fn a_server_that_gives_the_new_address_without_authority_is_asked_again() {
     const AUTHORITY: u8 = 0b100;
     let (dns, nexus) = (NameServer::start(&[B], 60).await, FakeNexus::start().await);
     nexus.put(NONCE, "random", 0);
@@ -141,7 +141,7 @@ async fn a_server_that_answers_with_b_but_without_authority_is_asked_again() {
 }
 
 #[tokio::test]
-async fn a_resolver_that_still_answers_with_a_is_named_and_is_no_failure() {
+async fn a_resolver_that_still_gives_the_old_address_is_named_and_is_not_a_failure() {
     let (dns, cache, nexus) =
         (NameServer::start(&[B], 60).await, NameServer::start(&[A], 45).await, FakeNexus::start().await);
     nexus.put(NONCE, "random", 0);

@@ -23,7 +23,7 @@ async fn the_route_is_switched_and_read_back() {
 }
 
 #[tokio::test]
-async fn what_leads_to_b_already_is_left_alone() {
+async fn a_name_that_already_points_to_the_standby_is_left_alone() {
     let balancer = Balancer::start(Fault::None).await;
     balancer.set("b");
 
@@ -35,7 +35,7 @@ async fn what_leads_to_b_already_is_left_alone() {
 }
 
 #[tokio::test]
-async fn a_value_that_is_neither_a_nor_b_stops_the_step_before_anything_is_sent() {
+async fn a_value_of_neither_site_stops_the_step_before_anything_is_sent() {
     let balancer = Balancer::start(Fault::None).await;
     balancer.set("maintenance");
 
@@ -47,7 +47,7 @@ async fn a_value_that_is_neither_a_nor_b_stops_the_step_before_anything_is_sent(
 }
 
 #[tokio::test]
-async fn a_lost_answer_is_unknown_and_the_next_try_finds_the_work_done() {
+async fn a_lost_answer_is_unknown_and_the_next_attempt_finds_the_work_done() {
     let balancer = Balancer::start(Fault::AnswerLost).await;
 
     let first = balancer.run("").await.0.unwrap_err();
@@ -60,7 +60,7 @@ async fn a_lost_answer_is_unknown_and_the_next_try_finds_the_work_done() {
 }
 
 #[tokio::test]
-async fn a_receiver_that_says_yes_and_does_nothing_is_found_out() {
+async fn a_receiver_that_reports_success_and_does_nothing_is_detected() {
     let balancer = Balancer::start(Fault::Lies).await;
 
     let (result, gate) = balancer.run("timeout: 500ms,").await;
@@ -102,7 +102,7 @@ async fn a_receiver_that_says_it_was_changed_meanwhile_is_read_again() {
 }
 
 #[tokio::test]
-async fn the_standard_event_tells_what_was_read_and_what_is_wanted() {
+async fn the_standard_event_has_the_old_and_the_new_value() {
     let balancer = Balancer::start(Fault::None).await;
     let url = format!("http://{}/route", balancer.address);
     let route: RouteWebhook =
@@ -124,7 +124,7 @@ fn a_list_or_an_object_is_compared_however_it_is_written_and_a_text_to_the_lette
 }
 
 #[tokio::test]
-async fn the_reader_is_told_the_headers_only_if_it_is_the_same_server() {
+async fn the_read_call_gets_the_headers_only_if_it_goes_to_the_same_server() {
     let balancer = Balancer::start(Fault::None).await;
     let elsewhere = Balancer::start(Fault::None).await;
     elsewhere.set("b");
@@ -171,7 +171,7 @@ async fn without_a_reader_the_answer_to_the_switch_must_say_it() {
 }
 
 #[tokio::test]
-async fn a_lost_answer_that_nothing_reads_back_is_for_a_human_and_not_sent_again() {
+async fn a_lost_response_without_a_read_call_needs_an_operator_and_is_not_sent_again() {
     let balancer = Balancer::start(Fault::AnswerLost).await;
     let route: RouteWebhook = yaml(&format!("{{ url: 'http://{}/route' }}", balancer.address));
 
@@ -183,7 +183,7 @@ async fn a_lost_answer_that_nothing_reads_back_is_for_a_human_and_not_sent_again
 }
 
 #[tokio::test]
-async fn a_switch_that_nothing_reads_back_is_sent_once_in_a_try_even_if_the_daemon_dies_with_it() {
+async fn a_switch_without_a_read_call_is_sent_once_per_attempt_even_if_the_daemon_crashes() {
     let balancer = Balancer::start(Fault::None).await;
     let route: RouteWebhook = yaml(&format!("{{ url: 'http://{}/route' }}", balancer.address));
     let gate = Arc::<Gate>::default();

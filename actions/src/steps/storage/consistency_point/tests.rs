@@ -4,7 +4,7 @@ use super::*;
 use crate::testing_rbd::{MID_SYNC, ORPHANED, Site, half_demoted, info, permanent};
 
 #[tokio::test]
-async fn what_each_image_holds_is_handed_to_the_core() {
+async fn what_each_image_holds_is_passed_to_the_core() {
     let site = Site::with(&["rbd/data", "rbd/db"]);
     site.write("rbd/db/snaps", MID_SYNC);
 
@@ -31,7 +31,7 @@ async fn the_status_is_read_before_the_snapshots() {
 }
 
 #[tokio::test]
-async fn a_status_that_can_not_be_read_only_costs_the_source_time() {
+async fn a_status_that_cannot_be_read_only_costs_the_source_time() {
     let site = Site::with(&["rbd/data"]);
     site.break_call("mirror image status", "exit 110");
 
@@ -117,7 +117,7 @@ async fn missing_rights_images_and_mirroring_are_permanent_with_the_remedy() {
 }
 
 #[tokio::test]
-async fn an_rbd_that_is_missing_or_too_old_is_permanent_and_told_with_the_remedy() {
+async fn an_rbd_that_is_missing_or_too_old_is_permanent_and_reported_with_the_remedy() {
     let site = Site::with(&["rbd/data"]);
     let settings = Rbd { rbd: vec!["/nowhere/rbd".into()], ..site.settings("") };
     let missing = run(&site.context(Step::ConsistencyPoint), &settings).await;
@@ -137,7 +137,7 @@ async fn an_rbd_that_is_missing_or_too_old_is_permanent_and_told_with_the_remedy
 }
 
 #[tokio::test]
-async fn an_image_that_is_primary_already_is_told_as_it_is() {
+async fn an_image_that_is_primary_already_is_reported_as_it_is() {
     let site = Site::with(&["rbd/data"]);
     site.write("rbd/data/info", &info(true, true));
     site.write("rbd/data/snaps", "[]");

@@ -131,7 +131,7 @@ async fn a_webhook_that_was_answered_may_have_begun_a_promote_whatever_it_said()
 }
 
 #[tokio::test]
-async fn a_webhook_that_was_answered_leaves_no_way_back_and_a_human_to_look() {
+async fn an_answered_webhook_prevents_cancellation_and_needs_an_operator() {
     let site = site(SAYS_NO_ROLE_LATER);
     let address = crate::testing::scripted(b"HTTP/1.1 429 Slowly\r\ncontent-length: 0\r\n\r\n").await;
 
@@ -142,7 +142,7 @@ async fn a_webhook_that_was_answered_leaves_no_way_back_and_a_human_to_look() {
 }
 
 #[tokio::test]
-async fn a_webhook_that_nobody_took_has_begun_nothing_and_is_called_again() {
+async fn a_webhook_that_was_not_sent_has_started_nothing_and_is_called_again() {
     let site = site("echo secondary");
     let address = crate::testing::nobody().await;
 
@@ -158,7 +158,7 @@ async fn a_webhook_that_nobody_took_has_begun_nothing_and_is_called_again() {
 }
 
 #[tokio::test]
-async fn a_webhook_is_not_called_by_a_try_that_was_called_off_while_it_was_noted() {
+async fn a_webhook_is_not_called_by_an_attempt_that_was_cancelled_while_it_was_noted() {
     let site = site("echo secondary");
     site.gate.lease_lasts(0);
     let hook = "webhook: { url: 'http://127.0.0.1:1/' }";
@@ -194,7 +194,7 @@ async fn a_webhook_that_was_called_before_a_crash_is_not_called_again_by_itself(
 }
 
 #[test]
-fn an_age_is_whole_seconds_and_nothing_else() {
+fn an_age_is_intact_seconds_and_nothing_else() {
     for (said, seconds) in [("75\n", 75), ("0", 0), ("\"600\"", 600), ("007", 7)] {
         assert_eq!(age_in(said).unwrap(), Duration::from_secs(seconds), "{said:?}");
     }
@@ -205,7 +205,7 @@ fn an_age_is_whole_seconds_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn the_copy_is_never_told_younger_than_it_may_be() {
+async fn the_copy_is_never_reported_younger_than_it_may_be() {
     let before = jiff::Timestamp::now().as_millisecond();
 
     let facts = copy_age(&age_hook("echo 60"), &Words::default()).await.unwrap();
@@ -217,7 +217,7 @@ async fn the_copy_is_never_told_younger_than_it_may_be() {
 }
 
 #[tokio::test]
-async fn a_hook_that_does_not_tell_the_age_leaves_the_loss_without_a_bound_and_the_run_to_the_core() {
+async fn a_hook_that_reports_no_age_leaves_the_loss_unbounded_and_the_decision_to_the_core() {
     let site = site("echo secondary");
     let missing = yaml("{ command: { command: [/nonexistent/age] } }");
     for (hook, why) in [(age_hook("echo soon"), "it must say whole seconds"), (missing, "there is no program")] {

@@ -21,7 +21,7 @@ async fn only_our_own_addresses_come_off_the_blocklist() {
 }
 
 #[tokio::test]
-async fn a_range_that_a_network_fence_has_blocklisted_is_not_ours_and_in_nobodys_way() {
+async fn a_range_that_a_network_fence_has_blocklisted_is_ignored() {
     let site = Site::with(&["rbd/data"]);
     site.write("blocklist", &format!("{MIRROR_ADDRESS}\n"));
     site.write("ranges", r#"{"range":"10.1.2.0:0/24","until":"2031-12-23T20:32:52.302694+0000"}"#);
@@ -79,7 +79,7 @@ async fn a_deployment_gets_back_the_replicas_that_it_had() {
 }
 
 #[tokio::test]
-async fn the_operator_of_rook_is_let_in_again_but_not_where_somebody_else_keeps_it_out() {
+async fn the_label_for_rook_is_removed_only_if_it_is_ours() {
     const KEPT: &str = "ceph.rook.io/do-not-reconcile";
     let site = Site::with(&["rbd/data"]);
     let api = Api::with(1).await;
@@ -106,7 +106,7 @@ async fn the_operator_of_rook_is_let_in_again_but_not_where_somebody_else_keeps_
 }
 
 #[tokio::test]
-async fn a_deployment_that_somebody_has_scaled_since_is_left_alone() {
+async fn a_deployment_that_was_scaled_by_someone_else_is_left_alone() {
     let site = Site::with(&["rbd/data"]);
     let api = Api::with(0).await;
     note(&site, "replicas", "2");

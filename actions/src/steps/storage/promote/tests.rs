@@ -121,7 +121,7 @@ async fn the_last_snapshot_of_a_demoted_a_may_come_after_the_consistency_point()
 
 /// The lease was read at once for one image, and slowly for the other.
 #[tokio::test]
-async fn the_leave_that_ends_first_holds_for_all_images() {
+async fn the_permit_that_expires_first_applies_to_all_images() {
     let site = Site::quiesced(BOTH);
     site.gate.leaves.lock().unwrap().push(Duration::ZERO);
 
@@ -157,7 +157,7 @@ async fn half_of_a_demotion_is_never_promoted_whatever_was_read_before() {
 }
 
 #[tokio::test]
-async fn half_of_a_demotion_that_a_human_has_promoted_by_hand_is_taken_as_it_is() {
+async fn half_of_a_demotion_that_an_operator_has_promoted_by_hand_is_taken_as_it_is() {
     let site = Site::quiesced(&[IMAGE]);
     site.write("rbd/data/snaps", &half_demoted());
     site.write("rbd/data/info", &info(true, true));
@@ -196,7 +196,7 @@ async fn nothing_is_promoted_without_a_consistency_point() {
 }
 
 #[tokio::test]
-async fn an_image_with_the_mark_of_an_unfinished_promote_is_left_to_a_human() {
+async fn an_image_with_the_mark_of_an_unfinished_promote_is_left_to_an_operator() {
     let site = Site::quiesced(&[IMAGE]);
     site.write("rbd/data/snaps", ORPHANED);
 
@@ -207,7 +207,7 @@ async fn an_image_with_the_mark_of_an_unfinished_promote_is_left_to_a_human() {
 }
 
 #[tokio::test]
-async fn a_primary_that_can_not_be_written_to_is_left_to_a_human() {
+async fn a_primary_that_cannot_be_written_to_is_left_to_an_operator() {
     let site = Site::quiesced(&[IMAGE]);
     site.write("promoted.info", &info(true, false));
 
@@ -217,7 +217,7 @@ async fn a_primary_that_can_not_be_written_to_is_left_to_a_human() {
 }
 
 #[tokio::test]
-async fn a_promote_that_says_yes_and_did_nothing_is_no_success() {
+async fn a_promote_that_reports_success_and_did_nothing_is_no_success() {
     let site = Site::quiesced(&[IMAGE]);
     site.write("rbd/data/promote", "exit 0");
 
@@ -246,7 +246,7 @@ const LOST_STREAMS: [&str; 4] = [
 ];
 
 #[tokio::test]
-async fn a_promote_in_a_toolbox_whose_stream_is_lost_is_left_to_a_human_and_is_never_joined_by_another() {
+async fn a_promote_in_a_toolbox_whose_stream_is_lost_is_left_to_an_operator_and_is_never_joined_by_another() {
     for lost in LOST_STREAMS {
         let site = Site::quiesced(&[IMAGE]);
         // As a forced promote does: first an incomplete snapshot without a source, at the end a primary.
@@ -285,7 +285,7 @@ async fn a_promote_in_a_toolbox_that_ends_before_its_stream_is_lost_is_a_success
 }
 
 #[tokio::test]
-async fn a_look_by_a_toolbox_whose_stream_is_lost_says_nothing_and_nothing_is_promoted_on_it() {
+async fn a_read_through_a_toolbox_whose_stream_is_lost_allows_no_promotion() {
     for lost in LOST_STREAMS {
         let site = Site::quiesced(&[IMAGE]);
         in_toolbox(&site, "info", lost);
@@ -315,7 +315,7 @@ async fn one_of_two_fails_the_other_finishes_and_a_retry_touches_only_the_failed
 }
 
 #[tokio::test]
-async fn without_a_humans_retry_a_failed_promote_is_not_repeated_by_a_restart() {
+async fn without_an_operators_retry_a_failed_promotion_is_not_repeated_by_a_restart() {
     let site = Site::quiesced(&[IMAGE]);
     site.write("rbd/data/promote", "exit 5");
     permanent(promote(&site, 1).await);
@@ -327,7 +327,7 @@ async fn without_a_humans_retry_a_failed_promote_is_not_repeated_by_a_restart() 
 }
 
 #[tokio::test]
-async fn a_failed_promote_that_nobody_was_told_of_is_told_first_even_in_a_later_try() {
+async fn a_failed_promotion_that_was_never_reported_is_reported_first_even_in_a_later_attempt() {
     let site = Site::quiesced(&[IMAGE]);
     site.write("rbd/data/promote", WAITS);
     let gone = tokio::spawn(promote(&site, 1));
@@ -365,7 +365,7 @@ async fn a_daemon_that_died_finds_the_promote_still_running_and_waits_for_it() {
 }
 
 #[tokio::test]
-async fn a_promote_whose_keeper_was_killed_is_waited_for_and_judged_by_the_world() {
+async fn a_promotion_whose_supervisor_was_killed_is_waited_for_and_judged_by_the_storage() {
     let site = Site::quiesced(&[IMAGE]);
     site.write("rbd/data/promote", WAITS);
     let promoting = tokio::spawn(promote(&site, 1));
@@ -380,7 +380,7 @@ async fn a_promote_whose_keeper_was_killed_is_waited_for_and_judged_by_the_world
 }
 
 #[tokio::test]
-async fn keeper_and_promote_killed_and_the_image_no_primary_is_for_a_human() {
+async fn an_image_that_is_not_primary_after_supervisor_and_promotion_were_killed_needs_an_operator() {
     let site = Site::quiesced(&[IMAGE]);
     site.write("rbd/data/promote", WAITS);
     let promoting = tokio::spawn(promote(&site, 1));
@@ -395,7 +395,7 @@ async fn keeper_and_promote_killed_and_the_image_no_primary_is_for_a_human() {
 }
 
 #[tokio::test]
-async fn a_keeper_that_is_late_finds_its_door_shut_and_another_does_the_work() {
+async fn a_late_supervisor_finds_its_folder_closed_and_another_does_the_work() {
     let site = Site::quiesced(&[IMAGE]);
     // The daemon created the folder, started a keeper and stopped; the keeper has not started yet.
     folder(&site, 1).create().unwrap();
@@ -408,7 +408,7 @@ async fn a_keeper_that_is_late_finds_its_door_shut_and_another_does_the_work() {
 }
 
 #[tokio::test]
-async fn a_promote_that_can_not_be_run_did_nothing_and_may_be_retried() {
+async fn a_promote_that_cannot_be_run_did_nothing_and_may_be_retried() {
     let site = Site::quiesced(&[IMAGE]);
     let mut ctx = site.context(Step::Promote);
     ctx.program = "/nonexistent/understudy".into();
@@ -431,7 +431,7 @@ async fn without_a_lease_no_image_is_promoted_and_nothing_calls_the_run_begun() 
 }
 
 #[tokio::test]
-async fn a_look_that_goes_on_failing_before_anything_was_begun_leaves_the_way_back_open() {
+async fn a_read_that_keeps_failing_before_anything_has_started_allows_cancellation() {
     let site = Site::quiesced(&[IMAGE]);
     site.break_call("info", "exit 110");
 
@@ -453,7 +453,7 @@ async fn a_damaged_folder_stops_everything() {
 }
 
 #[tokio::test]
-async fn a_look_that_fails_for_a_moment_is_repeated() {
+async fn a_read_that_fails_briefly_is_repeated() {
     let site = Site::quiesced(&[IMAGE]);
     site.break_call("info", r#"[ -f "$dir/failed" ] || { touch "$dir/failed"; exit 110; }"#);
 
@@ -463,7 +463,7 @@ async fn a_look_that_fails_for_a_moment_is_repeated() {
 }
 
 #[tokio::test]
-async fn a_promote_that_no_try_has_begun_is_not_started_on_a_recheck_that_is_too_old() {
+async fn a_promote_that_no_attempt_has_begun_is_not_started_on_a_recheck_that_is_too_old() {
     let site = Site::quiesced(BOTH);
 
     let error = promote_late(&site, 1).await.unwrap_err();
@@ -486,7 +486,7 @@ async fn a_promote_that_lives_is_waited_for_however_old_its_recheck_is() {
 }
 
 #[tokio::test]
-async fn an_image_that_is_left_is_not_promoted_by_an_order_that_is_too_old_and_nothing_calls_the_run_unbegun() {
+async fn a_remaining_image_is_not_promoted_on_old_preconditions_and_the_run_still_counts_as_started() {
     let site = Site::quiesced(BOTH);
     site.write("rbd/db/promote", "exit 5");
     promote(&site, 1).await.unwrap_err();
@@ -519,7 +519,7 @@ async fn nothing_is_promoted_beside_a_promote_that_an_earlier_run_left_behind() 
 }
 
 #[tokio::test]
-async fn the_keeper_starts_nothing_behind_the_end_of_the_lease_nor_behind_that_of_the_order() {
+async fn the_supervisor_starts_nothing_after_the_lease_or_the_preconditions_have_expired() {
     let site = Site::quiesced(&[IMAGE]);
     let now = boot_ms();
     for (order_ends, counts) in [(now + 30_000, true), (now + 3_600_000, false)] {
@@ -536,7 +536,7 @@ async fn the_keeper_starts_nothing_behind_the_end_of_the_lease_nor_behind_that_o
 }
 
 #[test]
-fn a_name_in_a_path_leads_nowhere_else() {
+fn a_name_in_a_path_cannot_escape_its_directory() {
     let site = Site::quiesced(&[]);
     let ctx = site.context(Step::Promote);
 

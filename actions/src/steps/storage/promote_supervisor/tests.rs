@@ -51,7 +51,7 @@ pub(crate) fn script(path: &Path, text: &str) -> PathBuf {
 }
 
 #[test]
-fn a_keeper_writes_down_how_the_promote_ended() {
+fn a_supervisor_writes_down_how_the_promote_ended() {
     let place = Place::new();
 
     let mut keeper = place.keeper("echo promoted; echo librbd: some trouble >&2; exit 22", later());
@@ -79,7 +79,7 @@ async fn while_the_promote_runs_the_folder_says_so_and_names_the_process() {
 }
 
 #[tokio::test]
-async fn a_promote_whose_keeper_was_killed_still_counts_as_running_until_it_ends() {
+async fn a_promote_whose_supervisor_was_killed_still_counts_as_running_until_it_ends() {
     let place = Place::new();
     let mut keeper = place.keeper(HANG, later());
     let promote = place.running_promote().await;
@@ -93,7 +93,7 @@ async fn a_promote_whose_keeper_was_killed_still_counts_as_running_until_it_ends
 }
 
 #[tokio::test]
-async fn a_keeper_leads_a_session_of_its_own() {
+async fn a_supervisor_starts_its_own_session() {
     let place = Place::new();
     let mut keeper = place.keeper(HANG, later());
     let promote = place.running_promote().await;
@@ -106,7 +106,7 @@ async fn a_keeper_leads_a_session_of_its_own() {
 }
 
 #[tokio::test]
-async fn a_second_keeper_in_the_same_folder_is_refused_while_the_first_runs_and_after_it() {
+async fn a_second_supervisor_in_the_same_folder_is_refused_while_the_first_runs_and_after_it() {
     let place = Place::new();
     let mut first = place.keeper(HANG, later());
     let promote = place.running_promote().await;
@@ -121,7 +121,7 @@ async fn a_second_keeper_in_the_same_folder_is_refused_while_the_first_runs_and_
 }
 
 #[test]
-fn a_keeper_that_comes_after_its_leave_to_write_has_run_out_runs_nothing() {
+fn a_supervisor_that_starts_after_its_permit_has_expired_runs_nothing() {
     let place = Place::new();
 
     assert!(place.keeper(HANG, boot_ms()).wait().unwrap().success());
@@ -132,7 +132,7 @@ fn a_keeper_that_comes_after_its_leave_to_write_has_run_out_runs_nothing() {
 }
 
 #[test]
-fn a_keeper_that_comes_after_its_folder_was_closed_runs_nothing() {
+fn a_supervisor_that_comes_after_its_folder_was_closed_runs_nothing() {
     let place = Place::new();
     assert_eq!(place.folder.state().unwrap(), State::Untouched);
 
@@ -145,7 +145,7 @@ fn a_keeper_that_comes_after_its_folder_was_closed_runs_nothing() {
 }
 
 #[test]
-fn a_folder_in_which_a_keeper_has_started_can_not_be_closed() {
+fn a_folder_in_which_a_supervisor_has_started_cannot_be_closed() {
     let place = Place::new();
     place.keeper("exit 0", later()).wait().unwrap();
 

@@ -63,7 +63,7 @@ async fn the_address_is_noted_before_it_is_refused() {
 }
 
 #[tokio::test]
-async fn an_address_that_was_noted_but_never_refused_is_refused_by_the_next_try() {
+async fn an_address_that_was_noted_but_never_refused_is_refused_by_the_next_attempt() {
     let site = Site::with(&["rbd/data"]);
     site.gate.notes.lock().unwrap().push(("blocklisted".into(), format!("[\"{MIRROR_ADDRESS}\"]")));
 
@@ -127,7 +127,7 @@ async fn a_daemon_that_comes_back_under_a_new_number_is_refused_again() {
 }
 
 #[tokio::test]
-async fn a_daemon_that_never_stops_coming_back_ends_our_patience() {
+async fn a_daemon_that_keeps_restarting_causes_a_timeout() {
     let site = Site::with(&["rbd/data"]);
     let stays = format!("echo '{MIRROR_ADDRESS} {MIRROR}' > \"$dir/rbd/data/watchers\"");
     site.break_call("status", &stays);
@@ -154,7 +154,7 @@ async fn a_cluster_that_does_not_answer_a_refusal_is_asked_again() {
 }
 
 #[tokio::test]
-async fn a_cluster_that_never_answers_a_refusal_ends_our_patience_and_nothing_is_in_doubt() {
+async fn a_cluster_that_never_answers_a_blocklist_request_causes_a_transient_timeout() {
     let site = Site::with(&["rbd/data"]);
     site.break_call("osd blocklist add", "exit 110");
 
@@ -190,7 +190,7 @@ async fn a_deployment_is_noted_then_scaled_to_nothing() {
 }
 
 #[tokio::test]
-async fn a_second_try_remembers_how_many_replicas_there_were_and_not_the_nothing_it_finds() {
+async fn a_second_attempt_remembers_the_original_replicas_and_not_the_zero_it_finds() {
     let site = Site::with(&["rbd/data"]);
     let api = Api::with(2).await;
     quiesce_by_deployment(&site, &api).await.unwrap();
@@ -301,7 +301,7 @@ async fn a_copy_is_noted_as_interrupted_before_anything_can_interrupt_it() {
 }
 
 #[tokio::test]
-async fn what_the_copies_hold_once_rbd_mirror_is_stopped_is_handed_to_the_core() {
+async fn what_the_copies_hold_once_rbd_mirror_is_stopped_is_passed_to_the_core() {
     let site = Site::with(BOTH);
     site.write("rbd/db/snaps", MID_SYNC);
 
@@ -315,7 +315,7 @@ async fn what_the_copies_hold_once_rbd_mirror_is_stopped_is_handed_to_the_core()
 }
 
 #[tokio::test]
-async fn an_rbd_mirror_that_ends_its_copy_when_it_is_stopped_is_not_refused_and_the_copy_is_whole() {
+async fn an_rbd_mirror_that_ends_its_copy_when_it_is_stopped_is_not_refused_and_the_copy_is_intact() {
     let site = Site::with(&["rbd/data"]);
     site.write("rbd/data/snaps", MID_SYNC);
     let whole = MID_SYNC.replace("\"complete\":false", "\"complete\":true");

@@ -15,7 +15,7 @@ async fn each_image_gets_one_snapshot_that_is_named_after_the_run_and_twice_is_o
 }
 
 #[tokio::test]
-async fn a_snapshot_whose_answer_was_lost_is_found_by_the_next_try() {
+async fn a_snapshot_whose_answer_was_lost_is_found_by_the_next_attempt() {
     let site = Site::with(&["rbd/data"]);
     site.break_call("snap create", r#"[ -f "$dir/once" ] || { touch "$dir/once"; ( set -- $*; sed -i "s|]\$|,{\"id\":90,\"name\":\"${3#*@}\",\"namespace\":{\"type\":\"user\"}}]|" "$dir/rbd/data/snaps" ); exit 110; }"#);
 

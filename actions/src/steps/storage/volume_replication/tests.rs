@@ -75,7 +75,7 @@ async fn twice_is_the_same_as_once() {
 }
 
 #[tokio::test]
-async fn a_try_that_is_taken_up_again_waits_and_writes_nothing() {
+async fn a_resumed_attempt_waits_and_writes_nothing() {
     let bench = Bench::with(|_, _| {});
     let ctx = bench.again(1).ctx;
     let waiting = tokio::spawn(async move { run_with(&ctx, &of(&ctx), SHORT).await });
@@ -215,7 +215,7 @@ async fn csi_addons_is_neither_asked_nor_woken_for_a_promote_that_would_leave_a_
 }
 
 #[tokio::test]
-async fn a_first_try_that_wrote_nothing_does_not_excuse_the_second_from_looking_at_the_copy() {
+async fn a_second_attempt_checks_the_copy_even_if_the_first_wrote_nothing() {
     let mut bench = Bench::new();
     bench.rbd.gate.lease_lasts(0);
     assert_eq!(bench.run().await.unwrap_err().failure(), Failure::NotBegun);
@@ -304,7 +304,7 @@ async fn an_object_that_says_promoted_is_not_believed_where_rbd_says_copy() {
 }
 
 #[tokio::test]
-async fn a_failure_that_lasts_is_told_and_the_retry_wakes_the_object_by_a_change_that_means_nothing() {
+async fn a_failure_that_lasts_is_reported_and_the_retry_wakes_the_object_by_a_change_that_means_nothing() {
     let bench = Bench::with(|shelf, dir| {
         let object = Replication(shelf.at(OBJECT).unwrap());
         match object.generation() {
@@ -355,7 +355,7 @@ async fn a_failure_that_heals_by_itself_is_waited_for() {
 }
 
 #[tokio::test]
-async fn an_object_without_news_is_told_to_be_hanging_and_nothing_is_repeated() {
+async fn an_unchanged_object_is_reported_as_hanging_and_nothing_is_repeated() {
     let hung = "failed to promote image: an error (timeout: context deadline exceeded) and stderror () occurred";
     for (says, status) in [("silent", None), ("killed after two minutes", Some(failed(1, hung)))] {
         let bench = Bench::with(move |shelf, _| {
@@ -423,7 +423,7 @@ async fn a_quota_that_another_write_has_just_changed_is_no_object_that_exists() 
 }
 
 #[tokio::test]
-async fn somebody_elses_object_of_the_same_moment_is_not_taken_over() {
+async fn an_object_that_someone_else_created_at_the_same_moment_is_not_taken_over() {
     let bench = Bench::refusing(1, || Reply::status(409, "AlreadyExists", "already exists", json!({})));
 
     let message = permanent(bench.run().await);

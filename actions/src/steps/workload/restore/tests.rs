@@ -101,7 +101,7 @@ async fn a_released_volume_of_ours_is_kept_and_freed_of_the_claim_that_is_gone()
 }
 
 #[tokio::test]
-async fn a_volume_held_by_the_living_claim_is_not_touched() {
+async fn a_volume_that_is_bound_to_the_existing_claim_is_not_touched() {
     let site = Site::new();
     site.run().await.unwrap();
     let mut held = held_volume("u-b");
@@ -142,7 +142,7 @@ async fn an_apply_whose_answer_was_lost_is_looked_up_and_not_repeated() {
 }
 
 #[tokio::test]
-async fn an_apply_that_can_not_be_found_again_is_unknown() {
+async fn an_apply_that_cannot_be_found_again_is_unknown() {
     let site = Site::answering(|shelf, asked| match asked.method.as_str() {
         "PATCH" if asked.path == VOLUME => Reply::status(504, "Timeout", "timed out", json!({})),
         _ => shelf.answer(asked),
@@ -155,7 +155,7 @@ async fn an_apply_that_can_not_be_found_again_is_unknown() {
 }
 
 #[tokio::test]
-async fn a_field_of_somebody_else_is_not_taken() {
+async fn a_field_of_another_owner_is_not_taken() {
     let site = Site::answering(|shelf, asked| match asked.method.as_str() {
         "PATCH" if asked.path == SECRET => {
             Reply::status(409, "Conflict", "conflict with \"helm\": .data.password", json!({ "causes": [] }))
@@ -181,7 +181,7 @@ async fn a_quota_that_another_write_has_just_changed_may_be_tried_again() {
 }
 
 #[tokio::test]
-async fn what_the_server_says_of_a_secrets_values_is_told_to_nobody() {
+async fn secret_values_in_a_message_of_the_server_are_never_shown() {
     let site = Site::answering(|shelf, asked| match asked.method.as_str() {
         "PATCH" if asked.path == SECRET => {
             Reply::status(400, "BadRequest", ".data.password: expected string, got 12345678", json!({}))

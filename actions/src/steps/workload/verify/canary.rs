@@ -103,7 +103,7 @@ mod tests {
     use crate::testing::{Gate, context, pair};
 
     #[test]
-    fn the_loss_that_a_canary_shows_stands_beside_the_one_that_was_named() {
+    fn the_loss_that_a_canary_shows_is_reported_with_the_expected_one() {
         // Snapshot at 100 s, end of the active site at 130 s: 30 s of age and 35 s of write-back are reported.
         let words = |written: i64| said(written, LossBound::AtMost(65_000), Some(100_000));
 

@@ -39,7 +39,7 @@ async fn a_nexus_with_the_right_data_passes_and_holds_the_nonce_afterwards() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_damaged_database_is_told_by_its_name() {
+async fn a_damaged_database_is_named_as_the_cause() {
     let nexus = FakeNexus::start().await;
     let mut try_ = Try::of(&nexus, "repositories: [gone]");
     try_.log = "File corrupted while reading record: \"nexus.mv.db\". [90030-224]";
@@ -110,7 +110,7 @@ async fn a_nexus_behind_a_proxy_that_hides_its_name_is_known_by_what_it_answers(
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_nexus_is_told_behind_a_proxy_that_hides_its_name_too() {
+async fn what_is_wrong_with_a_nexus_is_reported_behind_a_proxy_that_hides_its_name_too() {
     let nexus = FakeNexus::start().await;
     nexus.inside().server = "nginx";
     let missing = format!("artifacts: [{{ path: maven-releases/missing, sha256: {} }}]", sha256(b"the bytes"));
@@ -139,7 +139,7 @@ async fn checks_that_are_still_ill_are_waited_for() {
 }
 
 #[tokio::test]
-async fn a_check_that_stays_ill_is_named_and_one_that_nobody_asked_for_is_not() {
+async fn an_unhealthy_check_is_named_only_if_it_is_configured() {
     let nexus = FakeNexus::start().await;
     (nexus.inside().ill, nexus.inside().ill_for) = (Some("Scheduler"), u32::MAX);
     let message =
@@ -276,7 +276,7 @@ async fn an_artifact_that_is_empty_missing_or_another_never_passes() {
 }
 
 #[tokio::test]
-async fn the_newest_canary_that_came_over_whole_is_told_and_nonces_are_no_canaries() {
+async fn the_newest_intact_canary_is_reported_and_nonces_are_ignored() {
     let nexus = FakeNexus::start().await;
     for (file, at) in [("c1", 10), ("c2", 40), ("c3", 70)] {
         nexus.put(&format!("dr-canary/understudy/nexus/{file}"), "canary", at);
@@ -305,7 +305,7 @@ async fn nothing_checked_is_a_failure() {
 }
 
 #[tokio::test]
-async fn a_lost_answer_to_the_upload_is_unknown_and_the_next_try_finds_it_there() {
+async fn a_lost_answer_to_the_upload_is_unknown_and_the_next_attempt_finds_it_there() {
     let nexus = FakeNexus::start().await;
     nexus.inside().lose_answer = true;
     let first = Try::of(&nexus, "repositories: [maven-releases]").run().await;
@@ -321,7 +321,7 @@ async fn a_lost_answer_to_the_upload_is_unknown_and_the_next_try_finds_it_there(
 }
 
 #[tokio::test]
-async fn each_refusal_of_the_upload_is_told_apart() {
+async fn each_refusal_of_the_upload_has_its_own_message() {
     let nexus = FakeNexus::start().await;
     for (status, failure, expected) in [
         (403, Failure::Permanent, "403 Forbidden"),
@@ -339,7 +339,7 @@ async fn each_refusal_of_the_upload_is_told_apart() {
 }
 
 #[tokio::test]
-async fn an_address_where_nobody_listens_may_still_come_up() {
+async fn an_address_without_a_listener_may_still_come_up() {
     let nexus = FakeNexus::start().await;
     let mut try_ = Try::of(&nexus, "within: 300ms, repositories: [maven-releases]");
     try_.url = format!("http://{}", nobody().await);

@@ -9,7 +9,7 @@ use crate::testing::kube::{Reply, server};
 const LEASE: &str = "csi-addons-system/manager";
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_was_renewed_just_now_is_a_life_sign_at_the_first_look() {
+async fn a_lease_that_was_just_renewed_shows_at_the_first_read_that_csi_addons_runs() {
     let (client, asked) = server(|_| Reply::ok(lease(SignedDuration::from_secs(-3), 1)));
 
     assert_eq!(life(&client, &[LEASE.into()], "sh").await, Life::Alive);
@@ -46,7 +46,7 @@ async fn reads_that_fail_do_not_excuse_a_silent_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn clocks_that_differ_do_not_make_a_living_one_silent() {
+async fn a_clock_difference_does_not_make_a_running_csi_addons_look_silent() {
     for skew in [SignedDuration::from_mins(-10), SignedDuration::from_mins(10)] {
         let looks = AtomicU32::new(0);
         let (client, _) = server(move |_| Reply::ok(lease(skew, looks.fetch_add(1, Ordering::Relaxed) / 4)));
@@ -56,7 +56,7 @@ async fn clocks_that_differ_do_not_make_a_living_one_silent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_lease_is_silence_and_one_that_can_not_be_read_is_not_known() {
+async fn no_lease_is_silence_and_one_that_cannot_be_read_is_not_known() {
     let (client, _) = server(|_| Reply::absent("manager"));
     let Life::Silent(why) = life(&client, &[LEASE.into()], "sh").await else { panic!("it is silent") };
     assert!(why.contains("has no Lease csi-addons-system/manager") && why.contains("--leader-elect"), "{why}");

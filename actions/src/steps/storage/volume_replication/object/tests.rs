@@ -9,7 +9,7 @@ macro_rules! recorded {
 }
 
 #[test]
-fn a_promoted_object_says_so_whatever_else_its_release_tells() {
+fn a_promoted_object_is_recognized_in_every_release() {
     for object in [
         recorded!("01-primary-promoted-no-sync-yet"),
         recorded!("04-primary-last-sync-bytes"),

@@ -3,7 +3,7 @@ use super::*;
 use crate::testing::kube::{Reply, server};
 
 #[tokio::test]
-async fn csi_addons_that_would_take_the_order_is_fit() {
+async fn a_csi_addons_that_would_accept_the_request_passes_the_check() {
     let bench = Bench::new();
 
     assert_eq!(look(&bench).await, Ok(vec![]));
@@ -15,7 +15,7 @@ async fn csi_addons_that_would_take_the_order_is_fit() {
 }
 
 #[tokio::test]
-async fn the_automatic_resync_of_the_object_at_b_is_told_with_what_it_destroys_and_refuses_no_failover() {
+async fn automatic_resync_at_the_standby_is_a_warning_that_names_the_damage() {
     let bench = Bench::new();
     bench.standby(|object| object["spec"]["autoResync"] = json!(true));
 
@@ -26,7 +26,7 @@ async fn the_automatic_resync_of_the_object_at_b_is_told_with_what_it_destroys_a
 }
 
 #[tokio::test]
-async fn a_right_to_read_that_is_missing_is_told_and_refuses_no_failover() {
+async fn a_missing_read_permission_is_only_a_warning() {
     for (path, says) in [(LEASE, "it is unknown whether csi-addons runs"), (CLASS, "VolumeReplicationClass rbd")] {
         let bench = Bench::new();
         let shelf = bench.shelf.clone();
@@ -44,7 +44,7 @@ async fn a_right_to_read_that_is_missing_is_told_and_refuses_no_failover() {
 }
 
 #[tokio::test]
-async fn whatever_would_keep_csi_addons_from_promoting_is_told_in_peace() {
+async fn whatever_would_keep_csi_addons_from_promoting_is_reported_in_advance() {
     for (breaks, says) in [
         (
             Box::new(|bench: &Bench| bench.shelf.take(CLASS)) as Box<dyn Fn(&Bench)>,
