@@ -27,7 +27,7 @@ use crate::manifests::manifest;
 use crate::steps::fence::workload::site;
 use crate::steps::route::{dns_update, switch, webhook};
 use crate::steps::storage::hooks;
-use crate::steps::storage::volume_replication::object::{Replication, Word, hangs};
+use crate::steps::storage::volume_replication::object::{Replication, ReportedState, hangs};
 use crate::steps::workload::{bound, deploy};
 
 pub const ALL: &[Boundary] = &[
@@ -39,14 +39,14 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("kubernetes", "node", |json| said(object::<Node>(json).map(|node| site::is_ready(&node)))),
     Boundary::new("kubernetes", "custom resource", of_resource),
     Boundary::new("kubernetes", "lease", |json| {
-        said(object::<Lease>(json).and_then(|lease| lease::read_whole(&lease)))
+        said(object::<Lease>(json).and_then(|lease| lease::parse_for_fuzzing(&lease)))
     }),
     Boundary::new("kubernetes", "volume replication", of_replication),
     Boundary::new("kubernetes", "refusal", of_refusal),
     Boundary::new("webhook", "switch", of_switch),
     Boundary::new("webhook", "read back", of_read_back),
     Boundary::new("webhook", "records of external-dns", |body| {
-        switch::external_dns::read_whole(body).map_err(|error| error.whole())
+        switch::external_dns::parse_for_fuzzing(body).map_err(|error| error.whole())
     }),
     Boundary::new("webhook", "status hook", of_hook),
     Boundary::new("webhook", "age hook", |stdout| {
@@ -96,7 +96,7 @@ fn kind<T: DeserializeOwned + std::fmt::Debug>(json: &[u8]) -> Read {
 
 fn of_pods(json: &[u8]) -> Read {
     let pods: Vec<Pod> = object::<ObjectList<Pod>>(json)?.items;
-    let living = pods.iter().filter(|pod| pods::is_living(pod) && pods::mounts(pod, "data")).count();
+    let living = pods.iter().filter(|pod| pods::is_active(pod) && pods::mounts(pod, "data")).count();
     Ok(format!("{living} {}", pods::summary(&pods)))
 }
 
@@ -127,8 +127,8 @@ fn of_refusal(json: &[u8]) -> Read {
 fn of_replication(json: &[u8]) -> Read {
     let object = Replication::from(object::<DynamicObject>(json)?);
     let (word, generation) = (object.word(), object.generation());
-    let hangs = matches!(&word, Word::Failed(why) if hangs(why));
-    let asked = (object.asks_for_primary(), object.is_auto_resync(), object.is_going());
+    let hangs = matches!(&word, ReportedState::Failed(why) if hangs(why));
+    let asked = (object.asks_for_primary(), object.is_auto_resync(), object.is_deleted());
     let claim = object.claim().map(brief);
     Ok(format!("{claim:?} {generation} {asked:?} {word:?} {hangs}"))
 }
@@ -153,7 +153,7 @@ fn of_hook(stdout: &[u8]) -> Read {
 }
 
 fn of_update(bytes: &[u8]) -> Read {
-    let accepted = dns_update::read_whole(update(), TSIG_KEY, bytes);
+    let accepted = dns_update::parse_for_fuzzing(update(), TSIG_KEY, bytes);
     accepted.map(|()| "done".into()).map_err(|error| error.whole())
 }
 

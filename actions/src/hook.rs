@@ -84,7 +84,7 @@ pub enum ProgramError {
     Call(#[from] CallError),
     /// It exited with a code other than 0.
     #[error("{name} failed with {exit}{last_words}")]
-    SaidNo { name: String, exit: Exit, last_words: String },
+    Failed { name: String, exit: Exit, last_words: String },
 }
 
 impl ProgramError {
@@ -118,7 +118,7 @@ fn said(name: String, answer: Result<Answer, CallError>) -> Result<String, Progr
         Answer { exit, stderr, .. } => {
             let last_words = last_words(&stderr);
             let last_words = if last_words.is_empty() { last_words } else { format!(": {last_words}") };
-            Err(ProgramError::SaidNo { name, exit, last_words })
+            Err(ProgramError::Failed { name, exit, last_words })
         }
     }
 }

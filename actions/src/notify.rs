@@ -17,7 +17,7 @@ use std::time::Duration;
 use http::Method;
 use understudy_clients::http::{Endpoint, HttpError, LONGEST_ANSWER, Reach, shown};
 use understudy_clients::text::brief;
-use understudy_config::{Heartbeat, Notify, Program, Room, proxy_of_environment};
+use understudy_config::{ChatRoom, Heartbeat, Notify, Program, proxy_of_environment};
 use url::Url;
 
 use self::answers::MINUTE;
@@ -31,14 +31,14 @@ use crate::hook::{self, ProgramError};
 const AFTER_UNEXPECTED: Duration = Duration::from_secs(120);
 
 /// A slower heartbeat is too late anyway.
-const BEAT_WITHIN: Duration = Duration::from_secs(10);
+const HEARTBEAT_WITHIN: Duration = Duration::from_secs(10);
 
 /// A receiver was not notified.
 #[derive(Debug, thiserror::Error)]
 #[error("failed to notify {target}")]
 pub struct Untold {
     target: String,
-    source: NotTaken,
+    source: DeliveryFailure,
 }
 
 impl Untold {
@@ -47,11 +47,13 @@ impl Untold {
     pub fn may_be_the_content(&self) -> bool {
         match &self.source {
             // `said` begins with the status, unless that was 2xx and the body reported the failure.
-            NotTaken::Call(WebhookError::Refused { said, .. }) => {
+            DeliveryFailure::Call(WebhookError::Refused { said, .. }) => {
                 ["400", "413", "422", "{"].iter().any(|start| said.starts_with(start))
             }
-            NotTaken::Call(error) => matches!(error, WebhookError::Unexpected { .. } | WebhookError::Conflict { .. }),
-            NotTaken::Program(error) => !error.nothing_was_run(),
+            DeliveryFailure::Call(error) => {
+                matches!(error, WebhookError::Unexpected { .. } | WebhookError::Conflict { .. })
+            }
+            DeliveryFailure::Program(error) => !error.nothing_was_run(),
         }
     }
 
@@ -59,8 +61,8 @@ impl Untold {
     #[must_use]
     pub fn may_pass(&self) -> bool {
         match &self.source {
-            NotTaken::Call(error) => error.may_pass(),
-            NotTaken::Program(error) => !error.nothing_was_run(),
+            DeliveryFailure::Call(error) => error.may_pass(),
+            DeliveryFailure::Program(error) => !error.nothing_was_run(),
         }
     }
 
@@ -68,16 +70,16 @@ impl Untold {
     #[must_use]
     pub fn retry_after(&self) -> Option<Duration> {
         match &self.source {
-            NotTaken::Call(WebhookError::Unexpected { .. }) => Some(AFTER_UNEXPECTED),
-            NotTaken::Call(error) => error.retry_after(),
-            NotTaken::Program(_) => None,
+            DeliveryFailure::Call(WebhookError::Unexpected { .. }) => Some(AFTER_UNEXPECTED),
+            DeliveryFailure::Call(error) => error.retry_after(),
+            DeliveryFailure::Program(_) => None,
         }
     }
 }
 
 /// Why an attempt failed.
 #[derive(Debug, thiserror::Error)]
-pub enum NotTaken {
+pub enum DeliveryFailure {
     /// The HTTP call failed.
     #[error(transparent)]
     Call(#[from] WebhookError),
@@ -122,13 +124,13 @@ pub fn rate_limits(to: &Notify) -> &'static [(usize, Duration)] {
 ///
 /// # Errors
 /// If its secret cannot be read, or is not a URL.
-pub fn address(room: &Room) -> Result<Url, WebhookError> {
+pub fn address(room: &ChatRoom) -> Result<Url, WebhookError> {
     calls::address("chat room", room)
 }
 
 /// Makes one delivery attempt. If the receiver cannot be reached directly and has no proxy of its own, `proxy` is
 /// tried.
-async fn deliver(to: &Notify, words: &Message, proxy: impl Fn(&Url) -> Option<Url>) -> Result<String, NotTaken> {
+async fn deliver(to: &Notify, words: &Message, proxy: impl Fn(&Url) -> Option<Url>) -> Result<String, DeliveryFailure> {
     if let Notify::Command(Program(hook)) = to {
         let (variables, input) = (mail::variables(words), mail::input(&hook.command, words));
         let said = hook::deliver(hook, words, variables, input).await?;
@@ -143,7 +145,7 @@ async fn deliver(to: &Notify, words: &Message, proxy: impl Fn(&Url) -> Option<Ur
 
 /// Why a heartbeat failed.
 #[derive(Debug, thiserror::Error)]
-pub enum Unheard {
+pub enum HeartbeatError {
     /// There was no answer.
     #[error(transparent)]
     Http(#[from] HttpError),
@@ -156,20 +158,22 @@ pub enum Unheard {
 /// soon. Like a notice, it falls back to the proxy of the environment.
 ///
 /// # Errors
-/// [`Unheard`].
-pub async fn beat(heartbeat: &Heartbeat) -> Result<(), Unheard> {
-    match (beat_by(heartbeat, None).await, proxy_of_environment(&heartbeat.url)) {
-        (Err(Unheard::Http(HttpError::NotSent { .. })), Some(proxy)) => beat_by(heartbeat, Some(&proxy)).await,
+/// [`HeartbeatError`].
+pub async fn beat(heartbeat: &Heartbeat) -> Result<(), HeartbeatError> {
+    match (heartbeat_via(heartbeat, None).await, proxy_of_environment(&heartbeat.url)) {
+        (Err(HeartbeatError::Http(HttpError::NotSent { .. })), Some(proxy)) => {
+            heartbeat_via(heartbeat, Some(&proxy)).await
+        }
         (beaten, _) => beaten,
     }
 }
 
-async fn beat_by(heartbeat: &Heartbeat, proxy: Option<&Url>) -> Result<(), Unheard> {
+async fn heartbeat_via(heartbeat: &Heartbeat, proxy: Option<&Url>) -> Result<(), HeartbeatError> {
     let reach = Reach { url: &heartbeat.url, connect_to: None, ca: None, proxy };
-    let endpoint = Endpoint::open(reach, BEAT_WITHIN)?;
+    let endpoint = Endpoint::open(reach, HEARTBEAT_WITHIN)?;
     // Only the status matters.
     let status = endpoint.call(endpoint.request(Method::GET), LONGEST_ANSWER).await?.status;
-    if status.is_success() { Ok(()) } else { Err(Unheard::Said { target: endpoint.target().into(), status }) }
+    if status.is_success() { Ok(()) } else { Err(HeartbeatError::Said { target: endpoint.target().into(), status }) }
 }
 
 #[cfg(test)]

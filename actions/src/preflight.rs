@@ -106,7 +106,7 @@ async fn rival(ctx: &ReadContext) -> Option<CheckResult> {
 async fn of_lease(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(client) = &ctx.standby else { return Vec::new() };
     let (namespace, name) = (&ctx.pair.limits.lease_namespace, lease::name(&ctx.pair.name));
-    vec![at_standby("lease", lease::try_out(client, namespace, &name).await)]
+    vec![at_standby("lease", lease::dry_run_check(client, namespace, &name).await)]
 }
 
 #[cfg(test)]

@@ -48,7 +48,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Deploy => Box::pin(deploy::run(ctx)),
         Step::Verify | Step::Route(_) | Step::RouteCheck => Box::pin(lead(ctx)),
         // The agent writes the report from the journal.
-        Step::Report => Box::pin(ready(Ok(StepDone::saying("")))),
+        Step::Report => Box::pin(ready(Ok(StepDone::with_detail("")))),
         Step::Clone => Box::pin(on_clone::clone::run(ctx)),
         Step::Start => Box::pin(on_clone::start::run(ctx)),
         Step::Check => Box::pin(on_clone::check::run(ctx)),

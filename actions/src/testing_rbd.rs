@@ -99,7 +99,7 @@ const PROMOTE: &str =
     r#"cp "$dir/promoted.info" "$at/info"; cp "$dir/promoted.snaps" "$at/snaps"; echo "Image promoted to primary""#;
 
 /// Snapshots of a copy in sync, the newest complete one has number 5.
-pub const IN_STEP: &str = r#"[{"id":7,"name":".mirror.non_primary.g.h","namespace":{"type":"mirror","state":"non-primary","mirror_peer_uuids":[],"complete":true,"primary_mirror_uuid":"a","primary_snap_id":5,"last_copied_object_number":16}}]"#;
+pub const IN_SYNC: &str = r#"[{"id":7,"name":".mirror.non_primary.g.h","namespace":{"type":"mirror","state":"non-primary","mirror_peer_uuids":[],"complete":true,"primary_mirror_uuid":"a","primary_snap_id":5,"last_copied_object_number":16}}]"#;
 
 /// Snapshots of a copy in the middle of a sync of number 6.
 pub const MID_SYNC: &str = r#"[{"id":7,"name":".mirror.non_primary.g.h","namespace":{"type":"mirror","state":"non-primary","mirror_peer_uuids":[],"complete":true,"primary_mirror_uuid":"a","primary_snap_id":5,"last_copied_object_number":16}},{"id":8,"name":".mirror.non_primary.g.i","namespace":{"type":"mirror","state":"non-primary","mirror_peer_uuids":[],"complete":false,"primary_mirror_uuid":"a","primary_snap_id":6,"last_copied_object_number":3}}]"#;
@@ -180,7 +180,7 @@ impl Site {
         for image in images {
             std::fs::create_dir_all(site.path(image)).unwrap();
             site.write(&format!("{image}/info"), &info(false, false));
-            site.write(&format!("{image}/snaps"), IN_STEP);
+            site.write(&format!("{image}/snaps"), IN_SYNC);
             site.write(&format!("{image}/status"), STATUS);
             site.write(&format!("{image}/watchers"), &format!("{MIRROR_ADDRESS} {MIRROR}\n"));
             site.write(&format!("{image}/promote"), PROMOTE);

@@ -14,8 +14,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 pub(crate) use self::digest::digest;
-use self::merged::{Written, Wrong};
-use self::variables::Unfit;
+use self::merged::{MergedSettings, SettingError};
+use self::variables::InvalidVariable;
 use crate::Config;
 use crate::host::site::{HERE, site};
 use crate::yaml::explain::Problem;
@@ -32,7 +32,7 @@ pub struct Loaded {
     pub digest: String,
     /// The file, then each variable that overrides a value.
     pub sources: Vec<String>,
-    pub(crate) written: Written,
+    pub(crate) written: MergedSettings,
 }
 
 /// Why settings could not be read.
@@ -121,10 +121,10 @@ impl Config {
         variables: impl IntoIterator<Item = (OsString, OsString)>,
     ) -> Result<Loaded, LoadError> {
         let refused = |error: &serde_saphyr::Error| LoadError::File(Problem::of(error, file, text));
-        let mut written = Written::new(Tree::read(text).map_err(|error| refused(&error))?);
+        let mut written = MergedSettings::new(Tree::read(text).map_err(|error| refused(&error))?);
         let variables = variables::ours(variables)?;
         variables::lay_over(&mut written, &variables)?;
-        let wrong = |wrong: Wrong, written: &Written| LoadError::of(wrong, written, file, text);
+        let wrong = |wrong: SettingError, written: &MergedSettings| LoadError::of(wrong, written, file, text);
         if let Err(incomplete) = expand::complete(&mut written, Path::new(file)) {
             // An unknown key may be a misspelling of the missing one.
             let misspelt = written.read::<Config>(&Key::root()).err().filter(|wrong| wrong.shown > 0);
@@ -142,8 +142,8 @@ impl Config {
 
 impl LoadError {
     /// An error in a value from a variable names that variable.
-    fn of(wrong: Wrong, written: &Written, file: &str, text: &str) -> Self {
-        let Wrong { key, at, message, shown } = wrong;
+    fn of(wrong: SettingError, written: &MergedSettings, file: &str, text: &str) -> Self {
+        let SettingError { key, at, message, shown } = wrong;
         match written.given_by(&key) {
             Some(name) => LoadError::Variable { name: name.to_owned(), message },
             None => LoadError::File(Problem::at(file, text, Some(at), message, shown)),
@@ -151,8 +151,8 @@ impl LoadError {
     }
 }
 
-impl From<Unfit> for LoadError {
-    fn from(Unfit { name, message }: Unfit) -> Self {
+impl From<InvalidVariable> for LoadError {
+    fn from(InvalidVariable { name, message }: InvalidVariable) -> Self {
         LoadError::Variable { name, message }
     }
 }

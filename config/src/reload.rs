@@ -63,11 +63,11 @@ pub fn plan_changed(old: &Pair, new: &Pair) -> Vec<&'static str> {
 
 fn targets_changed(old: &[RouteTarget], new: &[RouteTarget]) -> bool {
     let other_kind = |(old, new)| discriminant::<RouteTarget>(old) != discriminant(new);
-    old.len() != new.len() || old.iter().zip(new).any(other_kind) || (0..old.len()).any(|n| took_a_place(old, new, n))
+    old.len() != new.len() || old.iter().zip(new).any(other_kind) || (0..old.len()).any(|n| was_reordered(old, new, n))
 }
 
 /// Whether target `n` was at another position before.
-fn took_a_place(old: &[RouteTarget], new: &[RouteTarget], n: usize) -> bool {
+fn was_reordered(old: &[RouteTarget], new: &[RouteTarget], n: usize) -> bool {
     let (before, now) = (&old[n], &new[n]);
     let elsewhere = switched(before) != switched(now);
     let is_now = |other: &RouteTarget| other == now || (elsewhere && switched(other) == switched(now));

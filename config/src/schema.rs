@@ -4,7 +4,7 @@ use schemars::Schema;
 use serde_json::{Value, json};
 
 use crate::Config;
-use crate::load::expand::watch_only::OF_A_MOVE;
+use crate::load::expand::watch_only::FAILOVER_KEYS;
 
 /// The schema of the whole file, for editors and for `understudy schema`.
 ///
@@ -24,7 +24,7 @@ pub fn schema() -> Schema {
     let update = follows(&mut schema, "/$defs/DnsUpdate", &["name", "to", "from", "key_name"]);
     pair["properties"]["route"] = json!({ "items": { "properties": { "dns_update": update } } });
     // A pair that is only monitored needs none of them.
-    let moved = json!({ "anyOf": OF_A_MOVE.map(|key| json!({ "required": [key] })) });
+    let moved = json!({ "anyOf": FAILOVER_KEYS.map(|key| json!({ "required": [key] })) });
     full["properties"] = json!({ "pairs": { "items": { "if": moved, "then": pair } } });
     let some_moved = json!({ "properties": { "pairs": { "contains": moved } } });
     schema["if"] = json!({ "allOf": [{ "not": { "required": ["sites"] } }, some_moved] });

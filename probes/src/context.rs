@@ -10,7 +10,7 @@ use understudy_core::Site;
 use crate::ProbeError;
 
 /// A probe's timing, its pair, and the rest of the settings.
-pub(crate) struct Place<'a> {
+pub(crate) struct ProbeContext<'a> {
     pub(crate) name: &'a str,
     pub(crate) pair: Option<(&'a Pair, Site)>,
     pub(crate) config: &'a Config,
@@ -18,7 +18,7 @@ pub(crate) struct Place<'a> {
     pub(crate) connect_within: Duration,
 }
 
-impl<'a> Place<'a> {
+impl<'a> ProbeContext<'a> {
     /// The pair; a self-check has none.
     pub(crate) fn pair(&self, kind: &'static str) -> Result<(&'a Pair, Site), ProbeError> {
         self.pair.ok_or_else(|| ProbeError::Setting {

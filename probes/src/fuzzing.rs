@@ -20,7 +20,7 @@ use crate::kinds::nexus::canary::{judge_get, judge_put};
 use crate::kinds::nexus::judge_checks;
 use crate::kinds::nexus::server::{clock_error, judge_node, success};
 use crate::kinds::{ceph, kubernetes, rook};
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::net::Net;
 use crate::net::fault::Fault;
 use crate::net::http1::{Answer, Call, Keep, Target, exchange};
@@ -33,9 +33,9 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("http", "nexus checks", |bytes| nexus(bytes, checks)),
     Boundary::new("http", "nexus canary put", |bytes| nexus(bytes, judge_put)),
     Boundary::new("http", "nexus canary get", canary_get),
-    Boundary::new("http", "kubernetes readyz", |bytes| of_sight(kubernetes::judge_ready(&whole(bytes)?))),
-    Boundary::new("http", "kubernetes quorum read", |bytes| of_sight(kubernetes::judge_read(&whole(bytes)?))),
-    Boundary::new("http", "rook pool", |bytes| of_sight(rook::judge_pool(&whole(bytes)?))),
+    Boundary::new("http", "kubernetes readyz", |bytes| of_measurement(kubernetes::judge_ready(&whole(bytes)?))),
+    Boundary::new("http", "kubernetes quorum read", |bytes| of_measurement(kubernetes::judge_read(&whole(bytes)?))),
+    Boundary::new("http", "rook pool", |bytes| of_measurement(rook::judge_pool(&whole(bytes)?))),
     Boundary::new("http", "nexus node", |bytes| nexus(bytes, |answer| judge_node(answer, &NodeId::One(NODE.into())))),
     Boundary::new("http", "rook daemons", |bytes| rook::daemons_in(&whole(bytes)?).ok_or_else(|| "no list".into())),
     Boundary::new("http", "volume replication", |bytes| {
@@ -52,11 +52,11 @@ const NODE: &str = "ae2d7b27-5a1fbf2f-000f7f58-b7d94cff-2f99a97f";
 pub const WITNESS: (&str, &str) = ("shared", "0123456789");
 
 /// Up counts as accepted, every other reading as refused.
-fn of_sight(sight: Sight) -> Read {
-    match sight.reading {
-        Reading::Up => Ok(format!("{sight:?}")),
+fn of_measurement(measurement: Measurement) -> Read {
+    match measurement.reading {
+        Reading::Up => Ok(format!("{measurement:?}")),
         Reading::Down(_) | Reading::Unknown(_) => {
-            Err(format!("{:?} {}", sight.reading, sight.detail.unwrap_or_default()))
+            Err(format!("{:?} {}", measurement.reading, measurement.detail.unwrap_or_default()))
         }
     }
 }
@@ -66,7 +66,7 @@ fn exit_of_rbd(bytes: &[u8]) -> Read {
     let (code, stderr) = bytes.split_first().ok_or("nothing")?;
     let exit = process::Exit::Code((*code).into());
     let answer = process::Answer { exit, stdout: Vec::new(), stderr: stderr.to_vec() };
-    of_sight(ceph::of_error(&RbdError::of("rbd".into(), &answer)))
+    of_measurement(ceph::of_error(&RbdError::of("rbd".into(), &answer)))
 }
 
 fn answer(bytes: &[u8]) -> Read {
@@ -75,11 +75,11 @@ fn answer(bytes: &[u8]) -> Read {
     said(heard.as_ref().map(|answer| (answer.status, answer.body.len(), date.ok().flatten())).map_err(shown))
 }
 
-fn nexus(bytes: &[u8], judge: impl Fn(&Answer) -> Result<(), Sight>) -> Read {
-    judge(&whole(bytes)?).map_or_else(of_sight, |()| Ok("success".into()))
+fn nexus(bytes: &[u8], judge: impl Fn(&Answer) -> Result<(), Measurement>) -> Read {
+    judge(&whole(bytes)?).map_or_else(of_measurement, |()| Ok("success".into()))
 }
 
-fn checks(answer: &Answer) -> Result<(), Sight> {
+fn checks(answer: &Answer) -> Result<(), Measurement> {
     success(answer, Reason::ServerError)?;
     let named = example().config.pairs.first().and_then(|pair| pair.nexus.as_ref()).map(NamedChecks::of);
     judge_checks(&answer.body, &named.unwrap_or_default())
@@ -87,7 +87,7 @@ fn checks(answer: &Answer) -> Result<(), Sight> {
 
 fn canary_get(bytes: &[u8]) -> Read {
     let judged = judge_get(hear(bytes, Keep::Beginning), &Bytes::from_static(b"what was written"));
-    judged.map_or_else(of_sight, |()| Ok("success".into()))
+    judged.map_or_else(of_measurement, |()| Ok("success".into()))
 }
 
 fn witness_over_http(bytes: &[u8]) -> Read {

@@ -1,6 +1,6 @@
 //! The result of a probe, before its time is added.
 //!
-//! In: results of sockets and programs. Out: a [`Sight`], which [`Probe::look`](crate::Probe::look) completes to a
+//! In: results of sockets and programs. Out: a [`Measurement`], which [`Probe::look`](crate::Probe::look) completes to a
 //! [`Look`](crate::Look).
 
 pub(crate) mod program;
@@ -14,7 +14,7 @@ use understudy_core::{MirrorFacts, Reading, Reason};
 
 /// The result of a probe, without its time.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Sight {
+pub(crate) struct Measurement {
     pub(crate) reading: Reading,
     /// A short text for the operator, without secrets.
     pub(crate) detail: Option<Box<str>>,
@@ -26,7 +26,7 @@ pub(crate) struct Sight {
     pub(crate) warning: Option<Option<String>>,
 }
 
-impl Sight {
+impl Measurement {
     pub(crate) fn up() -> Self {
         Self { reading: Reading::Up, detail: None, mirror: None, clock_error_ms: None, warning: None }
     }
@@ -53,10 +53,10 @@ impl Sight {
 
 /// A target that does not answer within the total time-out is down. The answer is checked before the time, so that it
 /// is not lost if both arrive together.
-pub(crate) async fn answered(within: Duration, look: impl Future<Output = Sight>) -> Sight {
+pub(crate) async fn answered(within: Duration, look: impl Future<Output = Measurement>) -> Measurement {
     time::timeout(within, look).await.unwrap_or_else(|_elapsed| no_answer(within))
 }
 
-pub(crate) fn no_answer(within: Duration) -> Sight {
-    Sight::down(Reason::TimedOut, format!("no answer within {within:?}"))
+pub(crate) fn no_answer(within: Duration) -> Measurement {
+    Measurement::down(Reason::TimedOut, format!("no answer within {within:?}"))
 }

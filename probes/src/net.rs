@@ -23,10 +23,10 @@ use crate::ProbeError;
 
 /// State that connections share. Use one instance for all; clones share it.
 #[derive(Default, Clone)]
-pub(crate) struct Net(Arc<Mutex<Known>>);
+pub(crate) struct Net(Arc<Mutex<Cache>>);
 
 #[derive(Default)]
-struct Known {
+struct Cache {
     /// By the file of roots; none = the system's.
     trusted: BTreeMap<Option<PathBuf>, Arc<ClientConfig>>,
     names: BTreeMap<Box<str>, Weak<Name>>,
@@ -39,7 +39,7 @@ impl Net {
         if let Some(known) = self.known().trusted.get(&ca) {
             return Ok(known.clone());
         }
-        let read = Arc::new(for_looks(tls::trust(ca.as_deref())?));
+        let read = Arc::new(for_probes(tls::trust(ca.as_deref())?));
         self.known().trusted.insert(ca, read.clone());
         Ok(read)
     }
@@ -56,13 +56,13 @@ impl Net {
         })
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, Cache> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Every probe does a complete handshake, like a new user, and uses HTTP/1.1.
-pub(crate) fn for_looks(mut config: ClientConfig) -> ClientConfig {
+pub(crate) fn for_probes(mut config: ClientConfig) -> ClientConfig {
     config.resumption = Resumption::disabled();
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     config

@@ -8,7 +8,7 @@ use std::time::Duration;
 use understudy_config::{self as config, Look as Kind, Pair, SelfCheck};
 use understudy_core::{Purpose, Site, millis};
 
-use crate::context::Place;
+use crate::context::ProbeContext;
 use crate::context::shared::Shared;
 use crate::kinds::ceph::Ceph;
 use crate::kinds::certificate::Certificate;
@@ -20,19 +20,19 @@ use crate::kinds::nexus::Nexus;
 use crate::kinds::rbd_mirror::RbdMirror;
 use crate::kinds::rook::Rook;
 use crate::kinds::tcp::Tcp;
-use crate::measurement::{Sight, answered};
+use crate::measurement::{Measurement, answered};
 use crate::result::Look;
 use crate::schedule::{Late, Looks};
 use crate::{ProbeError, clock};
 
 /// A probe of a site. It keeps no connection, no task and no timer.
 pub struct Probe {
-    how: How,
+    prober: Prober,
     period: Duration,
     timeout: Duration,
 }
 
-enum How {
+enum Prober {
     Nexus(Box<Nexus>),
     Kubernetes(Box<Kubernetes>),
     RbdMirror(RbdMirror),
@@ -59,9 +59,9 @@ impl Probe {
     ) -> Result<Self, ProbeError> {
         let connect_within = probe.connect_timeout.map_or_else(|| two_thirds(probe.timeout.0), |span| span.0);
         let period = probe.period.0;
-        let place = Place { name: &probe.name, pair: Some((pair, site)), config, period, connect_within };
-        let how = How::new(&probe.look, &place, shared).await?;
-        Ok(Self { how, period, timeout: probe.timeout.0 })
+        let place = ProbeContext { name: &probe.name, pair: Some((pair, site)), config, period, connect_within };
+        let prober = Prober::new(&probe.look, &place, shared).await?;
+        Ok(Self { prober, period, timeout: probe.timeout.0 })
     }
 
     /// The self-check `check`.
@@ -74,9 +74,9 @@ impl Probe {
         shared: &mut Shared,
     ) -> Result<Self, ProbeError> {
         let (period, connect_within) = (check.period.0, two_thirds(check.timeout.0));
-        let place = Place { name: &check.name, pair: None, config, period, connect_within };
-        let how = How::new(&check.look, &place, shared).await?;
-        Ok(Self { how, period, timeout: check.timeout.0 })
+        let place = ProbeContext { name: &check.name, pair: None, config, period, connect_within };
+        let prober = Prober::new(&check.look, &place, shared).await?;
+        Ok(Self { prober, period, timeout: check.timeout.0 })
     }
 
     /// The time from one start to the next.
@@ -95,9 +95,9 @@ impl Probe {
     /// find out whether our own machine was late.
     pub async fn look(&self) -> Look {
         let started = clock::since_boot();
-        let sight = self.how.look(self.timeout).await;
+        let measurement = self.prober.look(self.timeout).await;
         let latency = clock::since_boot().saturating_sub(started);
-        Look::of(sight, millis(started), u32::try_from(latency.as_millis()).unwrap_or(u32::MAX))
+        Look::of(measurement, millis(started), u32::try_from(latency.as_millis()).unwrap_or(u32::MAX))
     }
 }
 
@@ -117,39 +117,39 @@ impl Looks for Probe {
     }
 }
 
-impl How {
-    async fn new(look: &Kind, place: &Place<'_>, shared: &mut Shared) -> Result<Self, ProbeError> {
+impl Prober {
+    async fn new(look: &Kind, place: &ProbeContext<'_>, shared: &mut Shared) -> Result<Self, ProbeError> {
         Ok(match look {
-            Kind::Nexus(look) => How::Nexus(Box::new(Nexus::new(*look, place, shared)?)),
-            Kind::Kubernetes(which) => How::Kubernetes(Box::new(Kubernetes::new(*which, place, shared).await?)),
-            Kind::RbdMirror(look) => How::RbdMirror(RbdMirror::new(look, &place.pair("rbd_mirror")?.0.storage)?),
-            Kind::Rook(look) => How::Rook(Box::new(Rook::new(look, place, shared).await?)),
-            Kind::Ceph(look) => How::Ceph(Ceph::new(look)?),
+            Kind::Nexus(look) => Prober::Nexus(Box::new(Nexus::new(*look, place, shared)?)),
+            Kind::Kubernetes(which) => Prober::Kubernetes(Box::new(Kubernetes::new(*which, place, shared).await?)),
+            Kind::RbdMirror(look) => Prober::RbdMirror(RbdMirror::new(look, &place.pair("rbd_mirror")?.0.storage)?),
+            Kind::Rook(look) => Prober::Rook(Box::new(Rook::new(look, place, shared).await?)),
+            Kind::Ceph(look) => Prober::Ceph(Ceph::new(look)?),
             Kind::Http(look) => {
                 let is_only_watched = place.pair.is_some_and(|(pair, _)| pair.purpose() == Purpose::Watch);
-                How::Http(Box::new(Http::new(look, place.connect_within, is_only_watched, &mut shared.net)?))
+                Prober::Http(Box::new(Http::new(look, place.connect_within, is_only_watched, &mut shared.net)?))
             }
-            Kind::Tcp(look) => How::Tcp(Tcp::new(look, place.connect_within, &mut shared.net)?),
-            Kind::Exec(look) => How::Exec(Exec::new(look)?),
-            Kind::Dns(look) => How::Dns(Box::new(Dns::new(look)?)),
-            Kind::Kind(look) => How::Certificate(Box::new(Certificate::new(look, place, shared)?)),
+            Kind::Tcp(look) => Prober::Tcp(Tcp::new(look, place.connect_within, &mut shared.net)?),
+            Kind::Exec(look) => Prober::Exec(Exec::new(look)?),
+            Kind::Dns(look) => Prober::Dns(Box::new(Dns::new(look)?)),
+            Kind::Kind(look) => Prober::Certificate(Box::new(Certificate::new(look, place, shared)?)),
         })
     }
 
     /// Small probes, of which there may be a thousand per second, run in place. A large one is on the heap, so that the
     /// small ones need not reserve memory for the largest.
-    async fn look(&self, within: Duration) -> Sight {
+    async fn look(&self, within: Duration) -> Measurement {
         match self {
-            How::Nexus(nexus) => Box::pin(nexus.look(within)).await,
-            How::Kubernetes(kubernetes) => Box::pin(kubernetes.look(within)).await,
-            How::RbdMirror(mirror) => Box::pin(mirror.look(within)).await,
-            How::Rook(rook) => answered(within, Box::pin(rook.look())).await,
-            How::Ceph(ceph) => Box::pin(ceph.look(within)).await,
-            How::Http(http) => answered(within, http.look()).await,
-            How::Tcp(tcp) => answered(within, tcp.look()).await,
-            How::Dns(dns) => Box::pin(dns.look(within)).await,
-            How::Exec(exec) => Box::pin(exec.look(within)).await,
-            How::Certificate(certificate) => answered(within, Box::pin(certificate.look())).await,
+            Prober::Nexus(nexus) => Box::pin(nexus.look(within)).await,
+            Prober::Kubernetes(kubernetes) => Box::pin(kubernetes.look(within)).await,
+            Prober::RbdMirror(mirror) => Box::pin(mirror.look(within)).await,
+            Prober::Rook(rook) => answered(within, Box::pin(rook.look())).await,
+            Prober::Ceph(ceph) => Box::pin(ceph.look(within)).await,
+            Prober::Http(http) => answered(within, http.look()).await,
+            Prober::Tcp(tcp) => answered(within, tcp.look()).await,
+            Prober::Dns(dns) => Box::pin(dns.look(within)).await,
+            Prober::Exec(exec) => Box::pin(exec.look(within)).await,
+            Prober::Certificate(certificate) => answered(within, Box::pin(certificate.look())).await,
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use understudy_core::{MirrorFacts, Observation, Reason};
 
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::schedule::Late;
 
 /// The result of one probe.
@@ -22,11 +22,11 @@ pub struct Look {
 
 impl Look {
     pub(crate) fn late(late: &Late) -> Self {
-        Self::of(Sight::unknown(Reason::Late, &late.detail), late.started_ms, late.latency_ms)
+        Self::of(Measurement::unknown(Reason::Late, &late.detail), late.started_ms, late.latency_ms)
     }
 
-    pub(crate) fn of(sight: Sight, started_ms: u64, latency_ms: u32) -> Self {
-        let Sight { reading, detail, mirror, clock_error_ms, warning } = sight;
+    pub(crate) fn of(measurement: Measurement, started_ms: u64, latency_ms: u32) -> Self {
+        let Measurement { reading, detail, mirror, clock_error_ms, warning } = measurement;
         Look { observation: Observation { reading, started_ms, latency_ms, detail }, mirror, clock_error_ms, warning }
     }
 }

@@ -13,7 +13,7 @@ pub struct StepDone {
 
 impl StepDone {
     /// Only a sentence for the report.
-    pub fn saying(detail: impl Into<String>) -> Self {
+    pub fn with_detail(detail: impl Into<String>) -> Self {
         Self { detail: detail.into(), finding: Finding::Nothing }
     }
 

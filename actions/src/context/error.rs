@@ -45,7 +45,7 @@ pub enum StepError {
 }
 
 /// Longer than every message of ours.
-const LONGEST_WHOLE: usize = 2000;
+const LONGEST_MESSAGE: usize = 2000;
 
 impl StepError {
     /// A [`StepError::Transient`] without a source.
@@ -86,11 +86,11 @@ impl StepError {
         }
     }
 
-    /// The error with its causes, on one line of at most `LONGEST_WHOLE` characters: a cause may contain a complete
+    /// The error with its causes, on one line of at most `LONGEST_MESSAGE` characters: a cause may contain a complete
     /// response of another program, and the journal is never shortened.
     #[must_use]
     pub fn whole(&self) -> String {
-        one_line(&chain(self), LONGEST_WHOLE)
+        one_line(&chain(self), LONGEST_MESSAGE)
     }
 
     /// The error with its causes, for the journal.
@@ -152,7 +152,7 @@ mod tests {
         let whole = error.whole();
 
         assert!(whole.starts_with("failed to look: invalid type: string \" [2J ä"), "{whole}");
-        assert_eq!(whole.chars().count(), LONGEST_WHOLE);
+        assert_eq!(whole.chars().count(), LONGEST_MESSAGE);
         assert!(!whole.contains(char::is_control));
     }
 

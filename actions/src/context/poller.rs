@@ -12,12 +12,12 @@ const BETWEEN: ExponentialBuilder = ExponentialBuilder::new()
     .without_max_times();
 
 /// Paces the reads of a step that waits.
-pub(crate) struct Looks {
+pub(crate) struct Poller {
     deadline: Instant,
     between: ExponentialBackoff,
 }
 
-impl Looks {
+impl Poller {
     /// Reads for `within` from now on.
     pub(crate) fn within(within: Duration) -> Self {
         Self::until(Instant::now() + within)
@@ -45,11 +45,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn polls_get_slower_and_end_at_the_deadline() {
-        let mut looks = Looks::within(Duration::from_secs(10));
+        let mut poller = Poller::within(Duration::from_secs(10));
         let start = Instant::now();
 
         let mut at = vec![];
-        while looks.next().await {
+        while poller.next().await {
             // The timer rounds each wait up to a millisecond.
             at.push(start.elapsed().as_millis() / 10 * 10);
         }

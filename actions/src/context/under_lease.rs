@@ -12,7 +12,7 @@ use understudy_clients::process::{self, Answer, Call, CallError};
 use crate::{Gatekeeper, Permit, StepError};
 
 /// With less time than this left, the lease is not read again.
-const LAST_LOOK: Duration = Duration::from_secs(1);
+const LAST_READ: Duration = Duration::from_secs(1);
 
 /// Runs `call` to its end, within its own limit.
 ///
@@ -51,7 +51,7 @@ pub(crate) async fn hold<T>(
 async fn lease_ends(gate: &dyn Gatekeeper, mut until: Instant) -> String {
     loop {
         let left = until.saturating_duration_since(Instant::now());
-        if left < LAST_LOOK {
+        if left < LAST_READ {
             sleep_until(until).await;
             return "the lease was not renewed".into();
         }

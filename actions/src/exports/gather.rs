@@ -26,7 +26,7 @@ const VOLUME: &str = "PersistentVolume";
 
 /// What was exported so far.
 #[derive(Default)]
-pub(super) struct Known {
+pub(super) struct Previous {
     /// Exported by a user or by `understudy init`. An object that the active site lacks is taken from here unchanged.
     pub(super) files: Vec<Manifest>,
     /// The newest version.
@@ -39,7 +39,7 @@ pub(super) struct Known {
 ///
 /// # Errors
 /// [`Fault`] if the site does not respond or has no such Nexus. Missing objects mean nothing in that case.
-pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known: &Known) -> Result<Export, Fault> {
+pub(super) async fn gather(pair: &Pair, site: &str, active: &kube::Client, known: &Previous) -> Result<Export, Fault> {
     let reader = Reader { site, active, namespace: namespace_of(pair)?, known };
     let resource = match &pair.deploy {
         Some(_) => Some(reader.resource(&CustomResource::of(pair, None)?).await?),
@@ -74,7 +74,7 @@ struct Reader<'a> {
     site: &'a str,
     active: &'a kube::Client,
     namespace: &'a str,
-    known: &'a Known,
+    known: &'a Previous,
 }
 
 impl Reader<'_> {

@@ -11,7 +11,7 @@ use understudy_config::Severity;
 
 use super::chosen::{in_use, readable};
 use super::drift::between;
-use super::gather::{Known, gather};
+use super::gather::{Previous, gather};
 use super::store::{Export, Store, Trial, Version, versions, with_version};
 use crate::ReadContext;
 use crate::exports::dry_run;
@@ -84,7 +84,7 @@ async fn compare(ctx: &ReadContext) -> Result<(Option<Export>, Export), Fault> {
     let active = active.ok_or_else(|| Fault::new("the settings name no API server of the active site", "add it"))?;
     // `understudy check` reports unreadable files. Their objects are in the newest version too.
     let files = ctx.pair.restore.as_ref().and_then(|restore| read_directory(restore).ok()).unwrap_or_default();
-    let known = Known { files, newest: newest(ctx) };
+    let known = Previous { files, newest: newest(ctx) };
     let used = in_use(&ctx.pair, &ctx.state).pair;
     let now = gather(&used, ctx.active_site(), active, &known).await?;
     Ok((known.newest, now))

@@ -66,7 +66,7 @@ pub enum Trial {
 
 /// `version.json`.
 #[derive(Serialize, Deserialize)]
-struct Label {
+struct Metadata {
     format: u32,
     taken: Timestamp,
     changes: Vec<String>,
@@ -133,12 +133,12 @@ fn number_of(name: &str) -> Option<u64> {
 }
 
 fn read(folder: &Path, name: String) -> Version {
-    let label = match load::<Label>(&folder.join(&name).join(VERSION)) {
+    let label = match load::<Metadata>(&folder.join(&name).join(VERSION)) {
         Ok(label) if label.format > FORMAT => Err("a newer release of understudy has written it".into()),
         label => label.map_err(|error| error.to_string()),
     };
     match label {
-        Ok(Label { taken, changes, .. }) => {
+        Ok(Metadata { taken, changes, .. }) => {
             let trial = load(&folder.join(&name).join(TRIAL)).unwrap_or(Trial::Untried);
             Version { name, taken, changes, trial }
         }
@@ -199,7 +199,7 @@ impl Store {
         let taken = Timestamp::now();
         let number = names(&self.folder).first().and_then(|name| number_of(name)).unwrap_or(0) + 1;
         let name = format!("{number:06}-{}", taken.strftime("%Y%m%dT%H%M%SZ"));
-        let label = Label { format: FORMAT, taken, changes };
+        let label = Metadata { format: FORMAT, taken, changes };
         let files = self.files(export, &label)?;
         let unnamed = self.folder.join(UNNAMED);
         self.put(&unnamed, &files, &self.folder.join(&name)).map_err(|error| unwritable(&unnamed, &error))?;
@@ -207,7 +207,7 @@ impl Store {
     }
 
     /// The files of a version, each with its content as it is stored.
-    fn files(&self, export: &Export, label: &Label) -> Result<Vec<(String, Vec<u8>)>, Fault> {
+    fn files(&self, export: &Export, label: &Metadata) -> Result<Vec<(String, Vec<u8>)>, Fault> {
         let of_object = |n, manifest: &Manifest| format!("{OBJECTS}/{n:03}-{}.json", manifest.kind.to_lowercase());
         let objects = export.objects.iter().enumerate().map(|(n, manifest)| (of_object(n, manifest), manifest));
         let resource = export.resource.iter().map(|manifest| (RESOURCE.to_owned(), manifest));

@@ -32,7 +32,7 @@ pub fn name(pair: &str) -> String {
 }
 
 /// Tests a write of the lease by a server-side dry run.
-pub(crate) async fn try_out(client: &kube::Client, namespace: &str, name: &str) -> Result<String, StepError> {
+pub(crate) async fn dry_run_check(client: &kube::Client, namespace: &str, name: &str) -> Result<String, StepError> {
     let leases: Api<Lease> = Api::namespaced(client.clone(), namespace);
     let found = get(&leases, "Lease", name).await?;
     let params = PostParams { dry_run: true, ..PostParams::default() };
@@ -283,7 +283,7 @@ async fn call<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, Strin
 }
 
 /// The fields that are read from a lease; for [`crate::fuzzing`].
-pub(crate) fn read_whole(lease: &Lease) -> Result<(String, u64), String> {
+pub(crate) fn parse_for_fuzzing(lease: &Lease) -> Result<(String, u64), String> {
     Ok((holder_of(lease).to_owned(), epoch_of(lease)?))
 }
 

@@ -21,7 +21,7 @@ pub(crate) async fn list(client: &kube::Client, namespace: &str) -> Result<Vec<P
 }
 
 /// Whether it may still run, now or later.
-pub(crate) fn is_living(pod: &Pod) -> bool {
+pub(crate) fn is_active(pod: &Pod) -> bool {
     !matches!(phase(pod), "Succeeded" | "Failed")
 }
 

@@ -26,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 /// A read that started before the deadline of a wait may take this much longer, so that the error shows the latest
 /// state.
-pub(crate) const LAST_LOOK: Duration = Duration::from_secs(2);
+pub(crate) const LAST_READ: Duration = Duration::from_secs(2);
 
 /// Objects per request.
 const PAGE: u32 = 500;
@@ -36,14 +36,14 @@ const MOST_PAGES: usize = 40;
 
 /// One read of a wait that ends at `deadline`. The inner error is the text of a failed read that is not final: the
 /// server may recover before the deadline.
-pub(crate) async fn look_until<T>(
+pub(crate) async fn read_until<T>(
     ctx: &Context,
     deadline: Instant,
     look: impl Future<Output = Result<T, StepError>>,
 ) -> Result<Result<T, String>, StepError> {
     let late =
         |_| Err(StepError::transient(format!("the API server of {} did not answer in time", ctx.standby_site())));
-    match timeout_at(deadline + LAST_LOOK, look).await.unwrap_or_else(late) {
+    match timeout_at(deadline + LAST_READ, look).await.unwrap_or_else(late) {
         Err(error) if matches!(error, StepError::Permanent { .. }) || Instant::now() >= deadline => Err(error),
         look => Ok(look.map_err(|error| error.to_string())),
     }
@@ -59,7 +59,7 @@ pub(crate) struct Watched<K> {
 }
 
 /// A collection at one moment.
-pub(crate) struct Seen<K> {
+pub(crate) struct Listing<K> {
     pub(crate) items: Vec<K>,
     /// [`Watched::changed`] waits for changes after this version.
     pub(crate) version: String,
@@ -83,7 +83,7 @@ impl<K: Clone + DeserializeOwned + Debug> Watched<K> {
     }
 
     /// Every object of the collection, read now.
-    pub(crate) async fn list(&self) -> Result<Seen<K>, StepError> {
+    pub(crate) async fn list(&self) -> Result<Listing<K>, StepError> {
         let mut items = Vec::new();
         let mut params = ListParams { field_selector: self.fields.clone(), ..ListParams::default() }.limit(PAGE);
         for _ in 0..MOST_PAGES {
@@ -91,7 +91,7 @@ impl<K: Clone + DeserializeOwned + Debug> Watched<K> {
             items.extend(page.items);
             match page.metadata.continue_.filter(|token| !token.is_empty()) {
                 Some(token) => params.continue_token = Some(token),
-                None => return Ok(Seen { items, version: page.metadata.resource_version.unwrap_or_default() }),
+                None => return Ok(Listing { items, version: page.metadata.resource_version.unwrap_or_default() }),
             }
         }
         Err(StepError::permanent(format!("failed to list {}: more than {MOST_PAGES} pages", self.what)))

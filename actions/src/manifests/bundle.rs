@@ -130,7 +130,7 @@ impl Bundle {
 
     /// The pods among `all` that mount one of the claims and have not terminated.
     pub(crate) fn pods<'p>(&self, all: &'p [Pod]) -> impl Iterator<Item = &'p Pod> {
-        all.iter().filter(|pod| pods::is_living(pod) && self.claim_names().any(|claim| pods::mounts(pod, claim)))
+        all.iter().filter(|pod| pods::is_active(pod) && self.claim_names().any(|claim| pods::mounts(pod, claim)))
     }
 
     /// The bundle of a pair, read, checked and cleaned.

@@ -19,7 +19,7 @@ use crate::nexus::api_of;
 
 /// The result for one part.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Fit {
+pub(crate) enum Suitability {
     Yes(String),
     /// Why a second Nexus must not run.
     No(String),
@@ -31,9 +31,9 @@ pub(crate) enum Fit {
 
 #[derive(Debug)]
 pub(crate) struct Survey {
-    pub(crate) licence: Fit,
-    pub(crate) database: Fit,
-    pub(crate) blob_stores: Fit,
+    pub(crate) licence: Suitability,
+    pub(crate) database: Suitability,
+    pub(crate) blob_stores: Suitability,
 }
 
 /// Asks the Nexus at `site`. Changes nothing.
@@ -43,9 +43,11 @@ pub(crate) async fn survey(pair: &Pair, site: &str, api: &NexusApi, pod: Option<
     let (installation, stores) = tokio::join!(api.installation(), blob_stores(api, pod));
     let blob_stores = stores.unwrap_or_else(|error| match error.again() {
         Again::Never => {
-            Fit::Withheld(format!("its blob stores cannot be read ({error}): give the login the role nx-admin"))
+            Suitability::Withheld(format!("its blob stores cannot be read ({error}): give the login the role nx-admin"))
         }
-        Again::FewTimes | Again::WhileStarting => Fit::Unknown(format!("its blob stores cannot be read: {error}")),
+        Again::FewTimes | Again::WhileStarting => {
+            Suitability::Unknown(format!("its blob stores cannot be read: {error}"))
+        }
     });
     Survey { licence: licence(pair, site, &installation), database: database(&installation, pod), blob_stores }
 }
@@ -70,9 +72,9 @@ pub(crate) async fn refusal(pair: &Pair, site: &str, active: &kube::Client, stat
     let mut now = before.clone();
     for (name, fit) in [("licence", licence), ("database", database), ("blob stores", blob_stores)] {
         match fit {
-            Fit::Yes(_) => drop(now.remove(name)),
-            Fit::No(why) => drop(now.insert(name.into(), why)),
-            Fit::Withheld(_) | Fit::Unknown(_) => {}
+            Suitability::Yes(_) => drop(now.remove(name)),
+            Suitability::No(why) => drop(now.insert(name.into(), why)),
+            Suitability::Withheld(_) | Suitability::Unknown(_) => {}
         }
     }
     if now != before
@@ -88,54 +90,54 @@ pub(crate) fn shared(why: &str) -> String {
     format!("{why}, so Nexus on a clone would share it with the active one: write takeover: promote")
 }
 
-fn licence(pair: &Pair, site: &str, installation: &Result<Installation, NexusError>) -> Fit {
+fn licence(pair: &Pair, site: &str, installation: &Result<Installation, NexusError>) -> Suitability {
     match installation.as_ref().map(|found| found.edition.as_deref()) {
-        _ if pair.clone.licensed => Fit::Yes("the settings confirm that a second instance may run".into()),
-        Ok(Some("PRO")) => Fit::No(format!(
+        _ if pair.clone.licensed => Suitability::Yes("the settings confirm that a second instance may run".into()),
+        Ok(Some("PRO")) => Suitability::No(format!(
             "Nexus at {site} is Nexus Pro: ask Sonatype whether a second instance may run for drills and failovers, then write \
              `clone: {{ licensed: true }}`; until then a failover promotes"
         )),
-        Ok(Some(edition)) => Fit::Yes(format!("edition {edition}")),
-        Ok(None) => Fit::Withheld(format!(
+        Ok(Some(edition)) => Suitability::Yes(format!("edition {edition}")),
+        Ok(None) => Suitability::Withheld(format!(
             "Nexus at {site} does not show its edition. If it is Nexus Pro, ask Sonatype whether a second instance may run; then, or if it \
              is another edition, write `clone: {{ licensed: true }}`"
         )),
-        Err(error) => Fit::Unknown(error.to_string()),
+        Err(error) => Suitability::Unknown(error.to_string()),
     }
 }
 
 /// Nexus' own report takes precedence over its pod: the database may be configured in a file on the volume.
-fn database(installation: &Result<Installation, NexusError>, pod: Option<&Layout>) -> Fit {
+fn database(installation: &Result<Installation, NexusError>, pod: Option<&Layout>) -> Suitability {
     let in_pod = pod.and_then(Layout::external_database);
     match (installation.as_ref().map(|found| found.uses_postgresql), in_pod) {
-        (Ok(Some(false)), _) => Fit::Yes("it is on the volume".into()),
-        (Ok(Some(true)), _) => Fit::No("the database of Nexus is PostgreSQL, outside the volume".into()),
-        (_, Some(place)) => Fit::No(format!("the database of Nexus is outside the volume ({place} of its pod names it)")),
-        (Ok(None), None) => Fit::Withheld(
+        (Ok(Some(false)), _) => Suitability::Yes("it is on the volume".into()),
+        (Ok(Some(true)), _) => Suitability::No("the database of Nexus is PostgreSQL, outside the volume".into()),
+        (_, Some(place)) => Suitability::No(format!("the database of Nexus is outside the volume ({place} of its pod names it)")),
+        (Ok(None), None) => Suitability::Withheld(
             "Nexus does not show which database it uses: if etc/fabric/nexus-store.properties or etc/nexus.properties names PostgreSQL, \
              write takeover: promote"
                 .into(),
         ),
-        (Err(error), None) => Fit::Unknown(error.to_string()),
+        (Err(error), None) => Suitability::Unknown(error.to_string()),
     }
 }
 
-async fn blob_stores(api: &NexusApi, pod: Option<&Layout>) -> Result<Fit, NexusError> {
+async fn blob_stores(api: &NexusApi, pod: Option<&Layout>) -> Result<Suitability, NexusError> {
     let stores = api.blob_stores().await?;
     // The members of a group are listed, too.
     if let Some(BlobStore { name, sort }) = stores.iter().find(|store| !matches!(store.sort.as_str(), "File" | "Group"))
     {
-        return Ok(Fit::No(format!("blob store {name} is in {sort}")));
+        return Ok(Suitability::No(format!("blob store {name} is in {sort}")));
     }
     let Some(pod) = pod else {
-        return Ok(Fit::Unknown("no running pod of Nexus shows where its volume is mounted".into()));
+        return Ok(Suitability::Unknown("no running pod of Nexus shows where its volume is mounted".into()));
     };
     for BlobStore { name, .. } in stores.iter().filter(|store| store.sort == "File") {
         if let Some(path) = pod.outside_the_volume(&api.path_of_blob_store(name).await?) {
-            return Ok(Fit::No(format!("blob store {name} is in {}, outside the volume", path.display())));
+            return Ok(Suitability::No(format!("blob store {name} is in {}, outside the volume", path.display())));
         }
     }
-    Ok(Fit::Yes("all of them are on the volume".into()))
+    Ok(Suitability::Yes("all of them are on the volume".into()))
 }
 
 #[cfg(test)]

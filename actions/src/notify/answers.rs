@@ -1,6 +1,6 @@
 //! Interprets the responses of notification services.
 //!
-//! Many return 200 even for a failure, and report it in the body. Start reading at [`Dialect::judge`].
+//! Many return 200 even for a failure, and report it in the body. Start reading at [`ResponseFormat::judge`].
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ pub const MINUTE: Duration = Duration::from_secs(62);
 
 /// How a service reports that it accepted a message.
 #[derive(Debug, Clone, Copy)]
-pub enum Dialect {
+pub enum ResponseFormat {
     /// The settings define the expected response.
     Configured,
     /// Any 2xx response that is not a web page and reports no failure.
@@ -26,7 +26,7 @@ pub enum Dialect {
 
 /// Why a 2xx response is not a delivery.
 #[derive(Debug, PartialEq, Eq)]
-pub enum NoDelivery {
+pub enum Rejection {
     /// The rate limit was hit.
     TooMany,
     /// It reports a failure.
@@ -37,31 +37,31 @@ pub enum NoDelivery {
     Foreign,
 }
 
-impl Dialect {
+impl ResponseFormat {
     /// Interprets the body of a 2xx response.
-    pub fn judge(self, body: &str) -> Result<(), NoDelivery> {
+    pub fn judge(self, body: &str) -> Result<(), Rejection> {
         let json = serde_json::from_str::<Value>(body).unwrap_or_default();
         let start: String = body.trim_start_matches(['\u{feff}', ' ', '\t', '\r', '\n']).chars().take(16).collect();
         let is_page =
             ["<!doctype html", "<html", "<head", "<!--"].iter().any(|tag| start.to_lowercase().starts_with(tag));
         let of_code = |code| match code {
             0 => Ok(()),
-            code if TOO_MANY.contains(&code) => Err(NoDelivery::TooMany),
-            _ => Err(NoDelivery::Failure),
+            code if TOO_MANY.contains(&code) => Err(Rejection::TooMany),
+            _ => Err(Rejection::Failure),
         };
         match self {
-            Dialect::Configured => Ok(()),
-            _ if is_page => Err(NoDelivery::WebPage),
-            Dialect::Code(fields) => {
-                fields.iter().find_map(|field| json[field].as_i64()).map_or(Err(NoDelivery::Foreign), of_code)
+            ResponseFormat::Configured => Ok(()),
+            _ if is_page => Err(Rejection::WebPage),
+            ResponseFormat::Code(fields) => {
+                fields.iter().find_map(|field| json[field].as_i64()).map_or(Err(Rejection::Foreign), of_code)
             }
             // The connectors of Teams pass on the status of the service behind them as text.
-            Dialect::Status if body.contains("returned HTTP error 429") => Err(NoDelivery::TooMany),
-            Dialect::Status if body.contains("returned HTTP error") => Err(NoDelivery::Failure),
-            Dialect::Status if json["ok"] == false || json["success"] == false || json["status"] == "error" => {
-                Err(NoDelivery::Failure)
+            ResponseFormat::Status if body.contains("returned HTTP error 429") => Err(Rejection::TooMany),
+            ResponseFormat::Status if body.contains("returned HTTP error") => Err(Rejection::Failure),
+            ResponseFormat::Status if json["ok"] == false || json["success"] == false || json["status"] == "error" => {
+                Err(Rejection::Failure)
             }
-            Dialect::Status => json["errcode"].as_i64().map_or(Ok(()), of_code),
+            ResponseFormat::Status => json["errcode"].as_i64().map_or(Ok(()), of_code),
         }
     }
 }
@@ -77,22 +77,22 @@ mod tests {
 
     #[test]
     fn an_answer_of_200_is_a_delivery_only_if_its_body_agrees() {
-        let (feishu, status) = (Dialect::Code(&["code", "StatusCode"]), Dialect::Status);
-        for (dialect, body, judged) in [
+        let (feishu, status) = (ResponseFormat::Code(&["code", "StatusCode"]), ResponseFormat::Status);
+        for (response_format, body, judged) in [
             (status, "ok", Ok(())),
             (status, "", Ok(())),
             (status, r#"{"success":true}"#, Ok(())),
-            (status, r#"{"success":false,"error":"no such room"}"#, Err(NoDelivery::Failure)),
-            (status, r#"{"errcode":45009}"#, Err(NoDelivery::TooMany)),
-            (status, "\n<!DOCTYPE html><title>Log in</title>", Err(NoDelivery::WebPage)),
-            (status, "Microsoft Teams endpoint returned HTTP error 429 with ContextId 1", Err(NoDelivery::TooMany)),
-            (Dialect::Configured, "<html>saved</html>", Ok(())),
+            (status, r#"{"success":false,"error":"no such room"}"#, Err(Rejection::Failure)),
+            (status, r#"{"errcode":45009}"#, Err(Rejection::TooMany)),
+            (status, "\n<!DOCTYPE html><title>Log in</title>", Err(Rejection::WebPage)),
+            (status, "Microsoft Teams endpoint returned HTTP error 429 with ContextId 1", Err(Rejection::TooMany)),
+            (ResponseFormat::Configured, "<html>saved</html>", Ok(())),
             (feishu, r#"{"StatusCode":0}"#, Ok(())),
-            (feishu, r#"{"code":11232}"#, Err(NoDelivery::TooMany)),
-            (feishu, r#"{"code":19021}"#, Err(NoDelivery::Failure)),
-            (feishu, "ok", Err(NoDelivery::Foreign)),
+            (feishu, r#"{"code":11232}"#, Err(Rejection::TooMany)),
+            (feishu, r#"{"code":19021}"#, Err(Rejection::Failure)),
+            (feishu, "ok", Err(Rejection::Foreign)),
         ] {
-            assert_eq!(dialect.judge(body), judged, "{body}");
+            assert_eq!(response_format.judge(body), judged, "{body}");
         }
     }
 }

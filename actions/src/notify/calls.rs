@@ -11,10 +11,10 @@ use base64::engine::general_purpose::STANDARD;
 use secrecy::ExposeSecret;
 use serde_json::Value;
 use understudy_clients::http::shown;
-use understudy_config::{Alertmanager, ChatService, Notify, Pagerduty, Room, Webhook};
+use understudy_config::{Alertmanager, ChatRoom, ChatService, Notify, Pagerduty, Webhook};
 use url::Url;
 
-use super::answers::{Dialect, NoDelivery, asks_for_fewer};
+use super::answers::{Rejection, ResponseFormat, asks_for_fewer};
 use super::message::Message;
 use super::{alertmanager, chat, pagerduty};
 use crate::hook::webhook::{self, WebhookError};
@@ -33,7 +33,7 @@ pub struct Call {
     hook: Webhook,
     /// The body; `None` to use the webhook's configured one.
     body: Option<Value>,
-    dialect: Dialect,
+    response_format: ResponseFormat,
 }
 
 impl Call {
@@ -45,8 +45,8 @@ impl Call {
         Ok(match to {
             Notify::Webhook(hook) => {
                 let is_configured = !hook.expect.is_empty() || hook.expect_json.is_some();
-                let dialect = if is_configured { Dialect::Configured } else { Dialect::Status };
-                vec![Self { hook: (**hook).clone(), body: None, dialect }]
+                let response_format = if is_configured { ResponseFormat::Configured } else { ResponseFormat::Status };
+                vec![Self { hook: (**hook).clone(), body: None, response_format }]
             }
             Notify::Alertmanager(to) => vec![to_alertmanager(to, words)?],
             Notify::Chat(service, room) => vec![to_room(*service, room, words)?],
@@ -83,12 +83,12 @@ impl Call {
         })?;
         let answer = String::from_utf8_lossy(&answer);
         let (target, said) = (shown(&self.hook.url), webhook::excerpt(&self.hook, &answer));
-        match self.dialect.judge(&answer) {
+        match self.response_format.judge(&answer) {
             Ok(()) => Ok(said),
-            Err(NoDelivery::TooMany) => Err(WebhookError::NotNow { target, said, after: None }),
-            Err(NoDelivery::Failure) => Err(WebhookError::Refused { target, said }),
-            Err(NoDelivery::Foreign) => Err(WebhookError::Unexpected { target, said }),
-            Err(NoDelivery::WebPage) => {
+            Err(Rejection::TooMany) => Err(WebhookError::NotNow { target, said, after: None }),
+            Err(Rejection::Failure) => Err(WebhookError::Refused { target, said }),
+            Err(Rejection::Foreign) => Err(WebhookError::Unexpected { target, said }),
+            Err(Rejection::WebPage) => {
                 let or = if self.body.is_none() { ", or set `expect: [200]` if that is its answer" } else { "" };
                 let said = format!("it answers with a web page: check the address{or}: {said}");
                 Err(WebhookError::Refused { target, said })
@@ -116,14 +116,18 @@ fn to_alertmanager(to: &Alertmanager, words: &Message) -> Result<Call, WebhookEr
         // A header of this name is sent as a sensitive one.
         hook.headers.insert("authorization".into(), format!("Basic {login}"));
     }
-    Ok(Call { hook, body: Some(alertmanager::alerts(to, words, jiff::Timestamp::now())), dialect: Dialect::Status })
+    Ok(Call {
+        hook,
+        body: Some(alertmanager::alerts(to, words, jiff::Timestamp::now())),
+        response_format: ResponseFormat::Status,
+    })
 }
 
 /// The address of a chat room.
 ///
 /// # Errors
 /// [`WebhookError::Unusable`], which names the place of the secret and never the secret.
-pub fn address(name: &str, room: &Room) -> Result<Url, WebhookError> {
+pub fn address(name: &str, room: &ChatRoom) -> Result<Url, WebhookError> {
     let text = room.url.read().map_err(|source| unusable(name, source))?;
     let no_url = || format!("secret {} is not a URL: put the full address there that the chat service shows", room.url);
     text.expose_secret().parse().map_err(|_| unusable(name, no_url()))
@@ -151,7 +155,7 @@ fn post_to(url: Url) -> Webhook {
     }
 }
 
-fn to_room(service: ChatService, room: &Room, words: &Message) -> Result<Call, WebhookError> {
+fn to_room(service: ChatService, room: &ChatRoom, words: &Message) -> Result<Call, WebhookError> {
     let (api, mut url) = (chat::api(service), address(service.key(), room)?);
     let mut body = (api.body)(words);
     if let (Some(sign), Some(secret)) = (api.sign, &room.secret) {
@@ -159,7 +163,7 @@ fn to_room(service: ChatService, room: &Room, words: &Message) -> Result<Call, W
         sign(secret.expose_secret(), &mut url, &mut body);
     }
     let hook = Webhook { ca: room.ca.clone(), proxy: room.proxy.clone(), ..post_to(url) };
-    Ok(Call { hook, body: Some(body), dialect: api.dialect })
+    Ok(Call { hook, body: Some(body), response_format: api.response_format })
 }
 
 fn to_pagerduty(service: &Pagerduty, words: &Message) -> Result<Vec<Call>, WebhookError> {
@@ -174,6 +178,6 @@ fn to_pagerduty(service: &Pagerduty, words: &Message) -> Result<Vec<Call>, Webho
     let events = pagerduty::events(words, key.expose_secret());
     Ok(events
         .into_iter()
-        .map(|event| Call { hook: hook.clone(), body: Some(event), dialect: Dialect::Status })
+        .map(|event| Call { hook: hook.clone(), body: Some(event), response_format: ResponseFormat::Status })
         .collect())
 }

@@ -38,7 +38,7 @@ async fn an_unreachable_receiver_is_notified_through_a_proxy() {
     let by_its_own = told(&format!("http://{nobody}/"), &format!("proxy: 'http://{nobody}'")).await;
 
     assert!(
-        matches!(refused, Err(NotTaken::Call(WebhookError::Refused { .. }))),
+        matches!(refused, Err(DeliveryFailure::Call(WebhookError::Refused { .. }))),
         "an answer is an answer: {refused:?}"
     );
     assert!(by_proxy.is_ok(), "{by_proxy:?}");
@@ -92,7 +92,7 @@ async fn a_heartbeat_is_heard_or_it_is_said_why_not() {
     let (heard, said, unheard) = (beat(&heartbeat).await, beat(&heartbeat).await, beat(&dead).await);
 
     assert!(heard.is_ok(), "{heard:?}");
-    assert!(matches!(said, Err(Unheard::Said { status: StatusCode::NOT_FOUND, .. })), "{said:?}");
+    assert!(matches!(said, Err(HeartbeatError::Said { status: StatusCode::NOT_FOUND, .. })), "{said:?}");
     let unheard = understudy_clients::text::chain(&unheard.unwrap_err());
     assert!(!unheard.contains("SECRET"), "{unheard}");
 }

@@ -16,7 +16,7 @@ use crate::ReadContext;
 ///
 /// # Source
 /// RFC 5737.
-const NOBODY: &str = "192.0.2.1:0/1";
+const UNUSED_ADDRESS: &str = "192.0.2.1:0/1";
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some(settings) = ctx.pair.storage.rbd() else { return Vec::new() };
@@ -58,7 +58,7 @@ async fn read_only(cli: &Cli<'_>, settings: &Rbd, site: &str) -> Result<Option<S
 }
 
 async fn blocklist(cli: &Cli<'_>, site: &str) -> CheckResult {
-    match answer(cli.blocklist_remove(NOBODY)).await {
+    match answer(cli.blocklist_remove(UNUSED_ADDRESS)).await {
         Ok(_) => CheckResult::ok(
             "the user may remove from it; whether it may add to it cannot be tried without doing so".into(),
         ),

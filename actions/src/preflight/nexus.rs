@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use understudy_clients::nexus::{NamedChecks, NexusApi, ReadOnly, known};
-use understudy_config::{CheckResult, Look, Nexus, NexusLook};
+use understudy_config::{CheckResult, Look, Nexus, NexusAspect};
 use understudy_core::SiteNames;
 
 use crate::context::check::at_active;
 use crate::k8s::call::is_silence;
 use crate::nexus::api_of;
-use crate::nexus::second_instance::{self, Fit, Layout, Survey, shared};
+use crate::nexus::second_instance::{self, Layout, Suitability, Survey, shared};
 use crate::steps::fence::stop;
 use crate::steps::workload::verify;
 use crate::{ReadContext, StepError};
@@ -57,10 +57,10 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
 /// A clone contains only what is on the volume.
 fn for_a_clone(Survey { licence, database, blob_stores }: Survey) -> [CheckResult; 3] {
     let found = |fit, no: fn(&str) -> String, withheld: fn(String) -> CheckResult| match fit {
-        Fit::Yes(detail) => CheckResult::ok(detail),
-        Fit::No(why) => CheckResult::error(no(&why)),
-        Fit::Withheld(why) => withheld(why),
-        Fit::Unknown(why) => CheckResult::skipped(why),
+        Suitability::Yes(detail) => CheckResult::ok(detail),
+        Suitability::No(why) => CheckResult::error(no(&why)),
+        Suitability::Withheld(why) => withheld(why),
+        Suitability::Unknown(why) => CheckResult::skipped(why),
     };
     [
         found(licence, str::to_owned, CheckResult::warning).named("nexus licence"),
@@ -73,7 +73,7 @@ fn for_a_clone(Survey { licence, database, blob_stores }: Survey) -> [CheckResul
 /// A promotion also moves only the volumes, but only one Nexus runs at a time.
 fn for_a_promote(survey: Survey, site: &str) -> Vec<CheckResult> {
     let warning = |(name, fit)| {
-        let Fit::No(why) = fit else { return None };
+        let Suitability::No(why) = fit else { return None };
         let fix = format!(
             "a failover does not move it. Replicate it yourself or keep it reachable from {site}, and never accept an unconfirmed fence \
              while both sites can reach it"
@@ -95,7 +95,7 @@ async fn fence(ctx: &ReadContext, api: &NexusApi) -> CheckResult {
         Err(error) => return CheckResult::skipped(error.to_string()),
     }
     let absent = format!("Nexus at {site} has no read-only mode");
-    match stop::try_out(ctx).await {
+    match stop::dry_run_check(ctx).await {
         Ok(_) => CheckResult::ok(format!(
             "{absent}, so it is stopped, and the rights for that exist. A switchover interrupts downloads, too; the way back is `stay`, \
              `reprotect` and `switchover` instead of `return`"
@@ -130,7 +130,7 @@ async fn request_limit(ctx: &ReadContext, api: &NexusApi) -> Option<CheckResult>
     /// PUT, GET and DELETE.
     const PER_CANARY: u128 = 3;
     const DAY_MS: u128 = 24 * 3600 * 1000;
-    let probes = ctx.pair.probes.iter().filter(|probe| probe.look == Look::Nexus(NexusLook::Canary));
+    let probes = ctx.pair.probes.iter().filter(|probe| probe.look == Look::Nexus(NexusAspect::Canary));
     let requests: u128 = probes.map(|probe| PER_CANARY * DAY_MS / probe.period.0.as_millis().max(1)).sum();
     let is_limited = requests > 0 && api.installation().await.ok()?.edition? == "COMMUNITY";
     let detail = format!(
@@ -161,7 +161,7 @@ async fn system_checks(ctx: &ReadContext, nexus: &Nexus, user: &str, api: &Nexus
         Err(error) => return CheckResult::skipped(error.to_string()),
     };
     let named = NamedChecks::of(nexus);
-    let is_probed = ctx.pair.probes.iter().any(|probe| probe.look == Look::Nexus(NexusLook::Checks));
+    let is_probed = ctx.pair.probes.iter().any(|probe| probe.look == Look::Nexus(NexusAspect::Checks));
     match named.missing(&checks) {
         Some(why) if is_probed => CheckResult::error(format!("{why}. Until then the pair is never Up")),
         Some(why) => CheckResult::warning(why),

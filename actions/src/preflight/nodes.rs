@@ -54,22 +54,22 @@ fn untried(name: &str, why: String) -> CheckResult {
 }
 
 /// The scheduling constraints of Nexus' pods.
-struct Wanted {
+struct PodRequirements {
     spec: PodSpec,
     /// Read from the pod at the active site: the other site's may ask for other nodes.
     is_guess: bool,
 }
 
-fn of_manifest(resource: &CustomResource) -> Option<Wanted> {
+fn of_manifest(resource: &CustomResource) -> Option<PodRequirements> {
     let template = resource.object.pointer("/spec/template/spec").filter(|_| resource.is_workload())?;
-    Some(Wanted { spec: serde_json::from_value(template.clone()).ok()?, is_guess: false })
+    Some(PodRequirements { spec: serde_json::from_value(template.clone()).ok()?, is_guess: false })
 }
 
 /// Reads the pod at the active site, because only the operator knows which pod a custom resource becomes.
-async fn of_active_site(ctx: &ReadContext, bundle: &Bundle) -> Option<Wanted> {
+async fn of_active_site(ctx: &ReadContext, bundle: &Bundle) -> Option<PodRequirements> {
     let all = pods::list(ctx.primary.as_ref()?, &bundle.namespace).await.ok()?;
     let spec = bundle.pods(&all).next()?.spec.clone()?;
-    Some(Wanted { spec, is_guess: true })
+    Some(PodRequirements { spec, is_guess: true })
 }
 
 /// The nodes that may run Nexus; at least one.
@@ -77,7 +77,7 @@ fn fitting<'n>(
     site: &str,
     nodes: &'n [Node],
     bundle: &Bundle,
-    pod: Option<&Wanted>,
+    pod: Option<&PodRequirements>,
 ) -> Result<Vec<&'n Node>, CheckResult> {
     let why = |faults: &[String]| format!("no node of {site} can run Nexus: {}", few(faults));
     let volumes: Vec<(String, Vec<NodeSelectorTerm>)> = bundle.claims.iter().filter_map(affinity).collect();
@@ -95,7 +95,7 @@ fn fitting<'n>(
     if usable.is_empty() {
         return Err(CheckResult::error(why(&faults)));
     }
-    let Some(Wanted { spec, is_guess }) = pod else { return Ok(usable) };
+    let Some(PodRequirements { spec, is_guess }) = pod else { return Ok(usable) };
     usable.retain(|node| match fit::refuses(node, spec) {
         Some(fault) => {
             faults.push(format!("{} {fault}", node.name_any()));
@@ -116,8 +116,8 @@ fn affinity(claim: &Claim) -> Option<(String, Vec<NodeSelectorTerm>)> {
 }
 
 /// A kubelet reports only some of its images, so an unlisted image may still be present.
-fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<Wanted>) -> CheckResult {
-    let Some(Wanted { spec, .. }) = pod else {
+fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<PodRequirements>) -> CheckResult {
+    let Some(PodRequirements { spec, .. }) = pod else {
         return CheckResult::skipped(format!(
             "the pod of Nexus at {} can not be read, which names them",
             ctx.active_site()

@@ -13,7 +13,7 @@ use understudy_config::{CheckResult, DnsUpdate, RouteTarget, Span};
 
 use super::{hosts, write_back};
 use crate::context::check::at_standby;
-use crate::steps::route::backend::{Reading, Trial};
+use crate::steps::route::backend::{DryRunResult, Reading};
 use crate::steps::route::{dns_update, route_check, switch, webhook};
 use crate::{ReadContext, StepError};
 
@@ -28,7 +28,9 @@ const RESOLVE_WITHIN: Duration = Duration::from_secs(3);
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (mut results, mut readings) = (Vec::new(), Vec::new());
-    for (n, tried) in join_all(ctx.pair.route.iter().map(|target| try_out(ctx, target))).await.into_iter().enumerate() {
+    for (n, tried) in
+        join_all(ctx.pair.route.iter().map(|target| dry_run_check(ctx, target))).await.into_iter().enumerate()
+    {
         let name = format!("route-{n}");
         let mut reading = Reading::default();
         match tried {
@@ -48,7 +50,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         readings.push(reading);
     }
     let (servers, hidden, hosts, rivals) = tokio::join!(
-        route_check::try_out(ctx),
+        route_check::dry_run_check(ctx),
         hidden_primary(ctx),
         hosts::all(ctx, &readings),
         write_back::all(ctx, &readings)
@@ -58,13 +60,13 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
 }
 
 /// None if nothing reads it.
-async fn try_out(ctx: &ReadContext, target: &RouteTarget) -> Result<Option<Trial>, StepError> {
+async fn dry_run_check(ctx: &ReadContext, target: &RouteTarget) -> Result<Option<DryRunResult>, StepError> {
     match target {
-        RouteTarget::DnsUpdate(update) => dns_update::try_out(ctx, update).await.map(Some),
-        RouteTarget::Switch(switch) => switch::try_out(ctx, switch).await.map(Some),
+        RouteTarget::DnsUpdate(update) => dns_update::dry_run_check(ctx, update).await.map(Some),
+        RouteTarget::Switch(switch) => switch::dry_run_check(ctx, switch).await.map(Some),
         RouteTarget::Webhook(route) => {
-            let detail = webhook::try_out(ctx, route).await?;
-            Ok(detail.map(|detail| Trial { detail, warning: None, reading: Reading::default() }))
+            let detail = webhook::dry_run_check(ctx, route).await?;
+            Ok(detail.map(|detail| DryRunResult { detail, warning: None, reading: Reading::default() }))
         }
     }
 }

@@ -26,7 +26,7 @@ pub(crate) const NOTE: &str = "blocklisted";
 
 /// How long [`clear`] waits.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Patience {
+pub(crate) struct Timeouts {
     /// For a client that is not a running rbd-mirror. Ceph forgets a killed client after 30 s
     /// (`osd_client_watch_timeout`), and the pool no longer lists a killed rbd-mirror once its successor runs.
     pub stranger: Duration,
@@ -37,13 +37,13 @@ pub(crate) struct Patience {
     pub pause: Duration,
 }
 
-/// See [`Patience`].
-pub(crate) const PATIENCE: Patience =
-    Patience { stranger: Duration::from_secs(40), all: Duration::from_secs(90), pause: Duration::from_millis(250) };
+/// See [`Timeouts`].
+pub(crate) const TIMEOUTS: Timeouts =
+    Timeouts { stranger: Duration::from_secs(40), all: Duration::from_secs(90), pause: Duration::from_millis(250) };
 
 /// A client that has an image open.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Open {
+pub(crate) struct ImageClient {
     /// Where it comes from.
     pub address: String,
     pub image: ImageName,
@@ -52,14 +52,14 @@ pub(crate) struct Open {
 }
 
 /// The clients that have an image of the pair open for writing.
-pub(crate) async fn opened(cli: &Cli<'_>, images: &[ImageName]) -> Result<Vec<Open>, StepError> {
+pub(crate) async fn opened(cli: &Cli<'_>, images: &[ImageName]) -> Result<Vec<ImageClient>, StepError> {
     let watchers = try_join_all(images.iter().map(|image| cli.watchers(image))).await?;
     if watchers.iter().all(Vec::is_empty) {
         return Ok(Vec::new());
     }
     // After the watchers, so that the number of a daemon that started meanwhile is known.
     let mirrors = mirrors(cli, images).await?;
-    let open = |image: &ImageName, watcher: Watcher| Open {
+    let open = |image: &ImageName, watcher: Watcher| ImageClient {
         mirror: mirrors.contains(&watcher.client),
         address: watcher.address,
         image: image.clone(),
@@ -85,7 +85,7 @@ async fn mirrors(cli: &Cli<'_>, images: &[ImageName]) -> Result<BTreeSet<u64>, S
 pub(crate) async fn clear(
     ctx: &Context,
     cli: &Cli<'_>,
-    patience: Patience,
+    timeouts: Timeouts,
     mut noted: Vec<String>,
 ) -> Result<Vec<String>, StepError> {
     let began = Instant::now();
@@ -97,10 +97,10 @@ pub(crate) async fn clear(
         }
         ctx.gate.progress(format!("still open: {}", list(&open)));
         if let Some(stranger) = open.iter().find(|open| !open.mirror) {
-            if began.elapsed() >= patience.stranger {
+            if began.elapsed() >= timeouts.stranger {
                 return Err(StepError::permanent(workload(stranger)));
             }
-            time::sleep(patience.pause).await;
+            time::sleep(timeouts.pause).await;
         } else {
             match refuse(ctx, cli, &open, &mut noted).await {
                 // The client is disconnected at once, so the next check needs no pause.
@@ -109,19 +109,19 @@ pub(crate) async fn clear(
                 Err(error @ StepError::Transient { .. }) => {
                     ctx.gate.progress(format!("asked again: {}", error.whole()));
                     unheard = Some(error);
-                    time::sleep(patience.pause).await;
+                    time::sleep(timeouts.pause).await;
                 }
                 Err(error) => return Err(error),
             }
         }
-        if began.elapsed() >= patience.all {
+        if began.elapsed() >= timeouts.all {
             let back = || StepError::transient(format!("rbd-mirror keeps coming back: {}; stop it", list(&open)));
             return Err(unheard.unwrap_or_else(back));
         }
     }
 }
 
-async fn refuse(ctx: &Context, cli: &Cli<'_>, open: &[Open], noted: &mut Vec<String>) -> Result<(), StepError> {
+async fn refuse(ctx: &Context, cli: &Cli<'_>, open: &[ImageClient], noted: &mut Vec<String>) -> Result<(), StepError> {
     let addresses: BTreeSet<&String> = open.iter().map(|open| &open.address).collect();
     for address in addresses {
         if !noted.contains(address) {
@@ -157,7 +157,7 @@ pub(crate) fn noted(ctx: &Context) -> Result<Vec<String>, StepError> {
 }
 
 /// The message about a client that is not an rbd-mirror.
-pub(crate) fn workload(open: &Open) -> String {
+pub(crate) fn workload(open: &ImageClient) -> String {
     format!(
         "{} has {} open and is not an rbd-mirror that `rbd mirror pool status {} --verbose` lists: workloads are never disconnected; \
          stop it, then retry (if it is rbd-mirror, our Ceph user may not see it and needs mon 'profile rbd, allow r')",
@@ -167,8 +167,9 @@ pub(crate) fn workload(open: &Open) -> String {
     )
 }
 
-pub(crate) fn list(open: &[Open]) -> String {
-    let one =
-        |open: &Open| format!("{} by {}{}", open.image, open.address, if open.mirror { " (rbd-mirror)" } else { "" });
+pub(crate) fn list(open: &[ImageClient]) -> String {
+    let one = |open: &ImageClient| {
+        format!("{} by {}{}", open.image, open.address, if open.mirror { " (rbd-mirror)" } else { "" })
+    };
     open.iter().map(one).collect::<Vec<_>>().join(", ")
 }

@@ -21,7 +21,7 @@ const STALLED: &str = "stalled";
 
 /// The timeouts for waiting on a copy.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Patience {
+pub(crate) struct Timeouts {
     /// In total.
     pub all: Duration,
     /// Without progress. rbd-mirror looks for work every 30 s, and other copies may come first.
@@ -30,7 +30,7 @@ pub(crate) struct Patience {
     pub pause: Duration,
 }
 
-impl Patience {
+impl Timeouts {
     /// The rest of the step needs two thirds of the time after which the core reports the step as overdue.
     pub(crate) fn of(ctx: &Context) -> Self {
         let all = ctx.limits().step_overdue.0 / 3;
@@ -44,7 +44,7 @@ impl Patience {
 /// # Errors
 /// [`StepError::Transient`] if the copy of a demotion still makes progress at the timeout. A promote can not roll back
 /// a part of it, so the next attempt continues to wait.
-pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, patience: Patience) -> Result<bool, StepError> {
+pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, timeouts: Timeouts) -> Result<bool, StepError> {
     if !ctx.order.other_storage_up {
         return Ok(false);
     }
@@ -60,12 +60,12 @@ pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, patience: Patience) -> Re
         if text != last {
             (last, news) = (text.clone(), Instant::now());
         }
-        if news.elapsed() >= patience.stalled || stood_still(ctx, &text) {
+        if news.elapsed() >= timeouts.stalled || stood_still(ctx, &text) {
             ctx.gate.progress(format!("{text}: no progress, so the step continues without it"));
             ctx.gate.note(STALLED, text).await?;
             return Ok(false);
         }
-        if began.elapsed() >= patience.all {
+        if began.elapsed() >= timeouts.all {
             return match copies.iter().find(|copy| copy.half_demoted) {
                 None => Ok(true),
                 Some(_) => Err(StepError::transient(format!(
@@ -76,7 +76,7 @@ pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, patience: Patience) -> Re
             };
         }
         ctx.gate.progress(format!("waiting for the {text}"));
-        time::sleep(patience.pause).await;
+        time::sleep(timeouts.pause).await;
     }
 }
 

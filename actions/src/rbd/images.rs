@@ -1,7 +1,7 @@
 //! Reads role and snapshots of the images of a pair at the standby site.
 //!
-//! In: its `rbd`. Out: [`ImageFacts`]. A read that failed temporarily can be repeated ([`patiently`]), and the faults
-//! of several images become one error ([`all`]). Start reading at [`look_at_all`].
+//! In: its `rbd`. Out: [`ImageFacts`]. A read that failed temporarily can be repeated ([`with_retries`]), and the faults
+//! of several images become one error ([`all`]). Start reading at [`read_facts`].
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ pub(crate) fn orphan(image: &ImageName) -> String {
 }
 
 /// Reads each image, with the source times if they are known.
-pub(crate) async fn look_at_all(cli: &Cli<'_>, images: &[ImageName]) -> Result<Vec<ImageFacts>, StepError> {
+pub(crate) async fn read_facts(cli: &Cli<'_>, images: &[ImageName]) -> Result<Vec<ImageFacts>, StepError> {
     try_join_all(images.iter().map(|image| look(cli, image))).await
 }
 
@@ -40,8 +40,8 @@ async fn look(cli: &Cli<'_>, image: &ImageName) -> Result<ImageFacts, StepError>
 
 /// Role and snapshots of each image.
 pub(crate) async fn read_all(cli: &Cli<'_>, images: &[ImageName]) -> Result<Vec<ImageFacts>, StepError> {
-    let looks = images.iter().map(|image| async move { Ok(read(cli, image, None).await?.1) });
-    try_join_all(looks).await
+    let poller = images.iter().map(|image| async move { Ok(read(cli, image, None).await?.1) });
+    try_join_all(poller).await
 }
 
 /// Role and snapshots of one image.
@@ -81,7 +81,7 @@ pub(crate) fn all<T>(results: Vec<Result<T, StepError>>) -> Result<Vec<T>, StepE
 }
 
 /// Repeats a read that failed temporarily.
-pub(crate) async fn patiently<T, E: Into<StepError>, F: Future<Output = Result<T, E>>>(
+pub(crate) async fn with_retries<T, E: Into<StepError>, F: Future<Output = Result<T, E>>>(
     look: impl Fn() -> F,
 ) -> Result<T, StepError> {
     (|| look().err_into()).retry(AGAIN).when(|error: &StepError| error.failure() == Failure::Transient).await

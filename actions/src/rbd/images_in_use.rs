@@ -17,13 +17,13 @@ use crate::context::state_file::{PRIVATE, load, replace};
 
 /// The entry of one pair.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct InUse {
+struct Replacement {
     /// The images in the settings when the entry was written.
     settings: Vec<String>,
     now: Vec<String>,
 }
 
-type All = BTreeMap<String, InUse>;
+type All = BTreeMap<String, Replacement>;
 
 fn path(state: &Path) -> PathBuf {
     state.join("images.json")
@@ -45,7 +45,7 @@ pub fn write(state: &Path, pair: &Pair, images: &[ImageName]) -> io::Result<()> 
     let now: Vec<String> = images.iter().map(ToString::to_string).collect();
     let settings = if rbd.replaced.is_empty() { &rbd.images } else { &rbd.replaced };
     let mut all = read(state)?;
-    all.insert(pair.name.clone(), InUse { settings: settings.clone(), now });
+    all.insert(pair.name.clone(), Replacement { settings: settings.clone(), now });
     replace(&path(state), json!(all).to_string().as_bytes(), PRIVATE)
 }
 

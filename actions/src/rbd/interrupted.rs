@@ -58,7 +58,7 @@ impl<'a> Copies<'a> {
 
 /// A stop whose response was lost may have interrupted a copy that started later. That copy is noted before rbd-mirror
 /// resumes it.
-pub(crate) async fn note_what_a_late_stop_left(ctx: &Context, cli: &Cli<'_>) -> Result<(), StepError> {
+pub(crate) async fn note_late_interruptions(ctx: &Context, cli: &Cli<'_>) -> Result<(), StepError> {
     let images = images::read_all(cli, &ctx.order.images).await?;
     let copied = images.iter().any(|facts| under_way(facts).is_some());
     if !copied || blocklist::opened(cli, &ctx.order.images).await?.iter().any(|open| open.mirror) {

@@ -13,7 +13,7 @@ use understudy_clients::rbd_output::crashes_a_promote;
 use understudy_config::Storage;
 use understudy_core::{ImageFacts, Step};
 
-use crate::rbd::images::{all, patiently};
+use crate::rbd::images::{all, with_retries};
 use crate::rbd::quiesce_notes::has_begun;
 use crate::{Context, StepError};
 
@@ -60,7 +60,7 @@ fn not_half_demoted(ctx: &Context, facts: &ImageFacts) -> Result<(), StepError> 
 
 async fn crashes_nothing(ctx: &Context, cli: &Cli<'_>, facts: &ImageFacts) -> Result<(), StepError> {
     let image = &facts.image;
-    let snapshots = patiently(|| cli.snapshots(image)).await?;
+    let snapshots = with_retries(|| cli.snapshots(image)).await?;
     let Some(snapshot) = crashes_a_promote(&snapshots) else { return Ok(()) };
     let remedy = match &ctx.pair.storage {
         Storage::VolumeReplication(_) => {
@@ -71,7 +71,7 @@ async fn crashes_nothing(ctx: &Context, cli: &Cli<'_>, facts: &ImageFacts) -> Re
             )
         }
         Storage::Rbd(_) | Storage::Hooks(_) | Storage::None => {
-            let release = patiently(|| cli.release()).await?;
+            let release = with_retries(|| cli.release()).await?;
             if release.promotes_past_any_snapshot() {
                 return Ok(());
             }

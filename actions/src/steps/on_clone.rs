@@ -13,7 +13,7 @@
 //! ```
 //!
 //! Every object is annotated with the run that created it, and the journal names the clone. Nothing else is ever
-//! deleted (X3). Start reading at [`Clone::of`].
+//! deleted (X3). Start reading at [`CloneRef::of`].
 
 mod blobs;
 pub(crate) mod carry;
@@ -56,7 +56,7 @@ const IMAGE: &str = "image";
 pub(crate) const POINT: &str = "point";
 
 /// A clone, and the run that created it.
-pub(crate) struct Clone {
+pub(crate) struct CloneRef {
     /// The run that its objects are annotated with.
     pub(crate) run: String,
     /// The name of the init pod, of the NetworkPolicy, and of a static volume and its image.
@@ -67,7 +67,7 @@ pub(crate) struct Clone {
     provisioned: Option<Provisioned>,
 }
 
-impl Clone {
+impl CloneRef {
     /// The clone that the step works on: this run's own, or that of the preceding takeover.
     ///
     /// # Errors
@@ -157,7 +157,7 @@ fn as_label(name: &str) -> String {
 
 /// The objects that the step `clone` would create, for a dry run.
 pub(crate) fn bundle_to_try(ctx: &ReadContext) -> Result<Bundle, StepError> {
-    Clone::named(ctx, NO_RUN).bundle(ctx)
+    CloneRef::named(ctx, NO_RUN).bundle(ctx)
 }
 
 /// The `rbd` of the images.

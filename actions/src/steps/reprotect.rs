@@ -72,14 +72,17 @@ fn only_claim(bundle: &Bundle) -> Result<&Claim, StepError> {
 }
 
 /// An object that exists, as it was read.
-type Found = Option<(Object, DynamicObject)>;
+type ExistingObject = Option<(Object, DynamicObject)>;
 
-async fn find(at: Object) -> Result<Found, StepError> {
+async fn find(at: Object) -> Result<ExistingObject, StepError> {
     Ok(at.get().await?.map(|found| (at, found)))
 }
 
 /// The claim of Nexus at a site and its volume, as far as they exist.
-pub(crate) async fn claim_and_volume(client: &kube::Client, bundle: &Bundle) -> Result<(Found, Found), StepError> {
+pub(crate) async fn claim_and_volume(
+    client: &kube::Client,
+    bundle: &Bundle,
+) -> Result<(ExistingObject, ExistingObject), StepError> {
     let claim = find(Object::core(client, &bundle.namespace, CLAIM, &only_claim(bundle)?.claim.name)).await?;
     let volume = match claim.as_ref().and_then(|(_, claim)| claim.data["spec"]["volumeName"].as_str()) {
         Some(name) => find(Object::volume(client, name)).await?,

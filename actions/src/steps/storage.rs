@@ -62,13 +62,13 @@ async fn fitness(pair: &Pair, site: &str, standby: Option<&kube::Client>) -> Res
 /// Checks the images alone.
 pub(crate) async fn images(pair: &Pair, site: &str) -> Result<Vec<String>, String> {
     match pair.storage.rbd() {
-        Some(settings) => Ok(in_other_pools(pair, settings, site, &look_at_images(settings, site).await?)),
+        Some(settings) => Ok(in_other_pools(pair, settings, site, &check_images(settings, site).await?)),
         None => Ok(Vec::new()),
     }
 }
 
 /// The pools of the standby site.
-async fn look_at_images(settings: &Rbd, site: &str) -> Result<Vec<Pool>, String> {
+async fn check_images(settings: &Rbd, site: &str) -> Result<Vec<Pool>, String> {
     let cli = Cli::of(settings);
     for image in &settings.images {
         let seen = cli.info(&ImageName::from(image.as_str())).await;
@@ -154,7 +154,7 @@ pub async fn undo_point(ctx: &Context) -> Result<StepDone, StepError> {
 /// [`StepError`] if it can not be restored now.
 pub async fn mirror_back(ctx: &Context) -> Result<StepDone, StepError> {
     if let Storage::VolumeReplication(settings) = &ctx.pair.storage {
-        volume_replication::no_order_is_left(ctx, settings).await?;
+        volume_replication::refuse_pending_promotion(ctx, settings).await?;
     }
     mirror_back::run(ctx, mirrored(ctx)?).await
 }

@@ -21,7 +21,7 @@ use understudy_core::{
 use crate::support::{context, order, until};
 
 /// A wrapper passes its arguments to the keeper process in this variable.
-pub const KEEPER_ARGS: &str = "UNDERSTUDY_TEST_KEEPER_ARGS";
+pub const SUPERVISOR_ARGS: &str = "UNDERSTUDY_TEST_KEEPER_ARGS";
 
 const OBJECT: u64 = 4 * 1024 * 1024;
 
@@ -104,7 +104,7 @@ impl Lab {
         let program = state.path().join("understudy");
         let me = std::env::current_exe().unwrap();
         let wrapper = format!(
-            "#!/bin/sh\nexport {KEEPER_ARGS}=\"$(printf '%s\\n' \"$@\")\"\nexec '{}' --exact keeper_process --ignored --nocapture\n",
+            "#!/bin/sh\nexport {SUPERVISOR_ARGS}=\"$(printf '%s\\n' \"$@\")\"\nexec '{}' --exact keeper_process --ignored --nocapture\n",
             me.display()
         );
         fs::write(&program, wrapper).unwrap();
@@ -446,9 +446,9 @@ impl Trial<'_> {
 
     pub fn kill_keeper_and_promote(&self, image: usize) {
         let started: Value = serde_json::from_slice(&fs::read(self.folder(image).join("started")).unwrap()).unwrap();
-        let keeper = serde_json::from_value(started["by"].clone()).unwrap();
+        let supervisor = serde_json::from_value(started["by"].clone()).unwrap();
         // Either may have ended by itself meanwhile.
-        for process in [keeper, self.promote_process(image).unwrap()].iter().filter(|process| process.lives()) {
+        for process in [supervisor, self.promote_process(image).unwrap()].iter().filter(|process| process.lives()) {
             let pid = Pid::from_raw(process.pid.try_into().unwrap()).unwrap();
             let _ = kill_process(pid, Signal::KILL);
         }

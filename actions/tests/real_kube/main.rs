@@ -221,9 +221,10 @@ async fn a_frozen_active_site_is_given_up_quickly_and_the_fence_is_unconfirmed()
 async fn a_lease_has_one_holder_at_a_time() {
     let bench = Bench::new("lease").await;
     let lasts = Duration::from_secs(2);
-    let keeper = |holder: &str| LeaseKeeper::new(&bench.b, &bench.name, "understudy-x".into(), holder.into(), lasts);
+    let supervisor =
+        |holder: &str| LeaseKeeper::new(&bench.b, &bench.name, "understudy-x".into(), holder.into(), lasts);
     bench.make_namespace(&bench.b).await;
-    let (one, two) = (keeper("one"), keeper("two"));
+    let (one, two) = (supervisor("one"), supervisor("two"));
 
     assert!(matches!(one.turn().await, Turn::Ours { .. }));
     let began = Instant::now();
@@ -252,11 +253,11 @@ async fn every_object_that_is_shipped_is_one_that_a_real_api_server_takes() {
     assert!(objects.iter().any(|object| object["kind"] == "StatefulSet"), "{} objects", objects.len());
 
     for object in &objects {
-        bench.try_out(object).await.unwrap_or_else(|error| panic!("{error}: {object}"));
+        bench.dry_run_check(object).await.unwrap_or_else(|error| panic!("{error}: {object}"));
     }
     let mut misspelt = objects.iter().find(|object| object["kind"] == "StatefulSet").unwrap().clone();
     misspelt["spec"]["template"]["spec"]["terminationGracePeriod"] = 30.into();
-    let refused = bench.try_out(&misspelt).await.unwrap_err().to_string();
+    let refused = bench.dry_run_check(&misspelt).await.unwrap_err().to_string();
     assert!(refused.contains("terminationGracePeriod"), "a wrong key is not seen: {refused}");
     bench.clear().await;
 }

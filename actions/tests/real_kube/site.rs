@@ -96,7 +96,7 @@ impl Bench {
     }
 
     /// Lets the server of site B check an object in the namespace of this bench, without storing it.
-    pub async fn try_out(&self, object: &Value) -> Result<(), kube::Error> {
+    pub async fn dry_run_check(&self, object: &Value) -> Result<(), kube::Error> {
         let mut object = object.clone();
         let resource = resource_of(&object);
         let api: Api<DynamicObject> = match object["metadata"].get("namespace") {

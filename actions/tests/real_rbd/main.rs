@@ -24,7 +24,7 @@ use support::until;
 #[test]
 #[ignore = "is the keeper process that other tests run"]
 fn keeper_process() {
-    let args = std::env::var(lab::KEEPER_ARGS).expect("other tests run this one as a process");
+    let args = std::env::var(lab::SUPERVISOR_ARGS).expect("other tests run this one as a process");
 
     let code = keeper_main(args.lines().skip(1).map(OsString::from));
 

@@ -16,14 +16,14 @@ use crate::steps::{Gate, check_nonce, detail, failed};
 async fn traffic_is_routed_to_the_standby_and_a_repeat_or_a_restart_changes_nothing() {
     for kind in BOTH {
         let mut proxy = Proxy::start(kind).await;
-        assert_eq!(proxy.leads_to().as_deref(), Some("primary-a"), "{kind:?}");
+        assert_eq!(proxy.points_to().as_deref(), Some("primary-a"), "{kind:?}");
         let settings = proxy.example();
         let gate = Arc::new(Gate::default());
 
         let began = Instant::now();
         let first = detail(switch(&settings.text, Arc::default()).await);
         println!("measured: {kind:?} switched in {:.0?}", began.elapsed());
-        let after = proxy.leads_to();
+        let after = proxy.points_to();
         let second = detail(switch(&settings.text, gate.clone()).await);
         proxy.kill_and_start_again().await;
 
@@ -31,7 +31,7 @@ async fn traffic_is_routed_to_the_standby_and_a_repeat_or_a_restart_changes_noth
         assert_eq!(after.as_deref(), Some("standby-b"), "{kind:?}");
         assert!(second.contains("points to standby-b already"), "{kind:?}: {second}");
         assert_eq!(gate.permits(), 0, "{kind:?}");
-        assert_eq!(proxy.leads_to().as_deref(), Some("standby-b"), "{kind:?} after a restart");
+        assert_eq!(proxy.points_to().as_deref(), Some("standby-b"), "{kind:?} after a restart");
     }
 }
 
@@ -81,7 +81,7 @@ async fn a_hook_takes_no_switch_that_is_signed_with_another_secret_or_with_none(
         assert_eq!(failure, Failure::Permanent, "{kind:?}");
         assert!(message.contains("401") && message.contains("is it the same secret?"), "{kind:?}: {message}");
         assert!(unsigned.ends_with(" 401"), "{kind:?}: {unsigned}");
-        assert_eq!(proxy.leads_to().as_deref(), Some("primary-a"), "{kind:?}");
+        assert_eq!(proxy.points_to().as_deref(), Some("primary-a"), "{kind:?}");
     }
 }
 
@@ -99,7 +99,7 @@ async fn a_proxy_that_points_elsewhere_stops_the_step_before_it_asks_for_a_permi
         assert!(message.contains("points to \"maintenance\", which is neither gz"), "{kind:?}: {message}");
         assert_eq!(gate.permits(), 0, "{kind:?}");
         // Users reach no site, and in particular not the old one.
-        assert_eq!(proxy.leads_to(), None, "{kind:?}");
+        assert_eq!(proxy.points_to(), None, "{kind:?}");
     }
 }
 
@@ -118,7 +118,7 @@ async fn a_second_writer_between_read_and_write_wins_at_the_hook() {
         assert_eq!(failure, Failure::Transient, "{kind:?}: {message}");
         assert!(message.contains("it points to maintenance, and not to primary-a any more"), "{kind:?}: {message}");
         assert_eq!(again.0, Failure::Permanent, "{kind:?}: {}", again.1);
-        assert_eq!(proxy.leads_to(), None, "{kind:?}");
+        assert_eq!(proxy.points_to(), None, "{kind:?}");
     }
 }
 
@@ -137,7 +137,7 @@ async fn a_hook_whose_answer_is_lost_is_unknown_and_the_next_attempt_finds_the_w
 
         assert_eq!(failure, Failure::Unknown, "{kind:?}: {message}");
         assert!(again.contains("standby-b"), "{kind:?}: {again}");
-        assert_eq!(proxy.leads_to().as_deref(), Some("standby-b"), "{kind:?}");
+        assert_eq!(proxy.points_to().as_deref(), Some("standby-b"), "{kind:?}");
     }
 }
 
@@ -170,8 +170,8 @@ async fn a_configuration_that_nginx_refuses_leaves_the_file_and_the_users_where_
 
     assert_eq!(failure, Failure::Unknown, "{message}");
     assert!(message.contains("nginx refused to lead to standby-b"), "{message}");
-    assert_eq!(proxy.leads_to().as_deref(), Some("primary-a"));
-    proxy.mend_its_configuration();
+    assert_eq!(proxy.points_to().as_deref(), Some("primary-a"));
+    proxy.repair_its_configuration();
     proxy.kill_and_start_again().await;
-    assert_eq!(proxy.leads_to().as_deref(), Some("primary-a"), "the file is as it was");
+    assert_eq!(proxy.points_to().as_deref(), Some("primary-a"), "the file is as it was");
 }

@@ -117,7 +117,7 @@ impl Proxy {
 
     async fn answers(&self) {
         let hook = format!("http://{}/route", self.hook_address);
-        let answers = async || (self.leads_to().is_some() && curl(&hook).is_some()).then_some(());
+        let answers = async || (self.points_to().is_some() && curl(&hook).is_some()).then_some(());
         until("the proxy and its hook answer", PATIENCE, answers).await;
     }
 
@@ -128,7 +128,7 @@ impl Proxy {
     }
 
     /// The site that a user reaches.
-    pub fn leads_to(&self) -> Option<String> {
+    pub fn points_to(&self) -> Option<String> {
         curl(&format!("http://{}/", self.users))
     }
 
@@ -184,7 +184,7 @@ impl Proxy {
     }
 
     /// Removes that error.
-    pub fn mend_its_configuration(&self) {
+    pub fn repair_its_configuration(&self) {
         let file = self.files.join("nexus.conf");
         let text = std::fs::read_to_string(&file).unwrap();
         std::fs::write(file, text.replace("\nnonsense;\n", "")).unwrap();

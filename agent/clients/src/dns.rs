@@ -39,7 +39,7 @@ pub enum DnsError {
 
 /// How a query is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Carried {
+pub enum Transport {
     /// Over UDP, and again over TCP if the response is truncated, as resolvers do.
     ByDatagram,
     /// Over TCP, like updates.
@@ -48,7 +48,7 @@ pub enum Carried {
 
 /// A server's answer about the addresses of a name.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Found {
+pub struct Resolution {
     /// All of its addresses, A and AAAA.
     pub addresses: BTreeSet<IpAddr>,
     /// The shortest time to live in the answer.
@@ -63,7 +63,7 @@ pub struct Found {
     pub authoritative: bool,
 }
 
-impl std::fmt::Display for Found {
+impl std::fmt::Display for Resolution {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let mut parts: Vec<String> = self.addresses.iter().map(IpAddr::to_string).collect();
         if let Some(alias) = &self.alias {
@@ -78,7 +78,12 @@ impl std::fmt::Display for Found {
 
 /// Queries `server` for the A and AAAA records of `name`. Both are needed: an overlooked record would still point to
 /// the old site.
-pub async fn look_up(server: SocketAddr, name: &Name, carried: Carried, within: Duration) -> Result<Found, DnsError> {
+pub async fn look_up(
+    server: SocketAddr,
+    name: &Name,
+    carried: Transport,
+    within: Duration,
+) -> Result<Resolution, DnsError> {
     both_families(server, name, carried, None, within).await
 }
 
@@ -89,8 +94,8 @@ pub async fn look_up_signed(
     name: &Name,
     key: &TSigner,
     within: Duration,
-) -> Result<Found, DnsError> {
-    both_families(server, name, Carried::ByTcp, Some(key), within).await
+) -> Result<Resolution, DnsError> {
+    both_families(server, name, Transport::ByTcp, Some(key), within).await
 }
 
 /// Asks `server` by TCP for the records of one type.
@@ -101,17 +106,17 @@ pub async fn records(
     key: Option<&TSigner>,
     within: Duration,
 ) -> Result<Vec<RData>, DnsError> {
-    let answer = ask(server, name, kind, Carried::ByTcp, key, within).await?;
+    let answer = ask(server, name, kind, Transport::ByTcp, key, within).await?;
     Ok(answer.answers.into_iter().filter(|record| record.record_type() == kind).map(|record| record.data).collect())
 }
 
 async fn both_families(
     server: SocketAddr,
     name: &Name,
-    carried: Carried,
+    carried: Transport,
     key: Option<&TSigner>,
     within: Duration,
-) -> Result<Found, DnsError> {
+) -> Result<Resolution, DnsError> {
     let (v4, v6) = tokio::try_join!(
         ask(server, name, RecordType::A, carried, key, within),
         ask(server, name, RecordType::AAAA, carried, key, within),
@@ -120,8 +125,9 @@ async fn both_families(
 }
 
 /// The addresses in both answers about `name`.
-fn found(name: &Name, v4: &Message, v6: &Message) -> Found {
-    let mut found = Found { authoritative: v4.metadata.authoritative && v6.metadata.authoritative, ..Found::default() };
+fn found(name: &Name, v4: &Message, v6: &Message) -> Resolution {
+    let mut found =
+        Resolution { authoritative: v4.metadata.authoritative && v6.metadata.authoritative, ..Resolution::default() };
     for record in v4.answers.iter().chain(&v6.answers) {
         let is_own = record.name == *name;
         match &record.data {
@@ -146,12 +152,12 @@ async fn ask(
     server: SocketAddr,
     name: &Name,
     kind: RecordType,
-    carried: Carried,
+    carried: Transport,
     key: Option<&TSigner>,
     within: Duration,
 ) -> Result<Message, DnsError> {
     let mut question = Message::query();
-    question.metadata.recursion_desired = carried == Carried::ByDatagram;
+    question.metadata.recursion_desired = carried == Transport::ByDatagram;
     question.add_query(Query::query(name.clone(), kind));
     if let Some(key) = key {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
@@ -159,10 +165,10 @@ async fn ask(
     }
     let deadline = Instant::now() + within;
     let mut answer = match carried {
-        Carried::ByDatagram => by_datagram(server, &question, deadline).await?,
-        Carried::ByTcp => by_tcp(server, &question, deadline).await?,
+        Transport::ByDatagram => by_datagram(server, &question, deadline).await?,
+        Transport::ByTcp => by_tcp(server, &question, deadline).await?,
     };
-    if answer.metadata.truncation && carried == Carried::ByDatagram {
+    if answer.metadata.truncation && carried == Transport::ByDatagram {
         answer = by_tcp(server, &question, deadline).await?;
     }
     said_something(server, name, answer)
@@ -183,7 +189,7 @@ fn said_something(server: SocketAddr, name: &Name, answer: Message) -> Result<Me
 }
 
 /// Parses `bytes` as the answer to a query for `name` with that number; for [`crate::fuzzing`].
-pub fn read_whole(server: SocketAddr, name: &Name, number: u16, bytes: &[u8]) -> Result<Found, DnsError> {
+pub fn parse_for_fuzzing(server: SocketAddr, name: &Name, number: u16, bytes: &[u8]) -> Result<Resolution, DnsError> {
     let mut question = Message::query();
     question.metadata.id = number;
     question.add_query(Query::query(name.clone(), RecordType::A));

@@ -24,7 +24,7 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("ceph", "rbd --version", |text| said(rbd::release(text))),
     Boundary::new("ceph", "facts", facts),
     Boundary::new("ceph", "rbd export-diff", of_diff),
-    Boundary::new("nexus", "lists", |body| said(nexus::read_any(body))),
+    Boundary::new("nexus", "lists", |body| said(nexus::parse_any_for_fuzzing(body))),
     Boundary::new("dns", "answer", of_dns),
     Boundary::new("webhook", "complaint of a program", |stderr| Ok(last_words(stderr))),
 ];
@@ -56,6 +56,6 @@ fn of_diff(mut bytes: &[u8]) -> Read {
 fn of_dns(bytes: &[u8]) -> Read {
     let number = bytes.first_chunk().map_or(0, |number| u16::from_be_bytes(*number));
     let name = hickory_proto::rr::Name::from_ascii("nexus.example.net.").map_err(|error| error.to_string())?;
-    let found = dns::read_whole(([192, 0, 2, 53], 53).into(), &name, number, bytes);
+    let found = dns::parse_for_fuzzing(([192, 0, 2, 53], 53).into(), &name, number, bytes);
     said(found)
 }

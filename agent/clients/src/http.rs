@@ -17,7 +17,7 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Proxy, RequestBuilder};
 use tokio::time::{Instant, timeout_at};
-use understudy_config::{ConnectTo, HttpLook, Place, Webhook};
+use understudy_config::{ConnectTo, HttpProbe, Place, Webhook};
 use url::{Host, Url};
 
 use self::secrets::Secrets;
@@ -89,8 +89,8 @@ impl<'a> From<&'a Place> for Reach<'a> {
     }
 }
 
-impl<'a> From<&'a HttpLook> for Reach<'a> {
-    fn from(look: &'a HttpLook) -> Self {
+impl<'a> From<&'a HttpProbe> for Reach<'a> {
+    fn from(look: &'a HttpProbe) -> Self {
         Self { url: &look.url, connect_to: look.connect_to, ca: look.ca.as_deref(), proxy: None }
     }
 }

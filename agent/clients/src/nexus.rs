@@ -59,7 +59,7 @@ const UI_STATE: &str = "service/extdirect/poll/rapture_State_get";
 
 /// Which server responded, according to the `Server` header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Whose {
+pub enum Responder {
     Nexus,
     /// The web server of a Nexus that is stopping.
     Jetty,
@@ -67,13 +67,13 @@ pub enum Whose {
     Other,
 }
 
-impl Whose {
+impl Responder {
     #[must_use]
     pub fn of(server: &str) -> Self {
         match server {
-            server if server.starts_with(NAME) => Whose::Nexus,
-            server if server.starts_with("Jetty(") => Whose::Jetty,
-            _ => Whose::Other,
+            server if server.starts_with(NAME) => Responder::Nexus,
+            server if server.starts_with("Jetty(") => Responder::Jetty,
+            _ => Responder::Other,
         }
     }
 }
@@ -255,7 +255,7 @@ struct FileStore {
 
 /// Metadata of the file at a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Known {
+pub struct FileInfo {
     /// Hexadecimal, if Nexus reports it.
     pub sha1: Option<String>,
     pub last_modified: Option<jiff::Timestamp>,
@@ -396,12 +396,12 @@ impl NexusApi {
     }
 
     /// Metadata of the file at `REPOSITORY/PATH`, if it exists.
-    pub async fn known(&self, artifact: &str) -> Result<Option<Known>, NexusError> {
+    pub async fn known(&self, artifact: &str) -> Result<Option<FileInfo>, NexusError> {
         let answer = self.call(artifact, self.of_artifact(Method::HEAD, artifact), LONGEST_ANSWER).await;
         let Some(answer) = unless(StatusCode::NOT_FOUND, answer)? else { return Ok(None) };
         let tag = answer.headers.get(ETAG).and_then(|value| value.to_str().ok());
         let sha1 = tag.map(|tag| tag.trim_matches('"').to_owned()).filter(|tag| is_sha1(tag));
-        Ok(Some(Known { sha1, last_modified: time_in(&answer.headers, LAST_MODIFIED) }))
+        Ok(Some(FileInfo { sha1, last_modified: time_in(&answer.headers, LAST_MODIFIED) }))
     }
 
     /// Downloads `REPOSITORY/PATH` completely, at most `limit` bytes, and computes its digest.
@@ -577,7 +577,7 @@ fn understood<T: DeserializeOwned>(what: &str, body: &[u8]) -> Result<T, NexusEr
 }
 
 /// Parses `body` as each of the used answers; for [`crate::fuzzing`].
-pub fn read_any(body: &[u8]) -> Result<String, NexusError> {
+pub fn parse_any_for_fuzzing(body: &[u8]) -> Result<String, NexusError> {
     fn read<T: DeserializeOwned + std::fmt::Debug>(what: &str, body: &[u8]) -> Result<String, NexusError> {
         understood::<T>(what, body).map(|value| format!("{value:?}"))
     }
@@ -612,7 +612,7 @@ fn is_sha1(tag: &str) -> bool {
 const NAME: &str = "Nexus/";
 
 fn names_nexus(headers: &HeaderMap) -> bool {
-    Whose::of(server(headers)) == Whose::Nexus
+    Responder::of(server(headers)) == Responder::Nexus
 }
 
 fn server(headers: &HeaderMap) -> &str {

@@ -37,7 +37,8 @@ pub fn trust(ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
     let mut config = match ca {
         Some(path) => {
-            let known = Known::of(path).map_err(|why| TlsError::Roots { path: path.into(), why: why.to_string() })?;
+            let known =
+                PinnedRoots::of(path).map_err(|why| TlsError::Roots { path: path.into(), why: why.to_string() })?;
             config.dangerous().with_custom_certificate_verifier(Arc::new(known))
         }
         None => config.with_platform_verifier()?,
@@ -84,12 +85,12 @@ pub fn provider() -> Arc<CryptoProvider> {
 /// Trusts certificates that are signed by those in a file, and also those in the file itself. Many servers use a
 /// self-signed certificate that `openssl req -x509` has marked as a CA.
 #[derive(Debug)]
-struct Known {
+struct PinnedRoots {
     by_roots: Arc<WebPkiServerVerifier>,
     themselves: Vec<CertificateDer<'static>>,
 }
 
-impl Known {
+impl PinnedRoots {
     fn of(path: &Path) -> Result<Self, Box<dyn std::error::Error>> {
         let mut pem = Vec::new();
         if std::fs::File::open(path)?.take(LONGEST_FILE + 1).read_to_end(&mut pem)? as u64 > LONGEST_FILE {
@@ -111,7 +112,7 @@ impl Known {
     }
 }
 
-impl ServerCertVerifier for Known {
+impl ServerCertVerifier for PinnedRoots {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,

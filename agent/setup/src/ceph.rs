@@ -35,13 +35,13 @@ pub struct Ceph {
     /// Where the login was found.
     pub from: String,
     /// The temporary files with the login from the cluster. They are deleted on drop.
-    _found: Option<Scratch>,
+    _found: Option<TempDir>,
 }
 
 /// A temporary directory that only its owner can read.
-struct Scratch(PathBuf);
+struct TempDir(PathBuf);
 
-impl Drop for Scratch {
+impl Drop for TempDir {
     fn drop(&mut self) {
         // The command is ending, so an error cannot be handled.
         drop(std::fs::remove_dir_all(&self.0));
@@ -70,7 +70,7 @@ impl Ceph {
         let secret = cluster.get(&format!("{core}/secrets/rook-ceph-mon")).await?.unwrap_or_default();
         let map = cluster.get(&format!("{core}/configmaps/rook-ceph-mon-endpoints")).await?.unwrap_or_default();
         let Some((conf, keyring)) = files_of_rook(&secret, &map) else { return Ok(None) };
-        let scratch = Scratch(std::env::temp_dir().join(format!("understudy-{}", uuid::Uuid::new_v4())));
+        let scratch = TempDir(std::env::temp_dir().join(format!("understudy-{}", uuid::Uuid::new_v4())));
         crate::folder::make_private(&scratch.0)?;
         let (conf_path, keyring_path) = (scratch.0.join("ceph.conf"), scratch.0.join("keyring"));
         std::fs::write(&conf_path, conf)?;

@@ -10,17 +10,17 @@ mod ceph;
 mod cluster;
 mod folder;
 mod names;
-mod orders;
+mod offline;
 mod pod;
 mod published;
+mod rbac;
 mod receivers;
-mod rights;
 mod route;
 mod settings;
+mod site_accounts;
 mod sites;
 mod takeover;
 mod tsig;
-mod unseen;
 mod workload;
 
 use std::collections::BTreeSet;
@@ -38,7 +38,7 @@ use self::account::Login;
 use self::ask::Person;
 use self::folder::{Folder, Put};
 pub use self::route::RouteKind;
-use self::route::{Offered, Route};
+use self::route::{Route, RouteOptions};
 use self::settings::Settings;
 use self::sites::Site;
 use self::takeover::Takeover;
@@ -117,7 +117,7 @@ impl Wanted {
 }
 
 /// What was written.
-pub struct Made {
+pub struct Output {
     /// The settings at the standby site.
     pub settings: PathBuf,
     /// What the user still has to do, one sentence for each item.
@@ -129,17 +129,17 @@ pub struct Made {
 ///
 /// # Errors
 /// If the active site has no Nexus, or files can not be written.
-pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> Result<Made> {
+pub async fn set_up(mut wanted: Wanted, prompter: &Person, say: &dyn Fn(&str)) -> Result<Output> {
     let mut missing = Vec::new();
     let (active, standby) = futures::join!(Site::open(&wanted.active), Site::open(&wanted.standby));
     let active = match active {
         Ok(active) => active,
-        Err(why) => return unseen::set_up(wanted, person, &why, say).await,
+        Err(why) => return offline::set_up(wanted, prompter, &why, say).await,
     };
     let standby =
         standby.inspect_err(|error| missing.push(format!("{} is out of reach: {error:#}", wanted.standby.name))).ok();
 
-    let workload = choose(&active, &wanted, person).await?;
+    let workload = choose(&active, &wanted, prompter).await?;
     let resource = format!("{}/{}", workload.namespace, workload.name);
     say(&format!(
         "Nexus        {resource} ({} at {})",
@@ -162,20 +162,20 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
         wanted.active.address = address_of_active(&place, &public).await;
     }
     let new_endpoint = format!("{}/understudy-{}", workload.namespace, workload.name);
-    let mut offered = Offered { other_hosts, new_endpoint, ..Offered::default() };
+    let mut offered = RouteOptions { other_hosts, new_endpoint, ..RouteOptions::default() };
     if let Some(standby) = &standby {
-        offered.look_at(standby).await;
+        offered.inspect(standby).await;
     }
-    let route = ask(&mut wanted, &host, &offered, person, &mut missing, say).await?;
+    let route = ask(&mut wanted, &host, &offered, prompter, &mut missing, say).await?;
     let sites: Vec<&Site> = [Some(&active), standby.as_ref()].into_iter().flatten().collect();
-    let mut accounts = orders::Accounts::of(&sites, &workload)?;
+    let mut accounts = site_accounts::Accounts::of(&sites, &workload)?;
     accounts.allow_route(&wanted.standby.name, &route.objects());
     wanted.apply = wanted.apply || {
         accounts.lines().iter().for_each(|line| say(line));
-        person.agrees("Make these accounts and rights now?")?
+        prompter.agrees("Make these accounts and rights now?")?
     };
     if wanted.drill.is_none() && takeover.no_clone.is_none() {
-        wanted.drill = Some(person.agrees(&format!(
+        wanted.drill = Some(prompter.agrees(&format!(
             "A drill starts an isolated copy of Nexus at {}, checks it and removes it. Run the first one as soon as the daemon \
              has started?",
             wanted.standby.name
@@ -210,7 +210,7 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
     leave_endpoint(&route, &wanted)?;
     missing.sort();
     missing.dedup();
-    Ok(Made { settings: folders[1].path.join("understudy.yaml"), missing })
+    Ok(Output { settings: folders[1].path.join("understudy.yaml"), missing })
 }
 
 /// Prompts for what cannot be discovered: addresses, the route and the receivers. Unanswered items are listed as
@@ -218,14 +218,14 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, say: &dyn Fn(&str)) -> 
 async fn ask(
     wanted: &mut Wanted,
     host: &str,
-    offered: &Offered,
-    person: &Person,
+    offered: &RouteOptions,
+    prompter: &Person,
     missing: &mut Vec<String>,
     say: &dyn Fn(&str),
 ) -> Result<Route> {
     for access in [&mut wanted.active, &mut wanted.standby] {
         if access.address.is_none() {
-            let answer = person.text(&format!("The IP address of Nexus at {} itself", access.name))?;
+            let answer = prompter.text(&format!("The IP address of Nexus at {} itself", access.name))?;
             access.address = answer.map(|answer| answer.parse()).transpose().context("this is no IP address")?;
         }
         match access.address {
@@ -233,10 +233,10 @@ async fn ask(
             None => missing.push(format!("the address of Nexus at {0}: use --address {0}=IP", access.name)),
         }
     }
-    let route = route::choose(host, offered, wanted, person, missing, say).await?;
+    let route = route::choose(host, offered, wanted, prompter, missing, say).await?;
     if wanted.notify.is_empty() {
         let answer =
-            person.text("The URL of Alertmanager, of a chat room's webhook or of another webhook, for alerts")?;
+            prompter.text("The URL of Alertmanager, of a chat room's webhook or of another webhook, for alerts")?;
         wanted.notify.extend(answer.map(|url| url.parse()).transpose()?);
     }
     if wanted.notify.is_empty() {
@@ -261,7 +261,7 @@ fn write(folder: &Folder, own: &Settings, wanted: &Wanted, tsig: Option<&Key>, s
     Ok(())
 }
 
-async fn choose(active: &Site, wanted: &Wanted, person: &Person) -> Result<Workload> {
+async fn choose(active: &Site, wanted: &Wanted, prompter: &Person) -> Result<Workload> {
     let mut all = workload::all(&active.cluster).await?;
     let names: Vec<String> = all.iter().map(|one| format!("{}/{}", one.namespace, one.name)).collect();
     let chosen = match (&wanted.nexus, &names[..]) {
@@ -274,7 +274,9 @@ async fn choose(active: &Site, wanted: &Wanted, person: &Person) -> Result<Workl
             None => bail!("no Nexus {name} at {}: there is {}", active.name, names.join(", ")),
         },
         (None, [_]) => 0,
-        (None, _) => person.choice(&format!("{} has several Nexus", active.name), &names, "--nexus NAMESPACE/NAME")?,
+        (None, _) => {
+            prompter.choice(&format!("{} has several Nexus", active.name), &names, "--nexus NAMESPACE/NAME")?
+        }
     };
     Ok(all.swap_remove(chosen))
 }

@@ -69,7 +69,7 @@ impl Pod {
     pub fn starts_within(&self) -> Duration {
         let nexus = self.nexus();
         let probes = ["startupProbe", "readinessProbe"].into_iter().filter_map(|name| nexus.get(name));
-        BEFORE_START.max(self.init_took() * SLOWER) + probes.map(patience).sum::<Duration>()
+        BEFORE_START.max(self.init_took() * SLOWER) + probes.map(time_limit).sum::<Duration>()
     }
 
     /// How long its init containers ran at its last start.
@@ -86,7 +86,7 @@ impl Pod {
 }
 
 /// How long a probe may fail.
-fn patience(probe: &Value) -> Duration {
+fn time_limit(probe: &Value) -> Duration {
     let field = |name: &str, default: u64| probe[name].as_u64().unwrap_or(default);
     let each = field("periodSeconds", 10).max(field("timeoutSeconds", 1));
     Duration::from_secs(field("initialDelaySeconds", 0) + each * field("failureThreshold", 3))

@@ -16,7 +16,7 @@ use crate::Wanted;
 use crate::ask::Person;
 use crate::names::{self, Records};
 use crate::pod::items;
-use crate::settings::{DnsUpdate, How, Target};
+use crate::settings::{DnsUpdate, Method, Target};
 use crate::sites::Site;
 use crate::tsig::Key;
 
@@ -48,7 +48,7 @@ impl FromStr for RouteKind {
 
 /// What the clusters offer for the route.
 #[derive(Default)]
-pub struct Offered {
+pub struct RouteOptions {
     /// The host names of Nexus beside the public one.
     pub other_hosts: BTreeSet<String>,
     /// `NAMESPACE/NAME` for a new DNSEndpoint.
@@ -59,9 +59,9 @@ pub struct Offered {
     pub endpoints: BTreeMap<String, String>,
 }
 
-impl Offered {
+impl RouteOptions {
     /// Adds what the standby site has.
-    pub async fn look_at(&mut self, standby: &Site) {
+    pub async fn inspect(&mut self, standby: &Site) {
         self.external_dns.clone_from(&standby.external_dns);
         // Without the right to list them, a new one is proposed.
         for object in standby.cluster.list("/apis/externaldns.k8s.io/v1alpha1/dnsendpoints").await.unwrap_or_default() {
@@ -87,8 +87,8 @@ impl Route {
     /// The DNSEndpoints that it switches, as `NAMESPACE/NAME`.
     pub fn objects(&self) -> BTreeSet<&str> {
         let objects = self.targets.iter().filter_map(|target| match &target.how {
-            How::DnsEndpoint { object } => Some(object.as_str()),
-            How::DnsUpdate(_) | How::ExternalDns { .. } => None,
+            Method::DnsEndpoint { object } => Some(object.as_str()),
+            Method::DnsUpdate(_) | Method::ExternalDns { .. } => None,
         });
         objects.collect()
     }
@@ -100,16 +100,16 @@ impl Route {
 /// If an answer or the key cannot be used.
 pub async fn choose(
     host: &str,
-    offered: &Offered,
+    offered: &RouteOptions,
     wanted: &Wanted,
-    person: &Person,
+    prompter: &Person,
     missing: &mut Vec<String>,
     say: &dyn Fn(&str),
 ) -> Result<Route> {
     let (active, standby) = (&wanted.active.name, &wanted.standby.name);
     let is_name = host.parse::<IpAddr>().is_err() && !host.starts_with('[');
     let primary = if is_name { primary_of(host, wanted).await } else { None };
-    let kind = if is_name { kind(host, primary.as_ref(), offered, wanted, person, say)? } else { RouteKind::Later };
+    let kind = if is_name { kind(host, primary.as_ref(), offered, wanted, prompter, say)? } else { RouteKind::Later };
     let mut route = Route::default();
     if kind == RouteKind::Later || (kind == RouteKind::DnsUpdate && primary.is_none()) {
         let server = if kind == RouteKind::Later { "--route KIND" } else { "--dns-server IP" };
@@ -122,7 +122,7 @@ pub async fn choose(
         return Ok(route);
     }
     if kind == RouteKind::DnsUpdate {
-        route.key = key(wanted, person)?;
+        route.key = key(wanted, prompter)?;
         if route.key.is_none() {
             missing.push(
                 "the key for DNS updates: use --tsig FILE, or write it into secrets/tsig in both directories".into(),
@@ -133,7 +133,7 @@ pub async fn choose(
     for other in &offered.other_hosts {
         now.push((other, names::records(other, wanted.dns_server).await));
     }
-    let to = route_to(&now[0], wanted, person)?;
+    let to = route_to(&now[0], wanted, prompter)?;
     let addresses = [wanted.active.address, wanted.standby.address];
     let mut endpoints = Vec::new();
     for (name, records) in &now {
@@ -153,7 +153,7 @@ pub async fn choose(
                 let by = format!("in the zone {zone}, changed at {server}");
                 let (key_name, algorithm) =
                     route.key.as_ref().map_or((None, None), |key| (key.name.clone(), key.algorithm.clone()));
-                (How::DnsUpdate(DnsUpdate { server, zone, key_name, algorithm }), by)
+                (Method::DnsUpdate(DnsUpdate { server, zone, key_name, algorithm }), by)
             }
             RouteKind::DnsEndpoint => {
                 if let Some(both) = values.take_if(|both| both.iter().any(has_two_families)) {
@@ -168,14 +168,14 @@ pub async fn choose(
                     endpoints.extend(from.map(|from| endpoint(name, &from)));
                 }
                 let by = format!("by the DNSEndpoint {object} at {standby}");
-                (How::DnsEndpoint { object }, by)
+                (Method::DnsEndpoint { object }, by)
             }
             RouteKind::ExternalDns | RouteKind::Later => {
                 let url = wanted
                     .external_dns
                     .as_ref()
                     .map_or("http://127.0.0.1:8888", |url| url.as_str().trim_end_matches('/'));
-                (How::ExternalDns { url: url.into() }, format!("by the provider of external-dns at {url}"))
+                (Method::ExternalDns { url: url.into() }, format!("by the provider of external-dns at {url}"))
             }
         };
         say(&format!("name         {name} {by}"));
@@ -203,9 +203,9 @@ async fn primary_of(host: &str, wanted: &Wanted) -> Option<(String, IpAddr)> {
 fn kind(
     host: &str,
     primary: Option<&(String, IpAddr)>,
-    offered: &Offered,
+    offered: &RouteOptions,
     wanted: &Wanted,
-    person: &Person,
+    prompter: &Person,
     say: &dyn Fn(&str),
 ) -> Result<RouteKind> {
     let by_flags = wanted.external_dns.as_ref().map(|_| RouteKind::ExternalDns);
@@ -222,16 +222,16 @@ fn kind(
         say(&format!("route        dns-endpoint: external-dns {name} at {site} publishes it to {provider}{needs}"));
     }
     let usual = if primary.is_some() { "dns-update" } else { "later" };
-    let answer = person.text(&format!(
+    let answer = prompter.text(&format!(
         "How is {host} switched? dns-update, dns-endpoint, external-dns (its provider beside the daemon, for cloud DNS) or later [{usual}]"
     ))?;
     answer.as_deref().unwrap_or(usual).parse().map_err(|why| anyhow!("unknown kind of route: {why}"))
 }
 
-fn key(wanted: &Wanted, person: &Person) -> Result<Option<Key>> {
+fn key(wanted: &Wanted, prompter: &Person) -> Result<Option<Key>> {
     let file = match &wanted.tsig {
         Some(file) => Some(file.clone()),
-        None => person.text("The file with the TSIG key for DNS updates")?.map(PathBuf::from),
+        None => prompter.text("The file with the TSIG key for DNS updates")?.map(PathBuf::from),
     };
     let key = file.map(|file| {
         let text = std::fs::read_to_string(&file).with_context(|| format!("{} cannot be read", file.display()))?;
@@ -242,11 +242,11 @@ fn key(wanted: &Wanted, person: &Person) -> Result<Option<Key>> {
 
 /// The records for the standby site, if they are not just its address. The user is prompted only if the name has more
 /// than one address record.
-fn route_to((host, now): &(&str, Records), wanted: &Wanted, person: &Person) -> Result<Option<Destination>> {
+fn route_to((host, now): &(&str, Records), wanted: &Wanted, prompter: &Person) -> Result<Option<Destination>> {
     if wanted.route_to.is_some() || (now.alias.is_none() && now.addresses.len() < 2) {
         return Ok(wanted.route_to.clone());
     }
-    let answer = person.text(&format!(
+    let answer = prompter.text(&format!(
         "{host} points to {} now. The host name or the addresses that it should point to at {} [the address of Nexus there]",
         now.own(),
         wanted.standby.name

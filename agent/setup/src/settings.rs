@@ -29,7 +29,7 @@ pub struct DnsUpdate {
 
 /// How a name is switched.
 #[derive(Debug, Clone)]
-pub enum How {
+pub enum Method {
     DnsUpdate(DnsUpdate),
     /// `NAMESPACE/NAME`, at the standby site.
     DnsEndpoint {
@@ -43,7 +43,7 @@ pub enum How {
 /// One target of the route.
 #[derive(Debug, Clone)]
 pub struct Target {
-    pub how: How,
+    pub how: Method,
     /// None for the public name.
     pub name: Option<String>,
     /// The records of the active and the standby site, unless they are the addresses of `sites`.
@@ -114,7 +114,7 @@ impl Settings {
             if self.here == *standby { [0, 1] } else { [1, 0] }.map(|n| values.as_ref().map(|both| &both[n]));
         let name = ("name", name.as_deref().map(quoted));
         let (kind, with) = match how {
-            How::DnsUpdate(DnsUpdate { server, zone, key_name, algorithm }) => {
+            Method::DnsUpdate(DnsUpdate { server, zone, key_name, algorithm }) => {
                 let list = |records: &Destination| {
                     let values: Vec<String> = records.values().iter().map(|value| quoted(&value.to_string())).collect();
                     format!("[{}]", values.join(", "))
@@ -131,11 +131,11 @@ impl Settings {
                 ]);
                 return format!("{{ dns_update: {} }}", update.unwrap_or_default());
             }
-            How::DnsEndpoint { object } => {
+            Method::DnsEndpoint { object } => {
                 let (kind, object) = (("kind", Some("DNSEndpoint".into())), ("object", Some(quoted(object))));
                 ("kubernetes", map(&[kind, object, ("cluster", Some(quoted(standby))), name]))
             }
-            How::ExternalDns { url } => ("external_dns", map(&[("url", Some(quoted(url))), name])),
+            Method::ExternalDns { url } => ("external_dns", map(&[("url", Some(quoted(url))), name])),
         };
         let text = |records: &Destination| quoted(&records.to_string());
         let switch =
@@ -251,9 +251,9 @@ mod tests {
     use crate::pod::tests::pod;
     use crate::takeover::tests::{resource, volume};
 
-    fn by_update() -> How {
+    fn by_update() -> Method {
         let (server, zone) = ("10.0.0.53".parse().unwrap(), "example.net".into());
-        How::DnsUpdate(DnsUpdate { server, zone, key_name: None, algorithm: None })
+        Method::DnsUpdate(DnsUpdate { server, zone, key_name: None, algorithm: None })
     }
 
     fn settings() -> Settings {
@@ -298,8 +298,8 @@ mod tests {
 
     #[test]
     fn each_kind_of_route_is_valid_at_both_sites_and_points_to_the_site_of_its_file() {
-        let endpoint = How::DnsEndpoint { object: "nexus-dr/understudy-nexus".into() };
-        for how in [by_update(), endpoint, How::ExternalDns { url: "http://127.0.0.1:8888".into() }] {
+        let endpoint = Method::DnsEndpoint { object: "nexus-dr/understudy-nexus".into() };
+        for how in [by_update(), endpoint, Method::ExternalDns { url: "http://127.0.0.1:8888".into() }] {
             let values = Some(["lb-gz.example.org", "10.2.0.20, 10.2.0.21"].map(|site| site.parse().unwrap()));
             let docker = Target { how: how.clone(), name: Some("docker.example.net".into()), values };
             let route = vec![Target { how, name: None, values: None }, docker];

@@ -70,7 +70,7 @@ impl Address {
     }
 
     /// Where a probe connects to, if its own settings say so.
-    pub(super) fn of_look(look: &Look) -> Option<Self> {
+    pub(super) fn of_probe_kind(look: &Look) -> Option<Self> {
         match look {
             Look::Http(http) => Self::of_target(&http.url, http.connect_to),
             Look::Tcp(tcp) => Self::of_text(&tcp.address),

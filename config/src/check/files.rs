@@ -14,7 +14,7 @@ use super::lint::{Lint, probes, storage_hooks, targets};
 use super::result::{CheckResult, Severity};
 use crate::host::kubeconfig::Kubeconfig;
 use crate::{
-    Cluster, CommandHook, Config, Hook, Key, Look, Notify, Pair, Program, Quiesce, Room, RouteTarget, SecretError,
+    ChatRoom, Cluster, CommandHook, Config, Hook, Key, Look, Notify, Pair, Program, Quiesce, RouteTarget, SecretError,
     SecretRef, Takeover, Webhook,
 };
 
@@ -36,7 +36,7 @@ pub fn check_failover_files(pair: &Pair, at: &Key) -> Vec<CheckResult> {
 struct Files {
     faults: Vec<CheckResult>,
     /// Many settings may name the same file. It is reported once.
-    looked_at: BTreeSet<(&'static str, PathBuf)>,
+    checked: BTreeSet<(&'static str, PathBuf)>,
     commands: Vec<(Key, Vec<String>)>,
 }
 
@@ -46,8 +46,8 @@ impl Files {
     }
 
     /// Whether `path` has not been checked for this purpose yet.
-    fn first_look(&mut self, what: &'static str, path: impl Into<PathBuf>) -> bool {
-        self.looked_at.insert((what, path.into()))
+    fn is_unchecked(&mut self, what: &'static str, path: impl Into<PathBuf>) -> bool {
+        self.checked.insert((what, path.into()))
     }
 }
 
@@ -56,11 +56,11 @@ pub(super) fn check(lint: &mut Lint<'_>) {
     check_all(&mut files, lint.config());
     files.commands.iter().for_each(|(key, command)| super::trust::program(lint, command, key));
     files.faults.into_iter().for_each(|fault| lint.push(fault));
-    say_once(lint);
+    report_once(lint);
 }
 
 /// Reports a missing file once, at the first setting that names it.
-fn say_once(lint: &mut Lint<'_>) {
+fn report_once(lint: &mut Lint<'_>) {
     let mut said = BTreeSet::new();
     lint.found.retain(|(_, finding)| {
         let of_a_file = finding.message.starts_with(SECRET) || finding.message.starts_with(FILE);
@@ -143,7 +143,7 @@ fn receiver(files: &mut Files, notify: &Notify, at: &Key) {
     }
 }
 
-fn room(files: &mut Files, room: &Room, at: &Key) {
+fn room(files: &mut Files, room: &ChatRoom, at: &Key) {
     let url = at.key("url");
     if let Some(found) = read(files, "address", &room.url, &url)
         && !found.expose_secret().parse::<url::Url>().is_ok_and(|url| matches!(url.scheme(), "http" | "https"))
@@ -273,7 +273,7 @@ fn secret(files: &mut Files, reference: &SecretRef, key: &Key) {
 
 /// The secret, if it can be read and has not been checked for this purpose yet.
 fn read(files: &mut Files, what: &'static str, reference: &SecretRef, key: &Key) -> Option<SecretString> {
-    if !files.first_look(what, reference.to_string()) {
+    if !files.is_unchecked(what, reference.to_string()) {
         return None;
     }
     let error = match reference.read() {
@@ -299,7 +299,7 @@ fn read(files: &mut Files, what: &'static str, reference: &SecretRef, key: &Key)
 }
 
 fn pem(files: &mut Files, path: &Path, what: &'static str, key: &Key) {
-    if !files.first_look(what, path) {
+    if !files.is_unchecked(what, path) {
         return;
     }
     match crate::yaml::text::read_bounded(path, MAX_PEM_BYTES) {
@@ -313,7 +313,7 @@ fn pem(files: &mut Files, path: &Path, what: &'static str, key: &Key) {
 }
 
 fn readable(files: &mut Files, path: &Path, key: &Key) {
-    if files.first_look("readable", path)
+    if files.is_unchecked("readable", path)
         && let Err(error) = std::fs::File::open(path)
     {
         can_not_read(files, path, &error, key);
@@ -326,7 +326,7 @@ fn can_not_read(files: &mut Files, path: &Path, error: &std::io::Error, key: &Ke
 }
 
 fn private(files: &mut Files, path: &Path, key: &Key) {
-    if files.first_look("private", path) && world_accessible(path) {
+    if files.is_unchecked("private", path) && world_accessible(path) {
         let message = format!("{SECRET}{} may be read by everybody on this machine", path.display());
         files.error(key, message, format!("run chmod o-rwx {}, and change the key", path.display()));
     }
@@ -341,7 +341,7 @@ fn world_accessible(path: &Path) -> bool {
 fn program(files: &mut Files, command: &[String], key: &Key) {
     files.commands.push((key.clone(), command.to_vec()));
     let Some(program) = command.first().filter(|program| program.contains('/')) else { return };
-    if !files.first_look("program", program) {
+    if !files.is_unchecked("program", program) {
         return;
     }
     match std::fs::metadata(program) {

@@ -7,7 +7,9 @@ use understudy_core::Purpose;
 use super::address::Address;
 use super::result::{CheckResult, Severity};
 use crate::host::kubeconfig::Kubeconfig;
-use crate::{Cluster, Config, DnsUpdate, Hook, Key, Loaded, Pair, Position, Probe, RouteTarget, Span, Storage, Which};
+use crate::{
+    Cluster, Config, DnsUpdate, Hook, Key, Loaded, Pair, Position, Probe, RouteTarget, Span, Storage, WhichCluster,
+};
 
 /// The settings, and the results so far.
 pub(super) struct Lint<'a> {
@@ -45,24 +47,24 @@ impl<'a> Lint<'a> {
     }
 
     /// The name of the site of a cluster.
-    pub(super) fn site(&self, which: Which) -> &'a str {
-        if which == Which::Primary { self.active() } else { self.standby() }
+    pub(super) fn site(&self, which: WhichCluster) -> &'a str {
+        if which == WhichCluster::Primary { self.active() } else { self.standby() }
     }
 
     /// The address of a cluster's API server, if a kubeconfig gives it.
-    pub(super) fn api_server(&self, which: Which) -> Option<Address> {
+    pub(super) fn api_server(&self, which: WhichCluster) -> Option<Address> {
         Address::of_url(&self.kubeconfig(which)?.server)
     }
 
     /// The proxy for a cluster's API server.
-    pub(super) fn proxy(&self, which: Which) -> Option<Address> {
+    pub(super) fn proxy(&self, which: WhichCluster) -> Option<Address> {
         Address::of_url(self.kubeconfig(which)?.proxy.as_ref()?)
     }
 
-    fn kubeconfig(&self, which: Which) -> Option<&Kubeconfig> {
+    fn kubeconfig(&self, which: WhichCluster) -> Option<&Kubeconfig> {
         match which {
-            Which::Primary => self.primary.as_ref(),
-            Which::Standby => self.standby.as_ref(),
+            WhichCluster::Primary => self.primary.as_ref(),
+            WhichCluster::Standby => self.standby.as_ref(),
         }
     }
 
@@ -100,9 +102,9 @@ impl<'a> Lint<'a> {
     }
 
     /// Checks that the cluster which the setting `key` needs is configured.
-    pub(super) fn needs_cluster(&mut self, key: &Key, which: Which) {
+    pub(super) fn needs_cluster(&mut self, key: &Key, which: WhichCluster) {
         let clusters = &self.config().clusters;
-        let cluster = if which == Which::Primary { &clusters.primary } else { &clusters.standby };
+        let cluster = if which == WhichCluster::Primary { &clusters.primary } else { &clusters.standby };
         if cluster.is_none() {
             let message = format!("the settings do not say how to reach the cluster of {}", self.site(which));
             self.error(key, message, format!("add clusters: {{ {}: {{ kubeconfig: PATH }} }}", which.name()));
@@ -126,10 +128,10 @@ impl<'a> Lint<'a> {
 }
 
 /// The probes of the pair at `at`, each with its key and the site that it probes.
-pub(super) fn probes<'a>(pair: &'a Pair, at: &Key) -> impl Iterator<Item = (&'a Probe, Key, Which)> {
-    let of_active = at.key("probes").each(&pair.probes).map(|(probe, key)| (probe, key, Which::Primary));
+pub(super) fn probes<'a>(pair: &'a Pair, at: &Key) -> impl Iterator<Item = (&'a Probe, Key, WhichCluster)> {
+    let of_active = at.key("probes").each(&pair.probes).map(|(probe, key)| (probe, key, WhichCluster::Primary));
     let of_standby = at.key("standby_probes").each(&pair.standby_probes);
-    of_active.chain(of_standby.map(|(probe, key)| (probe, key, Which::Standby)))
+    of_active.chain(of_standby.map(|(probe, key)| (probe, key, WhichCluster::Standby)))
 }
 
 /// The targets of its route, each with the key of its kind.

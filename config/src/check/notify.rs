@@ -4,7 +4,7 @@ use understudy_core::{Mode, Purpose};
 
 use super::lint::Lint;
 use super::{url, webhook};
-use crate::{Alertmanager, ChatService, EventName, Key, Notify, Pair, Program, Receiver, Room, Span};
+use crate::{Alertmanager, ChatRoom, ChatService, EventName, Key, Notify, Pair, Program, Receiver, Span};
 
 /// An alert that is not repeated ends after 15 minutes: two repetitions in a row may fail.
 const LONGEST_REPEAT: Span = Span::secs(300);
@@ -90,7 +90,7 @@ fn check_receiver(lint: &mut Lint<'_>, notify: &Notify, at: &Key) {
     }
 }
 
-fn check_room(lint: &mut Lint<'_>, service: ChatService, room: &Room, at: &Key) {
+fn check_room(lint: &mut Lint<'_>, service: ChatService, room: &ChatRoom, at: &Key) {
     room.proxy.iter().for_each(|proxy| webhook::check_proxy(lint, proxy, &at.key("proxy")));
     if room.secret.is_some() && !service.is_signed() {
         lint.error(&at.key("secret"), "this service knows no signing secret", "remove the key");

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use super::address::Address;
 use super::lint::{Lint, probes};
-use crate::{COPY_AGE, Key, Look, NexusLook, Pair, Probe, Span, Which};
+use crate::{COPY_AGE, Key, Look, NexusAspect, Pair, Probe, Span, WhichCluster};
 
 /// The first SYN is retransmitted after this time (RFC 6298, section 2.1). With a shorter timeout, one lost packet is a
 /// failure.
 const SYN_AGAIN: Duration = Duration::from_secs(1);
 
 /// The timing that every kind of probe has.
-struct Grid<'a> {
+struct Timing<'a> {
     name: &'a str,
     period: Span,
     timeout: Span,
@@ -23,7 +23,7 @@ pub(super) fn check_self_checks(lint: &mut Lint<'_>) {
     let checks = &lint.config().self_checks;
     lint.unique(checks.iter().enumerate().map(|(n, check)| (check.name.as_str(), list.item(n).key("name"))));
     for (check, at) in list.clone().each(checks) {
-        let grid = Grid { name: &check.name, period: check.period, timeout: check.timeout, connect_timeout: None };
+        let grid = Timing { name: &check.name, period: check.period, timeout: check.timeout, connect_timeout: None };
         check_grid(lint, &grid, &at);
         check_lost_syn(lint, &grid, far_address(lint, None, &check.look), &at);
         match &check.look {
@@ -31,11 +31,11 @@ pub(super) fn check_self_checks(lint: &mut Lint<'_>) {
                 let message = format!("{:?} needs a pair, and a self-check has none", check.name);
                 lint.error(&at.key(check.look.kind()), message, "write http, tcp, dns, kubernetes, ceph or exec");
             }
-            look => check_look(lint, look, &at),
+            look => check_kind(lint, look, &at),
         }
     }
     if lint.config().clusters.standby.is_some()
-        && !checks.iter().any(|check| check.look == Look::Kubernetes(Which::Standby))
+        && !checks.iter().any(|check| check.look == Look::Kubernetes(WhichCluster::Standby))
     {
         let message = format!("the API server of {} is not checked, and a failover needs it", lint.standby());
         lint.warn(&list, message, "add { name: own-api, kubernetes: standby }");
@@ -74,14 +74,14 @@ fn check_witnesses(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     lint.unique(pair.witnesses.iter().enumerate().map(|(n, w)| (w.name.as_str(), list.item(n).key("name"))));
     for (witness, at) in list.each(&pair.witnesses) {
         let grid =
-            Grid { name: &witness.name, period: witness.period, timeout: witness.timeout, connect_timeout: None };
+            Timing { name: &witness.name, period: witness.period, timeout: witness.timeout, connect_timeout: None };
         check_grid(lint, &grid, &at);
         check_lost_syn(lint, &grid, Address::of_url(&witness.url), &at);
     }
 }
 
 fn check_probe(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
-    let grid = Grid {
+    let grid = Timing {
         name: &probe.name,
         period: probe.period,
         timeout: probe.timeout,
@@ -95,13 +95,13 @@ fn check_probe(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
             lint.error(&at.key(key), format!("{:?} would count without a reading", probe.name), "write at least 1");
         }
     }
-    check_look(lint, &probe.look, at);
+    check_kind(lint, &probe.look, at);
     check_nexus(lint, pair, probe, at);
     check_mirror(lint, pair, probe, at);
 }
 
-fn check_grid(lint: &mut Lint<'_>, grid: &Grid<'_>, at: &Key) {
-    let &Grid { name, period, timeout, connect_timeout } = grid;
+fn check_grid(lint: &mut Lint<'_>, grid: &Timing<'_>, at: &Key) {
+    let &Timing { name, period, timeout, connect_timeout } = grid;
     if period.0.is_zero() {
         lint.error(&at.key("period"), format!("{name:?} has no time between two probes"), "write at least 100ms");
     }
@@ -118,7 +118,7 @@ fn check_grid(lint: &mut Lint<'_>, grid: &Grid<'_>, at: &Key) {
     }
 }
 
-fn check_lost_syn(lint: &mut Lint<'_>, grid: &Grid<'_>, far: Option<Address>, at: &Key) {
+fn check_lost_syn(lint: &mut Lint<'_>, grid: &Timing<'_>, far: Option<Address>, at: &Key) {
     // Two thirds of `timeout` by default: see `Probe::connect_timeout`.
     let connect = grid.connect_timeout.map_or(grid.timeout.0 * 2 / 3, |written| written.0.min(grid.timeout.0));
     if connect > SYN_AGAIN || far.is_none_or(|far| far.is_loopback()) {
@@ -139,12 +139,12 @@ fn far_address(lint: &Lint<'_>, pair: Option<&Pair>, look: &Look) -> Option<Addr
     match look {
         Look::Nexus(_) => Address::of_place(&pair?.nexus.as_ref()?.primary),
         Look::Kubernetes(which) => lint.api_server(*which),
-        look => Address::of_look(look),
+        look => Address::of_probe_kind(look),
     }
 }
 
 /// Checks the settings of one kind of probe or self-check.
-fn check_look(lint: &mut Lint<'_>, look: &Look, at: &Key) {
+fn check_kind(lint: &mut Lint<'_>, look: &Look, at: &Key) {
     let at = at.key(look.kind());
     match look {
         Look::Kubernetes(which) => lint.needs_cluster(&at, *which),
@@ -175,7 +175,7 @@ fn check_look(lint: &mut Lint<'_>, look: &Look, at: &Key) {
 }
 
 /// A probe must query the cluster of the `site` that it monitors.
-fn check_site(lint: &mut Lint<'_>, probe: &Probe, site: Which, at: &Key) {
+fn check_site(lint: &mut Lint<'_>, probe: &Probe, site: WhichCluster, at: &Key) {
     if matches!(probe.look, Look::Kubernetes(which) if which != site) {
         let message = format!("{:?} probes the other site", probe.name);
         lint.error(&at.key("kubernetes"), message, format!("write kubernetes: {}", site.name()));
@@ -192,7 +192,7 @@ fn check_nexus(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
         let message = format!("{:?} probes Nexus, and the pair has no nexus", probe.name);
         return lint.error(&at, message, "add nexus with primary, standby and public to the pair");
     };
-    let needs_login = matches!(look, NexusLook::Checks | NexusLook::Canary);
+    let needs_login = matches!(look, NexusAspect::Checks | NexusAspect::Canary);
     if needs_login && nexus.credentials.is_none() {
         let message = format!("{:?} needs a login", probe.name);
         lint.error(&at, message, "add credentials to the pair's nexus");
@@ -217,8 +217,8 @@ fn check_mirror(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
 /// `status` and `writable` stay 200 on a full, hung or read-only disk (measured on Nexus 3.71).
 fn check_depth(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let asks = |look| pair.probes.iter().any(|probe| probe.look == Look::Nexus(look));
-    let is_deep = asks(NexusLook::Checks) || asks(NexusLook::Canary);
-    if (asks(NexusLook::Status) || asks(NexusLook::Writable)) && !is_deep && pair.purpose().is_failover() {
+    let is_deep = asks(NexusAspect::Checks) || asks(NexusAspect::Canary);
+    if (asks(NexusAspect::Status) || asks(NexusAspect::Writable)) && !is_deep && pair.purpose().is_failover() {
         let message = "status and writable stay Up on a full, hung or read-only disk";
         lint.warn(at, message, "add a probe with nexus: canary");
     }

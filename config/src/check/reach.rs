@@ -10,7 +10,7 @@ use understudy_core::WitnessKind;
 use super::address::{Address, Machine, Machines};
 use super::lint::{Lint, dns_updates, probes, storage_hooks, targets};
 use super::result::Severity;
-use crate::{Hook, Key, Look, Notify, Pair, Probe, RouteTarget, Which};
+use crate::{Hook, Key, Look, Notify, Pair, Probe, RouteTarget, WhichCluster};
 
 /// The public names, which routes switch. They belong to neither site.
 type Public = BTreeSet<Machine>;
@@ -47,7 +47,7 @@ fn public_addresses(pair: &Pair, at: &Key) -> Vec<Address> {
 
 fn everything_of_active(lint: &Lint<'_>, public: &Public) -> Machines {
     let mut found = Machines::default();
-    found.add(lint.api_server(Which::Primary), Key::root().key("clusters").key("primary"));
+    found.add(lint.api_server(WhichCluster::Primary), Key::root().key("clusters").key("primary"));
     let own = |address: &Address| !public.contains(&address.machine());
     // A machine is known by its DNS name as well as by its address.
     let name_in = |url: &url::Url| Address::of_url(url).filter(Address::is_name).filter(own);
@@ -57,7 +57,7 @@ fn everything_of_active(lint: &Lint<'_>, public: &Public) -> Machines {
             found.add(name_in(&nexus.primary.url), at.key("nexus").key("primary"));
         }
         for (probe, at) in at.key("probes").each(&pair.probes) {
-            found.add(Address::of_look(&probe.look).filter(own), at.clone());
+            found.add(Address::of_probe_kind(&probe.look).filter(own), at.clone());
             if let Look::Http(http) = &probe.look {
                 found.add(name_in(&http.url), at);
             }
@@ -99,12 +99,12 @@ fn self_check_at_active(
     look: &Look,
 ) -> Option<String> {
     let address = match look {
-        Look::Kubernetes(Which::Primary) => return Some("clusters.primary".to_owned()),
+        Look::Kubernetes(WhichCluster::Primary) => return Some("clusters.primary".to_owned()),
         Look::Ceph(ceph) => {
             return watched.contains(ceph.config.as_path()).then(|| ceph.config.display().to_string());
         }
-        Look::Kubernetes(Which::Standby) => lint.api_server(Which::Standby),
-        look => Address::of_look(look),
+        Look::Kubernetes(WhichCluster::Standby) => lint.api_server(WhichCluster::Standby),
+        look => Address::of_probe_kind(look),
     };
     of_active.find(&address?).map(|(_, said_by)| said_by.to_string())
 }
@@ -139,8 +139,8 @@ fn check_self_checks(lint: &mut Lint<'_>, of_active: &Machines) {
 fn check_clusters(lint: &mut Lint<'_>, of_active: &Machines) {
     let server = format!("the API server of {}", lint.standby());
     let key = Key::root().key("clusters").key("standby");
-    needed(lint, of_active, lint.api_server(Which::Standby), &key, &server);
-    needed(lint, of_active, lint.proxy(Which::Standby), &key, &format!("the proxy to {server}"));
+    needed(lint, of_active, lint.api_server(WhichCluster::Standby), &key, &server);
+    needed(lint, of_active, lint.proxy(WhichCluster::Standby), &key, &format!("the proxy to {server}"));
 }
 
 /// Checks that the addresses of Nexus differ from each other.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::lint::{Lint, storage_hooks};
 use super::webhook;
-use crate::{CommandHook, Hook, Key, Pair, Quiesce, Rbd, Span, Storage, VolumeReplication, Which};
+use crate::{CommandHook, Hook, Key, Pair, Quiesce, Rbd, Span, Storage, VolumeReplication, WhichCluster};
 
 pub(super) fn check<'a>(lint: &mut Lint<'a>, pair: &'a Pair, at: &Key) {
     let storage = at.key("storage");
@@ -152,7 +152,7 @@ fn check_fence(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     }
     if fence.workload {
         let key = at.key("workload");
-        lint.needs_cluster(&key, Which::Primary);
+        lint.needs_cluster(&key, WhichCluster::Primary);
         if pair.deploy.is_none() {
             let message = format!("deploy names the custom resource to delete at {}, and it is missing", lint.active());
             lint.error(&key, message, "add deploy");

@@ -11,7 +11,7 @@ use url::{Host, Url};
 
 use super::address::{Address, Machines};
 use super::lint::{Lint, dns_updates};
-use crate::{Key, Look, Pair, Probe, Which, Witness};
+use crate::{Key, Look, Pair, Probe, WhichCluster, Witness};
 
 pub(super) fn check(lint: &mut Lint<'_>) {
     let of_b = everything_of_b(lint);
@@ -65,7 +65,7 @@ fn leads_to(address: &Address, listen: SocketAddr) -> bool {
 fn everything_of_b(lint: &Lint<'_>) -> Machines {
     let mut found = Machines::default();
     let root = Key::root();
-    found.add(lint.api_server(Which::Standby), root.key("clusters").key("standby"));
+    found.add(lint.api_server(WhichCluster::Standby), root.key("clusters").key("standby"));
     let listen = lint.config().listen.as_ref().map(|listen| listen.address);
     found.add(listen.filter(|at| !at.ip().is_unspecified()).map(Address::from), root.key("listen").key("address"));
     for (pair, at) in lint.pairs() {
@@ -86,7 +86,7 @@ fn everything_of_b(lint: &Lint<'_>) -> Machines {
 
 /// The address of a probe, if its own settings give one. A name server is ignored, because it may be anywhere.
 fn target(probe: &Probe) -> Option<Address> {
-    Address::of_look(&probe.look).filter(|_| !matches!(probe.look, Look::Dns(_)))
+    Address::of_probe_kind(&probe.look).filter(|_| !matches!(probe.look, Look::Dns(_)))
 }
 
 /// The normalized address of `url`.

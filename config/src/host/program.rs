@@ -37,7 +37,7 @@ pub fn program(program: impl AsRef<OsStr>) -> Command {
 }
 
 /// Marks `variable` as a secret, so that no child process inherits it from now on.
-pub(crate) fn keep_back(variable: &str) {
+pub(crate) fn mark_secret(variable: &str) {
     SECRETS.lock().unwrap_or_else(PoisonError::into_inner).insert(variable.to_owned());
 }
 

@@ -97,13 +97,13 @@ records! {
 
     SelfCheck as "SelfCheck" { name, look = "look", group, period, timeout };
     Probe as "Probe" { name, domain, look = "look", period, timeout, connect_timeout, fall, rise };
-    RbdMirrorLook as "RbdMirrorLook" { pool };
-    RookLook as "RookLook" { pool, namespace };
-    CephLook as "CephLook" { config, user, keyring, pool, rbd };
-    HttpLook as "HttpLook" { url, connect_to, expect, contains, ca } added { user, password };
-    TcpLook as "TcpLook" { address };
-    DnsLook as "DnsLook" { name, server, expect };
-    ExecLook as "ExecLook" { command };
+    RbdMirrorProbe as "RbdMirrorLook" { pool };
+    RookProbe as "RookLook" { pool, namespace };
+    CephProbe as "CephLook" { config, user, keyring, pool, rbd };
+    HttpProbe as "HttpLook" { url, connect_to, expect, contains, ca } added { user, password };
+    TcpProbe as "TcpLook" { address };
+    DnsProbe as "DnsLook" { name, server, expect };
+    ExecProbe as "ExecLook" { command };
     CertificateProbe as "KindLook" { name, url, connect_to, ca };
 
     Rbd as "Rbd" { images, replaced = "replaced", rbd, ceph, timeout, quiesce, undo_point, schedule };
@@ -128,8 +128,8 @@ records! {
     ExpectJson as "ExpectJson" { pointer, equals };
     RouteCheck as "RouteCheck" { name, authoritative, resolvers, expect, nonce_through_public, within };
 
-    Wishes as "Wishes" { severity, events, language, time_zone };
-    Room as "Room" { url, secret, ca, proxy };
+    ReceiverOptions as "Wishes" { severity, events, language, time_zone };
+    ChatRoom as "Room" { url, secret, ca, proxy };
     Pagerduty as "Pagerduty" { key, url, ca, proxy };
     AlertmanagerKeys as "AlertmanagerKeys" { url, user, password, secret_headers, headers, ca, proxy, labels, runbook_url, repeat };
 }
@@ -179,7 +179,7 @@ macro_rules! texts {
 
 texts! {
     bool, u8, u16, u32, u64, String, PathBuf, IpAddr, SocketAddr, Duration, url::Url, serde_json::Value => |value| format!("{value:?}");
-    Mode, Domain, WitnessKind, AlertSeverity, ApiRole, LogFormat, NexusLook, Which, Takeover, EventName, NoticeLanguage
+    Mode, Domain, WitnessKind, AlertSeverity, ApiRole, LogFormat, NexusAspect, WhichCluster, Takeover, EventName, NoticeLanguage
         => |value| camel_case(serde_json::json!(value).as_str().unwrap_or_default());
     Span => |span| wrapped("Span", &span.0);
     Urls => |urls| wrapped("Urls", &urls.0);

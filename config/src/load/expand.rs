@@ -11,9 +11,9 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use self::route_only::Place;
+use self::route_only::SiteAddress;
 use crate::Span;
-use crate::load::merged::{Origin, Written, Wrong};
+use crate::load::merged::{MergedSettings, Origin, SettingError};
 use crate::settings::{CephAccess, OnClone, SiteParts, Sites, Switch, defaults};
 use crate::yaml::tree::{Key, Node, Tree};
 
@@ -29,8 +29,8 @@ struct Site {
 }
 
 impl Site {
-    fn place(&self) -> Place<'_> {
-        Place { name: &self.name, address: self.key.key("nexus") }
+    fn place(&self) -> SiteAddress<'_> {
+        SiteAddress { name: &self.name, address: self.key.key("nexus") }
     }
 }
 
@@ -38,7 +38,7 @@ impl Site {
 ///
 /// # Errors
 /// If the short form is incomplete, or contradicts a key of the full form.
-pub(crate) fn complete(written: &mut Written, path: &Path) -> Result<(), Wrong> {
+pub(crate) fn complete(written: &mut MergedSettings, path: &Path) -> Result<(), SettingError> {
     let root = Key::root();
     let list = root.key("pairs");
     let pairs: Vec<Key> = (0..written.get(&list).map_or(0, Tree::len)).map(|n| list.item(n)).collect();
@@ -81,7 +81,7 @@ pub(crate) fn complete(written: &mut Written, path: &Path) -> Result<(), Wrong> 
 }
 
 /// Expands the short keys of a pair that do not depend on `sites`.
-fn short_keys(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
+fn short_keys(written: &mut MergedSettings, pair: &Key) -> Result<(), SettingError> {
     written.copy(&pair.key("notify"), &Key::root().key("notify"));
     let nexus = pair.key("nexus");
     let resource = nexus.key("resource");
@@ -106,7 +106,7 @@ fn short_keys(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
 }
 
 /// The other site and the one that the daemon runs at.
-fn two_sites(written: &Written, here: &Key, list: &Key) -> Result<(Site, Site), Wrong> {
+fn two_sites(written: &MergedSettings, here: &Key, list: &Key) -> Result<(Site, Site), SettingError> {
     let sites: Sites = written.read(list)?;
     let names: Vec<&str> = sites.keys().map(String::as_str).collect();
     let [one, two] = names[..] else {
@@ -142,7 +142,7 @@ fn two_sites(written: &Written, here: &Key, list: &Key) -> Result<(Site, Site), 
     Ok((site(remote, "primary")?, site(&local, "standby")?))
 }
 
-fn whole_file(written: &mut Written, here: &Key, remote: &Site, local: &Site) -> Result<(), Wrong> {
+fn whole_file(written: &mut MergedSettings, here: &Key, remote: &Site, local: &Site) -> Result<(), SettingError> {
     let root = Key::root();
     written.same(&root.key("site"), here)?;
     written.add(&root.key("other_site"), json!(remote.name), Origin::Follows(remote.key.clone()));
@@ -159,7 +159,7 @@ fn whole_file(written: &mut Written, here: &Key, remote: &Site, local: &Site) ->
 }
 
 /// By default, the objects to restore and to deploy are beside the settings file, named after the pair.
-fn objects(written: &mut Written, pair: &Key, directory: &Path, local: &Site) {
+fn objects(written: &mut MergedSettings, pair: &Key, directory: &Path, local: &Site) {
     // The namespace that the shipped RBAC manifests allow.
     written.add(&pair.key("limits").key("lease_namespace"), json!("understudy"), Origin::Default);
     let name = written.text(&pair.key("name")).map(str::to_owned);
@@ -170,7 +170,7 @@ fn objects(written: &mut Written, pair: &Key, directory: &Path, local: &Site) {
 }
 
 /// Derives each site's address of Nexus: the public URL, connected to the site's own address.
-fn places(written: &mut Written, pair: &Key, sites: [&Site; 2]) {
+fn places(written: &mut MergedSettings, pair: &Key, sites: [&Site; 2]) {
     let nexus = pair.key("nexus");
     if written.get(&nexus).is_none() {
         return;
@@ -186,7 +186,7 @@ fn places(written: &mut Written, pair: &Key, sites: [&Site; 2]) {
     written.add(&pair.key("verify"), json!({}), Origin::Default);
 }
 
-fn storage(written: &mut Written, pair: &Key, remote: &Site, local: &Site) -> Result<(), Wrong> {
+fn storage(written: &mut MergedSettings, pair: &Key, remote: &Site, local: &Site) -> Result<(), SettingError> {
     let storage = pair.key("storage");
     if written.get(&storage).is_none() {
         let message =
@@ -211,7 +211,7 @@ fn storage(written: &mut Written, pair: &Key, remote: &Site, local: &Site) -> Re
 }
 
 /// The key of the pair's `rbd` settings.
-fn rbd(written: &Written, pair: &Key) -> Option<Key> {
+fn rbd(written: &MergedSettings, pair: &Key) -> Option<Key> {
     let storage = pair.key("storage");
     let keys = [storage.key("rbd"), storage.key("volume_replication").key("rbd")];
     keys.into_iter().find(|key| written.get(key).is_some())
@@ -225,7 +225,7 @@ fn command(program: &str, ceph: &CephAccess) -> Value {
 }
 
 /// Derives the probes of both sites, and the quorum for an outage of the active one.
-fn probes(written: &mut Written, pair: &Key, [remote, local]: [&Site; 2]) -> Result<(), Wrong> {
+fn probes(written: &mut MergedSettings, pair: &Key, [remote, local]: [&Site; 2]) -> Result<(), SettingError> {
     let pool = rbd(written, pair).and_then(|rbd| {
         let first = written.text(&rbd.key("images").item(0))?;
         Some(first.split_once('/')?.0.to_owned())
@@ -279,7 +279,7 @@ fn probes_of(site: &Site, has_nexus: bool, pool: Option<&str>) -> Vec<(&'static 
 
 /// A false alarm costs little if nothing is promoted, so a shorter hold-down is enough: three rounds of the slowest
 /// probe.
-fn patience(written: &mut Written, pair: &Key) {
+fn patience(written: &mut MergedSettings, pair: &Key) {
     let takeover = pair.key("takeover");
     if written.text(&takeover) == Some("clone") {
         written.add(&pair.key("hold_down"), json!("45s"), Origin::Follows(takeover));
@@ -287,7 +287,7 @@ fn patience(written: &mut Written, pair: &Key) {
 }
 
 /// An approval request must expire before the loss that it reports exceeds `rpo_max`.
-fn loss(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
+fn loss(written: &mut MergedSettings, pair: &Key) -> Result<(), SettingError> {
     let rpo_max = pair.key("rpo_max");
     written.add(&rpo_max, json!("30m"), Origin::Default);
     let time =
@@ -308,7 +308,7 @@ fn loss(written: &mut Written, pair: &Key) -> Result<(), Wrong> {
 /// Derives the route: DNS records change from one site's address to the other's, and are checked afterwards.
 ///
 /// - `is_switched`: whether only the route moves. A load balancer is read back, so it needs no `route_check` then.
-fn route(written: &mut Written, pair: &Key, remote: &Site, local: &Site, is_switched: bool) {
+fn route(written: &mut MergedSettings, pair: &Key, remote: &Site, local: &Site, is_switched: bool) {
     let (list, other) = (pair.key("route"), pair.key("url"));
     let url = if written.get(&other).is_some() { other } else { pair.key("nexus").key("public").key("url") };
     let host = written.text(&url).and_then(|url| url::Url::parse(url).ok()?.domain().map(str::to_owned));
@@ -349,7 +349,7 @@ fn route(written: &mut Written, pair: &Key, remote: &Site, local: &Site, is_swit
 /// The kinds of `switch` that change DNS records take name and addresses as `dns_update` does.
 ///
 /// - `host`: the public name, and the key that it comes from.
-fn switch(written: &mut Written, switch: &Key, [remote, local]: [&Site; 2], host: Option<(&str, &Key)>) {
+fn switch(written: &mut MergedSettings, switch: &Key, [remote, local]: [&Site; 2], host: Option<(&str, &Key)>) {
     let with = switch.key("with");
     let changes_records = match written.text(&switch.key("kind")) {
         Some(Switch::EXTERNAL_DNS) => true,

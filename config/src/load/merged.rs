@@ -1,6 +1,6 @@
 //! The settings tree, merged from the file, the environment and the expanded short form, with the origin of each value.
 //!
-//! [`Written::read`] deserializes the result, or a part of it.
+//! [`MergedSettings::read`] deserializes the result, or a part of it.
 
 use std::collections::BTreeMap;
 use std::fmt::{Arguments, Write};
@@ -13,7 +13,7 @@ use crate::yaml::{explain, options};
 
 /// Settings with their origins.
 #[derive(Debug, Clone)]
-pub(crate) struct Written {
+pub(crate) struct MergedSettings {
     tree: Tree,
     /// The origin of each value that is not taken from the file as it is.
     origins: BTreeMap<Key, Origin>,
@@ -33,7 +33,7 @@ pub(crate) enum Origin {
 
 /// What is wrong with a setting.
 #[derive(Debug)]
-pub(crate) struct Wrong {
+pub(crate) struct SettingError {
     pub(crate) key: Key,
     pub(crate) at: Position,
     pub(crate) message: String,
@@ -41,7 +41,7 @@ pub(crate) struct Wrong {
     pub(crate) shown: usize,
 }
 
-impl Written {
+impl MergedSettings {
     pub(crate) fn new(tree: Tree) -> Self {
         Self { tree, origins: BTreeMap::new(), is_changed: false }
     }
@@ -96,7 +96,7 @@ impl Written {
     ///
     /// # Errors
     /// If `key` is set to a different value.
-    pub(crate) fn same(&mut self, key: &Key, source: &Key) -> Result<(), Wrong> {
+    pub(crate) fn same(&mut self, key: &Key, source: &Key) -> Result<(), SettingError> {
         match (self.get(key), self.get(source)) {
             (Some(known), Some(value)) if known != value => {
                 Err(self.wrong(key, format!("{key} and {source} contradict each other: remove {key}")))
@@ -164,23 +164,23 @@ impl Written {
         }
     }
 
-    pub(crate) fn wrong(&self, key: &Key, message: impl Into<String>) -> Wrong {
+    pub(crate) fn wrong(&self, key: &Key, message: impl Into<String>) -> SettingError {
         let name = self.get(key).and_then(|_| key.name());
         let shown = name.map_or(0, |name| name.chars().count());
-        Wrong { key: key.clone(), at: self.tree.place(key), message: message.into(), shown }
+        SettingError { key: key.clone(), at: self.tree.place(key), message: message.into(), shown }
     }
 
     /// Deserializes the value at `key`.
     ///
     /// # Errors
     /// The error, and the key that causes it.
-    pub(crate) fn read<T: DeserializeOwned>(&self, key: &Key) -> Result<T, Wrong> {
+    pub(crate) fn read<T: DeserializeOwned>(&self, key: &Key) -> Result<T, SettingError> {
         let Some(tree) = self.get(key) else { return Err(self.wrong(key, format!("{key} is missing: add it"))) };
         // The parser's errors name a line. With one value on each line, that identifies the key.
         serde_saphyr::from_str_with_options(&in_lines(tree), options()).map_err(|error| {
             let explain::Fault { at, message, shown } = explain::Fault::of(&error);
             let (key, at) = at_line(tree, key, at.map_or(1, |at| at.line));
-            Wrong { key, at, message, shown }
+            SettingError { key, at, message, shown }
         })
     }
 }

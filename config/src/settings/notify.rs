@@ -21,7 +21,7 @@ pub enum Notify {
     /// An Alertmanager.
     Alertmanager(Box<Alertmanager>),
     /// A chat room.
-    Chat(ChatService, Room),
+    Chat(ChatService, ChatRoom),
     /// A service of PagerDuty.
     Pagerduty(Pagerduty),
     /// A program that gets the message on standard input, such as `sendmail`.
@@ -58,9 +58,9 @@ impl Serialize for Notify {
 
 /// A chat room: its URL alone, or a map with more keys.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
-#[serde(from = "WrittenRoom", into = "WrittenRoom")]
-#[schemars(with = "WrittenRoom")]
-pub struct Room {
+#[serde(from = "WrittenChatRoom", into = "WrittenChatRoom")]
+#[schemars(with = "WrittenChatRoom")]
+pub struct ChatRoom {
     /// Its address, which is a secret.
     pub url: SecretRef,
     /// The secret that signs each message, if the room requires one.
@@ -76,14 +76,14 @@ pub struct Room {
     untagged,
     expecting = "the address of a chat room is a secret: write file:PATH, env:NAME, or { url: file:PATH } with secret, ca or proxy"
 )]
-enum WrittenRoom {
+enum WrittenChatRoom {
     Url(SecretRef),
-    More(MoreOfRoom),
+    More(ChatRoomKeys),
 }
 
 #[derive(Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct MoreOfRoom {
+struct ChatRoomKeys {
     /// Its address.
     url: SecretRef,
     /// Signs each message: the signing secret of a bot of Feishu or DingTalk.
@@ -97,21 +97,21 @@ struct MoreOfRoom {
     proxy: Option<Url>,
 }
 
-impl From<WrittenRoom> for Room {
-    fn from(written: WrittenRoom) -> Self {
+impl From<WrittenChatRoom> for ChatRoom {
+    fn from(written: WrittenChatRoom) -> Self {
         match written {
-            WrittenRoom::Url(url) => Self { url, secret: None, ca: None, proxy: None },
-            WrittenRoom::More(MoreOfRoom { url, secret, ca, proxy }) => Self { url, secret, ca, proxy },
+            WrittenChatRoom::Url(url) => Self { url, secret: None, ca: None, proxy: None },
+            WrittenChatRoom::More(ChatRoomKeys { url, secret, ca, proxy }) => Self { url, secret, ca, proxy },
         }
     }
 }
 
-impl From<Room> for WrittenRoom {
-    fn from(Room { url, secret, ca, proxy }: Room) -> Self {
+impl From<ChatRoom> for WrittenChatRoom {
+    fn from(ChatRoom { url, secret, ca, proxy }: ChatRoom) -> Self {
         if secret.is_none() && ca.is_none() && proxy.is_none() {
-            return WrittenRoom::Url(url);
+            return WrittenChatRoom::Url(url);
         }
-        WrittenRoom::More(MoreOfRoom { url, secret, ca, proxy })
+        WrittenChatRoom::More(ChatRoomKeys { url, secret, ca, proxy })
     }
 }
 
@@ -137,12 +137,12 @@ pub struct Pagerduty {
 )]
 enum WrittenPagerduty {
     Key(SecretRef),
-    More(MoreOfPagerduty),
+    More(PagerdutyKeys),
 }
 
 #[derive(Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct MoreOfPagerduty {
+struct PagerdutyKeys {
     /// The integration key of its Events API v2.
     key: SecretRef,
     /// Where events go; in the EU `https://events.eu.pagerduty.com/v2/enqueue`.
@@ -160,7 +160,7 @@ impl From<WrittenPagerduty> for Pagerduty {
     fn from(written: WrittenPagerduty) -> Self {
         match written {
             WrittenPagerduty::Key(key) => Self { key, url: defaults::pagerduty(), ca: None, proxy: None },
-            WrittenPagerduty::More(MoreOfPagerduty { key, url, ca, proxy }) => Self { key, url, ca, proxy },
+            WrittenPagerduty::More(PagerdutyKeys { key, url, ca, proxy }) => Self { key, url, ca, proxy },
         }
     }
 }
@@ -170,7 +170,7 @@ impl From<Pagerduty> for WrittenPagerduty {
         if url == defaults::pagerduty() && ca.is_none() && proxy.is_none() {
             return WrittenPagerduty::Key(key);
         }
-        WrittenPagerduty::More(MoreOfPagerduty { key, url, ca, proxy })
+        WrittenPagerduty::More(PagerdutyKeys { key, url, ca, proxy })
     }
 }
 

@@ -79,23 +79,23 @@ impl Probe {
 #[serde(rename_all = "snake_case")]
 pub enum Look {
     /// One aspect of the pair's Nexus.
-    Nexus(NexusLook),
+    Nexus(NexusAspect),
     /// An API server: `primary` or `standby` of `clusters`.
-    Kubernetes(Which),
+    Kubernetes(WhichCluster),
     /// The mirrored images, read at the standby site.
-    RbdMirror(RbdMirrorLook),
+    RbdMirror(RbdMirrorProbe),
     /// What Rook reports of the mirror.
-    Rook(RookLook),
+    Rook(RookProbe),
     /// A read on a Ceph cluster.
-    Ceph(CephLook),
+    Ceph(CephProbe),
     /// An HTTP GET.
-    Http(HttpLook),
+    Http(HttpProbe),
     /// A TCP connection.
-    Tcp(TcpLook),
+    Tcp(TcpProbe),
     /// A DNS query.
-    Dns(DnsLook),
+    Dns(DnsProbe),
     /// A program: exit 0 = Up, 1 = Down, anything else Unknown.
-    Exec(ExecLook),
+    Exec(ExecProbe),
     /// The expiry of a certificate.
     Kind(CertificateProbe),
 }
@@ -120,7 +120,7 @@ impl Look {
 }
 
 /// Defines a struct with one optional key for each kind. With serde's `flatten`, errors would lose their line.
-macro_rules! with_look {
+macro_rules! with_kind {
     ($(#[$doc:meta])* struct $name:ident { $($(#[$fdoc:meta])* $field:ident: $type:ty,)* }) => {
         $(#[$doc])*
         #[derive(Deserialize, JsonSchema)]
@@ -130,31 +130,31 @@ macro_rules! with_look {
             $($(#[$fdoc])* $field: $type,)*
             /// One aspect of the pair's Nexus.
             #[serde(default)]
-            nexus: Option<NexusLook>,
+            nexus: Option<NexusAspect>,
             /// An API server: `primary` or `standby` of `clusters`.
             #[serde(default)]
-            kubernetes: Option<Which>,
+            kubernetes: Option<WhichCluster>,
             /// The mirrored images, read at the standby site.
             #[serde(default)]
-            rbd_mirror: Option<RbdMirrorLook>,
+            rbd_mirror: Option<RbdMirrorProbe>,
             /// What Rook reports of the mirror.
             #[serde(default)]
-            rook: Option<RookLook>,
+            rook: Option<RookProbe>,
             /// A read on a Ceph cluster.
             #[serde(default)]
-            ceph: Option<CephLook>,
+            ceph: Option<CephProbe>,
             /// An HTTP GET.
             #[serde(default)]
-            http: Option<HttpLook>,
+            http: Option<HttpProbe>,
             /// A TCP connection.
             #[serde(default)]
-            tcp: Option<TcpLook>,
+            tcp: Option<TcpProbe>,
             /// A DNS query.
             #[serde(default)]
-            dns: Option<DnsLook>,
+            dns: Option<DnsProbe>,
             /// A program: exit 0 = Up, 1 = Down, anything else Unknown.
             #[serde(default)]
-            exec: Option<ExecLook>,
+            exec: Option<ExecProbe>,
             /// `certificate`: warns before the certificate of the public name expires.
             #[serde(default)]
             kind: Option<CertificateProbe>,
@@ -174,7 +174,7 @@ macro_rules! with_look {
                     self.exec.take().map(Look::Exec),
                     self.kind.take().map(Look::Kind),
                 ];
-                only_look(&self.name, found.into_iter().flatten().collect())
+                only_kind(&self.name, found.into_iter().flatten().collect())
             }
         }
     };
@@ -183,7 +183,7 @@ macro_rules! with_look {
 const KINDS: [&str; 10] = ["nexus", "kubernetes", "rbd_mirror", "rook", "ceph", "http", "tcp", "dns", "exec", "kind"];
 
 /// A probe has exactly one kind.
-fn only_look(name: &str, mut found: Vec<Look>) -> Result<Look, String> {
+fn only_kind(name: &str, mut found: Vec<Look>) -> Result<Look, String> {
     if found.len() > 1 {
         let (count, kinds) = (found.len(), found.iter().map(Look::kind).collect::<Vec<_>>().join(", "));
         return Err(format!(
@@ -193,7 +193,7 @@ fn only_look(name: &str, mut found: Vec<Look>) -> Result<Look, String> {
     found.pop().ok_or_else(|| format!("{name:?} has no kind: write one key of {}", KINDS.join(", ")))
 }
 
-with_look! {
+with_kind! {
     /// What must work before the daemon trusts its probes of the active site.
     struct WrittenSelfCheck {
         /// Its name.
@@ -221,7 +221,7 @@ impl TryFrom<WrittenSelfCheck> for SelfCheck {
     }
 }
 
-with_look! {
+with_kind! {
     /// A probe, with its period.
     struct WrittenProbe {
         /// Its name.
@@ -261,7 +261,7 @@ impl TryFrom<WrittenProbe> for Probe {
 /// The aspect of a Nexus to probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum NexusLook {
+pub enum NexusAspect {
     /// The web layer responds, and it is the configured Nexus.
     Status,
     /// Nexus reports that it accepts writes.
@@ -275,26 +275,26 @@ pub enum NexusLook {
 /// One of the two clusters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Which {
+pub enum WhichCluster {
     /// The cluster of the active site.
     Primary,
     /// The cluster of the standby site.
     Standby,
 }
 
-impl Which {
+impl WhichCluster {
     /// Its key in the settings.
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Which::Primary => "primary",
-            Which::Standby => "standby",
+            WhichCluster::Primary => "primary",
+            WhichCluster::Standby => "standby",
         }
     }
 }
 
 settings! {
     /// The mirrored images, read at the standby site. It never reports Down.
-    pub struct RbdMirrorLook {
+    pub struct RbdMirrorProbe {
         /// The pool; images and command come from the pair's `storage`.
         pub pool: String,
     }
@@ -302,7 +302,7 @@ settings! {
 
 settings! {
     /// What Rook, and csi-addons where it promotes, report of the mirror in the cluster of the site that is probed. It never reports Down.
-    pub struct RookLook {
+    pub struct RookProbe {
         /// The `CephBlockPool`.
         pub pool: String,
         /// Its namespace.
@@ -313,7 +313,7 @@ settings! {
 
 settings! {
     /// A read on a Ceph cluster, with a read-only user.
-    pub struct CephLook {
+    pub struct CephProbe {
         /// Its `ceph.conf`.
         pub config: PathBuf,
         /// The user, such as `client.watch`.
@@ -330,7 +330,7 @@ settings! {
     }
 }
 
-impl CephLook {
+impl CephProbe {
     /// The `rbd` program with the arguments that select this cluster.
     #[must_use]
     pub fn command(&self) -> Vec<String> {
@@ -344,7 +344,7 @@ impl CephLook {
 
 settings! {
     /// An HTTP GET on a new connection. Redirects are followed unless `expect` names their code.
-    pub struct HttpLook {
+    pub struct HttpProbe {
         /// The URL to request.
         pub url: url::Url,
         /// Where to connect instead of resolving the URL's host.
@@ -370,7 +370,7 @@ settings! {
 
 settings! {
     /// A TCP connection.
-    pub struct TcpLook {
+    pub struct TcpProbe {
         /// `HOST:PORT`.
         pub address: String,
     }
@@ -378,7 +378,7 @@ settings! {
 
 settings! {
     /// A DNS query.
-    pub struct DnsLook {
+    pub struct DnsProbe {
         /// The name to ask for.
         pub name: String,
         /// The server to ask; the system's if left out.
@@ -392,7 +392,7 @@ settings! {
 
 settings! {
     /// A program.
-    pub struct ExecLook {
+    pub struct ExecProbe {
         /// Program and arguments; no shell.
         pub command: Vec<String>,
     }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use understudy_core::AlertSeverity;
 
 use super::chat::chat_services;
-use super::{Alertmanager, AlertmanagerKeys, ChatService, Notify, Pagerduty, Program, Room, Urls, Webhook};
+use super::{Alertmanager, AlertmanagerKeys, ChatRoom, ChatService, Notify, Pagerduty, Program, Urls, Webhook};
 
 /// A receiver of alerts and events.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
@@ -18,12 +18,12 @@ pub struct Receiver {
     pub to: Notify,
     /// What it is sent, and how.
     #[serde(flatten)]
-    pub wishes: Wishes,
+    pub wishes: ReceiverOptions,
 }
 
 /// What a receiver is sent, and how.
 #[derive(Debug, Clone, PartialEq, Default, Serialize)]
-pub struct Wishes {
+pub struct ReceiverOptions {
     /// The lowest severity that is sent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub severity: Option<AlertSeverity>,
@@ -88,7 +88,7 @@ pub enum NoticeLanguage {
     Zh,
 }
 
-impl Wishes {
+impl ReceiverOptions {
     /// The zone of `time_zone`, UTC if that is left out; none if this machine does not know it.
     #[must_use]
     pub fn zone(&self) -> Option<TimeZone> {
@@ -138,7 +138,7 @@ macro_rules! written_receiver {
             $(
                 $(#[$doc])*
                 #[serde(default)]
-                $key: Option<Room>,
+                $key: Option<ChatRoom>,
             )*
             /// A service of PagerDuty.
             #[serde(default)]
@@ -194,7 +194,7 @@ impl TryFrom<WrittenReceiver> for Receiver {
         let mut found = written.take_services().into_iter();
         let WrittenReceiver { severity, events, language, time_zone, .. } = written;
         match (found.next(), found.next()) {
-            (Some(to), None) => Ok(Self { to, wishes: Wishes { severity, events, language, time_zone } }),
+            (Some(to), None) => Ok(Self { to, wishes: ReceiverOptions { severity, events, language, time_zone } }),
             (Some(_), Some(_)) => {
                 Err("this receiver names several services: give each its own item in the list".into())
             }

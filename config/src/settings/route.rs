@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::destination::{Destination, RecordValue};
 pub use self::dns_update::DnsUpdate;
-use super::{HttpLook, defaults};
+use super::{HttpProbe, defaults};
 use crate::{SecretRef, Span};
 
 settings! {
@@ -26,7 +26,7 @@ settings! {
         pub artifacts: Vec<Artifact>,
         /// For a service other than Nexus: a GET at the standby site that must return 2xx.
         #[serde(default)]
-        pub http: Option<HttpLook>,
+        pub http: Option<HttpProbe>,
         /// The timeout of the step.
         #[serde(default = "defaults::secs::<120>")]
         pub within: Span,

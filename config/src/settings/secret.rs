@@ -95,7 +95,7 @@ impl<'de> Deserialize<'de> for SecretRef {
             return Ok(SecretRef::File(path.to_owned()));
         }
         if let Some(name) = text.strip_prefix("env:").filter(|n| !n.is_empty()) {
-            crate::host::program::keep_back(name);
+            crate::host::program::mark_secret(name);
             return Ok(SecretRef::Env(name.to_owned()));
         }
         // The text may be the secret itself, so it is not repeated.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use understudy_config::{Clusters, Which};
+use understudy_config::{Clusters, WhichCluster};
 
 use crate::ProbeError;
 use crate::net::Net;
@@ -23,10 +23,10 @@ impl Shared {
     }
 
     /// How the cluster `which` of the settings is reached.
-    pub(crate) async fn access(&mut self, which: Which, clusters: &Clusters) -> Result<Arc<Access>, ProbeError> {
+    pub(crate) async fn access(&mut self, which: WhichCluster, clusters: &Clusters) -> Result<Arc<Access>, ProbeError> {
         let (what, cluster) = match which {
-            Which::Primary => ("clusters.primary", &clusters.primary),
-            Which::Standby => ("clusters.standby", &clusters.standby),
+            WhichCluster::Primary => ("clusters.primary", &clusters.primary),
+            WhichCluster::Standby => ("clusters.standby", &clusters.standby),
         };
         if let Some(known) = self.access.get(what) {
             return Ok(known.clone());

@@ -19,11 +19,11 @@
 use std::time::Duration;
 
 use understudy_clients::rbd::{Cli, RbdError};
-use understudy_config::CephLook;
+use understudy_config::CephProbe;
 use understudy_core::Reason;
 
 use crate::ProbeError;
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::measurement::program::reason;
 
 /// A Ceph cluster.
@@ -33,25 +33,25 @@ pub(crate) struct Ceph {
 }
 
 impl Ceph {
-    pub(crate) fn new(look: &CephLook) -> Result<Self, ProbeError> {
+    pub(crate) fn new(look: &CephProbe) -> Result<Self, ProbeError> {
         if look.rbd.is_empty() {
             return Err(ProbeError::Setting { what: "ceph.rbd", why: "it is empty: write a program".into() });
         }
         Ok(Self { command: look.command(), pool: look.pool.clone() })
     }
 
-    pub(crate) async fn look(&self, within: Duration) -> Sight {
+    pub(crate) async fn look(&self, within: Duration) -> Measurement {
         match Cli::of_rbd(&self.command, within).list(&self.pool).await {
-            Ok(_images) => Sight::up(),
+            Ok(_images) => Measurement::up(),
             Err(error) => of_error(&error),
         }
     }
 }
 
-pub(crate) fn of_error(error: &RbdError) -> Sight {
+pub(crate) fn of_error(error: &RbdError) -> Measurement {
     match reason(error) {
-        Reason::StorageSilent => Sight::down(Reason::StorageSilent, error.to_string()),
-        reason => Sight::unknown(reason, error.to_string()),
+        Reason::StorageSilent => Measurement::down(Reason::StorageSilent, error.to_string()),
+        reason => Measurement::unknown(reason, error.to_string()),
     }
 }
 
@@ -104,9 +104,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_program_that_hangs_is_killed_and_the_storage_is_silent() {
-        let sight = look("sleep 600", Duration::from_millis(100)).await;
+        let measurement = look("sleep 600", Duration::from_millis(100)).await;
 
-        assert_eq!(sight.reading, Down(Reason::StorageSilent));
+        assert_eq!(measurement.reading, Down(Reason::StorageSilent));
     }
 
     #[tokio::test]
@@ -120,9 +120,9 @@ mod tests {
     async fn the_pool_is_read_as_the_user_that_the_file_names() {
         let script = Script::new("echo \"$@\" > $0.asked; echo '[]'");
 
-        let sight = Ceph::new(&settings(script.words())).unwrap().look(Duration::from_secs(5)).await;
+        let measurement = Ceph::new(&settings(script.words())).unwrap().look(Duration::from_secs(5)).await;
 
-        assert_eq!(sight.reading, Up);
+        assert_eq!(measurement.reading, Up);
         let asked = script.asked();
         assert!(
             asked.starts_with(
@@ -133,13 +133,13 @@ mod tests {
         );
     }
 
-    async fn look(script: &str, within: Duration) -> Sight {
+    async fn look(script: &str, within: Duration) -> Measurement {
         let script = Script::new(script);
         Ceph::new(&settings(script.words())).unwrap().look(within).await
     }
 
-    fn settings(rbd: Vec<String>) -> CephLook {
-        CephLook {
+    fn settings(rbd: Vec<String>) -> CephProbe {
+        CephProbe {
             config: "/etc/ceph/a.conf".into(),
             user: Some("client.watch".into()),
             keyring: Some("/etc/ceph/watch.keyring".into()),

@@ -13,9 +13,9 @@ use understudy_clients::http::Reach;
 use understudy_config::CertificateProbe;
 use understudy_core::{Reading, Reason};
 
-use crate::context::Place;
+use crate::context::ProbeContext;
 use crate::context::shared::Shared;
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::net::fault::Fault;
 use crate::net::http1::Target;
 use crate::{ProbeError, clock};
@@ -30,7 +30,11 @@ pub(crate) struct Certificate {
 }
 
 impl Certificate {
-    pub(crate) fn new(look: &CertificateProbe, place: &Place<'_>, shared: &mut Shared) -> Result<Self, ProbeError> {
+    pub(crate) fn new(
+        look: &CertificateProbe,
+        place: &ProbeContext<'_>,
+        shared: &mut Shared,
+    ) -> Result<Self, ProbeError> {
         let missing = |why: &str| ProbeError::Setting { what: "kind: certificate", why: why.to_owned() };
         let public = place.pair.and_then(|(pair, _)| Some(&pair.nexus.as_ref()?.public));
         let reach = match (&look.url, public) {
@@ -45,7 +49,7 @@ impl Certificate {
         Ok(Self { host, target: Target::new(&reach, place.connect_within, &mut shared.net)? })
     }
 
-    pub(crate) async fn look(&self) -> Sight {
+    pub(crate) async fn look(&self) -> Measurement {
         let (detail, warning) = match self.read().await {
             Ok(certificate) => self.judge(&certificate, clock::now().wall_ms / 1000),
             Err(fault) if fault.reading == Reading::Unknown(Reason::Tls) => {
@@ -53,9 +57,9 @@ impl Certificate {
                 (why.clone(), Some(why))
             }
             // Nothing is known about the certificate, so an earlier warning stays in force.
-            Err(fault) => return Sight::unknown(Reason::NoVote, fault.detail),
+            Err(fault) => return Measurement::unknown(Reason::NoVote, fault.detail),
         };
-        Sight { warning: Some(warning), ..Sight::unknown(Reason::NoVote, detail) }
+        Measurement { warning: Some(warning), ..Measurement::unknown(Reason::NoVote, detail) }
     }
 
     /// The certificate that the server presents, as DER.

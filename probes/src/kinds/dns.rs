@@ -25,11 +25,11 @@ use hickory_resolver::net::{DnsError, NetError, NoRecords, runtime::TokioRuntime
 use hickory_resolver::proto::op::ResponseCode;
 use hickory_resolver::proto::rr::Name;
 use tokio::time;
-use understudy_config::DnsLook;
+use understudy_config::DnsProbe;
 use understudy_core::{Reading, Reason};
 
 use crate::ProbeError;
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::net::fault::of_io;
 
 /// A name, and the server that is asked for it.
@@ -40,7 +40,7 @@ pub(crate) struct Dns {
 }
 
 impl Dns {
-    pub(crate) fn new(look: &DnsLook) -> Result<Self, ProbeError> {
+    pub(crate) fn new(look: &DnsProbe) -> Result<Self, ProbeError> {
         let wrong = |error| ProbeError::Setting { what: "dns.name", why: format!("{:?}: {error}", look.name) };
         let mut name = Name::from_utf8(&look.name).map_err(wrong)?;
         if look.server.is_some() {
@@ -50,10 +50,10 @@ impl Dns {
     }
 
     /// Never takes longer than `within`.
-    pub(crate) async fn look(&self, within: Duration) -> Sight {
+    pub(crate) async fn look(&self, within: Duration) -> Measurement {
         let resolver = match self.resolver(within) {
             Ok(resolver) => resolver,
-            Err(error) => return Sight::unknown(Reason::LocalDns, error.to_string()),
+            Err(error) => return Measurement::unknown(Reason::LocalDns, error.to_string()),
         };
         match time::timeout(within, resolver.lookup_ip(self.name.clone())).await {
             Ok(Ok(found)) => self.judge(&found.iter().collect::<Vec<_>>()),
@@ -81,23 +81,23 @@ impl Dns {
         builder.build()
     }
 
-    fn judge(&self, found: &[IpAddr]) -> Sight {
+    fn judge(&self, found: &[IpAddr]) -> Measurement {
         match self.expect {
             Some(expected) if !found.contains(&expected) => {
-                Sight::down(Reason::WrongAnswer, format!("{found:?} without {expected}"))
+                Measurement::down(Reason::WrongAnswer, format!("{found:?} without {expected}"))
             }
-            _ if found.is_empty() => Sight::down(Reason::WrongAnswer, "no address"),
-            _ => Sight::up(),
+            _ if found.is_empty() => Measurement::down(Reason::WrongAnswer, "no address"),
+            _ => Measurement::up(),
         }
     }
 
-    fn of_error(&self, error: &NetError) -> Sight {
+    fn of_error(&self, error: &NetError) -> Measurement {
         match reading(error) {
             // Our own servers: a failure says nothing about the target.
             reading if self.server.is_none() && reading != Reading::Down(Reason::WrongAnswer) => {
-                Sight::unknown(Reason::LocalDns, error.to_string())
+                Measurement::unknown(Reason::LocalDns, error.to_string())
             }
-            reading => Sight::of(reading, error.to_string()),
+            reading => Measurement::of(reading, error.to_string()),
         }
     }
 }
@@ -151,9 +151,9 @@ mod tests {
         for (code, addresses, expect, expected) in table {
             let server = server(move |question| Some(answer(question, code, &addresses))).await;
 
-            let sight = dns(Some(server), expect).look(PATIENCE).await;
+            let measurement = dns(Some(server), expect).look(PATIENCE).await;
 
-            assert_eq!(sight.reading, expected, "code {code}, expecting {expect:?}: {:?}", sight.detail);
+            assert_eq!(measurement.reading, expected, "code {code}, expecting {expect:?}: {:?}", measurement.detail);
         }
     }
 
@@ -205,14 +205,14 @@ mod tests {
 
     #[test]
     fn what_is_no_name_is_refused() {
-        let look = DnsLook { name: "a..b".into(), server: None, expect: None };
+        let look = DnsProbe { name: "a..b".into(), server: None, expect: None };
 
         assert!(Dns::new(&look).is_err());
     }
 
     fn dns(server: Option<SocketAddr>, expect: Option<&str>) -> Dns {
         let expect = expect.map(|address| address.parse().unwrap());
-        Dns::new(&DnsLook { name: "nexus.example.net".into(), server, expect }).unwrap()
+        Dns::new(&DnsProbe { name: "nexus.example.net".into(), server, expect }).unwrap()
     }
 
     /// Answers each query by `script`.

@@ -17,11 +17,11 @@ use std::time::Duration;
 
 use understudy_clients::process::{Answer, Call, Exit, run};
 use understudy_clients::text::brief;
-use understudy_config::ExecLook;
+use understudy_config::ExecProbe;
 use understudy_core::Reason;
 
 use crate::ProbeError;
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::measurement::program::not_run;
 
 /// A program that reports Up or Down needs no more.
@@ -33,30 +33,30 @@ pub(crate) struct Exec {
 }
 
 impl Exec {
-    pub(crate) fn new(look: &ExecLook) -> Result<Self, ProbeError> {
+    pub(crate) fn new(look: &ExecProbe) -> Result<Self, ProbeError> {
         if look.command.is_empty() {
             return Err(ProbeError::Setting { what: "exec.command", why: "it is empty: write a program".into() });
         }
         Ok(Self { words: look.command.clone() })
     }
 
-    pub(crate) async fn look(&self, within: Duration) -> Sight {
+    pub(crate) async fn look(&self, within: Duration) -> Measurement {
         let name = self.words.first().map_or("", String::as_str);
         let env = vec![("LC_ALL".to_owned(), "C".to_owned())];
         match run(Call { env, most_bytes: MOST_BYTES, ..Call::new(name, self.words.clone(), within) }).await {
             Ok(answer) => judge(&answer),
-            Err(error) => Sight::unknown(not_run(&error), error.to_string()),
+            Err(error) => Measurement::unknown(not_run(&error), error.to_string()),
         }
     }
 }
 
-fn judge(answer: &Answer) -> Sight {
+fn judge(answer: &Answer) -> Measurement {
     let says = first_line(answer);
     match answer.exit {
-        Exit::Code(0) => Sight { detail: (!says.is_empty()).then(|| brief(&says).into()), ..Sight::up() },
-        Exit::Code(1) => Sight::down(Reason::ProgramSaysDown, says),
-        Exit::Code(code) => Sight::unknown(Reason::Unmapped, format!("exit {code}: {says}")),
-        Exit::Signal(signal) => Sight::unknown(Reason::Unmapped, format!("ended by signal {signal}")),
+        Exit::Code(0) => Measurement { detail: (!says.is_empty()).then(|| brief(&says).into()), ..Measurement::up() },
+        Exit::Code(1) => Measurement::down(Reason::ProgramSaysDown, says),
+        Exit::Code(code) => Measurement::unknown(Reason::Unmapped, format!("exit {code}: {says}")),
+        Exit::Signal(signal) => Measurement::unknown(Reason::Unmapped, format!("ended by signal {signal}")),
     }
 }
 
@@ -108,11 +108,11 @@ mod tests {
 
     #[test]
     fn a_command_of_no_words_is_refused() {
-        assert!(Exec::new(&ExecLook { command: vec![] }).is_err());
+        assert!(Exec::new(&ExecProbe { command: vec![] }).is_err());
     }
 
-    async fn look(words: &[&str], within: Duration) -> Sight {
+    async fn look(words: &[&str], within: Duration) -> Measurement {
         let command = words.iter().map(|word| (*word).to_owned()).collect();
-        Exec::new(&ExecLook { command }).unwrap().look(within).await
+        Exec::new(&ExecProbe { command }).unwrap().look(within).await
     }
 }

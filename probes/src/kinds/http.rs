@@ -19,12 +19,12 @@ use std::time::Duration;
 use http::header::{ACCEPT_ENCODING, AUTHORIZATION};
 use http::{HeaderValue, StatusCode};
 use understudy_clients::http::{MOST_REDIRECTS, Reach, redirect, shares_login};
-use understudy_config::HttpLook;
+use understudy_config::HttpProbe;
 use understudy_core::{Reading, Reason};
 use url::Url;
 
 use crate::ProbeError;
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::net::Net;
 use crate::net::body_text::{Search, search};
 use crate::net::http1::{Answer, Call, Keep, Target};
@@ -33,7 +33,7 @@ use crate::net::http1::{Answer, Call, Keep, Target};
 pub(crate) struct Http {
     target: Target,
     call: Call,
-    look: HttpLook,
+    look: HttpProbe,
     net: Net,
     /// Whether the pair is only monitored, so that no reading can start a failover.
     is_only_watched: bool,
@@ -41,7 +41,7 @@ pub(crate) struct Http {
 
 impl Http {
     pub(crate) fn new(
-        look: &HttpLook,
+        look: &HttpProbe,
         connect_within: Duration,
         is_only_watched: bool,
         net: &mut Net,
@@ -57,7 +57,7 @@ impl Http {
         Ok(Self { target, call, look: look.clone(), net: net.clone(), is_only_watched })
     }
 
-    pub(crate) async fn look(&self) -> Sight {
+    pub(crate) async fn look(&self) -> Measurement {
         match self.target.send(&self.call).await {
             Ok(answer) => match self.redirect(&self.look.url, &answer) {
                 None => self.judge(&answer),
@@ -73,26 +73,29 @@ impl Http {
     }
 
     /// Probes the target of a redirect. ~
-    async fn follow(&self, to: Url) -> Sight {
+    async fn follow(&self, to: Url) -> Measurement {
         let host = to.host_str().unwrap_or_default().to_owned();
-        let sight = self.arrive(to).await;
-        let detail = || format!("redirected to {host}: {}", sight.detail.as_deref().unwrap_or_default());
-        match sight.reading {
-            Reading::Up => sight,
-            Reading::Down(_) if !self.is_only_watched => Sight::unknown(Reason::Unmapped, detail()),
-            reading => Sight::of(reading, detail()),
+        let measurement = self.arrive(to).await;
+        let detail = || format!("redirected to {host}: {}", measurement.detail.as_deref().unwrap_or_default());
+        match measurement.reading {
+            Reading::Up => measurement,
+            Reading::Down(_) if !self.is_only_watched => Measurement::unknown(Reason::Unmapped, detail()),
+            reading => Measurement::of(reading, detail()),
         }
     }
 
-    async fn arrive(&self, mut to: Url) -> Sight {
+    async fn arrive(&self, mut to: Url) -> Measurement {
         for _ in 0..MOST_REDIRECTS {
             // `connect_to` selects one site's server. Another name may resolve to the other site.
             if self.look.connect_to.is_some() && to.host() != self.look.url.host() {
-                return Sight::unknown(Reason::Unmapped, "not followed with connect_to; name the code in `expect`");
+                return Measurement::unknown(
+                    Reason::Unmapped,
+                    "not followed with connect_to; name the code in `expect`",
+                );
             }
             let (target, call) = match self.hop(&to) {
                 Ok(hop) => hop,
-                Err(error) => return Sight::unknown(Reason::Unmapped, error.to_string()),
+                Err(error) => return Measurement::unknown(Reason::Unmapped, error.to_string()),
             };
             match target.send(&call).await {
                 Ok(answer) => match self.redirect(&to, &answer) {
@@ -102,7 +105,10 @@ impl Http {
                 Err(fault) => return fault.into(),
             }
         }
-        Sight::unknown(Reason::Unmapped, "the redirects do not end; if they need cookies, name the code in `expect`")
+        Measurement::unknown(
+            Reason::Unmapped,
+            "the redirects do not end; if they need cookies, name the code in `expect`",
+        )
     }
 
     fn hop(&self, to: &Url) -> Result<(Target, Call), ProbeError> {
@@ -116,7 +122,7 @@ impl Http {
         Ok((target, call))
     }
 
-    fn judge(&self, answer: &Answer) -> Sight {
+    fn judge(&self, answer: &Answer) -> Measurement {
         let code = answer.status;
         let expect = &self.look.expect;
         let expected = if expect.is_empty() { code.is_success() } else { expect.contains(&code.as_u16()) };
@@ -124,20 +130,20 @@ impl Http {
             return self.judge_body(answer);
         }
         match code {
-            StatusCode::UNAUTHORIZED => Sight::unknown(Reason::Unauthorized, "401"),
-            StatusCode::FORBIDDEN => Sight::unknown(Reason::Forbidden, "403"),
-            _ if code.is_server_error() => Sight::down(Reason::ServerError, code.as_str()),
-            _ => Sight::unknown(Reason::Unmapped, format!("{} is not expected", code.as_str())),
+            StatusCode::UNAUTHORIZED => Measurement::unknown(Reason::Unauthorized, "401"),
+            StatusCode::FORBIDDEN => Measurement::unknown(Reason::Forbidden, "403"),
+            _ if code.is_server_error() => Measurement::down(Reason::ServerError, code.as_str()),
+            _ => Measurement::unknown(Reason::Unmapped, format!("{} is not expected", code.as_str())),
         }
     }
 
-    fn judge_body(&self, answer: &Answer) -> Sight {
-        let Some(text) = &self.look.contains else { return Sight::up() };
+    fn judge_body(&self, answer: &Answer) -> Measurement {
+        let Some(text) = &self.look.contains else { return Measurement::up() };
         match search(answer, text) {
-            Search::Found => Sight::up(),
-            Search::Missing => Sight::down(Reason::WrongIdentity, "the expected text is not in the answer"),
-            Search::Cut => Sight::unknown(Reason::TooLarge, "the expected text is not in the first 64 KiB"),
-            Search::Unreadable => Sight::unknown(Reason::WrongIdentity, "the answer cannot be uncompressed"),
+            Search::Found => Measurement::up(),
+            Search::Missing => Measurement::down(Reason::WrongIdentity, "the expected text is not in the answer"),
+            Search::Cut => Measurement::unknown(Reason::TooLarge, "the expected text is not in the first 64 KiB"),
+            Search::Unreadable => Measurement::unknown(Reason::WrongIdentity, "the answer cannot be uncompressed"),
         }
     }
 }

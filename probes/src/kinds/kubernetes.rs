@@ -33,13 +33,13 @@ use futures::future::select;
 use http::StatusCode;
 use serde::Deserialize;
 use tokio::time::{self, Instant};
-use understudy_config::Which;
+use understudy_config::WhichCluster;
 use understudy_core::{Reading, Reason};
 
 use crate::ProbeError;
-use crate::context::Place;
+use crate::context::ProbeContext;
 use crate::context::shared::Shared;
-use crate::measurement::{Sight, no_answer};
+use crate::measurement::{Measurement, no_answer};
 use crate::net::cluster::{Access, refused};
 use crate::net::http1::{Answer, Call, Target};
 
@@ -55,7 +55,11 @@ pub(crate) struct Kubernetes {
 }
 
 impl Kubernetes {
-    pub(crate) async fn new(which: Which, place: &Place<'_>, shared: &mut Shared) -> Result<Self, ProbeError> {
+    pub(crate) async fn new(
+        which: WhichCluster,
+        place: &ProbeContext<'_>,
+        shared: &mut Shared,
+    ) -> Result<Self, ProbeError> {
         let access = shared.access(which, &place.config.clusters).await?;
         let namespace = place.pair.and_then(|(pair, _)| pair.namespace.as_deref()).unwrap_or(ANY_NAMESPACE);
         let target = access.target(place.connect_within, &mut shared.net)?;
@@ -65,32 +69,36 @@ impl Kubernetes {
     }
 
     /// Never takes longer than `within`.
-    pub(crate) async fn look(&self, within: Duration) -> Sight {
+    pub(crate) async fn look(&self, within: Duration) -> Measurement {
         let end = Instant::now() + within;
-        let today = match self.access.today().await {
-            Ok(today) => today,
-            Err(sight) => return sight,
+        let current_token = match self.access.current_token().await {
+            Ok(current_token) => current_token,
+            Err(measurement) => return measurement,
         };
-        let (ready, read) = (today.on(&self.ready), today.on(&self.read));
-        let ready = async { self.target.send(&ready).await.map_or_else(Sight::from, |answer| judge_ready(&answer)) };
-        let read = async { self.target.send(&read).await.map_or_else(Sight::from, |answer| judge_read(&answer)) };
-        let sight = both(ready, read, end, within).await;
-        match sight.reading {
+        let (ready, read) = (current_token.on(&self.ready), current_token.on(&self.read));
+        let ready =
+            async { self.target.send(&ready).await.map_or_else(Measurement::from, |answer| judge_ready(&answer)) };
+        let read = async { self.target.send(&read).await.map_or_else(Measurement::from, |answer| judge_read(&answer)) };
+        let measurement = both(ready, read, end, within).await;
+        match measurement.reading {
             Reading::Down(Reason::Refused | Reason::Reset | Reason::TimedOut) if self.access.proxy.is_some() => {
-                Sight::unknown(Reason::Unreachable, format!("{}, behind a proxy", sight.detail.unwrap_or_default()))
+                Measurement::unknown(
+                    Reason::Unreachable,
+                    format!("{}, behind a proxy", measurement.detail.unwrap_or_default()),
+                )
             }
-            _ => sight,
+            _ => measurement,
         }
     }
 }
 
 /// Both answers, or the first Unknown; an answer that is missing at `end` counts as silence.
 async fn both(
-    ready: impl Future<Output = Sight>,
-    read: impl Future<Output = Sight>,
+    ready: impl Future<Output = Measurement>,
+    read: impl Future<Output = Measurement>,
     end: Instant,
     within: Duration,
-) -> Sight {
+) -> Measurement {
     let (ready, read) = (pin!(ready), pin!(read));
     let Ok(first) = time::timeout_at(end, select(ready, read)).await else { return no_answer(within) };
     let (first, second) = first.factor_first();
@@ -105,12 +113,12 @@ async fn both(
     }
 }
 
-pub(crate) fn judge_ready(answer: &Answer) -> Sight {
+pub(crate) fn judge_ready(answer: &Answer) -> Measurement {
     let body = String::from_utf8_lossy(&answer.body);
     match answer.status {
-        StatusCode::OK if body.contains("readyz check passed") => Sight::up(),
+        StatusCode::OK if body.contains("readyz check passed") => Measurement::up(),
         StatusCode::OK => {
-            Sight::unknown(Reason::Unparsable, "/readyz returns 200 without saying that its checks passed")
+            Measurement::unknown(Reason::Unparsable, "/readyz returns 200 without saying that its checks passed")
         }
         code if code.is_server_error() && body.contains("readyz check failed") => judge_failed(&body),
         code => refused(code, "/readyz"),
@@ -118,7 +126,7 @@ pub(crate) fn judge_ready(answer: &Answer) -> Sight {
 }
 
 /// The reading for a list of checks of which some failed, such as `[-]etcd failed: reason withheld`.
-fn judge_failed(body: &str) -> Sight {
+fn judge_failed(body: &str) -> Measurement {
     let name = |line: &'_ str| line.strip_prefix("[-]")?.split_whitespace().next().map(str::to_owned);
     let failed: Vec<String> = body.lines().filter_map(name).collect();
     let words = format!("/readyz: {} failed", failed.join(", "));
@@ -127,15 +135,15 @@ fn judge_failed(body: &str) -> Sight {
         check.starts_with("poststarthook/") || ["informer-sync", "autoregister-completion"].contains(&check.as_str())
     };
     if failed.iter().any(fatal) {
-        Sight::down(Reason::ServerError, words)
+        Measurement::down(Reason::ServerError, words)
     } else if !failed.is_empty() && failed.iter().all(starting) {
-        Sight::unknown(Reason::Starting, words)
+        Measurement::unknown(Reason::Starting, words)
     } else {
-        Sight::unknown(Reason::Unmapped, words)
+        Measurement::unknown(Reason::Unmapped, words)
     }
 }
 
-pub(crate) fn judge_read(answer: &Answer) -> Sight {
+pub(crate) fn judge_read(answer: &Answer) -> Measurement {
     #[derive(Deserialize)]
     struct Object {
         kind: String,
@@ -145,11 +153,11 @@ pub(crate) fn judge_read(answer: &Answer) -> Sight {
     let object: Option<Object> = serde_json::from_slice(&answer.body).ok();
     let (kind, reason) = object.as_ref().map_or(("", ""), |o| (o.kind.as_str(), o.reason.as_str()));
     match answer.status {
-        StatusCode::OK if kind == "Namespace" => Sight::up(),
-        StatusCode::OK => Sight::unknown(Reason::Unparsable, "the quorum read returns 200 without a Namespace"),
-        StatusCode::NOT_FOUND if kind == "Status" && reason == "NotFound" => Sight::up(),
+        StatusCode::OK if kind == "Namespace" => Measurement::up(),
+        StatusCode::OK => Measurement::unknown(Reason::Unparsable, "the quorum read returns 200 without a Namespace"),
+        StatusCode::NOT_FOUND if kind == "Status" && reason == "NotFound" => Measurement::up(),
         code if code.is_server_error() && kind == "Status" => {
-            Sight::down(Reason::ServerError, format!("quorum read: {} {reason}", code.as_u16()))
+            Measurement::down(Reason::ServerError, format!("quorum read: {} {reason}", code.as_u16()))
         }
         code => refused(code, "the quorum read"),
     }

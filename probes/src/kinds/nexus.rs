@@ -46,15 +46,15 @@ use http::Method;
 use tokio::time::{self, Instant};
 use understudy_clients::http::Reach;
 use understudy_clients::nexus::{CHECKS, NamedChecks, STATUS, SystemCheck, WRITABLE};
-use understudy_config::{Nexus as Settings, NexusLook};
+use understudy_config::{Nexus as Settings, NexusAspect};
 use understudy_core::{Reading, Reason, Site};
 
 use self::canary::Canaries;
 use self::server::{Server, success, with_login};
 use crate::ProbeError;
-use crate::context::Place;
+use crate::context::ProbeContext;
 use crate::context::shared::Shared;
-use crate::measurement::{Sight, answered};
+use crate::measurement::{Measurement, answered};
 use crate::net::http1::{Call, Keep, Target};
 
 /// A Nexus at one site, and what is checked.
@@ -71,7 +71,7 @@ enum Aspect {
 }
 
 impl Nexus {
-    pub(crate) fn new(look: NexusLook, place: &Place<'_>, shared: &mut Shared) -> Result<Self, ProbeError> {
+    pub(crate) fn new(look: NexusAspect, place: &ProbeContext<'_>, shared: &mut Shared) -> Result<Self, ProbeError> {
         let (pair, site) = place.pair("nexus")?;
         let missing = || ProbeError::Setting { what: "nexus", why: format!("pair {} has no nexus section", pair.name) };
         let settings = pair.nexus.as_ref().ok_or_else(missing)?;
@@ -83,12 +83,12 @@ impl Nexus {
         let call = |path| target.call_below(Method::GET, path, Keep::Beginning);
         let aspect = match look {
             // Without credentials: they are not needed, and wrong ones would be refused.
-            NexusLook::Status => Aspect::Status(call(STATUS)?),
-            NexusLook::Writable => Aspect::Writable(call(WRITABLE)?),
-            NexusLook::Checks => {
+            NexusAspect::Status => Aspect::Status(call(STATUS)?),
+            NexusAspect::Writable => Aspect::Writable(call(WRITABLE)?),
+            NexusAspect::Checks => {
                 Aspect::Checks { call: with_login(call(CHECKS)?, settings)?, named: named_checks(settings)? }
             }
-            NexusLook::Canary => {
+            NexusAspect::Canary => {
                 let folder = format!("{}/{}/{}", settings.canary_repository, canary::folder_of(site), pair.name);
                 let instance = format!("{}.{}", place.config.site, place.name);
                 Aspect::Canary(Box::new(Canaries::new(&target, &folder, &instance, place.period, settings)?))
@@ -99,47 +99,47 @@ impl Nexus {
     }
 
     /// Never takes longer than `within`.
-    pub(crate) async fn look(&self, within: Duration) -> Sight {
+    pub(crate) async fn look(&self, within: Duration) -> Measurement {
         let end = Instant::now() + within;
-        let sight = answered(within, self.look_in_time()).await;
-        if let (Aspect::Canary(canaries), Reading::Up) = (&self.aspect, sight.reading) {
+        let measurement = answered(within, self.look_in_time()).await;
+        if let (Aspect::Canary(canaries), Reading::Up) = (&self.aspect, measurement.reading) {
             // Deleting the oldest canary does not affect the reading.
             let _ = time::timeout_at(end, canaries.remove_oldest(&self.server.target)).await;
         }
-        sight
+        measurement
     }
 
-    async fn look_in_time(&self) -> Sight {
+    async fn look_in_time(&self) -> Measurement {
         let seen = match &self.aspect {
             Aspect::Status(call) => self.server.simple(call, Reason::ServerError).await,
             Aspect::Writable(call) => self.server.simple(call, Reason::NotWritable).await,
             Aspect::Checks { call, named } => self.checks(call, named).await,
             Aspect::Canary(canaries) => canaries.look(&self.server).await,
         };
-        seen.unwrap_or_else(|sight| sight)
+        seen.unwrap_or_else(|measurement| measurement)
     }
 
-    async fn checks(&self, call: &Call, named: &NamedChecks) -> Result<Sight, Sight> {
+    async fn checks(&self, call: &Call, named: &NamedChecks) -> Result<Measurement, Measurement> {
         let (answer, error_ms) = self.server.ask(call).await?;
         success(&answer, Reason::ServerError)?;
         if answer.cut {
-            return Err(Sight::unknown(Reason::TooLarge, "the answer is longer than 64 KiB"));
+            return Err(Measurement::unknown(Reason::TooLarge, "the answer is longer than 64 KiB"));
         }
         judge_checks(&answer.body, named)?;
         // Only Nexus answers with the configured checks, even if a proxy hides the header.
         self.server.node_is_ours().await?;
-        Ok(Sight { clock_error_ms: error_ms, ..Sight::up() })
+        Ok(Measurement { clock_error_ms: error_ms, ..Measurement::up() })
     }
 }
 
-pub(crate) fn judge_checks(body: &[u8], named: &NamedChecks) -> Result<(), Sight> {
+pub(crate) fn judge_checks(body: &[u8], named: &NamedChecks) -> Result<(), Measurement> {
     let checks: BTreeMap<String, SystemCheck> = serde_json::from_slice(body)
-        .map_err(|error| Sight::unknown(Reason::Unparsable, format!("the system checks: {error}")))?;
+        .map_err(|error| Measurement::unknown(Reason::Unparsable, format!("the system checks: {error}")))?;
     if let Some((name, check)) = named.among(&checks).find(|(_, check)| !check.healthy) {
         let message = check.message.as_deref().unwrap_or("unhealthy");
-        return Err(Sight::down(Reason::CheckFailed, format!("{name}: {message}")));
+        return Err(Measurement::down(Reason::CheckFailed, format!("{name}: {message}")));
     }
-    named.missing(&checks).map_or(Ok(()), |why| Err(Sight::unknown(Reason::Unmapped, why)))
+    named.missing(&checks).map_or(Ok(()), |why| Err(Measurement::unknown(Reason::Unmapped, why)))
 }
 
 fn named_checks(settings: &Settings) -> Result<NamedChecks, ProbeError> {

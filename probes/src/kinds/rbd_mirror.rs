@@ -26,11 +26,11 @@ use futures::StreamExt;
 use tokio::time::Instant;
 use understudy_clients::rbd::{Cli, RbdError};
 use understudy_clients::rbd_output::facts;
-use understudy_config::{RbdMirrorLook, Storage};
+use understudy_config::{RbdMirrorProbe, Storage};
 use understudy_core::{ImageFacts, ImageName, MirrorFacts, Reason};
 
 use crate::ProbeError;
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::measurement::program::reason;
 
 /// So many images are read at the same time: each call is a process of about 30 MiB.
@@ -43,7 +43,7 @@ pub(crate) struct RbdMirror {
 }
 
 impl RbdMirror {
-    pub(crate) fn new(look: &RbdMirrorLook, storage: &Storage) -> Result<Self, ProbeError> {
+    pub(crate) fn new(look: &RbdMirrorProbe, storage: &Storage) -> Result<Self, ProbeError> {
         let wrong = |why: String| Err(ProbeError::Setting { what: "rbd_mirror", why });
         let Some(rbd) = storage.rbd() else {
             return wrong("the pair's storage is not rbd, so that it has no images".into());
@@ -58,18 +58,18 @@ impl RbdMirror {
         Ok(Self { command: rbd.rbd.clone(), images: rbd.images.iter().cloned().map(ImageName::from).collect() })
     }
 
-    pub(crate) async fn look(&self, within: Duration) -> Sight {
+    pub(crate) async fn look(&self, within: Duration) -> Measurement {
         let end = Instant::now() + within;
         let looks: Vec<_> = self.images.iter().map(|image| self.look_at(image, end)).collect();
         let found: Vec<_> = futures::stream::iter(looks).buffered(AT_ONCE).collect().await;
         match found.into_iter().collect() {
-            Ok(images) => Sight::of_mirror(MirrorFacts { images }),
-            Err(sight) => sight,
+            Ok(images) => Measurement::of_mirror(MirrorFacts { images }),
+            Err(measurement) => measurement,
         }
     }
 
-    async fn look_at(&self, image: &ImageName, end: Instant) -> Result<ImageFacts, Sight> {
-        let unknown = |reason, words: &str| Sight::unknown(reason, format!("{image}: {words}"));
+    async fn look_at(&self, image: &ImageName, end: Instant) -> Result<ImageFacts, Measurement> {
+        let unknown = |reason, words: &str| Measurement::unknown(reason, format!("{image}: {words}"));
         let failed = |error: RbdError| match reason(&error) {
             // Our own cluster: its silence says nothing about the other site.
             Reason::StorageSilent => unknown(Reason::TimedOut, &error.to_string()),

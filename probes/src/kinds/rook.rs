@@ -26,13 +26,13 @@ use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use understudy_config::{RookLook, Storage, Which};
+use understudy_config::{RookProbe, Storage, WhichCluster};
 use understudy_core::{Reading, Reason, Site};
 
 use crate::ProbeError;
-use crate::context::Place;
+use crate::context::ProbeContext;
 use crate::context::shared::Shared;
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::net::cluster::{Access, refused};
 use crate::net::http1::{Answer, Call, Target};
 
@@ -50,11 +50,15 @@ pub(crate) struct Rook {
 }
 
 impl Rook {
-    pub(crate) async fn new(look: &RookLook, place: &Place<'_>, shared: &mut Shared) -> Result<Self, ProbeError> {
+    pub(crate) async fn new(
+        look: &RookProbe,
+        place: &ProbeContext<'_>,
+        shared: &mut Shared,
+    ) -> Result<Self, ProbeError> {
         let (pair, site) = place.pair("rook")?;
         let which = match site {
-            Site::Remote => Which::Primary,
-            Site::Local => Which::Standby,
+            Site::Remote => WhichCluster::Primary,
+            Site::Local => WhichCluster::Standby,
         };
         let access = shared.access(which, &place.config.clusters).await?;
         let target = access.target(place.connect_within, &mut shared.net)?;
@@ -73,48 +77,51 @@ impl Rook {
         Ok(Self { target, access, pool, daemons, replications })
     }
 
-    pub(crate) async fn look(&self) -> Sight {
-        let today = match self.access.today().await {
-            Ok(today) => today,
-            Err(sight) => return sight,
+    pub(crate) async fn look(&self) -> Measurement {
+        let current_token = match self.access.current_token().await {
+            Ok(current_token) => current_token,
+            Err(measurement) => return measurement,
         };
-        let get = async |call: &Call| self.target.send(&today.on(call)).await;
+        let get = async |call: &Call| self.target.send(&current_token.on(call)).await;
         let synced =
             join_all(self.replications.iter().map(async |(name, call)| synced_in(name, &get(call).await.ok()?)));
         let (pool, (daemons, synced)) = join(get(&self.pool), join(get(&self.daemons), synced)).await;
-        let sight = match pool {
+        let measurement = match pool {
             Ok(answer) => judge_pool(&answer),
             Err(fault) => return fault.into(),
         };
         let daemons = daemons.ok().and_then(|answer| daemons_in(&answer));
-        let said = [sight.detail.map(String::from), daemons].into_iter().chain(synced).flatten();
-        Sight::of(sight.reading, said.collect::<Vec<_>>().join("; "))
+        let said = [measurement.detail.map(String::from), daemons].into_iter().chain(synced).flatten();
+        Measurement::of(measurement.reading, said.collect::<Vec<_>>().join("; "))
     }
 }
 
 /// The reading for a `CephBlockPool`.
-pub(crate) fn judge_pool(answer: &Answer) -> Sight {
+pub(crate) fn judge_pool(answer: &Answer) -> Measurement {
     if answer.status == StatusCode::NOT_FOUND {
-        return Sight::unknown(Reason::Unmapped, "no such CephBlockPool, or no Rook");
+        return Measurement::unknown(Reason::Unmapped, "no such CephBlockPool, or no Rook");
     }
     if answer.status != StatusCode::OK {
         return refused(answer.status, "the CephBlockPool");
     }
     let Some(Pool { status }) = read(answer) else {
-        return Sight::unknown(Reason::Unparsable, "200, and no CephBlockPool");
+        return Measurement::unknown(Reason::Unparsable, "200, and no CephBlockPool");
     };
     let MirroringStatus { summary, details, last_checked } = status.mirroring_status;
     let Some(summary) = summary else {
         let why = if details.is_empty() { "mirroring is off, or Rook has not checked it yet" } else { &details };
-        return Sight::unknown(Reason::Unmapped, format!("no mirror status: {why}"));
+        return Measurement::unknown(Reason::Unmapped, format!("no mirror status: {why}"));
     };
     if let Some(age) = age(&last_checked, answer.header("date")).filter(|age| *age > FRESH) {
-        return Sight::unknown(Reason::Stale, format!("Rook last checked the mirror {} min ago", age.as_secs() / 60));
+        return Measurement::unknown(
+            Reason::Stale,
+            format!("Rook last checked the mirror {} min ago", age.as_secs() / 60),
+        );
     }
     let words = summary.words();
     match summary.health.as_str() {
-        "OK" => Sight::of(Reading::Up, words),
-        _ => Sight::unknown(Reason::Unmapped, words),
+        "OK" => Measurement::of(Reading::Up, words),
+        _ => Measurement::unknown(Reason::Unmapped, words),
     }
 }
 

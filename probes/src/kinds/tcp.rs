@@ -11,10 +11,10 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use understudy_config::TcpLook;
+use understudy_config::TcpProbe;
 
 use crate::ProbeError;
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::net::Net;
 use crate::net::connect::Destination;
 
@@ -25,13 +25,13 @@ pub(crate) struct Tcp {
 }
 
 impl Tcp {
-    pub(crate) fn new(look: &TcpLook, connect_within: Duration, net: &mut Net) -> Result<Self, ProbeError> {
+    pub(crate) fn new(look: &TcpProbe, connect_within: Duration, net: &mut Net) -> Result<Self, ProbeError> {
         Ok(Self { destination: destination(&look.address, net)?, connect_within })
     }
 
-    pub(crate) async fn look(&self) -> Sight {
+    pub(crate) async fn look(&self) -> Measurement {
         match self.destination.connect(self.connect_within).await {
-            Ok(_connection) => Sight::up(),
+            Ok(_connection) => Measurement::up(),
             Err(fault) => fault.into(),
         }
     }
@@ -91,7 +91,7 @@ mod tests {
     }
 
     async fn look(address: &str) -> Reading {
-        let tcp = Tcp::new(&TcpLook { address: address.to_owned() }, PATIENCE, &mut Net::default()).unwrap();
+        let tcp = Tcp::new(&TcpProbe { address: address.to_owned() }, PATIENCE, &mut Net::default()).unwrap();
         tcp.look().await.reading
     }
 }

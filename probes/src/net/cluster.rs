@@ -22,9 +22,9 @@ use understudy_core::Reason;
 use url::Url;
 
 use crate::ProbeError;
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::net::http1::{Call, Keep, Target, secret_header};
-use crate::net::{Net, for_looks};
+use crate::net::{Net, for_probes};
 
 /// A token is in memory (tmpfs): a slower read is our own fault.
 const TOKEN_WITHIN: Duration = Duration::from_millis(500);
@@ -76,16 +76,16 @@ impl Access {
     }
 
     /// The part of the login that changes: the token of a service account is replaced every hour.
-    pub(crate) async fn today(&self) -> Result<Today, Sight> {
-        let Login::TokenFile(path) = &self.login else { return Ok(Today(None)) };
-        let local = |why: String| Sight::unknown(Reason::LocalFault, format!("token {}: {why}", path.display()));
+    pub(crate) async fn current_token(&self) -> Result<CurrentToken, Measurement> {
+        let Login::TokenFile(path) = &self.login else { return Ok(CurrentToken(None)) };
+        let local = |why: String| Measurement::unknown(Reason::LocalFault, format!("token {}: {why}", path.display()));
         let token = match time::timeout(TOKEN_WITHIN, tokio::fs::read_to_string(path)).await {
             Ok(Ok(token)) => token,
             Ok(Err(error)) => return Err(local(error.to_string())),
             Err(_elapsed) => return Err(local(format!("not read within {TOKEN_WITHIN:?}"))),
         };
         let value = secret_header(&format!("Bearer {}", token.trim())).map_err(|error| local(error.to_string()))?;
-        Ok(Today(Some(value)))
+        Ok(CurrentToken(Some(value)))
     }
 
     /// Reads how `cluster` is reached.
@@ -98,7 +98,7 @@ impl Access {
         let url: Url = config.cluster_url.to_string().parse().map_err(|error| format!("its address: {error}"))?;
         let tls = match url.scheme() {
             "http" => None,
-            _ => Some(Arc::new(for_looks(config.rustls_client_config().map_err(|error| error.to_string())?))),
+            _ => Some(Arc::new(for_probes(config.rustls_client_config().map_err(|error| error.to_string())?))),
         };
         let proxy = config.proxy_url.as_ref().map(|proxy| proxy.to_string().parse()).transpose();
         let proxy = proxy.map_err(|error| format!("its proxy: {error}"))?;
@@ -107,9 +107,9 @@ impl Access {
 }
 
 /// The current token, if it is rotated.
-pub(crate) struct Today(Option<HeaderValue>);
+pub(crate) struct CurrentToken(Option<HeaderValue>);
 
-impl Today {
+impl CurrentToken {
     pub(crate) fn on<'a>(&self, call: &'a Call) -> Cow<'a, Call> {
         let Some(value) = &self.0 else { return Cow::Borrowed(call) };
         let mut call = call.clone();
@@ -130,10 +130,10 @@ fn login(auth: &AuthInfo) -> Login {
 }
 
 /// The reading for a response that an API server would not give to a user with read permission.
-pub(crate) fn refused(code: StatusCode, what: &str) -> Sight {
+pub(crate) fn refused(code: StatusCode, what: &str) -> Measurement {
     match code {
-        StatusCode::UNAUTHORIZED => Sight::unknown(Reason::Unauthorized, format!("401 to {what}")),
-        StatusCode::FORBIDDEN => Sight::unknown(Reason::Forbidden, format!("403 to {what}")),
-        code => Sight::unknown(Reason::Unmapped, format!("{} to {what}", code.as_u16())),
+        StatusCode::UNAUTHORIZED => Measurement::unknown(Reason::Unauthorized, format!("401 to {what}")),
+        StatusCode::FORBIDDEN => Measurement::unknown(Reason::Forbidden, format!("403 to {what}")),
+        code => Measurement::unknown(Reason::Unmapped, format!("{} to {what}", code.as_u16())),
     }
 }

@@ -27,15 +27,15 @@ pub(crate) enum Destination {
 }
 
 impl Destination {
-    /// A new connection within `patience`; resolving the name may take half as much in addition.
-    pub(crate) async fn connect(&self, patience: Duration) -> Result<TcpStream, Fault> {
+    /// A new connection within `time_limit`; resolving the name may take half as much in addition.
+    pub(crate) async fn connect(&self, time_limit: Duration) -> Result<TcpStream, Fault> {
         match self {
-            Destination::Socket(address) => connect(*address, patience).await,
+            Destination::Socket(address) => connect(*address, time_limit).await,
             Destination::Name { name, port } => {
                 // On the heap, because it is much larger than what a probe by address needs.
                 Box::pin(async {
-                    let addresses = name.resolve(patience / 2).await?;
-                    connect_any(&name.host, &addresses, *port, patience).await
+                    let addresses = name.resolve(time_limit / 2).await?;
+                    connect_any(&name.host, &addresses, *port, time_limit).await
                 })
                 .await
             }
@@ -43,21 +43,21 @@ impl Destination {
     }
 }
 
-async fn connect(address: SocketAddr, patience: Duration) -> Result<TcpStream, Fault> {
-    match time::timeout(patience, TcpStream::connect(address)).await {
+async fn connect(address: SocketAddr, time_limit: Duration) -> Result<TcpStream, Fault> {
+    match time::timeout(time_limit, TcpStream::connect(address)).await {
         Ok(Ok(stream)) => Ok(stream),
         Ok(Err(error)) => Err(Fault::io(Stage::Connect, &error)),
         Err(_elapsed) => {
-            let detail = format!("no connection within {patience:?}");
+            let detail = format!("no connection within {time_limit:?}");
             Err(Fault::new(Stage::Connect, Reading::Down(Reason::TimedOut), detail))
         }
     }
 }
 
-async fn connect_any(host: &str, found: &[IpAddr], port: u16, patience: Duration) -> Result<TcpStream, Fault> {
+async fn connect_any(host: &str, found: &[IpAddr], port: u16, time_limit: Duration) -> Result<TcpStream, Fault> {
     let nothing = format!("{host} has no address");
     let mut worst = Fault::new(Stage::Resolve, Reading::Unknown(Reason::LocalDns), nothing);
-    let end = Instant::now() + patience;
+    let end = Instant::now() + time_limit;
     let tried = &found[..found.len().min(MOST_ADDRESSES)];
     for (n, ip) in tried.iter().enumerate() {
         let left = end.saturating_duration_since(Instant::now());

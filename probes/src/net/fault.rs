@@ -23,7 +23,7 @@ use rustix::io::Errno;
 use understudy_clients::text::cause;
 use understudy_core::{Reading, Reason};
 
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 
 /// hyper's own message; the method that detects this exists only if its server is compiled in.
 const HEAD_TOO_LARGE: &str = "message head is too large";
@@ -85,9 +85,9 @@ impl Fault {
     }
 }
 
-impl From<Fault> for Sight {
-    fn from(fault: Fault) -> Sight {
-        Sight::of(fault.reading, fault.detail)
+impl From<Fault> for Measurement {
+    fn from(fault: Fault) -> Measurement {
+        Measurement::of(fault.reading, fault.detail)
     }
 }
 

@@ -37,7 +37,7 @@ use crate::ProbeError;
 use crate::net::Net;
 use crate::net::connect::Destination;
 use crate::net::fault::{Fault, Stage};
-use crate::net::tunnel::Way;
+use crate::net::tunnel::ProxyRoute;
 
 /// The longest body that is read.
 pub(crate) const LONGEST_BODY: usize = 64 * 1024;
@@ -49,7 +49,7 @@ const LONGEST_HEAD: usize = 16 * 1024;
 pub(crate) struct Target {
     pub(crate) destination: Destination,
     /// The proxy, if there is one.
-    proxy: Option<Way>,
+    proxy: Option<ProxyRoute>,
     pub(crate) tls: Option<Tls>,
     /// From the URL, even if another address is connected to.
     host: HeaderValue,
@@ -135,7 +135,7 @@ impl Target {
             Some(proxy) => {
                 let at = Reach { url: proxy, connect_to: None, ca: None, proxy: None };
                 let host = proxy.host().ok_or_else(|| unusable(proxy, "it has no host".into()))?;
-                let way = Way::through(proxy, destination(&host, &at, net)?, url);
+                let way = ProxyRoute::through(proxy, destination(&host, &at, net)?, url);
                 Some(way.ok_or_else(|| unusable(proxy, "it cannot be used as a proxy".into()))?)
             }
             None => None,
@@ -249,7 +249,7 @@ pub(crate) async fn exchange<S: AsyncRead + AsyncWrite + Unpin>(stream: S, call:
         .handshake(TokioIo::new(stream))
         .await
         .map_err(|error| Fault::http(Stage::Head, &error))?;
-    let mut line = Line { connection: Some(connection) };
+    let mut line = Driver { connection: Some(connection) };
     let mut request = call.request();
     let interim = Interim::before_the_answer_to(&mut request);
     let answer = line.until(interim.bounded(sender.send_request(request))).await?;
@@ -284,7 +284,7 @@ impl Interim {
         Self(bytes)
     }
 
-    /// Waits for `answer`, but fails if the interim responses exceed the limit for headers. Meant for [`Line::until`],
+    /// Waits for `answer`, but fails if the interim responses exceed the limit for headers. Meant for [`Driver::until`],
     /// which polls it after every read.
     async fn bounded<T>(&self, answer: impl Future<Output = T>) -> Result<T, Fault> {
         let mut answer = pin!(answer);
@@ -300,12 +300,12 @@ impl Interim {
 }
 
 /// A connection, driven by the code that waits for its result.
-struct Line<S: AsyncRead + AsyncWrite + Unpin> {
+struct Driver<S: AsyncRead + AsyncWrite + Unpin> {
     /// None after it has ended.
     connection: Option<Connection<TokioIo<S>, Full<Bytes>>>,
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Line<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
     /// Drives the connection until `wanted` is ready, which may depend only on the connection.
     ///
     /// Both are polled together, the connection first. So `wanted` needs no waker: a wake-up by the connection would

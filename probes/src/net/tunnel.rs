@@ -20,14 +20,14 @@ use crate::net::connect::Destination;
 use crate::net::fault::{Fault, Stage};
 
 /// A tunnel through a proxy to a server.
-pub(crate) struct Way {
+pub(crate) struct ProxyRoute {
     proxy: Destination,
     /// Its address and login.
     access: Intercept,
     server: Uri,
 }
 
-impl Way {
+impl ProxyRoute {
     /// Through `proxy`, which is at `destination`, to `server`; none if one of them has no usable address.
     pub(crate) fn through(proxy: &Url, destination: Destination, server: &Url) -> Option<Self> {
         let server: Uri = server.as_str().parse().ok()?;
@@ -35,11 +35,11 @@ impl Way {
         Some(Self { proxy: destination, access, server })
     }
 
-    /// A new connection to the server within `patience`.
-    pub(crate) async fn connect(&self, patience: Duration) -> Result<TcpStream, Fault> {
+    /// A new connection to the server within `time_limit`.
+    pub(crate) async fn connect(&self, time_limit: Duration) -> Result<TcpStream, Fault> {
         let connector = service_fn(|_proxy: Uri| {
             let proxy = self.proxy.clone();
-            async move { proxy.connect(patience).await.map(TokioIo::new).map_err(|fault| fault.detail) }
+            async move { proxy.connect(time_limit).await.map(TokioIo::new).map_err(|fault| fault.detail) }
         });
         let (uri, server) = (self.access.uri().clone(), self.server.clone());
         let opened = async {
@@ -52,9 +52,9 @@ impl Way {
             }
             tunnel.call(server).await.map_err(|error| chain(&error))
         };
-        let opened = time::timeout(patience, opened).await;
+        let opened = time::timeout(time_limit, opened).await;
         opened
-            .unwrap_or_else(|_elapsed| Err(format!("no answer within {patience:?}")))
+            .unwrap_or_else(|_elapsed| Err(format!("no answer within {time_limit:?}")))
             .map(TokioIo::into_inner)
             .map_err(|why| {
                 let detail = format!("proxy {} did not connect: {why}", uri.authority().map_or("", |at| at.as_str()));

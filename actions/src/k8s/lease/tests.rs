@@ -12,10 +12,10 @@ const MARGIN: Duration = Duration::from_secs(12);
 #[tokio::test(start_paused = true)]
 async fn a_free_lease_is_taken_and_renewed_on_what_was_read() {
     let site = Site::new();
-    let keeper = site.keeper("one");
+    let supervisor = site.supervisor("one");
 
-    assert_eq!(keeper.turn().await, Turn::Ours { until: Instant::now() + LASTS, epoch: 0 });
-    assert_eq!(keeper.turn().await, Turn::Ours { until: Instant::now() + LASTS, epoch: 0 });
+    assert_eq!(supervisor.turn().await, Turn::Ours { until: Instant::now() + LASTS, epoch: 0 });
+    assert_eq!(supervisor.turn().await, Turn::Ours { until: Instant::now() + LASTS, epoch: 0 });
 
     let writes = site.asked.writes();
     assert_eq!(writes.iter().map(|write| write.method.as_str()).collect::<Vec<_>>(), ["POST", "PUT"]);
@@ -29,7 +29,7 @@ async fn a_free_lease_is_taken_and_renewed_on_what_was_read() {
 #[tokio::test(start_paused = true)]
 async fn the_lease_of_a_running_holder_is_never_taken() {
     let site = Site::new();
-    let (one, two) = (site.keeper("one"), site.keeper("two"));
+    let (one, two) = (site.supervisor("one"), site.supervisor("two"));
     one.turn().await;
 
     for _ in 0..20 {
@@ -42,7 +42,7 @@ async fn the_lease_of_a_running_holder_is_never_taken() {
 #[tokio::test(start_paused = true)]
 async fn a_silent_holders_lease_is_taken_after_it_was_seen_unchanged_for_its_whole_time() {
     let site = Site::new();
-    let (one, two) = (site.keeper("one"), site.keeper("two"));
+    let (one, two) = (site.supervisor("one"), site.supervisor("two"));
     one.turn().await;
     // However old it is when first seen: the clocks can not be compared.
     tokio::time::advance(Duration::from_secs(3600)).await;
@@ -60,7 +60,7 @@ async fn a_silent_holders_lease_is_taken_after_it_was_seen_unchanged_for_its_who
 #[tokio::test(start_paused = true)]
 async fn of_two_that_take_it_at_once_one_loses() {
     let site = Site::new();
-    let two = site.keeper("two");
+    let two = site.supervisor("two");
 
     // Both have read that there is none; the second write meets the first one's object.
     site.overtake(json!({ "metadata": { "name": "understudy-x" }, "spec": { "holderIdentity": "one" } }));
@@ -73,29 +73,29 @@ async fn of_two_that_take_it_at_once_one_loses() {
 #[tokio::test(start_paused = true)]
 async fn a_permit_needs_a_lease_that_is_ours_readable_and_long_enough() {
     let site = Site::new();
-    let keeper = site.keeper("one");
+    let supervisor = site.supervisor("one");
     let refused = |result: Result<Permit, StepError>| result.unwrap_err().to_string();
 
-    assert!(refused(keeper.permit(MARGIN, 0).await).contains("the lease is not ours"));
-    keeper.turn().await;
-    let permit = keeper.permit(MARGIN, 0).await.unwrap();
+    assert!(refused(supervisor.permit(MARGIN, 0).await).contains("the lease is not ours"));
+    supervisor.turn().await;
+    let permit = supervisor.permit(MARGIN, 0).await.unwrap();
     assert!(permit.remaining() <= LASTS && permit.remaining() > LASTS - Duration::from_secs(1));
     tokio::time::advance(LASTS - MARGIN).await;
-    assert!(refused(keeper.permit(MARGIN, 0).await).contains("ends too soon"));
-    keeper.turn().await;
+    assert!(refused(supervisor.permit(MARGIN, 0).await).contains("ends too soon"));
+    supervisor.turn().await;
     site.silence(true);
-    assert!(refused(keeper.permit(MARGIN, 0).await).contains("can not be read: no answer within 4s"));
+    assert!(refused(supervisor.permit(MARGIN, 0).await).contains("can not be read: no answer within 4s"));
     site.silence(false);
     site.put(Value::Null);
-    assert!(refused(keeper.permit(MARGIN, 0).await).contains("is gone"));
+    assert!(refused(supervisor.permit(MARGIN, 0).await).contains("is gone"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_holder_that_was_delayed_beyond_the_margin_reads_the_lease_again_before_it_writes() {
     let site = Site::new();
-    let keeper = site.keeper("one");
-    keeper.turn().await;
-    let permit = keeper.permit(MARGIN, 0).await.unwrap();
+    let supervisor = site.supervisor("one");
+    supervisor.turn().await;
+    let permit = supervisor.permit(MARGIN, 0).await.unwrap();
 
     tokio::time::advance(MARGIN - Duration::from_millis(1)).await;
     assert!(permit.remaining() > Duration::ZERO);
@@ -107,15 +107,15 @@ async fn a_holder_that_was_delayed_beyond_the_margin_reads_the_lease_again_befor
 #[tokio::test(start_paused = true)]
 async fn a_lost_answer_to_a_renewal_shortens_nothing_and_prolongs_nothing() {
     let site = Site::new();
-    let keeper = site.keeper("one");
-    keeper.turn().await;
+    let supervisor = site.supervisor("one");
+    supervisor.turn().await;
     tokio::time::advance(Duration::from_secs(5)).await;
 
     site.silence(true);
-    assert!(matches!(keeper.turn().await, Turn::Unknown { .. }));
+    assert!(matches!(supervisor.turn().await, Turn::Unknown { .. }));
     site.silence(false);
 
-    let left = keeper.permit(MARGIN, 0).await.unwrap().remaining();
+    let left = supervisor.permit(MARGIN, 0).await.unwrap().remaining();
     // Of the 30 s, 5 s had passed before, and the call waited 4 s.
     assert!(left <= Duration::from_secs(21) && left > Duration::from_secs(20), "{left:?}");
 }
@@ -124,22 +124,23 @@ async fn a_lost_answer_to_a_renewal_shortens_nothing_and_prolongs_nothing() {
 async fn a_machine_that_was_suspended_does_not_write_on_an_old_lease() {
     static BOOT: AtomicU64 = AtomicU64::new(0);
     let site = Site::new();
-    let keeper = LeaseKeeper { boot: || Duration::from_secs(BOOT.load(Ordering::SeqCst)), ..site.keeper("one") };
-    keeper.turn().await;
-    keeper.permit(MARGIN, 0).await.unwrap();
+    let supervisor =
+        LeaseKeeper { boot: || Duration::from_secs(BOOT.load(Ordering::SeqCst)), ..site.supervisor("one") };
+    supervisor.turn().await;
+    supervisor.permit(MARGIN, 0).await.unwrap();
 
     // No timer of ours counted these seconds, and no other daemon took the lease meanwhile.
     BOOT.store(40, Ordering::SeqCst);
 
-    assert!(keeper.permit(MARGIN, 0).await.unwrap_err().to_string().contains("ends too soon"));
-    keeper.turn().await;
-    keeper.permit(MARGIN, 0).await.unwrap();
+    assert!(supervisor.permit(MARGIN, 0).await.unwrap_err().to_string().contains("ends too soon"));
+    supervisor.turn().await;
+    supervisor.permit(MARGIN, 0).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_new_holder_gets_a_new_epoch() {
     let site = Site::new();
-    let (one, two) = (site.keeper("one"), site.keeper("two"));
+    let (one, two) = (site.supervisor("one"), site.supervisor("two"));
     one.turn().await;
     one.permit(MARGIN, 7).await.unwrap();
     assert_eq!(site.lease()["metadata"]["annotations"]["understudy/epoch"], "7");
@@ -154,11 +155,11 @@ async fn a_new_holder_gets_a_new_epoch() {
 #[tokio::test(start_paused = true)]
 async fn a_write_of_an_earlier_epoch_gets_no_permit() {
     let site = Site::new();
-    let keeper = site.keeper("one");
-    keeper.turn().await;
-    keeper.permit(MARGIN, 7).await.unwrap();
+    let supervisor = site.supervisor("one");
+    supervisor.turn().await;
+    supervisor.permit(MARGIN, 7).await.unwrap();
 
-    let refused = keeper.permit(MARGIN, 6).await.unwrap_err().to_string();
+    let refused = supervisor.permit(MARGIN, 6).await.unwrap_err().to_string();
 
     assert!(refused.contains("is at epoch 7, but this step is of epoch 6"), "{refused}");
 }
@@ -166,11 +167,11 @@ async fn a_write_of_an_earlier_epoch_gets_no_permit() {
 #[tokio::test(start_paused = true)]
 async fn nothing_is_written_at_an_epoch_that_the_lease_does_not_carry() {
     let site = Site::new();
-    let keeper = site.keeper("one");
-    keeper.turn().await;
+    let supervisor = site.supervisor("one");
+    supervisor.turn().await;
     site.overtake(json!({ "metadata": { "name": "understudy-x" }, "spec": { "holderIdentity": "two" } }));
 
-    let refused = keeper.permit(MARGIN, 7).await.unwrap_err().to_string();
+    let refused = supervisor.permit(MARGIN, 7).await.unwrap_err().to_string();
 
     assert!(refused.contains("does not take epoch 7"), "{refused}");
 }
@@ -178,10 +179,11 @@ async fn nothing_is_written_at_an_epoch_that_the_lease_does_not_carry() {
 #[tokio::test(start_paused = true)]
 async fn concurrent_steps_at_a_new_epoch_all_get_a_permit() {
     let site = Site::new();
-    let keeper = site.keeper("one");
-    keeper.turn().await;
+    let supervisor = site.supervisor("one");
+    supervisor.turn().await;
 
-    let (fence, restore, renewal) = tokio::join!(keeper.permit(MARGIN, 3), keeper.permit(MARGIN, 3), keeper.turn());
+    let (fence, restore, renewal) =
+        tokio::join!(supervisor.permit(MARGIN, 3), supervisor.permit(MARGIN, 3), supervisor.turn());
 
     fence.unwrap();
     restore.unwrap();
@@ -192,36 +194,36 @@ async fn concurrent_steps_at_a_new_epoch_all_get_a_permit() {
 #[tokio::test(start_paused = true)]
 async fn an_epoch_that_is_no_number_is_neither_taken_nor_written_over() {
     let site = Site::new();
-    let keeper = site.keeper("one");
+    let supervisor = site.supervisor("one");
     let metadata = json!({ "resourceVersion": "1", "annotations": { "understudy/epoch": "seven" } });
     site.put(json!({ "metadata": metadata, "spec": { "holderIdentity": "" } }));
 
-    assert!(matches!(keeper.turn().await, Turn::Unknown { why } if why.contains("is not a number")));
+    assert!(matches!(supervisor.turn().await, Turn::Unknown { why } if why.contains("is not a number")));
     assert!(site.asked.writes().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn numbers_that_have_no_next_one_are_neither_an_overflow_nor_taken() {
     let site = Site::new();
-    let keeper = site.keeper("one");
+    let supervisor = site.supervisor("one");
     let lease = |epoch: u64| {
         let metadata = json!({ "resourceVersion": "1", "annotations": { "understudy/epoch": epoch.to_string() } });
         json!({ "metadata": metadata, "spec": { "holderIdentity": "", "leaseTransitions": i32::MAX } })
     };
 
     site.put(lease(u64::MAX));
-    assert!(matches!(keeper.turn().await, Turn::Unknown { why } if why.contains("no epoch follows")));
+    assert!(matches!(supervisor.turn().await, Turn::Unknown { why } if why.contains("no epoch follows")));
     assert!(site.asked.writes().is_empty());
 
     site.put(lease(7));
-    assert!(matches!(keeper.turn().await, Turn::Ours { epoch: 8, .. }));
+    assert!(matches!(supervisor.turn().await, Turn::Ours { epoch: 8, .. }));
     assert_eq!(site.lease()["spec"]["leaseTransitions"], i32::MAX);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_released_lease_is_free_at_once() {
     let site = Site::new();
-    let (one, two) = (site.keeper("one"), site.keeper("two"));
+    let (one, two) = (site.supervisor("one"), site.supervisor("two"));
     one.turn().await;
 
     one.release().await;
@@ -233,16 +235,16 @@ async fn a_released_lease_is_free_at_once() {
 #[tokio::test(start_paused = true)]
 async fn another_client_goes_on_with_what_is_ours_and_the_old_one_is_not_asked_any_more() {
     let (before, after) = (Site::new(), Site::new());
-    let keeper = before.keeper("one");
-    keeper.turn().await;
+    let supervisor = before.supervisor("one");
+    supervisor.turn().await;
     after.put(before.lease());
     let asked = before.asked.all().len();
 
-    keeper.go_on_by(&after.client, "understudy");
+    supervisor.go_on_by(&after.client, "understudy");
 
-    keeper.permit(MARGIN, 0).await.unwrap();
-    assert_eq!(keeper.turn().await, Turn::Ours { until: Instant::now() + LASTS, epoch: 0 });
-    keeper.release().await;
+    supervisor.permit(MARGIN, 0).await.unwrap();
+    assert_eq!(supervisor.turn().await, Turn::Ours { until: Instant::now() + LASTS, epoch: 0 });
+    supervisor.release().await;
     assert_eq!(before.asked.all().len(), asked);
     assert_eq!(after.asked.writes().len(), 2);
 }
@@ -250,7 +252,7 @@ async fn another_client_goes_on_with_what_is_ours_and_the_old_one_is_not_asked_a
 #[tokio::test(start_paused = true)]
 async fn only_the_holder_releases_the_lease() {
     let site = Site::new();
-    let (one, two) = (site.keeper("one"), site.keeper("two"));
+    let (one, two) = (site.supervisor("one"), site.supervisor("two"));
     one.turn().await;
     let writes = site.asked.writes().len();
 
@@ -284,7 +286,7 @@ impl Site {
         Self { client, asked, world }
     }
 
-    fn keeper(&self, holder: &str) -> LeaseKeeper {
+    fn supervisor(&self, holder: &str) -> LeaseKeeper {
         LeaseKeeper::new(&self.client, "understudy", "understudy-x".into(), holder.into(), LASTS)
     }
 

@@ -19,7 +19,7 @@ fn only_a_pod_that_has_ended_does_not_live() {
     for (phase, living) in
         [("Pending", true), ("Running", true), ("Unknown", true), ("Succeeded", false), ("Failed", false)]
     {
-        assert_eq!(is_living(&pod(json!({ "metadata": {}, "status": { "phase": phase } }))), living, "{phase}");
+        assert_eq!(is_active(&pod(json!({ "metadata": {}, "status": { "phase": phase } }))), living, "{phase}");
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 use url::Url;
 
-use crate::notify::answers::Dialect;
+use crate::notify::answers::ResponseFormat;
 use crate::notify::message::Message;
 
 /// How a chat service is called.
@@ -15,7 +15,7 @@ pub struct ChatApi {
     /// Adds a signature to the URL or the body, given the room's secret.
     pub sign: Option<fn(&str, &mut Url, &mut Value)>,
     /// How the response reports success.
-    pub dialect: Dialect,
+    pub response_format: ResponseFormat,
     /// At most this many calls within each of these periods.
     pub rate_limits: &'static [(usize, Duration)],
 }

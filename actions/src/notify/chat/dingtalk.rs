@@ -5,7 +5,7 @@ use understudy_clients::clock::since_1970;
 use url::Url;
 
 use crate::hook::webhook::signature;
-use crate::notify::answers::{Dialect, MINUTE};
+use crate::notify::answers::{MINUTE, ResponseFormat};
 use crate::notify::chat::api::ChatApi;
 use crate::notify::message::Message;
 use crate::notify::text::{for_markdown, heading, label, link, message};
@@ -13,7 +13,7 @@ use crate::notify::text::{for_markdown, heading, label, link, message};
 pub const API: ChatApi = ChatApi {
     body,
     sign: Some(sign),
-    dialect: Dialect::Code(&["errcode"]),
+    response_format: ResponseFormat::Code(&["errcode"]),
     // DingTalk blocks a robot for ten minutes if it exceeds this.
     rate_limits: &[(20, MINUTE)],
 };

@@ -5,7 +5,7 @@ use understudy_clients::clock::since_1970;
 use url::Url;
 
 use crate::hook::webhook::signature;
-use crate::notify::answers::{Dialect, MINUTE, SECOND};
+use crate::notify::answers::{MINUTE, ResponseFormat, SECOND};
 use crate::notify::chat::api::ChatApi;
 use crate::notify::message::Message;
 use crate::notify::text::{heading, label, link, message};
@@ -14,7 +14,7 @@ pub const API: ChatApi = ChatApi {
     body,
     sign: Some(sign),
     // Older versions use the second field.
-    dialect: Dialect::Code(&["code", "StatusCode"]),
+    response_format: ResponseFormat::Code(&["code", "StatusCode"]),
     rate_limits: &[(5, SECOND), (100, MINUTE)],
 };
 

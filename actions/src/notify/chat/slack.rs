@@ -2,12 +2,13 @@
 
 use serde_json::{Value, json};
 
-use crate::notify::answers::{Dialect, SECOND};
+use crate::notify::answers::{ResponseFormat, SECOND};
 use crate::notify::chat::api::ChatApi;
 use crate::notify::message::Message;
 use crate::notify::text::{for_slack, heading, label, link, message};
 
-pub const API: ChatApi = ChatApi { body, sign: None, dialect: Dialect::Status, rate_limits: &[(1, SECOND)] };
+pub const API: ChatApi =
+    ChatApi { body, sign: None, response_format: ResponseFormat::Status, rate_limits: &[(1, SECOND)] };
 
 fn body(words: &Message) -> Value {
     let link = link(words).map(|link| format!("\n<{}|{}>", for_slack(link), label(words)));

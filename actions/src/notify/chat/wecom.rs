@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use crate::notify::answers::{Dialect, MINUTE};
+use crate::notify::answers::{MINUTE, ResponseFormat};
 use crate::notify::chat::api::ChatApi;
 use crate::notify::message::Message;
 use crate::notify::text::{cut_bytes, heading, label, link, message};
 
 pub const API: ChatApi =
-    ChatApi { body, sign: None, dialect: Dialect::Code(&["errcode"]), rate_limits: &[(20, MINUTE)] };
+    ChatApi { body, sign: None, response_format: ResponseFormat::Code(&["errcode"]), rate_limits: &[(20, MINUTE)] };
 
 /// The longest text that a robot accepts.
 const MAX_BYTES: usize = 2048;

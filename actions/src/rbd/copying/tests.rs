@@ -3,12 +3,12 @@ use understudy_core::{CopyNote, Failure};
 use super::*;
 use crate::testing_rbd::{MID_SYNC, Site, goes_on, half_demoted};
 
-const PATIENCE: Patience =
-    Patience { all: Duration::from_secs(60), stalled: Duration::from_secs(60), pause: Duration::from_millis(1) };
+const PATIENCE: Timeouts =
+    Timeouts { all: Duration::from_secs(60), stalled: Duration::from_secs(60), pause: Duration::from_millis(1) };
 
-const OVER: Patience = Patience { all: Duration::ZERO, ..PATIENCE };
+const OVER: Timeouts = Timeouts { all: Duration::ZERO, ..PATIENCE };
 
-const STANDS: Patience = Patience { stalled: Duration::ZERO, ..PATIENCE };
+const STANDS: Timeouts = Timeouts { stalled: Duration::ZERO, ..PATIENCE };
 
 #[tokio::test]
 async fn a_copy_that_goes_on_is_waited_for_and_its_progress_is_shown() {
@@ -78,7 +78,7 @@ async fn a_copy_that_this_run_has_interrupted_is_not_waited_for() {
     assert_eq!(site.gate.shown.lock().unwrap().len(), 0);
 }
 
-async fn look(site: &Site, step: Step, patience: Patience) -> Result<bool, StepError> {
+async fn look(site: &Site, step: Step, timeouts: Timeouts) -> Result<bool, StepError> {
     let ctx = site.context_with(step, |order| order.other_storage_up = true);
-    wait(&ctx, &Cli::of(&site.settings("")), patience).await
+    wait(&ctx, &Cli::of(&site.settings("")), timeouts).await
 }

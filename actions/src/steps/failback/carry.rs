@@ -7,7 +7,7 @@
 use jiff::Timestamp;
 use understudy_core::WAITS;
 
-use super::sites::Sites;
+use super::sites::ReturnSites;
 use crate::nexus::read_only;
 use crate::rbd::snapshots;
 use crate::steps::fence::stop;
@@ -20,7 +20,7 @@ use crate::{Context, StepDone, StepError};
 /// # Errors
 /// [`StepError::Transient`] if a site stops answering.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (sites, from) = (Sites::of(ctx).await?, ctx.turned()?);
+    let (sites, from) = (ReturnSites::of(ctx).await?, ctx.turned()?);
     let there = sites.there.name();
     let names = snapshots::names(&sites.there.cli(), &sites.image).await?;
     let overwritten_ms = names.iter().filter_map(|name| snapshots::time_of_pass(name)).max();
@@ -35,7 +35,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if !service::exists(&sites.there).await? {
         // An image that an earlier return has begun to overwrite must not be mounted.
         if overwritten_ms.is_some() || stop::was_begun(ctx) {
-            return Ok(StepDone::saying(format!("Nexus at {there} is stopped, and has nothing that the clone lacks")));
+            return Ok(StepDone::with_detail(format!(
+                "Nexus at {there} is stopped, and has nothing that the clone lacks"
+            )));
         }
         service::create(&sites.there).await?;
     }
@@ -54,5 +56,5 @@ async fn warn(ctx: &Context, beginning: String) -> Result<StepDone, StepError> {
     let warning =
         format!("{beginning} were neither copied nor listed: they are in the snapshot that the next step keeps");
     ctx.gate.note("warning", warning.clone()).await?;
-    Ok(StepDone::saying(warning))
+    Ok(StepDone::with_detail(warning))
 }

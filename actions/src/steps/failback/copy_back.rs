@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use understudy_core::Failure;
 
 use super::pass::Passes;
-use super::sites::{Sites, size};
+use super::sites::{ReturnSites, size};
 use crate::rbd::{change_again, snapshots};
 use crate::{Context, StepDone, StepError};
 
@@ -31,7 +31,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 /// # Errors
 /// [`StepError`] if the old site stays unreachable, or its image differs from what was written.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (sites, mut passes, mut failing_since) = (Sites::of(ctx).await?, Passes::noted(ctx), None);
+    let (sites, mut passes, mut failing_since) = (ReturnSites::of(ctx).await?, Passes::noted(ctx), None);
     loop {
         // The snapshot of a pass that is resumed may be old.
         let (began, is_resumed) = (Instant::now(), passes.open.is_some());
@@ -40,7 +40,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
                 let is_small = began.elapsed() <= QUICK || bytes <= LITTLE && passes.count > 1;
                 if !is_resumed && (is_small || passes.count >= MOST_PASSES) {
                     let (bytes, count) = (size(passes.bytes), passes.count);
-                    return Ok(StepDone::saying(format!("{bytes} copied and compared, passes: {count}")));
+                    return Ok(StepDone::with_detail(format!("{bytes} copied and compared, passes: {count}")));
                 }
                 failing_since = None;
             }
@@ -62,7 +62,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 /// Runs a pass and waits until rbd-mirror has copied it back. That shortens the wait later, while uploads are refused.
-async fn round(ctx: &Context, sites: &Sites, passes: &mut Passes) -> Result<u64, StepError> {
+async fn round(ctx: &Context, sites: &ReturnSites, passes: &mut Passes) -> Result<u64, StepError> {
     let bytes = passes.run(ctx, sites).await?;
     let (local, remote, equal) = (sites.here.cli(), sites.there.cli(), passes.equal.clone().unwrap_or_default());
     change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;

@@ -9,7 +9,7 @@ use understudy_clients::nexus::{NexusApi, ReadOnly};
 use understudy_core::{RecoveryPoint, UNTOLD_MS};
 
 use super::pass::Passes;
-use super::sites::{Sites, size};
+use super::sites::{ReturnSites, size};
 use crate::nexus::api_of;
 use crate::nexus::read_only::{self, FROZEN};
 use crate::rbd::{change_again, recovery_point, snapshots};
@@ -27,7 +27,7 @@ pub(super) const POINT: &str = "point";
 /// # Errors
 /// [`StepError`] if writes cannot be stopped, or the pass fails.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (sites, mut passes, nexus) = (Sites::of(ctx).await?, Passes::noted(ctx), ctx.nexus()?);
+    let (sites, mut passes, nexus) = (ReturnSites::of(ctx).await?, Passes::noted(ctx), ctx.nexus()?);
     // Someone may have released the read-only mode since an earlier attempt set it.
     if passes.open.is_some() {
         passes.run(ctx, &sites).await?;
@@ -44,7 +44,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     snapshots::ensure(&remote, &sites.image, &point.to_string(), &*ctx.gate).await?;
     change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;
     ctx.gate.note(POINT, point.to_string()).await?;
-    Ok(StepDone::saying(format!(
+    Ok(StepDone::with_detail(format!(
         "{} at {} equals the clone; the last {} were copied and compared",
         sites.image,
         sites.there.name(),
@@ -53,7 +53,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 /// Afterwards the clone holds all that Nexus has acknowledged. Returns whether it is read-only, and not stopped.
-async fn stop_writes(ctx: &Context, sites: &Sites, api: &NexusApi) -> Result<bool, StepError> {
+async fn stop_writes(ctx: &Context, sites: &ReturnSites, api: &NexusApi) -> Result<bool, StepError> {
     let here = sites.here.name();
     if ctx.noted(STOPPED).is_none() {
         if read_only::state(api).await? != ReadOnly::Absent {

@@ -4,7 +4,7 @@
 use tokio::time::{Instant, timeout_at};
 use understudy_clients::nexus::{NexusApi, Writable};
 
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::nexus::api_of;
 use crate::nexus::read_only::release;
 use crate::steps::switchover::service;
@@ -23,21 +23,21 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     // Another attempt would make users wait as long again.
     let late = || StepError::permanent(format!("Nexus at {} took no writes within {within:?}", there.name()));
     match timeout_at(deadline, until_writable(ctx, &api, deadline)).await {
-        Ok(Ok(true)) => Ok(StepDone::saying(format!("Nexus at {} takes writes", there.name()))),
+        Ok(Ok(true)) => Ok(StepDone::with_detail(format!("Nexus at {} takes writes", there.name()))),
         Ok(Err(error)) => Err(error),
         Ok(Ok(false)) | Err(_) => Err(late()),
     }
 }
 
 async fn until_writable(ctx: &Context, api: &NexusApi, deadline: Instant) -> Result<bool, StepError> {
-    let mut looks = Looks::until(deadline);
+    let mut poller = Poller::until(deadline);
     loop {
         match api.writable().await {
             Ok(Writable::Yes) => return Ok(true),
             // The read-only mode was copied with the clone's data.
             Ok(Writable::Frozen { .. }) => {
                 release(ctx, api).await?;
-                looks = Looks::until(deadline);
+                poller = Poller::until(deadline);
             }
             Ok(Writable::NotNow) | Err(_) => {
                 ctx.gate.progress(format!("waiting for Nexus at {} to start", ctx.active_site()))
@@ -45,7 +45,7 @@ async fn until_writable(ctx: &Context, api: &NexusApi, deadline: Instant) -> Res
         }
         // A cancelled run gets no permit. That ends the wait, so users can upload to the clone again at once.
         ctx.gate.permit().await?;
-        if !looks.next().await {
+        if !poller.next().await {
             return Ok(false);
         }
     }

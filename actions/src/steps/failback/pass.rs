@@ -15,7 +15,7 @@ use understudy_clients::rbd_diff::{Diff, total, union};
 use understudy_core::Step;
 
 use super::ledger::{Comparison, Entry, Ledger};
-use super::sites::{Sites, size};
+use super::sites::{ReturnSites, size};
 use crate::context::under_lease;
 use crate::rbd::{change_again, snapshots};
 use crate::{Context, StepError};
@@ -58,14 +58,14 @@ impl Passes {
     ///
     /// # Errors
     /// [`StepError::Permanent`] if the images differ afterwards. The next pass then starts from the beginning.
-    pub async fn run(&mut self, ctx: &Context, sites: &Sites) -> Result<u64, StepError> {
+    pub async fn run(&mut self, ctx: &Context, sites: &ReturnSites) -> Result<u64, StepError> {
         // Reading may take long between two writes, and must end when the run does.
         let ended =
             under_lease::hold(&*ctx.gate, ctx.gate.permit().await?, "the copy", self.complete(ctx, sites)).await?;
         ended.unwrap_or_else(|why| Err(StepError::NoLease(why)))
     }
 
-    async fn complete(&mut self, ctx: &Context, sites: &Sites) -> Result<u64, StepError> {
+    async fn complete(&mut self, ctx: &Context, sites: &ReturnSites) -> Result<u64, StepError> {
         let (local, remote, gate) = (sites.here.cli(), sites.there.cli(), &*ctx.gate);
         sites.confirm_stopped().await?;
         let pass = self.begin(ctx).await?;
@@ -116,7 +116,7 @@ impl Passes {
     async fn source(
         &self,
         ctx: &Context,
-        sites: &Sites,
+        sites: &ReturnSites,
         pass: &Pass,
         ledger: &Ledger,
     ) -> Result<(Blocks, Option<u64>), StepError> {
@@ -139,7 +139,7 @@ impl Passes {
 
 async fn copy(
     ctx: &Context,
-    sites: &Sites,
+    sites: &ReturnSites,
     mut blocks: Blocks,
     (ledger, path): (&mut Ledger, &Path),
     progress: &Progress<'_>,
@@ -169,7 +169,7 @@ async fn copy(
 
 /// Reads back everything that changed at the old site during the pass. The inner error says what differs.
 async fn compare(
-    sites: &Sites,
+    sites: &ReturnSites,
     pass: &Pass,
     path: &Path,
     progress: &Progress<'_>,

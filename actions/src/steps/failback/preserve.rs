@@ -4,7 +4,7 @@
 use understudy_clients::clock::wall_ms;
 use understudy_core::KeptSnapshot;
 
-use super::sites::Sites;
+use super::sites::ReturnSites;
 use crate::rbd::snapshots;
 use crate::steps::switchover::service;
 use crate::{Context, StepDone, StepError};
@@ -17,7 +17,7 @@ const KEPT: &str = "kept";
 /// # Errors
 /// [`StepError`] if Nexus does not stop, or the snapshot cannot be taken.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let sites = Sites::of(ctx).await?;
+    let sites = ReturnSites::of(ctx).await?;
     service::stop(&sites.there).await?;
     let kept = match ctx.noted(KEPT) {
         Some(name) => name.to_owned(),
@@ -30,7 +30,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     snapshots::ensure(&sites.there.cli(), &sites.image, &kept, &*ctx.gate).await?;
     let (image, there, pair) = (&sites.image, sites.there.name(), &ctx.pair.name);
-    Ok(StepDone::saying(format!(
+    Ok(StepDone::with_detail(format!(
         "{image}@{kept} keeps all that {there} had; after the return, `understudy inspect {pair} {kept}` opens it"
     )))
 }

@@ -9,7 +9,7 @@ use understudy_core::Step;
 use crate::rbd::verdict::Verdict;
 use crate::steps::fence::freeze::freeze;
 use crate::steps::fence::workload;
-use crate::steps::on_clone::Clone;
+use crate::steps::on_clone::CloneRef;
 use crate::{Context, StepDone, StepError};
 
 /// Users may be waiting for `unfence`, which comes next. A pod that is still terminating after this time gets no
@@ -21,15 +21,15 @@ const STOP_WITHIN: Duration = Duration::from_secs(10);
 /// # Errors
 /// Only if the lease is lost or the journal is not writable.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    if !Clone::is_noted_by(ctx, Step::Survey) {
-        return Ok(StepDone::saying("nothing was changed"));
+    if !CloneRef::is_noted_by(ctx, Step::Survey) {
+        return Ok(StepDone::with_detail("nothing was changed"));
     }
     if let Some(Verdict::Confirmed(how)) = freeze(ctx, ctx.nexus()?).await? {
-        return Ok(StepDone::saying(how));
+        return Ok(StepDone::with_detail(how));
     }
     let mut gracefully = ctx.clone();
     Arc::make_mut(&mut gracefully.pair).fence.polite = Some(understudy_config::Span(2 * STOP_WITHIN));
-    Ok(StepDone::saying(match workload::stop(&gracefully, Instant::now() + STOP_WITHIN).await? {
+    Ok(StepDone::with_detail(match workload::stop(&gracefully, Instant::now() + STOP_WITHIN).await? {
         Verdict::Confirmed(how) => how,
         Verdict::Shown(why) | Verdict::Said(why) | Verdict::Unconfirmed(why) | Verdict::Incomplete(why) => {
             let warning = format!("fencing of {} is not confirmed: {why}", ctx.active_site());

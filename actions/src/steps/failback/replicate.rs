@@ -6,7 +6,7 @@ use std::time::Duration;
 use understudy_core::Step;
 
 use super::hand_over::POINT;
-use super::sites::Sites;
+use super::sites::ReturnSites;
 use crate::rbd::{change_again, snapshots};
 use crate::steps::on_clone::discard::REPLICATED;
 use crate::{Context, StepDone, StepError};
@@ -19,7 +19,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 /// # Errors
 /// [`StepError::Permanent`] if the point does not arrive.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let sites = Sites::of(ctx).await?;
+    let sites = ReturnSites::of(ctx).await?;
     let point = ctx
         .noted_by(Step::HandOver, POINT)
         .ok_or_else(|| StepError::permanent("hand-over has noted no recovery point"))?;
@@ -30,7 +30,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;
     sites.until_mirrored(&marker, PATIENCE).await?;
     ctx.gate.note(REPLICATED, point.to_owned()).await?;
-    Ok(StepDone::saying(format!(
+    Ok(StepDone::with_detail(format!(
         "{}@{point} has all data of the clone, and is complete at {}",
         sites.image,
         sites.here.name()

@@ -1,4 +1,4 @@
-//! The two ends of a return, and what differs between their images. Start reading at [`Sites::of`].
+//! The two ends of a return, and what differs between their images. Start reading at [`ReturnSites::of`].
 
 use std::time::Duration;
 
@@ -8,11 +8,11 @@ use understudy_core::{ImageName, RecoveryPoint};
 
 use crate::rbd::snapshots;
 use crate::steps::fence::workload::site_of;
-use crate::steps::on_clone::Clone;
+use crate::steps::on_clone::CloneRef;
 use crate::steps::switchover::side::Side;
 use crate::{Context, StepError};
 
-pub(super) struct Sites {
+pub(super) struct ReturnSites {
     /// The site that serves from the clone.
     pub here: Side,
     /// The old site.
@@ -33,19 +33,19 @@ pub(super) struct Difference {
     pub is_everything: Option<String>,
 }
 
-impl Sites {
+impl ReturnSites {
     /// The sites of a run whose `survey` is done.
     pub async fn of(ctx: &Context) -> Result<Self, StepError> {
-        Self::with(ctx, &Clone::of(ctx)?).await
+        Self::with(ctx, &CloneRef::of(ctx)?).await
     }
 
-    pub async fn with(ctx: &Context, clone: &Clone) -> Result<Self, StepError> {
+    pub async fn with(ctx: &Context, clone: &CloneRef) -> Result<Self, StepError> {
         let ((here, there), clone) = (Side::both(ctx)?, clone.image()?.clone());
         let [image] = &ctx.order.images[..] else {
             return Err(StepError::permanent("only a pair with one image returns from a clone"));
         };
         let base = snapshots::names(&here.cli(), &clone).await?.iter().find_map(|name| snapshots::point_of_base(name));
-        Ok(Self { here, there, clone, image: image.clone(), point: base.or_else(|| Clone::noted_point(ctx)) })
+        Ok(Self { here, there, clone, image: image.clone(), point: base.or_else(|| CloneRef::noted_point(ctx)) })
     }
 
     /// The difference between the two images as they are, or as they are in these snapshots.
@@ -89,8 +89,8 @@ impl Sites {
         )))
     }
 
-    /// Waits until the snapshot `name` of the image is complete here, as long as the copy makes progress within `patience`.
-    pub async fn until_mirrored(&self, name: &str, patience: Duration) -> Result<(), StepError> {
+    /// Waits until the snapshot `name` of the image is complete here, as long as the copy makes progress within `time_limit`.
+    pub async fn until_mirrored(&self, name: &str, time_limit: Duration) -> Result<(), StepError> {
         let left = || async {
             let all = self.here.cli().snapshots(&self.image).await?;
             let newest = all.iter().rev().find_map(|snapshot| snapshot.mirror.as_ref());
@@ -101,7 +101,7 @@ impl Sites {
                 format!("waiting for rbd-mirror to copy {}@{name} to {}: {state}", self.image, self.here.name())
             }))
         };
-        self.here.until_within(patience, left).await
+        self.here.until_within(time_limit, left).await
     }
 }
 

@@ -9,13 +9,13 @@ use understudy_clients::rbd_diff::{Diff, total};
 use understudy_core::WAITS;
 
 use super::dry_run;
-use super::sites::{Difference, Sites, size};
+use super::sites::{Difference, ReturnSites, size};
 use crate::k8s::pods;
 use crate::nexus::api_of;
 use crate::nexus::read_only;
-use crate::steps::fence::stop::refuse_claims_that_go_with_it;
+use crate::steps::fence::stop::refuse_owned_claims;
 use crate::steps::fence::workload::copy_path;
-use crate::steps::on_clone::{Clone, serving};
+use crate::steps::on_clone::{CloneRef, serving};
 use crate::steps::reprotect::image_at;
 use crate::steps::switchover::service;
 use crate::steps::switchover::side::Side;
@@ -25,8 +25,8 @@ use crate::{Context, ReadContext, StepDone, StepError};
 const BESIDE_START: i64 = 20;
 
 struct Survey {
-    clone: Clone,
-    sites: Sites,
+    clone: CloneRef,
+    sites: ReturnSites,
     difference: Difference,
     /// What is known of the free space.
     room: String,
@@ -51,7 +51,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     })?;
     service::remember(&sites.there, &copy_path(ctx, &clone.run)).await?;
     clone.note(ctx).await?;
-    Ok(StepDone::saying(format!("{}; {room}; {interruption}", amount(&difference))))
+    Ok(StepDone::with_detail(format!("{}; {room}; {interruption}", amount(&difference))))
 }
 
 /// What a return would do now, a line for each part.
@@ -61,7 +61,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
     let ctx = dry_run::context(ctx);
     let Survey { sites, difference, room, interruption, .. } = survey(&ctx).await?;
-    let (here, there, Sites { clone, image, .. }) = (sites.here.name(), sites.there.name(), &sites);
+    let (here, there, ReturnSites { clone, image, .. }) = (sites.here.name(), sites.there.name(), &sites);
     Ok(vec![
         format!("1. Uploads that only {there} has are copied to {here}. Those that cannot be copied are listed."),
         format!("2. Nexus at {there} stops. A snapshot keeps all that {image} has now, until you remove it."),
@@ -78,9 +78,9 @@ pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
 async fn survey(ctx: &Context) -> Result<Survey, StepError> {
     ctx.turned()?;
     let clone = serving::find(ctx).await?;
-    let sites = Sites::with(ctx, &clone).await?;
+    let sites = ReturnSites::with(ctx, &clone).await?;
     refuse_other_image(ctx, &sites).await?;
-    refuse_claims_that_go_with_it(ctx).await?;
+    refuse_owned_claims(ctx).await?;
     service::may_stop(&sites.there).await?;
     ctx.gate.progress("reading what has changed at both sites".into());
     let difference = sites.difference(None, None).await?;
@@ -99,7 +99,7 @@ fn amount(difference: &Difference) -> String {
 }
 
 /// Nexus at the old site must start on the image that is overwritten, and that image must be mirrored to this site.
-async fn refuse_other_image(ctx: &Context, sites: &Sites) -> Result<(), StepError> {
+async fn refuse_other_image(ctx: &Context, sites: &ReturnSites) -> Result<(), StepError> {
     let (image, there) = (&sites.image, sites.there.name());
     let why = match image_at(ctx, ctx.primary()?, &ctx.bundle()?).await? {
         None => format!("Nexus has no volume at {there}"),
@@ -125,7 +125,7 @@ async fn refuse_other_image(ctx: &Context, sites: &Sites) -> Result<(), StepErro
 }
 
 /// Both pools keep the old content beside the new one, because of the kept snapshot.
-async fn room(side: &Side, sites: &Sites, bytes: u64) -> Result<String, StepError> {
+async fn room(side: &Side, sites: &ReturnSites, bytes: u64) -> Result<String, StepError> {
     let (site, own) = (side.name(), side.ctx.pair.storage.rbd().filter(|_| side.is_local).map(|rbd| rbd.ceph.clone()));
     let ceph = own.or_else(|| beside(&side.rbd, "ceph")).unwrap_or_default();
     let data_pool = side.cli().info(&sites.image).await?.data_pool;
@@ -142,7 +142,7 @@ async fn room(side: &Side, sites: &Sites, bytes: u64) -> Result<String, StepErro
 }
 
 /// Nexus needs about as long to start at the old site as it did here.
-async fn interruption(ctx: &Context, sites: &Sites) -> Result<String, StepError> {
+async fn interruption(ctx: &Context, sites: &ReturnSites) -> Result<String, StepError> {
     let (nexus, bundle) = (ctx.nexus()?, ctx.bundle()?);
     let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
     let pod = bundle.pods(&all).next();
@@ -154,7 +154,7 @@ async fn interruption(ctx: &Context, sites: &Sites) -> Result<String, StepError>
     if matches!(read_only::state(&api).await, Ok(ReadOnly::Frozen { .. } | ReadOnly::Off | ReadOnly::ByTask)) {
         return Ok(format!("uploads are refused for {}, and downloads continue", about(0)));
     }
-    refuse_claims_that_go_with_it(&sites.there.ctx).await?;
+    refuse_owned_claims(&sites.there.ctx).await?;
     let grace = pod.and_then(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).unwrap_or_default();
     Ok(format!("Nexus is unavailable for {}, because it cannot be made read-only", about(grace)))
 }

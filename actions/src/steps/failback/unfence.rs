@@ -7,7 +7,7 @@ use understudy_core::{Step, StepOrder};
 use super::hand_over::STOPPED;
 use crate::nexus::api_of;
 use crate::nexus::read_only::{self, FROZEN};
-use crate::steps::on_clone::Clone;
+use crate::steps::on_clone::CloneRef;
 use crate::steps::switchover::service;
 use crate::steps::switchover::side::Side;
 use crate::{Context, StepDone, StepError};
@@ -18,13 +18,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (here, nexus) = (ctx.standby_site(), ctx.nexus()?);
     if ctx.noted_by(Step::HandOver, STOPPED).is_some() {
         // The resource must keep the mark of the run that made the clone, or no later `discard` would remove it.
-        let order = StepOrder { run: Clone::of(ctx)?.run.as_str().into(), ..(*ctx.order).clone() };
+        let order = StepOrder { run: CloneRef::of(ctx)?.run.as_str().into(), ..(*ctx.order).clone() };
         let (side, _) = Side::both(&Context { order: Arc::new(order), ..ctx.clone() })?;
-        return service::start(&side).await.map(StepDone::saying);
+        return service::start(&side).await.map(StepDone::with_detail);
     }
     if ctx.noted_by(Step::HandOver, FROZEN).is_none() {
-        return Ok(StepDone::saying(format!("Nexus at {here} was not made read-only by this run")));
+        return Ok(StepDone::with_detail(format!("Nexus at {here} was not made read-only by this run")));
     }
     read_only::release(ctx, &api_of(&nexus.standby, nexus).await?).await?;
-    Ok(StepDone::saying(format!("Nexus at {here} takes writes again")))
+    Ok(StepDone::with_detail(format!("Nexus at {here} takes writes again")))
 }

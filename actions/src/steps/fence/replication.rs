@@ -46,14 +46,14 @@ pub(super) async fn demote(
     };
     let objects = collection(client, &resource(), Some(namespace));
     let watched = Watched::all(objects.clone(), format!("the VolumeReplications of {}", ctx.active_site()));
-    let mut desk = Desk { ctx, settings, objects, turns: 0, faults: Vec::new() };
+    let mut demoter = Demoter { ctx, settings, objects, turns: 0, faults: Vec::new() };
     let mut silence = Silence::from_now(ctx);
     let (mut left, mut version) = ("nobody has answered".to_owned(), String::new());
     loop {
         let look = async {
             let seen = watched.list().await?;
             let objects: Vec<_> = seen.items.into_iter().map(Replication::from).collect();
-            Ok::<_, StepError>((desk.turn(&objects).await?, seen.version))
+            Ok::<_, StepError>((demoter.turn(&objects).await?, seen.version))
         };
         match timeout_at(deadline.min(silence.answered + GIVE_UP), look).await {
             Ok(Ok((None, _))) => {
@@ -91,7 +91,7 @@ fn incomplete(ctx: &Context, left: &str) -> Verdict {
     ))
 }
 
-struct Desk<'a> {
+struct Demoter<'a> {
     ctx: &'a Context,
     settings: &'a VolumeReplication,
     objects: Api<DynamicObject>,
@@ -100,7 +100,7 @@ struct Desk<'a> {
     faults: Vec<String>,
 }
 
-impl Desk<'_> {
+impl Demoter<'_> {
     /// Changes the objects that ask for something else. Returns what is left to do; none once the standby site has all
     /// data.
     async fn turn(&mut self, objects: &[Replication]) -> Result<Option<String>, StepError> {

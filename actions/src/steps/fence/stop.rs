@@ -15,7 +15,7 @@ use understudy_config::Span;
 use understudy_core::Step;
 
 use super::workload::{self, DELETED, copy_path, site_of};
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::context::state_file::load;
 use crate::k8s::call::{get, judged};
 use crate::k8s::object::written;
@@ -63,7 +63,7 @@ async fn prepare(ctx: &Context) -> Result<u64, StepError> {
     // Once it is stopped, nobody can ask it.
     match second_instance::refusal(&ctx.pair, ctx.active_site(), ctx.primary()?, &ctx.state).await {
         Some(why) => Err(StepError::permanent(why)),
-        None => try_out(ctx).await,
+        None => dry_run_check(ctx).await,
     }
 }
 
@@ -72,7 +72,7 @@ async fn prepare(ctx: &Context) -> Result<u64, StepError> {
 ///
 /// # Errors
 /// What stands against it, and the fix.
-pub(crate) async fn try_out(ctx: &ReadContext) -> Result<u64, StepError> {
+pub(crate) async fn dry_run_check(ctx: &ReadContext) -> Result<u64, StepError> {
     let at = ctx.active_site();
     if !ctx.pair.fence.workload {
         return Err(StepError::permanent("the settings do not allow it: write `fence: { workload: true }`"));
@@ -87,7 +87,7 @@ pub(crate) async fn try_out(ctx: &ReadContext) -> Result<u64, StepError> {
             "its volume has no VolumeAttachment at {at}, so nothing would show that it is unmounted: set attachRequired in the CSIDriver"
         )));
     }
-    refuse_claims_that_go_with_it(ctx).await?;
+    refuse_owned_claims(ctx).await?;
     let dry = DeleteParams::default().dry_run();
     let right = |what: String| {
         format!("the account at {at} needs the right to delete {what} (deploy/kubernetes/primary-fence.yaml)")
@@ -102,7 +102,7 @@ pub(crate) async fn try_out(ctx: &ReadContext) -> Result<u64, StepError> {
 }
 
 /// The claim of a template outlives its StatefulSet. One that has an owner, or is a part of a Helm release, does not.
-pub(crate) async fn refuse_claims_that_go_with_it(ctx: &ReadContext) -> Result<(), StepError> {
+pub(crate) async fn refuse_owned_claims(ctx: &ReadContext) -> Result<(), StepError> {
     let bundle = ctx.bundle()?;
     let api: Api<PersistentVolumeClaim> = Api::namespaced(ctx.primary()?.clone(), &bundle.namespace);
     for name in bundle.claims.iter().map(|one| &one.claim.name) {
@@ -145,14 +145,14 @@ pub(super) async fn start_again(ctx: &Context) -> Result<bool, StepError> {
     let path = copy_path(ctx, ctx.order.run.as_str());
     let kept: Value =
         load(&path).map_err(|error| StepError::permanent(format!("{} cannot be read: {error}", path.display())))?;
-    let (site, at, mut looks) = (site_of(ctx).await?, ctx.active_site(), Looks::within(BEYOND_GRACE));
+    let (site, at, mut poller) = (site_of(ctx).await?, ctx.active_site(), Poller::within(BEYOND_GRACE));
     while let Some(found) = site.nexus.get().await? {
         if found.metadata.deletion_timestamp.is_none() {
             return Ok(true);
         }
         let waiting = format!("{} at {at} is still being deleted", site.title());
         ctx.gate.progress(waiting.clone());
-        if !looks.next().await {
+        if !poller.next().await {
             return Err(StepError::transient(waiting));
         }
     }

@@ -7,7 +7,7 @@ use understudy_clients::nexus::NexusApi;
 use understudy_core::Step;
 
 use super::stop;
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::nexus::api_of;
 use crate::nexus::read_only::{self, FROZEN};
 use crate::{Context, StepDone, StepError};
@@ -23,7 +23,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let site = ctx.active_site();
     let (was_frozen, was_stopped) = (ctx.noted_by(Step::Fence, FROZEN).is_some(), stop::start_again(ctx).await?);
     if !was_frozen && !was_stopped {
-        return Ok(StepDone::saying(format!("Nexus at {site} was not made read-only by this run")));
+        return Ok(StepDone::with_detail(format!("Nexus at {site} was not made read-only by this run")));
     }
     let nexus = ctx.nexus()?;
     let api = api_of(&nexus.primary, nexus).await?;
@@ -33,14 +33,14 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         read_only::release(ctx, &api).await?;
     }
     let state = if was_frozen || is_up { "takes writes again" } else { "is starting again" };
-    Ok(StepDone::saying(format!("Nexus at {site} {state}")))
+    Ok(StepDone::with_detail(format!("Nexus at {site} {state}")))
 }
 
 async fn has_started(ctx: &Context, api: &NexusApi) -> bool {
-    let mut looks = Looks::within(START_WITHIN);
+    let mut poller = Poller::within(START_WITHIN);
     ctx.gate.progress(format!("waiting for Nexus at {} to start", ctx.active_site()));
     while api.version().await.is_err() {
-        if !looks.next().await {
+        if !poller.next().await {
             return false;
         }
     }

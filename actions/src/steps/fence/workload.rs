@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use self::site::{Look, Site};
+use self::site::{Site, WorkloadState};
 use crate::context::state_file;
 use crate::k8s::call::{is_refused, is_silence, only, try_write};
 use crate::k8s::pods;
@@ -85,7 +85,7 @@ pub(super) async fn is_gone(ctx: &Context, deadline: Instant) -> bool {
         let site = site_of(ctx).await?;
         Ok::<_, StepError>(site.look().await?.left(&site))
     };
-    let mut silence = Silence::from_now(ctx);
+    let mut silence = Unreachability::from_now(ctx);
     let [_, pause] = PAUSES;
     loop {
         match timeout_at(deadline.min(silence.answered + GIVE_UP), look()).await {
@@ -103,14 +103,14 @@ pub(super) async fn is_gone(ctx: &Context, deadline: Instant) -> bool {
 }
 
 /// How long the active site has not answered, and when it is given up. This never proves the fence.
-pub(super) struct Silence {
+pub(super) struct Unreachability {
     pub(super) answered: Instant,
     /// Since when, and how many times in a row, the connection was refused.
     refused: Option<(Instant, u32)>,
     refused_for: Duration,
 }
 
-impl Silence {
+impl Unreachability {
     pub(super) fn from_now(ctx: &Context) -> Self {
         let refused_for = ctx.pair.fence.refused_for.map_or(REFUSED_FOR, |span| span.0);
         Self { answered: Instant::now(), refused: None, refused_for }
@@ -147,7 +147,7 @@ pub(crate) async fn site_of(ctx: &ReadContext) -> Result<Site, StepError> {
 
 /// Why the workload is not proven to be gone.
 #[derive(Debug, Clone)]
-struct Left {
+struct Remaining {
     what: String,
     /// Whether the active site shows a part of it; otherwise only the proof is missing.
     shown: bool,
@@ -165,7 +165,7 @@ struct Stop<'a> {
 
 impl Stop<'_> {
     async fn until(mut self, deadline: Instant) -> Result<Verdict, StepError> {
-        let mut silence = Silence::from_now(self.ctx);
+        let mut silence = Unreachability::from_now(self.ctx);
         let (mut last, mut told) = (None, String::new());
         let [mut pause, longest] = PAUSES;
         loop {
@@ -202,7 +202,7 @@ impl Stop<'_> {
     }
 
     /// One read, and one attempt to stop what is left; none if the workload is proven to be gone.
-    async fn turn(&mut self) -> Result<Option<Left>, StepError> {
+    async fn turn(&mut self) -> Result<Option<Remaining>, StepError> {
         let look = self.site.look().await?;
         let left = self.left(&look).await;
         if left.is_some() {
@@ -212,17 +212,17 @@ impl Stop<'_> {
     }
 
     /// What is left of the workload; none if it is proven to be gone.
-    async fn left(&self, look: &Look) -> Option<Left> {
+    async fn left(&self, look: &WorkloadState) -> Option<Remaining> {
         if let Some(what) = look.left(&self.site) {
-            return Some(Left { what, shown: true });
+            return Some(Remaining { what, shown: true });
         }
         let forced = self.forced.as_ref()?;
         if !forced.attached {
             let why =
                 "pods were deleted by force and none of their volumes was attached: nothing proves that they ended";
-            return Some(Left { what: why.into(), shown: false });
+            return Some(Remaining { what: why.into(), shown: false });
         }
-        self.site.not_ready(&forced.nodes).await.map(|what| Left { what, shown: false })
+        self.site.not_ready(&forced.nodes).await.map(|what| Remaining { what, shown: false })
     }
 
     fn how(&self) -> String {
@@ -235,7 +235,7 @@ impl Stop<'_> {
     }
 
     /// One more attempt: deletes the resource, and by force the pods that do not terminate.
-    async fn push(&mut self, look: &Look) -> Result<(), StepError> {
+    async fn push(&mut self, look: &WorkloadState) -> Result<(), StepError> {
         if let Some(resource) = &look.resource
             && resource.metadata.deletion_timestamp.is_none()
         {
@@ -268,7 +268,7 @@ impl Stop<'_> {
 
     /// Deletes by force the pods that are terminating or have no controller; a pod with a controller would only be
     /// replaced.
-    async fn force(&mut self, look: &Look) -> Result<(), StepError> {
+    async fn force(&mut self, look: &WorkloadState) -> Result<(), StepError> {
         let stuck = look.pods.iter().filter(|pod| look.resource.is_none() || pod.metadata.deletion_timestamp.is_some());
         let stuck: Vec<_> = stuck.filter(|pod| !self.dealt_with.contains(&pod.uid().unwrap_or_default())).collect();
         if stuck.is_empty() {

@@ -10,10 +10,10 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
 use understudy_clients::nexus::copy::Upload;
-use understudy_clients::nexus::{Asset, Downloaded, Known, NexusApi, NexusError, Repository};
+use understudy_clients::nexus::{Asset, Downloaded, FileInfo, NexusApi, NexusError, Repository};
 
 use super::blobs;
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::context::state_file::save;
 use crate::context::under_lease;
 use crate::nexus::api_of;
@@ -40,7 +40,7 @@ const LIST: &str = "only-at-the-old-site.txt";
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let parted = match apart::since(ctx).await? {
         Ok(parted) => parted,
-        Err(nothing) => return Ok(StepDone::saying(nothing)),
+        Err(nothing) => return Ok(StepDone::with_detail(nothing)),
     };
     until_it_answers(ctx).await?.map_err(|error| {
         let site = ctx.standby_site();
@@ -56,12 +56,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 pub(crate) async fn until_it_answers(ctx: &Context) -> Result<Result<NexusApi, NexusError>, StepError> {
     let (nexus, site) = (ctx.nexus()?, ctx.standby_site());
     let within = ctx.pair.deploy.as_ref().map_or(ctx.pair.verify.within, |deploy| deploy.ready_within).0;
-    let (api, mut looks) = (api_of(&nexus.standby, nexus).await?, Looks::within(within));
+    let (api, mut poller) = (api_of(&nexus.standby, nexus).await?, Poller::within(within));
     while let Err(error) = api.repositories().await {
         ctx.gate.progress(format!("waiting for Nexus at {site}, which may have uploads that the other site lacks"));
         // A cancelled run gets no permit, which ends the wait.
         ctx.gate.permit().await?;
-        if !looks.next().await {
+        if !poller.next().await {
             return Ok(Err(error));
         }
     }
@@ -76,9 +76,9 @@ pub(crate) async fn copy_new_files(ctx: &Context, parted: Timestamp) -> Result<S
     let nexus = ctx.nexus()?;
     let (from, to) = (api_of(&nexus.standby, nexus).await?, api_of(&nexus.primary, nexus).await?);
     let (from, to) = (from.with_downloads_within(FILE_WITHIN), to.with_downloads_within(FILE_WITHIN));
-    let carrier = Carrier { ctx, from, to, parted };
+    let carrier = Copier { ctx, from, to, parted };
     let carried = under_lease::hold(&*ctx.gate, ctx.gate.permit().await?, "the files", carrier.carry()).await?;
-    let Sum { copied, there, mut left } = carried.unwrap_or_else(|why| Err(StepError::NoLease(why)))?;
+    let Totals { copied, there, mut left } = carried.unwrap_or_else(|why| Err(StepError::NoLease(why)))?;
     left.sort_unstable();
     let path = ctx.folder_of(ctx.order.run.as_str()).join(LIST);
     save(&path, &left.iter().map(|line| format!("{line}\n")).collect::<String>())?;
@@ -93,11 +93,11 @@ pub(crate) async fn copy_new_files(ctx: &Context, parted: Timestamp) -> Result<S
         detail = format!("{detail}; {warning}");
         ctx.gate.note("warning", warning).await?;
     }
-    Ok(StepDone::saying(detail))
+    Ok(StepDone::with_detail(detail))
 }
 
 #[derive(Default)]
-struct Sum {
+struct Totals {
     copied: usize,
     /// Those that the other site had already.
     there: usize,
@@ -115,7 +115,7 @@ enum Outcome {
     Left(String),
 }
 
-struct Carrier<'a> {
+struct Copier<'a> {
     ctx: &'a Context,
     from: NexusApi,
     to: NexusApi,
@@ -123,10 +123,10 @@ struct Carrier<'a> {
     parted: Timestamp,
 }
 
-impl Carrier<'_> {
-    async fn carry(&self) -> Result<Sum, StepError> {
+impl Copier<'_> {
+    async fn carry(&self) -> Result<Totals, StepError> {
         let all = self.from.repositories().await.map_err(failed("list repositories"))?;
-        let (canaries, mut sum) = (&self.ctx.nexus()?.canary_repository, Sum::default());
+        let (canaries, mut sum) = (&self.ctx.nexus()?.canary_repository, Totals::default());
         let (parted_there, parted_here) = (self.parted_by(&self.from).await?, self.parted_by(&self.to).await?);
         let mut blobs = blobs::since(self.ctx, self.parted).await;
         if let Err(why) = &blobs {
@@ -155,7 +155,7 @@ impl Carrier<'_> {
                     (_, Outcome::NotNeeded) => {}
                     (path, Outcome::Left(why)) => sum.left.push(format!("{}: {why}", on_one_line(&path))),
                 }
-                let Sum { copied, there, left } = &sum;
+                let Totals { copied, there, left } = &sum;
                 self.ctx.gate.progress(format!("{copied} files copied, {there} were there, {} are left", left.len()));
             }
         }
@@ -192,12 +192,12 @@ impl Carrier<'_> {
         }
         match self.to.known(path).await.map_err(failed("look for a file"))? {
             // After a crash Nexus may report the right checksum of a file whose content is lost.
-            Some(Known { sha1: Some(sha1), .. }) if Some(&sha1) == asset.checksum.sha1.as_ref() => {
+            Some(FileInfo { sha1: Some(sha1), .. }) if Some(&sha1) == asset.checksum.sha1.as_ref() => {
                 if content(&self.to, path).await?.is_ok() {
                     return Ok(Outcome::IsThere);
                 }
             }
-            Some(Known { last_modified, .. }) if last_modified.is_none_or(|at| at >= parted) => {
+            Some(FileInfo { last_modified, .. }) if last_modified.is_none_or(|at| at >= parted) => {
                 return Ok(Outcome::Left("it was changed at both sites".into()));
             }
             Some(_) | None => {}

@@ -7,9 +7,9 @@
 use tokio::time::{Instant, timeout_at};
 use understudy_clients::nexus::{NexusApi, ReadOnly};
 
-use super::Clone;
-use super::inside::Inside;
-use crate::nexus::second_instance::{self, Fit, Layout, shared};
+use super::CloneRef;
+use super::inside::PortForward;
+use crate::nexus::second_instance::{self, Layout, Suitability, shared};
 use crate::steps::workload::verify;
 use crate::{Context, StepDone, StepError};
 
@@ -21,13 +21,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let within = ctx.pair.verify.within.0;
     let deadline = Instant::now() + within;
     let look = async {
-        let bundle = Clone::of(ctx)?.bundle(ctx)?;
-        let inside = Inside::open(ctx, ctx.standby()?, &bundle, within).await?;
+        let bundle = CloneRef::of(ctx)?.bundle(ctx)?;
+        let inside = PortForward::open(ctx, ctx.standby()?, &bundle, within).await?;
         let pod = Layout::read(ctx.standby()?, &bundle).await;
         of_nexus(ctx, &inside.api, pod.as_ref(), deadline).await
     };
     let late = |_| StepError::transient(format!("the clone was not checked within {within:?}"));
-    timeout_at(deadline, look).await.map_err(late)?.map(StepDone::saying)
+    timeout_at(deadline, look).await.map_err(late)?.map(StepDone::with_detail)
 }
 
 /// The checks of the Nexus behind `api`.
@@ -46,11 +46,11 @@ pub(crate) async fn of_nexus(
 async fn refuse_shared(ctx: &Context, api: &NexusApi, pod: Option<&Layout>) -> Result<(), StepError> {
     let survey = second_instance::survey(&ctx.pair, ctx.standby_site(), api, pod).await;
     match (survey.database, survey.blob_stores) {
-        (Fit::No(why), _) | (_, Fit::No(why)) => Err(StepError::permanent(shared(&why))),
-        (_, Fit::Withheld(why)) => Err(StepError::permanent(format!("Nexus on the clone: {why}"))),
-        (_, Fit::Unknown(why)) => Err(StepError::transient(format!("Nexus on the clone: {why}"))),
+        (Suitability::No(why), _) | (_, Suitability::No(why)) => Err(StepError::permanent(shared(&why))),
+        (_, Suitability::Withheld(why)) => Err(StepError::permanent(format!("Nexus on the clone: {why}"))),
+        (_, Suitability::Unknown(why)) => Err(StepError::transient(format!("Nexus on the clone: {why}"))),
         // A Nexus that has started without a network must have a local database.
-        (_, Fit::Yes(_)) => Ok(()),
+        (_, Suitability::Yes(_)) => Ok(()),
     }
 }
 

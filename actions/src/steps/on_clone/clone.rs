@@ -12,8 +12,8 @@ use understudy_clients::rbd_output::{Snapshot, complete, recovery_points};
 use understudy_core::{Finding, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint, RunKind, SNAPSHOT};
 
 use super::provision::{self, Provisioned, exists_already};
-use super::{Clone, IMAGE, NAME, POINT, RUN, VOLUME, cli, discard, objects};
-use crate::context::poller::Looks;
+use super::{CloneRef, IMAGE, NAME, POINT, RUN, VOLUME, cli, discard, objects};
+use crate::context::poller::Poller;
 use crate::k8s::events;
 use crate::k8s::object::Object;
 use crate::manifests::bundle::{Bundle, Claim};
@@ -35,7 +35,7 @@ const DEMOTED_AT: &str = ".rbd.image.creation_time";
 /// How long to wait for a copy that was in progress when the site failed. Its storage may still be up.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(30);
 /// A copy that stalls for this long will not complete.
-const STANDS_STILL: Duration = Duration::from_secs(3);
+const STALLED: Duration = Duration::from_secs(3);
 
 /// Runs the step.
 ///
@@ -49,7 +49,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     let exported = ctx.bundle()?;
     let claim = cloneable(&exported)?;
-    let mut clone = match Clone::noted(ctx) {
+    let mut clone = match CloneRef::noted(ctx) {
         Some(clone) => clone,
         None => {
             // Nothing is created without a recovery point.
@@ -107,8 +107,8 @@ async fn begin(
     bundle: &Bundle,
     Claim { claim, .. }: &Claim,
     source: &ImageName,
-) -> Result<Clone, StepError> {
-    let clone = Clone::new(ctx);
+) -> Result<CloneRef, StepError> {
+    let clone = CloneRef::new(ctx);
     let (at, image) =
         (Object::core(ctx.standby()?, &bundle.namespace, &claim.kind, &claim.name), clone.static_image(source));
     if at.get().await?.is_some() {
@@ -126,7 +126,7 @@ async fn begin(
 async fn choose_volume(
     ctx: &Context,
     cli: &Cli<'_>,
-    clone: &mut Clone,
+    clone: &mut CloneRef,
     bundle: &Bundle,
     claim: &Claim,
     source: &ImageName,
@@ -151,7 +151,7 @@ async fn choose_volume(
             why
         }
     };
-    objects::delete_claim(ctx, clone, bundle, claim, &mut Looks::within(PROVISIONER_WITHIN)).await?;
+    objects::delete_claim(ctx, clone, bundle, claim, &mut Poller::within(PROVISIONER_WITHIN)).await?;
     ctx.gate.note("warning-static", static_because(ctx, &why)).await?;
     let image = clone.static_image(source);
     ctx.gate.note(IMAGE, image.to_string()).await?;
@@ -166,7 +166,7 @@ pub(crate) fn static_because(ctx: &ReadContext, why: &str) -> String {
     )
 }
 
-async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &Clone) -> Result<String, StepError> {
+async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &CloneRef) -> Result<String, StepError> {
     let image = clone.image()?;
     if let Some(volume) = &clone.provisioned {
         provision::vacate(ctx, cli, volume).await?;
@@ -219,14 +219,14 @@ async fn adjust(ctx: &Context, cli: &Cli<'_>, volume: &Provisioned) -> Result<()
 
 /// Waits for a recovery point that is still being copied: each one holds a minute of uploads.
 async fn arrived(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<(), StepError> {
-    let (mut looks, mut seen, mut moved) = (Looks::within(ARRIVES_WITHIN), None, Instant::now());
+    let (mut poller, mut seen, mut moved) = (Poller::within(ARRIVES_WITHIN), None, Instant::now());
     loop {
         let snapshots = cli.snapshots(source).await?;
         let copied = under_way(&snapshots);
         if copied != seen {
             (seen, moved) = (copied, Instant::now());
         }
-        if copied.is_none() || moved.elapsed() >= STANDS_STILL || !looks.next().await {
+        if copied.is_none() || moved.elapsed() >= STALLED || !poller.next().await {
             return Ok(());
         }
         ctx.gate.progress("waiting for a newer recovery point that is being copied".into());

@@ -12,8 +12,8 @@ use understudy_clients::nexus::ReadOnly;
 use understudy_core::{ImageName, KEEP_IMAGE, LEFTOVER, RunKind, Step, StepOrder};
 
 use super::objects::{delete, delete_and_wait, delete_claim};
-use super::{Clone, cli, isolation, provision};
-use crate::context::poller::Looks;
+use super::{CloneRef, cli, isolation, provision};
+use crate::context::poller::Poller;
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
@@ -45,16 +45,16 @@ const BY_FILES: &str = "an earlier release has copied only some of its files to 
 /// [`StepError`] if something of it is left.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     leftover(ctx).await?;
-    let Some(clone) = Clone::noted(ctx) else { return Ok(StepDone::saying("nothing was made")) };
+    let Some(clone) = CloneRef::noted(ctx) else { return Ok(StepDone::with_detail("nothing was made")) };
     let needed = why_needed(ctx).await?;
     let gone = remove_objects(ctx, &clone).await?;
-    let Some(image) = &clone.image else { return Ok(StepDone::saying(format!("{gone} objects are gone"))) };
+    let Some(image) = &clone.image else { return Ok(StepDone::with_detail(format!("{gone} objects are gone"))) };
     if let Some(why) = needed {
-        return Ok(StepDone::saying(format!("{gone} objects are gone; {}", keep(ctx, image, why).await?)));
+        return Ok(StepDone::with_detail(format!("{gone} objects are gone; {}", keep(ctx, image, why).await?)));
     }
-    remove(ctx, image, &mut Looks::within(WITHIN)).await?;
+    remove(ctx, image, &mut Poller::within(WITHIN)).await?;
     let left = delete_volume(ctx, &clone).await?;
-    Ok(StepDone::saying(format!("{image} and {gone} objects are gone{left}")))
+    Ok(StepDone::with_detail(format!("{image} and {gone} objects are gone{left}")))
 }
 
 /// Removes what an earlier run has left, if the core has named one. Only its objects are in the way, so an image that
@@ -66,7 +66,7 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
     let notes =
         ctx.order.notes.iter().filter_map(|(key, value)| Some((key.strip_prefix(LEFTOVER)?.to_owned(), value.clone())));
     let ctx = &Context { order: Arc::new(StepOrder { notes: notes.collect(), ..(*ctx.order).clone() }), ..ctx.clone() };
-    let Some(clone) = Clone::noted(ctx) else { return Ok(()) };
+    let Some(clone) = CloneRef::noted(ctx) else { return Ok(()) };
     ctx.gate.note("waits-leftover", WITHIN.as_secs().to_string()).await?;
     ctx.gate.progress(format!("removing what run {} has left", clone.run));
     let needed =
@@ -75,7 +75,7 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
     let Some(image) = &clone.image else { return Ok(()) };
     let why = match needed {
         Some(why) => why.to_owned(),
-        None => match remove(ctx, image, &mut Looks::within(PROVISIONER_WITHIN)).await {
+        None => match remove(ctx, image, &mut Poller::within(PROVISIONER_WITHIN)).await {
             Ok(()) => return delete_volume(ctx, &clone).await.map(drop),
             Err(error) => error.whole(),
         },
@@ -93,7 +93,7 @@ async fn why_needed(ctx: &Context) -> Result<Option<&'static str>, StepError> {
 
 /// The result is noted, because a later attempt finds no Nexus to query.
 async fn changed_after_return(ctx: &Context) -> Result<Option<&'static str>, StepError> {
-    if !Clone::is_noted_by(ctx, Step::Survey) {
+    if !CloneRef::is_noted_by(ctx, Step::Survey) {
         return Ok(None);
     }
     let nexus = ctx.nexus()?;
@@ -113,19 +113,19 @@ async fn keep(ctx: &Context, image: &ImageName, why: &str) -> Result<String, Ste
 }
 
 /// Returns the number of deleted objects.
-async fn remove_objects(ctx: &Context, clone: &Clone) -> Result<usize, StepError> {
+async fn remove_objects(ctx: &Context, clone: &CloneRef) -> Result<usize, StepError> {
     let (client, bundle) = (ctx.standby()?, clone.bundle(ctx)?);
     let mut gone = stop_nexus(ctx, clone, &bundle).await?;
-    let mut looks = Looks::within(WITHIN);
+    let mut poller = Poller::within(WITHIN);
     let core = |kind: &str, name: &str| Object::core(client, &bundle.namespace, kind, name);
-    gone += delete_and_wait(ctx, &core("Pod", &clone.name), clone, &mut looks).await?;
+    gone += delete_and_wait(ctx, &core("Pod", &clone.name), clone, &mut poller).await?;
     for claim in &bundle.claims {
-        gone += delete_claim(ctx, clone, &bundle, claim, &mut looks).await?;
+        gone += delete_claim(ctx, clone, &bundle, claim, &mut poller).await?;
     }
     let others = bundle.before.iter().filter(|item| item.kind != "Namespace").map(|item| core(&item.kind, &item.name));
     let static_volume = Object::volume(client, &clone.name);
     for object in others.chain([static_volume]).chain(isolation::policies(client, &bundle, clone)).collect::<Vec<_>>() {
-        gone += delete_and_wait(ctx, &object, clone, &mut looks).await?;
+        gone += delete_and_wait(ctx, &object, clone, &mut poller).await?;
     }
     Ok(gone)
 }
@@ -134,7 +134,7 @@ async fn remove_objects(ctx: &Context, clone: &Clone) -> Result<usize, StepError
 ///
 /// Delete the pods first, without a grace period. A sidecar that ignores SIGTERM would use all of it and prolong an
 /// outage, and the data is deleted anyway.
-async fn stop_nexus(ctx: &Context, clone: &Clone, bundle: &Bundle) -> Result<usize, StepError> {
+async fn stop_nexus(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<usize, StepError> {
     let client = ctx.standby()?;
     let nexus = deploy::load(ctx, Some(bundle))?.at(client).await?;
     let found = nexus.get().await?;
@@ -148,7 +148,7 @@ async fn stop_nexus(ctx: &Context, clone: &Clone, bundle: &Bundle) -> Result<usi
         // The operator may be the first to delete a pod.
         ctx.gate.note("waits-grace", grace.as_secs().to_string()).await?;
     }
-    let mut looks = Looks::within(WITHIN + grace);
+    let mut poller = Poller::within(WITHIN + grace);
     loop {
         // If there is no resource of ours, a pod that is not terminating belongs to someone else.
         left.retain(|pod| found.is_some() || pod.metadata.deletion_timestamp.is_some());
@@ -159,7 +159,7 @@ async fn stop_nexus(ctx: &Context, clone: &Clone, bundle: &Bundle) -> Result<usi
         if !is_there && left.is_empty() {
             return Ok(usize::from(found.is_some()));
         }
-        if !looks.next().await {
+        if !poller.next().await {
             let what =
                 if is_there { format!("{nexus} is still there: check its operator") } else { pods::summary(&left) };
             return Err(StepError::transient(format!("Nexus has not stopped within {:?}: {what}", WITHIN + grace)));
@@ -175,7 +175,7 @@ async fn pods_of(client: &kube::Client, bundle: &Bundle, name: &str) -> Result<V
 }
 
 /// Deletes the clone, unless it is mirrored or in use: then it holds someone's data.
-async fn remove(ctx: &Context, image: &ImageName, looks: &mut Looks) -> Result<(), StepError> {
+async fn remove(ctx: &Context, image: &ImageName, poller: &mut Poller) -> Result<(), StepError> {
     let cli = cli(ctx)?;
     while exists(&cli, image).await? {
         if cli.info(image).await?.mirroring.is_some() {
@@ -186,7 +186,7 @@ async fn remove(ctx: &Context, image: &ImageName, looks: &mut Looks) -> Result<(
         if cli.watchers(image).await?.is_empty() {
             snapshots::remove(&cli, image, snapshots::is_temporary, &*ctx.gate).await?;
             change_again(cli.remove(image), ctx.gate.permit().await?).await?;
-        } else if !looks.next().await {
+        } else if !poller.next().await {
             return Err(StepError::transient(format!("{image} is still in use after {WITHIN:?}")));
         }
     }
@@ -194,14 +194,14 @@ async fn remove(ctx: &Context, image: &ImageName, looks: &mut Looks) -> Result<(
 }
 
 /// Leaves a provisioned volume, whose image is gone, to the provisioner. Returns the end of the step's message.
-async fn delete_volume(ctx: &Context, clone: &Clone) -> Result<String, StepError> {
+async fn delete_volume(ctx: &Context, clone: &CloneRef) -> Result<String, StepError> {
     let Some(volume) = &clone.provisioned else { return Ok(String::new()) };
-    let (at, mut looks) = (Object::volume(ctx.standby()?, &volume.name), Looks::within(PROVISIONER_WITHIN));
+    let (at, mut poller) = (Object::volume(ctx.standby()?, &volume.name), Poller::within(PROVISIONER_WITHIN));
     while let Some(found) = at.get().await? {
         if found.data["spec"]["persistentVolumeReclaimPolicy"] != "Delete" {
             provision::give_back(ctx, &at, &json!(found)).await?;
         }
-        if !looks.next().await {
+        if !poller.next().await {
             return Ok(format!("; the provisioner has yet to delete {at}"));
         }
     }

@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::Pod;
 use tokio::time::timeout;
 use understudy_core::Step;
 
-use super::{Clone, cli, serving};
+use super::{CloneRef, cli, serving};
 use crate::context::under_lease;
 use crate::k8s::pods;
 use crate::k8s::watch::Watched;
@@ -66,12 +66,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             }
         }
     }
-    Ok(StepDone::saying(format!("{image} no longer depends on another image")))
+    Ok(StepDone::with_detail(format!("{image} no longer depends on another image")))
 }
 
 /// The clone that the journal names, if it is already flattened; otherwise the one that the claim is bound to.
-async fn clone(ctx: &Context) -> Result<Clone, StepError> {
-    if let Some(noted) = Clone::noted(ctx)
+async fn clone(ctx: &Context) -> Result<CloneRef, StepError> {
+    if let Some(noted) = CloneRef::noted(ctx)
         && let Some(image) = &noted.image
         && cli(ctx)?.info(image).await.is_ok_and(|info| !info.is_clone)
     {

@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use understudy_clients::clock::wall_ms;
 use understudy_core::WAITS;
 
-use super::Clone;
+use super::CloneRef;
 use super::inside::port_of;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pods;
@@ -21,7 +21,7 @@ const UNTIL: &str = "until";
 /// # Errors
 /// [`StepError::Transient`] if the pod is gone.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let bundle = Clone::of(ctx)?.bundle(ctx)?;
+    let bundle = CloneRef::of(ctx)?.bundle(ctx)?;
     let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
     let shell = Shell::of(&all, bundle.claim_names())
         .ok_or_else(|| StepError::transient("no pod of Nexus runs on the clone"))?;
@@ -38,5 +38,5 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         ctx.order.run
     ));
     sleep(left).await;
-    Ok(StepDone::saying("the time is over"))
+    Ok(StepDone::with_detail("the time is over"))
 }

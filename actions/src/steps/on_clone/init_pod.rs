@@ -14,12 +14,12 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::isolation::{self, CONNECTS, TEST_LABEL};
-use super::{Clone, objects};
-use crate::context::poller::Looks;
+use super::{CloneRef, objects};
+use crate::context::poller::Poller;
 use crate::k8s::call::shortened;
 use crate::k8s::object::Object;
 use crate::k8s::pod_template::PodTemplate;
-use crate::k8s::watch::{Watched, look_until};
+use crate::k8s::watch::{Watched, read_until};
 use crate::k8s::{events, pods};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::custom_resource::{CustomResource, replace_registries};
@@ -62,7 +62,7 @@ const LIMIT: &str = "45";
 /// [`StepError::Permanent`] if the volume holds no Nexus, or the isolation is not proven.
 pub(super) async fn run(
     ctx: &Context,
-    clone: &Clone,
+    clone: &CloneRef,
     bundle: &Bundle,
     template: &PodTemplate,
     resource: &CustomResource,
@@ -73,7 +73,7 @@ pub(super) async fn run(
         accepted(ctx, &at, manifest(ctx, ctx.order.run.as_str(), &clone.name, bundle, template, resource)).await?;
     ctx.gate.note("waits-init-pod", WITHIN.as_secs().to_string()).await?;
     loop {
-        objects::delete_and_wait(ctx, &at, clone, &mut Looks::within(GONE_WITHIN)).await?;
+        objects::delete_and_wait(ctx, &at, clone, &mut Poller::within(GONE_WITHIN)).await?;
         isolation::allow_test(ctx, clone, bundle).await?;
         ctx.gate.progress(format!("pod {} tests the isolation and makes the clone read-only", clone.name));
         at.apply(ctx, &pod).await?;
@@ -85,7 +85,7 @@ pub(super) async fn run(
         }
     }
     // It has the labels of Nexus, and counts towards a quota of objects.
-    objects::delete_and_wait(ctx, &at, clone, &mut Looks::within(GONE_WITHIN)).await.map(drop)
+    objects::delete_and_wait(ctx, &at, clone, &mut Poller::within(GONE_WITHIN)).await.map(drop)
 }
 
 /// Adapts `pod` until the API server accepts it in a dry run. The service account and the priority class are dropped if
@@ -119,12 +119,12 @@ enum Ended {
 }
 
 /// Waits for the pod. When its first container has connected, its exception from the isolation is removed.
-async fn wait(ctx: &Context, clone: &Clone, bundle: &Bundle, is_placed: bool) -> Result<Ended, StepError> {
+async fn wait(ctx: &Context, clone: &CloneRef, bundle: &Bundle, is_placed: bool) -> Result<Ended, StepError> {
     let (client, name) = (ctx.standby()?, &clone.name);
     let watched = Watched::<Pod>::one(Api::namespaced(client.clone(), &bundle.namespace), format!("pod {name}"), name);
     let (deadline, mut is_allowed) = (Instant::now() + WITHIN, true);
     loop {
-        let Ok(seen) = look_until(ctx, deadline, watched.list()).await? else {
+        let Ok(seen) = read_until(ctx, deadline, watched.list()).await? else {
             watched.changed("").await;
             continue;
         };

@@ -1,7 +1,7 @@
 //! Reaches Nexus in its pod through the API server, which is the only way while it is isolated.
 //!
-//! Connections of the [`NexusApi`] are forwarded into the pod, like `kubectl port-forward`, until [`Inside`] is
-//! dropped. Start reading at [`Inside::open`].
+//! Connections of the [`NexusApi`] are forwarded into the pod, like `kubectl port-forward`, until [`PortForward`] is
+//! dropped. Start reading at [`PortForward::open`].
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -24,18 +24,18 @@ use crate::{Context, StepError};
 const PORT: u16 = 8081;
 
 /// A port forward into a pod.
-pub(crate) struct Inside {
+pub(crate) struct PortForward {
     pub(crate) api: NexusApi,
     forwards: JoinHandle<()>,
 }
 
-impl Drop for Inside {
+impl Drop for PortForward {
     fn drop(&mut self) {
         self.forwards.abort();
     }
 }
 
-impl Inside {
+impl PortForward {
     /// Forwards to the Nexus that mounts a claim of `bundle`.
     ///
     /// # Errors

@@ -14,7 +14,7 @@ use kube::core::{Selector, SelectorExt};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::{Clone, objects};
+use super::{CloneRef, objects};
 use crate::k8s::call::is_forbidden;
 use crate::k8s::object::Object;
 use crate::k8s::pod_shell::Shell;
@@ -45,26 +45,26 @@ else exit 67; fi"#;
 const REPEAT_WITHIN: Duration = Duration::from_secs(10);
 
 /// Isolates every pod of the namespace: a second Nexus sends no mail and calls no webhook.
-pub(super) async fn apply(ctx: &Context, clone: &Clone, bundle: &Bundle) -> Result<(), StepError> {
+pub(super) async fn apply(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<(), StepError> {
     let [isolation, _] = policies(ctx.standby()?, bundle, clone);
     put(ctx, &isolation, json!({ "podSelector": {}, "policyTypes": ["Ingress", "Egress"] })).await
 }
 
 /// Lets the init pod connect to anything.
-pub(super) async fn allow_test(ctx: &Context, clone: &Clone, bundle: &Bundle) -> Result<(), StepError> {
+pub(super) async fn allow_test(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<(), StepError> {
     let [_, exception] = policies(ctx.standby()?, bundle, clone);
     let selector = json!({ "matchLabels": { TEST_LABEL: "true" } });
     put(ctx, &exception, json!({ "podSelector": selector, "policyTypes": ["Egress"], "egress": [{}] })).await
 }
 
 /// Isolates the init pod like any other.
-pub(super) async fn end_test(ctx: &Context, clone: &Clone, bundle: &Bundle) -> Result<(), StepError> {
+pub(super) async fn end_test(ctx: &Context, clone: &CloneRef, bundle: &Bundle) -> Result<(), StepError> {
     let [_, exception] = policies(ctx.standby()?, bundle, clone);
     objects::delete(ctx, &exception, clone).await.map(drop)
 }
 
 /// The policy that isolates, and the exception for the test.
-pub(super) fn policies(client: &kube::Client, bundle: &Bundle, clone: &Clone) -> [Object; 2] {
+pub(super) fn policies(client: &kube::Client, bundle: &Bundle, clone: &CloneRef) -> [Object; 2] {
     let resource = ApiResource::erase::<NetworkPolicy>(&());
     [clone.name.clone(), format!("{}-test", clone.name)]
         .map(|name| Object::new(client, &resource, Some(&bundle.namespace), &name))

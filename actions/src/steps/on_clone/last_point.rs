@@ -11,7 +11,7 @@ use understudy_clients::rbd_output::recovery_points;
 use understudy_core::{RecoveryPoint, UNTOLD_MS};
 
 use super::cli;
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::rbd::recovery_point;
 use crate::steps::fence::stop;
 use crate::{Context, StepDone, StepError};
@@ -43,14 +43,14 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     } else {
         recovery_point::take(&ctx.pair, site, active, &ctx.state, point, &*ctx.gate).await?;
     }
-    let (cli, mut looks) = (cli(ctx)?, Looks::within(WITHIN));
+    let (cli, mut poller) = (cli(ctx)?, Poller::within(WITHIN));
     while recovery_points(&cli.snapshots(image).await?).last() != Some(&point) {
         ctx.gate.progress(format!("copying the last uploads to {}", ctx.standby_site()));
         // A cancelled run gets no permit, which ends the wait.
         ctx.gate.permit().await?;
-        if !looks.next().await {
+        if !poller.next().await {
             return Err(StepError::transient(format!("{image}@{point} did not arrive within {WITHIN:?}")));
         }
     }
-    Ok(StepDone::saying(format!("{image}@{point} holds everything, and is complete at {}", ctx.standby_site())))
+    Ok(StepDone::with_detail(format!("{image}@{point} holds everything, and is complete at {}", ctx.standby_site())))
 }

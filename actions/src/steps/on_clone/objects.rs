@@ -4,15 +4,15 @@
 use kube::api::DynamicObject;
 use serde_json::json;
 
-use super::{Clone, provision};
-use crate::context::poller::Looks;
+use super::{CloneRef, provision};
+use crate::context::poller::Poller;
 use crate::k8s::object::{Object, run_of};
 use crate::k8s::pods;
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::{Context, StepError};
 
 /// Deletes an object if it is annotated with the clone's run. Returns whether there was one.
-pub(super) async fn delete(ctx: &Context, object: &Object, clone: &Clone) -> Result<bool, StepError> {
+pub(super) async fn delete(ctx: &Context, object: &Object, clone: &CloneRef) -> Result<bool, StepError> {
     let Some(found) = object.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(false) };
     object.delete(ctx, &found).await.map(|()| true)
 }
@@ -21,13 +21,13 @@ pub(super) async fn delete(ctx: &Context, object: &Object, clone: &Clone) -> Res
 pub(super) async fn delete_and_wait(
     ctx: &Context,
     object: &Object,
-    clone: &Clone,
-    looks: &mut Looks,
+    clone: &CloneRef,
+    poller: &mut Poller,
 ) -> Result<usize, StepError> {
     let mut gone = 0;
     while delete(ctx, object, clone).await? {
         gone = 1;
-        if !looks.next().await {
+        if !poller.next().await {
             return Err(StepError::transient(format!("{object} was deleted and is still there: check its finalizers")));
         }
     }
@@ -37,24 +37,24 @@ pub(super) async fn delete_and_wait(
 /// Deletes the claim if it is ours, once no pod mounts it. Returns the number of deleted objects.
 pub(super) async fn delete_claim(
     ctx: &Context,
-    clone: &Clone,
+    clone: &CloneRef,
     bundle: &Bundle,
     Claim { claim, .. }: &Claim,
-    looks: &mut Looks,
+    poller: &mut Poller,
 ) -> Result<usize, StepError> {
     let client = ctx.standby()?;
     let at = Object::core(client, &bundle.namespace, &claim.kind, &claim.name);
     let Some(found) = at.get().await?.filter(|found| run_of(found) == Some(&clone.run)) else { return Ok(0) };
     while let Some(pod) = pods::list(client, &bundle.namespace).await?.iter().find(|pod| pods::mounts(pod, &claim.name))
     {
-        if !looks.next().await {
+        if !poller.next().await {
             return Err(StepError::transient(format!("pod {} still has {at}", pods::name(pod))));
         }
     }
     if clone.image.is_none() {
         release_unused(ctx, &found).await?;
     }
-    delete_and_wait(ctx, &at, clone, looks).await
+    delete_and_wait(ctx, &at, clone, poller).await
 }
 
 /// Handles a volume that never got the clone. One that was provisioned for `claim` is empty, and is deleted with it.

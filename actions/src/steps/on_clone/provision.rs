@@ -20,7 +20,7 @@ use understudy_core::ImageName;
 
 use crate::k8s::call::is_forbidden;
 use crate::k8s::object::{Object, marks, run_of};
-use crate::k8s::watch::{Watched, look_until};
+use crate::k8s::watch::{Watched, read_until};
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::ceph_csi::{Handle, image_of};
 use crate::rbd::images::exists;
@@ -114,7 +114,7 @@ pub(super) async fn claim(
     let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), &bundle.namespace);
     let (watched, deadline) = (Watched::one(claims, at.to_string(), name), Instant::now() + within);
     while Instant::now() < deadline {
-        let Ok(seen) = look_until(ctx, deadline, watched.list()).await? else {
+        let Ok(seen) = read_until(ctx, deadline, watched.list()).await? else {
             watched.changed("").await;
             continue;
         };

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use super::inside::Inside;
-use super::{Clone, isolation, objects};
+use super::inside::PortForward;
+use super::{CloneRef, isolation, objects};
 use crate::k8s::object::Object;
 use crate::nexus::read_only;
 use crate::steps::workload::deploy;
@@ -17,15 +17,15 @@ use crate::{Context, StepDone, StepError};
 /// # Errors
 /// [`StepError`] if one of the parts could not be done.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (client, clone) = (ctx.standby()?, Clone::of(ctx)?);
+    let (client, clone) = (ctx.standby()?, CloneRef::of(ctx)?);
     let bundle = clone.bundle(ctx)?;
     let resource = deploy::load(ctx, Some(&bundle))?;
-    let inside = Inside::open(ctx, client, &bundle, Duration::ZERO).await?;
+    let inside = PortForward::open(ctx, client, &bundle, Duration::ZERO).await?;
     read_only::release(ctx, &inside.api).await?;
     let publish = async { resource.at(client).await?.apply(ctx, &resource.object).await };
     let [policy, _] = isolation::policies(client, &bundle, &clone);
     tokio::try_join!(publish, objects::delete(ctx, &policy, &clone))?;
     // A run that an earlier release began still has its init pod.
     objects::delete(ctx, &Object::core(client, &bundle.namespace, "Pod", &clone.name), &clone).await?;
-    Ok(StepDone::saying(format!("Nexus on {} takes writes", clone.image()?)))
+    Ok(StepDone::with_detail(format!("Nexus on {} takes writes", clone.image()?)))
 }

@@ -7,7 +7,7 @@ use understudy_clients::rbd::pool_of;
 use understudy_core::{ImageName, Step};
 
 use super::provision::Provisioned;
-use super::{Clone, cli, isolation};
+use super::{CloneRef, cli, isolation};
 use crate::k8s::object::run_of;
 use crate::manifests::ceph_csi::image_of;
 use crate::nexus::api_of;
@@ -19,7 +19,7 @@ use crate::{Context, StepError};
 ///
 /// # Errors
 /// [`StepError::Permanent`] if there is none, or nothing shows that it is the one that serves users.
-pub(crate) async fn find(ctx: &Context) -> Result<Clone, StepError> {
+pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
     let (client, bundle, here) = (ctx.standby()?, ctx.bundle()?, ctx.standby_site());
     let refusal = |why: &str| StepError::permanent(format!("the service does not run on a clone at {here}: {why}"));
     let (Some((_, claim)), Some((at, volume))) = claim_and_volume(client, &bundle).await? else {
@@ -33,7 +33,7 @@ pub(crate) async fn find(ctx: &Context) -> Result<Clone, StepError> {
         return Err(refusal(&format!("{image} is an ordinary image")));
     }
     let csi = volume["spec"]["csi"].clone();
-    let mut clone = Clone::named(ctx, run);
+    let mut clone = CloneRef::named(ctx, run);
     if csi["volumeAttributes"]["staticVolume"] == "true" {
         clone.name = name;
     } else {
@@ -45,7 +45,7 @@ pub(crate) async fn find(ctx: &Context) -> Result<Clone, StepError> {
         return Err(refusal(&format!("run {run} has prepared one, which is still isolated and has never served")));
     }
     // The clone of a return that has succeeded is left read-only or stopped, and its data is old.
-    let is_known = Clone::noted(ctx).is_some_and(|noted| noted.image == clone.image)
+    let is_known = CloneRef::noted(ctx).is_some_and(|noted| noted.image == clone.image)
         || ctx.noted_by(Step::HandOver, FROZEN).is_some();
     if is_known {
         return Ok(clone);

@@ -8,7 +8,7 @@ use kube::ResourceExt;
 use understudy_core::Step;
 
 use super::private::{published, unpublished};
-use super::{Clone, POINT, init_pod, isolation, ownership};
+use super::{CloneRef, POINT, init_pod, isolation, ownership};
 use crate::k8s::object::run_of;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::{PodTemplate, layout};
@@ -23,7 +23,7 @@ use crate::{Context, StepDone, StepError};
 /// # Errors
 /// [`StepError::Permanent`] if Nexus does not become ready, is not isolated, or something would publish it.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let (client, clone) = (ctx.standby()?, Clone::of(ctx)?);
+    let (client, clone) = (ctx.standby()?, CloneRef::of(ctx)?);
     let (bundle, template) = (clone.bundle(ctx)?, PodTemplate::read(&ctx.state, &ctx.pair)?);
     let mut resource = deploy::load(ctx, Some(&bundle))?;
     resource.object = unpublished(&resource.object, &ctx.pair.clone.private);
@@ -51,7 +51,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         ready => ready?,
     };
     inspect(ctx, &bundle, &template).await?;
-    Ok(StepDone::saying(format!("{}; isolated", ready.detail)))
+    Ok(StepDone::with_detail(format!("{}; isolated", ready.detail)))
 }
 
 /// Checks the pod that the chart has actually created, and notes what an operator should know about it.

@@ -13,8 +13,8 @@ use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 
-use super::{Found, HERE, claim_and_volume, find, image_there, storage, surveyed};
-use crate::context::poller::Looks;
+use super::{ExistingObject, HERE, claim_and_volume, find, image_there, storage, surveyed};
+use crate::context::poller::Poller;
 use crate::context::state_file::save;
 use crate::k8s::object::Object;
 use crate::manifests::bundle::Bundle;
@@ -34,13 +34,13 @@ const WITHIN: Duration = Duration::from_secs(100);
 /// [`StepError::Transient`] while Nexus still runs, or something uses the image.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let Some(here) = surveyed(ctx, HERE) else {
-        return Ok(StepDone::saying(format!("{} has no data that the other site lacks", ctx.standby_site())));
+        return Ok(StepDone::with_detail(format!("{} has no data that the other site lacks", ctx.standby_site())));
     };
     let bundle = ctx.bundle()?;
     stop(ctx).await?;
     remove_objects(ctx, &bundle).await?;
     let kept = set_aside(ctx, &here).await?;
-    Ok(StepDone::saying(format!("Nexus at {} is gone; its data stays on {kept}", ctx.standby_site())))
+    Ok(StepDone::with_detail(format!("Nexus at {} is gone; its data stays on {kept}", ctx.standby_site())))
 }
 
 async fn stop(ctx: &Context) -> Result<(), StepError> {
@@ -55,7 +55,7 @@ async fn stop(ctx: &Context) -> Result<(), StepError> {
 /// Removes claim and volume. The reclaim policy is set to `Retain` first, so that the image stays.
 async fn remove_objects(ctx: &Context, bundle: &Bundle) -> Result<(), StepError> {
     let client = ctx.standby()?;
-    let mut looks = Looks::within(WITHIN);
+    let mut poller = Poller::within(WITHIN);
     loop {
         let (claim, volume) = claim_and_volume(client, bundle).await?;
         if let Some((at, volume)) = &volume {
@@ -78,14 +78,18 @@ async fn remove_objects(ctx: &Context, bundle: &Bundle) -> Result<(), StepError>
                 at.delete(ctx, &claim).await?;
             }
         }
-        if !looks.next().await {
+        if !poller.next().await {
             return Err(StepError::transient(format!("{at} is still there after {WITHIN:?}")));
         }
     }
 }
 
 /// The VolumeReplication of `claim`, if there is one. It blocks the deletion of the claim.
-async fn replication_of(client: &kube::Client, bundle: &Bundle, claim: &DynamicObject) -> Result<Found, StepError> {
+async fn replication_of(
+    client: &kube::Client,
+    bundle: &Bundle,
+    claim: &DynamicObject,
+) -> Result<ExistingObject, StepError> {
     let Some(name) = claim.annotations().get(OWNER) else { return Ok(None) };
     find(Object::new(client, &resource(), Some(&bundle.namespace), name)).await
 }
@@ -104,7 +108,7 @@ async fn set_aside(ctx: &Context, here: &ImageName) -> Result<ImageName, StepErr
     let cli = Cli::of(storage(ctx)?);
     let needs_name = image_there(ctx)? == *here;
     let aside = if needs_name { format!("{here}-before-{}", ctx.order.run).into() } else { here.clone() };
-    let mut looks = Looks::within(WITHIN);
+    let mut poller = Poller::within(WITHIN);
     while exists(&cli, here).await? {
         match cli.info(here).await?.mirroring {
             // Either an earlier attempt has renamed it and this is already the new copy, or it was demoted and keeps
@@ -118,7 +122,7 @@ async fn set_aside(ctx: &Context, here: &ImageName) -> Result<ImageName, StepErr
             }
             None => {}
         }
-        if !looks.next().await {
+        if !poller.next().await {
             return Err(StepError::transient(format!("{here} is still in use after {WITHIN:?}")));
         }
     }

@@ -9,7 +9,7 @@ use understudy_clients::rbd::Cli;
 use understudy_core::ImageName;
 
 use super::{active, image_there, storage};
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::rbd::images::{exists, read};
 use crate::rbd::{change_again, images_in_use};
 use crate::{Context, StepDone, StepError};
@@ -40,11 +40,11 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let written = images_in_use::write(&ctx.state, &ctx.pair, std::slice::from_ref(&there));
     written.map_err(|error| StepError::NotNoted(format!("the image in use: {error}")))?;
     let (site, took) = (ctx.standby_site(), began.elapsed().as_secs());
-    Ok(StepDone::saying(format!("{site} has a complete copy of {there} after {took} s")))
+    Ok(StepDone::with_detail(format!("{site} has a complete copy of {there} after {took} s")))
 }
 
 async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began: Instant) -> Result<(), StepError> {
-    let (site, mut looks) = (ctx.standby_site(), Looks::within(WITHIN));
+    let (site, mut poller) = (ctx.standby_site(), Poller::within(WITHIN));
     loop {
         let mut said = format!("waiting until rbd-mirror at {site} begins to copy {image}");
         let mut is_there = false;
@@ -73,7 +73,7 @@ async fn until_complete(ctx: &Context, local: &Cli<'_>, image: &ImageName, began
             )));
         }
         ctx.gate.progress(said);
-        if !looks.next().await {
+        if !poller.next().await {
             return Err(StepError::transient(format!("{image} was not copied within {WITHIN:?}")));
         }
     }

@@ -40,7 +40,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     ctx.gate.note(THERE, there.to_string()).await?;
     let Some(here) = here else {
-        return Ok(StepDone::saying(format!("{elsewhere} uses {there}; {site} has no volume of Nexus")));
+        return Ok(StepDone::with_detail(format!("{elsewhere} uses {there}; {site} has no volume of Nexus")));
     };
     let is_copy = local.info(&here).await?.mirroring.is_some_and(|mirroring| !mirroring.primary);
     if is_copy && here == there {
@@ -54,14 +54,14 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         )));
     }
     ctx.gate.note(HERE, here.to_string()).await?;
-    Ok(StepDone::saying(format!("{elsewhere} uses {there}; {here} at {site} is set aside")))
+    Ok(StepDone::with_detail(format!("{elsewhere} uses {there}; {here} at {site} is set aside")))
 }
 
 /// A copy that follows the active site needs nothing. One that does not can only be resynced by Ceph itself.
 async fn follows(ctx: &Context, local: &Cli<'_>, image: &ImageName) -> Result<StepDone, StepError> {
     let (status, _) = local.status(image).await?;
     if status.replay.is_some() {
-        return Ok(StepDone::saying(format!(
+        return Ok(StepDone::with_detail(format!(
             "{image} at {} is a copy that follows {}",
             ctx.standby_site(),
             ctx.active_site()

@@ -8,7 +8,7 @@ use super::{clear, copy, survey};
 use crate::rbd::images_in_use;
 use crate::testing::kube::{Ledger, Shelf, bundle, manifest, server};
 use crate::testing::{context, pair};
-use crate::testing_rbd::{IN_STEP, Site as Ceph, info, permanent};
+use crate::testing_rbd::{IN_SYNC, Site as Ceph, info, permanent};
 use crate::{Context, StepError};
 
 const CLAIM: &str = "/api/v1/namespaces/nexus-dr/persistentvolumeclaims/data";
@@ -190,7 +190,7 @@ async fn the_image_of_the_active_site_is_copied_and_used_from_then_on() {
         &format!("mkdir '{here}/{copy_of}'; cp '{here}/copy.info' '{here}/{copy_of}/info'; cp '{here}/copy.snaps' '{here}/{copy_of}/snaps'; exit 0"),
     );
     sites.here.write("copy.info", &info(false, false));
-    sites.here.write("copy.snaps", IN_STEP);
+    sites.here.write("copy.snaps", IN_SYNC);
     sites.there.write("used", "2000");
     sites.here.write("room", "1000");
 

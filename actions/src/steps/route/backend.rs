@@ -10,7 +10,7 @@ use understudy_core::{Site, StepOrder};
 use crate::manifests::manifest::Fault;
 use crate::{Context, Later, Permit, ReadContext, StepError};
 
-/// The key of the note that has [`Seen::details`] from before the first write.
+/// The key of the note that has [`RouteValue::details`] from before the first write.
 pub(crate) const BEFORE: &str = "before";
 
 /// Something that routes traffic to a site, and can be read and set.
@@ -19,21 +19,29 @@ pub trait Route: Send + Sync {
     fn name(&self) -> String;
 
     /// Reads its current value. `order` is that of the running step, if there is one.
-    fn read<'a>(&'a self, ctx: &'a ReadContext, order: Option<&'a StepOrder>) -> Later<'a, Result<Seen, StepError>>;
+    fn read<'a>(
+        &'a self,
+        ctx: &'a ReadContext,
+        order: Option<&'a StepOrder>,
+    ) -> Later<'a, Result<RouteValue, StepError>>;
 
     /// Routes traffic to the standby site. If the backend supports compare-and-set, only while it still has the value
     /// in `seen`.
-    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a Seen, permit: Permit) -> Later<'a, Result<(), StepError>>;
+    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a RouteValue, permit: Permit) -> Later<'a, Result<(), StepError>>;
 
     /// Tests [`Route::set`] without changing anything, as far as possible. Returns what the test has shown.
-    fn try_out<'a>(&'a self, _: &'a ReadContext, _: &'a Seen) -> Later<'a, Result<Option<&'static str>, StepError>> {
+    fn dry_run_check<'a>(
+        &'a self,
+        _: &'a ReadContext,
+        _: &'a RouteValue,
+    ) -> Later<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async { Ok(None) })
     }
 }
 
 /// What a [`Route`] has read.
 #[derive(Debug, Default)]
-pub struct Seen {
+pub struct RouteValue {
     /// The value, as the settings would have it.
     pub(crate) value: String,
     /// Its site is none if the value is neither `from` nor `to`.
@@ -56,7 +64,7 @@ pub(crate) struct Reading {
 
 /// The result of testing a target that can be switched.
 #[derive(Debug)]
-pub(crate) struct Trial {
+pub(crate) struct DryRunResult {
     pub(crate) detail: String,
     /// What the operator should change nevertheless.
     pub(crate) warning: Option<String>,

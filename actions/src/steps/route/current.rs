@@ -17,7 +17,7 @@ const ACCOUNT_WITHIN: Duration = Duration::from_secs(3);
 
 /// The combined state of the targets that can be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Overall {
+pub struct RouteState {
     /// The site that every target points to; `None` if they disagree, point to neither site, or one does not respond.
     pub leads: Option<Site>,
     /// The longest TTL that a target reports.
@@ -35,10 +35,10 @@ fn can_be_read(target: &RouteTarget) -> bool {
 }
 
 /// Reads every target that can be read.
-pub async fn now(ctx: &ReadContext) -> Overall {
+pub async fn now(ctx: &ReadContext) -> RouteState {
     let all = readings(ctx, None).await;
     let leads = all.iter().map(|one| one.site).reduce(|one, other| one.filter(|_| one == other)).flatten();
-    Overall { leads, ttl: all.iter().filter_map(|one| one.ttl).max() }
+    RouteState { leads, ttl: all.iter().filter_map(|one| one.ttl).max() }
 }
 
 /// The site that each readable target points to.
@@ -80,7 +80,7 @@ async fn of(ctx: &ReadContext, order: Option<&StepOrder>, target: &RouteTarget) 
         RouteTarget::Switch(switch) => switch::read(ctx, order, switch).await,
         RouteTarget::Webhook(route) => {
             let Some(read) = &route.read else { return Reading::default() };
-            webhook::leads_to(ctx, &route.call, read).await.map(|site| Reading { site, ..Reading::default() })
+            webhook::points_to(ctx, &route.call, read).await.map(|site| Reading { site, ..Reading::default() })
         }
     };
     read.unwrap_or_default()

@@ -14,16 +14,16 @@ use std::time::Duration;
 
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::Name;
-use understudy_clients::dns::{DnsError, Found};
+use understudy_clients::dns::{DnsError, Resolution};
 use understudy_clients::text::cause;
 use understudy_config::{Destination, DnsUpdate, RouteTarget};
 use understudy_core::Site;
 
 use self::message::{Change, Records};
 use self::server::Refused;
-pub(crate) use self::server::{Server, absolute, read_whole};
-use crate::context::poller::Looks;
-use crate::steps::route::backend::{Reading, Trial};
+pub(crate) use self::server::{Server, absolute, parse_for_fuzzing};
+use crate::context::poller::Poller;
+use crate::steps::route::backend::{DryRunResult, Reading};
 use crate::{Context, Failed, ReadContext, StepDone, StepError};
 
 /// The parts of an update.
@@ -44,7 +44,7 @@ struct Plan<'a> {
 pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepError> {
     let plan = plan(update)?;
     let (Site::Remote, before) = plan.check(ctx).await? else {
-        return Ok(StepDone::saying(format!("{} points to {} already", plan.name, plan.to)));
+        return Ok(StepDone::with_detail(format!("{} points to {} already", plan.name, plan.to)));
     };
     let change = plan.change(&before).await?;
     let (old_ttl, ttl) = (before.own_ttls.last().map_or(0, Duration::as_secs), plan.new_ttl(&before));
@@ -56,7 +56,7 @@ pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepErro
     plan.explained(sent, &change).await?;
     plan.await_done(ctx).await?;
     let by = if change.is_by_wildcard() { format!(" by {}", change.owner) } else { String::new() };
-    Ok(StepDone::saying(format!(
+    Ok(StepDone::with_detail(format!(
         "{} pointed to {before}{by} (ttl {old_ttl} s) and points to {} (ttl {ttl} s) now",
         plan.name, plan.to
     )))
@@ -64,7 +64,7 @@ pub async fn run(ctx: &Context, update: &DnsUpdate) -> Result<StepDone, StepErro
 
 /// Reads the name, and tests whether the key may change it. The test deletes records that the name does not have, which
 /// changes nothing.
-pub(crate) async fn try_out(ctx: &ReadContext, update: &DnsUpdate) -> Result<Trial, StepError> {
+pub(crate) async fn dry_run_check(ctx: &ReadContext, update: &DnsUpdate) -> Result<DryRunResult, StepError> {
     let plan = plan(update)?;
     let (name, standby, active) = (&plan.name, ctx.standby_site(), ctx.active_site());
     let (Site::Remote, before) = plan.check(ctx).await? else {
@@ -88,7 +88,7 @@ pub(crate) async fn try_out(ctx: &ReadContext, update: &DnsUpdate) -> Result<Tri
         ),
     });
     let detail = format!("{name} points to {before}{by}, and the key may change it");
-    Ok(Trial { detail, warning, reading: plan.reading(Site::Remote, &before) })
+    Ok(DryRunResult { detail, warning, reading: plan.reading(Site::Remote, &before) })
 }
 
 /// The site to which the name leads.
@@ -114,7 +114,7 @@ fn plan(update: &DnsUpdate) -> Result<Plan<'_>, StepError> {
 
 impl Plan<'_> {
     /// Asks the zone's server where the name points to.
-    async fn check(&self, ctx: &ReadContext) -> Result<(Site, Found), StepError> {
+    async fn check(&self, ctx: &ReadContext) -> Result<(Site, Resolution), StepError> {
         let found = self.found().await?;
         if let Some(site) = self.site_of(&found) {
             return Ok((site, found));
@@ -134,7 +134,7 @@ impl Plan<'_> {
         )))
     }
 
-    async fn found(&self) -> Result<Found, StepError> {
+    async fn found(&self) -> Result<Resolution, StepError> {
         let (server, name) = (self.update.server, &self.name);
         match self.server.look_up(name).await {
             Ok(found) if found.authoritative => return Ok(found),
@@ -156,7 +156,7 @@ impl Plan<'_> {
     }
 
     /// The site that an answer means, if any.
-    fn site_of(&self, found: &Found) -> Option<Site> {
+    fn site_of(&self, found: &Resolution) -> Option<Site> {
         let own = Records::of(found);
         let has = |site: &Records| matches!(site, Records::Addresses(addresses) if *addresses == found.addresses);
         // An alias that the settings do not name counts by the addresses that it leads to.
@@ -174,13 +174,13 @@ impl Plan<'_> {
         (!from.is_empty() && of_known_families == *from).then_some(Site::Remote)
     }
 
-    fn reading(&self, site: Site, found: &Found) -> Reading {
+    fn reading(&self, site: Site, found: &Resolution) -> Reading {
         let name = self.name.to_lowercase().to_ascii().trim_end_matches('.').to_owned();
         Reading { site: Some(site), names: vec![name], ttl: found.own_ttls.last().copied() }
     }
 
     /// Never more than the old records had, unless the settings say so.
-    fn new_ttl(&self, before: &Found) -> u32 {
+    fn new_ttl(&self, before: &Resolution) -> u32 {
         let most = self.update.longest_ttl().0;
         let old = before.own_ttls.first().filter(|_| self.update.ttl.is_none());
         u32::try_from(old.map_or(most, |old| most.min(*old)).as_secs()).unwrap_or(u32::MAX)
@@ -188,7 +188,7 @@ impl Plan<'_> {
 
     /// Builds the change from `before`. A response does not show whether it comes from a wildcard. So if a wildcard has
     /// the same records, updates that contain only prerequisites are used to find out.
-    async fn change(&self, before: &Found) -> Result<Change<'_>, StepError> {
+    async fn change(&self, before: &Resolution) -> Result<Change<'_>, StepError> {
         let records = Records::of(before);
         let of = |owner| Change { zone: &self.zone, name: &self.name, owner, before: records.clone(), to: &self.to };
         let mut parent = self.name.clone();
@@ -234,11 +234,11 @@ impl Plan<'_> {
 
     /// Reads until the server answers with the standby site, for as long as the update itself may take.
     async fn await_done(&self, ctx: &Context) -> Result<(), StepError> {
-        let mut looks = Looks::within(self.update.timeout.0);
+        let mut poller = Poller::within(self.update.timeout.0);
         loop {
             let (Site::Remote, found) = self.check(ctx).await? else { return Ok(()) };
             ctx.gate.progress(format!("{} still points to {found}", self.name));
-            if !looks.next().await {
+            if !poller.next().await {
                 return Err(StepError::unknown(format!(
                     "{} took the update and {} still points to {found} after {:?}",
                     self.update.server, self.name, self.update.timeout.0

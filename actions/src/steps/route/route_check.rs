@@ -16,12 +16,12 @@ use std::time::Duration;
 use futures::future::{join_all, try_join_all};
 use hickory_proto::rr::Name;
 use tokio::time::{Instant, timeout_at};
-use understudy_clients::dns::{self, Carried, DnsError, Found};
+use understudy_clients::dns::{self, DnsError, Resolution, Transport};
 use understudy_clients::nexus::{NexusApi, NexusError, OpenError};
 use understudy_clients::text::chain;
 use understudy_config::{ConnectTo, Destination, DnsUpdate, Nexus, Place, RouteCheck, RouteTarget, Span};
 
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::nexus::nonce::{self, Nonce};
 use crate::steps::route::dns_update;
 use crate::{Context, Failed, ReadContext, StepDone, StepError};
@@ -43,7 +43,7 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     let mut view = View::of(ctx, check).await?;
     let deadline = Instant::now() + check.within.0;
-    let mut looks = Looks::until(deadline);
+    let mut poller = Poller::until(deadline);
     loop {
         // Each result is kept separately, so a check that hangs does not affect the others.
         let _ = timeout_at(deadline, view.look()).await;
@@ -52,12 +52,12 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             return Err(StepError::transient(outlived));
         }
         if missing.is_empty() && waited_for.is_empty() {
-            return Ok(StepDone::saying(view.account()));
+            return Ok(StepDone::with_detail(view.account()));
         }
         ctx.gate.progress([missing.clone(), waited_for].concat().join("; "));
-        if !looks.next().await {
+        if !poller.next().await {
             return match missing.is_empty() {
-                true => Ok(StepDone::saying(view.account())),
+                true => Ok(StepDone::with_detail(view.account())),
                 false => Err(StepError::transient(format!(
                     "the route is not proven after {:?}: {}",
                     check.within.0,
@@ -69,7 +69,7 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 /// Whether each server that the step asks knows the name.
-pub(crate) async fn try_out(ctx: &ReadContext) -> Vec<(String, Result<String, StepError>)> {
+pub(crate) async fn dry_run_check(ctx: &ReadContext) -> Vec<(String, Result<String, StepError>)> {
     let Some(check) = &ctx.pair.route_check else { return Vec::new() };
     let servers: BTreeSet<SocketAddr> = check.authoritative.iter().chain(&check.resolvers).copied().collect();
     if servers.is_empty() {
@@ -93,13 +93,13 @@ pub(crate) async fn try_out(ctx: &ReadContext) -> Vec<(String, Result<String, St
 }
 
 /// Asks as a user would. The server of a DNS update is asked with its key, which may select the view of the users.
-pub(crate) async fn look_up(ctx: &ReadContext, server: SocketAddr, name: &Name) -> Result<Found, DnsError> {
+pub(crate) async fn look_up(ctx: &ReadContext, server: SocketAddr, name: &Name) -> Result<Resolution, DnsError> {
     let has_name = |update: &&DnsUpdate| dns_update::absolute(&update.zone).is_ok_and(|zone| zone.zone_of(name));
     let update = dns_update::all(ctx).filter(has_name).find(|update| update.server == server);
     let update = update.map(|update| DnsUpdate { timeout: Span(ASK_WITHIN), ..update.clone() });
     match update.as_ref().map(dns_update::Server::of) {
         Some(Ok(signing)) => signing.look_up(name).await,
-        Some(Err(_)) | None => dns::look_up(server, name, Carried::ByDatagram, ASK_WITHIN).await,
+        Some(Err(_)) | None => dns::look_up(server, name, Transport::ByDatagram, ASK_WITHIN).await,
     }
 }
 
@@ -110,7 +110,7 @@ struct View<'a> {
     expected: Destination,
     authoritative: Vec<Server>,
     resolvers: Vec<Server>,
-    nonce: Option<Sought<'a>>,
+    nonce: Option<NonceSearch<'a>>,
     began: Instant,
     /// The longest time for which any cache may keep the old answer.
     old_ttl: Duration,
@@ -118,13 +118,13 @@ struct View<'a> {
 
 struct Server {
     address: SocketAddr,
-    seen: Option<Result<Found, DnsError>>,
+    seen: Option<Result<Resolution, DnsError>>,
     /// The longest time to live of an answer with other addresses.
     ttl: Duration,
 }
 
 /// The nonce artifact, through the public address.
-struct Sought<'a> {
+struct NonceSearch<'a> {
     nexus: &'a Nexus,
     /// One for each way to reach it.
     ways: Vec<NexusApi>,
@@ -159,7 +159,7 @@ impl<'a> View<'a> {
         let nonce = match nexus {
             Some(nexus) => {
                 let proven = name.as_ref().filter(|_| !authoritative.is_empty());
-                Some(Sought::of(ctx, nexus, ways(&nexus.public, proven, &expected.addresses)).await?)
+                Some(NonceSearch::of(ctx, nexus, ways(&nexus.public, proven, &expected.addresses)).await?)
             }
             None => None,
         };
@@ -191,7 +191,7 @@ impl<'a> View<'a> {
             .filter(|server| !server.shows(&self.expected, true))
             .map(|server| format!("authoritative server {} {}", server.address, server.says()))
             .collect();
-        missing.extend(self.nonce.as_ref().and_then(Sought::complaint));
+        missing.extend(self.nonce.as_ref().and_then(NonceSearch::complaint));
         missing
     }
 
@@ -251,7 +251,7 @@ impl<'a> View<'a> {
 impl Server {
     async fn ask(&mut self, ctx: &Context, name: &Name) {
         let found = look_up(ctx, self.address, name).await;
-        if let Ok(Found { ttl: Some(ttl), .. }) = &found {
+        if let Ok(Resolution { ttl: Some(ttl), .. }) = &found {
             self.ttl = self.ttl.max(*ttl);
         }
         self.seen = Some(found);
@@ -279,7 +279,7 @@ impl Server {
     }
 }
 
-impl<'a> Sought<'a> {
+impl<'a> NonceSearch<'a> {
     async fn of(ctx: &Context, nexus: &'a Nexus, ways: Vec<Place>) -> Result<Self, StepError> {
         let what = || "failed to prepare calls of the public address".to_owned();
         let nonce = Nonce::noted(&ctx.order)?

@@ -11,9 +11,9 @@ use understudy_clients::text::brief;
 use understudy_config::Switch;
 use understudy_core::{Site, StepOrder};
 
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::manifests::manifest::Fault;
-use crate::steps::route::backend::{BEFORE, Reading, Route, Seen, Trial};
+use crate::steps::route::backend::{BEFORE, DryRunResult, Reading, Route, RouteValue};
 use crate::{Context, ReadContext, StepDone, StepError};
 
 /// The route that `switch` describes.
@@ -41,7 +41,7 @@ pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, Step
     let (name, seen) = (route.name(), route.read(ctx, Some(&ctx.order)).await?);
     let has_begun = ctx.noted(BEFORE).is_some();
     match seen.reading.site {
-        Some(Site::Local) => return Ok(StepDone::saying(format!("{name} points to {to} already"))),
+        Some(Site::Local) => return Ok(StepDone::with_detail(format!("{name} points to {to} already"))),
         Some(Site::Remote) => {}
         None if seen.is_partial && has_begun => {}
         None => return Err(neither(ctx, &*route, switch, &seen)),
@@ -51,7 +51,7 @@ pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, Step
     }
     route.set(ctx, &seen, ctx.gate.permit().await?).await?;
     await_done(ctx, &*route, switch, &seen).await?;
-    Ok(StepDone::saying(format!("{name} pointed to {from} and points to {to} now")))
+    Ok(StepDone::with_detail(format!("{name} pointed to {from} and points to {to} now")))
 }
 
 /// The site to which it leads.
@@ -60,7 +60,7 @@ pub(crate) async fn read(ctx: &ReadContext, order: Option<&StepOrder>, switch: &
 }
 
 /// Where it leads now, and whether it can be switched.
-pub(crate) async fn try_out(ctx: &ReadContext, switch: &Switch) -> Result<Trial, StepError> {
+pub(crate) async fn dry_run_check(ctx: &ReadContext, switch: &Switch) -> Result<DryRunResult, StepError> {
     let (route, Switch { from, to, .. }) = (made(switch)?, switch);
     let (name, seen) = (route.name(), route.read(ctx, None).await?);
     match seen.reading.site {
@@ -68,8 +68,8 @@ pub(crate) async fn try_out(ctx: &ReadContext, switch: &Switch) -> Result<Trial,
         Some(Site::Local) => return Err(StepError::permanent(format!("{name} points to {to} already"))),
         None => return Err(neither(ctx, &*route, switch, &seen)),
     }
-    let proven = route.try_out(ctx, &seen).await?.map_or_else(String::new, |proven| format!(", and {proven}"));
-    Ok(Trial { detail: format!("{name} leads to {from}{proven}"), warning: None, reading: seen.reading })
+    let proven = route.dry_run_check(ctx, &seen).await?.map_or_else(String::new, |proven| format!(", and {proven}"));
+    Ok(DryRunResult { detail: format!("{name} leads to {from}{proven}"), warning: None, reading: seen.reading })
 }
 
 /// Its name in messages.
@@ -82,7 +82,7 @@ fn made(switch: &Switch) -> Result<Box<dyn Route>, StepError> {
         .map_err(|fault| StepError::permanent(format!("route by {}: {}; {}", switch.kind, fault.message, fault.remedy)))
 }
 
-fn neither(ctx: &ReadContext, route: &dyn Route, switch: &Switch, seen: &Seen) -> StepError {
+fn neither(ctx: &ReadContext, route: &dyn Route, switch: &Switch, seen: &RouteValue) -> StepError {
     let fix = match seen.value.is_empty() {
         true => "check that it exists, and that its provider may read it",
         false => "correct `from` and `to`, or the route",
@@ -98,16 +98,16 @@ fn neither(ctx: &ReadContext, route: &dyn Route, switch: &Switch, seen: &Seen) -
     ))
 }
 
-fn shown(seen: &Seen) -> String {
+fn shown(seen: &RouteValue) -> String {
     if seen.value.is_empty() { "nothing".into() } else { brief(&seen.value) }
 }
 
 /// Reads until the value means the standby site, for as long as a call may take.
-async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, before: &Seen) -> Result<(), StepError> {
+async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, before: &RouteValue) -> Result<(), StepError> {
     // Let the backend compare with the original value, as it does in a later attempt.
     let mut order = (*ctx.order).clone();
     order.notes.entry(format!("{}/{BEFORE}", order.step)).or_insert_with(|| before.details.to_string());
-    let mut looks = Looks::within(switch.timeout.0);
+    let mut poller = Poller::within(switch.timeout.0);
     loop {
         let seen = route.read(ctx, Some(&order)).await?;
         match seen.reading.site {
@@ -118,7 +118,7 @@ async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, before: &
         let (name, value) = (route.name(), shown(&seen));
         let state = if seen.is_partial { "is only partly switched: it points" } else { "still leads" };
         ctx.gate.progress(format!("{name} {state} to {value}"));
-        if !looks.next().await {
+        if !poller.next().await {
             let waited = switch.timeout.0;
             return Err(StepError::unknown(format!("{name} was set, and after {waited:?} it {state} to {value}")));
         }

@@ -13,12 +13,12 @@ use understudy_clients::text::brief;
 use understudy_config::{ReadBack, RouteWebhook, Webhook};
 use understudy_core::{SentUnread, Site};
 
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::hook::webhook::{self, WebhookError};
 use crate::{Context, Failed, ReadContext, StepDone, StepError, Words};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Where {
+enum RoutedTo {
     Standby,
     /// To the active site, with the value that was read: it may be switched.
     Active(String),
@@ -33,14 +33,14 @@ enum Where {
 pub async fn run(ctx: &Context, route: &RouteWebhook) -> Result<StepDone, StepError> {
     let Some(read) = &route.read else { return run_unread(ctx, &route.call).await };
     let before = match check(ctx, &route.call, read).await? {
-        Where::Standby => {
-            return Ok(StepDone::saying(format!("{} points to {} already", name(&route.call), read.expect)));
+        RoutedTo::Standby => {
+            return Ok(StepDone::with_detail(format!("{} points to {} already", name(&route.call), read.expect)));
         }
-        Where::Active(before) => before,
+        RoutedTo::Active(before) => before,
     };
     apply(ctx, &route.call, Some((&before, &read.expect))).await?;
     await_done(ctx, &route.call, read).await?;
-    Ok(StepDone::saying(format!(
+    Ok(StepDone::with_detail(format!(
         "{} pointed to {} and points to {} now",
         name(&route.call),
         brief(&before),
@@ -49,19 +49,19 @@ pub async fn run(ctx: &Context, route: &RouteWebhook) -> Result<StepDone, StepEr
 }
 
 /// The site to which it leads; none = the settings do not say which value means the active one.
-pub(crate) async fn leads_to(ctx: &ReadContext, call: &Webhook, read: &ReadBack) -> Result<Option<Site>, StepError> {
+pub(crate) async fn points_to(ctx: &ReadContext, call: &Webhook, read: &ReadBack) -> Result<Option<Site>, StepError> {
     Ok(match check(ctx, call, read).await? {
-        Where::Standby => Some(Site::Local),
-        Where::Active(_) => read.before.as_ref().map(|_| Site::Remote),
+        RoutedTo::Standby => Some(Site::Local),
+        RoutedTo::Active(_) => read.before.as_ref().map(|_| Site::Remote),
     })
 }
 
 /// Where it leads now; none if nothing reads it.
-pub(crate) async fn try_out(ctx: &ReadContext, route: &RouteWebhook) -> Result<Option<String>, StepError> {
+pub(crate) async fn dry_run_check(ctx: &ReadContext, route: &RouteWebhook) -> Result<Option<String>, StepError> {
     let Some(read) = &route.read else { return Ok(None) };
     match check(ctx, &route.call, read).await? {
-        Where::Active(value) => Ok(Some(format!("{} leads to {}", name(&route.call), brief(&value)))),
-        Where::Standby => Err(StepError::permanent(format!(
+        RoutedTo::Active(value) => Ok(Some(format!("{} leads to {}", name(&route.call), brief(&value)))),
+        RoutedTo::Standby => Err(StepError::permanent(format!(
             "{} points to {} already, and not to {}",
             name(&route.call),
             ctx.standby_site(),
@@ -81,7 +81,7 @@ async fn run_unread(ctx: &Context, call: &Webhook) -> Result<StepDone, StepError
     }
     note(SentUnread::UnderWay).await?;
     match apply(ctx, call, None).await {
-        Ok(said) => Ok(StepDone::saying(format!("switched by {}, which answered {said}", name(call)))),
+        Ok(said) => Ok(StepDone::with_detail(format!("switched by {}, which answered {said}", name(call)))),
         Err(error @ StepError::Unknown { .. }) => {
             note(SentUnread::Told { attempt }).await?;
             Err(unread(ctx, call, Box::new(error)))
@@ -103,10 +103,10 @@ fn unread(ctx: &Context, call: &Webhook, why: Box<dyn std::error::Error + Send +
     StepError::permanent(what).because(why)
 }
 
-async fn check(ctx: &ReadContext, call: &Webhook, read: &ReadBack) -> Result<Where, StepError> {
+async fn check(ctx: &ReadContext, call: &Webhook, read: &ReadBack) -> Result<RoutedTo, StepError> {
     let value = value_of(call, read).await?;
     if same(&value, &read.expect) {
-        return Ok(Where::Standby);
+        return Ok(RoutedTo::Standby);
     }
     match &read.before {
         Some(before) if !same(&value, before) => Err(StepError::permanent(format!(
@@ -117,7 +117,7 @@ async fn check(ctx: &ReadContext, call: &Webhook, read: &ReadBack) -> Result<Whe
             ctx.standby_site(),
             read.expect
         ))),
-        _ => Ok(Where::Active(value)),
+        _ => Ok(RoutedTo::Active(value)),
     }
 }
 
@@ -156,11 +156,11 @@ async fn apply(ctx: &Context, call: &Webhook, change: Option<(&str, &str)>) -> R
 
 /// Reads until the value means the standby site, for as long as the call itself may take.
 async fn await_done(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<(), StepError> {
-    let mut looks = Looks::within(call.timeout.0);
+    let mut poller = Poller::within(call.timeout.0);
     loop {
-        let Where::Active(value) = check(ctx, call, read).await? else { return Ok(()) };
+        let RoutedTo::Active(value) = check(ctx, call, read).await? else { return Ok(()) };
         ctx.gate.progress(format!("{} still points to {value}", name(call)));
-        if !looks.next().await {
+        if !poller.next().await {
             return Err(StepError::unknown(format!(
                 "{} took the switch and still points to {value} after {:?}",
                 name(call),

@@ -8,7 +8,7 @@ use understudy_clients::rbd::Cli;
 use understudy_config::Rbd;
 use understudy_core::{Finding, ImageFacts, MirrorFacts};
 
-use crate::rbd::images::{look_at_all, orphan};
+use crate::rbd::images::{orphan, read_facts};
 use crate::rbd::{copying, promotable};
 use crate::{Context, StepDone, StepError};
 
@@ -19,7 +19,7 @@ use crate::{Context, StepDone, StepError};
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
     let cli = Cli::of(settings);
     copying::wait(ctx, &cli, copying::Patience::of(ctx)).await?;
-    let images = look_at_all(&cli, &ctx.order.images).await?;
+    let images = read_facts(&cli, &ctx.order.images).await?;
     if images.is_empty() {
         return Err(StepError::permanent("the pair has no images: name them in storage.rbd.images"));
     }

@@ -16,15 +16,15 @@ use std::time::Duration;
 use understudy_config::{Hook, StorageHooks, Webhook};
 use understudy_core::{COPY, Failure, Finding, ImageFacts, MirrorFacts};
 
-use crate::context::poller::Looks;
-use crate::steps::storage::promote_attempt::{Promote, Subject, by_what_was_begun, in_time};
+use crate::context::poller::Poller;
+use crate::steps::storage::promote_attempt::{Promote, Subject, classify_by_progress, in_time};
 use crate::{Context, StepDone, StepError, Words, hook};
 
 /// The note that holds the attempt in which the promote webhook was called, or was about to be.
 const ASKED: &str = "asked";
 
 /// The value of that note if no call has had an effect.
-const IN_VAIN: &str = "in vain";
+const NO_EFFECT: &str = "in vain";
 
 /// An age hook that reports no age is retried for this long.
 const AGE_WITHIN: Duration = Duration::from_secs(10);
@@ -47,9 +47,9 @@ pub(crate) async fn promote(ctx: &Context, hooks: &StorageHooks) -> Result<StepD
             let promote = Promote { ctx, subject };
             let done = by_command(&promote).await.map_err(|error| {
                 // If this is unknown, it counts as started.
-                by_what_was_begun(promote.may_have_begun().unwrap_or(true), error)
+                classify_by_progress(promote.may_have_begun().unwrap_or(true), error)
             })?;
-            Ok(StepDone::saying(done))
+            Ok(StepDone::with_detail(done))
         }
         Hook::Webhook(call) => by_webhook(ctx, hooks, call, &words).await,
     }
@@ -69,10 +69,10 @@ async fn by_webhook(
     promote: &Webhook,
     words: &Words,
 ) -> Result<StepDone, StepError> {
-    let asked = ctx.noted(ASKED).filter(|known| *known != IN_VAIN);
-    let begun = |error| by_what_was_begun(asked.is_some(), error);
+    let asked = ctx.noted(ASKED).filter(|known| *known != NO_EFFECT);
+    let begun = |error| classify_by_progress(asked.is_some(), error);
     if is_primary(&hooks.status, words).await.map_err(begun)? {
-        return Ok(StepDone::saying("the status hook says primary"));
+        return Ok(StepDone::with_detail("the status hook says primary"));
     }
     let attempt = ctx.order.attempt.to_string();
     // The daemon stopped during this attempt. Only an operator's retry calls the webhook again.
@@ -86,14 +86,14 @@ async fn by_webhook(
         Err(NotDone::Unclear(error)) => error,
         Err(NotDone::NotCalled(error)) => {
             // If this can not be noted, the webhook counts as called, and the status hook is asked first.
-            if let Err(unnoted) = ctx.gate.note(ASKED, asked.unwrap_or(IN_VAIN).to_owned()).await {
+            if let Err(unnoted) = ctx.gate.note(ASKED, asked.unwrap_or(NO_EFFECT).to_owned()).await {
                 tracing::warn!(%unnoted, "the promote webhook was not called, which could not be noted");
             }
             return Err(begun(error));
         }
     };
     match becomes_primary(&hooks.status, words).await? {
-        true => Ok(StepDone::saying("promoted by webhook; the status hook says primary")),
+        true => Ok(StepDone::with_detail("promoted by webhook; the status hook says primary")),
         false => Err(doubt),
     }
 }
@@ -128,13 +128,13 @@ pub(crate) async fn consistency_point(ctx: &Context, hooks: &StorageHooks) -> Re
         return Err(StepError::permanent(what));
     };
     let words = Words::of_step(ctx, format!("how old is the copy of {} at {}?", ctx.pair.name, ctx.standby_site()));
-    let mut looks = Looks::within(AGE_WITHIN);
+    let mut poller = Poller::within(AGE_WITHIN);
     loop {
         let error = match copy_age(age, &words).await {
             Ok(facts) => return Ok(StepDone::finding(sentence(&facts), Finding::Mirror(facts))),
             Err(error) => error,
         };
-        if error.failure() == Failure::Permanent || !looks.next().await {
+        if error.failure() == Failure::Permanent || !poller.next().await {
             let detail = format!("the age of the copy is unknown: {}", error.whole());
             return Ok(StepDone::finding(detail, Finding::Mirror(copy_as_of(None))));
         }
@@ -188,7 +188,7 @@ fn copy_as_of(as_of_ms: Option<i64>) -> MirrorFacts {
 
 async fn was_asked(hooks: &StorageHooks, words: &Words) -> Result<StepDone, StepError> {
     if becomes_primary(&hooks.status, words).await? {
-        return Ok(StepDone::saying("promoted by webhook before the agent ended; the status hook says primary"));
+        return Ok(StepDone::with_detail("promoted by webhook before the agent ended; the status hook says primary"));
     }
     let what = "the promote webhook was called before the agent ended, yet the status hook does not say primary";
     Err(StepError::unknown(what))
@@ -242,7 +242,7 @@ pub(crate) fn said_primary(said: &str) -> Result<bool, StepError> {
 }
 
 async fn becomes_primary(status: &Hook, words: &Words) -> Result<bool, StepError> {
-    let mut looks = Looks::within(LAG);
+    let mut poller = Poller::within(LAG);
     loop {
         match is_primary(status, words).await {
             Ok(true) => return Ok(true),
@@ -250,7 +250,7 @@ async fn becomes_primary(status: &Hook, words: &Words) -> Result<bool, StepError
             Err(error) if error.failure() == Failure::Transient => {}
             Err(error) => return Err(error),
         }
-        if !looks.next().await {
+        if !poller.next().await {
             return is_primary(status, words).await;
         }
     }

@@ -10,10 +10,10 @@ use understudy_clients::rbd::Cli;
 use understudy_config::Rbd;
 use understudy_core::ImageName;
 
-use crate::rbd::interrupted::note_what_a_late_stop_left;
+use crate::rbd::interrupted::note_late_interruptions;
 use crate::rbd::quiesce_notes::has_begun;
 use crate::rbd::{blocklist, change};
-use crate::steps::storage::promote_attempt::none_is_at_work;
+use crate::steps::storage::promote_attempt::refuse_if_any_runs;
 use crate::steps::storage::quiesce;
 use crate::{Context, StepDone, StepError};
 
@@ -22,15 +22,15 @@ use crate::{Context, StepDone, StepError};
 /// # Errors
 /// [`StepError`] if something can not be reverted now.
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
-    none_is_at_work(ctx)?;
+    refuse_if_any_runs(ctx)?;
     let cli = Cli::of(settings);
     if has_begun(ctx) {
-        note_what_a_late_stop_left(ctx, &cli).await?;
+        note_late_interruptions(ctx, &cli).await?;
     }
     // First, because rbd-mirror could not connect otherwise.
     let lifted = blocklist::lift(ctx, &cli).await?;
     let started = quiesce::start_again(ctx, settings).await?;
-    quiesce::let_operator_in(ctx, settings).await?;
+    quiesce::remove_skip_label(ctx, settings).await?;
     let mut detail = format!("{lifted} addresses off the blocklist; {started}");
     if let Some(interval) = &settings.schedule {
         let scheduled = try_join_all(ctx.order.images.iter().map(|image| schedule(ctx, &cli, image, interval))).await?;
@@ -39,7 +39,7 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
             detail.push_str(&format!("; mirror snapshots each {interval} of {}", scheduled.join(", ")));
         }
     }
-    Ok(StepDone::saying(detail))
+    Ok(StepDone::with_detail(detail))
 }
 
 /// Adds the schedule to an image that is primary at this site. If the run was cancelled before the promote, no image

@@ -16,10 +16,10 @@ use understudy_config::Rbd;
 use understudy_core::{ImageFacts, ImageName, ImagePoint};
 
 use crate::rbd::blocklist::{self, Open};
-use crate::rbd::images::{self, all, patiently};
+use crate::rbd::images::{self, all, with_retries};
 use crate::rbd::promotable;
 use crate::steps::storage::promote_attempt::{
-    Promote, Ready, Started, Subject, begin_together, by_what_was_begun, in_time,
+    Promote, Ready, Started, Subject, begin_together, classify_by_progress, in_time,
 };
 use crate::{Context, StepDone, StepError};
 
@@ -34,7 +34,7 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
     let promotes: Vec<Promote<'_, Image<'_>>> = ctx.order.images.iter().map(image).collect();
     promote_all(ctx, &promotes).await.map_err(|error| {
         // If this is unknown, it counts as started.
-        by_what_was_begun(promotes.iter().any(|promote| promote.may_have_begun().unwrap_or(true)), error)
+        classify_by_progress(promotes.iter().any(|promote| promote.may_have_begun().unwrap_or(true)), error)
     })
 }
 
@@ -56,7 +56,7 @@ async fn promote_all(ctx: &Context, promotes: &[Promote<'_, Image<'_>>]) -> Resu
     }
     let started: Vec<_> = ready.into_iter().map(Ready::send).collect();
     let ended = all(join_all(started.into_iter().map(finish)).await)?;
-    Ok(StepDone::saying(settled.into_iter().flatten().chain(ended).collect::<Vec<_>>().join("; ")))
+    Ok(StepDone::with_detail(settled.into_iter().flatten().chain(ended).collect::<Vec<_>>().join("; ")))
 }
 
 async fn finish(started: Result<Started<'_, Image<'_>>, StepError>) -> Result<String, StepError> {
@@ -71,7 +71,7 @@ pub(crate) struct Image<'a> {
 }
 
 /// The state of an image.
-pub(crate) enum Seen {
+pub(crate) enum ImageState {
     /// It is primary, and its promote is complete.
     Primary,
     /// It is a copy, and no promote has touched it.
@@ -91,15 +91,15 @@ impl Subject for Image<'_> {
 
     /// The other conditions of an image that is not primary are checked by [`Image::check`] before its promote.
     async fn is_primary(&self) -> Result<bool, StepError> {
-        let info = patiently(|| self.cli.info(self.image)).await?;
+        let info = with_retries(|| self.cli.info(self.image)).await?;
         if info.mirroring.is_some_and(|mirroring| mirroring.primary) { self.becomes_primary().await } else { Ok(false) }
     }
 
     async fn becomes_primary(&self) -> Result<bool, StepError> {
-        match self.look_patiently().await? {
-            Seen::Primary => Ok(true),
-            Seen::Copy(_) => Ok(false),
-            Seen::Unclean(why) => Err(StepError::permanent(why)),
+        match self.read_with_retries().await? {
+            ImageState::Primary => Ok(true),
+            ImageState::Copy(_) => Ok(false),
+            ImageState::Unclean(why) => Err(StepError::permanent(why)),
         }
     }
 }
@@ -108,14 +108,15 @@ impl Image<'_> {
     /// Checks whether the image may be promoted, right before the promote.
     pub(crate) async fn check(&self, ctx: &Context) -> Result<(), StepError> {
         let images = std::slice::from_ref(self.image);
-        let (open, seen) = tokio::try_join!(patiently(|| blocklist::opened(&self.cli, images)), self.look_patiently())?;
+        let (open, seen) =
+            tokio::try_join!(with_retries(|| blocklist::opened(&self.cli, images)), self.read_with_retries())?;
         let facts = match seen {
-            Seen::Copy(facts) => facts,
+            ImageState::Copy(facts) => facts,
             // Something else has promoted it since the last check.
-            Seen::Primary => {
+            ImageState::Primary => {
                 return Err(StepError::permanent(format!("{} was promoted by something else", self.image)));
             }
-            Seen::Unclean(why) => return Err(StepError::permanent(why)),
+            ImageState::Unclean(why) => return Err(StepError::permanent(why)),
         };
         if !open.is_empty() {
             return Err(still_open(&open));
@@ -136,41 +137,41 @@ impl Image<'_> {
         let images = ctx.order.images.iter().map(|image| async move {
             let image = Image { cli: self.cli, image };
             // An earlier attempt has promoted it, after the same checks.
-            let is_primary = matches!(image.look_patiently().await?, Seen::Primary);
+            let is_primary = matches!(image.read_with_retries().await?, ImageState::Primary);
             Ok::<bool, StepError>(
-                is_primary || is_left_by_a_demotion(&patiently(|| image.cli.snapshots(image.image)).await?),
+                is_primary || is_left_by_a_demotion(&with_retries(|| image.cli.snapshots(image.image)).await?),
             )
         });
         Ok(try_join_all(images).await?.into_iter().all(|demoted| demoted))
     }
 
     /// Reads the image, again if a read failed temporarily.
-    pub(crate) async fn look_patiently(&self) -> Result<Seen, StepError> {
-        patiently(|| self.look()).await
+    pub(crate) async fn read_with_retries(&self) -> Result<ImageState, StepError> {
+        with_retries(|| self.look()).await
     }
 
-    async fn look(&self) -> Result<Seen, StepError> {
+    async fn look(&self) -> Result<ImageState, StepError> {
         let (info, facts) = images::read(&self.cli, self.image, None).await?;
         if facts.orphan {
-            return Ok(Seen::Unclean(images::orphan(self.image)));
+            return Ok(ImageState::Unclean(images::orphan(self.image)));
         }
         if !facts.primary {
-            return Ok(Seen::Copy(facts));
+            return Ok(ImageState::Copy(facts));
         }
         let image = self.image;
         match () {
             // Half of a demotion remains below an image that an operator has repaired and promoted by hand: this loss
             // was accepted explicitly.
-            () if facts.syncing.is_some() && !facts.half_demoted => Ok(Seen::Unclean(format!(
+            () if facts.syncing.is_some() && !facts.half_demoted => Ok(ImageState::Unclean(format!(
                 "{image} is reported as primary, but a sync is still running: check `rbd snap ls --all {image}`"
             ))),
             // Seen on Ceph 16: a promote that was killed in its last second leaves an image that is reported as primary
             // but refuses every write; a second `promote --force` reports that it is primary already.
-            () if info.non_primary => Ok(Seen::Unclean(format!(
+            () if info.non_primary => Ok(ImageState::Unclean(format!(
                 "{image} is reported as primary, but is read-only because its promote did not finish: an operator may run \
                  `rbd mirror image demote {image}` and promote it by force again"
             ))),
-            () => Ok(Seen::Primary),
+            () => Ok(ImageState::Primary),
         }
     }
 }

@@ -69,7 +69,7 @@ pub(crate) struct Promote<'a, S> {
 /// the core issued the command (S2).
 ///
 /// # Errors
-/// [`StepError::NotBegun`], which [`by_what_was_begun`] corrects if an attempt has started.
+/// [`StepError::NotBegun`], which [`classify_by_progress`] corrects if an attempt has started.
 pub(crate) fn in_time(ctx: &Context) -> Result<(), StepError> {
     match ctx.order.start_before_ms {
         Some(limit) if boot_ms() >= limit => Err(StepError::NotBegun("its last recheck is too old".into())),
@@ -82,7 +82,7 @@ pub(crate) fn in_time(ctx: &Context) -> Result<(), StepError> {
 ///
 /// # Errors
 /// [`StepError::Transient`] while one runs: it may end by itself.
-pub(crate) fn none_is_at_work(ctx: &Context) -> Result<(), StepError> {
+pub(crate) fn refuse_if_any_runs(ctx: &Context) -> Result<(), StepError> {
     let find = || -> io::Result<Option<(PathBuf, Option<Process>)>> {
         for run in run_folders(ctx)? {
             for entry in fs::read_dir(run)? {
@@ -123,7 +123,7 @@ fn pid_of(process: Option<Process>) -> String {
 
 /// An attempt without a promote allows the run to be cancelled only if no attempt of the run has started one. Then the
 /// core probes the active site again, or an operator first checks what prevents the promote (S2, S7).
-pub(crate) fn by_what_was_begun(begun: bool, error: StepError) -> StepError {
+pub(crate) fn classify_by_progress(begun: bool, error: StepError) -> StepError {
     let whole = error.whole();
     let why = whole.strip_prefix("nothing was promoted: ").unwrap_or(&whole).to_owned();
     match (error.failure(), begun) {
@@ -163,7 +163,7 @@ impl<'a, S: Subject> Ready<'a, S> {
         let (ctx, subject) = (self.promote.ctx, &self.promote.subject);
         let said =
             fs::File::create(self.folder.path().join("keeper.stderr")).map_or_else(|_| Stdio::null(), Stdio::from);
-        let keeper = Command::from(understudy_config::program(&ctx.program))
+        let supervisor = Command::from(understudy_config::program(&ctx.program))
             .args([OsStr::new(KEEPER_COMMAND), OsStr::new("--dir"), self.folder.path().as_os_str()])
             .args(["--start-before", &self.start_before_ms.to_string(), "--"])
             .args(subject.words())
@@ -176,7 +176,7 @@ impl<'a, S: Subject> Ready<'a, S> {
                 StepError::permanent(format!("nothing was promoted: failed to start {}", ctx.program.display()))
                     .because(source)
             })?;
-        Ok(Started { promote: self.promote, folder: self.folder, keeper })
+        Ok(Started { promote: self.promote, folder: self.folder, supervisor })
     }
 }
 
@@ -184,13 +184,13 @@ impl<'a, S: Subject> Ready<'a, S> {
 pub(crate) struct Started<'a, S> {
     promote: &'a Promote<'a, S>,
     folder: Folder,
-    keeper: Child,
+    supervisor: Child,
 }
 
 impl<S: Subject> Started<'_, S> {
     /// Waits for its end, without limit.
     pub(crate) async fn finish(self) -> Result<String, StepError> {
-        self.promote.attend(&self.folder, Some(self.keeper)).await
+        self.promote.attend(&self.folder, Some(self.supervisor)).await
     }
 }
 
@@ -211,7 +211,7 @@ impl<'a, S: Subject> Promote<'a, S> {
     }
 
     /// Waits until no attempt of this run is running and none can still start, whatever their results are.
-    pub(crate) async fn come_to_rest(&self) -> Result<(), StepError> {
+    pub(crate) async fn wait_for_attempts(&self) -> Result<(), StepError> {
         for folder in self.folders()? {
             match self.state(&folder)? {
                 State::Untouched if self.close(&folder)? => {}
@@ -284,8 +284,8 @@ impl<'a, S: Subject> Promote<'a, S> {
     }
 
     /// Waits for the end of an attempt, without limit, and checks the state of the storage.
-    async fn attend(&self, folder: &Folder, keeper: Option<Child>) -> Result<String, StepError> {
-        let how = self.wait(folder, keeper).await?;
+    async fn attend(&self, folder: &Folder, supervisor: Option<Child>) -> Result<String, StepError> {
+        let how = self.wait(folder, supervisor).await?;
         if let Some(Ended { ending: Ending::NotRun { again, .. }, .. }) = &how {
             let what = format!("the promote of {} {}", self.name(), text(how.as_ref()));
             return Err(if *again { StepError::transient(what) } else { StepError::permanent(what) });
@@ -301,13 +301,13 @@ impl<'a, S: Subject> Promote<'a, S> {
     }
 
     /// The result of the attempt; none if it left none.
-    async fn wait(&self, folder: &Folder, mut keeper: Option<Child>) -> Result<Option<Ended>, StepError> {
+    async fn wait(&self, folder: &Folder, mut supervisor: Option<Child>) -> Result<Option<Ended>, StepError> {
         let began = Instant::now();
         let mut noted = false;
         let [mut pause, longest] = PAUSES;
         loop {
             // Checked before the folder, so that the keeper's last write is seen.
-            let keeper_left = keeper.as_mut().map(|keeper| keeper.try_wait().ok().flatten());
+            let keeper_left = supervisor.as_mut().map(|supervisor| supervisor.try_wait().ok().flatten());
             match self.state(folder)? {
                 State::Ended(ended) => return Ok(Some(ended)),
                 State::Died(_) => return Ok(None),
@@ -329,8 +329,8 @@ impl<'a, S: Subject> Promote<'a, S> {
                 }
             }
             self.ctx.gate.progress(format!("promoting {} for {} s", self.name(), began.elapsed().as_secs()));
-            match &mut keeper {
-                Some(keeper) if keeper_left == Some(None) => drop(time::timeout(pause, keeper.wait()).await),
+            match &mut supervisor {
+                Some(supervisor) if keeper_left == Some(None) => drop(time::timeout(pause, supervisor.wait()).await),
                 _ => time::sleep(pause).await,
             }
             pause = longest.min(2 * pause);

@@ -1,7 +1,7 @@
 //! Runs one promote as a separate process that survives the daemon.
 //!
 //! A promote must neither be killed nor repeated (S10), but the daemon may stop at any moment. So the daemon starts
-//! itself again as `understudy promote-keeper --dir FOLDER --start-before BOOT_MS -- PROGRAM ARGS…`. This keeper starts
+//! itself again as `understudy promote-supervisor --dir FOLDER --start-before BOOT_MS -- PROGRAM ARGS…`. This keeper starts
 //! its own session, takes the lock of the folder, records that it started, runs the program, waits without limit, and
 //! records the result. The daemon learns everything about a promote from the [`Folder`].
 //!
@@ -38,7 +38,7 @@ const IO: u8 = 74;
 
 /// Why a keeper gave up. The program did not run, unless the folder says so.
 #[derive(Debug, thiserror::Error)]
-enum KeeperError {
+enum SupervisorError {
     #[error("{0}; usage: {KEEPER_COMMAND} --dir FOLDER --start-before BOOT_MS -- PROGRAM ARGS…")]
     Usage(&'static str),
     #[error("another keeper was in this folder before")]
@@ -51,22 +51,22 @@ enum KeeperError {
     },
 }
 
-impl KeeperError {
+impl SupervisorError {
     fn io(what: &'static str) -> impl FnOnce(std::io::Error) -> Self {
-        move |source| KeeperError::Io { what, source }
+        move |source| SupervisorError::Io { what, source }
     }
 
     fn code(&self) -> u8 {
         match self {
-            KeeperError::Usage(_) => USAGE,
-            KeeperError::Refused => REFUSED,
-            KeeperError::Io { .. } => IO,
+            SupervisorError::Usage(_) => USAGE,
+            SupervisorError::Refused => REFUSED,
+            SupervisorError::Io { .. } => IO,
         }
     }
 }
 
 /// The arguments of a keeper.
-struct Orders {
+struct Arguments {
     folder: Folder,
     /// In milliseconds since boot: later another daemon may hold the lease (S1).
     start_before: u64,
@@ -77,7 +77,7 @@ struct Orders {
 ///
 /// Call it before the daemon sets anything up: it must hold no lock and no socket of the daemon.
 pub fn keeper_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    match parse(args).and_then(|orders| keep(&orders)) {
+    match parse(args).and_then(|arguments| keep(&arguments)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let cause = std::error::Error::source(&error).map(|cause| format!(": {cause}")).unwrap_or_default();
@@ -87,7 +87,7 @@ pub fn keeper_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     }
 }
 
-fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Orders, KeeperError> {
+fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Arguments, SupervisorError> {
     let mut args = args.into_iter();
     let (mut dir, mut start_before) = (None, None);
     while let Some(arg) = args.next() {
@@ -97,49 +97,50 @@ fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Orders, KeeperError
                 start_before = args.next().and_then(|number| number.to_str().and_then(|text| text.parse().ok()))
             }
             Some("--") => break,
-            _ => return Err(KeeperError::Usage("unknown argument")),
+            _ => return Err(SupervisorError::Usage("unknown argument")),
         }
     }
     let words: Vec<OsString> = args.collect();
     if words.is_empty() {
-        return Err(KeeperError::Usage("no program to run"));
+        return Err(SupervisorError::Usage("no program to run"));
     }
-    let folder = Folder::at(dir.ok_or(KeeperError::Usage("no --dir"))?);
-    let start_before = start_before.ok_or(KeeperError::Usage("no --start-before"))?;
-    Ok(Orders { folder, start_before, words })
+    let folder = Folder::at(dir.ok_or(SupervisorError::Usage("no --dir"))?);
+    let start_before = start_before.ok_or(SupervisorError::Usage("no --start-before"))?;
+    Ok(Arguments { folder, start_before, words })
 }
 
-fn keep(orders: &Orders) -> Result<(), KeeperError> {
+fn keep(arguments: &Arguments) -> Result<(), SupervisorError> {
     // Neither a closed terminal nor a signal to the daemon's process group may reach the promote.
-    rustix::process::setsid().map_err(|errno| KeeperError::io("start a session")(errno.into()))?;
-    let lock = orders.folder.lock().map_err(KeeperError::io("take the lock"))?.ok_or(KeeperError::Refused)?;
-    let me = Process::me().map_err(KeeperError::io("read my own start time"))?;
-    if !orders.folder.claim(&me).map_err(KeeperError::io("write that I started"))? {
-        return Err(KeeperError::Refused);
+    rustix::process::setsid().map_err(|errno| SupervisorError::io("start a session")(errno.into()))?;
+    let lock =
+        arguments.folder.lock().map_err(SupervisorError::io("take the lock"))?.ok_or(SupervisorError::Refused)?;
+    let me = Process::me().map_err(SupervisorError::io("read my own start time"))?;
+    if !arguments.folder.claim(&me).map_err(SupervisorError::io("write that I started"))? {
+        return Err(SupervisorError::Refused);
     }
-    let ended = promote(orders, &lock)?;
-    orders.folder.write_ended(&ended).map_err(KeeperError::io("write how it ended"))
+    let ended = promote(arguments, &lock)?;
+    arguments.folder.write_ended(&ended).map_err(SupervisorError::io("write how it ended"))
 }
 
-fn promote(orders: &Orders, lock: &File) -> Result<Ended, KeeperError> {
+fn promote(arguments: &Arguments, lock: &File) -> Result<Ended, SupervisorError> {
     let not_run = |why: String, again| Ended { ending: Ending::NotRun { why, again }, last_words: String::new() };
-    let (stdout, stderr) = orders.folder.outputs().map_err(KeeperError::io("create the output files"))?;
+    let (stdout, stderr) = arguments.folder.outputs().map_err(SupervisorError::io("create the output files"))?;
     // The program keeps the lock if the keeper is killed: while one of them runs, the promote counts as running.
     rustix::io::fcntl_setfd(lock.as_fd(), FdFlags::empty())
-        .map_err(|errno| KeeperError::io("hand down the lock")(errno.into()))?;
+        .map_err(|errno| SupervisorError::io("hand down the lock")(errno.into()))?;
     // As late as possible: the write follows immediately.
-    if boot_ms() >= orders.start_before {
+    if boot_ms() >= arguments.start_before {
         return Ok(not_run("the leave to write had run out before the promote could start".into(), true));
     }
-    let spawned = Command::new(&orders.words[0])
-        .args(&orders.words[1..])
+    let spawned = Command::new(&arguments.words[0])
+        .args(&arguments.words[1..])
         .stdin(Stdio::null())
         .stdout(stdout)
         .stderr(stderr)
         .spawn();
     match spawned {
-        Ok(child) => Ok(wait(&orders.folder, child)),
-        Err(error) => Ok(not_run(format!("failed to start {}: {error}", orders.words[0].display()), false)),
+        Ok(child) => Ok(wait(&arguments.folder, child)),
+        Err(error) => Ok(not_run(format!("failed to start {}: {error}", arguments.words[0].display()), false)),
     }
 }
 

@@ -24,10 +24,10 @@ use understudy_clients::rbd::Cli;
 use understudy_config::{Quiesce, Rbd};
 use understudy_core::{Finding, MirrorFacts, Step};
 
-pub(crate) use self::deployment::let_operator_in;
+pub(crate) use self::deployment::remove_skip_label;
 use self::deployment::{full_name, no_other_is_down, scale_back, scaled, stop_deployment};
 use crate::context::under_lease;
-use crate::rbd::interrupted::{Copies, note_what_a_late_stop_left};
+use crate::rbd::interrupted::{Copies, note_late_interruptions};
 use crate::rbd::quiesce_notes::{COMMAND, has_begun};
 use crate::rbd::{blocklist, copying, images, promotable};
 use crate::{Context, StepDone, StepError};
@@ -37,14 +37,14 @@ pub(crate) const COMMAND_WITHIN: Duration = Duration::from_secs(120);
 
 /// What is waited for, and how long.
 #[derive(Debug, Clone, Copy)]
-struct Patience {
+struct Timeouts {
     /// The copy in progress.
-    copy: copying::Patience,
+    copy: copying::Timeouts,
     /// For a working rbd-mirror to stop: it first completes the copies that it has started. Kubernetes kills it after
     /// the same time.
     ends: Duration,
     /// Clients that have an image open.
-    open: blocklist::Patience,
+    open: blocklist::Timeouts,
 }
 
 /// The command was about to run. If an earlier daemon started it, it may still run, because it does not end with the
@@ -66,23 +66,23 @@ fn stopped(ctx: &Context) -> String {
 /// [`StepError::Permanent`] if a workload has an image open, or if a copy could not be promoted in its current state.
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
     let ends = Duration::from_secs(30);
-    run_with(ctx, settings, Patience { copy: copying::Patience::of(ctx), ends, open: blocklist::PATIENCE }).await
+    run_with(ctx, settings, Timeouts { copy: copying::Timeouts::of(ctx), ends, open: blocklist::TIMEOUTS }).await
 }
 
-async fn run_with(ctx: &Context, settings: &Rbd, patience: Patience) -> Result<StepDone, StepError> {
+async fn run_with(ctx: &Context, settings: &Rbd, timeouts: Timeouts) -> Result<StepDone, StepError> {
     let cli = Cli::of(settings);
     let (noted, has_begun) = (blocklist::noted(ctx)?, has_begun(ctx));
-    let mirror_works = copying::wait(ctx, &cli, patience.copy).await?;
+    let mirror_works = copying::wait(ctx, &cli, timeouts.copy).await?;
     let look = || images::read_all(&cli, &ctx.order.images);
     let (mut copies, images) = (Copies::noted(ctx)?, look().await?);
     promotable::check_all(ctx, &cli, &images).await?;
     copies.note(&images, has_begun).await?;
     let refuse = async {
         if mirror_works && settings.quiesce != Quiesce::None {
-            until_it_ends(ctx, &cli, patience.ends, patience.open.pause).await?;
+            until_it_ends(ctx, &cli, timeouts.ends, timeouts.open.pause).await?;
             copies.note(&look().await?, has_begun).await?;
         }
-        let refused = blocklist::clear(ctx, &cli, patience.open, noted).await?;
+        let refused = blocklist::clear(ctx, &cli, timeouts.open, noted).await?;
         // Before rbd-mirror can restart and continue, which takes some seconds.
         if ctx.order.other_storage_up || !copies.is_empty() {
             copies.note(&look().await?, has_begun).await?;
@@ -94,9 +94,9 @@ async fn run_with(ctx: &Context, settings: &Rbd, patience: Patience) -> Result<S
     let (stopped, mut refused) = tokio::try_join!(stop(ctx, settings), refuse)?;
     if settings.quiesce != Quiesce::None {
         // It may have restarted while it was being stopped.
-        refused = blocklist::clear(ctx, &cli, patience.open, refused).await?;
+        refused = blocklist::clear(ctx, &cli, timeouts.open, refused).await?;
     }
-    let images = images::look_at_all(&cli, &ctx.order.images).await?;
+    let images = images::read_facts(&cli, &ctx.order.images).await?;
     copies.note(&images, true).await?;
     let detail = format!("{stopped}; blocklisted {}; no watcher left{}", words(&refused), copies.detail());
     Ok(StepDone::finding(detail, Finding::Mirror(MirrorFacts { images })))
@@ -157,7 +157,7 @@ pub(crate) async fn start_again(ctx: &Context, settings: &Rbd) -> Result<String,
                 if note.starts_with("stopping") && note != stopping() {
                     ctx.gate.progress("waiting until the stop command of an earlier daemon must have ended".into());
                     time::sleep(COMMAND_WITHIN).await;
-                    note_what_a_late_stop_left(ctx, &Cli::of(settings)).await?;
+                    note_late_interruptions(ctx, &Cli::of(settings)).await?;
                 }
                 run_command(ctx, "the start command of rbd-mirror", &command.start).await?;
                 Ok("rbd-mirror started by command".into())

@@ -20,7 +20,7 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
     let cli = Cli::of(settings);
     let name = snapshot_name(ctx);
     let taken = try_join_all(ctx.order.images.iter().map(|image| take(ctx, &cli, image, &name))).await?;
-    Ok(StepDone::saying(format!("{} kept", taken.join(", "))))
+    Ok(StepDone::with_detail(format!("{} kept", taken.join(", "))))
 }
 
 /// Takes one unless it exists: a name can be used only once.

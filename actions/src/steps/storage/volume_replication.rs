@@ -29,18 +29,18 @@ use understudy_clients::rbd::Cli;
 use understudy_config::{ReplicatedVolume, VolumeReplication};
 use understudy_core::ImageName;
 
-use self::liveness::{Life, life};
-use self::object::{OWNER, Replication, Word, classes, hangs, resource};
-use crate::context::poller::Looks;
+use self::liveness::{Liveness, liveness_of};
+use self::object::{OWNER, Replication, ReportedState, classes, hangs, resource};
+use crate::context::poller::Poller;
 use crate::k8s::call::{CallFault, get, merge_patch, send};
 use crate::k8s::object::{Object, collection, marks};
 use crate::k8s::watch::Watched;
 use crate::manifests::bundle::AUTO_RESYNC;
 use crate::manifests::ceph_csi::image_of;
-use crate::rbd::images::{all, patiently};
+use crate::rbd::images::{all, with_retries};
 use crate::rbd::{blocklist, promotable};
 use crate::steps::storage::promote::{Image, Seen, still_open};
-use crate::steps::storage::promote_attempt::{by_what_was_begun, in_time};
+use crate::steps::storage::promote_attempt::{classify_by_progress, in_time};
 use crate::{Context, StepDone, StepError};
 
 pub(crate) mod existing;
@@ -56,7 +56,7 @@ const LANDS: Duration = Duration::from_secs(10);
 
 /// The timeouts of the step.
 #[derive(Debug, Clone, Copy)]
-struct Patience {
+struct Timeouts {
     /// For a change of an object's status. ceph-csi kills a hanging promotion after 120 s.
     news: Duration,
     /// For a failure to clear: a restarted sidecar is reached again after 15 s, and csi-addons tries a dozen times in
@@ -68,7 +68,7 @@ struct Patience {
     open: Duration,
 }
 
-const PATIENCE: Patience = Patience {
+const TIMEOUTS: Timeouts = Timeouts {
     news: Duration::from_secs(130),
     failure: Duration::from_secs(30),
     lag: Duration::from_secs(10),
@@ -81,17 +81,17 @@ const PATIENCE: Patience = Patience {
 /// [`StepError::NotBegun`] and [`StepError::Refused`] as long as the run has written nothing, [`StepError::Permanent`]
 /// if an operator must act.
 pub(crate) async fn run(ctx: &Context, settings: &VolumeReplication) -> Result<StepDone, StepError> {
-    run_with(ctx, settings, PATIENCE).await
+    run_with(ctx, settings, TIMEOUTS).await
 }
 
-async fn run_with(ctx: &Context, settings: &VolumeReplication, patience: Patience) -> Result<StepDone, StepError> {
+async fn run_with(ctx: &Context, settings: &VolumeReplication, timeouts: Timeouts) -> Result<StepDone, StepError> {
     let noted = ctx.order.images.iter().any(|image| ctx.noted(image.as_str()).is_some());
-    let desk = Desk::at(ctx, settings, patience).map_err(|error| by_what_was_begun(noted, error))?;
-    match desk.promote().await {
+    let promoter = Promoter::at(ctx, settings, timeouts).map_err(|error| classify_by_progress(noted, error))?;
+    match promoter.promote().await {
         Ok(done) => Ok(done),
         Err(error) => {
-            let begun = noted || desk.sent.load(Ordering::Relaxed) || desk.has_order().await;
-            Err(by_what_was_begun(begun, error))
+            let begun = noted || promoter.sent.load(Ordering::Relaxed) || promoter.has_order().await;
+            Err(classify_by_progress(begun, error))
         }
     }
 }
@@ -101,8 +101,8 @@ async fn run_with(ctx: &Context, settings: &VolumeReplication, patience: Patienc
 ///
 /// # Errors
 /// [`StepError::Permanent`] if there is such a request. The message says how to revoke it.
-pub(crate) async fn no_order_is_left(ctx: &Context, settings: &VolumeReplication) -> Result<(), StepError> {
-    Desk::at(ctx, settings, PATIENCE)?.no_order_is_left().await
+pub(crate) async fn refuse_pending_promotion(ctx: &Context, settings: &VolumeReplication) -> Result<(), StepError> {
+    Promoter::at(ctx, settings, TIMEOUTS)?.refuse_pending_promotion().await
 }
 
 /// A claim, its object, and their image.
@@ -114,7 +114,7 @@ struct Volume<'a> {
 
 /// What to do about a volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Move {
+enum Action {
     /// Everything reports it as primary.
     Settled,
     /// The object already requests `primary`: wait for it.
@@ -127,22 +127,22 @@ enum Move {
     Nudge,
 }
 
-impl Move {
+impl Action {
     fn writes(&self) -> bool {
-        self.begins() || *self == Move::Nudge
+        self.begins() || *self == Action::Nudge
     }
 
     /// Whether csi-addons has no request yet. An existing one is carried out whatever the checks find.
     fn begins(&self) -> bool {
-        matches!(self, Move::Create | Move::Turn)
+        matches!(self, Action::Create | Action::Turn)
     }
 }
 
 /// What the step needs for every volume.
-struct Desk<'a> {
+struct Promoter<'a> {
     ctx: &'a Context,
     settings: &'a VolumeReplication,
-    patience: Patience,
+    timeouts: Timeouts,
     client: &'a kube::Client,
     namespace: &'a str,
     objects: Api<DynamicObject>,
@@ -151,15 +151,15 @@ struct Desk<'a> {
     sent: AtomicBool,
 }
 
-impl<'a> Desk<'a> {
-    fn at(ctx: &'a Context, settings: &'a VolumeReplication, patience: Patience) -> Result<Self, StepError> {
+impl<'a> Promoter<'a> {
+    fn at(ctx: &'a Context, settings: &'a VolumeReplication, timeouts: Timeouts) -> Result<Self, StepError> {
         let client = ctx.standby()?;
         let namespace =
             ctx.pair.namespace.as_deref().ok_or_else(|| StepError::permanent("the pair has no namespace"))?;
         Ok(Self {
             ctx,
             settings,
-            patience,
+            timeouts,
             client,
             namespace,
             objects: collection(client, &resource(), Some(namespace)),
@@ -171,14 +171,14 @@ impl<'a> Desk<'a> {
     async fn promote(&self) -> Result<StepDone, StepError> {
         let (volumes, moves) = self.prepare().await?;
         let outcomes = volumes.iter().zip(moves).map(|(volume, chosen)| self.carry_out(volume, chosen));
-        Ok(StepDone::saying(all(join_all(outcomes).await)?.join("; ")))
+        Ok(StepDone::with_detail(all(join_all(outcomes).await)?.join("; ")))
     }
 
     /// Decides what to do about each volume, and checks that it may be done; notes what will be written.
-    async fn prepare(&self) -> Result<(Vec<Volume<'_>>, Vec<Move>), StepError> {
+    async fn prepare(&self) -> Result<(Vec<Volume<'_>>, Vec<Action>), StepError> {
         let volumes = self.volumes().await?;
         let moves = all(join_all(volumes.iter().map(|volume| self.choose(volume))).await)?;
-        if moves.iter().any(Move::writes) {
+        if moves.iter().any(Action::writes) {
             in_time(self.ctx)?;
             self.may_write(&volumes, &moves).await?;
             in_time(self.ctx)?;
@@ -227,7 +227,7 @@ impl<'a> Desk<'a> {
     async fn volume(&self, volume: &'a ReplicatedVolume) -> Result<Volume<'_>, StepError> {
         let (claim, object, site) = (volume.claim.as_str(), volume.object(), self.ctx.standby_site());
         let claims: Api<PersistentVolumeClaim> = Api::namespaced(self.client.clone(), self.namespace);
-        let found = patiently(|| get(&claims, "PersistentVolumeClaim", claim)).await?;
+        let found = with_retries(|| get(&claims, "PersistentVolumeClaim", claim)).await?;
         let found = found.ok_or_else(|| StepError::permanent(format!("claim {claim} does not exist at {site}")))?;
         let phase = found.status.as_ref().and_then(|status| status.phase.as_deref()).unwrap_or("Pending");
         if phase != "Bound" || found.metadata.deletion_timestamp.is_some() {
@@ -241,14 +241,14 @@ impl<'a> Desk<'a> {
         }
         let name = found.spec.and_then(|spec| spec.volume_name).unwrap_or_default();
         let at = Object::volume(self.client, &name);
-        let found = patiently(|| at.get()).await?;
-        let leads_to = found.and_then(|found| image_of(&json!(found)));
-        let leads_to = leads_to.ok_or_else(|| {
+        let found = with_retries(|| at.get()).await?;
+        let points_to = found.and_then(|found| image_of(&json!(found)));
+        let points_to = points_to.ok_or_else(|| {
             StepError::permanent(format!("the image of claim {claim} is unknown: its volume {name} does not name one"))
         })?;
-        let is_it = |image: &&ImageName| image.as_str().rsplit('/').next() == Some(leads_to.as_str());
+        let is_it = |image: &&ImageName| image.as_str().rsplit('/').next() == Some(points_to.as_str());
         let image = self.ctx.order.images.iter().find(is_it).ok_or_else(|| {
-            StepError::permanent(format!("claim {claim} points to image {leads_to}, which the pair does not promote"))
+            StepError::permanent(format!("claim {claim} points to image {points_to}, which the pair does not promote"))
         })?;
         Ok(Volume { claim, object, image })
     }
@@ -260,21 +260,21 @@ impl<'a> Desk<'a> {
     async fn all_objects(&self) -> Result<impl Iterator<Item = Replication>, StepError> {
         let what = format!("the VolumeReplications of namespace {}", self.namespace);
         let all = Watched::all(self.objects.clone(), what);
-        Ok(patiently(|| all.list()).await?.items.into_iter().map(Replication::from))
+        Ok(with_retries(|| all.list()).await?.items.into_iter().map(Replication::from))
     }
 
     /// Whether csi-addons has a request to promote a copy. If this cannot be read, it is checked again before
     /// rbd-mirror starts.
     async fn has_order(&self) -> bool {
-        matches!(self.no_order_is_left().await, Err(StepError::Permanent { .. }))
+        matches!(self.refuse_pending_promotion().await, Err(StepError::Permanent { .. }))
     }
 
-    async fn no_order_is_left(&self) -> Result<(), StepError> {
+    async fn refuse_pending_promotion(&self) -> Result<(), StepError> {
         for object in self.all_objects().await?.filter(Replication::asks_for_primary) {
             let of_pair = self.settings.volumes.iter().find(|volume| object.claim() == Some(&volume.claim));
             let Some(volume) = of_pair else { continue };
             let is_primary = match self.volume(volume).await {
-                Ok(volume) => matches!(self.image(&volume).look_patiently().await?, Seen::Primary),
+                Ok(volume) => matches!(self.image(&volume).read_with_retries().await?, Seen::Primary),
                 // The request takes effect once the claim is repaired.
                 Err(StepError::Permanent { .. }) => false,
                 Err(error) => return Err(error),
@@ -306,7 +306,7 @@ impl<'a> Desk<'a> {
         }
         let Some(ours) = ours.into_iter().next() else { return Ok(None) };
         let name = ours.name();
-        if ours.is_going() {
+        if ours.is_deleted() {
             return Err(StepError::permanent(format!(
                 "VolumeReplication {name} is being deleted at {}, which switches the replication off: check `rbd info {}`",
                 self.ctx.standby_site(),
@@ -323,37 +323,37 @@ impl<'a> Desk<'a> {
         Ok(Some(ours))
     }
 
-    async fn choose(&self, volume: &Volume<'_>) -> Result<Move, StepError> {
-        let Some(object) = self.object(volume).await? else { return Ok(Move::Create) };
-        let seen = self.image(volume).look_patiently().await?;
+    async fn choose(&self, volume: &Volume<'_>) -> Result<Action, StepError> {
+        let Some(object) = self.object(volume).await? else { return Ok(Action::Create) };
+        let seen = self.image(volume).read_with_retries().await?;
         let asked_now = self.asked(volume) == Some(&self.ctx.order.attempt.to_string());
         Ok(match (object.word(), seen) {
-            _ if !object.asks_for_primary() => Move::Turn,
+            _ if !object.asks_for_primary() => Action::Turn,
             // An interrupted trigger. If it stayed like this, the next planned move would destroy the healthy copy.
-            _ if object.is_auto_resync() => Move::Nudge,
-            (Word::Promoted, Seen::Primary) => Move::Settled,
-            (Word::Promoted, Seen::Copy(_) | Seen::Unclean(_)) => Move::Follow,
-            _ if asked_now => Move::Follow,
-            _ => Move::Nudge,
+            _ if object.is_auto_resync() => Action::Nudge,
+            (ReportedState::Promoted, Seen::Primary) => Action::Settled,
+            (ReportedState::Promoted, Seen::Copy(_) | Seen::Unclean(_)) => Action::Follow,
+            _ if asked_now => Action::Follow,
+            _ => Action::Nudge,
         })
     }
 
     /// Whether the request may be made: csi-addons runs, and no client would collide with its promotion.
-    async fn may_write(&self, volumes: &[Volume<'_>], moves: &[Move]) -> Result<(), StepError> {
-        match life(self.client, &self.settings.leases, self.ctx.standby_site()).await {
-            Life::Alive => {}
-            Life::Silent(why) => return Err(StepError::permanent(format!("nothing was promoted: {why}"))),
+    async fn may_write(&self, volumes: &[Volume<'_>], moves: &[Action]) -> Result<(), StepError> {
+        match liveness_of(self.client, &self.settings.leases, self.ctx.standby_site()).await {
+            Liveness::Alive => {}
+            Liveness::Silent(why) => return Err(StepError::permanent(format!("nothing was promoted: {why}"))),
             // A missing right must not prevent a failover.
-            Life::Unknown(why) => self.ctx.gate.progress(format!("it is unknown whether csi-addons runs: {why}")),
+            Liveness::Unknown(why) => self.ctx.gate.progress(format!("it is unknown whether csi-addons runs: {why}")),
         }
         let written = volumes.iter().zip(moves).filter(|(_, chosen)| chosen.writes());
         all(join_all(written.map(|(volume, chosen)| self.may_promote(volume, *chosen))).await)?;
         Ok(())
     }
 
-    async fn may_promote(&self, volume: &Volume<'_>, chosen: Move) -> Result<(), StepError> {
+    async fn may_promote(&self, volume: &Volume<'_>, chosen: Action) -> Result<(), StepError> {
         let image = self.image(volume);
-        match image.look_patiently().await? {
+        match image.read_with_retries().await? {
             Seen::Primary => return Ok(()),
             // Do not trigger it if that would do harm. A first request has more checks, below.
             Seen::Copy(facts) if !chosen.begins() => promotable::check(self.ctx, &self.cli, &facts).await?,
@@ -361,10 +361,10 @@ impl<'a> Desk<'a> {
         }
         let began = Instant::now();
         loop {
-            let open = patiently(|| blocklist::opened(&self.cli, std::slice::from_ref(volume.image))).await?;
+            let open = with_retries(|| blocklist::opened(&self.cli, std::slice::from_ref(volume.image))).await?;
             match open {
                 open if open.is_empty() => break,
-                open if began.elapsed() >= self.patience.open => return Err(still_open(&open)),
+                open if began.elapsed() >= self.timeouts.open => return Err(still_open(&open)),
                 open => self.ctx.gate.progress(format!("still open: {}", blocklist::list(&open))),
             }
             time::sleep(Duration::from_millis(250)).await;
@@ -373,14 +373,14 @@ impl<'a> Desk<'a> {
         if chosen.begins() { image.check(self.ctx).await } else { Ok(()) }
     }
 
-    async fn carry_out(&self, volume: &Volume<'_>, chosen: Move) -> Result<String, StepError> {
+    async fn carry_out(&self, volume: &Volume<'_>, chosen: Action) -> Result<String, StepError> {
         let primary = json!({ "replicationState": "primary", "autoResync": false });
         match chosen {
-            Move::Settled => return Ok(self.is_primary(volume)),
-            Move::Follow => {}
-            Move::Create => self.create(volume).await?,
-            Move::Turn => self.change(volume, &primary).await?,
-            Move::Nudge => {
+            Action::Settled => return Ok(self.is_primary(volume)),
+            Action::Follow => {}
+            Action::Create => self.create(volume).await?,
+            Action::Turn => self.change(volume, &primary).await?,
+            Action::Nudge => {
                 // csi-addons ignores this field for a volume that is requested to be primary.
                 self.change(volume, &json!({ "autoResync": true })).await?;
                 self.change(volume, &primary).await?;
@@ -437,12 +437,12 @@ impl<'a> Desk<'a> {
         if !matches!(error, StepError::Unknown { .. }) {
             return Err(error);
         }
-        let mut looks = Looks::within(LANDS);
+        let mut poller = Poller::within(LANDS);
         loop {
             if self.object(volume).await.is_ok_and(|found| found.is_some_and(|found| found.has(spec))) {
                 return Ok(());
             }
-            if !looks.next().await {
+            if !poller.next().await {
                 return Err(error);
             }
         }
@@ -476,7 +476,7 @@ impl<'a> Desk<'a> {
                     String::new()
                 }
             };
-            if wait.news.elapsed() >= self.patience.news {
+            if wait.news.elapsed() >= self.timeouts.news {
                 self.tell_hanging(volume, &wait).await;
             }
             watched.changed(&version).await;
@@ -492,7 +492,7 @@ impl<'a> Desk<'a> {
         wait.hear(object);
         let name = volume.object;
         match object.word() {
-            Word::Promoted => match self.image(volume).look_patiently().await? {
+            ReportedState::Promoted => match self.image(volume).read_with_retries().await? {
                 Seen::Primary => {
                     let mut said = self.is_primary(volume);
                     said.push_str(&format!(" after {:.1} s", wait.began.elapsed().as_secs_f64()));
@@ -501,7 +501,7 @@ impl<'a> Desk<'a> {
                     }
                     return Ok(Some(said));
                 }
-                Seen::Copy(_) if wait.lasts(Word::Promoted) >= self.patience.lag => {
+                Seen::Copy(_) if wait.lasts(ReportedState::Promoted) >= self.timeouts.lag => {
                     return Err(StepError::permanent(format!(
                         "VolumeReplication {name} says Promoted, and rbd says that {} is a copy: it was demoted without \
                          csi-addons, which promotes only volumes that it does not report as Primary; set its replicationState to secondary, \
@@ -509,15 +509,15 @@ impl<'a> Desk<'a> {
                         volume.image
                     )));
                 }
-                Seen::Unclean(why) if wait.lasts(Word::Promoted) >= self.patience.lag => {
+                Seen::Unclean(why) if wait.lasts(ReportedState::Promoted) >= self.timeouts.lag => {
                     return Err(StepError::permanent(format!("VolumeReplication {name} says Promoted, but {why}")));
                 }
                 Seen::Copy(_) | Seen::Unclean(_) => {}
             },
-            Word::Failed(why) => {
-                let lasts = wait.lasts(Word::Failed(String::new()));
+            ReportedState::Failed(why) => {
+                let lasts = wait.lasts(ReportedState::Failed(String::new()));
                 self.ctx.gate.progress(format!("csi-addons tries again by itself: {why}"));
-                if lasts >= self.patience.failure && !hangs(&why) {
+                if lasts >= self.timeouts.failure && !hangs(&why) {
                     return Err(StepError::permanent(format!(
                         "csi-addons could not make {} primary: {why}; it keeps trying at growing intervals: fix the cause, then \
                          retry, which triggers VolumeReplication {name} of class {}",
@@ -526,7 +526,7 @@ impl<'a> Desk<'a> {
                     )));
                 }
             }
-            Word::Silent | Word::Other(_) => {
+            ReportedState::Silent | ReportedState::Other(_) => {
                 wait.since = None;
                 let seconds = wait.began.elapsed().as_secs();
                 self.ctx.gate.progress(format!("csi-addons promotes {} for {seconds} s", volume.image));
@@ -536,16 +536,16 @@ impl<'a> Desk<'a> {
     }
 
     async fn tell_hanging(&self, volume: &Volume<'_>, wait: &Wait) {
-        let who = match life(self.client, &self.settings.leases, self.ctx.standby_site()).await {
-            Life::Alive => {
+        let who = match liveness_of(self.client, &self.settings.leases, self.ctx.standby_site()).await {
+            Liveness::Alive => {
                 format!(
                     "csi-addons is running, so its promote hangs: make sure that no rbd-mirror at {} uses the image",
                     self.ctx.standby_site()
                 )
             }
-            Life::Silent(why) | Life::Unknown(why) => why,
+            Liveness::Silent(why) | Liveness::Unknown(why) => why,
         };
-        let role = match self.image(volume).look_patiently().await {
+        let role = match self.image(volume).read_with_retries().await {
             Ok(Seen::Primary) => "rbd says primary",
             Ok(Seen::Copy(_)) => "rbd says that it is a copy",
             Ok(Seen::Unclean(_)) => "rbd shows the mark of a promote that did not finish",
@@ -569,7 +569,7 @@ struct Wait {
     news: Instant,
     version: String,
     /// What it reports, and since when without interruption.
-    since: Option<(std::mem::Discriminant<Word>, Instant)>,
+    since: Option<(std::mem::Discriminant<ReportedState>, Instant)>,
 }
 
 impl Wait {
@@ -581,7 +581,7 @@ impl Wait {
     }
 
     /// How long the object has been reporting this kind of state.
-    fn lasts(&mut self, word: Word) -> Duration {
+    fn lasts(&mut self, word: ReportedState) -> Duration {
         let kind = std::mem::discriminant(&word);
         match self.since {
             Some((same, since)) if same == kind => since.elapsed(),

@@ -10,19 +10,19 @@ use crate::StepError;
 use crate::k8s::call::write;
 use crate::k8s::object::{Object, marks};
 use crate::steps::storage::volume_replication::existing::{api, of_claims};
-use crate::steps::storage::volume_replication::object::{Word, resource};
+use crate::steps::storage::volume_replication::object::{ReportedState, resource};
 use crate::steps::storage::volume_replication::primary;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(super) enum Role {
     Primary,
     Secondary,
 }
 
 /// Requests the role, and waits until csi-addons reports it. Returns `false` if csi-addons does not manage this site's
 /// volumes.
-pub(super) async fn ask(side: &Side, wanted: Wanted) -> Result<bool, StepError> {
-    if wanted == Wanted::Primary {
+pub(super) async fn ask(side: &Side, wanted: Role) -> Result<bool, StepError> {
+    if wanted == Role::Primary {
         create_missing(side).await?;
     }
     if of_claims(&side.ctx).await?.is_empty() {
@@ -32,8 +32,8 @@ pub(super) async fn ask(side: &Side, wanted: Wanted) -> Result<bool, StepError> 
 }
 
 /// Changes the objects that request another role, and names one that has not reached this one yet.
-async fn turn(side: &Side, wanted: Wanted) -> Result<Option<String>, StepError> {
-    let state = if wanted == Wanted::Primary { "primary" } else { "secondary" };
+async fn turn(side: &Side, wanted: Role) -> Result<Option<String>, StepError> {
+    let state = if wanted == Role::Primary { "primary" } else { "secondary" };
     // With autoResync csi-addons deletes a healthy copy after a planned move.
     let spec = json!({ "replicationState": state, "autoResync": false });
     let mut left = None;
@@ -46,10 +46,10 @@ async fn turn(side: &Side, wanted: Wanted) -> Result<Option<String>, StepError> 
                 at.amend(&side.ctx, &format!("change {name}"), &object.0, change).await?;
                 "csi-addons was asked".into()
             }
-            (Wanted::Primary, Word::Promoted) => continue,
-            (Wanted::Secondary, _) if object.is_secondary() => continue,
-            (_, Word::Failed(why) | Word::Other(why)) => why,
-            (_, Word::Silent | Word::Promoted) => "csi-addons has not answered".into(),
+            (Role::Primary, ReportedState::Promoted) => continue,
+            (Role::Secondary, _) if object.is_secondary() => continue,
+            (_, ReportedState::Failed(why) | ReportedState::Other(why)) => why,
+            (_, ReportedState::Silent | ReportedState::Promoted) => "csi-addons has not answered".into(),
         };
         left = Some(format!("{name} is not {state} yet: {word}"));
     }

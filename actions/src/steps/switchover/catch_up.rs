@@ -20,5 +20,5 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     // The promote will have to read them.
     of_claims(&to.ctx).await?;
     roles::catch_up(&from, &to).await?;
-    Ok(StepDone::saying(format!("{} is in sync, and rbd-mirror runs at both sites", to.name())))
+    Ok(StepDone::with_detail(format!("{} is in sync, and rbd-mirror runs at both sites", to.name())))
 }

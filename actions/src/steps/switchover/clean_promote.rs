@@ -16,5 +16,5 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             mirror_back::schedule(ctx, &to.cli(), image, interval).await?;
         }
     }
-    Ok(StepDone::saying(format!("the images at {} are primary", to.name())))
+    Ok(StepDone::with_detail(format!("the images at {} are primary", to.name())))
 }

@@ -11,5 +11,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     ctx.gate.note(BEGUN, from.name().into()).await?;
     roles::demote(&from).await?;
     roles::until_complete(&from, &to).await?;
-    Ok(StepDone::saying(format!("the images at {} are demoted, and {} has all of their data", from.name(), to.name())))
+    Ok(StepDone::with_detail(format!(
+        "the images at {} are demoted, and {} has all of their data",
+        from.name(),
+        to.name()
+    )))
 }

@@ -6,5 +6,5 @@ use crate::{Context, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (_, to) = Side::both(ctx)?;
-    service::start(&to).await.map(StepDone::saying)
+    service::start(&to).await.map(StepDone::with_detail)
 }

@@ -9,12 +9,12 @@ use futures::future::try_join_all;
 use tokio::time::timeout;
 use understudy_core::{Failure, ImageName, Step};
 
-use super::addons::{self, Wanted};
+use super::addons::{self, Role};
 use super::newest::Newest;
 use super::side::Side;
 use crate::StepError;
-use crate::context::poller::Looks;
-use crate::rbd::images::patiently;
+use crate::context::poller::Poller;
+use crate::rbd::images::with_retries;
 use crate::rbd::{change_again, demote};
 use crate::steps::storage::promote::Image;
 use crate::steps::storage::promote_attempt::{Promote, Subject};
@@ -65,7 +65,7 @@ async fn behind(from: &Side, to: &Side, image: &ImageName, wanted: u64) -> Resul
 
 /// Demotes the images of `side`.
 pub(super) async fn demote(side: &Side) -> Result<(), StepError> {
-    if addons::ask(side, Wanted::Secondary).await? {
+    if addons::ask(side, Role::Secondary).await? {
         return Ok(());
     }
     for image in &side.ctx.order.images {
@@ -85,7 +85,9 @@ pub(super) async fn until_followed(side: &Side, follower: &Side) -> Result<(), S
         let hangs = |_| {
             StepError::permanent(format!("the promote of {image} at {} still runs, and is not killed", side.name()))
         };
-        timeout(side.ctx.limits().promote_overdue.0, promote_of(side, image).come_to_rest()).await.map_err(hangs)??;
+        timeout(side.ctx.limits().promote_overdue.0, promote_of(side, image).wait_for_attempts())
+            .await
+            .map_err(hangs)??;
     }
     let follows = |source, copy| !matches!(source, Newest::Primary(_)) || matches!(copy, Newest::Copy { .. });
     until(side, follower, follows).await
@@ -94,8 +96,8 @@ pub(super) async fn until_followed(side: &Side, follower: &Side) -> Result<(), S
 /// Refuses if something other than this run has promoted an image at `side`, or may have.
 pub(super) async fn is_untouched(side: &Side, origin: &Side) -> Result<(), StepError> {
     for image in &side.ctx.order.images {
-        let own = patiently(|| newest(origin, image)).await?;
-        let untouched = match patiently(|| newest(side, image)).await {
+        let own = with_retries(|| newest(origin, image)).await?;
+        let untouched = match with_retries(|| newest(side, image)).await {
             Ok(other) => own.has_all_of(other),
             // A daemon at that site may have taken over on its complete copy: our lease only excludes those of our own site (S1).
             Err(unread) if !side.is_local && matches!(own, Newest::Demoted(_)) => {
@@ -124,14 +126,14 @@ pub(super) async fn promote(side: &Side) -> Result<(), StepError> {
     for image in images {
         until_unlocked(side, image).await?;
     }
-    let by_addons = match addons::ask(side, Wanted::Primary).await {
+    let by_addons = match addons::ask(side, Role::Primary).await {
         // A csi-addons that is down has demoted nothing, and need not be back before Nexus is.
         Err(StepError::Permanent { .. }) if side.ctx.order.step == Step::RollBack && stays_primary(side).await? => true,
         asked => asked?,
     };
     for image in images {
-        let (promote, mut tries) = (promote_of(side, image), Looks::within(LOCKED));
-        promote.come_to_rest().await?;
+        let (promote, mut tries) = (promote_of(side, image), Poller::within(LOCKED));
+        promote.wait_for_attempts().await?;
         // Only a promote that has ended and left a clean copy is repeated (S10).
         while !promote.subject.is_primary().await? {
             if by_addons {
@@ -158,9 +160,9 @@ async fn stays_primary(side: &Side) -> Result<bool, StepError> {
 
 /// csi-addons uses force if Ceph refuses, so it must not be asked too early.
 async fn until_unlocked(side: &Side, image: &ImageName) -> Result<(), StepError> {
-    let mut looks = Looks::within(LOCKED);
+    let mut poller = Poller::within(LOCKED);
     if matches!(newest(side, image).await?, Newest::Copy { .. }) {
-        while !side.cli().watchers(image).await?.is_empty() && looks.next().await {}
+        while !side.cli().watchers(image).await?.is_empty() && poller.next().await {}
     }
     Ok(())
 }

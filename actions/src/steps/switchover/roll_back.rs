@@ -10,7 +10,7 @@ use crate::{Context, StepDone, StepError};
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (from, to) = Side::both(ctx)?;
     if !has_begun(ctx, Step::Stop) {
-        return Ok(StepDone::saying(format!("Nexus at {} was not stopped by this run", from.name())));
+        return Ok(StepDone::with_detail(format!("Nexus at {} was not stopped by this run", from.name())));
     }
     // An operator, or the daemon of the other site, has completed the move meanwhile (X6).
     if current::each(ctx).await.contains(&Some(if to.is_local { Site::Local } else { Site::Remote })) {
@@ -31,5 +31,5 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if has_begun(ctx, Step::Demote) {
         roles::promote(&from).await?;
     }
-    service::start(&from).await.map(StepDone::saying)
+    service::start(&from).await.map(StepDone::with_detail)
 }

@@ -56,7 +56,7 @@ impl Side {
     }
 
     /// Like [`Side::until`], with the time after which an unchanged text is a failure.
-    pub async fn until_within<F>(&self, patience: Duration, left: impl Fn() -> F) -> Result<(), StepError>
+    pub async fn until_within<F>(&self, time_limit: Duration, left: impl Fn() -> F) -> Result<(), StepError>
     where
         F: Future<Output = Result<Option<String>, StepError>>,
     {
@@ -74,8 +74,8 @@ impl Side {
                 Err(error) if error.failure() == Failure::Transient => error.whole(),
                 Err(error) => return Err(error),
             };
-            if news.elapsed() >= patience {
-                return Err(StepError::permanent(format!("no progress for {} s: {text}", patience.as_secs())));
+            if news.elapsed() >= time_limit {
+                return Err(StepError::permanent(format!("no progress for {} s: {text}", time_limit.as_secs())));
             }
             self.ctx.gate.progress(text);
             // A cancelled run gets no permit. That ends the wait, so the roll-back need not wait for the copy.

@@ -12,5 +12,5 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         service::keep(&from).await?;
         ctx.gate.note(BEGUN, from.name().into()).await?;
     }
-    service::stop(&from).await.map(StepDone::saying)
+    service::stop(&from).await.map(StepDone::with_detail)
 }

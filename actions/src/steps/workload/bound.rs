@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::k8s::call::{OURS, merge_patch, write};
 use crate::k8s::events;
 use crate::k8s::object::Object;
-use crate::k8s::watch::{Watched, look_until};
+use crate::k8s::watch::{Watched, read_until};
 use crate::manifests::bundle::{Bundle, Claim};
 use crate::manifests::compare::differences;
 use crate::{Context, StepDone, StepError};
@@ -30,7 +30,7 @@ const NUDGE: Duration = Duration::from_secs(1);
 /// [`StepError::Permanent`] with the binder's message if a claim stays unbound or is bound to something else.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if ctx.pair.restore.is_none() {
-        return Ok(StepDone::saying("the pair has no restore.bundle: nothing to wait for"));
+        return Ok(StepDone::with_detail("the pair has no restore.bundle: nothing to wait for"));
     }
     wait(ctx, &ctx.bundle()?).await
 }
@@ -43,7 +43,7 @@ pub(crate) async fn wait(ctx: &Context, bundle: &Bundle) -> Result<StepDone, Ste
     let claims = Watched::of_namespace(client, "claims", &bundle.namespace);
     let (mut next_nudge, mut nudges) = (Instant::now() + FIRST_NUDGE, 0);
     loop {
-        let (waiting, version) = match look_until(ctx, deadline, look(client, &claims, bundle)).await? {
+        let (waiting, version) = match read_until(ctx, deadline, look(client, &claims, bundle)).await? {
             Ok((waiting, _)) if waiting.is_empty() => return Ok(done(bundle, nudges)),
             Ok(seen) => seen,
             Err(why) => (vec![Waiting { claim: None, why }], String::new()),
@@ -81,7 +81,7 @@ pub(crate) async fn assert(client: &kube::Client, bundle: &Bundle) -> Result<(),
 fn done(bundle: &Bundle, nudges: u32) -> StepDone {
     let bound: Vec<_> = bundle.claims.iter().map(|c| format!("{} to {}", c.claim.name, c.volume.name)).collect();
     let nudged = if nudges == 0 { String::new() } else { format!(" after {nudges} nudges") };
-    StepDone::saying(format!("bound {}{nudged}", bound.join(", ")))
+    StepDone::with_detail(format!("bound {}{nudged}", bound.join(", ")))
 }
 
 /// A claim that is not Bound yet.

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep_until};
 
 use self::startup::Startup;
 use crate::k8s::call::shortened;
-use crate::k8s::watch::{Watched, look_until};
+use crate::k8s::watch::{Watched, read_until};
 use crate::k8s::{events, pods};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::custom_resource::CustomResource;
@@ -46,7 +46,7 @@ pub(crate) enum Ready {
 /// [`StepError::Permanent`] if it does not become ready in time, or if no pod mounts the restored volume.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if ctx.pair.deploy.is_none() {
-        return Ok(StepDone::saying("the pair has no deploy.manifest: nothing to deploy"));
+        return Ok(StepDone::with_detail("the pair has no deploy.manifest: nothing to deploy"));
     }
     let bundle = ctx.pair.restore.as_ref().map(|_| ctx.bundle()).transpose()?;
     until_ready(ctx, &load(ctx, bundle.as_ref())?, bundle.as_ref(), Ready::Serving).await
@@ -134,7 +134,7 @@ impl Wait<'_> {
         loop {
             let unread = |why| Reading { state: State::NotYet(why), pods: Vec::new(), versions: Default::default() };
             let Reading { state, pods, versions } =
-                look_until(self.ctx, deadline, self.read()).await?.unwrap_or_else(unread);
+                read_until(self.ctx, deadline, self.read()).await?.unwrap_or_else(unread);
             let nexus = self.bundle.and_then(|bundle| bundle.pods(&pods).next());
             if let Some(pod) = nexus.filter(|_| !matches!(state, State::Ready(_))) {
                 let allowed = startup.deadline(pod, within).unwrap_or(began + within);
@@ -147,7 +147,7 @@ impl Wait<'_> {
             }
             let mut since = || *wrong_since.get_or_insert_with(Instant::now);
             let (text, limit) = match &state {
-                State::Ready(how) => return Ok(StepDone::saying(how.clone())),
+                State::Ready(how) => return Ok(StepDone::with_detail(how.clone())),
                 State::Empty(why) => (why, deadline.min(since() + MOUNT_GRACE)),
                 State::Failed(why) => (why, deadline.min(since() + FAILURE_GRACE)),
                 State::NotYet(why) => {
@@ -189,7 +189,7 @@ impl Wait<'_> {
     fn state(&self, current: &Value, pods: &[Pod]) -> State {
         let CustomResource { kind, name, .. } = self.resource;
         let claims = || self.bundle.iter().flat_map(|bundle| &bundle.claims).map(|pair| pair.claim.name.as_str());
-        let pod_of = |claim: &str| pods.iter().find(|pod| pods::is_living(pod) && pods::mounts(pod, claim));
+        let pod_of = |claim: &str| pods.iter().find(|pod| pods::is_active(pod) && pods::mounts(pod, claim));
         let is_probed = |claim| {
             pod_of(claim)
                 .and_then(|pod| pods::container_of(pod, claim))

@@ -22,24 +22,24 @@ const AT_ONCE: usize = 4;
 /// [`StepError::Permanent`] names each object that differs, and how.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if ctx.pair.restore.is_none() {
-        return Ok(StepDone::saying("the pair has no restore.bundle: nothing to restore"));
+        return Ok(StepDone::with_detail("the pair has no restore.bundle: nothing to restore"));
     }
     put(ctx, &ctx.bundle()?).await
 }
 
 /// Puts every object of `bundle` at the standby site.
 pub(crate) async fn put(ctx: &Context, bundle: &Bundle) -> Result<StepDone, StepError> {
-    let desk = Desk { ctx, client: ctx.standby()?, namespace: &bundle.namespace };
+    let restorer = Restorer { ctx, client: ctx.standby()?, namespace: &bundle.namespace };
     // The namespace first; then each claim after its volume, and the rest in any order.
     let (first, others) = bundle.before.split_first().expect("a bundle begins with its namespace");
-    let mut outcomes = vec![desk.restore(first).await];
+    let mut outcomes = vec![restorer.restore(first).await];
     // Boxed one by one: otherwise the compiler can not prove that the stream of closures is `Send`.
     let mut jobs: Vec<BoxFuture<'_, Vec<Result<Outcome, StepError>>>> = Vec::new();
     for item in others {
-        jobs.push(Box::pin(async { vec![desk.restore(item).await] }));
+        jobs.push(Box::pin(async { vec![restorer.restore(item).await] }));
     }
     for claim in &bundle.claims {
-        jobs.push(Box::pin(desk.restore_claim(claim)));
+        jobs.push(Box::pin(restorer.restore_claim(claim)));
     }
     let rest: Vec<_> = stream::iter(jobs).buffer_unordered(AT_ONCE).collect().await;
     outcomes.extend(rest.into_iter().flatten());
@@ -58,13 +58,13 @@ enum Outcome {
 }
 
 /// What every write here needs.
-struct Desk<'a> {
+struct Restorer<'a> {
     ctx: &'a Context,
     client: &'a kube::Client,
     namespace: &'a str,
 }
 
-impl Desk<'_> {
+impl Restorer<'_> {
     async fn restore_claim(&self, Claim { claim, volume }: &Claim) -> Vec<Result<Outcome, StepError>> {
         let outcome = match self.create_or_compare(volume).await {
             Ok((Outcome::Kept, current)) => self.correct(volume, current, claim).await,
@@ -153,7 +153,7 @@ fn account(outcomes: Vec<Result<Outcome, StepError>>) -> Result<StepDone, StepEr
     });
     match worst {
         Some(error) => Err(error),
-        None => Ok(StepDone::saying(format!("{created} created, {kept} already correct, {corrected} corrected"))),
+        None => Ok(StepDone::with_detail(format!("{created} created, {kept} already correct, {corrected} corrected"))),
     }
 }
 

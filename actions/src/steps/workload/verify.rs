@@ -22,9 +22,9 @@ use understudy_config::Nexus;
 use understudy_core::Finding;
 
 use self::service::answer;
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::k8s::pods;
-use crate::k8s::watch::LAST_LOOK;
+use crate::k8s::watch::LAST_READ;
 use crate::nexus::nonce::{self, Nonce};
 use crate::nexus::{api_of, log};
 use crate::{Context, Failed, Gatekeeper, ReadContext, StepDone, StepError};
@@ -40,7 +40,7 @@ const CACHED_WITHIN: Duration = Duration::from_secs(2);
 
 /// The results so far.
 #[derive(Debug, Default)]
-struct Account {
+struct Summary {
     /// As text, for the report.
     said: Vec<String>,
     /// How many parts of the replicated data were checked and found correct.
@@ -53,7 +53,7 @@ struct Account {
     unreachable: Vec<String>,
 }
 
-impl Account {
+impl Summary {
     /// What was said since the last call.
     fn tell(&mut self) -> String {
         std::mem::take(&mut self.said).join("; ")
@@ -81,14 +81,14 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let error = match timeout_at(deadline, whole(ctx, deadline)).await {
         Ok(Ok(done)) => {
             // With a partly damaged database most requests still succeed, perhaps all of these.
-            let damage = timeout(LAST_LOOK, trouble(ctx, log::Nexus::Serves)).await.ok().flatten();
+            let damage = timeout(LAST_READ, trouble(ctx, log::Nexus::Serves)).await.ok().flatten();
             return damage.map_or(Ok(done), |what| Err(StepError::permanent(what)));
         }
         Ok(Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_)))) => return Err(error),
         Ok(Err(error)) => error,
         Err(_elapsed) => StepError::transient(format!("verify did not end within {within:?}")),
     };
-    match timeout_at(deadline + LAST_LOOK, trouble(ctx, log::Nexus::Fails)).await.ok().flatten() {
+    match timeout_at(deadline + LAST_READ, trouble(ctx, log::Nexus::Fails)).await.ok().flatten() {
         Some(what) => Err(StepError::permanent(what).because(error)),
         None => Err(error),
     }
@@ -101,7 +101,7 @@ async fn trouble(ctx: &Context, nexus: log::Nexus) -> Option<String> {
 }
 
 async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> {
-    let mut account = Account::default();
+    let mut summary = Summary::default();
     // Where no data moves nothing of it is compared, and no login is needed.
     let api = match ctx.pair.nexus.as_ref().filter(|_| ctx.pair.purpose().is_failover()) {
         Some(nexus) => Some((nexus, open(nexus, deadline).await?)),
@@ -109,24 +109,24 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
     };
     let checks = api.as_ref().map(|(nexus, api)| Checks { ctx, gate: Some(&*ctx.gate), nexus, api, deadline });
     if let Some(checks) = &checks {
-        checks.identity(&mut account).await?;
-        checks.data(ctx, &mut account).await?;
+        checks.identity(&mut summary).await?;
+        checks.data(ctx, &mut summary).await?;
     }
     if let Some(look) = &ctx.pair.verify.http {
-        account.said.push(answer(ctx, look, deadline).await?);
-        account.items += 1;
+        summary.said.push(answer(ctx, look, deadline).await?);
+        summary.items += 1;
     }
-    if account.items == 0 {
+    if summary.items == 0 {
         return Err(StepError::permanent(
             "no data was checked: name `repositories` or `artifacts` (or `http`) under verify, or let a canary be written",
         ));
     }
     // Last, so that it is uploaded only to a Nexus that passed all checks.
     let finding = match &checks {
-        Some(checks) => checks.plant(ctx, &mut account).await?,
+        Some(checks) => checks.plant(ctx, &mut summary).await?,
         None => Finding::Nothing,
     };
-    Ok(StepDone::finding(account.tell(), finding))
+    Ok(StepDone::finding(summary.tell(), finding))
 }
 
 /// Checks a Nexus that takes no writes yet: everything but what would change it.
@@ -134,16 +134,16 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
 /// # Errors
 /// [`StepError::Permanent`] if it is another one, or lacks data.
 pub(crate) async fn look(ctx: &Context, nexus: &Nexus, api: &NexusApi, deadline: Instant) -> Result<String, StepError> {
-    let (checks, mut account) = (Checks { ctx, gate: Some(&*ctx.gate), nexus, api, deadline }, Account::default());
-    checks.version(&mut account).await?;
-    checks.login(&mut account).await?;
+    let (checks, mut summary) = (Checks { ctx, gate: Some(&*ctx.gate), nexus, api, deadline }, Summary::default());
+    checks.version(&mut summary).await?;
+    checks.login(&mut summary).await?;
     if !ctx.pair.verify.artifacts.is_empty() {
         // A Nexus that is read-only or isolated fails for whatever a proxy repository would have to fetch or refresh.
         let repositories = checks.ask(|| api.repositories().boxed()).await?;
-        account.unreachable = repositories.into_iter().filter(|one| one.is_fetching()).map(|one| one.name).collect();
+        summary.unreachable = repositories.into_iter().filter(|one| one.is_fetching()).map(|one| one.name).collect();
     }
-    checks.data(ctx, &mut account).await?;
-    Ok(account.tell())
+    checks.data(ctx, &mut summary).await?;
+    Ok(summary.tell())
 }
 
 /// Compares a Nexus that is active with what the settings say of it, part by part. Changes nothing.
@@ -153,22 +153,22 @@ pub(crate) async fn settings(
     api: &NexusApi,
     deadline: Instant,
 ) -> Vec<(&'static str, Result<String, StepError>)> {
-    let (checks, mut account) = (Checks { ctx, gate: None, nexus, api, deadline }, Account::default());
+    let (checks, mut summary) = (Checks { ctx, gate: None, nexus, api, deadline }, Summary::default());
     let known = async {
-        checks.version(&mut account).await?;
-        checks.login(&mut account).await
+        checks.version(&mut summary).await?;
+        checks.login(&mut summary).await
     };
     if let Err(error) = known.await {
         return vec![("nexus login", Err(error))];
     }
-    let mut parts = vec![("nexus login", checks.may_freeze().await.and(Ok(account.tell())))];
+    let mut parts = vec![("nexus login", checks.may_freeze().await.and(Ok(summary.tell())))];
     let mut expected = ctx.pair.verify.repositories.clone();
     if api.has_login() && !expected.contains(&nexus.canary_repository) {
         expected.push(nexus.canary_repository.clone());
     }
-    parts.push(("nexus repositories", checks.repositories(&expected, &mut account).await.and(Ok(account.tell()))));
+    parts.push(("nexus repositories", checks.repositories(&expected, &mut summary).await.and(Ok(summary.tell()))));
     if !ctx.pair.verify.artifacts.is_empty() {
-        parts.push(("nexus artifacts", checks.artifacts(&mut account).await.and(Ok(account.tell()))));
+        parts.push(("nexus artifacts", checks.artifacts(&mut summary).await.and(Ok(summary.tell()))));
     }
     parts
 }
@@ -191,29 +191,29 @@ impl Checks<'_> {
     }
 
     /// It serves requests, takes writes, is healthy, accepts the login, and is the configured node.
-    async fn identity(&self, account: &mut Account) -> Result<(), StepError> {
-        self.version(account).await?;
+    async fn identity(&self, summary: &mut Summary) -> Result<(), StepError> {
+        self.version(summary).await?;
         self.until_writable().await?;
-        self.login(account).await?;
-        if self.api.has_login() { self.until_healthy(account).await } else { Ok(()) }
+        self.login(summary).await?;
+        if self.api.has_login() { self.until_healthy(summary).await } else { Ok(()) }
     }
 
-    async fn version(&self, account: &mut Account) -> Result<(), StepError> {
+    async fn version(&self, summary: &mut Summary) -> Result<(), StepError> {
         let version = self.ask(|| self.api.version().boxed()).await?;
-        account.said.push(version.map_or("Nexus behind a proxy".into(), |version| format!("Nexus {version}")));
+        summary.said.push(version.map_or("Nexus behind a proxy".into(), |version| format!("Nexus {version}")));
         Ok(())
     }
 
-    async fn login(&self, account: &mut Account) -> Result<(), StepError> {
+    async fn login(&self, summary: &mut Summary) -> Result<(), StepError> {
         if !self.api.has_login() {
             if self.nexus.node_id.is_some() {
                 return Err(StepError::permanent("`node_id` cannot be compared without `credentials`"));
             }
-            account.said.push("no credentials, so login, node id and system checks were not verified".into());
+            summary.said.push("no credentials, so login, node id and system checks were not verified".into());
             return Ok(());
         }
         let node = self.ask(|| self.api.node().boxed()).await?;
-        account.said.push(match (&self.nexus.node_id, node) {
+        summary.said.push(match (&self.nexus.node_id, node) {
             (Some(expected), Some(found)) if !expected.includes(&found) => {
                 return Err(StepError::permanent(format!(
                     "the Nexus at {} is node {found}, not {expected}: it does not run on the data of {}; check its volume",
@@ -222,7 +222,7 @@ impl Checks<'_> {
                 )));
             }
             (Some(_), None) => {
-                account.is_unseen = true;
+                summary.is_unseen = true;
                 "login, which may not see the node's id (nexus:*)".into()
             }
             (_, Some(found)) => format!("login, node {found}"),
@@ -232,11 +232,11 @@ impl Checks<'_> {
     }
 
     /// It has the data, and is the right Nexus, by its node id or by what only that one has.
-    async fn data(&self, ctx: &Context, account: &mut Account) -> Result<(), StepError> {
-        self.repositories(&self.ctx.pair.verify.repositories, account).await?;
-        self.artifacts(account).await?;
-        self.canaries(ctx, account).await?;
-        if account.is_unseen && account.own == 0 {
+    async fn data(&self, ctx: &Context, summary: &mut Summary) -> Result<(), StepError> {
+        self.repositories(&self.ctx.pair.verify.repositories, summary).await?;
+        self.artifacts(summary).await?;
+        self.canaries(ctx, summary).await?;
+        if summary.is_unseen && summary.own == 0 {
             return Err(StepError::permanent(
                 "the login may not see the node's id, and there is neither a known artifact nor a canary to identify it by: name one under \
                  verify.artifacts, or give the login a role with nexus:*",
@@ -245,7 +245,7 @@ impl Checks<'_> {
         Ok(())
     }
 
-    async fn repositories(&self, expected: &[String], account: &mut Account) -> Result<(), StepError> {
+    async fn repositories(&self, expected: &[String], summary: &mut Summary) -> Result<(), StepError> {
         if expected.is_empty() {
             return Ok(());
         }
@@ -259,20 +259,20 @@ impl Checks<'_> {
                 list(&missing)
             )));
         }
-        account.items += expected.len();
-        account.said.push(format!("{} repositories", expected.len()));
+        summary.items += expected.len();
+        summary.said.push(format!("{} repositories", expected.len()));
         Ok(())
     }
 
-    async fn artifacts(&self, account: &mut Account) -> Result<(), StepError> {
+    async fn artifacts(&self, summary: &mut Summary) -> Result<(), StepError> {
         let (mut expected, mut bytes) = (Vec::new(), 0);
         for artifact in &self.ctx.pair.verify.artifacts {
             let repository = artifact.path.split('/').next().unwrap_or_default();
-            let may_be_fetched = account.unreachable.iter().any(|name| name == repository);
+            let may_be_fetched = summary.unreachable.iter().any(|name| name == repository);
             if may_be_fetched
                 && !matches!(timeout(CACHED_WITHIN, self.api.known(&artifact.path)).await, Ok(Ok(Some(_))))
             {
-                account.said.push(format!("{} is left to `verify`: Nexus would have to fetch it", artifact.path));
+                summary.said.push(format!("{} is left to `verify`: Nexus would have to fetch it", artifact.path));
             } else {
                 expected.push(artifact);
             }
@@ -289,9 +289,9 @@ impl Checks<'_> {
             bytes += found.bytes;
         }
         if !expected.is_empty() {
-            account.items += expected.len();
-            account.own += expected.len();
-            account.said.push(format!("{} artifacts whole ({bytes} bytes)", expected.len()));
+            summary.items += expected.len();
+            summary.own += expected.len();
+            summary.said.push(format!("{} artifacts whole ({bytes} bytes)", expected.len()));
         }
         Ok(())
     }
@@ -307,21 +307,21 @@ impl Checks<'_> {
     }
 
     /// The newest canary that was replicated completely; its age is compared with the reported loss.
-    async fn canaries(&self, ctx: &Context, account: &mut Account) -> Result<(), StepError> {
+    async fn canaries(&self, ctx: &Context, summary: &mut Summary) -> Result<(), StepError> {
         let folder = folder(self.ctx);
         let listed = match self.api.assets(&self.nexus.canary_repository, &folder).await {
             Ok(listed) => listed,
             // Without the repository, or the right to list it, there are no canaries to check.
             Err(error @ (NexusError::Said { .. } | NexusError::WantsLogin { .. })) => {
-                account.said.push(format!("no canaries: {error}"));
+                summary.said.push(format!("no canaries: {error}"));
                 return Ok(());
             }
             Err(_passing) => self.ask(|| self.api.assets(&self.nexus.canary_repository, &folder).boxed()).await?,
         };
-        let survivor = canary::newest_whole(self.api, &self.nexus.canary_repository, listed).await;
-        account.items += usize::from(survivor.newest.is_some());
-        account.own += usize::from(survivor.newest.is_some());
-        account.said.push(canary::in_words(&survivor, ctx));
+        let survivor = canary::newest_intact(self.api, &self.nexus.canary_repository, listed).await;
+        summary.items += usize::from(survivor.newest.is_some());
+        summary.own += usize::from(survivor.newest.is_some());
+        summary.said.push(canary::describe(&survivor, ctx));
         Ok(())
     }
 
@@ -341,7 +341,7 @@ impl Checks<'_> {
 
     /// Uploads the nonce artifact of this run and reads it back. The path is noted first, so that there is only one for
     /// each run. A Nexus at the limit of its licence takes none, which is no reason to leave users without it.
-    async fn plant(&self, ctx: &Context, account: &mut Account) -> Result<Finding, StepError> {
+    async fn plant(&self, ctx: &Context, summary: &mut Summary) -> Result<Finding, StepError> {
         let nonce = match Nonce::noted(&ctx.order)? {
             Some(nonce) => nonce,
             None => {
@@ -354,7 +354,7 @@ impl Checks<'_> {
         if !matches!(self.api.content(&nonce.path).await, Ok(content) if content == nonce.content) {
             if !self.upload(ctx, &nonce).await? {
                 ctx.gate.note(nonce::REFUSED, AT_LIMIT.into()).await?;
-                account.said.push(AT_LIMIT.into());
+                summary.said.push(AT_LIMIT.into());
                 return Ok(Finding::Nothing);
             }
             let content = self.ask(|| self.api.content(&nonce.path).boxed()).await?;
@@ -362,7 +362,7 @@ impl Checks<'_> {
                 return Err(StepError::permanent(format!("{} came back with different content", nonce.path)));
             }
         }
-        account.said.push(format!("nonce {}", nonce.path));
+        summary.said.push(format!("nonce {}", nonce.path));
         Ok(Finding::Nonce(nonce.path))
     }
 
@@ -386,7 +386,7 @@ impl Checks<'_> {
     }
 
     async fn ask<'a, T>(&self, question: impl Fn() -> BoxFuture<'a, Result<T, NexusError>>) -> Result<T, StepError> {
-        let mut looks = Looks::until(self.deadline);
+        let mut poller = Poller::until(self.deadline);
         let mut few = FEW_TIMES;
         loop {
             let error = match question().await {
@@ -399,21 +399,21 @@ impl Checks<'_> {
                 return Err(StepError::permanent(what).because(error));
             }
             self.progress(chain(&error));
-            if !looks.next().await {
+            if !poller.next().await {
                 return Err(StepError::transient(what).because(error));
             }
         }
     }
 
     async fn until_writable(&self) -> Result<(), StepError> {
-        let mut looks = Looks::until(self.deadline);
+        let mut poller = Poller::until(self.deadline);
         loop {
             match self.ask(|| self.api.writable().boxed()).await? {
                 Writable::Yes => return Ok(()),
                 Writable::Frozen { reason } => return Err(frozen(self.ctx, self.nexus, &reason)),
                 Writable::NotNow => self.progress("Nexus takes no writes yet".into()),
             }
-            if !looks.next().await {
+            if !poller.next().await {
                 return Err(StepError::transient(format!(
                     "Nexus at {} takes no writes, and no freeze is set",
                     self.ctx.standby_site()
@@ -423,23 +423,23 @@ impl Checks<'_> {
     }
 
     /// Waits until the configured checks are healthy. A required check that this Nexus lacks is named.
-    async fn until_healthy(&self, account: &mut Account) -> Result<(), StepError> {
-        let mut looks = Looks::until(self.deadline);
+    async fn until_healthy(&self, summary: &mut Summary) -> Result<(), StepError> {
+        let mut poller = Poller::until(self.deadline);
         loop {
             let Some(checks) = self.ask(|| self.api.checks().boxed()).await? else {
-                account.said.push("the login may not see the checks (nexus:metrics:read)".into());
+                summary.said.push("the login may not see the checks (nexus:metrics:read)".into());
                 return Ok(());
             };
             let named = NamedChecks::of(self.nexus);
             let ill: Vec<String> = named.among(&checks).filter_map(|(name, check)| complaint(name, check)).collect();
             if ill.is_empty() {
-                account.said.push(format!("{} checks healthy", named.among(&checks).count()));
-                account.said.extend(named.missing(&checks));
+                summary.said.push(format!("{} checks healthy", named.among(&checks).count()));
+                summary.said.extend(named.missing(&checks));
                 return Ok(());
             }
             let trouble = format!("Nexus at {} is unhealthy: {}", self.ctx.standby_site(), ill.join(", "));
             self.progress(trouble.clone());
-            if !looks.next().await {
+            if !poller.next().await {
                 return Err(StepError::transient(trouble));
             }
         }

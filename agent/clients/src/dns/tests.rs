@@ -12,7 +12,7 @@ const SOON: Duration = Duration::from_millis(300);
 async fn all_addresses_of_both_families_are_found_with_the_shortest_time_to_live() {
     let server = NameServer::start(&["10.1.0.20", "10.1.0.21", "2001:db8::1"], 60).await;
 
-    for carried in [Carried::ByDatagram, Carried::ByTcp] {
+    for carried in [Transport::ByDatagram, Transport::ByTcp] {
         let found = look_up(server.address, &nexus(), carried, 10 * SOON).await.unwrap();
 
         assert_eq!(found.to_string(), "10.1.0.20, 10.1.0.21, 2001:db8::1");
@@ -25,7 +25,7 @@ async fn all_addresses_of_both_families_are_found_with_the_shortest_time_to_live
 async fn a_name_that_is_not_there_has_no_address() {
     let server = NameServer::start(&[], 60).await;
 
-    let found = look_up(server.address, &nexus(), Carried::ByTcp, 10 * SOON).await.unwrap();
+    let found = look_up(server.address, &nexus(), Transport::ByTcp, 10 * SOON).await.unwrap();
 
     assert_eq!(found.to_string(), "nothing");
 }
@@ -35,7 +35,7 @@ async fn an_alias_is_reported() {
     let server = NameServer::start(&[], 60).await;
     server.set_alias("elsewhere.example.org.").await;
 
-    let found = look_up(server.address, &nexus(), Carried::ByTcp, 10 * SOON).await.unwrap();
+    let found = look_up(server.address, &nexus(), Transport::ByTcp, 10 * SOON).await.unwrap();
 
     assert_eq!(found.to_string(), "alias of elsewhere.example.org.");
 }
@@ -44,7 +44,7 @@ async fn an_alias_is_reported() {
 async fn a_server_that_does_not_know_the_zone_says_so() {
     let server = NameServer::start(&[], 60).await;
 
-    let error = look_up(server.address, &name("nexus.example.org."), Carried::ByTcp, 10 * SOON).await.unwrap_err();
+    let error = look_up(server.address, &name("nexus.example.org."), Transport::ByTcp, 10 * SOON).await.unwrap_err();
 
     assert!(matches!(error, DnsError::Said { code: ResponseCode::Refused, .. }), "{error}");
 }
@@ -81,7 +81,7 @@ async fn datagrams_of_strangers_are_not_taken_for_the_answer() {
         }
     });
 
-    let found = look_up(server, &nexus(), Carried::ByDatagram, 10 * SOON).await.unwrap();
+    let found = look_up(server, &nexus(), Transport::ByDatagram, 10 * SOON).await.unwrap();
 
     assert_eq!(found.to_string(), "nothing");
 }
@@ -104,7 +104,7 @@ async fn a_datagram_that_gets_lost_is_sent_again() {
         }
     });
 
-    let found = look_up(server, &nexus(), Carried::ByDatagram, 10 * SOON).await.unwrap();
+    let found = look_up(server, &nexus(), Transport::ByDatagram, 10 * SOON).await.unwrap();
 
     assert_eq!(found.to_string(), "nothing");
 }

@@ -8,32 +8,32 @@ use serde_json::json;
 use url::Url;
 
 use crate::Span;
-use crate::load::expand::watch_only::{Known, SOON};
-use crate::load::merged::{Origin, Written, Wrong};
+use crate::load::expand::watch_only::{SOON, Service};
+use crate::load::merged::{MergedSettings, Origin, SettingError};
 use crate::settings::{SiteParts, Switch};
 use crate::yaml::tree::{Key, Tree};
 
 /// The keys that show that a pair has data to move.
-const OF_DATA: [&str; 9] =
+const DATA_KEYS: [&str; 9] =
     ["clone", "deploy", "fence", "restore", "rpo_max", "skew_max", "storage", "takeover", "writeback_window"];
 
 /// A site as this form needs it.
-pub(crate) struct Place<'a> {
+pub(crate) struct SiteAddress<'a> {
     pub(crate) name: &'a str,
     /// The key of its service's address.
     pub(crate) address: Key,
 }
 
 /// Whether `pair` has a route, and neither it nor `sites` has a key about data.
-pub(crate) fn is_switched(written: &Written, pair: &Key, sites: [&SiteParts; 2]) -> bool {
+pub(crate) fn is_switched(written: &MergedSettings, pair: &Key, sites: [&SiteParts; 2]) -> bool {
     let needs_cluster = patches_an_object(written, pair);
     written.get(&pair.key("route")).is_some()
-        && OF_DATA.iter().all(|key| written.get(&pair.key(key)).is_none())
+        && DATA_KEYS.iter().all(|key| written.get(&pair.key(key)).is_none())
         && sites.iter().all(|site| (site.cluster.is_none() || needs_cluster) && site.ceph.is_none())
 }
 
 /// Whether a target of the route is an object in a cluster.
-fn patches_an_object(written: &Written, pair: &Key) -> bool {
+fn patches_an_object(written: &MergedSettings, pair: &Key) -> bool {
     let route = pair.key("route");
     let kind = |n| written.text(&route.item(n).key("switch").key("kind"));
     (0..written.get(&route).map_or(0, Tree::len)).any(|n| kind(n) == Some(Switch::KUBERNETES))
@@ -43,8 +43,12 @@ fn patches_an_object(written: &Written, pair: &Key) -> bool {
 ///
 /// # Errors
 /// If the pair has no public URL.
-pub(crate) fn complete(written: &mut Written, pair: &Key, [remote, local]: &[Place<'_>; 2]) -> Result<(), Wrong> {
-    let Some(known) = Known::of(written, pair)? else {
+pub(crate) fn complete(
+    written: &mut MergedSettings,
+    pair: &Key,
+    [remote, local]: &[SiteAddress<'_>; 2],
+) -> Result<(), SettingError> {
+    let Some(known) = Service::of(written, pair)? else {
         let message = "the public URL is missing: add url: 'https://…', or nexus: { url: 'https://…' }";
         return Err(written.wrong(pair, message));
     };
@@ -70,14 +74,14 @@ pub(crate) fn complete(written: &mut Written, pair: &Key, [remote, local]: &[Pla
 }
 
 /// No data moves, so none can be lost.
-pub(crate) fn no_loss(written: &mut Written, pair: &Key) {
+pub(crate) fn no_loss(written: &mut MergedSettings, pair: &Key) {
     if written.text(&pair.key("storage")) == Some("none") {
         written.add(&pair.key("rpo_max"), json!("0s"), Origin::Default);
     }
 }
 
 /// Derives self-checks that show that this machine is not isolated: the local service or a receiver must respond.
-pub(crate) fn self_checks(written: &mut Written, pair: &Key, local: &Place<'_>) {
+pub(crate) fn self_checks(written: &mut MergedSettings, pair: &Key, local: &SiteAddress<'_>) {
     let of = |key: &Key| Url::parse(written.text(key)?).ok();
     let port_of = |url: Url| Some((url.host_str()?.to_owned(), url.port_or_known_default()?));
     let own = of(&pair.key("verify").key("http").key("url")).and_then(port_of).map_or(443, |(_, port)| port);

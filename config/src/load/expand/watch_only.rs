@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use understudy_core::Purpose;
 use url::Url;
 
-use crate::load::merged::{Origin, Written, Wrong};
+use crate::load::merged::{MergedSettings, Origin, SettingError};
 use crate::settings::Probe;
 use crate::yaml::tree::Key;
 use crate::{Config, Span};
@@ -20,7 +20,7 @@ use crate::{Config, Span};
 pub(crate) const SOON: Duration = Duration::from_secs(30);
 
 /// The keys that show that a pair is more than monitored.
-pub(crate) const OF_A_MOVE: [&str; 16] = [
+pub(crate) const FAILOVER_KEYS: [&str; 16] = [
     "approval_ttl",
     "clone",
     "deploy",
@@ -56,7 +56,7 @@ pub(crate) fn unused_keys(config: &Config) -> BTreeSet<Key> {
             unused.insert(limits.key("promote_overdue"));
             unused.extend(config.clusters.standby.is_none().then(|| limits.key("lease_namespace")));
         } else if pair.purpose() == Purpose::Watch {
-            unused.extend(OF_A_MOVE.map(|key| at.key(key)));
+            unused.extend(FAILOVER_KEYS.map(|key| at.key(key)));
             unused.extend(["primary", "standby", "canary_repository", "checks"].map(|key| nexus.key(key)));
         }
     }
@@ -69,7 +69,7 @@ pub(crate) fn unused_keys(config: &Config) -> BTreeSet<Key> {
 ///
 /// # Errors
 /// If a pair has no URL to monitor.
-pub(crate) fn complete(written: &mut Written, pairs: &[Key], path: &Path) -> Result<(), Wrong> {
+pub(crate) fn complete(written: &mut MergedSettings, pairs: &[Key], path: &Path) -> Result<(), SettingError> {
     // There are short keys and a route, but no `sites` to switch between.
     let lost = |pair: &&Key| {
         let nexus = pair.key("nexus");
@@ -91,11 +91,11 @@ pub(crate) fn complete(written: &mut Written, pairs: &[Key], path: &Path) -> Res
     watched.into_iter().try_for_each(|pair| complete_pair(written, pair, &mut names))
 }
 
-fn is_watched(written: &Written, pair: &Key) -> bool {
-    written.get(pair).is_some() && OF_A_MOVE.iter().all(|key| written.get(&pair.key(key)).is_none())
+fn is_watched(written: &MergedSettings, pair: &Key) -> bool {
+    written.get(pair).is_some() && FAILOVER_KEYS.iter().all(|key| written.get(&pair.key(key)).is_none())
 }
 
-fn whole_file(written: &mut Written) {
+fn whole_file(written: &mut MergedSettings) {
     let root = Key::root();
     written.add(&root.key("site"), json!("watchdog"), Origin::Default);
     written.add(&root.key("mode"), json!("observe"), Origin::Default);
@@ -104,7 +104,7 @@ fn whole_file(written: &mut Written) {
 }
 
 /// A service at its public URL.
-pub(crate) struct Known {
+pub(crate) struct Service {
     /// The key of its URL.
     pub(crate) key: Key,
     pub(crate) url: Url,
@@ -116,12 +116,12 @@ pub(crate) struct Known {
     login: [Option<String>; 2],
 }
 
-impl Known {
+impl Service {
     /// The service of `pair`; `None` if neither `url` nor `nexus` gives a URL.
     ///
     /// # Errors
     /// If both do.
-    pub(crate) fn of(written: &Written, pair: &Key) -> Result<Option<Self>, Wrong> {
+    pub(crate) fn of(written: &MergedSettings, pair: &Key) -> Result<Option<Self>, SettingError> {
         let (other, public) = (pair.key("url"), pair.key("nexus").key("public"));
         let is_nexus = written.get(&pair.key("nexus")).is_some();
         if is_nexus && written.get(&other).is_some() {
@@ -199,9 +199,9 @@ fn as_name(text: &str, longest: usize) -> String {
 }
 
 /// - `names`: the names of the pairs so far.
-fn complete_pair(written: &mut Written, pair: &Key, names: &mut BTreeSet<String>) -> Result<(), Wrong> {
+fn complete_pair(written: &mut MergedSettings, pair: &Key, names: &mut BTreeSet<String>) -> Result<(), SettingError> {
     let (nexus, list) = (pair.key("nexus"), pair.key("probes"));
-    if let Some(known) = Known::of(written, pair)? {
+    if let Some(known) = Service::of(written, pair)? {
         if written.get(&pair.key("name")).is_none() {
             let name = known.free_name(names);
             written.add(&pair.key("name"), json!(name), Origin::Follows(known.key.clone()));
@@ -227,7 +227,7 @@ fn complete_pair(written: &mut Written, pair: &Key, names: &mut BTreeSet<String>
 }
 
 /// Sets the quorum to all domains that have a probe which can report Down. Returns those probes.
-pub(crate) fn all_must_agree(written: &mut Written, pair: &Key) -> Result<Vec<Probe>, Wrong> {
+pub(crate) fn all_must_agree(written: &mut MergedSettings, pair: &Key) -> Result<Vec<Probe>, SettingError> {
     let list = pair.key("probes");
     let mut voters: Vec<Probe> = written.read(&list)?;
     voters.retain(Probe::votes);

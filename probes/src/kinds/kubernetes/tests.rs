@@ -128,9 +128,9 @@ async fn a_server_of_another_authority_is_a_tls_fault() {
     let cluster = Cluster::new(|_| None).await;
     let other = Identity::of(&["127.0.0.1"]);
 
-    let sight = look_at(&cluster.server.address.to_string(), &other, TOKEN).await;
+    let measurement = look_at(&cluster.server.address.to_string(), &other, TOKEN).await;
 
-    assert_eq!(sight.reading, Unknown(Reason::Tls));
+    assert_eq!(measurement.reading, Unknown(Reason::Tls));
 }
 
 #[tokio::test]
@@ -223,7 +223,7 @@ impl Cluster {
         Self { server: Server::secure(&identity, answer(script)).await, identity }
     }
 
-    async fn look(&self) -> Sight {
+    async fn look(&self) -> Measurement {
         look_at(&self.server.address.to_string(), &self.identity, TOKEN).await
     }
 }
@@ -237,7 +237,7 @@ fn answer(script: impl Fn(&Asked) -> Option<Reply> + Send + Sync + 'static) -> i
     }
 }
 
-async fn look_at(address: &str, identity: &Identity, user: &str) -> Sight {
+async fn look_at(address: &str, identity: &Identity, user: &str) -> Measurement {
     probe(address, identity, user).await.unwrap().look(PATIENCE).await
 }
 
@@ -255,6 +255,6 @@ async fn probe_with(
     let mut config = settings("127.0.0.1:1".parse().unwrap(), "", "kubernetes: primary");
     config.clusters.primary = Some(understudy_config::Cluster::Kubeconfig(kubeconfig.path().to_owned()));
     let pair = Some((&config.pairs[0], understudy_core::Site::Remote));
-    let place = Place { name: "api", pair, config: &config, period: PATIENCE, connect_within: PATIENCE };
-    Kubernetes::new(Which::Primary, &place, shared).await
+    let place = ProbeContext { name: "api", pair, config: &config, period: PATIENCE, connect_within: PATIENCE };
+    Kubernetes::new(WhichCluster::Primary, &place, shared).await
 }

@@ -16,13 +16,13 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, StatusCode};
 use understudy_clients::nexus::paths::encoded;
-use understudy_clients::nexus::{AT_LIMIT, Whose, causes_of_refused_upload, is_at_limit, lacks_eula};
+use understudy_clients::nexus::{AT_LIMIT, Responder, causes_of_refused_upload, is_at_limit, lacks_eula};
 use understudy_config::Nexus as Settings;
 use understudy_core::{Reason, Site, millis};
 use uuid::Uuid;
 
-use super::server::{Server, success, whose, with_login};
-use crate::measurement::Sight;
+use super::server::{Server, responder, success, with_login};
+use crate::measurement::Measurement;
 use crate::net::fault::{Fault, Stage};
 use crate::net::http1::{Answer, Call, Keep, Target};
 use crate::{ProbeError, clock};
@@ -76,7 +76,7 @@ impl Canaries {
     }
 
     /// Writes one and reads it back.
-    pub(super) async fn look(&self, nexus: &Server) -> Result<Sight, Sight> {
+    pub(super) async fn look(&self, nexus: &Server) -> Result<Measurement, Measurement> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let body = self.body(number);
         let put = self.put(number, body.clone());
@@ -87,42 +87,49 @@ impl Canaries {
             self.remove(&nexus.target, number).await?;
             answer = nexus.ask(&put).await?.0;
         }
-        if answer.status == StatusCode::NOT_FOUND && whose(&answer) == Whose::Other {
+        if answer.status == StatusCode::NOT_FOUND && responder(&answer) == Responder::Other {
             // Behind a proxy that hides the header, a missing repository looks like a missing Nexus.
             nexus.is_there().await?;
             return Err(no_repository());
         }
         if is_at_limit(answer.status, &answer.body) {
-            return self.read_last(nexus).await.map(|sight| Sight { clock_error_ms: error_ms, ..sight });
+            return self
+                .read_last(nexus)
+                .await
+                .map(|measurement| Measurement { clock_error_ms: error_ms, ..measurement });
         }
         judge_put(&answer)?;
         nexus.is_ours(&answer).await?;
         judge_get(nexus.ask(&self.call(Method::GET, number)).await.map(|(answer, _)| answer), &body)?;
         self.last.store(number, Ordering::Relaxed);
         let warning = self.at_limit.swap(false, Ordering::Relaxed).then_some(None);
-        Ok(Sight { clock_error_ms: error_ms, warning, ..Sight::up() })
+        Ok(Measurement { clock_error_ms: error_ms, warning, ..Measurement::up() })
     }
 
     /// Reads the last canary that Nexus accepted, and warns that it accepts no more.
-    async fn read_last(&self, nexus: &Server) -> Result<Sight, Sight> {
+    async fn read_last(&self, nexus: &Server) -> Result<Measurement, Measurement> {
         self.at_limit.store(true, Ordering::Relaxed);
-        let warned = |sight| Sight { detail: Some(AT_LIMIT.into()), warning: Some(Some(AT_LIMIT.into())), ..sight };
+        let warned = |measurement| Measurement {
+            detail: Some(AT_LIMIT.into()),
+            warning: Some(Some(AT_LIMIT.into())),
+            ..measurement
+        };
         let last = self.last.load(Ordering::Relaxed);
         let (answer, _) = nexus.ask(&self.call(Method::GET, last)).await?;
-        if answer.status == StatusCode::NOT_FOUND && whose(&answer) == Whose::Nexus {
+        if answer.status == StatusCode::NOT_FOUND && responder(&answer) == Responder::Nexus {
             // After a restart, this may be the slot that was just emptied. The next probe then reads the previous one.
             self.last.store(last.wrapping_sub(1), Ordering::Relaxed);
-            return Err(warned(Sight::unknown(Reason::Forbidden, AT_LIMIT)));
+            return Err(warned(Measurement::unknown(Reason::Forbidden, AT_LIMIT)));
         }
         success(&answer, Reason::ServerError)?;
-        match whose(&answer) {
-            Whose::Nexus => nexus.is_ours(&answer).await?,
+        match responder(&answer) {
+            Responder::Nexus => nexus.is_ours(&answer).await?,
             // A download has a body, so it cannot be used to identify a Nexus behind a proxy.
-            Whose::Jetty | Whose::Other => nexus.is_there().await?,
+            Responder::Jetty | Responder::Other => nexus.is_there().await?,
         }
         match answer.body.starts_with(BEGINNING.as_bytes()) {
-            true => Ok(warned(Sight::up())),
-            false => Err(warned(Sight::unknown(Reason::Forbidden, AT_LIMIT))),
+            true => Ok(warned(Measurement::up())),
+            false => Err(warned(Measurement::unknown(Reason::Forbidden, AT_LIMIT))),
         }
     }
 
@@ -159,36 +166,39 @@ impl Canaries {
     }
 }
 
-pub(crate) fn judge_put(answer: &Answer) -> Result<(), Sight> {
-    if answer.status.is_server_error() && whose(answer) == Whose::Nexus {
-        return Err(Sight::down(Reason::CanaryRefused, format!("{} to the PUT of a canary", answer.status.as_u16())));
+pub(crate) fn judge_put(answer: &Answer) -> Result<(), Measurement> {
+    if answer.status.is_server_error() && responder(answer) == Responder::Nexus {
+        return Err(Measurement::down(
+            Reason::CanaryRefused,
+            format!("{} to the PUT of a canary", answer.status.as_u16()),
+        ));
     }
-    if answer.status == StatusCode::NOT_FOUND && whose(answer) == Whose::Nexus {
+    if answer.status == StatusCode::NOT_FOUND && responder(answer) == Responder::Nexus {
         return Err(no_repository());
     }
     let reason = if answer.status == StatusCode::FORBIDDEN { Reason::Forbidden } else { Reason::Unmapped };
     match causes_of_refused_upload(answer.status) {
         Some(causes) if answer.status.is_client_error() && !lacks_eula(answer.status, &answer.body) => {
-            Err(Sight::unknown(reason, format!("{} to the PUT of a canary: {causes}", answer.status.as_u16())))
+            Err(Measurement::unknown(reason, format!("{} to the PUT of a canary: {causes}", answer.status.as_u16())))
         }
         _ => success(answer, Reason::CanaryRefused),
     }
 }
 
-fn no_repository() -> Sight {
-    Sight::unknown(Reason::Unmapped, "there is no canary repository: create a raw hosted one")
+fn no_repository() -> Measurement {
+    Measurement::unknown(Reason::Unmapped, "there is no canary repository: create a raw hosted one")
 }
 
-pub(crate) fn judge_get(answer: Result<Answer, Fault>, written: &Bytes) -> Result<(), Sight> {
-    let damaged = |how: String| Err(Sight::down(Reason::CanaryDamaged, how));
+pub(crate) fn judge_get(answer: Result<Answer, Fault>, written: &Bytes) -> Result<(), Measurement> {
+    let damaged = |prober: String| Err(Measurement::down(Reason::CanaryDamaged, prober));
     let answer = match answer {
         Ok(answer) => answer,
         // Its length was sent, but its content is lost.
         Err(fault) if fault.stage == Stage::Body => return damaged(format!("it broke off: {}", fault.detail)),
         Err(fault) => return Err(fault.into()),
     };
-    match (answer.status, whose(&answer)) {
-        (StatusCode::NOT_FOUND, Whose::Nexus) => return damaged("404 right after it was acknowledged".into()),
+    match (answer.status, responder(&answer)) {
+        (StatusCode::NOT_FOUND, Responder::Nexus) => return damaged("404 right after it was acknowledged".into()),
         _ => success(&answer, Reason::ServerError)?,
     }
     if answer.body == written && !answer.cut {

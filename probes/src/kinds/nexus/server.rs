@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use http::header::SERVER;
 use http::{HeaderValue, Method, StatusCode};
-use understudy_clients::nexus::{self, NO_EULA, SystemCheck, Whose, lacks_eula};
+use understudy_clients::nexus::{self, NO_EULA, Responder, SystemCheck, lacks_eula};
 use understudy_config::{Nexus as Settings, NodeId};
 use understudy_core::{Reason, millis};
 
-use crate::measurement::Sight;
+use crate::measurement::Measurement;
 use crate::net::fault::Fault;
 use crate::net::http1::{Answer, Call, Keep, Target};
 use crate::{ProbeError, clock};
@@ -32,8 +32,8 @@ struct Identity {
     id: Option<NodeId>,
 }
 
-pub(crate) fn whose(answer: &Answer) -> Whose {
-    Whose::of(answer.header("server"))
+pub(crate) fn responder(answer: &Answer) -> Responder {
+    Responder::of(answer.header("server"))
 }
 
 impl Server {
@@ -44,14 +44,14 @@ impl Server {
     }
 
     /// A path whose status code is enough.
-    pub(crate) async fn simple(&self, call: &Call, unavailable: Reason) -> Result<Sight, Sight> {
+    pub(crate) async fn simple(&self, call: &Call, unavailable: Reason) -> Result<Measurement, Measurement> {
         let (answer, error_ms) = self.ask(call).await?;
         success(&answer, unavailable)?;
         if answer.cut {
-            return Err(Sight::unknown(Reason::TooLarge, "the answer is longer than 64 KiB"));
+            return Err(Measurement::unknown(Reason::TooLarge, "the answer is longer than 64 KiB"));
         }
         self.is_ours(&answer).await?;
-        Ok(Sight { clock_error_ms: error_ms, ..Sight::up() })
+        Ok(Measurement { clock_error_ms: error_ms, ..Measurement::up() })
     }
 
     /// Sends `call`; also returns how far the other clock may be from ours.
@@ -71,7 +71,7 @@ impl Server {
     async fn attributed(&self, mut answer: Answer) -> Answer {
         let may_be_own = matches!(answer.status.as_u16(), 404 | 500 | 503);
         if may_be_own
-            && whose(&answer) != Whose::Nexus
+            && responder(&answer) != Responder::Nexus
             && let Ok(now) = self.target.send(&self.status).await
             && now.status.is_success()
             && now.header("server") == answer.header("server")
@@ -83,19 +83,19 @@ impl Server {
     }
 
     /// Whether Nexus answers `status`.
-    pub(crate) async fn is_there(&self) -> Result<(), Sight> {
+    pub(crate) async fn is_there(&self) -> Result<(), Measurement> {
         self.simple(&self.status, Reason::ServerError).await.map(drop)
     }
 
     /// Whether a successful answer comes from the configured Nexus.
-    pub(crate) async fn is_ours(&self, answer: &Answer) -> Result<(), Sight> {
+    pub(crate) async fn is_ours(&self, answer: &Answer) -> Result<(), Measurement> {
         let unknown = |fix: &str| {
             let why = format!("200 without the Server header of a Nexus: another service, or a proxy hides it; {fix}");
-            Err(Sight::unknown(Reason::WrongIdentity, why))
+            Err(Measurement::unknown(Reason::WrongIdentity, why))
         };
         match &self.identity {
             Some(Identity { id: Some(_), .. }) => self.node_is_ours().await,
-            _ if whose(answer) == Whose::Nexus => Ok(()),
+            _ if responder(answer) == Responder::Nexus => Ok(()),
             _ if !answer.body.is_empty() => Err(not_ours(answer)),
             None => unknown("set nexus.credentials"),
             Some(identity) if self.is_a_nexus(identity).await? => Ok(()),
@@ -104,7 +104,7 @@ impl Server {
     }
 
     /// Whether the server responds to a request that only a Nexus understands.
-    async fn is_a_nexus(&self, identity: &Identity) -> Result<bool, Sight> {
+    async fn is_a_nexus(&self, identity: &Identity) -> Result<bool, Measurement> {
         let node = self.target.send(&identity.node).await?;
         match node.status {
             StatusCode::UNAUTHORIZED => success(&node, Reason::ServerError).map(|()| false),
@@ -117,57 +117,64 @@ impl Server {
         }
     }
 
-    pub(crate) async fn node_is_ours(&self) -> Result<(), Sight> {
+    pub(crate) async fn node_is_ours(&self) -> Result<(), Measurement> {
         let Some(Identity { node, id: Some(id), .. }) = &self.identity else { return Ok(()) };
         judge_node(&self.target.send(node).await?, id)
     }
 }
 
 /// The error if an answer names another node.
-pub(crate) fn judge_node(answer: &Answer, ours: &NodeId) -> Result<(), Sight> {
+pub(crate) fn judge_node(answer: &Answer, ours: &NodeId) -> Result<(), Measurement> {
     // Only administrators may read it.
-    if answer.status == StatusCode::FORBIDDEN && whose(answer) == Whose::Nexus {
+    if answer.status == StatusCode::FORBIDDEN && responder(answer) == Responder::Nexus {
         return Ok(());
     }
     success(answer, Reason::ServerError)?;
     match serde_json::from_slice::<nexus::Node>(&answer.body) {
         Ok(system) if ours.includes(&system.node_id) => Ok(()),
-        Ok(_another) => Err(Sight::down(Reason::WrongIdentity, "another Nexus: its node id is not the configured one")),
-        Err(_) if whose(answer) != Whose::Nexus => Err(not_ours(answer)),
-        Err(error) => Err(Sight::unknown(Reason::Unparsable, format!("the node id: {error}"))),
+        Ok(_another) => {
+            Err(Measurement::down(Reason::WrongIdentity, "another Nexus: its node id is not the configured one"))
+        }
+        Err(_) if responder(answer) != Responder::Nexus => Err(not_ours(answer)),
+        Err(error) => Err(Measurement::unknown(Reason::Unparsable, format!("the node id: {error}"))),
     }
 }
 
 /// Accepts a successful answer; `unavailable` is the reason for a 503 of the Nexus itself.
-pub(crate) fn success(answer: &Answer, unavailable: Reason) -> Result<(), Sight> {
+pub(crate) fn success(answer: &Answer, unavailable: Reason) -> Result<(), Measurement> {
     let code = answer.status;
-    let whose = whose(answer);
+    let responder = responder(answer);
     if code.is_success() {
         return Ok(());
     }
-    Err(match (code, whose) {
-        (StatusCode::UNAUTHORIZED, _) => Sight::unknown(Reason::Unauthorized, "401: the credentials are not accepted"),
-        _ if lacks_eula(code, &answer.body) => Sight::unknown(Reason::Forbidden, NO_EULA),
-        (StatusCode::FORBIDDEN, _) => Sight::unknown(Reason::Forbidden, "403: no read permission, or no credentials"),
-        (StatusCode::SERVICE_UNAVAILABLE, Whose::Nexus) => Sight::down(unavailable, "503 of the Nexus"),
-        (_, Whose::Jetty) if code.is_server_error() => {
-            Sight::down(Reason::ServerError, format!("{} from its web server alone: Nexus is stopping", code.as_u16()))
+    Err(match (code, responder) {
+        (StatusCode::UNAUTHORIZED, _) => {
+            Measurement::unknown(Reason::Unauthorized, "401: the credentials are not accepted")
         }
-        (_, Whose::Nexus) if code.is_server_error() => {
-            Sight::down(Reason::ServerError, format!("{} of the Nexus", code.as_u16()))
+        _ if lacks_eula(code, &answer.body) => Measurement::unknown(Reason::Forbidden, NO_EULA),
+        (StatusCode::FORBIDDEN, _) => {
+            Measurement::unknown(Reason::Forbidden, "403: no read permission, or no credentials")
         }
-        (StatusCode::NOT_FOUND | StatusCode::GONE, Whose::Other) => not_ours(answer),
-        (_, Whose::Other) if code.is_server_error() => not_ours(answer),
-        _ => Sight::unknown(Reason::Unmapped, format!("{} is not expected", code.as_u16())),
+        (StatusCode::SERVICE_UNAVAILABLE, Responder::Nexus) => Measurement::down(unavailable, "503 of the Nexus"),
+        (_, Responder::Jetty) if code.is_server_error() => Measurement::down(
+            Reason::ServerError,
+            format!("{} from its web server alone: Nexus is stopping", code.as_u16()),
+        ),
+        (_, Responder::Nexus) if code.is_server_error() => {
+            Measurement::down(Reason::ServerError, format!("{} of the Nexus", code.as_u16()))
+        }
+        (StatusCode::NOT_FOUND | StatusCode::GONE, Responder::Other) => not_ours(answer),
+        (_, Responder::Other) if code.is_server_error() => not_ours(answer),
+        _ => Measurement::unknown(Reason::Unmapped, format!("{} is not expected", code.as_u16())),
     })
 }
 
-fn not_ours(answer: &Answer) -> Sight {
+fn not_ours(answer: &Answer) -> Measurement {
     let server = match answer.header("server") {
         "" => "someone without a Server header",
         server => server,
     };
-    Sight::down(Reason::WrongIdentity, format!("{} of {server}, which is no Nexus", answer.status.as_u16()))
+    Measurement::down(Reason::WrongIdentity, format!("{} of {server}, which is no Nexus", answer.status.as_u16()))
 }
 
 /// How far the clock of a `Date` header, which has whole seconds, may be from `wall_ms`, read `took` after the request.

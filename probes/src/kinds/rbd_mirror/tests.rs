@@ -89,10 +89,10 @@ async fn missing_rights_are_noticed_although_rbd_exits_with_0() {
     let status = recorded("agent-user-status.json");
     let script = Script::new(&format!("cat {} >&2; cat {}", complaint.display(), status.display()));
 
-    let sight = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
+    let measurement = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
 
-    assert_eq!((sight.reading, sight.mirror), (Unknown(Reason::Forbidden), None));
-    assert!(sight.detail.unwrap().contains("mon 'profile rbd, allow r'"));
+    assert_eq!((measurement.reading, measurement.mirror), (Unknown(Reason::Forbidden), None));
+    assert!(measurement.detail.unwrap().contains("mon 'profile rbd, allow r'"));
 }
 
 #[tokio::test]
@@ -110,9 +110,9 @@ async fn every_recorded_end_of_rbd_has_its_reading_and_none_is_down() {
         let complaint = recorded(&format!("{name}.stderr.txt"));
         let script = Script::new(&format!("cat {} >&2; exit {exit}", complaint.display()));
 
-        let sight = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
+        let measurement = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
 
-        assert_eq!((sight.reading, sight.mirror), (Unknown(reason), None), "{name}");
+        assert_eq!((measurement.reading, measurement.mirror), (Unknown(reason), None), "{name}");
     }
 }
 
@@ -129,9 +129,9 @@ async fn garbage_silence_and_floods_have_their_reading_and_none_is_down() {
         ("sleep 600", Duration::from_millis(100), Reason::TimedOut),
     ];
     for (script, within, reason) in table {
-        let sight = mirror(&Script::new(script), &["rbd/nexus-data"]).look(within).await;
+        let measurement = mirror(&Script::new(script), &["rbd/nexus-data"]).look(within).await;
 
-        assert_eq!((sight.reading, sight.mirror), (Unknown(reason), None), "{script}");
+        assert_eq!((measurement.reading, measurement.mirror), (Unknown(reason), None), "{script}");
     }
 }
 
@@ -155,12 +155,12 @@ async fn an_rbd_that_is_missing_or_too_old_is_reported_with_the_remedy() {
         ),
     ];
     for (words, expected) in table {
-        let mirror = RbdMirror::new(&RbdMirrorLook { pool: "rbd".into() }, &storage(words, &["rbd/data"])).unwrap();
+        let mirror = RbdMirror::new(&RbdMirrorProbe { pool: "rbd".into() }, &storage(words, &["rbd/data"])).unwrap();
 
-        let sight = mirror.look(PATIENCE).await;
+        let measurement = mirror.look(PATIENCE).await;
 
-        assert_eq!(sight.reading, Unknown(Reason::ToolMissing));
-        let detail = sight.detail.unwrap();
+        assert_eq!(measurement.reading, Unknown(Reason::ToolMissing));
+        let detail = measurement.detail.unwrap();
         assert!(detail.starts_with("rbd/data: ") && detail.ends_with(expected), "{detail}");
     }
 }
@@ -173,15 +173,15 @@ async fn an_image_that_is_not_mirrored_is_named() {
         "1-healthy-standby-snap-ls-all",
     ));
 
-    let sight = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
+    let measurement = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
 
-    assert_eq!(sight.reading, Unknown(Reason::Unparsable));
-    assert!(sight.detail.unwrap().contains("rbd/nexus-data is not mirrored"));
+    assert_eq!(measurement.reading, Unknown(Reason::Unparsable));
+    assert!(measurement.detail.unwrap().contains("rbd/nexus-data is not mirrored"));
 }
 
 #[test]
 fn a_pool_without_any_of_the_images_is_refused() {
-    let look = RbdMirrorLook { pool: "elsewhere".into() };
+    let look = RbdMirrorProbe { pool: "elsewhere".into() };
 
     let error = RbdMirror::new(&look, &storage(vec!["rbd".into()], &["rbd/nexus-data"])).err().unwrap();
 
@@ -190,9 +190,9 @@ fn a_pool_without_any_of_the_images_is_refused() {
 
 async fn facts(status: &str, info: &str, snapshots: &str) -> MirrorFacts {
     let script = Script::new(&answers(status, info, snapshots));
-    let sight = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
-    assert_eq!(sight.reading, Unknown(Reason::NoAdvance), "{:?}", sight.detail);
-    sight.mirror.unwrap()
+    let measurement = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
+    assert_eq!(measurement.reading, Unknown(Reason::NoAdvance), "{:?}", measurement.detail);
+    measurement.mirror.unwrap()
 }
 
 /// A script that answers each command with a recording.
@@ -207,7 +207,7 @@ fn answers(status: &str, info: &str, snapshots: &str) -> String {
 }
 
 fn mirror(script: &Script, images: &[&str]) -> RbdMirror {
-    RbdMirror::new(&RbdMirrorLook { pool: "rbd".into() }, &storage(script.words(), images)).unwrap()
+    RbdMirror::new(&RbdMirrorProbe { pool: "rbd".into() }, &storage(script.words(), images)).unwrap()
 }
 
 fn storage(rbd: Vec<String>, images: &[&str]) -> Storage {

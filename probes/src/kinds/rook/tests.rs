@@ -20,7 +20,7 @@ fn summary(health: &str, checked: &str) -> String {
 }
 
 /// A cluster with only these objects.
-async fn look(objects: &[(&str, u16, String)], storage: &str) -> (Sight, Vec<String>) {
+async fn look(objects: &[(&str, u16, String)], storage: &str) -> (Measurement, Vec<String>) {
     let identity = Identity::of(&["127.0.0.1"]);
     let objects: BTreeMap<String, Reply> =
         objects.iter().map(|(path, code, body)| ((*path).to_owned(), Reply::of(*code, &[DATE], body))).collect();
@@ -38,8 +38,8 @@ async fn look(objects: &[(&str, u16, String)], storage: &str) -> (Sight, Vec<Str
     let seen = probe.look().await.observation;
     let asked = server.asked();
     assert!(asked.iter().all(|asked| asked.header("authorization") == Some("Bearer t0ken")));
-    let sight = Sight { reading: seen.reading, detail: seen.detail, ..Sight::up() };
-    (sight, asked.into_iter().map(|asked| asked.path).collect())
+    let measurement = Measurement { reading: seen.reading, detail: seen.detail, ..Measurement::up() };
+    (measurement, asked.into_iter().map(|asked| asked.path).collect())
 }
 
 const POOL: &str = "/apis/ceph.rook.io/v1/namespaces/rook-ceph/cephblockpools/myblock";
@@ -65,10 +65,13 @@ async fn every_state_of_the_pool_has_its_reading() {
         (404, "404 page not found".into(), unmapped, "no Rook"),
     ];
     for (code, body, reading, words) in table {
-        let (sight, _) = look(&[(POOL, code, body.clone())], "").await;
+        let (measurement, _) = look(&[(POOL, code, body.clone())], "").await;
 
-        assert_eq!(sight.reading, reading, "{code} {body}");
-        assert!(sight.detail.as_ref().is_some_and(|detail| detail.contains(words)), "{code} {body}: {sight:?}");
+        assert_eq!(measurement.reading, reading, "{code} {body}");
+        assert!(
+            measurement.detail.as_ref().is_some_and(|detail| detail.contains(words)),
+            "{code} {body}: {measurement:?}"
+        );
     }
 }
 
@@ -86,12 +89,12 @@ async fn the_daemons_and_the_volumes_replications_are_reported_beside_the_pool()
         (&blobs, 200, r#"{"spec":{"autoResync":true},"status":{"state":"Primary"}}"#.into()),
     ];
 
-    let (sight, asked) = look(&objects, storage).await;
+    let (measurement, asked) = look(&objects, storage).await;
 
     let words = "mirror OK: daemons OK, images OK (1 replaying); CephRBDMirror a Ready; \
                  nexus-data Primary, synced 2026-12-20T08:49:00Z; blobs-dr Primary, autoResync: true \
                  (set it to false)";
-    assert_eq!((sight.reading, sight.detail.as_deref()), (Up, Some(words)));
+    assert_eq!((measurement.reading, measurement.detail.as_deref()), (Up, Some(words)));
     assert_eq!(asked.len(), 5);
 }
 

@@ -29,7 +29,7 @@ pub(crate) struct Site {
     volumes: BTreeSet<String>,
 }
 
-pub(crate) struct Look {
+pub(crate) struct WorkloadState {
     pub(crate) resource: Option<DynamicObject>,
     /// Only those that mount a claim of the pair.
     pub(crate) pods: Vec<Pod>,
@@ -37,7 +37,7 @@ pub(crate) struct Look {
     pub(crate) attached_to: BTreeSet<String>,
 }
 
-impl Look {
+impl WorkloadState {
     /// What is left, as text; none if nothing is.
     pub(crate) fn left(&self, site: &Site) -> Option<String> {
         let mut left = Vec::new();
@@ -75,7 +75,7 @@ impl Site {
     }
 
     /// The resource is read first: while it exists, pods are recreated, so only this order proves anything.
-    pub(crate) async fn look(&self) -> Result<Look, StepError> {
+    pub(crate) async fn look(&self) -> Result<WorkloadState, StepError> {
         let resource = self.nexus.get().await?;
         let volumes = self.all_volumes().await?;
         let mut pods = pods::list(&self.client, &self.resource.namespace).await?;
@@ -84,7 +84,7 @@ impl Site {
         let attached = attachments.list().await?.items.into_iter().map(|one| one.spec);
         let ours = |volume: &Option<String>| volume.as_ref().is_some_and(|volume| volumes.contains(volume));
         let attached = attached.filter(|spec| ours(&spec.source.persistent_volume_name));
-        Ok(Look { resource, pods, attached_to: attached.map(|spec| spec.node_name).collect() })
+        Ok(WorkloadState { resource, pods, attached_to: attached.map(|spec| spec.node_name).collect() })
     }
 
     async fn all_volumes(&self) -> Result<BTreeSet<String>, StepError> {

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use hickory_proto::op::{Message, OpCode, Query, UpdateMessage};
 use hickory_proto::rr::rdata::{A, AAAA, CNAME};
 use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType};
-use understudy_clients::dns::Found;
+use understudy_clients::dns::Resolution;
 
 const TYPES: [RecordType; 3] = [RecordType::A, RecordType::AAAA, RecordType::CNAME];
 
@@ -22,7 +22,7 @@ pub(super) enum Records {
 
 impl Records {
     /// Those of the name itself: the addresses of an alias belong to its target.
-    pub(super) fn of(found: &Found) -> Self {
+    pub(super) fn of(found: &Resolution) -> Self {
         found.alias.clone().map_or_else(|| Self::Addresses(found.addresses.clone()), Self::Alias)
     }
 
@@ -38,8 +38,8 @@ impl Records {
 impl std::fmt::Display for Records {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.clone() {
-            Self::Addresses(addresses) => Found { addresses, ..Found::default() }.fmt(f),
-            Self::Alias(target) => Found { alias: Some(target), ..Found::default() }.fmt(f),
+            Self::Addresses(addresses) => Resolution { addresses, ..Resolution::default() }.fmt(f),
+            Self::Alias(target) => Resolution { alias: Some(target), ..Resolution::default() }.fmt(f),
         }
     }
 }

@@ -12,7 +12,7 @@ use hickory_proto::rr::rdata::tsig::{TsigAlgorithm, TsigError};
 use hickory_proto::rr::{Name, RData, RecordType, TSigVerifier, TSigner};
 use secrecy::ExposeSecret;
 use understudy_clients::clock::since_1970;
-use understudy_clients::dns::{self, Carried, DnsError, Found};
+use understudy_clients::dns::{self, DnsError, Resolution, Transport};
 use understudy_config::DnsUpdate;
 
 use crate::{Failed, StepError};
@@ -58,10 +58,10 @@ impl<'a> Server<'a> {
 
     /// Resolves `name` in the view that the key selects. A server that refuses signed queries, such as a secondary
     /// without the key, is queried unsigned.
-    pub(crate) async fn look_up(&self, name: &Name) -> Result<Found, DnsError> {
+    pub(crate) async fn look_up(&self, name: &Name) -> Result<Resolution, DnsError> {
         let (server, within) = (self.update.server, self.update.timeout.0);
         match dns::look_up_signed(server, name, &self.signer, within).await {
-            Err(DnsError::Said { .. }) => dns::look_up(server, name, Carried::ByTcp, within).await,
+            Err(DnsError::Said { .. }) => dns::look_up(server, name, Transport::ByTcp, within).await,
             signed => signed,
         }
     }
@@ -107,7 +107,7 @@ fn accept(update: &DnsUpdate, verifier: Option<TSigVerifier>, answer: &[u8], wha
 }
 
 /// Reads `answer` as the answer to an update that was signed with `key`; for [`crate::fuzzing`].
-pub(crate) fn read_whole(update: &DnsUpdate, key: &[u8], answer: &[u8]) -> Result<(), StepError> {
+pub(crate) fn parse_for_fuzzing(update: &DnsUpdate, key: &[u8], answer: &[u8]) -> Result<(), StepError> {
     const SIGNED_AT: u64 = 1_700_000_000;
     let what = &format!("failed to update {}", update.name);
     let name = absolute(&update.key_name)?;

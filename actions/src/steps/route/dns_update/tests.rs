@@ -121,7 +121,7 @@ async fn the_right_to_change_the_name_is_tried_without_changing_it() {
     let server = NameServer::start(&[A], 300).await;
     let tried = async |key: &str| {
         let (ctx, file) = (context(pair(""), Step::Route(0), &Arc::<Gate>::default()), secret_file(key));
-        try_out(&ctx, &update_at(server.address, &format!("tsig: 'file:{}',", file.path().display()))).await
+        dry_run_check(&ctx, &update_at(server.address, &format!("tsig: 'file:{}',", file.path().display()))).await
     };
 
     let mine = tried(&key_text()).await;
@@ -138,7 +138,7 @@ async fn a_name_that_is_switched_during_the_trial_keeps_its_new_address() {
     let between = wire(server.address, Wire::Overtaken(server.clone(), &[B])).await;
     let (ctx, file) = (context(pair(""), Step::Route(0), &Arc::<Gate>::default()), secret_file(&key_text()));
 
-    let tried = try_out(&ctx, &update_at(between, &format!("tsig: 'file:{}',", file.path().display()))).await;
+    let tried = dry_run_check(&ctx, &update_at(between, &format!("tsig: 'file:{}',", file.path().display()))).await;
 
     assert!(text(tried.unwrap_err()).contains("was changed since it was read"));
     assert_eq!(server.records().await, [(B.to_owned(), 60)]);

@@ -21,7 +21,7 @@ use understudy_core::{Site, StepOrder};
 use url::Url;
 
 use crate::manifests::manifest::Fault;
-use crate::steps::route::backend::{self, BEFORE, Reading, Route, Seen};
+use crate::steps::route::backend::{self, BEFORE, Reading, Route, RouteValue};
 use crate::{Context, Failed, Later, Permit, ReadContext, StepError};
 
 const MEDIA_TYPE: &str = "application/external.dns.webhook+json;version=1";
@@ -99,7 +99,7 @@ pub(super) fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
 }
 
 /// Reads `body` as the answer to `GET /records`; for [`crate::fuzzing`].
-pub(crate) fn read_whole(body: &[u8]) -> Result<String, StepError> {
+pub(crate) fn parse_for_fuzzing(body: &[u8]) -> Result<String, StepError> {
     let with = With { url: usual_url(), name: "nexus.example.net".into(), set_identifier: None, ca: None };
     let [from, to] = ["10.1.0.20", "lb.example.net"].map(|site| site.parse().expect("it is a destination"));
     let provider = Provider { with, from, to, timeout: Duration::ZERO };
@@ -166,7 +166,7 @@ impl Provider {
         note.and_then(|note| self.sets_in(note.as_bytes()).ok()).unwrap_or_default()
     }
 
-    fn seen(&self, sets: &[RecordSet]) -> Seen {
+    fn seen(&self, sets: &[RecordSet]) -> RouteValue {
         let [from, to] = [&self.from, &self.to]
             .map(|site| site.values().iter().map(RecordValue::to_string).collect::<BTreeSet<String>>());
         let values: BTreeSet<String> = sets.iter().flat_map(RecordSet::values).collect();
@@ -174,7 +174,7 @@ impl Provider {
         let site = site.map(|(_, site)| site);
         let ttl =
             sets.iter().filter_map(|set| set.rest.get("recordTTL")?.as_u64()).filter(|seconds| *seconds > 0).max();
-        Seen {
+        RouteValue {
             is_partial: site.is_none() && values.iter().all(|value| from.contains(value) || to.contains(value)),
             value: values.into_iter().collect::<Vec<_>>().join(", "),
             reading: Reading { site, names: vec![self.with.name.clone()], ttl: ttl.map(Duration::from_secs) },
@@ -228,7 +228,11 @@ impl Route for Provider {
         self.with.name.clone()
     }
 
-    fn read<'a>(&'a self, _: &'a ReadContext, order: Option<&'a StepOrder>) -> Later<'a, Result<Seen, StepError>> {
+    fn read<'a>(
+        &'a self,
+        _: &'a ReadContext,
+        order: Option<&'a StepOrder>,
+    ) -> Later<'a, Result<RouteValue, StepError>> {
         Box::pin(async move {
             let what = format!("failed to read {}", self.with.name);
             let answer =
@@ -247,7 +251,7 @@ impl Route for Provider {
         })
     }
 
-    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a Seen, permit: Permit) -> Later<'a, Result<(), StepError>> {
+    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a RouteValue, permit: Permit) -> Later<'a, Result<(), StepError>> {
         Box::pin(async move {
             let what = format!("failed to switch {}", self.with.name);
             let now = Vec::<RecordSet>::deserialize(&seen.details).unwrap_or_default();
@@ -261,7 +265,11 @@ impl Route for Provider {
         })
     }
 
-    fn try_out<'a>(&'a self, _: &'a ReadContext, _: &'a Seen) -> Later<'a, Result<Option<&'static str>, StepError>> {
+    fn dry_run_check<'a>(
+        &'a self,
+        _: &'a ReadContext,
+        _: &'a RouteValue,
+    ) -> Later<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async move {
             let what = format!("failed to negotiate with {}", self.address());
             let answer =

@@ -22,7 +22,7 @@ use understudy_core::StepOrder;
 
 use crate::k8s::call::{self, CallFault, FIELD_MANAGER};
 use crate::manifests::manifest::Fault;
-use crate::steps::route::backend::{self, Reading, Route, Seen};
+use crate::steps::route::backend::{self, Reading, Route, RouteValue};
 use crate::{Context, Later, Permit, ReadContext, StepError};
 
 const REMEDY: &str = "write with: { kind: KIND, object: NAMESPACE/NAME, pointer: /PATH/OF/THE/FIELD }";
@@ -139,7 +139,7 @@ impl Object {
         Ok(format!("{}/{name}", DynamicObject::url_path(&resource, namespace)))
     }
 
-    async fn seen(&self, ctx: &ReadContext) -> Result<Seen, StepError> {
+    async fn seen(&self, ctx: &ReadContext) -> Result<RouteValue, StepError> {
         let ((client, site), path) = (self.cluster(ctx)?, self.path(ctx).await?);
         let what = format!("failed to read {} at {site}", self.name());
         let request = Request::get(&path).body(Vec::new()).map_err(|why| StepError::permanent(&what).because(why))?;
@@ -176,7 +176,12 @@ impl Object {
             ttl = ttl.or(object.pointer(&format!("{around}/recordTTL")).and_then(Value::as_u64));
         }
         let reading = Reading { site, names, ttl: ttl.filter(|seconds| *seconds > 0).map(Duration::from_secs) };
-        Ok(Seen { value: text_of(field), reading, is_partial: false, details: json!({ "path": path, "tests": tests }) })
+        Ok(RouteValue {
+            value: text_of(field),
+            reading,
+            is_partial: false,
+            details: json!({ "path": path, "tests": tests }),
+        })
     }
 
     /// The field: as it is written, or the targets of the name in a DNSEndpoint.
@@ -204,7 +209,7 @@ impl Object {
     }
 
     /// The request that sets the field to `to` if the object still has what was `seen`.
-    fn patch(&self, seen: &Seen, is_dry_run: bool) -> Result<Request<Vec<u8>>, StepError> {
+    fn patch(&self, seen: &RouteValue, is_dry_run: bool) -> Result<Request<Vec<u8>>, StepError> {
         let (to, test) = (&self.switch.to, &seen.details["tests"][0]);
         let pointer = test["path"].as_str().unwrap_or_default();
         let value = value_like(&test["value"], to).ok_or_else(|| {
@@ -224,7 +229,7 @@ impl Object {
     }
 
     /// The API server answers a failed test as it answers an invalid value, so the object is read again.
-    async fn explained(&self, ctx: &ReadContext, before: &Seen, fault: CallFault, what: String) -> StepError {
+    async fn explained(&self, ctx: &ReadContext, before: &RouteValue, fault: CallFault, what: String) -> StepError {
         if fault.code() == Some(422)
             && let Ok(now) = self.seen(ctx).await
             && now.details != before.details
@@ -241,11 +246,11 @@ impl Route for Object {
         format!("{} {}", self.with.kind, self.with.object)
     }
 
-    fn read<'a>(&'a self, ctx: &'a ReadContext, _: Option<&'a StepOrder>) -> Later<'a, Result<Seen, StepError>> {
+    fn read<'a>(&'a self, ctx: &'a ReadContext, _: Option<&'a StepOrder>) -> Later<'a, Result<RouteValue, StepError>> {
         Box::pin(self.seen(ctx))
     }
 
-    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a Seen, permit: Permit) -> Later<'a, Result<(), StepError>> {
+    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a RouteValue, permit: Permit) -> Later<'a, Result<(), StepError>> {
         Box::pin(async move {
             let ((client, site), patch) = (self.cluster(ctx)?, self.patch(seen, false)?);
             let Err(fault) = call::send(permit, client.request::<Value>(patch)).await? else { return Ok(()) };
@@ -253,10 +258,10 @@ impl Route for Object {
         })
     }
 
-    fn try_out<'a>(
+    fn dry_run_check<'a>(
         &'a self,
         ctx: &'a ReadContext,
-        seen: &'a Seen,
+        seen: &'a RouteValue,
     ) -> Later<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async move {
             let ((client, site), patch) = (self.cluster(ctx)?, self.patch(seen, true)?);

@@ -10,7 +10,7 @@ use understudy_config::{CommandHook, Hook, Switch};
 use understudy_core::StepOrder;
 
 use crate::manifests::manifest::Fault;
-use crate::steps::route::backend::{self, Reading, Route, Seen};
+use crate::steps::route::backend::{self, Reading, Route, RouteValue};
 use crate::{Context, Later, Permit, ReadContext, StepError, Words, hook};
 
 const REMEDY: &str = "write with: { command: [PROGRAM, ARGUMENT, …] }";
@@ -61,7 +61,11 @@ impl Route for Program {
         "the route by program".into()
     }
 
-    fn read<'a>(&'a self, ctx: &'a ReadContext, order: Option<&'a StepOrder>) -> Later<'a, Result<Seen, StepError>> {
+    fn read<'a>(
+        &'a self,
+        ctx: &'a ReadContext,
+        order: Option<&'a StepOrder>,
+    ) -> Later<'a, Result<RouteValue, StepError>> {
         Box::pin(async move {
             let printed = hook::read(&self.hook(&["get"]), &words(ctx, order)).await?;
             let (value, ttl) = value_and_ttl(printed.trim());
@@ -72,11 +76,11 @@ impl Route for Program {
             };
             let Switch { from, to, .. } = &self.switch;
             let is_partial = value == format!("{from},{to}") || value == format!("{to},{from}");
-            Ok(Seen { value: value.to_owned(), reading, is_partial, details: brief(value).into() })
+            Ok(RouteValue { value: value.to_owned(), reading, is_partial, details: brief(value).into() })
         })
     }
 
-    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a Seen, permit: Permit) -> Later<'a, Result<(), StepError>> {
+    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a RouteValue, permit: Permit) -> Later<'a, Result<(), StepError>> {
         Box::pin(async move {
             let words = Words { before: seen.value.clone(), ..words(ctx, Some(&ctx.order)) };
             hook::write(&self.hook(&["set", &self.switch.to]), &words, permit, &*ctx.gate).await.map(drop)

@@ -294,7 +294,7 @@ async fn look(State(shared): State_, headers: HeaderMap) -> String {
     }
     match shared.pending {
         Some(0) => shared.active = "b".into(),
-        Some(looks) => shared.pending = Some(looks - 1),
+        Some(poller) => shared.pending = Some(poller - 1),
         None => {}
     }
     json!({ "active": shared.active }).to_string()
@@ -314,7 +314,7 @@ async fn switch(State(shared): State_, headers: HeaderMap, body: String) -> (Sta
     shared.switches.push((key, body["epoch"].as_str().unwrap_or_default().to_owned()));
     match shared.fault {
         Fault::Lies => {}
-        Fault::After(looks) => shared.pending = Some(looks),
+        Fault::After(poller) => shared.pending = Some(poller),
         _ => shared.active = "b".into(),
     }
     if shared.fault == Fault::AnswerLost {

@@ -12,7 +12,7 @@ use super::*;
 use crate::steps::storage::promote_supervisor::tests::script;
 use crate::steps::storage::promote_supervisor::{Folder, State};
 use crate::testing_rbd::{
-    IN_STEP, MID_SYNC, MIRROR, ORPHANED, Site, half_demoted, info, permanent, refused, until,
+    IN_SYNC, MID_SYNC, MIRROR, ORPHANED, Site, half_demoted, info, permanent, refused, until,
     with_a_user_snapshot_in_the_way,
 };
 
@@ -91,11 +91,11 @@ async fn nothing_is_promoted_while_anybody_has_any_image_open() {
 
 #[tokio::test]
 async fn nothing_is_promoted_if_the_copy_changed_since_it_was_read() {
-    let of = |id: &str| IN_STEP.replace("\"primary_snap_id\":5", &format!("\"primary_snap_id\":{id}"));
+    let of = |id: &str| IN_SYNC.replace("\"primary_snap_id\":5", &format!("\"primary_snap_id\":{id}"));
     let demoted = |snaps: &str| snaps.replace("non-primary", "demoted");
     for snaps in [MID_SYNC, &of("4"), &demoted(&of("4")), &of("6"), "[]"] {
         let site = Site::quiesced(BOTH);
-        site.write("rbd/data/snaps", &demoted(IN_STEP));
+        site.write("rbd/data/snaps", &demoted(IN_SYNC));
         site.write("rbd/db/snaps", snaps);
 
         let message = refused(promote(&site, 1).await);
@@ -108,7 +108,7 @@ async fn nothing_is_promoted_if_the_copy_changed_since_it_was_read() {
 #[tokio::test]
 async fn the_last_snapshot_of_a_demoted_a_may_come_after_the_consistency_point() {
     let site = Site::quiesced(BOTH);
-    let demoted = IN_STEP.replace("non-primary", "demoted");
+    let demoted = IN_SYNC.replace("non-primary", "demoted");
     site.write("rbd/db/snaps", &demoted.replace("\"primary_snap_id\":5", "\"primary_snap_id\":6"));
 
     let message = refused(promote(&site, 1).await);
@@ -371,7 +371,7 @@ async fn a_promotion_whose_supervisor_was_killed_is_waited_for_and_judged_by_the
     let promoting = tokio::spawn(promote(&site, 1));
     running(&site).await;
 
-    kill(keeper(&site));
+    kill(supervisor(&site));
     site.write("rbd/data/go", "");
     let done = promoting.await.unwrap().unwrap();
 
@@ -386,7 +386,7 @@ async fn an_image_that_is_not_primary_after_supervisor_and_promotion_were_killed
     let promoting = tokio::spawn(promote(&site, 1));
     let pid = running(&site).await;
 
-    kill(keeper(&site));
+    kill(supervisor(&site));
     kill(pid);
     let message = permanent(promoting.await.unwrap());
 
@@ -603,7 +603,7 @@ async fn running(site: &Site) -> u32 {
     site.read("rbd/data/pid").trim().parse().unwrap()
 }
 
-fn keeper(site: &Site) -> u32 {
+fn supervisor(site: &Site) -> u32 {
     let started = fs::read_to_string(folder(site, 1).path().join("started")).unwrap();
     let started: serde_json::Value = serde_json::from_str(&started).unwrap();
     started["by"]["pid"].as_u64().unwrap().try_into().unwrap()

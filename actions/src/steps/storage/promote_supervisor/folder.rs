@@ -170,7 +170,7 @@ impl Folder {
         let started = self.read::<Started>("started")?;
         if self.is_locked()? {
             return Ok(State::Running(self.read("running")?.or(match started {
-                Some(Started::By(keeper)) => Some(keeper),
+                Some(Started::By(supervisor)) => Some(supervisor),
                 Some(Started::Closed) | None => None,
             })));
         }
@@ -181,10 +181,10 @@ impl Folder {
             None => State::Untouched,
             Some(Started::Closed) => State::Closed,
             // On a file system without locks the processes themselves are checked.
-            Some(Started::By(keeper)) if keeper.lives() => State::Running(Some(keeper)),
-            Some(Started::By(keeper)) => match self.read::<Process>("running")? {
+            Some(Started::By(supervisor)) if supervisor.lives() => State::Running(Some(supervisor)),
+            Some(Started::By(supervisor)) => match self.read::<Process>("running")? {
                 Some(promote) if promote.lives() => State::Running(Some(promote)),
-                _ => State::Died(keeper),
+                _ => State::Died(supervisor),
             },
         })
     }

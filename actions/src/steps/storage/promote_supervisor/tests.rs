@@ -54,8 +54,8 @@ pub(crate) fn script(path: &Path, text: &str) -> PathBuf {
 fn a_supervisor_writes_down_how_the_promote_ended() {
     let place = Place::new();
 
-    let mut keeper = place.keeper("echo promoted; echo librbd: some trouble >&2; exit 22", later());
-    assert!(keeper.wait().unwrap().success());
+    let mut supervisor = place.supervisor("echo promoted; echo librbd: some trouble >&2; exit 22", later());
+    assert!(supervisor.wait().unwrap().success());
 
     let last_words = "librbd: some trouble".into();
     assert_eq!(place.folder.state().unwrap(), State::Ended(Ended { ending: Ending::Exited { code: 22 }, last_words }));
@@ -65,7 +65,7 @@ fn a_supervisor_writes_down_how_the_promote_ended() {
 #[tokio::test]
 async fn while_the_promote_runs_the_folder_says_so_and_names_the_process() {
     let place = Place::new();
-    let mut keeper = place.keeper(HANG, later());
+    let mut supervisor = place.supervisor(HANG, later());
 
     let promote = place.running_promote().await;
 
@@ -73,7 +73,7 @@ async fn while_the_promote_runs_the_folder_says_so_and_names_the_process() {
     assert!(promote.lives());
     assert!(!Process { start_time: promote.start_time + 1, ..promote.clone() }.lives());
     place.kill(promote.pid);
-    keeper.wait().unwrap();
+    supervisor.wait().unwrap();
     let State::Ended(ended) = place.folder.state().unwrap() else { panic!("not ended") };
     assert_eq!(ended.ending, Ending::Killed { signal: 9 });
 }
@@ -81,11 +81,11 @@ async fn while_the_promote_runs_the_folder_says_so_and_names_the_process() {
 #[tokio::test]
 async fn a_promote_whose_supervisor_was_killed_still_counts_as_running_until_it_ends() {
     let place = Place::new();
-    let mut keeper = place.keeper(HANG, later());
+    let mut supervisor = place.supervisor(HANG, later());
     let promote = place.running_promote().await;
 
-    place.kill(keeper.id());
-    keeper.wait().unwrap();
+    place.kill(supervisor.id());
+    supervisor.wait().unwrap();
 
     assert_eq!(place.folder.state().unwrap(), State::Running(Some(promote.clone())));
     place.kill(promote.pid);
@@ -95,26 +95,26 @@ async fn a_promote_whose_supervisor_was_killed_still_counts_as_running_until_it_
 #[tokio::test]
 async fn a_supervisor_starts_its_own_session() {
     let place = Place::new();
-    let mut keeper = place.keeper(HANG, later());
+    let mut supervisor = place.supervisor(HANG, later());
     let promote = place.running_promote().await;
 
     let session = |pid: u32| rustix::process::getsid(Pid::from_raw(pid.try_into().unwrap())).unwrap();
 
-    assert_eq!(session(promote.pid).as_raw_nonzero().get(), i32::try_from(keeper.id()).unwrap());
+    assert_eq!(session(promote.pid).as_raw_nonzero().get(), i32::try_from(supervisor.id()).unwrap());
     place.kill(promote.pid);
-    keeper.wait().unwrap();
+    supervisor.wait().unwrap();
 }
 
 #[tokio::test]
 async fn a_second_supervisor_in_the_same_folder_is_refused_while_the_first_runs_and_after_it() {
     let place = Place::new();
-    let mut first = place.keeper(HANG, later());
+    let mut first = place.supervisor(HANG, later());
     let promote = place.running_promote().await;
 
-    let during = place.keeper(HANG, later()).wait().unwrap();
+    let during = place.supervisor(HANG, later()).wait().unwrap();
     place.kill(promote.pid);
     first.wait().unwrap();
-    let after = place.keeper(HANG, later()).wait().unwrap();
+    let after = place.supervisor(HANG, later()).wait().unwrap();
 
     assert_eq!((during.code(), after.code()), (Some(REFUSED.into()), Some(REFUSED.into())));
     assert_eq!(place.runs(), 1);
@@ -124,7 +124,7 @@ async fn a_second_supervisor_in_the_same_folder_is_refused_while_the_first_runs_
 fn a_supervisor_that_starts_after_its_permit_has_expired_runs_nothing() {
     let place = Place::new();
 
-    assert!(place.keeper(HANG, boot_ms()).wait().unwrap().success());
+    assert!(place.supervisor(HANG, boot_ms()).wait().unwrap().success());
 
     let State::Ended(ended) = place.folder.state().unwrap() else { panic!("not ended") };
     assert!(matches!(ended.ending, Ending::NotRun { again: true, .. }), "{ended}");
@@ -137,7 +137,7 @@ fn a_supervisor_that_comes_after_its_folder_was_closed_runs_nothing() {
     assert_eq!(place.folder.state().unwrap(), State::Untouched);
 
     assert!(place.folder.close().unwrap());
-    let late = place.keeper(HANG, later()).wait().unwrap();
+    let late = place.supervisor(HANG, later()).wait().unwrap();
 
     assert_eq!(late.code(), Some(REFUSED.into()));
     assert_eq!(place.folder.state().unwrap(), State::Closed);
@@ -147,7 +147,7 @@ fn a_supervisor_that_comes_after_its_folder_was_closed_runs_nothing() {
 #[test]
 fn a_folder_in_which_a_supervisor_has_started_cannot_be_closed() {
     let place = Place::new();
-    place.keeper("exit 0", later()).wait().unwrap();
+    place.supervisor("exit 0", later()).wait().unwrap();
 
     assert!(!place.folder.close().unwrap());
 
@@ -195,7 +195,7 @@ fn wrong_arguments_are_refused() {
         &["--dir", "d", "--start-before", "soon", "--", "rbd"],
     ];
     for args in wrong {
-        assert!(matches!(parse(args.iter().map(OsString::from)), Err(KeeperError::Usage(_))), "{args:?}");
+        assert!(matches!(parse(args.iter().map(OsString::from)), Err(SupervisorError::Usage(_))), "{args:?}");
     }
 }
 
@@ -220,7 +220,7 @@ impl Place {
     }
 
     /// A keeper that runs `script`, which first adds a line to `runs`.
-    fn keeper(&self, script: &str, start_before: u64) -> Child {
+    fn supervisor(&self, script: &str, start_before: u64) -> Child {
         let program = self.dir.path().join("understudy");
         let program = if program.exists() { program } else { super::tests::program(self.dir.path()) };
         Command::new(program)

@@ -17,7 +17,7 @@ use crate::k8s::call::try_write;
 use crate::rbd::quiesce_notes::REPLICAS;
 use crate::{Context, StepError};
 
-/// The note of the Deployment that has our [`KEEPS_OUT`]: `NAMESPACE/NAME`.
+/// The note of the Deployment that has our [`SKIP_LABEL`]: `NAMESPACE/NAME`.
 const KEPT: &str = "kept";
 
 /// While the Deployment has this label, with any value, Rook's operator does not change rbd-mirror. Without it each
@@ -25,7 +25,7 @@ const KEPT: &str = "kept";
 ///
 /// # Source
 /// Rook 1.13 and newer, `GetDaemonsToSkipReconcile`. Rook 1.12 ignores it.
-const KEEPS_OUT: &str = "ceph.rook.io/do-not-reconcile";
+const SKIP_LABEL: &str = "ceph.rook.io/do-not-reconcile";
 
 /// The value of our label: an existing label is not removed.
 const OURS: &str = "understudy";
@@ -177,13 +177,13 @@ async fn keep_operator_out(
     const NO_RIGHT: &str = " (if it is Rook's, its operator may start rbd-mirror again meanwhile: the right to get and patch this \
                             Deployment is missing)";
     let Some(labels) = labels(ctx, settings, deployment).await? else { return Ok(NO_RIGHT) };
-    if labels.get(OF_ROOK.0).is_none_or(|app| app != OF_ROOK.1) || labels.contains_key(KEEPS_OUT) {
+    if labels.get(OF_ROOK.0).is_none_or(|app| app != OF_ROOK.1) || labels.contains_key(SKIP_LABEL) {
         return Ok("");
     }
     let name = full_name(deployment);
     if ctx.noted_by(Step::Quiesce, KEPT).is_some_and(|kept| kept != name) {
         // There is only one note: the other Deployment's label would be forgotten.
-        let_operator_in(ctx, settings).await?;
+        remove_skip_label(ctx, settings).await?;
     }
     ctx.gate.note(KEPT, name).await?;
     Ok(if label(ctx, deployment, Some(OURS)).await? { "" } else { NO_RIGHT })
@@ -193,13 +193,13 @@ async fn keep_operator_out(
 ///
 /// # Errors
 /// [`StepError::Permanent`] with the command, if we lack the right.
-pub(crate) async fn let_operator_in(ctx: &Context, settings: &Rbd) -> Result<(), StepError> {
+pub(crate) async fn remove_skip_label(ctx: &Context, settings: &Rbd) -> Result<(), StepError> {
     let Some((namespace, name)) = ctx.noted_by(Step::Quiesce, KEPT).and_then(|name| name.split_once('/')) else {
         return Ok(());
     };
     let deployment = DeploymentRef { namespace: namespace.into(), name: name.into() };
     let is_done = match labels(ctx, settings, &deployment).await? {
-        Some(labels) if labels.get(KEEPS_OUT).is_none_or(|value| value != OURS) => true,
+        Some(labels) if labels.get(SKIP_LABEL).is_none_or(|value| value != OURS) => true,
         Some(_) => label(ctx, &deployment, None).await?,
         None => false,
     };
@@ -208,7 +208,7 @@ pub(crate) async fn let_operator_in(ctx: &Context, settings: &Rbd) -> Result<(),
     }
     Err(StepError::permanent(format!(
         "Deployment {namespace}/{name} still has the label that keeps Rook's operator from changing it, and the right to get and \
-         patch it is missing: run `kubectl -n {namespace} label deployment {name} {KEEPS_OUT}-` at {}, then skip this step",
+         patch it is missing: run `kubectl -n {namespace} label deployment {name} {SKIP_LABEL}-` at {}, then skip this step",
         ctx.standby_site()
     )))
 }
@@ -230,7 +230,7 @@ async fn labels(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> Re
 
 /// Sets or removes our label; false if we lack the right.
 async fn label(ctx: &Context, deployment: &DeploymentRef, value: Option<&str>) -> Result<bool, StepError> {
-    let patch = Patch::Merge(json!({ "metadata": { "labels": { KEEPS_OUT: value } } }));
+    let patch = Patch::Merge(json!({ "metadata": { "labels": { SKIP_LABEL: value } } }));
     let (api, params) = (deployments(ctx, deployment)?, PatchParams::default());
     match try_write(&*ctx.gate, api.patch(&deployment.name, &params, &patch)).await? {
         Ok(_) => Ok(true),

@@ -21,7 +21,7 @@ const BOTH: &[&str] = &["rbd/data", "rbd/db"];
 const DEPLOYMENT: &str = "quiesce: { deployment: { namespace: rook, name: mirror } }";
 
 /// Shorter limits for other clients and restarting daemons than in production.
-const OPEN: blocklist::Patience = blocklist::Patience {
+const OPEN: blocklist::Timeouts = blocklist::Timeouts {
     stranger: Duration::from_millis(300),
     all: Duration::from_millis(1500),
     pause: Duration::from_millis(10),
@@ -30,14 +30,14 @@ const OPEN: blocklist::Patience = blocklist::Patience {
 /// As long as a test may take.
 const LONG: Duration = Duration::from_secs(60);
 
-const SHORT: Patience = Patience {
-    copy: copying::Patience { all: LONG, stalled: LONG, pause: Duration::from_millis(1) },
+const SHORT: Timeouts = Timeouts {
+    copy: copying::Timeouts { all: LONG, stalled: LONG, pause: Duration::from_millis(1) },
     ends: LONG,
     open: OPEN,
 };
 
 /// A copy is not waited for.
-const AT_ONCE: Patience = Patience { copy: copying::Patience { all: Duration::ZERO, ..SHORT.copy }, ..SHORT };
+const AT_ONCE: Timeouts = Timeouts { copy: copying::Timeouts { all: Duration::ZERO, ..SHORT.copy }, ..SHORT };
 
 #[tokio::test]
 async fn the_mirror_daemon_is_refused_by_its_address_and_no_watcher_is_left() {
@@ -100,11 +100,11 @@ async fn a_stranger_that_goes_away_by_itself_was_a_client_that_had_died() {
     let site = Site::with(&["rbd/data"]);
     site.write("rbd/data/watchers", "10.0.0.2:0/9 4000\n");
     // Gone after some checks, as when Ceph forgets it.
-    let looks = r#"echo >> "$dir/looks"; [ $(wc -l < "$dir/looks") -lt 4 ] || : > "$dir/rbd/data/watchers""#;
-    site.break_call("status", looks);
-    let patience = Patience { open: blocklist::Patience { stranger: LONG, all: LONG, ..OPEN }, ..SHORT };
+    let poller = r#"echo >> "$dir/looks"; [ $(wc -l < "$dir/looks") -lt 4 ] || : > "$dir/rbd/data/watchers""#;
+    site.break_call("status", poller);
+    let timeouts = Timeouts { open: blocklist::Timeouts { stranger: LONG, all: LONG, ..OPEN }, ..SHORT };
 
-    run_with(&site.context(Step::Quiesce), &site.settings(""), patience).await.unwrap();
+    run_with(&site.context(Step::Quiesce), &site.settings(""), timeouts).await.unwrap();
 
     assert_eq!(site.calls("ceph"), [""; 0]);
 }
@@ -144,9 +144,9 @@ async fn a_cluster_that_does_not_answer_a_refusal_is_asked_again() {
         let site = Site::with(&["rbd/data"]);
         let once = format!("if ! [ -f \"$dir/silent\" ]; then touch \"$dir/silent\"; {silent}; fi");
         site.break_call("osd blocklist add", &once);
-        let patience = Patience { open: blocklist::Patience { all: LONG, ..OPEN }, ..SHORT };
+        let timeouts = Timeouts { open: blocklist::Timeouts { all: LONG, ..OPEN }, ..SHORT };
 
-        let done = run_with(&site.context(Step::Quiesce), &site.settings("timeout: 2s"), patience).await.unwrap();
+        let done = run_with(&site.context(Step::Quiesce), &site.settings("timeout: 2s"), timeouts).await.unwrap();
 
         assert_eq!(site.calls("ceph osd blocklist add").len(), 2, "{silent}");
         assert!(done.detail.ends_with("no watcher left"), "{}", done.detail);
@@ -405,9 +405,9 @@ async fn quiesce(site: &Site, more: &str) -> Result<StepDone, StepError> {
     run_with(&site.context(Step::Quiesce), &site.settings(more), SHORT).await
 }
 
-async fn quiesce_near_a_living_site(site: &Site, more: &str, patience: Patience) -> Result<StepDone, StepError> {
+async fn quiesce_near_a_living_site(site: &Site, more: &str, timeouts: Timeouts) -> Result<StepDone, StepError> {
     let ctx = site.context_with(Step::Quiesce, |order| order.other_storage_up = true);
-    run_with(&ctx, &site.settings(more), patience).await
+    run_with(&ctx, &site.settings(more), timeouts).await
 }
 
 /// What was noted of `rbd/data` and `rbd/db`, in order.

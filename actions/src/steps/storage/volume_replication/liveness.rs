@@ -1,7 +1,7 @@
 //! Checks by its Leases whether csi-addons runs at the standby site: a CSIAddonsNode reports `Connected` long after its
 //! sidecar has stopped.
 //!
-//! In: names of Leases. Out: alive, silent, or unknown. Start reading at [`life`].
+//! In: names of Leases. Out: alive, silent, or unknown. Start reading at [`liveness_of`].
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use k8s_openapi::api::coordination::v1::Lease;
 use kube::Api;
 
 use crate::StepError;
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::k8s::call::get;
-use crate::rbd::images::patiently;
+use crate::rbd::images::with_retries;
 
 /// The duration of csi-addons' Leases, unless they contain another one.
 const LASTS: Duration = Duration::from_secs(15);
@@ -22,7 +22,7 @@ const LATE: Duration = Duration::from_secs(3);
 
 /// Whether csi-addons would act on a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Life {
+pub(crate) enum Liveness {
     /// Every Lease is renewed.
     Alive,
     /// At least one is not.
@@ -33,29 +33,29 @@ pub(crate) enum Life {
 
 /// Checks every Lease. One that seems old is watched for its whole duration, because the clocks of two machines can not
 /// be compared.
-pub(crate) async fn life(client: &kube::Client, leases: &[String], site: &str) -> Life {
-    let mut worst = Life::Alive;
-    for life in join_all(leases.iter().map(|lease| one(client, lease, site))).await {
-        match (&worst, &life) {
-            (_, Life::Silent(_)) | (Life::Alive, Life::Unknown(_)) => worst = life,
+pub(crate) async fn liveness_of(client: &kube::Client, leases: &[String], site: &str) -> Liveness {
+    let mut worst = Liveness::Alive;
+    for liveness_of in join_all(leases.iter().map(|lease| one(client, lease, site))).await {
+        match (&worst, &liveness_of) {
+            (_, Liveness::Silent(_)) | (Liveness::Alive, Liveness::Unknown(_)) => worst = liveness_of,
             _ => {}
         }
     }
     worst
 }
 
-async fn one(client: &kube::Client, lease: &str, site: &str) -> Life {
+async fn one(client: &kube::Client, lease: &str, site: &str) -> Liveness {
     match silence(client, lease, site).await {
-        Ok(None) => Life::Alive,
-        Ok(Some(why)) => Life::Silent(why),
-        Err(error) => Life::Unknown(error.whole()),
+        Ok(None) => Liveness::Alive,
+        Ok(Some(why)) => Liveness::Silent(why),
+        Err(error) => Liveness::Unknown(error.whole()),
     }
 }
 
 async fn silence(client: &kube::Client, lease: &str, site: &str) -> Result<Option<String>, StepError> {
     let (namespace, name) = lease.split_once('/').unwrap_or(("default", lease));
     let leases: Api<Lease> = Api::namespaced(client.clone(), namespace);
-    let Some(first) = patiently(|| get(&leases, "Lease", name)).await? else {
+    let Some(first) = with_retries(|| get(&leases, "Lease", name)).await? else {
         let advice = "correct storage.volume_replication.leases, or run csi-addons with --leader-elect";
         return Ok(Some(format!("csi-addons has no Lease {lease} at {site}: {advice}")));
     };
@@ -63,8 +63,8 @@ async fn silence(client: &kube::Client, lease: &str, site: &str) -> Result<Optio
     if age(&first).is_some_and(|age| age <= lasts) {
         return Ok(None);
     }
-    let mut looks = Looks::within(lasts + LATE);
-    while looks.next().await {
+    let mut poller = Poller::within(lasts + LATE);
+    while poller.next().await {
         // A failed read says nothing new about an old Lease.
         let now = get(&leases, "Lease", name).await.ok().flatten();
         if now.is_some_and(|now| now.metadata.resource_version != first.metadata.resource_version) {

@@ -29,7 +29,7 @@ fn of_kind(kind: &str) -> ApiResource {
 
 /// What csi-addons reports about the current spec.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Word {
+pub(crate) enum ReportedState {
     /// Nothing. A promote in progress, one that hangs and a controller that is down look the same.
     Silent,
     /// The volume is primary. The object of a second primary reports this too.
@@ -84,7 +84,7 @@ impl Replication {
     }
 
     /// Whether it is being deleted: then csi-addons switches the replication off.
-    pub(crate) fn is_going(&self) -> bool {
+    pub(crate) fn is_deleted(&self) -> bool {
         self.text("/metadata/deletionTimestamp").is_some()
     }
 
@@ -108,20 +108,22 @@ impl Replication {
     /// What csi-addons reports about the current spec. For a volume that it reports as Primary it no longer updates
     /// `Completed`. So the generation of the whole status shows which spec it belongs to, and that of the condition
     /// only counts if an old release has nothing better.
-    pub(crate) fn word(&self) -> Word {
+    pub(crate) fn word(&self) -> ReportedState {
         let completed = self.condition("Completed");
         if self.is_of_an_earlier_spec() {
-            return Word::Silent;
+            return ReportedState::Silent;
         }
         let message = shortened(self.text("/status/message").unwrap_or_default());
         let Some(completed) = completed else {
-            return if message.is_empty() { Word::Silent } else { Word::Other(message) };
+            return if message.is_empty() { ReportedState::Silent } else { ReportedState::Other(message) };
         };
         let state = self.text("/status/state");
         match (completed["status"].as_str(), completed["reason"].as_str()) {
-            (Some("True"), Some("Promoted")) if state.is_none_or(|state| state == "Primary") => Word::Promoted,
-            (Some("False"), reason) => Word::Failed(self.cause(reason.unwrap_or("Completed is False"), message)),
-            _ => Word::Other(message),
+            (Some("True"), Some("Promoted")) if state.is_none_or(|state| state == "Primary") => ReportedState::Promoted,
+            (Some("False"), reason) => {
+                ReportedState::Failed(self.cause(reason.unwrap_or("Completed is False"), message))
+            }
+            _ => ReportedState::Other(message),
         }
     }
 
@@ -131,10 +133,10 @@ impl Replication {
         let is_secondary = self.text("/status/state") == Some("Secondary");
         let is_whole = self.condition("Degraded").is_some_and(|degraded| degraded["status"] == "False");
         match self.word() {
-            Word::Other(_) if is_secondary && is_whole => Demotion::Settled,
-            Word::Other(why) | Word::Failed(why) => Demotion::Open(why),
-            Word::Silent => Demotion::Open("csi-addons has not reported anything yet".into()),
-            Word::Promoted => Demotion::Open("it is primary".into()),
+            ReportedState::Other(_) if is_secondary && is_whole => Demotion::Settled,
+            ReportedState::Other(why) | ReportedState::Failed(why) => Demotion::Open(why),
+            ReportedState::Silent => Demotion::Open("csi-addons has not reported anything yet".into()),
+            ReportedState::Promoted => Demotion::Open("it is primary".into()),
         }
     }
 

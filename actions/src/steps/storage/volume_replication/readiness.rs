@@ -47,10 +47,10 @@ async fn look(
         // The daemon may lack the permission to read it, but csi-addons has it.
         Err(error) => warnings.push(error.whole()),
     }
-    match life(client, &settings.leases, site).await {
-        Life::Alive => {}
-        Life::Silent(why) => return Err(StepError::permanent(why)),
-        Life::Unknown(why) => warnings.push(format!("it is unknown whether csi-addons runs: {why}")),
+    match liveness_of(client, &settings.leases, site).await {
+        Liveness::Alive => {}
+        Liveness::Silent(why) => return Err(StepError::permanent(why)),
+        Liveness::Unknown(why) => warnings.push(format!("it is unknown whether csi-addons runs: {why}")),
     }
     let objects = collection(client, &resource(), Some(namespace));
     let objects = Watched::all(objects, format!("the VolumeReplications of namespace {namespace}")).list().await?.items;

@@ -22,7 +22,7 @@ pub(super) const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/csi-addo
 const IMAGE: &str = "rbd/data";
 
 /// So that no test waits.
-const SHORT: Patience = Patience {
+const SHORT: Timeouts = Timeouts {
     news: Duration::from_millis(600),
     failure: Duration::from_millis(600),
     lag: Duration::from_millis(600),
@@ -344,7 +344,7 @@ async fn a_retry_that_was_cut_short_leaves_no_automatic_resync_on_a_volume_that_
 #[tokio::test]
 async fn a_failure_that_heals_by_itself_is_waited_for() {
     let bench = Bench::with(|shelf, _| say(shelf, &failed(1, "connection refused")));
-    let (ctx, patient) = (bench.again(1).ctx, Patience { failure: Duration::from_secs(60), ..SHORT });
+    let (ctx, patient) = (bench.again(1).ctx, Timeouts { failure: Duration::from_secs(60), ..SHORT });
     let waiting = tokio::spawn(async move { run_with(&ctx, &of(&ctx), patient).await });
 
     until("it is told", || bench.shown("csi-addons tries again by itself: FailedToPromote: connection refused")).await;

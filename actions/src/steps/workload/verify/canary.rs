@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use understudy_clients::nexus::{Asset, NexusApi};
-use understudy_config::{Look, NexusLook};
+use understudy_config::{Look, NexusAspect};
 use understudy_core::{LossBound, bound_after};
 
 use crate::Context;
@@ -20,7 +20,7 @@ const USUAL_PERIOD: Duration = Duration::from_secs(30);
 const LONGEST_CANARY: u64 = 1024 * 1024;
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Survivors {
+pub(super) struct ReplicatedCanaries {
     /// When the newest complete one was written, by the clock of Nexus at the active site.
     pub(super) newest: Option<jiff::Timestamp>,
     /// How many newer ones are listed but have lost their content.
@@ -29,10 +29,10 @@ pub(super) struct Survivors {
 }
 
 /// Downloads canaries from the newest on, until one is complete and has its listed digest.
-pub(super) async fn newest_whole(api: &NexusApi, repository: &str, mut listed: Vec<Asset>) -> Survivors {
+pub(super) async fn newest_intact(api: &NexusApi, repository: &str, mut listed: Vec<Asset>) -> ReplicatedCanaries {
     listed.retain(|asset| !Nonce::is_one(&asset.path));
     listed.sort_by_key(|asset| std::cmp::Reverse(asset.last_modified));
-    let mut survivors = Survivors { listed: listed.len(), ..Survivors::default() };
+    let mut survivors = ReplicatedCanaries { listed: listed.len(), ..ReplicatedCanaries::default() };
     for asset in listed.into_iter().take(MOST_DOWNLOADS) {
         let found = api.download(&format!("{repository}/{}", asset.path), LONGEST_CANARY).await;
         if found.is_ok_and(|found| asset.checksum.sha256.as_ref().is_none_or(|listed| *listed == found.sha256)) {
@@ -45,8 +45,8 @@ pub(super) async fn newest_whole(api: &NexusApi, repository: &str, mut listed: V
 }
 
 /// The newest canary, compared with the reported loss.
-pub(super) fn in_words(survivors: &Survivors, ctx: &Context) -> String {
-    let Survivors { newest, broken, listed } = survivors;
+pub(super) fn describe(survivors: &ReplicatedCanaries, ctx: &Context) -> String {
+    let ReplicatedCanaries { newest, broken, listed } = survivors;
     let lost = if *broken > 0 { format!(", {broken} newer ones lost their content") } else { String::new() };
     let Some(newest) = newest else {
         return format!("no canary was replicated completely ({listed} listed)");
@@ -74,7 +74,7 @@ fn named(ctx: &Context) -> LossBound {
 
 /// How often a canary is written.
 fn period(ctx: &Context) -> Duration {
-    let canary = ctx.pair.probes.iter().find(|probe| probe.look == Look::Nexus(NexusLook::Canary));
+    let canary = ctx.pair.probes.iter().find(|probe| probe.look == Look::Nexus(NexusAspect::Canary));
     canary.map_or(USUAL_PERIOD, |probe| probe.period.0)
 }
 
@@ -131,14 +131,14 @@ mod tests {
     fn that_none_came_over_is_said() {
         let ctx = ctx(LossBound::AtMost(1), Some(1));
 
-        let words = in_words(&Survivors { listed: 3, broken: 3, newest: None }, &ctx);
+        let words = describe(&ReplicatedCanaries { listed: 3, broken: 3, newest: None }, &ctx);
 
         assert_eq!(words, "no canary was replicated completely (3 listed)");
     }
 
     fn said(written: i64, bound: LossBound, source: Option<i64>) -> String {
         let newest = Some(jiff::Timestamp::from_millisecond(written).unwrap());
-        in_words(&Survivors { newest, broken: 0, listed: 1 }, &ctx(bound, source))
+        describe(&ReplicatedCanaries { newest, broken: 0, listed: 1 }, &ctx(bound, source))
     }
 
     fn ctx(bound: LossBound, source_time_ms: Option<i64>) -> Context {

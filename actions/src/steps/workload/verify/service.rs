@@ -6,21 +6,21 @@ use secrecy::{ExposeSecret, SecretString};
 use tokio::time::Instant;
 use understudy_clients::http::{Answer, Endpoint, LONGEST_ANSWER, MOST_REDIRECTS, Reach, redirect, shares_login};
 use understudy_clients::text::{brief, chain};
-use understudy_config::{HttpLook, SecretRef};
+use understudy_config::{HttpProbe, SecretRef};
 
-use crate::context::poller::Looks;
+use crate::context::poller::Poller;
 use crate::{Context, Failed, StepError};
 
 /// Limit of one request.
 const CALL_WITHIN: Duration = Duration::from_secs(10);
 
 /// Repeats the request until the response is as configured, and describes it.
-pub(super) async fn answer(ctx: &Context, look: &HttpLook, deadline: Instant) -> Result<String, StepError> {
+pub(super) async fn answer(ctx: &Context, look: &HttpProbe, deadline: Instant) -> Result<String, StepError> {
     let what = || format!("failed to get {}", look.url.path());
     let endpoint = Endpoint::open(Reach::from(look), CALL_WITHIN).map_err(|error| error.of_read(what()))?;
     let password = look.password.as_ref().map(SecretRef::read).transpose();
     let password = password.map_err(|error| StepError::permanent(what()).because(error))?;
-    let mut looks = Looks::until(deadline);
+    let mut poller = Poller::until(deadline);
     loop {
         let trouble = match get(look, &endpoint, password.as_ref()).await {
             Ok(answer) => match refusal(look, &answer) {
@@ -30,7 +30,7 @@ pub(super) async fn answer(ctx: &Context, look: &HttpLook, deadline: Instant) ->
             Err(why) => why,
         };
         ctx.gate.progress(trouble.clone());
-        if !looks.next().await {
+        if !poller.next().await {
             return Err(StepError::transient(trouble));
         }
     }
@@ -38,7 +38,7 @@ pub(super) async fn answer(ctx: &Context, look: &HttpLook, deadline: Instant) ->
 }
 
 /// Follows redirects within the host: another name may lead to the other site.
-async fn get(look: &HttpLook, first: &Endpoint, password: Option<&SecretString>) -> Result<Answer, String> {
+async fn get(look: &HttpProbe, first: &Endpoint, password: Option<&SecretString>) -> Result<Answer, String> {
     let (mut url, mut later, mut redirects) = (look.url.clone(), None, 0);
     loop {
         let endpoint = later.as_ref().unwrap_or(first);
@@ -57,7 +57,7 @@ async fn get(look: &HttpLook, first: &Endpoint, password: Option<&SecretString>)
     }
 }
 
-fn refusal(look: &HttpLook, Answer { status, body, .. }: &Answer) -> Option<String> {
+fn refusal(look: &HttpProbe, Answer { status, body, .. }: &Answer) -> Option<String> {
     let fits = if look.expect.is_empty() { status.is_success() } else { look.expect.contains(&status.as_u16()) };
     if !fits {
         return Some(format!("it answered {status}"));

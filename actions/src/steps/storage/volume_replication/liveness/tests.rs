@@ -12,7 +12,7 @@ const LEASE: &str = "csi-addons-system/manager";
 async fn a_lease_that_was_just_renewed_shows_at_the_first_read_that_csi_addons_runs() {
     let (client, asked) = server(|_| Reply::ok(lease(SignedDuration::from_secs(-3), 1)));
 
-    assert_eq!(life(&client, &[LEASE.into()], "sh").await, Life::Alive);
+    assert_eq!(liveness_of(&client, &[LEASE.into()], "sh").await, Liveness::Alive);
     assert_eq!(asked.all().len(), 1);
 }
 
@@ -20,7 +20,7 @@ async fn a_lease_that_was_just_renewed_shows_at_the_first_read_that_csi_addons_r
 async fn a_lease_that_is_not_renewed_for_as_long_as_it_lasts_is_silence() {
     let (client, asked) = server(|_| Reply::ok(lease(SignedDuration::from_secs(-40), 1)));
 
-    let Life::Silent(why) = life(&client, &[LEASE.into()], "sh").await else { panic!("it is silent") };
+    let Liveness::Silent(why) = liveness_of(&client, &[LEASE.into()], "sh").await else { panic!("it is silent") };
 
     assert_eq!(
         why,
@@ -39,30 +39,30 @@ async fn reads_that_fail_do_not_excuse_a_silent_one() {
             false => Reply::ok(lease(SignedDuration::from_secs(-40), 1)),
         });
 
-        let seen = life(&client, &[LEASE.into()], "sh").await;
+        let seen = liveness_of(&client, &[LEASE.into()], "sh").await;
 
-        assert!(matches!(seen, Life::Silent(_)), "{fails:?}: {seen:?}");
+        assert!(matches!(seen, Liveness::Silent(_)), "{fails:?}: {seen:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_clock_difference_does_not_make_a_running_csi_addons_look_silent() {
     for skew in [SignedDuration::from_mins(-10), SignedDuration::from_mins(10)] {
-        let looks = AtomicU32::new(0);
-        let (client, _) = server(move |_| Reply::ok(lease(skew, looks.fetch_add(1, Ordering::Relaxed) / 4)));
+        let poller = AtomicU32::new(0);
+        let (client, _) = server(move |_| Reply::ok(lease(skew, poller.fetch_add(1, Ordering::Relaxed) / 4)));
 
-        assert_eq!(life(&client, &[LEASE.into()], "sh").await, Life::Alive, "{skew}");
+        assert_eq!(liveness_of(&client, &[LEASE.into()], "sh").await, Liveness::Alive, "{skew}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn no_lease_is_silence_and_one_that_cannot_be_read_is_not_known() {
     let (client, _) = server(|_| Reply::absent("manager"));
-    let Life::Silent(why) = life(&client, &[LEASE.into()], "sh").await else { panic!("it is silent") };
+    let Liveness::Silent(why) = liveness_of(&client, &[LEASE.into()], "sh").await else { panic!("it is silent") };
     assert!(why.contains("has no Lease csi-addons-system/manager") && why.contains("--leader-elect"), "{why}");
 
     let (client, _) = server(|_| Reply::status(403, "Forbidden", "not yours", json!({})));
-    let Life::Unknown(why) = life(&client, &[LEASE.into()], "sh").await else { panic!("it is not known") };
+    let Liveness::Unknown(why) = liveness_of(&client, &[LEASE.into()], "sh").await else { panic!("it is not known") };
     assert!(why.contains("not yours"), "{why}");
 }
 
@@ -73,9 +73,9 @@ async fn one_silent_lease_among_several_is_silence() {
         false => Reply::absent("sidecar"),
     });
 
-    let seen = life(&client, &[LEASE.into(), "rook-ceph/sidecar".into()], "sh").await;
+    let seen = liveness_of(&client, &[LEASE.into(), "rook-ceph/sidecar".into()], "sh").await;
 
-    assert!(matches!(seen, Life::Silent(why) if why.contains("rook-ceph/sidecar")));
+    assert!(matches!(seen, Liveness::Silent(why) if why.contains("rook-ceph/sidecar")));
 }
 
 fn lease(renewed: SignedDuration, version: u32) -> Value {

@@ -19,8 +19,8 @@ fn a_promoted_object_is_recognized_in_every_release() {
         recorded!("90-csiaddons-0.14-primary"),
         recorded!("91-csiaddons-0.14-forced"),
     ] {
-        assert_eq!(object.word(), Word::Promoted, "{}", object.0);
-        assert!(object.asks_for_primary() && !object.is_auto_resync() && !object.is_going());
+        assert_eq!(object.word(), ReportedState::Promoted, "{}", object.0);
+        assert!(object.asks_for_primary() && !object.is_auto_resync() && !object.is_deleted());
     }
 }
 
@@ -34,18 +34,18 @@ fn an_old_release_without_generations_and_state_is_understood_too() {
         condition.as_object_mut().unwrap().remove("observedGeneration");
     }
 
-    assert_eq!(object.word(), Word::Promoted);
+    assert_eq!(object.word(), ReportedState::Promoted);
 }
 
 #[test]
 fn what_was_said_of_an_earlier_spec_is_no_word_to_this_one() {
     let mut object = recorded!("01-primary-promoted-no-sync-yet");
     object.0["metadata"]["generation"] = json!(2);
-    assert_eq!(object.word(), Word::Silent);
+    assert_eq!(object.word(), ReportedState::Silent);
 
     // If the status as a whole has no generation, that of the condition counts.
     object.0["status"].as_object_mut().unwrap().remove("observedGeneration");
-    assert_eq!(object.word(), Word::Silent);
+    assert_eq!(object.word(), ReportedState::Silent);
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn a_change_that_csi_addons_has_seen_while_the_volume_was_primary_leaves_it_prom
     object.0["metadata"]["generation"] = json!(3);
     object.0["status"]["observedGeneration"] = json!(3);
 
-    assert_eq!(object.word(), Word::Promoted);
+    assert_eq!(object.word(), ReportedState::Promoted);
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn an_object_that_calls_another_state_promoted_is_none() {
     let mut object = recorded!("01-primary-promoted-no-sync-yet");
     object.0["status"]["state"] = json!("Unknown");
 
-    assert_eq!(object.word(), Word::Other("volume is marked primary".into()));
+    assert_eq!(object.word(), ReportedState::Other("volume is marked primary".into()));
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn a_hanging_promote_a_missing_driver_and_an_object_that_is_not_accepted_are_all
     for object in
         [recorded!("31-unplanned-midsync-hanging"), recorded!("70-error-bad-driver"), recorded!("70-error-otherowner")]
     {
-        assert_eq!(object.word(), Word::Silent);
+        assert_eq!(object.word(), ReportedState::Silent);
     }
 }
 
@@ -82,7 +82,7 @@ fn a_standby_says_how_it_is_doing() {
         (recorded!("46-failback-A-ready"), "volume is marked secondary"),
         (recorded!("49-resync-state-waiting"), "volume is degraded"),
     ] {
-        assert_eq!(object.word(), Word::Other(message.into()));
+        assert_eq!(object.word(), ReportedState::Other(message.into()));
         assert!(!object.asks_for_primary());
     }
 }
@@ -125,7 +125,7 @@ fn a_failure_comes_with_the_code_of_the_call_and_the_text() {
              connect: connection refused\"",
         ),
     ] {
-        assert_eq!(object.word(), Word::Failed(failure.into()));
+        assert_eq!(object.word(), ReportedState::Failed(failure.into()));
         assert!(!hangs(failure));
     }
 }
@@ -133,7 +133,7 @@ fn a_failure_comes_with_the_code_of_the_call_and_the_text() {
 #[test]
 fn a_call_that_was_killed_or_turned_away_by_one_that_hangs_may_go_on() {
     for object in [recorded!("32-unplanned-midsync-first-timeout"), recorded!("63-own-ceph-frozen-B")] {
-        let Word::Failed(why) = object.word() else { panic!("{:?}", object.word()) };
+        let ReportedState::Failed(why) = object.word() else { panic!("{:?}", object.word()) };
         assert!(hangs(&why), "{why}");
     }
 }

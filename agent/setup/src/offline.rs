@@ -5,9 +5,9 @@
 use anyhow::{Result, bail};
 
 use crate::ask::Person;
-use crate::route::Offered;
+use crate::route::RouteOptions;
 use crate::settings::Settings;
-use crate::{Made, Wanted, ask, exports_key, leave_endpoint, write};
+use crate::{Output, Wanted, exports_key, leave_endpoint, prompt, write};
 
 /// Writes settings without a volume, which `understudy check` then asks for.
 ///
@@ -15,7 +15,7 @@ use crate::{Made, Wanted, ask, exports_key, leave_endpoint, write};
 ///
 /// # Errors
 /// If `--nexus` is not given, or files cannot be written.
-pub async fn set_up(mut wanted: Wanted, person: &Person, why: &anyhow::Error, say: &dyn Fn(&str)) -> Result<Made> {
+pub async fn set_up(mut wanted: Wanted, prompter: &Person, why: &anyhow::Error, say: &dyn Fn(&str)) -> Result<Output> {
     let there = wanted.active.name.clone();
     say(&format!("{there} is out of reach: {why:#}"));
     let known =
@@ -25,11 +25,11 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, why: &anyhow::Error, sa
     }
     let resource = match wanted.nexus.take() {
         Some(name) => Some(name),
-        None => person.text("Which Nexus does it have? NAMESPACE/NAME of its resource or workload")?,
+        None => prompter.text("Which Nexus does it have? NAMESPACE/NAME of its resource or workload")?,
     };
     let url = match wanted.url.take() {
         Some(url) => Some(url),
-        None => person.text("What do users call it? Its URL")?.map(|url| url.parse()).transpose()?,
+        None => prompter.text("What do users call it? Its URL")?.map(|url| url.parse()).transpose()?,
     };
     let (Some(resource), Some(url)) = (resource, url) else {
         bail!(
@@ -41,8 +41,8 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, why: &anyhow::Error, sa
          docs/by-hand.md"
     )];
     let host = url.host_str().unwrap_or_default().to_owned();
-    let offered = Offered { new_endpoint: resource.replace('/', "/understudy-"), ..Offered::default() };
-    let route = ask(&mut wanted, &host, &offered, person, &mut missing, say).await?;
+    let offered = RouteOptions { new_endpoint: resource.replace('/', "/understudy-"), ..RouteOptions::default() };
+    let route = ask(&mut wanted, &host, &offered, prompter, &mut missing, say).await?;
     let settings = wanted.settings(resource, url, &route);
     let folders = wanted.folders()?;
     exports_key(&folders)?;
@@ -50,7 +50,7 @@ pub async fn set_up(mut wanted: Wanted, person: &Person, why: &anyhow::Error, sa
         write(folder, &Settings { here: access.name.clone(), ..settings.clone() }, &wanted, route.key.as_ref(), say)?;
     }
     leave_endpoint(&route, &wanted)?;
-    Ok(Made { settings: folders[1].path.join("understudy.yaml"), missing })
+    Ok(Output { settings: folders[1].path.join("understudy.yaml"), missing })
 }
 
 #[cfg(test)]

@@ -12,27 +12,27 @@ use anyhow::{Context as _, Result};
 use crate::ceph::{CLIENT, RIGHTS};
 use crate::cluster::name_of;
 use crate::folder::Folder;
-use crate::rights::{self, Account};
+use crate::rbac::{self, Account};
 use crate::sites::Site;
 use crate::workload::Workload;
 
 /// The accounts of one site.
-struct OfSite<'s> {
+struct SiteAccounts<'s> {
     site: &'s Site,
     own: Account,
     other: Account,
 }
 
 /// The accounts of both sites.
-pub struct Accounts<'s>(Vec<OfSite<'s>>);
+pub struct Accounts<'s>(Vec<SiteAccounts<'s>>);
 
 impl<'s> Accounts<'s> {
     /// # Errors
     /// If the shipped manifests can not be read.
     pub fn of(sites: &[&'s Site], workload: &Workload) -> Result<Self> {
         let of_site = |site: &&'s Site| {
-            let (own, other) = (rights::own(workload, &site.namespaces)?, rights::other(workload, &site.namespaces)?);
-            Ok(OfSite { site, own, other })
+            let (own, other) = (rbac::own(workload, &site.namespaces)?, rbac::other(workload, &site.namespaces)?);
+            Ok(SiteAccounts { site, own, other })
         };
         Ok(Self(sites.iter().map(of_site).collect::<Result<_>>()?))
     }
@@ -41,19 +41,19 @@ impl<'s> Accounts<'s> {
     ///
     /// - `endpoints`: the DNSEndpoints that it switches, as `NAMESPACE/NAME`, at the site `standby`.
     pub fn allow_route(&mut self, standby: &str, endpoints: &BTreeSet<&str>) {
-        for OfSite { site, own, other } in &mut self.0 {
+        for SiteAccounts { site, own, other } in &mut self.0 {
             if !site.external_dns.is_empty() {
-                other.objects.extend(rights::to_find_external_dns(other.subject()));
+                other.objects.extend(rbac::to_find_external_dns(other.subject()));
             }
             for object in endpoints.iter().filter(|_| site.name == standby) {
-                other.objects.extend(rights::of_dns_endpoint(object, &[own.subject(), other.subject()]));
+                other.objects.extend(rbac::of_dns_endpoint(object, &[own.subject(), other.subject()]));
             }
         }
     }
 
     /// Lists what would be created, for the confirmation prompt.
     pub fn lines(&self) -> Vec<String> {
-        let of_site = |one: &OfSite<'_>| {
+        let of_site = |one: &SiteAccounts<'_>| {
             let objects = one.own.objects.len() + one.other.objects.len();
             let ceph = if one.site.ceph.is_some() { format!(", and {CLIENT} in Ceph") } else { String::new() };
             format!("to make      at {}: 2 service accounts with their rights ({objects} objects){ceph}", one.site.name)
@@ -66,7 +66,7 @@ impl<'s> Accounts<'s> {
     /// # Errors
     /// If a site refuses.
     pub async fn make(&self, say: &dyn Fn(&str)) -> Result<()> {
-        for OfSite { site, own, other } in &self.0 {
+        for SiteAccounts { site, own, other } in &self.0 {
             for object in own.objects.iter().chain(&other.objects) {
                 let made = site.cluster.apply(object).await;
                 made.with_context(|| format!("{} could not be made at {}", name_of(object), site.name))?;
@@ -115,7 +115,7 @@ impl<'s> Accounts<'s> {
     /// If they can not be written.
     pub fn leave(&self, directory: &Path) -> Result<()> {
         let folder = Folder::make(directory.join("apply"))?;
-        for OfSite { site, own, other } in &self.0 {
+        for SiteAccounts { site, own, other } in &self.0 {
             let texts = own.objects.iter().chain(&other.objects).map(serde_saphyr::to_string);
             folder.renew(&format!("{}.yaml", site.name), &texts.collect::<Result<Vec<_>, _>>()?.join("---\n"))?;
         }
