@@ -74,7 +74,8 @@ impl PairContext<'_> {
     pub(super) fn announce(&mut self, alert: &Alert) {
         let kind = match alert.kind {
             AlertKind::Outage if self.serving_site() == Site::Local => PageKind::StandbyDown,
-            AlertKind::Outage if !self.is_only_watched() && !self.is_remote_down() => PageKind::ServiceDown,
+            // A site that flaps starts no hold-down, even at a moment in which all its probes are Down.
+            AlertKind::Outage if !self.is_only_watched() && self.watch.hold.is_none() => PageKind::ServiceDown,
             kind => kind.as_page(),
         };
         self.notify(Notice::Page { kind, message: alert.full_text() });
