@@ -7,9 +7,9 @@
 //! step      takes an event, gives commands                      view   the state as people read it
 //! pair      one pair: its parts, side by side
 //! decide    whether a run may start: gates, questions, orders; the open alerts
-//! run       the plans, and what moves any run forward
+//! run       moves any run forward, by its plan
 //! detect    from readings to a verdict
-//! model     the types that all of these share
+//! model     the types that all of these share, the table of steps, the plans
 //! ```
 //!
 //! Calls run downwards only. Start reading at [`step()`].
@@ -27,6 +27,5 @@ mod view;
 pub use decide::{DrillObstacle, DrillState, DrillStatus};
 pub use detect::{DomainState, MIN_ROUNDS};
 pub use model::*;
-pub use run::{Guard, Part, Row, possible_steps};
 pub use step::{State, resume, step};
 pub use view::*;

@@ -62,7 +62,7 @@ impl DecisionState {
     fn is_suspected(&self, pair: &PairContext<'_>) -> bool {
         let wanted = pair.rules.plan.clone.as_ref().is_some_and(|clone| clone.prepare);
         let hold = pair.watch.hold.filter(|hold| !hold.alive && self.denied != Some(hold.since));
-        wanted && hold.is_some() && pair.way() == RunKind::Takeover
+        wanted && hold.is_some() && pair.way().is_takeover()
     }
 
     /// Why nobody needs what is prepared, if so. A hold-down that was broken may begin again at once.

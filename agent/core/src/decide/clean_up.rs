@@ -4,7 +4,7 @@
 //! at [`PairContext::yield_to_outage`].
 
 use crate::detect::PairContext;
-use crate::model::{BY_OUTAGE, Ending, PageKind, Phase, Record, Role, Run, RunKind, Site, Step, StepStatus, Verdict};
+use crate::model::{BY_OUTAGE, Ending, PageKind, Phase, Record, Role, Run, Site, Step, StepStatus, Verdict};
 use crate::run::RunState;
 
 impl PairContext<'_> {
@@ -17,7 +17,7 @@ impl PairContext<'_> {
         let why = format!("{} is down", self.site(Site::Remote));
         match run.phase {
             Phase::BringingBack { .. } => self.skip_undo(why),
-            Phase::Forward if run.kind == RunKind::Switchover && !run.is_over(Step::LastPoint) => {
+            Phase::Forward if !run.is_over(Step::LastPoint) => {
                 memory.stop(self, &why)
             }
             Phase::Forward if run.kind.is_return() && self.durable.role == Role::AtRemote && is_held_up(run) => {

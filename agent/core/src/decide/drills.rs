@@ -134,7 +134,7 @@ impl PairContext<'_> {
         let clone = self.rules.plan.clone.as_ref().filter(|_| self.durable.point.is_some())?;
         let (policy, drills) = (clone.drills, &self.durable.drills);
         let regular = clone.drill_every.and_then(|every| {
-            let run = self.durable.run.as_ref().filter(|run| run.kind == RunKind::Drill);
+            let run = self.durable.run.as_ref().filter(|run| run.kind.is_drill());
             let last = [run.map(|run| run.started.wall_ms), self.durable.drill.map(|drill| drill.at_wall_ms)];
             match last.into_iter().flatten().map(|at| self.after(at, every)).max() {
                 None if policy.defer_first => drills.first_point_wall_ms.map(|at| self.after(at, every)),
@@ -199,7 +199,7 @@ impl PairContext<'_> {
             return None;
         }
         let drills = &self.durable.drills;
-        let open = self.durable.open_run().filter(|run| run.kind == RunKind::Drill);
+        let open = self.durable.open_run().filter(|run| run.kind.is_drill());
         let obstacle = self.drill_obstacle();
         let failure = open.and_then(DrillFailure::of).or_else(|| drills.failure.clone()).filter(|_| obstacle.is_none());
         let drill = format!("`understudy drill {} --wait`", self.rules.name);

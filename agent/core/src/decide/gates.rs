@@ -124,7 +124,7 @@ impl PairContext<'_> {
 
     /// A promote in a clone's place has another price, so that the policy does not choose it by itself (X4).
     fn way_gate<T: GateAnswer>(&self) -> T {
-        let cloned = self.way() == RunKind::Takeover;
+        let cloned = self.way().is_takeover();
         T::of(Gate::Approval, cloned, || match cloned {
             true => "the policy allows a takeover on a clone".into(),
             false => "there is no clone to take over on: a promote needs an operator's yes".into(),

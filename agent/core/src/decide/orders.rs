@@ -329,12 +329,12 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
     let kind = run.kind;
     if !run.is_beyond_return() {
         memory.stop(pair, &format!("abandoned by {by}: {reason}"));
-        return Ok(match kind {
-            RunKind::Failover => format!(
+        return Ok(match kind.is_failover() {
+            true => format!(
                 "abandoned before the promotion: the mirror is brought back, and {} remains the active site",
                 pair.site(Site::Remote)
             ),
-            _ => "abandoned: what it made is taken away, and the active site remains".into(),
+            false => "abandoned: what it made is taken away, and the active site remains".into(),
         });
     }
     let ending = Ending::Abandoned { by: by.into(), reason: reason.clone() };

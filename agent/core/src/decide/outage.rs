@@ -159,7 +159,7 @@ impl PairContext<'_> {
 }
 
 fn is_planned_move(run: &Run) -> bool {
-    run.kind.is_switchover() || run.kind.is_return()
+    run.plan().planned
 }
 
 /// What to change if the service works and the probe is set up wrongly.

@@ -138,7 +138,7 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
     let since = pair.watch.hold.map_or(now, |hold| hold.since);
     let epoch = pair.durable.epoch + 1;
     let mut notes = pair.durable.inherited_notes(kind);
-    if kind == RunKind::Takeover {
+    if kind.is_takeover() {
         notes.extend(pair.damaged_point().map(|point| (OLDER_THAN.to_owned(), point.clone())));
     }
     Run {

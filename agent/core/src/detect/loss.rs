@@ -4,14 +4,14 @@
 
 use super::context::PairContext;
 use crate::model::{
-    ImageFacts, ImagePoint, LossBound, LossTerms, RunKind, Site, UNTOLD_MS, bound_after, consistency_point, loss_bound,
+    ImageFacts, ImagePoint, LossBound, LossTerms, Site, UNTOLD_MS, bound_after, consistency_point, loss_bound,
     millis, signed, skew_ms,
 };
 
 impl PairContext<'_> {
     /// What a takeover would leave now.
     pub fn points(&self) -> Vec<ImagePoint> {
-        if self.way() == RunKind::Takeover {
+        if self.way().is_takeover() {
             return self.cloned_points();
         }
         let (times, promoted) = (&self.durable.times, &self.durable.promoted);
@@ -32,7 +32,7 @@ impl PairContext<'_> {
         let end_wall_ms = self.served_until().unwrap_or(self.now.wall_ms);
         // A recovery point was synced first.
         let writeback_ms =
-            if self.way() == RunKind::Takeover { UNTOLD_MS } else { millis(self.rules.writeback_window) };
+            if self.way().is_takeover() { UNTOLD_MS } else { millis(self.rules.writeback_window) };
         let (now_wall_ms, clock_error_ms) = (self.now.wall_ms, self.durable.clock_error_ms);
         loss_bound(&points, LossTerms { end_wall_ms, now_wall_ms, clock_error_ms, writeback_ms })
     }

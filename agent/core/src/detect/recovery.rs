@@ -24,7 +24,7 @@ impl PairContext<'_> {
     /// The last run of this outage that has tried a clone in vain.
     fn tried_clone(&self) -> Option<&Run> {
         let since = self.watch.hold?.since.wall_ms;
-        let run = self.durable.run.as_ref().filter(|run| run.kind == RunKind::Takeover && run.has_ended());
+        let run = self.durable.run.as_ref().filter(|run| run.kind.is_takeover() && run.has_ended());
         run.filter(|run| run.evidence.down_since_wall_ms == since)
     }
 

@@ -42,7 +42,7 @@ impl PairContext<'_> {
         };
         let is_refenced = |run: &Run| run.is_done(Step::Refence) && run.warnings().next().is_none();
         let read_only =
-            |run: &Run| run.kind != RunKind::Failover && run.fence_confirmed().is_some() || is_refenced(run);
+            |run: &Run| !run.kind.is_failover() && run.fence_confirmed().is_some() || is_refenced(run);
         if self.rules.plan.purpose == Purpose::Route {
             let (here, pair) = (self.site(Site::Local), &self.rules.name);
             let message = format!("{seen}. Users are still led to {here}: `understudy return {pair}` leads them back");

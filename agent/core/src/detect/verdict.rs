@@ -131,7 +131,7 @@ impl PairContext<'_> {
 
 /// What an operator moves is read-only for a while, and stops where it has moved away from.
 fn is_planned(run: &Run) -> bool {
-    run.kind.is_switchover() || run.kind.is_return()
+    run.plan().planned
 }
 
 /// The verdict on the remote site while it is the active one. `complete` = the hold-down is over and nothing vetoes.

@@ -13,6 +13,7 @@ use super::kind::RunKind;
 use super::loss::{LossBound, LossTerms, loss_bound, skew_ms};
 use super::mirror::{ImageFacts, consistency_point};
 use super::names::ImageName;
+use super::plan::DataEffect;
 use super::record::Record;
 use super::result::{Failure, FenceOutcome, Finding, StepResult};
 use super::role::Role;
@@ -221,23 +222,17 @@ impl DurablePair {
     /// A run that takes nothing over has succeeded.
     fn end_planned(&mut self, at: Now) {
         let Some(run) = &self.run else { return };
-        match run.kind {
-            RunKind::Drill => {
+        match run.plan().data {
+            _ if run.kind.is_return() => (self.role, self.role_untold) = (Role::AtRemote, true),
+            DataEffect::TrialClone => {
                 let ready_after_ms = run.ready_at().map_or(0, |ready| millis(ready.since(run.started.boot_ms)));
                 self.drill = Some(Drill { at_wall_ms: at.wall_ms, ready_after_ms });
             }
-            RunKind::Return | RunKind::ReturnByPromote => (self.role, self.role_untold) = (Role::AtRemote, true),
             // What was known of another image says nothing of this one.
-            RunKind::Reprotect => self.point = None,
+            DataEffect::NewMirror => self.point = None,
             // It has found the service on a clone here.
-            RunKind::Stay if self.role != Role::AtLocal => (self.role, self.role_untold) = (Role::AtLocal, true),
-            RunKind::Stay
-            | RunKind::Inspect
-            | RunKind::Failover
-            | RunKind::Takeover
-            | RunKind::Switchover
-            | RunKind::SwitchoverByPromote
-            | RunKind::Reroute => {}
+            DataEffect::Flatten if self.role != Role::AtLocal => (self.role, self.role_untold) = (Role::AtLocal, true),
+            _ => {}
         }
     }
 
@@ -253,7 +248,7 @@ impl DurablePair {
     /// What a run that begins now has to know of earlier ones.
     pub(crate) fn inherited_notes(&self, kind: RunKind) -> BTreeMap<String, String> {
         // Where the service runs on a clone, the run that has made it says what is to be taken back, or kept.
-        if let (RunKind::Return | RunKind::Stay, Some(run)) = (kind, &self.run) {
+        if let Some(run) = self.run.as_ref().filter(|_| kind.continues_on_clone()) {
             let of_either = |key: &str| ["clone/", "fence/", "hand-over/frozen"].iter().any(|one| key.starts_with(one));
             let notes = run.notes.iter().filter(|(key, _)| of_either(key));
             return notes.map(|(key, value)| (key.clone(), value.clone())).collect();
@@ -400,14 +395,13 @@ impl DurablePair {
     #[must_use]
     pub fn runs_on_a_clone(&self) -> bool {
         let succeeded = |run: &Run| matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. });
-        let on_clone = |run: &Run| match run.kind {
+        let on_clone = |run: &Run| match run.plan().data {
             // After one that was cancelled, somebody else has moved the service here.
-            RunKind::Takeover | RunKind::Switchover => succeeded(run),
-            RunKind::Return => !(succeeded(run) && run.is_done(Step::Discard)),
+            DataEffect::Clone => succeeded(run),
+            DataEffect::CopyBack => !(succeeded(run) && run.is_done(Step::Discard)),
             // Once it has succeeded the clone is a volume like any other.
-            RunKind::Stay => !succeeded(run),
-            RunKind::Failover | RunKind::Drill | RunKind::Reprotect | RunKind::Reroute => false,
-            RunKind::SwitchoverByPromote | RunKind::ReturnByPromote | RunKind::Inspect => false,
+            DataEffect::Flatten => !succeeded(run),
+            _ => false,
         };
         self.role == Role::AtLocal && self.run.as_ref().is_some_and(on_clone)
     }
@@ -417,10 +411,10 @@ impl DurablePair {
     pub fn may_run_on_a_clone(&self) -> bool {
         let Some(run) = &self.run else { return true };
         let succeeded = matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. });
-        match run.kind {
+        match run.plan().data {
             _ if self.runs_on_a_clone() => true,
-            RunKind::Takeover | RunKind::Switchover | RunKind::Failover => self.half_way.is_some(),
-            RunKind::Return | RunKind::Stay => !succeeded && !run.is_beyond_return(),
+            DataEffect::Clone | DataEffect::ForcedPromote => self.half_way.is_some(),
+            DataEffect::CopyBack | DataEffect::Flatten => !succeeded && !run.is_beyond_return(),
             _ => false,
         }
     }
@@ -442,10 +436,10 @@ impl Drills {
                 self.first_point_wall_ms.get_or_insert(at.wall_ms);
             }
             (Record::Exported { version, .. }, _) => self.use_version(version, at),
-            (Record::RunStarted { run, .. }, _) if run.kind == RunKind::Drill => {
+            (Record::RunStarted { run, .. }, _) if run.kind.is_drill() => {
                 self.changes.iter_mut().for_each(|changes| changes.tried = true);
             }
-            (Record::RunEnded { ending, .. }, Some(run)) if run.kind == RunKind::Drill => self.end(run, ending, at),
+            (Record::RunEnded { ending, .. }, Some(run)) if run.kind.is_drill() => self.end(run, ending, at),
             _ => {}
         }
     }

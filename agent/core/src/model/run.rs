@@ -11,6 +11,7 @@ use super::kind::RunKind;
 use super::loss::LossBound;
 use super::mirror::ImagePoint;
 use super::names::{ImageName, RequestId, RunId};
+use super::plan::Plan;
 use super::result::FenceOutcome;
 use super::step::Step;
 use super::time::Now;
@@ -124,6 +125,12 @@ fn any_skew() -> u64 {
 }
 
 impl Run {
+    /// The plan of its kind.
+    #[must_use]
+    pub fn plan(&self) -> &'static Plan {
+        self.kind.plan()
+    }
+
     /// The entry of `step`, if the plan has it.
     #[must_use]
     pub fn entry(&self, step: Step) -> Option<&StepEntry> {

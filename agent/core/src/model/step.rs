@@ -1,161 +1,272 @@
-//! The steps that a run can have.
+//! The steps that a run can have: one table with the facts of each. `plan.rs` says in which runs and in which order they come.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// One node of the plan's graph.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Step {
-    /// Demands new readings before anything is written. Done by the core itself.
+/// What holds for a step in every run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StepSpec {
+    /// What users type and the journal stores.
+    pub name: &'static str,
+    /// What it does, in a few words.
+    pub title: &'static str,
+    /// The same in Chinese.
+    pub title_zh: &'static str,
+    /// What it does, in a sentence.
+    pub summary: &'static str,
+    /// What it may touch.
+    pub effect: StepEffect,
+    /// When it is overdue.
+    pub limit: StepLimit,
+    /// How long it usually takes. This is only shown.
+    pub typical: TypicalTime,
+    /// Whether it reads the exported Kubernetes objects.
+    pub uses_exports: bool,
+    /// The setting that puts it into a plan, and so must not change while a run is open.
+    pub setting: Option<&'static str>,
+}
+
+/// What a step may touch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StepEffect {
+    /// Nothing: the core does it by itself, from new readings.
     Recheck,
-    /// Stops what still answers at the other site.
-    Fence,
-    /// Reads which snapshot a promote would leave.
-    ConsistencyPoint,
-    /// Keeps the local rbd-mirror from touching the images.
-    Quiesce,
-    /// Namespace, Secrets, PV and PVC at this site.
-    Restore,
-    /// Waits until every PVC is Bound to the expected PV.
-    Bound,
-    /// Demands fresh readings once more, at the point of no return. Done by the core itself.
-    PromoteRecheck,
-    /// Makes all images primary at this site.
+    /// Nothing of production, so that it can be cancelled at any moment.
+    Preparation,
+    /// Anything.
+    Write,
+}
+
+/// After which time a step is overdue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StepLimit {
+    /// `limits.step_overdue`.
+    Normal,
+    /// `deploy.ready_within` more than that.
+    NexusStart,
+    /// `limits.promote_overdue`.
     Promote,
-    /// A snapshot of the promoted images, before Nexus touches them.
-    UndoPoint,
-    /// The custom resource at this site, until Nexus is ready.
-    Deploy,
-    /// Is it the right Nexus, with the right data?
-    Verify,
-    /// One target of the route, by its place in the list.
-    Route(u8),
-    /// Proof from outside that the name leads to this site.
-    RouteCheck,
-    /// rbd-mirror as it was before, and a schedule for the way back.
-    MirrorBack,
-    /// Writes the report.
-    Report,
-    /// A clone of the newest recovery point at this site, with a volume, a claim and Secrets of its own.
-    Clone,
-    /// Nexus on the clone: read-only, without tasks, reachable by nobody.
-    Start,
-    /// Has the clone the right data?
-    Check,
-    /// Nexus on the clone takes writes, and may be reached.
-    Release,
-    /// Nexus on the clone goes, with the clone and all that was made for it.
-    Discard,
-    /// The read-only mode that the fence has set at the other site ends.
-    Unfence,
-    /// Nexus at the other site is started, and takes writes.
-    Home,
-    /// What only the old site has is uploaded to the Nexus that serves users.
-    Carry,
-    /// Nexus at the other site stops, and a snapshot keeps all that it had.
-    Preserve,
-    /// The image at the other site becomes equal to the clone, while users work.
-    CopyBack,
-    /// Nexus here takes no more writes, and the last changes are copied back.
-    HandOver,
-    /// A recovery point with all that the clone has is complete at this site.
-    Replicate,
-    /// Nexus at the other site takes no writes, after a return that was cancelled.
-    Refence,
-    /// Nexus on the clone stays up for a while, so that an operator can read from it.
-    Hold,
-    /// The clone gets all data of its own.
-    Flatten,
-    /// A recovery point of a Nexus that takes no uploads any more, complete at this site.
-    LastPoint,
-    /// Which image each site has, and whether the run can work. Only reads.
-    Survey,
-    /// Nexus at this site, which nobody uses any more, goes with its volume. The image stays.
-    Clear,
-    /// The image that the active site uses is mirrored to this one, until its copy is complete.
-    Copy,
-    /// Mirroring works in both directions, and little is left to copy. Users are still served.
-    CatchUp,
-    /// Nexus stops gracefully at the site that the service leaves.
-    Stop,
-    /// The images there are demoted, and the destination has all of their data.
-    Demote,
-    /// The images at the destination become primary, without force.
-    CleanPromote,
-    /// The site that the service was to leave gets its images and its Nexus back.
-    RollBack,
+    /// A day. Such a step copies data, and fails by itself when it makes no progress.
+    Long,
 }
 
-impl Step {
-    /// Whether it touches nothing of production, so that it can be called off at any moment.
-    #[must_use]
-    pub fn is_preparation(self) -> bool {
-        matches!(self, Step::Clone | Step::Start | Step::Check | Step::Hold | Step::Survey)
-    }
-
-    /// Whether the core does it by itself, from fresh readings.
-    #[must_use]
-    pub fn is_recheck(self) -> bool {
-        matches!(self, Step::Recheck | Step::PromoteRecheck)
-    }
+/// How long a step usually takes.
+///
+/// # Source
+/// `docs/performance.md`, rounded up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TypicalTime {
+    /// So many seconds.
+    Seconds(u64),
+    /// So many seconds more than Nexus needs to start.
+    AfterStart(u64),
+    /// It depends on the amount of data, or on an operator.
+    Unknown,
 }
 
-/// One list for writing and for reading: a step without a name does not compile.
-macro_rules! named {
-    ($($step:ident $name:literal,)*) => {
-        const NAMED: &[(Step, &str)] = &[$((Step::$step, $name)),*];
+macro_rules! steps {
+    ($($step:ident $name:literal [$effect:ident, $limit:ident, $typical:expr, $exports:expr, $setting:expr]
+        $title:literal $title_zh:literal $summary:literal;)*) => {
+        /// One node of a plan.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum Step {
+            /// Switches one target of the route, by its position in the list.
+            Route(u8),
+            $(#[doc = $summary] $step,)*
+        }
 
-        impl fmt::Display for Step {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        impl Step {
+            /// Every step. `Route(0)` stands for each target of the route.
+            pub const ALL: &[Step] = &[$(Step::$step,)* Step::Route(0)];
+
+            /// Its row of the table.
+            #[must_use]
+            pub fn spec(self) -> &'static StepSpec {
+                use TypicalTime::{AfterStart, Seconds, Unknown};
                 match self {
-                    $(Step::$step => f.write_str($name),)*
-                    Step::Route(n) => write!(f, "route-{n}"),
+                    $(Step::$step => &StepSpec {
+                        name: $name,
+                        title: $title,
+                        title_zh: $title_zh,
+                        summary: $summary,
+                        effect: StepEffect::$effect,
+                        limit: StepLimit::$limit,
+                        typical: $typical,
+                        uses_exports: $exports,
+                        setting: $setting,
+                    },)*
+                    Step::Route(_) => &ROUTE,
                 }
             }
         }
     };
 }
 
-named! {
-    Recheck "recheck",
-    Fence "fence",
-    ConsistencyPoint "consistency-point",
-    Quiesce "quiesce",
-    Restore "restore",
-    Bound "bound",
-    PromoteRecheck "promote-recheck",
-    Promote "promote",
-    UndoPoint "undo-point",
-    Deploy "deploy",
-    Verify "verify",
-    RouteCheck "route-check",
-    MirrorBack "mirror-back",
-    Report "report",
-    Clone "clone",
-    Start "start",
-    Check "check",
-    Release "release",
-    Discard "discard",
-    Unfence "unfence",
-    Home "home",
-    Carry "carry",
-    Preserve "preserve",
-    CopyBack "copy-back",
-    HandOver "hand-over",
-    Replicate "replicate",
-    Refence "refence",
-    Hold "hold",
-    Flatten "flatten",
-    LastPoint "last-point",
-    Survey "survey",
-    Clear "clear",
-    Copy "copy",
-    CatchUp "catch-up",
-    Stop "stop",
-    Demote "demote",
-    CleanPromote "clean-promote",
-    RollBack "roll-back",
+const EXPORTS: bool = true;
+const NO_EXPORTS: bool = false;
+const STORAGE: Option<&str> = Some("storage");
+const WORKLOAD: Option<&str> = Some("restore and deploy");
+const TAKEOVER: Option<&str> = Some("takeover");
+const BOTH_CEPHS: Option<&str> = Some("storage, restore, deploy and the Ceph of the other site");
+
+// Variant, name, [effect, limit, typical time, exports, setting], titles, summary.
+steps! {
+    Recheck "recheck" [Recheck, Normal, Seconds(1), NO_EXPORTS, None]
+        "Check the outage again" "再次确认故障"
+        "Probes the active site again before anything is written.";
+    Fence "fence" [Write, Normal, Seconds(6), EXPORTS, None]
+        "Fence the old site" "隔离原站点"
+        "Stops writes at the site that the service leaves.";
+    ConsistencyPoint "consistency-point" [Write, Normal, Seconds(1), NO_EXPORTS, STORAGE]
+        "Find the newest complete copy" "查找最新的完整副本"
+        "Reads which snapshot a promotion would leave.";
+    Quiesce "quiesce" [Write, Normal, Seconds(4), NO_EXPORTS, STORAGE]
+        "Stop mirroring" "停止镜像"
+        "Keeps the local rbd-mirror from changing the images.";
+    Restore "restore" [Write, Normal, Seconds(1), EXPORTS, WORKLOAD]
+        "Restore the volumes" "恢复卷"
+        "Creates the namespace, Secrets, volumes and claims at this site.";
+    Bound "bound" [Write, Normal, Seconds(1), EXPORTS, WORKLOAD]
+        "Wait for the volumes" "等待卷绑定"
+        "Waits until every claim is bound to the expected volume.";
+    PromoteRecheck "promote-recheck" [Recheck, Normal, Seconds(1), NO_EXPORTS, None]
+        "Check once more before the promotion" "提升前最后确认"
+        "Probes the active site once more, right before the promotion.";
+    Promote "promote" [Write, Promote, Seconds(6), NO_EXPORTS, None]
+        "Promote the copy" "提升副本"
+        "Makes all images primary at this site.";
+    UndoPoint "undo-point" [Write, Normal, Seconds(2), NO_EXPORTS, None]
+        "Take a snapshot to go back to" "创建可回退的快照"
+        "Takes a snapshot of the promoted images before Nexus uses them.";
+    Deploy "deploy" [Write, NexusStart, AfterStart(0), EXPORTS, WORKLOAD]
+        "Start Nexus" "启动 Nexus"
+        "Creates the custom resource at this site, and waits until Nexus is ready.";
+    Verify "verify" [Write, Normal, Seconds(2), NO_EXPORTS, None]
+        "Verify Nexus and its data" "验证 Nexus 及其数据"
+        "Checks that it is the right Nexus, with the right data.";
+    RouteCheck "route-check" [Write, Normal, Seconds(1), NO_EXPORTS, Some("route_check")]
+        "Check the route from outside" "从外部检查访问地址"
+        "Checks from outside that traffic reaches the destination.";
+    MirrorBack "mirror-back" [Write, Normal, Seconds(4), NO_EXPORTS, STORAGE]
+        "Restore mirroring" "恢复镜像"
+        "Restores rbd-mirror, and schedules mirror snapshots for the other direction.";
+    Report "report" [Write, Normal, Seconds(1), NO_EXPORTS, None]
+        "Write the report" "生成报告"
+        "Writes the report.";
+    Clone "clone" [Preparation, Normal, Seconds(1), EXPORTS, TAKEOVER]
+        "Clone the recovery point" "克隆恢复点"
+        "Clones the newest recovery point, and creates its volume, claim and Secrets.";
+    Start "start" [Preparation, NexusStart, AfterStart(0), EXPORTS, TAKEOVER]
+        "Start Nexus on the clone" "在克隆上启动 Nexus"
+        "Starts Nexus on the clone: read-only, without tasks, and isolated.";
+    Check "check" [Preparation, Normal, Seconds(2), EXPORTS, TAKEOVER]
+        "Check the data of the clone" "检查克隆的数据"
+        "Checks the data of the clone.";
+    Release "release" [Write, NexusStart, Seconds(1), EXPORTS, TAKEOVER]
+        "Let Nexus take writes" "允许 Nexus 写入"
+        "Lets Nexus on the clone take writes, and publishes it.";
+    Discard "discard" [Write, Normal, Seconds(15), EXPORTS, TAKEOVER]
+        "Remove the clone" "删除克隆"
+        "Removes the clone, its Nexus and all objects that were made for it.";
+    Unfence "unfence" [Write, Normal, Seconds(1), NO_EXPORTS, TAKEOVER]
+        "End the fencing" "解除隔离"
+        "Reverts the fence of a cancelled run.";
+    Home "home" [Write, NexusStart, AfterStart(0), EXPORTS, TAKEOVER]
+        "Start Nexus at the other site" "启动另一站点的 Nexus"
+        "Starts Nexus at the other site, and lets it take writes.";
+    Carry "carry" [Write, Long, Unknown, EXPORTS, TAKEOVER]
+        "Copy the last uploads of the old site" "复制原站点最后上传的文件"
+        "Uploads what only the old site has to the Nexus that serves users.";
+    Preserve "preserve" [Write, Long, Unknown, EXPORTS, None]
+        "Stop Nexus at the old site and keep a snapshot" "停止原站点的 Nexus 并保留快照"
+        "Stops Nexus at the other site, and keeps its data in a snapshot.";
+    CopyBack "copy-back" [Write, Long, Unknown, EXPORTS, None]
+        "Copy the changes back" "回传变更的数据"
+        "Copies the changes of the clone to the image at the other site, while users work.";
+    HandOver "hand-over" [Write, Long, Seconds(15), EXPORTS, TAKEOVER]
+        "Refuse uploads and copy the last changes" "暂停上传并回传最后的变更"
+        "Stops writes here, and copies the last changes back.";
+    Replicate "replicate" [Write, Long, Unknown, NO_EXPORTS, None]
+        "Wait for a new recovery point" "等待新的恢复点"
+        "Waits until a recovery point with all data of the clone is complete at this site.";
+    Refence "refence" [Write, Normal, Seconds(4), EXPORTS, None]
+        "Fence the old site again" "重新隔离原站点"
+        "Stops writes at the other site again, after a return was cancelled.";
+    Hold "hold" [Preparation, Normal, Unknown, EXPORTS, None]
+        "Keep the snapshot open" "保持快照打开"
+        "Keeps Nexus on the clone running, so that an operator can read from it.";
+    Flatten "flatten" [Write, Long, Unknown, NO_EXPORTS, TAKEOVER]
+        "Make the clone independent" "使克隆独立"
+        "Copies the data that the clone still shares with its parent image.";
+    LastPoint "last-point" [Write, Long, Seconds(6), EXPORTS, TAKEOVER]
+        "Take the last recovery point" "生成最后的恢复点"
+        "Takes a recovery point of the fenced Nexus, and waits until it is complete at this site.";
+    Survey "survey" [Preparation, Normal, Seconds(2), EXPORTS, None]
+        "Compare the images of both sites" "比较两个站点的镜像"
+        "Reads which image each site has, and checks that the run can work.";
+    Clear "clear" [Write, Normal, Seconds(15), EXPORTS, None]
+        "Remove the unused Nexus" "删除不再使用的 Nexus"
+        "Removes the unused Nexus and its volume at this site. The image stays.";
+    Copy "copy" [Write, Long, Unknown, EXPORTS, None]
+        "Copy the image" "复制镜像"
+        "Mirrors the image of the active site to this one, and waits until the copy is complete.";
+    CatchUp "catch-up" [Write, Long, Seconds(4), EXPORTS, BOTH_CEPHS]
+        "Bring the copy up to date" "同步副本"
+        "Checks that mirroring works in both directions, and waits until little is left to copy.";
+    Stop "stop" [Write, NexusStart, Seconds(6), EXPORTS, BOTH_CEPHS]
+        "Stop Nexus" "停止 Nexus"
+        "Stops Nexus gracefully at the site that the service leaves.";
+    Demote "demote" [Write, Long, Seconds(4), EXPORTS, BOTH_CEPHS]
+        "Demote the images and copy the rest" "降级镜像并复制剩余数据"
+        "Demotes the images there, and waits until the destination has all their data.";
+    CleanPromote "clean-promote" [Write, Normal, Seconds(4), EXPORTS, BOTH_CEPHS]
+        "Promote the copy without force" "正常提升副本"
+        "Promotes the images at the destination, without force.";
+    RollBack "roll-back" [Write, Long, AfterStart(15), EXPORTS, BOTH_CEPHS]
+        "Start Nexus again where it was" "在原站点重新启动 Nexus"
+        "Promotes the images and starts Nexus again at the site that the service was to leave.";
+}
+
+const ROUTE: StepSpec = StepSpec {
+    name: "route",
+    title: "Route users",
+    title_zh: "切换访问地址",
+    summary: "Switches one target of the route, by its position in the list.",
+    effect: StepEffect::Write,
+    limit: StepLimit::Normal,
+    typical: TypicalTime::Seconds(1),
+    uses_exports: NO_EXPORTS,
+    setting: Some("route"),
+};
+
+impl Step {
+    /// Whether it touches nothing of production, so that it can be cancelled at any moment.
+    #[must_use]
+    pub fn is_preparation(self) -> bool {
+        self.spec().effect == StepEffect::Preparation
+    }
+
+    /// Whether the core does it by itself, from new readings.
+    #[must_use]
+    pub fn is_recheck(self) -> bool {
+        self.spec().effect == StepEffect::Recheck
+    }
+
+    /// The step as tables list it: every target of the route is `Route(0)`.
+    #[must_use]
+    pub fn in_tables(self) -> Step {
+        if let Step::Route(_) = self { Step::Route(0) } else { self }
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Step::Route(n) => write!(f, "{}-{n}", ROUTE.name),
+            step => f.write_str(step.spec().name),
+        }
+    }
 }
 
 /// A text that names no step.
@@ -167,7 +278,7 @@ impl std::str::FromStr for Step {
     type Err = NoSuchStep;
 
     fn from_str(text: &str) -> Result<Self, NoSuchStep> {
-        if let Some((step, _)) = NAMED.iter().find(|(_, name)| *name == text) {
+        if let Some(step) = Step::ALL.iter().find(|step| **step != Step::Route(0) && step.spec().name == text) {
             return Ok(*step);
         }
         let number = text.strip_prefix("route-").and_then(|n| n.parse().ok());

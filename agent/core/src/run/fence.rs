@@ -1,7 +1,7 @@
 //! Whether the other site can still write, and what allows a run to go on if nobody knows (S6).
 
 use crate::detect::PairContext;
-use crate::model::{Domain, FenceOutcome, FenceProof, Finding, Phase, Run, RunKind, Site, StepResult};
+use crate::model::{Domain, FenceOutcome, FenceProof, Finding, Phase, Run, Site, StepResult};
 
 impl PairContext<'_> {
     /// The proof that everything behind the fence needs.
@@ -37,7 +37,7 @@ impl PairContext<'_> {
     pub(super) fn alive_against(&self, run: &Run) -> Option<String> {
         let remote = self.site(Site::Remote);
         // Nothing of the old site is overwritten by a clone: one that is fenced stays so, and the takeover goes on (X4).
-        if !run.is_moving() || run.kind == RunKind::Takeover && run.fence_confirmed().is_some() {
+        if !run.is_moving() || run.kind.is_takeover() && run.fence_confirmed().is_some() {
             return None;
         }
         if run.kind.is_switchover() {

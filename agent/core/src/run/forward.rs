@@ -1,10 +1,9 @@
 //! Moves a run forward: which of its steps may begin now.
 
 use super::fresh::Rechecked;
-use super::plan::{Guard, Part};
 use super::state::RunState;
 use crate::detect::PairContext;
-use crate::model::{Ending, Phase, Step};
+use crate::model::{Ending, Guard, Part, Phase, Step};
 
 impl RunState {
     /// Does whatever the open run asks for now. Called after every event.

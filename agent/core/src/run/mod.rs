@@ -1,13 +1,13 @@
-//! The plans of every kind of run, and what moves any of them forward.
+//! Moves a run forward, by its plan in `model/plan.rs`.
 //!
-//! The code beside the plans knows no kind: it reads the table. Start reading at [`RunState::drive`].
+//! This code does not ask for the kind of a run: it reads the plan. Start reading at [`RunState::drive`].
 
 mod begin;
 mod fence;
 mod forward;
 mod fresh;
 mod mirror;
-mod plan;
+mod progress;
 mod rechecked;
 mod renewed;
 mod results;
@@ -16,7 +16,5 @@ mod returning;
 mod state;
 mod stopped;
 mod waiting;
-
-pub use self::plan::{Guard, Part, Row, possible_steps};
 
 pub(crate) use self::state::RunState;

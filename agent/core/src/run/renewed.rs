@@ -3,7 +3,7 @@
 //! Start reading at [`PairContext::renew`].
 
 use crate::detect::PairContext;
-use crate::model::{FenceOutcome, Now, Phase, Run, RunKind, Site, Step, StepEntry, StepStatus};
+use crate::model::{FenceOutcome, Now, Phase, Run, Site, Step, StepEntry, StepStatus};
 
 impl PairContext<'_> {
     /// Called after every event.
@@ -74,19 +74,15 @@ impl PairContext<'_> {
         let Some(recheck) = run.last_recheck().filter(|entry| matches!(entry.status, StepStatus::Done { .. })) else {
             return;
         };
-        let (step, by_promote) = (recheck.step, run.kind.is_failover());
+        let step = recheck.step;
         let stuck = run.stuck().any(|step| step == Step::Promote);
         let waits = |step| run.is_due(step, self.now) && run.is_ready(step);
-        let is_next = match run.kind {
-            RunKind::Reroute => waits(Step::Route(0)),
-            _ => by_promote || waits(Step::Release) && self.fenced(run).is_some(),
+        let (is_next, what) = match run.plan().no_return {
+            Some(Step::Route(_)) => (waits(Step::Route(0)), "the route"),
+            Some(Step::Promote) => (true, "the promote"),
+            _ => (waits(Step::Release) && self.fenced(run).is_some(), "the release"),
         };
         if is_next && !stuck && !self.is_rechecked_freshly(run) {
-            let what = match run.kind {
-                RunKind::Reroute => "the route",
-                _ if by_promote => "the promote",
-                _ => "the release",
-            };
             self.repeat(step, &format!("the recheck is too old for {what}"));
         }
     }

@@ -3,7 +3,7 @@
 use super::fence::fence_always_ends;
 use crate::detect::PairContext;
 use crate::model::{
-    Ending, Failure, Finding, Notice, PageKind, Phase, Record, Role, Run, RunId, RunKind, Site, Step, StepResult,
+    DataEffect, Ending, Failure, Finding, Notice, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepResult,
     StepStatus, backoff, millis,
 };
 
@@ -128,7 +128,7 @@ impl PairContext<'_> {
     pub(super) fn end_run(&mut self, ending: Ending) {
         let Some(run) = self.durable.open_run() else { return };
         let (id, moves, prepares) = (run.id.clone(), run.is_moving(), run.is_preparing());
-        let found_here = run.kind == RunKind::Stay && self.durable.role != Role::AtLocal;
+        let found_here = run.plan().data == DataEffect::Flatten && self.durable.role != Role::AtLocal;
         let back = (run.kind.is_return() || found_here) && ending == Ending::Succeeded;
         self.journal(Record::RunEnded { pair: self.name(), run: id.clone(), ending: ending.clone() });
         if moves || back {

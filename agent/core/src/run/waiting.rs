@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::state::RunState;
 use crate::detect::{PairContext, due};
-use crate::model::{GateState, PageKind, PairName, Phase, Run, Site, Step, StepStatus};
+use crate::model::{GateState, PageKind, PairName, Phase, Run, Site, Step, StepLimit, StepStatus};
 
 /// As much as all that users have uploaded is copied within this.
 const LONG_WORK: Duration = Duration::from_secs(24 * 3600);
@@ -62,13 +62,11 @@ impl RunState {
 fn report_overdue(pair: &mut PairContext<'_>) {
     let Some(run) = pair.durable.open_run() else { return };
     let (plan, now) = (&pair.rules.plan, pair.now);
-    let limit = |step: Step| match step {
-        Step::Promote => plan.promote_overdue,
-        Step::Deploy | Step::Start | Step::Release | Step::Home | Step::Stop => plan.ready_within + plan.step_overdue,
-        Step::Carry | Step::HandOver | Step::Flatten | Step::LastPoint | Step::Copy => LONG_WORK,
-        // They end by themselves when the copy makes no progress.
-        Step::CatchUp | Step::Demote | Step::RollBack | Step::Preserve | Step::CopyBack | Step::Replicate => LONG_WORK,
-        _ => plan.step_overdue,
+    let limit = |step: Step| match step.spec().limit {
+        StepLimit::Normal => plan.step_overdue,
+        StepLimit::NexusStart => plan.ready_within + plan.step_overdue,
+        StepLimit::Promote => plan.promote_overdue,
+        StepLimit::Long => LONG_WORK,
     };
     // Only the step knows the pod that it waits for.
     let waits = |step: Step| run.waits(step).min(LONG_WORK);

@@ -168,8 +168,8 @@ fn a_drill_measures_how_long_nexus_takes_until_it_is_checked() {
 fn a_move_that_is_given_up_half_way_names_the_way_on() {
     for (mut world, order, words) in [
         (World::with_a_point(cloning()), switchover(None), ["took uploads on the clone", "`understudy return` or"]),
-        (moved_here(cloning()), lead_back(), ["the route began to turn", "`understudy return` tries again"]),
-        (moved_here(swapping()), lead_back(), ["the route began to turn", "lead the route there by hand"]),
+        (moved_here(cloning()), lead_back(), ["the route switch had started", "`understudy return` tries again"]),
+        (moved_here(swapping()), lead_back(), ["the route switch had started", "lead the route there by hand"]),
     ] {
         begin(&mut world, order);
         world.play_until(Some(Step::Route(0)));

@@ -1,4 +1,4 @@
-//! The plans: one table for each kind of run.
+//! The plans: for each kind of run its properties and a table of its steps. Other code reads these instead of asking for the kind.
 //!
 //! A row says what a step needs before it begins. For a failover this is the order of S9: nothing is promoted before the
 //! fence, the quiesce and the second recheck; nothing that mounts a volume starts before every promote is confirmed and
@@ -6,13 +6,70 @@
 
 use self::Guard::{Fenced, Free, Rechecked, Seen, Verified};
 use self::Part::{Commit, Prepare, Settle, Undo};
-use crate::model::Step::{
+use super::kind::RunKind;
+use super::policy::PlanPolicy;
+use super::purpose::Purpose;
+use super::reading::Site;
+use super::step::Step;
+use super::step::Step::{
     Bound, Carry, CatchUp, Check, CleanPromote, Clear, Clone, ConsistencyPoint, Copy, CopyBack, Demote, Deploy,
     Discard, Fence, Flatten, HandOver, Hold, Home, LastPoint, MirrorBack, Preserve, Promote, PromoteRecheck, Quiesce,
     Recheck, Refence, Release, Replicate, Report, Restore, RollBack, Route, RouteCheck, Start, Stop, Survey, UndoPoint,
     Unfence, Verify,
 };
-use crate::model::{PlanPolicy, Purpose, Run, RunKind, Step, StepStatus};
+
+/// What a kind of run does.
+#[derive(Debug, Clone, Copy)]
+pub struct Plan {
+    /// Its steps, in an order in which each comes after all that it needs.
+    pub rows: &'static [Row],
+    /// The site that it makes the active one; none = the active site stays.
+    pub destination: Option<Site>,
+    /// Whether it moves a service that is up, so that signs of life are expected.
+    pub planned: bool,
+    /// What it does with the data.
+    pub data: DataEffect,
+    /// How its step `fence` stops writes.
+    pub fence: FenceMethod,
+    /// The step that cannot be undone: once it has begun, the run goes on to its end.
+    pub no_return: Option<Step>,
+}
+
+/// What a run does with the data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DataEffect {
+    /// Nothing: only the route is switched.
+    Untouched,
+    /// Promotes the mirrored images by force.
+    ForcedPromote,
+    /// Serves users from a clone of a recovery point.
+    Clone,
+    /// Starts an isolated Nexus on a clone of a recovery point, to prove that a takeover would work.
+    TrialClone,
+    /// Starts an isolated Nexus on a clone of a kept snapshot, for an operator to read.
+    InspectedClone,
+    /// Demotes the images at one site, and then promotes them at the other.
+    SwapRoles,
+    /// Copies the changes of the clone back to the original image.
+    CopyBack,
+    /// Makes the clone an independent image.
+    Flatten,
+    /// Mirrors another image than before to this site.
+    NewMirror,
+}
+
+/// How the old site is kept from taking writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FenceMethod {
+    /// The plan has no step `fence`.
+    NotFenced,
+    /// Every configured way: the workload is stopped, the images are demoted, the hooks run.
+    Everything,
+    /// The mildest way that works: read-only mode, else the workload is stopped, else the hooks run. The images keep their role.
+    Mildest,
+    /// Only in a way that loses no upload: read-only mode, else a graceful stop.
+    Lossless,
+}
 
 /// Where a step stands in a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,7 +131,9 @@ const fn row(
 
 /// Takes over by promoting the mirrored volumes.
 #[rustfmt::skip]
-const FAILOVER: &[Row] = &[
+const FAILOVER: Plan = Plan {
+    destination: Some(Site::Local), planned: false, data: DataEffect::ForcedPromote, fence: FenceMethod::Everything, no_return: Some(Promote),
+    rows: &[
     //  step              in the plan if    needs                                          part and guard        skip   undone by
     row(Recheck,          |_| true,         &[],                                           (Prepare, Free),      false, None),
     row(Fence,            |_| true,         &[Recheck],                                    (Commit, Free),       false, None),
@@ -92,11 +151,13 @@ const FAILOVER: &[Row] = &[
     row(Route(0),         |_| true,         &[Verify],                                     (Commit, Verified),   true,  None),
     row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
     row(Report,           |_| true,         &[Verify, Route(0), RouteCheck, MirrorBack],   (Settle, Free),       true,  None),
-];
+]};
 
 /// Takes over on a clone. What is prepared needs nobody's yes; the fence begins only when something here is ready to serve.
 #[rustfmt::skip]
-const TAKEOVER: &[Row] = &[
+const TAKEOVER: Plan = Plan {
+    destination: Some(Site::Local), planned: false, data: DataEffect::Clone, fence: FenceMethod::Mildest, no_return: Some(Release),
+    rows: &[
     row(Clone,            cloned,           &[],                                           (Prepare, Free),      false, Some(Discard)),
     row(Start,            cloned,           &[Clone],                                      (Prepare, Free),      false, None),
     row(Check,            cloned,           &[Start],                                      (Prepare, Free),      false, None),
@@ -109,31 +170,37 @@ const TAKEOVER: &[Row] = &[
     row(Report,           |_| true,         &[Verify, Route(0), RouteCheck],               (Settle, Free),       true,  None),
     row(Unfence,          cloned,           &[],                                           (Undo, Free),         true,  None),
     row(Discard,          cloned,           &[],                                           (Undo, Free),         true,  None),
-];
+]};
 
 /// The same without any of production.
 #[rustfmt::skip]
-const DRILL: &[Row] = &[
+const DRILL: Plan = Plan {
+    destination: None, planned: false, data: DataEffect::TrialClone, fence: FenceMethod::NotFenced, no_return: None,
+    rows: &[
     row(Clone,            cloned,           &[],                                           (Prepare, Free),      false, Some(Discard)),
     row(Start,            cloned,           &[Clone],                                      (Prepare, Free),      false, None),
     row(Check,            cloned,           &[Start],                                      (Prepare, Free),      false, None),
     row(Discard,          cloned,           &[Check],                                      (Settle, Free),       true,  None),
     row(Report,           |_| true,         &[Discard],                                    (Settle, Free),       true,  None),
-];
+]};
 
 /// Opens a snapshot that a return has kept.
 #[rustfmt::skip]
-const INSPECT: &[Row] = &[
+const INSPECT: Plan = Plan {
+    destination: None, planned: false, data: DataEffect::InspectedClone, fence: FenceMethod::NotFenced, no_return: None,
+    rows: &[
     row(Clone,            cloned,           &[],                                           (Prepare, Free),      false, Some(Discard)),
     row(Start,            cloned,           &[Clone],                                      (Prepare, Free),      false, None),
     row(Hold,             cloned,           &[Start],                                      (Prepare, Free),      false, None),
     row(Discard,          cloned,           &[Hold],                                       (Settle, Free),       true,  None),
     row(Report,           |_| true,         &[Discard],                                    (Settle, Free),       true,  None),
-];
+]};
 
 /// Goes back from a clone. Users cannot upload from `hand-over` to `route-0`, which waits until both sites have all of the clone (X8).
 #[rustfmt::skip]
-const RETURN: &[Row] = &[
+const RETURN: Plan = Plan {
+    destination: Some(Site::Remote), planned: true, data: DataEffect::CopyBack, fence: FenceMethod::NotFenced, no_return: Some(Route(0)),
+    rows: &[
     row(Survey,           moves_data,       &[],                                           (Prepare, Free),      false, Some(Refence)),
     row(Carry,            moves_data,       &[Survey],                                     (Commit, Free),       true,  None),
     row(Preserve,         moves_data,       &[Carry],                                      (Commit, Free),       false, None),
@@ -148,11 +215,13 @@ const RETURN: &[Row] = &[
     row(Report,           |_| true,         &[RouteCheck, Discard],                        (Settle, Free),       true,  None),
     row(Refence,          moves_data,       &[],                                           (Undo, Free),         true,  None),
     row(Unfence,          |_| true,         &[],                                           (Undo, Free),         true,  None),
-];
+]};
 
 /// Moves a service that is up. Users download all the time, and can not upload from `fence` to `route-0`.
 #[rustfmt::skip]
-const SWITCHOVER: &[Row] = &[
+const SWITCHOVER: Plan = Plan {
+    destination: Some(Site::Local), planned: true, data: DataEffect::Clone, fence: FenceMethod::Lossless, no_return: Some(Release),
+    rows: &[
     row(Fence,            cloned,           &[],                                           (Commit, Free),       false, Some(Unfence)),
     row(LastPoint,        cloned,           &[Fence],                                      (Commit, Fenced),     false, None),
     row(Clone,            cloned,           &[LastPoint],                                  (Commit, Free),       false, Some(Discard)),
@@ -165,11 +234,13 @@ const SWITCHOVER: &[Row] = &[
     row(Report,           |_| true,         &[Verify, Route(0), RouteCheck],               (Settle, Free),       true,  None),
     row(Unfence,          cloned,           &[],                                           (Undo, Free),         true,  None),
     row(Discard,          cloned,           &[],                                           (Undo, Free),         true,  None),
-];
+]};
 
 /// Moves a service that is up, where no clone can be made. Users have no Nexus from `stop` to `route-0`.
 #[rustfmt::skip]
-const SWITCHOVER_BY_PROMOTE: &[Row] = &[
+const SWITCHOVER_BY_PROMOTE: Plan = Plan {
+    destination: Some(Site::Local), planned: true, data: DataEffect::SwapRoles, fence: FenceMethod::NotFenced, no_return: Some(Route(0)),
+    rows: &[
     row(Restore,          |p| p.kubernetes, &[],                                           (Commit, Free),       false, None),
     row(Bound,            |p| p.kubernetes, &[Restore],                                    (Commit, Free),       false, None),
     row(CatchUp,          |p| p.demotes,    &[Bound],                                      (Commit, Free),       false, None),
@@ -182,11 +253,13 @@ const SWITCHOVER_BY_PROMOTE: &[Row] = &[
     row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
     row(Report,           |_| true,         &[Verify, Route(0), RouteCheck],               (Settle, Free),       true,  None),
     row(RollBack,         |p| p.demotes,    &[],                                           (Undo, Free),         true,  None),
-];
+]};
 
 /// The same in the other direction: the volumes and claims of that site are still there.
 #[rustfmt::skip]
-const RETURN_BY_PROMOTE: &[Row] = &[
+const RETURN_BY_PROMOTE: Plan = Plan {
+    destination: Some(Site::Remote), planned: true, data: DataEffect::SwapRoles, fence: FenceMethod::NotFenced, no_return: Some(Route(0)),
+    rows: &[
     row(CatchUp,          |p| p.demotes,    &[],                                           (Commit, Free),       false, None),
     row(Stop,             |p| p.demotes,    &[CatchUp],                                    (Commit, Free),       false, Some(RollBack)),
     row(Demote,           |p| p.demotes,    &[Stop],                                       (Commit, Free),       false, None),
@@ -197,34 +270,40 @@ const RETURN_BY_PROMOTE: &[Row] = &[
     row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
     row(Report,           |_| true,         &[Verify, Route(0), RouteCheck],               (Settle, Free),       true,  None),
     row(RollBack,         |p| p.demotes,    &[],                                           (Undo, Free),         true,  None),
-];
+]};
 
 /// Stays on the clone.
 #[rustfmt::skip]
-const STAY: &[Row] = &[
+const STAY: Plan = Plan {
+    destination: None, planned: false, data: DataEffect::Flatten, fence: FenceMethod::NotFenced, no_return: None,
+    rows: &[
     row(Flatten,          |_| true,         &[],                                           (Settle, Free),       false, None),
     row(Report,           |_| true,         &[Flatten],                                    (Settle, Free),       true,  None),
-];
+]};
 
 /// Makes this site a standby again. Users are served elsewhere all the time.
 #[rustfmt::skip]
-const REPROTECT: &[Row] = &[
+const REPROTECT: Plan = Plan {
+    destination: None, planned: false, data: DataEffect::NewMirror, fence: FenceMethod::NotFenced, no_return: None,
+    rows: &[
     row(Survey,           |_| true,         &[],                                           (Prepare, Free),      false, None),
     row(Carry,            cloned,           &[Survey],                                     (Commit, Free),       false, None),
     row(Clear,            |_| true,         &[Survey, Carry],                              (Commit, Free),       false, None),
     row(Copy,             |_| true,         &[Clear],                                      (Settle, Free),       false, None),
     row(Report,           |_| true,         &[Copy],                                       (Settle, Free),       true,  None),
-];
+]};
 
 /// Leads users to this site. What can not be taken back is the first target of the route.
 #[rustfmt::skip]
-const REROUTE: &[Row] = &[
+const REROUTE: Plan = Plan {
+    destination: Some(Site::Local), planned: false, data: DataEffect::Untouched, fence: FenceMethod::NotFenced, no_return: Some(Route(0)),
+    rows: &[
     row(Recheck,          |_| true,         &[],                                           (Prepare, Free),      false, None),
     row(Verify,           |_| true,         &[Recheck],                                    (Commit, Free),       false, None),
     row(Route(0),         |_| true,         &[Verify],                                     (Commit, Seen),       true,  None),
     row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
     row(Report,           |_| true,         &[Verify, Route(0), RouteCheck],               (Settle, Free),       true,  None),
-];
+]};
 
 fn moves_data(pair: &PlanPolicy) -> bool {
     pair.purpose.is_failover()
@@ -235,40 +314,128 @@ fn cloned(pair: &PlanPolicy) -> bool {
 }
 
 impl RunKind {
-    /// Its plan, in an order in which each step comes after all that it needs.
+    /// Its plan.
     #[must_use]
-    pub fn plan(self) -> &'static [Row] {
+    pub fn plan(self) -> &'static Plan {
         match self {
-            RunKind::Failover => FAILOVER,
-            RunKind::Takeover => TAKEOVER,
-            RunKind::Drill => DRILL,
-            RunKind::Inspect => INSPECT,
-            RunKind::Return => RETURN,
-            RunKind::Switchover => SWITCHOVER,
-            RunKind::Stay => STAY,
-            RunKind::Reprotect => REPROTECT,
-            RunKind::Reroute => REROUTE,
-            RunKind::SwitchoverByPromote => SWITCHOVER_BY_PROMOTE,
-            RunKind::ReturnByPromote => RETURN_BY_PROMOTE,
+            RunKind::Failover => &FAILOVER,
+            RunKind::Takeover => &TAKEOVER,
+            RunKind::Drill => &DRILL,
+            RunKind::Inspect => &INSPECT,
+            RunKind::Return => &RETURN,
+            RunKind::Switchover => &SWITCHOVER,
+            RunKind::Stay => &STAY,
+            RunKind::Reprotect => &REPROTECT,
+            RunKind::Reroute => &REROUTE,
+            RunKind::SwitchoverByPromote => &SWITCHOVER_BY_PROMOTE,
+            RunKind::ReturnByPromote => &RETURN_BY_PROMOTE,
         }
     }
 
     /// The row of `step`; none = no run of this kind has it.
     #[must_use]
     pub fn row(self, step: Step) -> Option<&'static Row> {
-        let step = if let Route(_) = step { Route(0) } else { step };
-        self.plan().iter().find(|row| row.step == step)
+        self.plan().rows.iter().find(|row| row.step == step.in_tables())
     }
 
     /// The steps that a run of this kind has for a pair.
     #[must_use]
     pub fn steps(self, pair: &PlanPolicy) -> Vec<Step> {
-        let rows = self.plan().iter().filter(|row| row.part != Undo && (row.has)(pair));
+        let rows = self.plan().rows.iter().filter(|row| row.part != Undo && (row.has)(pair));
         rows.flat_map(|row| match row.step {
             Route(_) => (0..pair.routes.len()).map(|n| Route(u8::try_from(n).unwrap_or(u8::MAX))).collect(),
             step => vec![step],
         })
         .collect()
+    }
+}
+
+/// Questions that code asks of a plan.
+impl RunKind {
+    /// Whether it takes over by a forced promotion.
+    #[must_use]
+    pub fn is_failover(&self) -> bool {
+        self.plan().data == DataEffect::ForcedPromote
+    }
+
+    /// Whether it takes over on a clone from a site that is down.
+    #[must_use]
+    pub fn is_takeover(self) -> bool {
+        self.serves_from_clone() && !self.plan().planned
+    }
+
+    /// Whether users are served from a clone afterwards.
+    #[must_use]
+    pub fn serves_from_clone(self) -> bool {
+        self.plan().data == DataEffect::Clone
+    }
+
+    /// Whether it switches the route and moves no data.
+    #[must_use]
+    pub fn only_routes(self) -> bool {
+        self.plan().data == DataEffect::Untouched
+    }
+
+    /// Whether it makes this site the active one.
+    #[must_use]
+    pub fn takes_over(self) -> bool {
+        self.plan().destination == Some(Site::Local)
+    }
+
+    /// Whether it moves the service here from a site that is up.
+    #[must_use]
+    pub fn is_switchover(self) -> bool {
+        self.takes_over() && self.plan().planned
+    }
+
+    /// Whether it makes the other site the active one again.
+    #[must_use]
+    pub fn is_return(self) -> bool {
+        self.plan().destination == Some(Site::Remote)
+    }
+
+    /// Whether it proves that a takeover would work.
+    #[must_use]
+    pub fn is_drill(self) -> bool {
+        self.plan().data == DataEffect::TrialClone
+    }
+
+    /// Whether it starts an isolated Nexus beside the active one, and removes it again.
+    #[must_use]
+    pub fn is_isolated(self) -> bool {
+        matches!(self.plan().data, DataEffect::TrialClone | DataEffect::InspectedClone)
+    }
+
+    /// Whether it works on the clone that an earlier run has made.
+    #[must_use]
+    pub fn continues_on_clone(self) -> bool {
+        matches!(self.plan().data, DataEffect::CopyBack | DataEffect::Flatten)
+    }
+
+    /// Whether the images of both sites swap their roles in it.
+    #[must_use]
+    pub fn swaps_roles(self) -> bool {
+        self.plan().data == DataEffect::SwapRoles
+    }
+
+    /// How it ended if it was stopped before its point of no return.
+    #[must_use]
+    pub fn cancelled(self) -> &'static str {
+        if self.is_failover() { "cancelled before the promotion" } else { "cancelled" }
+    }
+
+    /// Whether `step` cannot be undone in such a run.
+    #[must_use]
+    pub fn has_no_return(self, step: Step) -> bool {
+        self.plan().no_return == Some(step.in_tables())
+    }
+}
+
+impl Step {
+    /// Whether an operator may skip it in a run of some kind.
+    #[must_use]
+    pub fn is_ever_skippable(self) -> bool {
+        RunKind::ALL.iter().filter_map(|kind| kind.row(self)).any(|row| row.skippable)
     }
 }
 
@@ -280,7 +447,7 @@ pub fn possible_steps(pair: &PlanPolicy) -> Vec<Step> {
         Purpose::Watch => false,
         Purpose::Route => matches!(kind, RunKind::Reroute | RunKind::Return),
         Purpose::Failover if kind.swaps_roles() => pair.demotes,
-        Purpose::Failover => *kind != RunKind::Reroute && (kind.is_failover() || pair.clone.is_some()),
+        Purpose::Failover => !kind.only_routes() && (kind.is_failover() || pair.clone.is_some()),
     });
     for step in kinds.flat_map(|kind| kind.steps(pair)) {
         if !steps.contains(&step) {
@@ -288,60 +455,4 @@ pub fn possible_steps(pair: &PlanPolicy) -> Vec<Step> {
         }
     }
     steps
-}
-
-impl Run {
-    /// The row of `step` in the plan of this run.
-    pub(crate) fn row(&self, step: Step) -> Option<&'static Row> {
-        self.kind.row(step)
-    }
-
-    /// Whether all that `step` needs is over. The targets of the route are switched one after the other.
-    #[must_use]
-    pub fn is_ready(&self, step: Step) -> bool {
-        let Some(row) = self.row(step) else { return false };
-        let every_target = || self.steps.iter().filter(|e| matches!(e.step, Route(_))).all(|e| e.status.is_over());
-        let next_target = !matches!(step, Route(n) if n > 0 && !self.is_over(Route(n - 1)));
-        next_target
-            && row.needs.iter().all(|need| if let Route(_) = need { every_target() } else { self.is_over(*need) })
-    }
-
-    /// Whether an operator may leave `step` out.
-    #[must_use]
-    pub fn may_be_skipped(&self, step: Step) -> bool {
-        self.row(step).is_some_and(|row| row.skippable)
-    }
-
-    /// The steps that were begun and are taken back when the run stops, each with the one that does it.
-    pub(crate) fn owed(&self) -> impl Iterator<Item = (Step, Step)> + '_ {
-        let begun = self.steps.iter().filter(|entry| entry.began.is_some());
-        let undone = begun.filter_map(|entry| Some((entry.step, self.row(entry.step)?.undone_by?)));
-        undone.filter(|(_, by)| !self.entry(*by).is_some_and(|entry| entry.status.is_over()))
-    }
-
-    /// Whether `step` takes back another one.
-    pub(crate) fn undoes(&self, step: Step) -> bool {
-        self.kind.plan().iter().any(|row| row.undone_by == Some(step))
-    }
-
-    /// Whether the run is cancelled by itself when `step` fails for good. Nothing can follow a failed preparation; and in a planned
-    /// move users would wait for an operator, although the old site can serve them.
-    #[must_use]
-    pub fn is_cancelled_by(&self, step: Step) -> bool {
-        let planned = self.kind.is_switchover() || self.kind.swaps_roles() || self.was_begun(HandOver);
-        step.is_preparation() || planned && !self.is_beyond_return() && !self.undoes(step)
-    }
-
-    /// Why the run can not go on, if such a step has failed.
-    pub(crate) fn spoilt(&self) -> Option<String> {
-        self.steps.iter().find_map(|entry| match &entry.status {
-            StepStatus::Stuck { .. } if entry.step.is_preparation() && !self.kind.is_return() => {
-                Some("it could not be prepared".into())
-            }
-            StepStatus::Stuck { message, .. } if self.is_cancelled_by(entry.step) => {
-                Some(format!("{} failed: {message}", entry.step))
-            }
-            _ => None,
-        })
-    }
 }

@@ -1,0 +1,59 @@
+//! Where a run stands in its plan: which steps may begin, and which must be undone.
+
+use crate::model::{Row, Run, Step, StepStatus};
+
+impl Run {
+    /// The row of `step` in the plan of this run.
+    pub(crate) fn row(&self, step: Step) -> Option<&'static Row> {
+        self.kind.row(step)
+    }
+
+    /// Whether all that `step` needs is over. The targets of the route are switched one after the other.
+    #[must_use]
+    pub fn is_ready(&self, step: Step) -> bool {
+        let Some(row) = self.row(step) else { return false };
+        let every_target = || self.steps.iter().filter(|e| matches!(e.step, Step::Route(_))).all(|e| e.status.is_over());
+        let next_target = !matches!(step, Step::Route(n) if n > 0 && !self.is_over(Step::Route(n - 1)));
+        next_target
+            && row.needs.iter().all(|need| if let Step::Route(_) = need { every_target() } else { self.is_over(*need) })
+    }
+
+    /// Whether an operator may leave `step` out.
+    #[must_use]
+    pub fn may_be_skipped(&self, step: Step) -> bool {
+        self.row(step).is_some_and(|row| row.skippable)
+    }
+
+    /// The steps that were begun and are taken back when the run stops, each with the one that does it.
+    pub(crate) fn owed(&self) -> impl Iterator<Item = (Step, Step)> + '_ {
+        let begun = self.steps.iter().filter(|entry| entry.began.is_some());
+        let undone = begun.filter_map(|entry| Some((entry.step, self.row(entry.step)?.undone_by?)));
+        undone.filter(|(_, by)| !self.entry(*by).is_some_and(|entry| entry.status.is_over()))
+    }
+
+    /// Whether `step` takes back another one.
+    pub(crate) fn undoes(&self, step: Step) -> bool {
+        self.plan().rows.iter().any(|row| row.undone_by == Some(step))
+    }
+
+    /// Whether the run is cancelled by itself when `step` fails for good. Nothing can follow a failed preparation; and in a planned
+    /// move users would wait for an operator, although the old site can serve them.
+    #[must_use]
+    pub fn is_cancelled_by(&self, step: Step) -> bool {
+        let planned = self.kind.is_switchover() || self.kind.swaps_roles() || self.was_begun(Step::HandOver);
+        step.is_preparation() || planned && !self.is_beyond_return() && !self.undoes(step)
+    }
+
+    /// Why the run can not go on, if such a step has failed.
+    pub(crate) fn spoilt(&self) -> Option<String> {
+        self.steps.iter().find_map(|entry| match &entry.status {
+            StepStatus::Stuck { .. } if entry.step.is_preparation() && !self.kind.is_return() => {
+                Some("it could not be prepared".into())
+            }
+            StepStatus::Stuck { message, .. } if self.is_cancelled_by(entry.step) => {
+                Some(format!("{} failed: {message}", entry.step))
+            }
+            _ => None,
+        })
+    }
+}
