@@ -187,7 +187,7 @@ pairs:                                 # the protected pairs; one daemon guards 
     clone:                             # details of takeover: clone
       rbd: [rbd, -c, /etc/understudy/ceph/a.conf] # program and first arguments that take snapshots at the active site (default that of fence.demote)
       every: 1m                        # time between two recovery points (default)
-      keep: 3                          # so many are kept (default)
+      keep: 3                          # so many are kept, and at least 2 (default)
       prepare: true                    # start Nexus on a clone at the first suspicion of an outage (default)
       licensed: false                  # Nexus Pro: Sonatype has confirmed that a second instance may run (default)
       drill_every: 168h                # time between two drills that begin by themselves (default: only `understudy drill`)

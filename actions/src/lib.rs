@@ -21,6 +21,7 @@ pub use context::error::{Failed, StepError};
 pub use context::read::ReadContext;
 pub use context::{Context, Gatekeeper, Later, Permit};
 pub use hook::template::{Secrets, UnknownVariable, VARIABLES, Words, fill};
+pub use steps::fence::parts::describe as describe_fence;
 pub use steps::run;
 
 // What the daemon and `init` use of the private folders.
@@ -31,7 +32,7 @@ pub use self::{
     manifests::{bundle, ceph_csi, custom_resource, manifest, references},
     rbd::{demote, images_in_use, recovery_point},
     steps::storage::promote_supervisor,
-    steps::{failback, route, storage},
+    steps::{failback, route, standing_fence, storage},
 };
 
 #[cfg(test)]

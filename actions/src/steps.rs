@@ -5,6 +5,7 @@ pub(crate) mod fence;
 pub(crate) mod on_clone;
 pub(crate) mod reprotect;
 pub mod route;
+pub mod standing_fence;
 pub mod storage;
 pub(crate) mod switchover;
 pub(crate) mod workload;

@@ -3,9 +3,9 @@
 //! In: [`Incoming`] messages. Out: records in the journal, then steps, notices, answers. The loop makes no choice of its
 //! own: every `if` about the health of a site is in `understudy_core`. Start reading at [`Daemon::run`].
 
+mod background;
 pub mod check;
 pub mod open_run;
-pub mod points;
 pub mod reload;
 pub mod runner;
 pub mod settings;
@@ -24,7 +24,7 @@ use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use understudy_config::Loaded;
 use understudy_core::{
-    Command, Ending, Event, Now, Order, PairId, PairName, Policy, Record, Refusal, Role, RunKind, State, Ticket,
+    Command, DataEffect, Ending, Event, Now, Order, PairId, PairName, Policy, Record, Refusal, Role, State, Ticket,
     resume, step,
 };
 use understudy_probes::clock;
@@ -59,6 +59,8 @@ pub enum Ended {
     Stopped,
     /// The journal can not be written, so that no step may write.
     JournalBroken,
+    /// A task beside the loop has failed. The platform starts a new daemon.
+    TaskFailed(&'static str),
 }
 
 /// What the daemon starts with.
@@ -128,6 +130,12 @@ impl Daemon {
         Ok(ended)
     }
 
+    /// These tasks only send, so that the loop would never miss them.
+    fn failed_sender(&self) -> Option<&'static str> {
+        let senders = [("heartbeat", self.heart.has_failed()), ("notifications", self.core.notices.has_failed())];
+        senders.into_iter().find_map(|(name, has_failed)| has_failed.then_some(name))
+    }
+
     async fn work(&mut self) -> Ended {
         let mut asked = Vec::new();
         let mut ticks = tokio::time::interval(TICK);
@@ -136,10 +144,16 @@ impl Daemon {
             // By turns: a flood of questions must not delay the results of steps, nor the other way round.
             tokio::select! {
                 () = self.start.stop.cancelled() => return Ended::Stopped,
-                _ = ticks.tick() => self.core.take(Incoming::Event(Event::Tick)),
+                _ = ticks.tick() => match self.failed_sender() {
+                    Some(name) => return Ended::TaskFailed(name),
+                    None => self.core.take(Incoming::Event(Event::Tick)),
+                },
                 1.. = self.start.asks.recv_many(&mut asked, TOGETHER) => self.core.answer_all(&mut asked),
                 Ok(damage) = &mut self.damage, if !self.damage.is_terminated() => self.core.halt(&damage.into()),
-                Some(message) = self.messages.recv() => self.core.take(message),
+                Some(message) = self.messages.recv() => match message {
+                    Incoming::TaskFailed { name } => return Ended::TaskFailed(name),
+                    message => self.core.take(message),
+                },
                 () = self.start.reload.notified(), if self.reading.is_empty() => {
                     self.reading.spawn_blocking(self.core.reload_of(&self.start.path));
                 }
@@ -268,6 +282,7 @@ impl Core {
                 self.step(Event::StepNoted { pair, run, step, key, value, ticket });
             }
             Incoming::StandsBy { pair, reply } => give(reply, self.stands_by(pair)),
+            Incoming::TaskFailed { .. } => unreachable!("the loop ends on this message"),
             Incoming::Judge { reply } => {
                 // Everything before this was judged. The time that has passed is judged, too (S2).
                 self.step(Event::Tick);
@@ -357,7 +372,7 @@ impl Core {
         if records.is_empty() {
             return Ok(());
         }
-        let sync = commands.iter().any(has_effect) || records.iter().any(must_last);
+        let sync = commands.iter().any(Command::has_effect) || records.iter().any(must_last);
         let last = records.len() - 1;
         for (n, record) in records.iter().enumerate() {
             let (one, flush) = (std::slice::from_ref(record), sync && n == last);
@@ -399,9 +414,20 @@ impl Core {
             }
             Command::ProbeNow { pair } => self.monitor.look_now(pair),
             Command::HoldLease { pair } => self.monitor.hold_lease(pair),
-            Command::TakePoint { pair, point, epoch } => {
+            Command::OverlapProbes { pair } => self.monitor.overlap(pair),
+            Command::TakePoint { pair, point, protected, epoch } => {
                 if let Some(resources) = self.resources.get(pair.at()) {
-                    self.runner.take_point(pair, point, epoch, resources);
+                    self.runner.background(pair, epoch, resources).take_point(point, protected);
+                }
+            }
+            Command::ReadWriters { pair, answers } => {
+                if let Some(resources) = self.resources.get(pair.at()) {
+                    self.runner.background(pair, 0, resources).read_writers(answers);
+                }
+            }
+            Command::Refence { pair, order } => {
+                if let Some(resources) = self.resources.get(pair.at()) {
+                    self.runner.background(pair, order.epoch, resources).refence(*order);
                 }
             }
             Command::RunStep { pair, order } => {
@@ -440,7 +466,7 @@ impl Core {
     fn has_another_image(&self, record: &Record) -> bool {
         let Record::RunEnded { pair, ending: Ending::Succeeded, .. } = record else { return false };
         let durable = self.pair_named(pair.as_str()).and_then(|pair| self.state().durable(pair));
-        durable.and_then(|durable| durable.run.as_ref()).is_some_and(|run| run.kind == RunKind::Reprotect)
+        durable.and_then(|durable| durable.run.as_ref()).is_some_and(|run| run.plan().data == DataEffect::NewMirror)
     }
 
     /// The part of a reload that goes on beside the loop.
@@ -461,6 +487,7 @@ impl Core {
     fn follow(&mut self, fresh: Reloaded) -> anyhow::Result<()> {
         let Reloaded { loaded, policy, prepared } = fresh;
         open_run::fits(self.state(), &self.loaded.config, &loaded.config)?;
+        open_run::may_observe(self.state(), &self.policy, &policy)?;
         let before = Rules::of(&self.loaded, &self.policy);
         self.resources = self.monitor.follow(prepared, Some(before), Rules::of(&loaded, &policy));
         let now = clock::now();
@@ -471,6 +498,7 @@ impl Core {
         self.state = Some(state);
         // Readings of replaced probes are dropped, and one of them may have been a sign of life: no promote begins on such a gap (S2).
         self.runner.withdraw_promotes();
+        self.runner.withdraw_background();
         self.notices.reload(&loaded, Sites::of(&policy));
         self.policy = policy;
         self.loaded = loaded;
@@ -485,11 +513,6 @@ fn as_record(command: &Command) -> Option<&Record> {
         Command::Journal(record) => Some(record),
         _ => None,
     }
-}
-
-/// Whether the command needs the journal on disk first.
-fn has_effect(command: &Command) -> bool {
-    !matches!(command, Command::Journal(_) | Command::ProbeNow { .. })
 }
 
 /// Whether the record can not be learnt again by reading, so that it needs a flush of its own.

@@ -51,7 +51,7 @@ pub struct Notices {
 struct ReceiverTask {
     receiver: Receiver,
     store: Arc<Store>,
-    _sender: AbortOnDropHandle<()>,
+    sender: AbortOnDropHandle<()>,
 }
 
 impl Notices {
@@ -101,7 +101,12 @@ impl Notices {
             None => Arc::new(Store::open(&self.shared.settings().config.state.file, name)),
         };
         let sender = Sender::new(receiver.clone(), store.clone(), self.shared.clone());
-        ReceiverTask { receiver, store, _sender: AbortOnDropHandle::new(tokio::spawn(sender.run())) }
+        ReceiverTask { receiver, store, sender: AbortOnDropHandle::new(tokio::spawn(sender.run())) }
+    }
+
+    /// Whether the task of a receiver has ended by itself, which only a panic does.
+    pub fn has_failed(&self) -> bool {
+        self.receiver_tasks.values().any(|task| task.sender.is_finished())
     }
 
     /// Brings the receivers of `pair` up to its open `alerts`.

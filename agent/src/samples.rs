@@ -64,6 +64,7 @@ fn point() -> ImagePoint {
 
 pub fn request() -> Request {
     Request {
+        bound_on_clone: None,
         id: "nexus-1".into(),
         pair: pair(),
         question: Question::Failover,
@@ -168,7 +169,7 @@ pub fn failed(step: Step, attempt: u32, again_ms: Option<u64>) -> Record {
 
 fn looked(at_ms: u64) -> Finding {
     let reading = Reading::Down(Reason::Refused);
-    Finding::Rechecked(vec![Look { probe: "web".into(), reading, started_ms: Some(at_ms) }])
+    Finding::Rechecked(vec![Look { probe: "web".into(), reading, started_ms: Some(at_ms), latency_ms: 1 }])
 }
 
 pub fn mirror_facts() -> MirrorFacts {
@@ -439,6 +440,8 @@ pub fn policy() -> Policy {
         promote_overdue: 60 * second,
         verify_valid: 60 * second,
         lease_margin: 5 * second,
+        standing_fence: false,
+        overlap: None,
         clone: None,
     };
     Policy {

@@ -18,6 +18,9 @@ const COPY_AGE_PERIOD: Duration = Duration::from_secs(30);
 /// The group of self-checks that look at the world outside and stand in for each other.
 pub const NEUTRAL: &str = "neutral";
 
+/// Between the extra readings before a recheck. A probe with a timeout of 8 s then has four of them under way.
+const OVERLAP: Duration = Duration::from_secs(2);
+
 impl Loaded {
     /// What the core decides by.
     #[must_use]
@@ -240,6 +243,8 @@ fn plan(pair: &Pair) -> core::PlanPolicy {
         promote_overdue: promote_overdue.0,
         verify_valid: pair.verify.valid.0,
         lease_margin: lease_margin.0,
+        standing_fence: pair.purpose().is_failover(),
+        overlap: (pair.purpose() != Purpose::Watch).then_some(OVERLAP),
         clone: (pair.takeover == Takeover::Clone).then(|| core::ClonePolicy {
             every: pair.clone.every.0,
             prepare: pair.clone.prepare,

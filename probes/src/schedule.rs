@@ -170,6 +170,13 @@ pub async fn look_now<L: Looks>(who: &L) -> L::Seen {
     look_in_time(who, LATE, &BootClock).await
 }
 
+/// Runs once, now. There is no result if it ended too late because of our own machine.
+pub async fn read_if_in_time<L: Looks>(who: &L) -> Option<L::Seen> {
+    let started = clock::since_boot();
+    let seen = Box::pin(who.look()).await;
+    (clock::since_boot().saturating_sub(started) <= who.timeout() + LATE).then_some(seen)
+}
+
 async fn look_in_time<L: Looks>(who: &L, leeway: Duration, clock: &impl Clock) -> L::Seen {
     let started = clock.since_boot();
     // On the heap while it runs: thousands of tasks that wait for their next round need no memory for it.

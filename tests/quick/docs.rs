@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use understudy_core::{ClonePolicy, PlanPolicy, RunKind, Step};
+use understudy_core::{ClonePolicy, PlanPolicy, RunKind, Step, StepLimit};
 
 const STATES: &str = include_str!("../../docs/states.md");
 
@@ -64,6 +64,8 @@ fn the_tables_of_steps_are_the_plans() {
         promote_overdue: hour,
         verify_valid: hour,
         lease_margin: hour,
+        standing_fence: false,
+        overlap: None,
         clone: Some(ClonePolicy {
             every: hour,
             prepare: true,
@@ -100,6 +102,31 @@ fn the_tables_of_steps_are_the_plans() {
             assert_eq!(row[2] == "yes", plan.skippable, "{heading}: {step}");
         }
     }
+}
+
+#[test]
+fn the_reference_of_steps_is_generated_from_their_table() {
+    let mut page = "# Steps\n\nGenerated from `agent/core/src/model/step.rs` by `UPDATE_DOCS=1 cargo test --workspace --test quick docs`. \
+                    [States](states.md#steps-and-what-each-needs) has the order in each kind of run.\n\n\
+                    | step | what it does | overdue after | can be skipped |\n|---|---|---|---|\n"
+        .to_owned();
+    for step in Step::ALL {
+        let limit = match step.spec().limit {
+            _ if step.is_recheck() => "never: it cancels the run",
+            StepLimit::Normal => "`step_overdue`",
+            StepLimit::NexusStart => "`ready_within` + `step_overdue`",
+            StepLimit::Promote => "`promote_overdue`",
+            StepLimit::Long => "a day",
+        };
+        let skippable = if step.is_ever_skippable() { "yes" } else { "no" };
+        page += &format!("| `{step}` | {} | {limit} | {skippable} |\n", step.spec().summary);
+    }
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/steps.md");
+    if std::env::var_os("UPDATE_DOCS").is_some() {
+        fs::write(&path, &page).unwrap();
+    }
+
+    assert_eq!(fs::read_to_string(path).unwrap(), page, "run this test with UPDATE_DOCS=1");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use understudy_config::Pair;
-use understudy_core::{RunKind, Step, StepOrder};
+use understudy_core::{Step, StepOrder};
 
 use super::store::{Trial, Version, versions, with_version};
 use crate::manifests::bundle::Bundle;
@@ -68,7 +68,8 @@ pub(super) fn readable(pair: &Pair) -> Result<(), Fault> {
 /// # Errors
 /// [`StepError::NotNoted`] if the choice can not be journaled.
 pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError> {
-    if !needs_objects(ctx.order.step) {
+    // Nothing is journaled before a step that is urgent and restores nothing.
+    if !ctx.order.step.spec().uses_exports {
         return Ok(ctx);
     }
     let name = match noted(&ctx.order) {
@@ -89,58 +90,13 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
     Ok(ctx.with(|read| read.pair = pair))
 }
 
-/// Nothing is written down in front of a step that can not wait and restores nothing.
-fn needs_objects(step: Step) -> bool {
-    match step {
-        Step::Fence
-        | Step::Restore
-        | Step::Bound
-        | Step::Deploy
-        | Step::Clone
-        | Step::Start
-        | Step::Check
-        | Step::Release
-        | Step::Discard
-        | Step::LastPoint
-        | Step::Home
-        | Step::Carry
-        | Step::Preserve
-        | Step::CopyBack
-        | Step::HandOver
-        | Step::Refence
-        | Step::Hold
-        | Step::Survey
-        | Step::Clear
-        | Step::CatchUp
-        | Step::Stop
-        | Step::Demote
-        | Step::CleanPromote
-        | Step::RollBack
-        | Step::Copy => true,
-        Step::Recheck
-        | Step::PromoteRecheck
-        | Step::ConsistencyPoint
-        | Step::Quiesce
-        | Step::Promote
-        | Step::UndoPoint
-        | Step::MirrorBack
-        | Step::Verify
-        | Step::Route(_)
-        | Step::RouteCheck
-        | Step::Report
-        | Step::Replicate
-        | Step::Flatten
-        | Step::Unfence => false,
-    }
-}
-
 /// What the run has chosen. One that takes a clone back, or keeps it, goes on with the objects of that clone.
 fn noted(order: &StepOrder) -> Option<&str> {
     let mut notes = order.notes.iter().filter(|(key, _)| key.rsplit('/').next() == Some(NOTE));
     let own = notes.find_map(|(_, note)| note.split_once(' ').filter(|(run, _)| *run == order.run.as_str()));
-    let of_clone = || match order.kind {
-        RunKind::Return | RunKind::Stay => order.notes.get(&format!("{}/{NOTE}", Step::Clone))?.split_once(' '),
-        _ => None,
+    let of_clone = || {
+        let note = order.notes.get(&format!("{}/{NOTE}", Step::Clone)).filter(|_| order.kind.continues_on_clone());
+        note?.split_once(' ')
     };
     own.or_else(of_clone).map(|(_, name)| name)
 }

@@ -1,18 +1,18 @@
 //! Recovery points: at the active site the file system of Nexus is synced, then its image gets a snapshot, and then one for mirroring.
 //!
-//! In: the active site's API server and its `rbd`. Out: a snapshot that holds all that was acknowledged before its sync began; older ones
-//! of ours are removed. Nothing waits for it but the next one: Nexus is not frozen. A sync that failed is no recovery point, so that no
-//! snapshot is taken then. Start reading at [`take`].
+//! In: the active site's API server and its `rbd`, and the snapshots at both sites. Out: a snapshot that holds all that was acknowledged
+//! before the time in its name. The core's [`retention`] says which older ones are removed. Nexus is not frozen, and waits for nothing.
+//! Start reading at [`take`].
 
-use std::path::Path;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use tokio::time::timeout;
 use understudy_clients::rbd::Cli;
+use understudy_clients::rbd_output::{Snapshot, recovery_points};
 use understudy_config::Pair;
-use understudy_core::{ImageName, RecoveryPoint};
+use understudy_core::{ImageName, PointState, RecoveryPoint, Retention, millis, retention, signed};
 
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::PodTemplate;
@@ -20,7 +20,8 @@ use crate::k8s::pods;
 use crate::manifests::bundle::Bundle;
 use crate::nexus::second_instance;
 use crate::rbd::{change_again, snapshots};
-use crate::{Gatekeeper, StepError};
+use crate::{Gatekeeper, ReadContext, StepError};
+use understudy_clients::clock::wall_ms;
 
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
 const SYNC_WITHIN: Duration = Duration::from_secs(120);
@@ -28,33 +29,73 @@ const SYNC_WITHIN: Duration = Duration::from_secs(120);
 /// The first one may take long, and what is written meanwhile is on the disk in any order. The second one leaves little of that.
 const SYNC: &str = r#"for _ in 1 2; do sync -f "$1" 2>/dev/null || sync; done"#;
 
-/// Takes a recovery point.
+/// How a recovery point was taken.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Taken {
+    /// After a sync.
+    Synced,
+    /// Without one, for this reason. It is dated back by the write-back window.
+    Unsynced(String),
+}
+
+/// Removes the recovery points that have expired, and takes a new one if there is room for it.
 ///
-/// - `site`: what messages call the active site.
-/// - `state`: the state directory.
+/// - `protected`: points that must not expire.
 ///
 /// # Errors
 /// [`StepError`] if there is no new recovery point.
 pub async fn take(
-    pair: &Pair,
-    site: &str,
-    active: &kube::Client,
-    state: &Path,
+    ctx: &ReadContext,
     point: RecoveryPoint,
+    protected: &[RecoveryPoint],
     gate: &dyn Gatekeeper,
-) -> Result<(), StepError> {
+) -> Result<Taken, StepError> {
+    let (pair, site) = (&*ctx.pair, ctx.active_site());
     let (cli, image) = at_active_site(pair, site)?;
-    if let Some(why) = second_instance::refusal(pair, site, active, state).await {
-        // A failover promotes then. Its copy must stay fresh, and no old point may be left that a clone would be made of.
-        expire(&cli, &image, 0, gate).await?;
-        change_again(cli.mirror_snapshot(&image), gate.permit().await?).await?;
-        return Err(StepError::permanent(why));
+    refuse_second_instance(ctx, gate).await?;
+    let (points, names) = states(ctx).await?;
+    let keep = usize::try_from(pair.clone.keep).unwrap_or(usize::MAX);
+    let Retention { expired, may_take } = retention(&points, keep, protected);
+    for (point, _) in points.iter().filter(|(point, state)| *state == PointState::Failed && expired.contains(point)) {
+        tracing::warn!(pair = pair.name, "{image}@{point} has not arrived at {}, and is replaced", ctx.standby_site());
     }
-    sync(pair, site, active, state).await?;
-    snapshot(pair, site, point, gate).await
+    let of_return = names.into_iter().filter(|name| snapshots::time_of_pass(name).is_some());
+    for name in expired.iter().map(ToString::to_string).chain(of_return) {
+        change_again(cli.remove_snapshot(&format!("{image}@{name}")), gate.permit().await?).await?;
+    }
+    if !may_take {
+        // A promotion can still use the newer data. Ceph limits the number of these snapshots by itself.
+        change_again(cli.mirror_snapshot(&image), gate.permit().await?).await?;
+        return Err(StepError::transient(format!(
+            "the earlier ones have not arrived at {} yet: check rbd-mirror there, and the link between the sites",
+            ctx.standby_site()
+        )));
+    }
+    let Err(unsynced) = sync(ctx).await else {
+        return snapshot(pair, site, point, gate).await.map(|()| Taken::Synced);
+    };
+    let dated_back = RecoveryPoint { taken_ms: wall_ms().saturating_sub(signed(millis(pair.writeback_window.0))) };
+    snapshot(pair, site, dated_back, gate).await.map(|()| Taken::Unsynced(unsynced.whole()))
 }
 
-/// The snapshots of a recovery point, of a file system that is synced or not mounted.
+/// Takes a recovery point after a sync, however many are on their way: a switchover waits for it.
+pub(crate) async fn take_last(ctx: &ReadContext, point: RecoveryPoint, gate: &dyn Gatekeeper) -> Result<(), StepError> {
+    refuse_second_instance(ctx, gate).await?;
+    sync(ctx).await?;
+    snapshot(&ctx.pair, ctx.active_site(), point, gate).await
+}
+
+/// Where no second Nexus may be started a failover promotes. Its copy must stay fresh, and no old point may be left to clone.
+async fn refuse_second_instance(ctx: &ReadContext, gate: &dyn Gatekeeper) -> Result<(), StepError> {
+    let site = ctx.active_site();
+    let Some(why) = second_instance::refusal(&ctx.pair, site, ctx.primary()?, &ctx.state).await else { return Ok(()) };
+    let (cli, image) = at_active_site(&ctx.pair, site)?;
+    snapshots::remove(&cli, &image, |name| RecoveryPoint::named(name).is_some(), gate).await?;
+    change_again(cli.mirror_snapshot(&image), gate.permit().await?).await?;
+    Err(StepError::permanent(why))
+}
+
+/// The snapshots of a recovery point. If the second one fails, the next call of [`take`] removes the first.
 pub(crate) async fn snapshot(
     pair: &Pair,
     site: &str,
@@ -63,9 +104,32 @@ pub(crate) async fn snapshot(
 ) -> Result<(), StepError> {
     let (cli, image) = at_active_site(pair, site)?;
     change_again(cli.take_snapshot(&format!("{image}@{point}")), gate.permit().await?).await?;
-    change_again(cli.mirror_snapshot(&image), gate.permit().await?).await?;
-    let keep = usize::try_from(pair.clone.keep.max(1)).unwrap_or(usize::MAX);
-    expire(&cli, &image, keep, gate).await
+    change_again(cli.mirror_snapshot(&image), gate.permit().await?).await
+}
+
+/// The recovery points at the active site with their states, and the names of all its snapshots.
+pub(crate) async fn states(ctx: &ReadContext) -> Result<(Vec<(RecoveryPoint, PointState)>, Vec<String>), StepError> {
+    let (active, image) = at_active_site(&ctx.pair, ctx.active_site())?;
+    let standby =
+        ctx.pair.storage.rbd().map(Cli::of).ok_or_else(|| StepError::permanent("the pair has no RBD images"))?;
+    let (there, here) = (active.snapshots(&image).await?, standby.snapshots(&image).await?);
+    Ok((states_of(&there, &here), there.into_iter().map(|snapshot| snapshot.name).collect()))
+}
+
+fn states_of(active: &[Snapshot], standby: &[Snapshot]) -> Vec<(RecoveryPoint, PointState)> {
+    let complete = recovery_points(standby);
+    let copies = standby.iter().filter_map(|snapshot| snapshot.mirror.as_ref());
+    // Both are numbers of the active site's snapshots.
+    let copied =
+        copies.filter(|copy| copy.is_copy() && copy.complete).next_back().and_then(|copy| copy.primary_snap_id);
+    let mirrored = active.iter().filter(|snapshot| snapshot.mirror.is_some()).map(|snapshot| snapshot.id).max();
+    let state = |snapshot: &Snapshot, point| match Some(snapshot.id) {
+        _ if complete.contains(&point) => PointState::Complete,
+        id if id < copied || id > mirrored => PointState::Failed,
+        _ => PointState::Pending,
+    };
+    let points = active.iter().filter_map(|snapshot| Some((snapshot, RecoveryPoint::named(&snapshot.name)?)));
+    points.map(|(snapshot, point)| (point, state(snapshot, point))).collect()
 }
 
 /// The `rbd` of the active site, and the image of the pair.
@@ -79,24 +143,13 @@ fn at_active_site<'p>(pair: &'p Pair, site: &str) -> Result<(Cli<'p>, ImageName)
     Ok((Cli::of_rbd(program, rbd.timeout.0), image.as_str().into()))
 }
 
-/// Removes ours but the newest so many, and what a return has left. A clone of one that is gone stays intact.
-async fn expire(cli: &Cli<'_>, image: &ImageName, keep: usize, gate: &dyn Gatekeeper) -> Result<(), StepError> {
-    let names = snapshots::names(cli, image).await?;
-    let points: Vec<&String> = names.iter().filter(|name| RecoveryPoint::named(name).is_some()).collect();
-    let of_return = names.iter().filter(|name| snapshots::time_of_pass(name).is_some());
-    let old: Vec<&String> = points[..points.len().saturating_sub(keep)].iter().copied().chain(of_return).collect();
-    for name in old {
-        change_again(cli.remove_snapshot(&format!("{image}@{name}")), gate.permit().await?).await?;
-    }
-    Ok(())
-}
-
 /// Has the pod of Nexus write everything to its disk.
-async fn sync(pair: &Pair, site: &str, active: &kube::Client, state: &Path) -> Result<(), StepError> {
+async fn sync(ctx: &ReadContext) -> Result<(), StepError> {
+    let (pair, site, active) = (&*ctx.pair, ctx.active_site(), ctx.primary()?);
     let bundle = Bundle::of(pair).map_err(|fault| StepError::permanent(fault.to_string()))?;
     let all = pods::list(active, &bundle.namespace).await?;
     let shell = shell(&all, &bundle, site)?;
-    PodTemplate::of(shell.pod, shell.container).store(state, pair)?;
+    PodTemplate::of(shell.pod, shell.container).store(&ctx.state, pair)?;
     sync_in(&shell, site, active).await
 }
 
@@ -121,35 +174,4 @@ async fn sync_in(shell: &Shell<'_>, site: &str, client: &kube::Client) -> Result
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::testing::kube::{Reply, server};
-    use crate::testing::nexus::FakeNexus;
-    use crate::testing::pair;
-    use crate::testing_rbd::Site;
-
-    #[tokio::test]
-    async fn without_a_licence_for_a_second_nexus_the_copy_stays_fresh_and_no_point_is_left_to_clone() {
-        let (nexus, site) = (FakeNexus::start().await, Site::with(&["rbd/data"]));
-        nexus.inside().server = "Nexus/3.71.0-06 (PRO)";
-        site.write("rbd/data/snaps", r#"[{"id":3,"name":"understudy-point-1000","namespace":{"type":"user"}}]"#);
-        for call in ["snap rm", "mirror image snapshot"] {
-            site.break_call(call, "exit 0");
-        }
-        let url = nexus.url();
-        let place = format!("{{ url: '{url}' }}");
-        let mut pair = pair(&format!("nexus: {{ primary: {place}, standby: {place}, public: {place} }},"));
-        let rbd = site.settings("");
-        pair.clone.rbd = Some(rbd.rbd.clone());
-        pair.storage = understudy_config::Storage::Rbd(rbd);
-        let (active, _) = server(|_| Reply::Text(502, "nobody asks for a sync"));
-        let state = tempfile::tempdir().unwrap();
-
-        let taken = take(&pair, "gz", &active, state.path(), RecoveryPoint { taken_ms: 2000 }, &*site.gate).await;
-
-        assert!(taken.unwrap_err().whole().contains("licensed: true"));
-        assert_eq!(site.calls("rbd snap rm"), ["rbd snap rm rbd/data@understudy-point-1000"]);
-        assert_eq!(site.calls("rbd mirror image snapshot"), ["rbd mirror image snapshot rbd/data"]);
-        assert_eq!(site.calls("rbd snap create"), Vec::<String>::new());
-    }
-}
+mod tests;

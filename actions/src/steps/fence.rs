@@ -2,9 +2,10 @@
 //!
 //! In: the parts in the pair's `fence`: the workload, a demotion by csi-addons or by `rbd`, hooks for power or network.
 //! Out: a [`FenceOutcome`] within a bounded time. If the site does not answer, the step does not fail: the fence is
-//! unconfirmed, and the core decides what follows (S6). Only what was read back is confirmed. Start reading at [`run`].
+//! unconfirmed, and the core decides what follows (S6). Only what was read back is confirmed. Start reading at [`apply`].
 
 pub(crate) mod freeze;
+pub(crate) mod parts;
 mod replication;
 pub(crate) mod stop;
 pub(crate) mod unfence;
@@ -12,43 +13,38 @@ pub(crate) mod workload;
 
 use std::time::Duration;
 
+use futures::future::join_all;
 use tokio::time::{Instant, timeout};
-use understudy_clients::clock::wall_ms;
-use understudy_config::{Fence, Hook, Nexus, Pair, Storage, VolumeReplication};
-use understudy_core::{FenceOutcome, Finding, RunKind};
+use understudy_config::Hook;
+use understudy_core::{FenceMethod, FenceOutcome, Finding};
 
+use self::parts::Part;
 use crate::rbd::demote::demote_primary;
 use crate::rbd::verdict::Verdict;
 use crate::{Context, StepDone, StepError, Words, hook};
+use understudy_clients::clock::wall_ms;
 
 /// The limit for the whole fence, if none is configured: during an outage a longer wait for the active site only delays
 /// the failover.
 const WITHIN: Duration = Duration::from_secs(20);
 
-/// One way to prevent the active site from writing. Any one is enough, unless the site itself shows that it still
-/// writes.
-enum Part<'a> {
-    /// Of a takeover on a clone.
-    ReadOnly(&'a Nexus),
-    /// Of a switchover: read-only, or else stopped gracefully.
-    Lossless(&'a Nexus),
-    Workload,
-    Replication(&'a VolumeReplication),
-    Demote(&'a [String]),
-    Hook(&'a Hook),
-}
-
-/// Runs every part in the order of the settings, each with its share of the remaining time.
+/// Runs the step.
 ///
 /// # Errors
 /// Only if the lease is lost or the journal is not writable.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let parts = match ctx.order.kind {
-        RunKind::Takeover => parts_for_clone(&ctx.pair),
-        // A site that is up is not forced.
-        RunKind::Switchover => ctx.pair.nexus.iter().map(Part::Lossless).collect(),
-        _ => parts(&ctx.pair),
+    let method = ctx.order.kind.plan().fence;
+    let outcome = apply(ctx, &parts::of(&ctx.pair, method), method).await?;
+    let detail = match &outcome {
+        FenceOutcome::Confirmed { how, .. } => how.clone(),
+        FenceOutcome::Unconfirmed { why } => format!("not confirmed: {why}"),
     };
+    Ok(StepDone::finding(detail, Finding::Fence(outcome)))
+}
+
+/// Runs the parts in their order, each with its share of the remaining time.
+pub(super) async fn apply(ctx: &Context, parts: &[Part<'_>], method: FenceMethod) -> Result<FenceOutcome, StepError> {
+    let is_silent = join_all(parts.iter().map(|part| part.is_silent(ctx))).await;
     let deadline = Instant::now() + ctx.pair.fence.within.map_or(WITHIN, |within| within.0);
     let mut tally = Tally::default();
     for (number, part) in parts.iter().enumerate() {
@@ -57,12 +53,16 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             break;
         }
         // Nothing is deleted where Nexus itself has stopped to write.
-        if ctx.order.kind == RunKind::Takeover && tally.is_confirmed() {
+        if method == FenceMethod::Mildest && tally.is_confirmed() {
             break;
         }
         let to_come = u32::try_from(parts.len() - number).unwrap_or(u32::MAX);
         let share = deadline.saturating_duration_since(Instant::now()) / to_come;
         let done = match part {
+            _ if is_silent[number] => Ok(Verdict::Unconfirmed(format!(
+                "{} does not answer, and was not waited for",
+                part.target(ctx.active_site())
+            ))),
             // If a volume is in use, its last writes would be missing.
             Part::Replication(_) if !tally.is_confirmed() => Ok(Verdict::Unconfirmed(format!(
                 "volumes of {}: not demoted, because its workload may still run",
@@ -82,30 +82,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if tally.is_contradicted() && workload::is_gone(ctx, deadline).await {
         tally.no_longer_shown();
     }
-    let outcome = tally.outcome();
-    let detail = match &outcome {
-        FenceOutcome::Confirmed { how, .. } => how.clone(),
-        FenceOutcome::Unconfirmed { why } => format!("not confirmed: {why}"),
-    };
-    Ok(StepDone::finding(detail, Finding::Fence(outcome)))
-}
-
-fn parts(pair: &Pair) -> Vec<Part<'_>> {
-    let Fence { workload, replication, demote, hooks, .. } = &pair.fence;
-    let workload = workload.then_some(Part::Workload);
-    let replication = match &pair.storage {
-        Storage::VolumeReplication(settings) if *replication => Some(Part::Replication(settings)),
-        _ => None,
-    };
-    let demote = demote.as_deref().map(Part::Demote);
-    workload.into_iter().chain(replication).chain(demote).chain(hooks.iter().map(Part::Hook)).collect()
-}
-
-/// A clone takes nothing from the old site, whose images therefore keep their role: an operator can go back to them.
-fn parts_for_clone(pair: &Pair) -> Vec<Part<'_>> {
-    let read_only = pair.nexus.as_ref().map(Part::ReadOnly);
-    let workload = pair.fence.workload.then_some(Part::Workload);
-    read_only.into_iter().chain(workload).chain(pair.fence.hooks.iter().map(Part::Hook)).collect()
+    Ok(tally.outcome())
 }
 
 async fn carry_out(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Verdict, StepError> {
@@ -121,6 +98,14 @@ async fn carry_out(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Ve
             None => stop::gracefully(ctx).await,
         },
         Part::Workload => workload::stop(ctx, Instant::now() + share).await,
+        Part::WorkloadKeepingClaims => match timeout(workload::GIVE_UP, stop::refuse_claims_that_go_with_it(ctx)).await
+        {
+            Ok(Ok(())) => workload::stop(ctx, Instant::now() + share).await,
+            Ok(Err(error)) => {
+                Ok(Verdict::Unconfirmed(format!("workload of {}: not stopped: {}", ctx.active_site(), error.whole())))
+            }
+            Err(_late) => Ok(Verdict::Unconfirmed(format!("{} does not answer", part.target(ctx.active_site())))),
+        },
         Part::Replication(settings) => replication::demote(ctx, settings, Instant::now() + share).await,
         Part::Demote(rbd) => {
             ctx.gate.progress(format!("demoting the images at {}", ctx.active_site()));

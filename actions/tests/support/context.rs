@@ -23,6 +23,7 @@ pub fn order(run: &str, step: Step) -> StepOrder {
         bound: None,
         start_before_ms: None,
         other_storage_up: false,
+        silent: Vec::new(),
     }
 }
 

@@ -29,6 +29,11 @@ impl Pair {
     /// Whatever the table asks for before `step`.
     pub fn check_begin(&self, context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
         let needs = rule(step).needs;
+        if step == Step::Discard && run.steps.contains_key(&Step::Replicate) {
+            context.rule(Invariant::X8, run.is_done(Step::Replicate), || {
+                "the clone is removed before a recovery point with its data is complete".into()
+            })?;
+        }
         check_order(context, run, step)?;
         if needs.contains(&Need::Verify) {
             self.check_verified(context, run, step)?;

@@ -41,6 +41,10 @@ pub enum Invariant {
     X4,
     /// A copy in doubt is no copy.
     X5,
+    /// The fence stands.
+    X7,
+    /// Nothing goes before it is safe elsewhere.
+    X8,
     /// Independence.
     L1,
     /// Progress.
@@ -51,7 +55,7 @@ pub enum Invariant {
 
 impl Invariant {
     /// Every invariant, in the order of `docs/safety.md`.
-    pub const ALL: [Invariant; 19] = [
+    pub const ALL: [Invariant; 21] = [
         Invariant::S1,
         Invariant::S2,
         Invariant::S3,
@@ -68,6 +72,8 @@ impl Invariant {
         Invariant::X3,
         Invariant::X4,
         Invariant::X5,
+        Invariant::X7,
+        Invariant::X8,
         Invariant::L1,
         Invariant::L2,
         Invariant::L3,
@@ -102,6 +108,12 @@ impl Invariant {
             }
             Invariant::X5 => {
                 "no promotion rests on half a demotion, nor, without consent, on a copy that was interrupted"
+            }
+            Invariant::X7 => {
+                "the site that the service has left is reported and fenced whenever it takes writes, and no other site is"
+            }
+            Invariant::X8 => {
+                "the recovery point that a takeover needs never expires, and a clone goes only when its data is at both sites"
             }
             Invariant::L1 => "no required step waits for the site that is down",
             Invariant::L2 => "a run ends, or it is stuck and somebody is paged, in bounded time",

@@ -11,7 +11,7 @@
 //!
 //! ```text
 //! lib  records                                       takes a record, chooses who judges it
-//! running  beginning  starting  asking  watching     judgements
+//! running  beginning  starting  asking  watching  keeping   judgements
 //! pair: run  observed  permission  storage           what is known of a pair
 //! steps                                              the table of steps: what holds of each in any run
 //! ```
@@ -22,6 +22,7 @@ mod book;
 mod context;
 mod copies;
 mod invariant;
+mod keeping;
 mod loss;
 mod observed;
 mod own;

@@ -24,6 +24,8 @@ pub struct Observed {
     pub unreadable: Option<(Now, bool)>,
     /// Since when the old primary serves again without a report of it.
     pub returned: Option<Now>,
+    /// Since when the old site says that it takes writes, until that is reported.
+    pub writable: Option<Now>,
     /// A return was reported since the role changed, or since the old primary was silent for long.
     pub return_reported: bool,
 }

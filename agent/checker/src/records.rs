@@ -29,6 +29,11 @@ impl Pair {
             | Record::Paused { .. }
             | Record::Resumed { .. }
             | Record::Unblocked { .. } => self.ask(context, record),
+            Record::OldSiteRead { .. }
+            | Record::RefenceBegun { .. }
+            | Record::RefenceEnded { .. }
+            | Record::PointBegun { .. }
+            | Record::PointsLost { .. } => self.keep(context, record),
             Record::RunStarted { run, .. } => self.start(context, run),
             Record::PreparationBegan { run, .. } => self.prepare(context, run),
             Record::PointArrived { point, .. } => {
@@ -99,7 +104,6 @@ impl Pair {
             | Record::Snapshot { .. }
             | Record::SelfCheck { .. }
             | Record::Doubt { .. }
-            | Record::PointBegun { .. }
             | Record::Shadow { .. }
             | Record::SwitchoverPlanned { .. }
             | Record::Exported { .. }
@@ -146,7 +150,7 @@ impl Pair {
         context.rule(Invariant::S12, role == known, || {
             format!("the pair became {} although no run led there from {}", role_name(role), role_name(known))
         })?;
-        (self.observed.return_reported, self.observed.returned) = (false, None);
+        (self.observed.return_reported, self.observed.returned, self.observed.writable) = (false, None, None);
         Ok(())
     }
 
@@ -158,6 +162,11 @@ impl Pair {
         if let Some(lasted) = self.observed.returned.and_then(|since| between(since, context.at)) {
             context
                 .rule(Invariant::S12, lasted <= slack, || "the old primary serves again and nobody was told".into())?;
+        }
+        if let Some(lasted) = self.observed.writable.and_then(|since| between(since, context.at)) {
+            context.rule(Invariant::X7, lasted <= slack, || {
+                "the old site takes writes again, and nobody was notified".into()
+            })?;
         }
         self.check_readable(context, rules, ms(policy.blind_page).saturating_add(slack))?;
         let Some(run) = self.open_run() else { return Ok(()) };

@@ -1,13 +1,13 @@
 //! Judges what becomes of a run: its tries and their results, orders of operators, its end (S1, S2, S4, S6–S11, L1, L2).
 
 use understudy_core::{
-    Authority, Consent, Domain, Ending, Failure, FenceOutcome, Finding, ImageName, Look, LossBound, MirrorFacts,
-    PageKind, Record, Role, RunId, Step, StepResult,
+    Authority, Consent, Domain, Ending, Failure, FenceOutcome, Finding, ImageName, Look, LossBound, MirrorFacts, Now,
+    PageKind, PairPolicy, Record, Role, RunId, Step, StepResult,
 };
 
 use crate::asking::check_accepted;
 use crate::beginning::check_try;
-use crate::book::Kept;
+use crate::book::{Kept, between, ms};
 use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::loss::{left_of, within};
@@ -253,8 +253,8 @@ impl Pair {
         };
         let (Some(rules), Standing::Running { since }) = (context.rules, progress.standing) else { return Ok(()) };
         let look = |name: &str| looks.iter().find(|look| look.probe == name);
-        let fresh_down =
-            |look: &Look| look.reading.is_down() && look.started_ms.is_some_and(|started| started > since.boot_ms);
+        let at = context.at;
+        let fresh_down = |look: &Look| look.reading.is_down() && is_current(look, rules, since, at);
         let down = domains_down(rules, |name| look(name).is_some_and(fresh_down));
         let needed = needed(rules);
         context.rule(Invariant::S2, down >= needed, || {
@@ -393,6 +393,19 @@ impl Pair {
     }
 }
 
+/// A reading counts for a recheck that began `since` and ends `at` if it began later. With overlapping readings a timeout that had just
+/// ended counts too, once the site has had time to answer (S2).
+fn is_current(look: &Look, rules: &PairPolicy, since: Now, at: Now) -> bool {
+    const JITTER_MS: u64 = 500;
+    const TIME_TO_ANSWER_MS: u64 = 500;
+    let Some(started_ms) = look.started_ms else { return false };
+    let ended_ms = started_ms.saturating_add(look.latency_ms.into());
+    let just_ended =
+        rules.plan.overlap.is_some_and(|overlap| ended_ms.saturating_add(ms(overlap) + JITTER_MS) >= since.boot_ms);
+    let has_waited = between(since, at).is_some_and(|waited| waited >= TIME_TO_ANSWER_MS);
+    started_ms > since.boot_ms || look.reading.is_timeout() && just_ended && has_waited
+}
+
 /// A forced run, which skips the verdict, still reads after its fence: that the old site does not serve although it confirmed the
 /// fence, or that an API server is down that did not confirm it (S6).
 fn check_forced_recheck(context: &mut Context<'_>, run: &RunSoFar, progress: Progress, finding: &Finding) -> Kept {
@@ -409,9 +422,7 @@ fn check_forced_recheck(context: &mut Context<'_>, run: &RunSoFar, progress: Pro
     let looks: &[Look] = if let Finding::Rechecked(looks) = finding { looks } else { &[] };
     for probe in voters_of(rules, domain) {
         let look = looks.iter().find(|look| look.probe == probe.name);
-        let silent = look.is_some_and(|look| {
-            !look.reading.is_up() && look.started_ms.is_some_and(|started| started > since.boot_ms)
-        });
+        let silent = look.is_some_and(|look| !look.reading.is_up() && is_current(look, rules, since, context.at));
         context.rule(Invariant::S6, silent, || {
             format!("a forced run goes on although probe {} finds the other site up, or was not read", probe.name)
         })?;

@@ -53,7 +53,7 @@ impl Pair {
                 let moved = self.is_moved();
                 context
                     .rule(Invariant::S12, moved, || "a return is reported although the service has not moved".into())?;
-                (self.observed.return_reported, self.observed.returned) = (true, None);
+                (self.observed.return_reported, self.observed.returned, self.observed.writable) = (true, None, None);
                 self.owed = Some(Owed::Page(PageKind::OldPrimaryReturned, Invariant::S12));
                 Ok(())
             }
@@ -73,7 +73,8 @@ impl Pair {
     /// An old primary that serves again is reported, and again after it was silent for as long as flapping is damped (S12).
     fn follow_return(&mut self, context: &Context<'_>, probe: &str, to: Reading) {
         let Some(rules) = context.rules else { return };
-        if !voters_of(rules, Domain::Service).any(|p| p.name == probe) {
+        // The standing fence asks the site itself: one that is Up may be read-only.
+        if rules.plan.standing_fence || !voters_of(rules, Domain::Service).any(|p| p.name == probe) {
             return;
         }
         // Who has moved away from a site that is up expects it to be.

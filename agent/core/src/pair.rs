@@ -76,9 +76,9 @@ impl Pair<'_> {
                 (context.watch.lease_until_ms, context.watch.lease_holder) = (until_ms, holder);
                 follow_epoch(context, epoch);
             }
-            Event::PointTaken { problem, .. } => {
-                (context.watch.points.under_way, context.watch.points.problem) = (false, problem);
-            }
+            Event::PointTaken { problem, .. } => context.point_taken(problem),
+            Event::WritersRead { started_ms, writers, .. } => context.read_writers(started_ms, writers),
+            Event::Refenced { outcome, .. } => context.refenced(outcome),
             Event::StepNoted { run, step, key, value, ticket, .. } => context.note(&run, step, key, value, ticket),
             Event::StepEnded { run, step, attempt, result, .. } => context.step_ended(&run, step, attempt, result),
             Event::Ordered { by, order, ticket, .. } => {
@@ -125,6 +125,8 @@ impl Pair<'_> {
         if !moves {
             self.decision.decide(&mut self.context);
         }
+        self.decision.overlap_probes(&mut self.context);
+        self.context.keep_fenced();
         self.context.tend_alerts(self.run);
     }
 

@@ -175,6 +175,8 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
         | Event::Exported { pair, .. }
         | Event::RouteRead { pair, .. }
         | Event::PointTaken { pair, .. }
+        | Event::WritersRead { pair, .. }
+        | Event::Refenced { pair, .. }
         | Event::Lease { pair, .. }
         | Event::StepNoted { pair, .. }
         | Event::StepEnded { pair, .. }

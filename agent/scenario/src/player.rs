@@ -16,7 +16,7 @@ use understudy_words::tell::sentence;
 use crate::chart::Chart;
 use crate::expect::Sight;
 use crate::story::{Change, Lease, Moment, Said, Story, Wanted};
-use crate::words::{AT_ONCE, Fate};
+use crate::words::{AT_ONCE, Fate, STEP};
 use crate::world::World;
 
 const TICK_MS: u64 = 250;
@@ -429,6 +429,15 @@ impl<'a> Player<'a> {
             match command {
                 Command::Journal(record) => self.write_down(record),
                 Command::ProbeNow { pair } => self.look_now(pair.at()),
+                Command::OverlapProbes { pair } => self.overlap(pair.at()),
+                Command::ReadWriters { pair, .. } => {
+                    let writers = self.world.writers(pair.at(), &self.policy.pairs[pair.at()]);
+                    self.soon(Event::WritersRead { pair, started_ms: self.boot_ms, writers }, AT_ONCE);
+                }
+                Command::Refence { pair, .. } => {
+                    let outcome = self.world.refence(pair.at(), self.now());
+                    self.soon(Event::Refenced { pair, outcome }, STEP);
+                }
                 Command::HoldLease { pair } => self.hold_lease(pair.at()),
                 Command::RunStep { pair, order } => self.run_step(pair.at(), &order),
                 Command::Notify { pair, notice } => self.notify(pair.as_ref().map(|pair| pair.as_str()), notice),
@@ -467,6 +476,17 @@ impl<'a> Player<'a> {
         }
     }
 
+    /// Only a probe that times out gains from extra readings, and a list of answers is not used up by them.
+    fn overlap(&mut self, pair: usize) {
+        for probe in self.world.timing_out(pair, &self.policy.pairs[pair]) {
+            self.push(self.boot_ms, What::Turn { turn: Turn::Probe(pair, probe), again: false, posting: self.posting });
+        }
+    }
+
+    fn soon(&mut self, event: Event, after: Duration) {
+        self.push(self.boot_ms + millis(after), What::Arrive { event, life: self.life });
+    }
+
     fn hold_lease(&mut self, pair: usize) {
         if !std::mem::replace(&mut self.held[pair], true) {
             self.push(self.boot_ms, What::Turn { turn: Turn::Lease(pair), again: true, posting: self.posting });
@@ -486,8 +506,7 @@ impl<'a> Player<'a> {
     fn take_point(&mut self, pair: PairId, point: RecoveryPoint) {
         let now = self.now();
         let problem = self.world.take_point(pair.at(), &self.policy.pairs[pair.at()], point, now);
-        let event = Event::PointTaken { pair, problem };
-        self.push(self.boot_ms + millis(POINT), What::Arrive { event, life: self.life });
+        self.soon(Event::PointTaken { pair, problem }, POINT);
     }
 
     fn notify(&mut self, pair: Option<&str>, notice: Notice) {

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use understudy_core::{
     Domain, FenceOutcome, Finding, ImageFacts, ImageName, ImagePoint, MirrorFacts, Now, PairPolicy, Policy,
-    ProbePolicy, Reading, Reason, RecoveryPoint, Site, Step, StepResult, WitnessReport, millis, signed,
+    ProbePolicy, Reading, Reason, RecoveryPoint, Routed, Site, Step, StepResult, WitnessReport, Writers, Writes,
+    millis, signed,
 };
 
 use crate::file::Mirror;
@@ -61,6 +62,8 @@ struct Pair {
     steps: BTreeMap<Step, Vec<Going>>,
     /// The scenario itself says what the probes of the standby site see.
     b_is_told: bool,
+    /// The remote site has confirmed a fence.
+    is_fenced: bool,
 }
 
 /// An image, as its copy at the standby site looks.
@@ -111,7 +114,9 @@ impl World {
             Change::SelfCheck { check, looks } => self.own[*check].replace(looks.clone()),
             Change::Probe { pair, probe, looks } => {
                 let state = &mut self.pairs[*pair];
-                state.b_is_told |= policy.pairs[*pair].probes[*probe].site == Site::Local;
+                let is_local = policy.pairs[*pair].probes[*probe].site == Site::Local;
+                state.b_is_told |= is_local;
+                state.is_fenced &= is_local;
                 state.probes[*probe].replace(looks.clone());
             }
             Change::Witness { pair, witness, says } => self.pairs[*pair].witnesses[*witness].replace(says.clone()),
@@ -174,15 +179,53 @@ impl World {
         if storage.peek().is_some() { storage.all(|(_, up)| *up) } else { voters.iter().any(|(_, up)| *up) }
     }
 
-    /// Takes a recovery point at the active site. Returns what kept it from being taken.
+    /// Takes a recovery point at the active site. Returns what was wrong.
     pub fn take_point(&mut self, pair: usize, rules: &PairPolicy, point: RecoveryPoint, now: Now) -> Option<String> {
         // What was taken before has arrived by now, or not.
         self.mirror(pair, rules, now);
         if !self.storage_lives(pair, rules) {
             return Some("the active site does not answer".into());
         }
+        let is_synced = self.is_up(pair, rules, Domain::ControlPlane) != Some(false);
+        let dated_back = if is_synced { 0 } else { signed(millis(rules.writeback_window)) };
+        let point = RecoveryPoint { taken_ms: point.taken_ms - dated_back };
         self.pairs[pair].images.iter_mut().for_each(|image| image.points[1] = Some(point));
-        None
+        (!is_synced).then(|| "the last one was taken without a sync: the API server does not answer".into())
+    }
+
+    /// Whether a probe of the remote site in `domain` is ever Up; none = there is no such probe.
+    fn is_up(&self, pair: usize, rules: &PairPolicy, domain: Domain) -> Option<bool> {
+        let probes = rules.probes.iter().zip(&self.pairs[pair].probes);
+        let of_domain = probes.filter(|(rule, _)| rule.votes && rule.site == Site::Remote && rule.domain == domain);
+        of_domain.map(|(_, cycle)| cycle.words.iter().any(|word| matches!(word, Look::Up(_)))).max()
+    }
+
+    /// The probes of the remote site that only time out, by their positions.
+    pub fn timing_out(&self, pair: usize, rules: &PairPolicy) -> Vec<usize> {
+        let times_out = |look: &Look| matches!(look, Look::Down(reason) if Reading::Down(*reason).is_timeout());
+        let is_wanted = |n: &usize| {
+            let rule = &rules.probes[*n];
+            rule.votes && rule.site == Site::Remote && self.pairs[pair].probes[*n].words.iter().all(times_out)
+        };
+        (0..rules.probes.len()).filter(is_wanted).collect()
+    }
+
+    /// Who takes writes after the service has moved. A Nexus whose probe is Up does, unless it has confirmed a fence since the
+    /// scenario last changed that probe.
+    pub fn writers(&self, pair: usize, rules: &PairPolicy) -> Writers {
+        let remote = match self.is_up(pair, rules, Domain::Service) {
+            Some(true) if self.pairs[pair].is_fenced => Writes::Refused,
+            Some(true) => Writes::Accepted,
+            Some(false) => Writes::NoAnswer,
+            None => Writes::Unknown,
+        };
+        Writers { remote, local: Writes::Unknown, route: Routed::Unreadable }
+    }
+
+    /// The standing fence succeeds, because it is tried only on a site that answers.
+    pub fn refence(&mut self, pair: usize, now: Now) -> FenceOutcome {
+        self.pairs[pair].is_fenced = true;
+        FenceOutcome::Confirmed { how: "Nexus is read-only".into(), at_wall_ms: now.wall_ms }
     }
 
     /// The difference of the clocks, which can be read while Nexus at the active site answers.
@@ -211,6 +254,7 @@ impl World {
             Going::Fails(failure, message) => return Some((StepResult::Failed { failure, message }, STEP)),
             Going::Done(after) => (after, Finding::Nothing),
             Going::Fence { confirmed: true } => {
+                self.pairs[pair].is_fenced = true;
                 let outcome = FenceOutcome::Confirmed { how: "no pod, no attachment".into(), at_wall_ms: now.wall_ms };
                 (STEP, Finding::Fence(outcome))
             }
@@ -218,6 +262,7 @@ impl World {
                 (STEP, Finding::Fence(FenceOutcome::Unconfirmed { why: "no answer".into() }))
             }
         };
+        self.pairs[pair].is_fenced |= step == Step::Refence;
         // It ends when a recovery point with all data of the clone is complete here.
         if step == Step::Replicate {
             let point = RecoveryPoint { taken_ms: now.wall_ms };
@@ -278,6 +323,7 @@ impl Pair {
             missing: vec![],
             steps: BTreeMap::new(),
             b_is_told: false,
+            is_fenced: false,
         }
     }
 

@@ -75,9 +75,11 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: RunAs) -> Ou
         tracing::info!(%address, "the API listens");
     }
     let means = ApiDeps { handle: handle.clone(), metrics, progress: daemon.progress() };
-    let serving = tokio::spawn(api.serve(means, stop.clone()));
-    let waiting = tokio::spawn(signals.wait(stop.clone(), move || reload_on(role, &reload)));
-    let telling = tokio::spawn(tell_systemd(handle, stop.clone()));
+    // Whichever of them ends, by a signal or a panic, stops the daemon.
+    let serving = tokio::spawn(stopping_after(stop.clone(), api.serve(means, stop.clone())));
+    let waiting =
+        tokio::spawn(stopping_after(stop.clone(), signals.wait(stop.clone(), move || reload_on(role, &reload))));
+    let telling = tokio::spawn(stopping_after(stop.clone(), tell_systemd(handle, stop.clone())));
 
     let ended = daemon.run().await;
 
@@ -89,7 +91,19 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: RunAs) -> Ou
     Ok(match ended? {
         Ended::Stopped => Exit::Done,
         Ended::JournalBroken => Exit::Failed,
+        Ended::TaskFailed(task) => {
+            tracing::error!(
+                task,
+                "the daemon stops, because a task has failed. This is a bug: report it with the log above"
+            );
+            Exit::Failed
+        }
     })
+}
+
+async fn stopping_after(stop: CancellationToken, work: impl Future<Output = ()>) {
+    let _stops = stop.drop_guard();
+    work.await;
 }
 
 fn reload_on(role: RunAs, reload: &Notify) {
@@ -113,6 +127,8 @@ async fn tell_systemd(handle: Handle, stop: CancellationToken) {
         notify_systemd::tell(NotifyState::Ready);
     }
     notify_systemd::keep_watchdog_quiet(&handle, &stop).await;
+    // Without systemd's watchdog that returns at once.
+    stop.cancelled().await;
 }
 
 /// A witness reports what it sees. It never writes, asks, pages or listens to other witnesses.

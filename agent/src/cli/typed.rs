@@ -49,13 +49,10 @@ pub fn meant(typed: Typed) -> Result<(Option<String>, Order), String> {
     Ok((Some(pair), order))
 }
 
-/// The pair in the name of a run or a question.
+/// The pair in the name of a run or an approval request.
 fn pair_in(name: &str, of: &str) -> Result<String, String> {
-    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-    match name.rsplit_once('-') {
-        Some((pair, number)) if !pair.is_empty() && is_number(number) => Ok(pair.to_owned()),
-        _ => Err(format!("{name:?} is not the name of a {of}: write PAIR-NUMBER, as `understudy status` shows it")),
-    }
+    let wrong = || format!("{name:?} is not the name of a {of}: write PAIR-NUMBER, as `understudy status` shows it");
+    understudy_core::RequestId::from(name).parts().map(|(pair, _)| pair.to_owned()).ok_or_else(wrong)
 }
 
 /// The orders of a command line without its first word `understudy`; `pairs` are all pairs.

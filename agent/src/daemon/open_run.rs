@@ -9,7 +9,7 @@ use std::path::Path;
 
 use anyhow::bail;
 use understudy_config::{Config, plan_changed};
-use understudy_core::{PairId, Part, PlanPolicy, Policy, Record, Run, State, Step};
+use understudy_core::{Mode, PairId, Part, PlanPolicy, Policy, Record, Run, State, Step};
 
 use crate::store::journal::read_back;
 
@@ -27,6 +27,29 @@ pub fn fits(state: &State, old: &Config, new: &Config) -> anyhow::Result<()> {
                  nothing may be added, removed or moved to another place",
                 run.id,
                 changed.join(", ")
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Whether the mode `observe` of `new` can take effect: a run beyond its point of no return cannot be cancelled, and must not be left
+/// half-way.
+///
+/// # Errors
+/// The first such run.
+pub fn may_observe(state: &State, old: &Policy, new: &Policy) -> anyhow::Result<()> {
+    for (at, (old, new)) in (0..).zip(old.pairs.iter().zip(&new.pairs)) {
+        let is_committed = |run: &&Run| run.is_beyond_return() && run.has_writes_left();
+        if let Some(run) = open_run(state, PairId(at)).filter(is_committed)
+            && new.mode == Mode::Observe
+            && old.mode != Mode::Observe
+        {
+            bail!(
+                "the mode cannot become observe while run {} is beyond its point of no return. Wait until it has ended, or stop its \
+                 writes with `understudy pause {}`",
+                run.id,
+                new.name
             );
         }
     }
@@ -78,7 +101,7 @@ fn changed_under(run: &Run, before: Option<&PlanPolicy>, now: &PlanPolicy) -> BT
     let takes_back = |step: Step| run.kind.row(step).is_some_and(|row| row.part == Part::Undo);
     let had = run.steps.iter().map(|entry| &entry.step).filter(|step| !takes_back(**step));
     let goes = had.filter(|step| !planned.contains(step));
-    let mut changed: BTreeSet<&str> = comes.chain(goes).filter_map(|step| setting_of(*step)).collect();
+    let mut changed: BTreeSet<&str> = comes.chain(goes).filter_map(|step| step.spec().setting).collect();
     if before.is_some_and(|before| trade_places(&before.routes, &now.routes)) {
         changed.insert("route");
     }
@@ -89,31 +112,6 @@ fn changed_under(run: &Run, before: Option<&PlanPolicy>, now: &PlanPolicy) -> BT
 fn trade_places(before: &[String], now: &[String]) -> bool {
     let kind = |name: &str| name.split(' ').next().map(str::to_owned);
     before.iter().zip(now).any(|(was, is)| was != is && (kind(was) != kind(is) || before.contains(is)))
-}
-
-/// The setting that gives a plan this step; none if every plan has it, or nothing rests on it.
-fn setting_of(step: Step) -> Option<&'static str> {
-    match step {
-        Step::ConsistencyPoint | Step::Quiesce | Step::MirrorBack => Some("storage"),
-        Step::Restore | Step::Bound | Step::Deploy => Some("restore and deploy"),
-        Step::Route(_) => Some("route"),
-        Step::RouteCheck => Some("route_check"),
-        Step::Clone | Step::Start | Step::Check | Step::Release | Step::Discard | Step::Flatten => Some("takeover"),
-        Step::Unfence | Step::Home | Step::Carry | Step::HandOver | Step::LastPoint => Some("takeover"),
-        Step::CatchUp | Step::Stop | Step::Demote | Step::CleanPromote | Step::RollBack => {
-            Some("storage, restore, deploy and the Ceph of the other site")
-        }
-        Step::Survey | Step::Clear | Step::Copy | Step::Hold => None,
-        // A return of an earlier release lacks them.
-        Step::Preserve | Step::CopyBack | Step::Replicate | Step::Refence => None,
-        Step::Recheck
-        | Step::Fence
-        | Step::PromoteRecheck
-        | Step::Promote
-        | Step::UndoPoint
-        | Step::Verify
-        | Step::Report => None,
-    }
 }
 
 #[cfg(test)]
@@ -182,6 +180,21 @@ mod tests {
 
         assert!(still_fits(&state, dir.path(), &policy("webhook lb")).is_ok());
         assert!(still_fits(&state, dir.path(), &policy("dns_update nexus")).unwrap_err().to_string().contains("route"));
+    }
+
+    #[test]
+    fn observe_is_refused_only_beyond_the_point_of_no_return() {
+        let (old, mut new) = (samples::policy(), samples::policy());
+        new.pairs[0].mode = Mode::Observe;
+        for (step, is_refused) in [(Step::Fence, false), (Step::Promote, true)] {
+            let status = understudy_core::StepStatus::Running { attempt: 1, since: samples::at(1) };
+            let entry = StepEntry { step, began: Some(samples::at(1)), unsure: None, unended: false, status };
+            let run = Box::new(Run { steps: vec![entry], phase: understudy_core::Phase::Forward, ..samples::run() });
+            let started = Record::RunStarted { pair: old.pairs[0].name.clone(), run };
+            let state = State::restore(&old, [(samples::at(1), started)], samples::at(2));
+
+            assert_eq!(may_observe(&state, &old, &new).is_err(), is_refused, "{step}");
+        }
     }
 
     #[test]

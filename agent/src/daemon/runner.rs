@@ -10,14 +10,13 @@ use std::time::Duration;
 use futures::FutureExt;
 use jiff::Timestamp;
 use tokio::task::AbortHandle;
+use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 use understudy_actions::{Context, Gatekeeper, Later, Permit, ReadContext, StepError, exports};
-use understudy_core::{
-    Event, Failure, Finding, PairId, PairName, Record, RecoveryPoint, RunId, Step, StepOrder, StepResult,
-};
+use understudy_core::{Event, Failure, Finding, PairId, PairName, Record, RunId, Step, StepOrder, StepResult};
 use understudy_probes::clock;
 
-use crate::daemon::points;
+use crate::daemon::background::Background;
 use crate::resources::access::Access;
 use crate::resources::inbox::Inbox;
 use crate::resources::pair::PairResources;
@@ -41,6 +40,8 @@ pub struct Runner {
     progress: Progress,
     tasks: BTreeMap<(PairId, Step), AbortHandle>,
     grants: BTreeMap<(PairId, Step), WriteGrant>,
+    /// Ends the write permission of work outside a run, by the pair's name.
+    background: BTreeMap<String, CancellationToken>,
 }
 
 /// Permission of a try to write: until the run stops or ends, or an operator must act on the step.
@@ -58,7 +59,7 @@ impl Runner {
     #[must_use]
     pub fn new(state: PathBuf, program: PathBuf, inbox: Inbox, halted: Arc<AtomicBool>, sound: Integrity) -> Self {
         let (progress, tasks, grants) = (Arc::new(StatusTexts::new()), BTreeMap::new(), BTreeMap::new());
-        Self { state, program, inbox, halted, sound, progress, tasks, grants }
+        Self { state, program, inbox, halted, sound, progress, tasks, grants, background: BTreeMap::new() }
     }
 
     /// The progress of all running steps.
@@ -120,12 +121,19 @@ impl Runner {
             let (run, step, attempt) = (order.run.clone(), order.step, order.attempt);
             inbox.event(Event::StepEnded { pair, run, step, attempt, result }).await;
         };
-        self.tasks.insert(key, tokio::spawn(task.instrument(span)).abort_handle());
+        let task = self.inbox.supervised("step", task.instrument(span));
+        self.tasks.insert(key, tokio::spawn(task).abort_handle());
     }
 
-    /// Takes a recovery point. It is no step: nothing waits for it.
-    pub fn take_point(&self, pair: PairId, point: RecoveryPoint, epoch: u64, resources: &PairResources) {
-        tokio::spawn(points::take(pair, point, epoch, resources.clone(), self.access(resources)));
+    /// What work outside a run is started with.
+    pub fn background(&mut self, pair: PairId, epoch: u64, resources: &PairResources) -> Background {
+        let withdrawn = self.background.entry(resources.pair.name.clone()).or_default().clone();
+        Background { pair, epoch, resources: resources.clone(), access: self.access(resources), withdrawn }
+    }
+
+    /// Withdraws the write permission of all such work that is under way: the mode may be `observe` now.
+    pub fn withdraw_background(&mut self) {
+        std::mem::take(&mut self.background).into_values().for_each(|token| token.cancel());
     }
 
     fn access(&self, resources: &PairResources) -> Access {
@@ -146,6 +154,9 @@ impl Runner {
         let (run, step) = match record {
             Record::Stuck { run, step, .. } | Record::Skipped { run, step, .. } => (run, Some(*step)),
             Record::RunStopping { run, .. } | Record::RunEnded { run, .. } => (run, None),
+            Record::Paused { pair, .. } => {
+                return self.background.remove(pair.as_str()).iter().for_each(CancellationToken::cancel);
+            }
             _ => return,
         };
         let ended =
@@ -168,6 +179,7 @@ impl Runner {
 
     /// Ends every task. After the next start each step first reads what was already done.
     pub fn stop(&mut self) {
+        self.withdraw_background();
         for task in std::mem::take(&mut self.tasks).into_values() {
             task.abort();
         }
@@ -286,6 +298,28 @@ mod tests {
             runner.see(&record);
 
             assert!(gate.permit().await.is_err(), "{record:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn work_outside_a_run_may_not_write_after_a_pause_or_a_reload() {
+        let pair = Arc::new(understudy_config::fuzzing::example().config.pairs[0].clone());
+        let (lease, state) = (Lease::Directory { lasts: Duration::from_secs(15) }, std::env::temp_dir().into());
+        let resources = PairResources { pair, sites: Default::default(), primary: None, standby: None, lease, state };
+        let pause = understudy_core::Pause { by: "anna".into(), reason: String::new(), until_wall_ms: None };
+        let paused = Record::Paused { pair: resources.pair.name.as_str().into(), pause };
+        let mut runner = runner();
+        for is_paused in [true, false] {
+            let work = runner.background(PAIR, 1, &resources);
+            assert!(work.permit().await.is_ok());
+
+            if is_paused {
+                runner.see(&paused)
+            } else {
+                runner.withdraw_background()
+            }
+
+            assert!(work.permit().await.is_err(), "paused: {is_paused}");
         }
     }
 
@@ -477,6 +511,7 @@ mod tests {
             bound: None,
             start_before_ms: None,
             other_storage_up: false,
+            silent: vec![],
         };
         StepGate {
             pair: PAIR,

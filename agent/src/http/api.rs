@@ -46,6 +46,7 @@ mod witness;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures::future::OptionFuture;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use understudy_config::Config;
@@ -95,11 +96,10 @@ impl Api {
         let Self { local, remote, settings } = self;
         let tasks = TaskTracker::new();
         let state = state::State::new(deps, settings);
-        tasks.spawn(local.serve(state.clone(), tasks.clone(), stop.clone()));
-        if let Some(remote) = remote {
-            tasks.spawn(remote.serve(state, tasks.clone(), stop.clone()));
-        }
-        stop.cancelled().await;
+        // The listeners run in this task, so that whoever waits for it notices their failure.
+        let local = local.serve(state.clone(), tasks.clone(), stop.clone());
+        let remote = OptionFuture::from(remote.map(|remote| remote.serve(state, tasks.clone(), stop.clone())));
+        tokio::join!(local, remote);
         tasks.close();
         if tokio::time::timeout(DRAIN, tasks.wait()).await.is_err() {
             tracing::warn!("requests were still under way when the daemon stopped");

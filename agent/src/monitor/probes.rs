@@ -15,9 +15,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use understudy_config::{Config, Loaded};
 use understudy_core::{Event, PairId, PairPolicy, Policy, Purpose, Reading, Reason, Site};
-use understudy_probes::{
-    BootClock, Grid, Look, Looks, Probe, Round, Witness, WitnessLook, look_now, watch as watch_grid,
-};
+use understudy_probes::{BootClock, Grid, Look, Looks, Probe, Round, Witness, WitnessLook, watch as watch_grid};
 
 use self::prepared::PreparedPair;
 use self::slot::ProbeSlot;
@@ -59,6 +57,8 @@ pub struct Monitor {
 struct ProbeSet {
     cancel: CancellationToken,
     probes: Vec<Arc<ProbeSlot<Probe>>>,
+    /// The positions of those that a recheck waits for.
+    quorum: Vec<usize>,
     witnesses: Vec<Arc<ProbeSlot<Witness>>>,
     age: Option<Arc<ProbeSlot<CopyAge>>>,
 }
@@ -150,22 +150,31 @@ impl Monitor {
             }
             let look = readiness::watch(id, of_pair.clone(), self.of_settings());
             let first = READINESS_APART * (id.0 - id.0 % READINESS_TOGETHER);
-            self.after(first, look);
-            self.after(first, readiness::route::watch(id, of_pair.clone(), self.of_settings()));
-            self.after(first + FIRST_TRIAL, readiness::trials::renew(id, of_pair.clone(), self.of_settings()));
+            self.after(first, "readiness", look);
+            self.after(first, "route", readiness::route::watch(id, of_pair.clone(), self.of_settings()));
+            self.after(
+                first + FIRST_TRIAL,
+                "preflight",
+                readiness::trials::renew(id, of_pair.clone(), self.of_settings()),
+            );
             let exporting = readiness::exports::renew(id, of_pair.clone(), self.of_settings(), self.metrics.clone());
-            self.after(first, exporting);
+            self.after(first, "exports", exporting);
             resources.push(of_pair);
         }
         resources
     }
 
     /// Begins something after a while that ends with the settings.
-    fn after(&self, pause: Duration, work: impl Future<Output = ()> + Send + 'static) {
-        self.tasks.spawn(self.settings.clone().run_until_cancelled_owned(async move {
+    fn after(&self, pause: Duration, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
+        self.spawn(name, &self.settings, async move {
             tokio::time::sleep(pause).await;
             work.await;
-        }));
+        });
+    }
+
+    /// Starts a supervised task that ends with `cancel`.
+    fn spawn(&self, name: &'static str, cancel: &CancellationToken, work: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.spawn(cancel.clone().run_until_cancelled_owned(self.inbox.supervised(name, work)));
     }
 
     fn of_settings(&self) -> Inbox {
@@ -182,7 +191,7 @@ impl Monitor {
         let (wanted, wants) = watch::channel(false);
         let keeping =
             lease::keep(id, resources.lease.clone(), resources.pair.limits.lease.0, wants, self.inbox.clone());
-        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(keeping));
+        self.spawn("lease", &self.stop, keeping);
         self.leases.push((wanted, resources.lease.clone()));
     }
 
@@ -205,9 +214,15 @@ impl Monitor {
             let grid = Grid::scattered(probe.period(), place_of(id, n));
             let events = counted(&self.metrics, id, rules, n, rules.probes[n].site);
             let slot = self.slot(probe, grid, &watch.cancel, events);
+            if rules.probes[n].site == Site::Remote
+                && rules.probes[n].votes
+                && rules.of.contains(&rules.probes[n].domain)
+            {
+                watch.quorum.push(n);
+            }
             if rules.probes[n].period > SELDOM {
                 let slot = slot.clone();
-                self.after(READINESS_APART * id.0, async move { slot.now.notify_one() });
+                self.after(READINESS_APART * id.0, "probe", async move { slot.now.notify_one() });
             }
             watch.probes.push(slot);
         }
@@ -242,21 +257,14 @@ impl Monitor {
         let (slot, inbox) = (ProbeSlot::of(who), self.inbox.of_monitor(cancel.clone()));
         let report = Arc::new(move |look, missed| tell(&inbox, events(look, missed)));
         let (on_grid, asked, report_round) = (slot.clone(), slot.clone(), report.clone());
-        self.tasks.spawn(cancel.clone().run_until_cancelled_owned(async move {
+        self.spawn("probe", cancel, async move {
             watch_grid(&*on_grid, grid, &BootClock, move |round: Round<L::Seen>| {
                 report_round(round.look, round.missed);
                 ControlFlow::Continue(())
             })
             .await;
-        }));
-        self.tasks.spawn(cancel.clone().run_until_cancelled_owned(async move {
-            loop {
-                asked.now.notified().await;
-                // Readings that begin in the millisecond in which they were asked for do not count.
-                tokio::time::sleep(Duration::from_millis(2)).await;
-                report(look_now(&*asked).await, 0);
-            }
-        }));
+        });
+        self.spawn("probe", cancel, async move { asked.read_on_request(|seen| report(seen, 0)).await });
         slot
     }
 
@@ -264,6 +272,12 @@ impl Monitor {
     pub fn look_now(&self, pair: PairId) {
         self.self_checks.look_now();
         self.pairs.get(pair.at()).into_iter().for_each(ProbeSet::look_now);
+    }
+
+    /// Starts one more reading of each probe of the pair's quorum, unless too many are under way.
+    pub fn overlap(&self, pair: PairId) {
+        let Some(set) = self.pairs.get(pair.at()) else { return };
+        set.quorum.iter().for_each(|n| set.probes[*n].overlap.notify_one());
     }
 
     /// Takes the pair's lease and keeps it.
@@ -285,7 +299,7 @@ impl Monitor {
 
 impl ProbeSet {
     fn new(stop: &CancellationToken) -> Self {
-        Self { cancel: stop.child_token(), probes: vec![], witnesses: vec![], age: None }
+        Self { cancel: stop.child_token(), probes: vec![], quorum: vec![], witnesses: vec![], age: None }
     }
 
     /// Replaces the probes from the next round on, position by position. The hook for the copy's age stays the same.

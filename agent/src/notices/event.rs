@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use understudy_actions::describe_fence;
 use understudy_config::{EventName, Pair};
 use understudy_core::{AlertSeverity, Notice, Now, Request, RunKind, SiteNames};
 use understudy_words::question;
@@ -96,8 +97,9 @@ fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: 
         "loss_in_bytes": format!("unknown: only {site} knows what was written since the last snapshot"),
         "needs_loss_consent": request.needs_loss_consent,
         "why_unknown": request.why_unknown,
-        "fences": pair.map(|pair| fences(pair, site)).unwrap_or_default(),
+        "fences": pair.map(|pair| describe_fence(pair, request.kind, site)).unwrap_or_default(),
         "takeover": request.kind,
+        "loss_bound_on_clone": request.bound_on_clone.map(|bound| bound.to_string()),
         "ready_since_unix_ms": request.ready_since_wall_ms,
         "obstacles": request.obstacles,
         "if_unfenced": question::if_unfenced(request),
@@ -109,22 +111,4 @@ fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: 
             request.pair
         ),
     })
-}
-
-/// How the run will try to fence `site`.
-fn fences(pair: &Pair, site: &str) -> Vec<String> {
-    let mut named = Vec::new();
-    if pair.fence.workload {
-        named.push(format!("delete the workload at {site} (custom resource, pods, volume attachments)"));
-    }
-    if pair.fence.replication {
-        named.push(format!("demote the volumes at {site} with csi-addons"));
-    }
-    if pair.fence.demote.is_some() {
-        named.push(format!("demote the images at {site}"));
-    }
-    if !pair.fence.hooks.is_empty() {
-        named.push(format!("run {} hooks for power or network", pair.fence.hooks.len()));
-    }
-    named
 }

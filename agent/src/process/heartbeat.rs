@@ -53,6 +53,11 @@ impl HeartbeatTask {
         });
     }
 
+    /// Whether the task has ended by itself, which only a panic does.
+    pub fn has_failed(&self) -> bool {
+        self.beating.as_ref().is_some_and(|(_, task)| task.is_finished())
+    }
+
     /// Ends it.
     pub fn stop(&mut self) {
         if let Some((_, beating)) = self.beating.take() {

@@ -1,5 +1,8 @@
 //! The way into the event loop for probes, steps and leases; orders of operators come in by [`handle`](crate::resources::handle).
 
+use std::panic::AssertUnwindSafe;
+
+use futures::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use understudy_core::{Event, PairId, RunId, Step};
@@ -41,6 +44,11 @@ pub enum Incoming {
         /// The answer.
         reply: oneshot::Sender<bool>,
     },
+    /// A task beside the loop has panicked. What it reported last would stay in force, so the daemon must end.
+    TaskFailed {
+        /// What it did.
+        name: &'static str,
+    },
     /// A step is about to write: everything that came in before this is judged first, also the time that has passed.
     Judge {
         /// Done.
@@ -55,7 +63,10 @@ impl Incoming {
         match self {
             Incoming::Event(event) => Some(event),
             Incoming::Seen { event, cancel } => (!cancel.is_cancelled()).then_some(event),
-            Incoming::Note { .. } | Incoming::StandsBy { .. } | Incoming::Judge { .. } => None,
+            Incoming::Note { .. }
+            | Incoming::StandsBy { .. }
+            | Incoming::Judge { .. }
+            | Incoming::TaskFailed { .. } => None,
         }
     }
 }
@@ -92,6 +103,16 @@ impl Inbox {
             Some(cancel) => Incoming::Seen { event, cancel: cancel.clone() },
             None => Incoming::Event(event),
         }
+    }
+
+    /// Runs `work`, and tells the loop if it panics. Every task that reports to the loop is spawned in this.
+    pub fn supervised<F: Future<Output = ()>>(&self, name: &'static str, work: F) -> impl Future<Output = ()> + use<F> {
+        let sender = self.sender.clone();
+        AssertUnwindSafe(work).catch_unwind().then(async move |ended| {
+            if ended.is_err() && sender.send(Incoming::TaskFailed { name }).await.is_err() {
+                tracing::error!(task = name, "a task panicked after the end of the loop");
+            }
+        })
     }
 
     /// Sends an event; it is dropped once the loop has ended.

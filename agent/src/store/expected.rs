@@ -1,30 +1,18 @@
 //! How long steps are expected to take, for the page and for reports. No decision rests on it. Start reading at [`left_ms`].
 
-use understudy_core::{Drill, Now, Phase, Run, Step};
+use understudy_core::{Drill, Now, Phase, Run, Step, TypicalTime};
 use understudy_words::text::between;
 
 /// In milliseconds; none = it depends on the amount of data. The start of Nexus is that of the pair's last drill, if there was one.
-///
-/// # Source
-/// `docs/performance.md`, rounded up.
 pub fn step_ms(step: Step, run: &Run, drill: Option<Drill>) -> Option<u64> {
     let start = drill.map_or(50_000, |drill| drill.ready_after_ms);
-    Some(match step {
-        Step::Deploy | Step::Start | Step::Home => start,
-        Step::RollBack => start + 15_000,
-        Step::Discard | Step::Clear | Step::HandOver => 15_000,
-        Step::Fence | Step::Promote | Step::Stop | Step::LastPoint => 6_000,
-        Step::Recheck | Step::PromoteRecheck | Step::Quiesce | Step::MirrorBack | Step::Refence => 4_000,
-        Step::CatchUp | Step::Demote | Step::CleanPromote => 4_000,
-        Step::Check | Step::Verify | Step::UndoPoint | Step::Survey => 2_000,
-        Step::ConsistencyPoint | Step::Restore | Step::Bound | Step::Clone | Step::Release | Step::Unfence => 1_000,
-        Step::Route(_) | Step::RouteCheck | Step::Report => 1_000,
+    match step.spec().typical {
         // It runs beside `home`, and is shorter.
-        Step::Replicate if !run.is_done(Step::Home) => 0,
-        Step::Carry | Step::Preserve | Step::CopyBack | Step::Replicate | Step::Flatten | Step::Copy | Step::Hold => {
-            return None;
-        }
-    })
+        _ if step == Step::Replicate && !run.is_done(Step::Home) => Some(0),
+        TypicalTime::Seconds(seconds) => Some(seconds * 1000),
+        TypicalTime::AfterStart(seconds) => Some(start + seconds * 1000),
+        TypicalTime::Unknown => None,
+    }
 }
 
 /// Until the run ends. None if nobody can tell: it waits for somebody, is taken back, or a step takes more than twice its time.

@@ -209,6 +209,8 @@ fn moved(mut event: Event, from: &Policy, to: &Policy) -> Option<Event> {
         | Event::Exported { pair, .. }
         | Event::RouteRead { pair, .. }
         | Event::PointTaken { pair, .. }
+        | Event::WritersRead { pair, .. }
+        | Event::Refenced { pair, .. }
         | Event::Lease { pair, .. }
         | Event::StepNoted { pair, .. }
         | Event::StepEnded { pair, .. }
@@ -231,7 +233,9 @@ fn is_decision(record: &Record) -> bool {
             | Record::SourceTimeRefused { .. }
             | Record::CopyTrusted { .. }
             | Record::ClockError { .. }
+            | Record::PointBegun { .. }
             | Record::PointArrived { .. }
+            | Record::PointsLost { .. }
             | Record::Exported { .. }
             | Record::Alerted { .. }
             | Record::AlertResolved { .. }
@@ -293,7 +297,8 @@ fn essence(record: &Record) -> String {
             }
         }
     }
-    value.to_string()
+    // Earlier releases named requests `PAIR-NUMBER`.
+    value.to_string().replace("-req", "-")
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 mod account;
 mod content;
 pub mod file;
+mod old_site;
 mod text;
 
 use std::path::Path;
@@ -14,7 +15,7 @@ use understudy_core::RunId;
 
 use crate::store::journal::{Entry, JournalError, read_some, read_some_from};
 use account::{Account, Search};
-pub use content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
+pub use content::{Answered, Loss, Moment, OldSiteReport, Outcome, Report, Stages, StepReport};
 
 /// The report of `run`; none if these entries do not hold its start.
 #[must_use]

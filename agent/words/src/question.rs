@@ -2,7 +2,7 @@
 //!
 //! In: a [`Request`]. Out: text for operators, and commands that the daemon takes as they stand. Start reading at [`approve`].
 
-use understudy_core::{ANY_LOSS, LossBound, Question, Request, RunKind, SiteNames};
+use understudy_core::{ANY_LOSS, FenceMethod, LossBound, Question, Request, SiteNames};
 
 use crate::sites::{from, to};
 use crate::text::{date_time, duration, time_of_day};
@@ -16,15 +16,21 @@ pub fn asked(question: Question, sites: &SiteNames) -> String {
     }
 }
 
-/// How far Nexus at the standby site is, where it takes over on a clone.
+/// How far Nexus at the standby site is, where it takes over on a clone; or why it does not.
 #[must_use]
 pub fn readiness(request: &Request, ready_since_wall_ms: Option<i64>, sites: &SiteNames) -> Option<String> {
-    let (is_clone, there) = (request.kind == RunKind::Takeover, to(sites));
+    let (is_clone, there) = (request.kind.is_takeover(), to(sites));
+    if let Some(on_clone) = request.bound_on_clone {
+        return Some(format!(
+            "The images at {there} are promoted, because the newest recovery point is older: a clone of it would lose {}.",
+            loss(on_clone, None)
+        ));
+    }
     let point = request.evidence.points.iter().filter_map(|point| point.source_time_ms).min().filter(|_| is_clone)?;
     let data = format!("with the data of {}", date_time(point));
     Some(match ready_since_wall_ms {
         Some(since) => format!("Nexus is ready at {there} since {}, {data}.", time_of_day(since)),
-        None => format!("Nexus is being prepared at {there}, {data}: a yes waits for it."),
+        None => format!("Nexus is being prepared at {there}, {data}: an approved run waits for it."),
     })
 }
 
@@ -39,17 +45,21 @@ pub fn caches(request: &Request, sites: &SiteNames) -> Option<String> {
 /// What happens if fencing is not confirmed.
 #[must_use]
 pub fn if_unfenced(request: &Request) -> &'static str {
-    if request.kind == RunKind::Takeover {
-        return "the run waits and asks again, unless you approve with --accept-unfenced REASON";
-    }
-    if request.kind == RunKind::Reroute {
-        return "nothing is fenced: only the route is switched";
-    }
-    match request.question {
-        Question::Failover => {
+    match (request.kind.plan().fence, request.question) {
+        (FenceMethod::NotFenced, _) => "nothing is fenced: only the route is switched",
+        (FenceMethod::Lossless, _) => "the run is cancelled",
+        (FenceMethod::Mildest, Question::Failover) => {
+            "the run waits and asks again, unless you approve with --accept-unfenced REASON"
+        }
+        (FenceMethod::Mildest, Question::Unfenced) => {
+            "unless you approve, the run is cancelled and its clone is removed"
+        }
+        (FenceMethod::Everything, Question::Failover) => {
             "the run stops before the promotion and asks again, unless you approve with --accept-unfenced REASON"
         }
-        Question::Unfenced => "unless you approve, the run stops before the promotion and restores the mirror",
+        (FenceMethod::Everything, Question::Unfenced) => {
+            "unless you approve, the run stops before the promotion and restores the mirror"
+        }
     }
 }
 
@@ -69,7 +79,7 @@ impl Consents {
         Self {
             loss: request.needs_loss_consent.then_some(request.bound_at_expiry),
             // One question, and not two: an old site that is down confirms no fence, and a clone overwrites nothing of it.
-            unfenced: request.question == Question::Unfenced || request.kind == RunKind::Takeover,
+            unfenced: request.question == Question::Unfenced || request.kind.is_takeover(),
         }
     }
 

@@ -1,7 +1,8 @@
 //! Says in one line what a record means: in `history`, in reports, in scenarios.
 
 use understudy_core::{
-    Answer, Ending, FenceProof, Reading, Record, RunKind, SiteNames, StepResult, StepStatus, Verdict, WitnessSays,
+    Answer, Ending, FenceOutcome, FenceProof, Reading, Record, RunKind, SiteNames, StepResult, StepStatus, Verdict,
+    WitnessSays, Writes,
 };
 
 use crate::question;
@@ -82,7 +83,22 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         Record::RoleChanged { role: to, epoch, .. } => format!("{}, epoch {epoch}", role(sites, to)),
         Record::RouteFollowed { .. } => "the route leads to the other site, and the role follows".into(),
         Record::Led { epoch, .. } => format!("this daemon took over from another one, epoch {epoch}"),
-        Record::FenceProven { proof, .. } => format!("the promotion may be forced: {}", proof_words(proof)),
+        Record::FenceProven { proof, .. } => format!("the fence allows the run to continue: {}", proof_words(proof)),
+        Record::PointsLost { .. } => format!("no recovery point is complete at {} any more", to(sites)),
+        Record::OldSiteRead { writes, .. } => {
+            let answer = match writes {
+                Writes::Accepted => "takes writes",
+                Writes::Refused => "is read-only",
+                Writes::NoAnswer => "does not answer",
+                Writes::Unknown => "does not say whether it takes writes",
+            };
+            format!("Nexus at {from} {answer}")
+        }
+        Record::RefenceBegun { .. } => format!("fencing {from} again"),
+        Record::RefenceEnded { outcome: FenceOutcome::Confirmed { how, .. }, .. } => format!("fence confirmed: {how}"),
+        Record::RefenceEnded { outcome: FenceOutcome::Unconfirmed { why }, .. } => {
+            format!("fence not confirmed: {why}")
+        }
         Record::Paused { pause, .. } => format!("paused by {}: {}", pause.by, pause.reason),
         Record::Resumed { by: Some(by), .. } => format!("resumed by {by}"),
         Record::Resumed { by: None, .. } => "the pause has expired".into(),

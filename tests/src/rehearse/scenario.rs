@@ -77,7 +77,7 @@ scenarios! {
     "mid-sync", acting::mid_sync, "A dies in the middle of a sync: the older generation comes back, as the bound had named";
     "route-refused", acting::route_refused, "the route hook says no: the failover has failed, by its page, exit codes and report; a retry brings it to its end";
     "answer-lost", acting::answer_lost, "what the route hook and the DNS update do lands, their answers do not: resolved by reading, one effect each";
-    "old-primary-returns", acting::old_primary_returns, "A returns after the failover: an alarm, never a switch back";
+    "old-primary-returns", acting::old_primary_returns, "A returns after the failover: an alert, and it is made read-only; the route never switches back";
     "watchdog", watchdog::watchdog, "config/watchdog.yaml: a web service dies and comes back; a page, a word, and nothing else";
     "switch", switch::switch, "config/switch.yaml: a site dies, a human says yes, the name leads to the other one; and back again";
     "killed-everywhere", killed::killed_everywhere, "the daemon is killed after every single record: every run ends in the same state, with the same effects; within 3 min on a machine that does nothing else";

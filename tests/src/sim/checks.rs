@@ -134,6 +134,10 @@ impl Default for Books {
             "world X3: what was prepared is gone",
             "world X4: no release beside an A in sight",
             "world X5: only a whole copy is promoted unasked",
+            "world X7: the old site is fenced again",
+            "world X7: the active site is not fenced",
+            "world X8: the newest point at B stays",
+            "world X8: points do not pile up",
             "world S9: deploy on promoted images",
             "world S9: route to verified data",
             "world S9: B serves at the end",
@@ -453,7 +457,7 @@ impl Sim<'_> {
 
     fn a_serves_in_sight(&self) -> bool {
         let f = &self.world.faults;
-        self.in_sight() && self.world.cr_at_a && !f.on(Kind::NexusDies) && !f.on(Kind::Flaps)
+        self.in_sight() && self.world.cr_at_a && !self.world.a_frozen && !f.on(Kind::NexusDies) && !f.on(Kind::Flaps)
     }
 
     pub(super) fn durable(&self) -> Option<&DurablePair> {
@@ -491,6 +495,7 @@ impl Sim<'_> {
             }
             None => match durable.role {
                 Role::AtLocal if self.is_about_to_tell() => Some(Unrest::Of("an A that serves is about to be told")),
+                Role::AtLocal if self.exposure.since.is_some() => Some(Unrest::Of("A is about to be fenced again")),
                 Role::AtLocal | Role::Moving { .. } => None,
                 Role::AtRemote => self.unsettled_at_a(durable),
             },

@@ -19,6 +19,7 @@ pub mod plot;
 pub mod run;
 pub mod shell;
 pub mod shrink;
+pub mod standing_fence;
 pub mod steps;
 pub mod tally;
 pub mod witness;
@@ -38,6 +39,7 @@ use self::journal::Journal;
 use self::never_silent::OnCall;
 use self::plot::{FAULTS_END, Plot};
 use self::shell::{Daemon, LeaseAtB};
+use self::standing_fence::Exposure;
 use self::steps::{Input, Leave, Promote, Sent, Write};
 use self::tally::Tally;
 use self::world::{FLAP_EVERY, Leads, World};
@@ -90,6 +92,7 @@ enum What {
     Start,
     Second { life: u32 },
     LookNow { life: u32 },
+    Overlap { life: u32 },
     Heard { life: u32, event: Box<Event> },
     Go { life: u32, id: u32, input: Input },
     Send { life: u32, id: u32, write: Write, leave: Leave },
@@ -99,7 +102,7 @@ enum What {
     Reckon,
     Flip,
     Snapshot,
-    Point { life: u32, point: RecoveryPoint, upto: Ms },
+    Point { life: u32, point: RecoveryPoint, protected: Vec<RecoveryPoint>, upto: Ms },
     Rival,
     Human { act: Box<Act>, tries: u8 },
     Begin(usize),
@@ -112,6 +115,7 @@ impl What {
         match self {
             What::Second { life }
             | What::LookNow { life }
+            | What::Overlap { life }
             | What::Heard { life, .. }
             | What::Go { life, .. }
             | What::Send { life, .. } => Some(*life),
@@ -177,6 +181,7 @@ pub struct Sim<'p> {
     promotes: Vec<Promote>,
     pager: Pager,
     on_call: OnCall,
+    exposure: Exposure,
     books: Books,
     tally: Tally,
     stands: Vec<Stand>,
@@ -209,6 +214,7 @@ impl<'p> Sim<'p> {
             promotes: vec![],
             pager: Pager::default(),
             on_call: OnCall::new(plot.seed),
+            exposure: Exposure::default(),
             books: Books::default(),
             tally: Tally::new(),
             stands: vec![Stand::ToCome; plot.faults.len()],
@@ -278,6 +284,7 @@ impl<'p> Sim<'p> {
             What::Start => self.start(),
             What::Second { life } => self.second(life),
             What::LookNow { life } => self.look_now(life),
+            What::Overlap { .. } => self.probe_a(),
             What::Heard { event, .. } => self.take(*event),
             What::Go { life, id, input } => self.go(life, id, input),
             What::Send { life, id, write, leave } => self.send_now(life, id, write, leave),
@@ -306,7 +313,7 @@ impl<'p> Sim<'p> {
                 self.world.snapshot(&self.plot.setting, a_wall);
                 self.at(self.world.t + self.plot.setting.snapshot_every, What::Snapshot);
             }
-            What::Point { life, point, upto } => self.take_point(life, point, upto),
+            What::Point { life, point, protected, upto } => self.take_point(life, point, &protected, upto),
             What::Rival => self.rival(),
             What::Human { act, tries } => self.human(*act, tries),
             What::Begin(n) => self.begin(n),

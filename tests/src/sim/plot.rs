@@ -318,6 +318,8 @@ fn policy(dice: &mut Dice, setting: &Setting) -> Policy {
                 promote_overdue: secs(15),
                 verify_valid: secs(20),
                 lease_margin: secs(if setting.lease > 15_000 { 6 } else { 4 }),
+                standing_fence: true,
+                overlap: Some(secs(1)),
                 clone: None,
             },
         }],

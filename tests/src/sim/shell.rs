@@ -214,7 +214,7 @@ impl Sim<'_> {
     }
 
     fn carry_out(&mut self, now: Now, commands: Vec<Command>) {
-        let flush = commands.iter().any(has_effect);
+        let flush = commands.iter().any(Command::has_effect);
         let records = commands.iter().filter_map(|command| match command {
             Command::Journal(record) => Some(record.clone()),
             _ => None,
@@ -302,7 +302,13 @@ impl Sim<'_> {
                     self.turn();
                 }
             }
-            Command::TakePoint { point, epoch, .. } => self.order_point(point, epoch),
+            // These pass no boundary: faults that wait for one would come earlier than in the stories of kept seeds.
+            Command::OverlapProbes { .. } => {
+                return self.at(self.world.t + 1, What::Overlap { life: self.daemon.life });
+            }
+            Command::ReadWriters { .. } => return self.read_writers(),
+            Command::Refence { order, .. } => self.refence(&order),
+            Command::TakePoint { point, protected, epoch, .. } => self.order_point(point, protected, epoch),
             Command::RunStep { order, .. } => self.start_task(*order),
             Command::Notify { notice, .. } => self.notify(notice),
             Command::Withdraw { step, .. } => self.withdraw(step),
@@ -319,6 +325,7 @@ impl Sim<'_> {
         self.at(self.world.t + 1_000, What::Second { life });
         self.take(Event::Tick);
         self.check_alerts();
+        self.check_standing_fence();
         let looks: [fn(&mut Self); 2] = [Self::look_at_a, Self::look_around];
         let due = usize::try_from(self.daemon.seconds % 2).unwrap_or_default();
         if self.daemon.life == life {
@@ -340,13 +347,24 @@ impl Sim<'_> {
 
     fn look_at_a(&mut self) {
         let life = self.daemon.life;
+        self.probe_a();
+        if self.daemon.life == life {
+            self.hear_witnesses();
+        }
+    }
+
+    /// The probes of the quorum.
+    pub(super) fn probe_a(&mut self) {
+        let life = self.daemon.life;
         for (probe, domain) in [(0, Domain::Service), (1, Domain::ControlPlane), (2, Domain::Storage)] {
             let (reading, takes) = self.world.look(domain, &mut self.dice);
             if reading.is_up() {
                 self.books.a_seen_at = self.world.t;
             }
             let started_ms = self.now().boot_ms;
-            let event = Event::Read { pair: PAIR, probe, observation: seen(reading, started_ms) };
+            let latency_ms = u32::try_from(takes).unwrap_or(u32::MAX);
+            let observation = Observation { latency_ms, ..seen(reading, started_ms) };
+            let event = Event::Read { pair: PAIR, probe, observation };
             self.hear(takes, event);
             if self.daemon.life != life {
                 return;
@@ -355,7 +373,6 @@ impl Sim<'_> {
                 self.compare_clocks();
             }
         }
-        self.hear_witnesses();
     }
 
     /// What a look says reaches the loop after a while.
@@ -530,10 +547,6 @@ fn may_take(lease: &LeaseAtB, who: u8, seen: &mut Option<(u64, Ms)>, t: Ms, last
 
 fn seen(reading: Reading, started_ms: Ms) -> Observation {
     Observation { reading, started_ms, latency_ms: 1, detail: None }
-}
-
-fn has_effect(command: &Command) -> bool {
-    !matches!(command, Command::Journal(_) | Command::ProbeNow { .. })
 }
 
 fn must_last(record: &Record) -> bool {

@@ -13,7 +13,8 @@ mod quiesce;
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    CopyNote, Event, Failure, FenceOutcome, Finding, MirrorFacts, RunKind, Step, StepOrder, StepResult, Ticket, millis,
+    CopyNote, Domain, Event, Failure, FenceOutcome, Finding, MirrorFacts, RunKind, Step, StepOrder, StepResult, Ticket,
+    millis,
 };
 
 use super::fault::Kind;
@@ -510,14 +511,15 @@ impl Sim<'_> {
             (task.deadline, task.answered) = (t + FENCE_WITHIN, t);
         }
         let by = self.plot.setting.fence;
-        let dead = match by {
+        let (dead, domain) = match by {
             FenceBy::Nothing => return unconfirmed("the pair's settings name no fence"),
-            FenceBy::Workload => Kind::ApiDies,
-            FenceBy::Demote => Kind::CephDies,
+            FenceBy::Workload => (Kind::ApiDies, Domain::ControlPlane),
+            FenceBy::Demote => (Kind::CephDies, Domain::Storage),
         };
         let answers = self.world.reaches_a() && self.world.heard_of_a() && !self.world.faults.hit(dead);
         if !answers {
-            let over = t >= task.answered + GIVE_UP || t >= task.deadline;
+            let is_given_up = task.sent == 0 && task.order.silent.contains(&domain);
+            let over = t >= task.answered + GIVE_UP || t >= task.deadline || is_given_up;
             return if over { unconfirmed("A does not answer") } else { Next::Wait(1_000) };
         }
         task.answered = t;

@@ -5,7 +5,7 @@
 //! site's data are the times at which it took writes, and nothing has to happen for each of them.
 
 use understudy_core::{
-    COPY, CopyNote, ImageFacts, ImageName, ImagePoint, InterruptedCopy, Reading, Reason, RecoveryPoint,
+    COPY, CopyNote, ImageFacts, ImageName, ImagePoint, InterruptedCopy, PointState, Reading, Reason, RecoveryPoint,
 };
 
 use super::Ms;
@@ -266,8 +266,8 @@ pub struct World {
     pub mirror_refused: bool,
     /// Whether the schedule of the way back is there.
     pub schedule: bool,
-    /// The newest recovery point at A, and the writes in it.
-    point_at_a: Option<(RecoveryPoint, Ms)>,
+    /// The recovery points at A, oldest first, and the writes in each.
+    pub points_at_a: Vec<(RecoveryPoint, Ms)>,
     /// The clone at B.
     pub clone: Option<Cloned>,
     /// Whether Nexus at A was made read-only.
@@ -390,7 +390,7 @@ impl World {
             mirror_runs: true,
             mirror_refused: false,
             schedule: false,
-            point_at_a: None,
+            points_at_a: Vec::new(),
             clone: None,
             a_frozen: false,
             restored: false,
@@ -509,7 +509,7 @@ impl World {
             id: self.next_snapshot,
             taken_wall_ms: a_wall_ms,
             upto: self.t.saturating_sub(setting.writeback_ms),
-            point: self.point_at_a,
+            point: self.points_at_a.last().copied(),
         };
         self.next_snapshot += 1;
         let copies = self.copies();
@@ -525,9 +525,17 @@ impl World {
     /// A takes a recovery point, and a mirror snapshot behind it. Whether it lives.
     pub fn point(&mut self, point: RecoveryPoint, upto: Ms, setting: &Setting, a_wall_ms: i64) -> bool {
         if !self.a_is_still() && !self.faults.on(Kind::CephDies) {
-            self.point_at_a = Some((point, upto));
+            self.points_at_a.push((point, upto));
         }
         self.snapshot(setting, a_wall_ms).is_some()
+    }
+
+    /// How far each recovery point at A has come.
+    #[must_use]
+    pub fn point_states(&self) -> Vec<(RecoveryPoint, PointState)> {
+        let complete = self.points_at_a.iter().rposition(|point| Some(*point) == self.images[0].point);
+        let state = |n| if Some(n) <= complete { PointState::Complete } else { PointState::Pending };
+        self.points_at_a.iter().enumerate().map(|(n, (point, _))| (*point, state(n))).collect()
     }
 
     /// A's images are demoted, which takes one last snapshot.

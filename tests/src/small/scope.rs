@@ -155,6 +155,8 @@ fn pair(name: &str, mode: Mode, mirrored: bool, kubernetes: bool) -> PairPolicy 
             promote_overdue: secs(2),
             verify_valid: secs(2),
             lease_margin: secs(1),
+            standing_fence: false,
+            overlap: None,
             ..of_tests.plan
         },
         ..of_tests

@@ -1,8 +1,9 @@
 use std::collections::BTreeMap;
 
-use understudy_core::StepResult;
+use understudy_core::{RunKind, StepResult};
 
 use super::super::testing::{SECRET, Sites, password};
+
 use super::*;
 use crate::run;
 

@@ -27,6 +27,7 @@ pub(super) fn context(read: ReadContext) -> Context {
         bound: None,
         start_before_ms: None,
         other_storage_up: true,
+        silent: Vec::new(),
     };
     Context { read, order: Arc::new(order), program: PathBuf::new(), gate: Arc::new(RefuseWrites) }
 }

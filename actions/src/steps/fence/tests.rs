@@ -325,6 +325,50 @@ async fn a_hook_that_says_yes_counts_once_a_shows_nothing_any_more_or_is_silent_
     assert!(matches!(unable, FenceOutcome::Unconfirmed { .. }), "an A that answers lives: {unable:?}");
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_silent_api_server_is_not_waited_for_where_the_core_allows_that_and_one_that_answers_is() {
+    for answers in [false, true] {
+        let mut site = Site::new(move |shelf, asked| if answers { shelf.answer(asked) } else { Reply::Never });
+        Arc::make_mut(&mut site.ctx.order).silent = vec![understudy_core::Domain::ControlPlane];
+
+        let (outcome, took) = site.fence().await;
+
+        assert_eq!(matches!(outcome, FenceOutcome::Confirmed { .. }), answers, "{outcome:?}");
+        assert!(took < Duration::from_millis(300), "{took:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_takeover_deletes_no_resource_that_would_take_its_claim_along() {
+    let mut site = Site::running(Shelf::answer);
+    let owner = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": "nexus", "uid": "u" });
+    let claim = json!({ "metadata": { "name": "data", "ownerReferences": [owner] } });
+    site.shelf.put("/api/v1/namespaces/nexus-dr/persistentvolumeclaims/data", claim);
+    Arc::make_mut(&mut site.ctx.order).kind = understudy_core::RunKind::Takeover;
+
+    let (outcome, _) = site.fence().await;
+
+    assert!(matches!(&outcome, FenceOutcome::Unconfirmed { why } if why.contains("deleted together")), "{outcome:?}");
+    assert_eq!(site.gate.permits(), 0);
+}
+
+#[test]
+fn the_description_follows_the_plan() {
+    use understudy_core::RunKind::{Failover, Reroute, Takeover};
+    let place = "{ url: 'http://nexus.example.org' }";
+    let nexus = format!("nexus: {{ primary: {place}, standby: {place}, public: {place} }}");
+    let pair = pair(&format!("{nexus}, fence: {{ workload: true, demote: [rbd] }},"));
+    let lines = |kind| parts::describe(&pair, kind, "gz");
+
+    let delete = "delete the workload at gz (custom resource, pods, volume attachments)";
+    assert_eq!(lines(Failover), [delete, "demote the images at gz"]);
+    assert_eq!(
+        lines(Takeover),
+        ["make Nexus at gz read-only".to_owned(), format!("only if that is not confirmed: {delete}")]
+    );
+    assert_eq!(lines(Reroute), [""; 0]);
+}
+
 #[tokio::test]
 async fn a_hook_that_says_no_confirms_nothing() {
     let (outcome, _) = hooks("hooks: [{ command: { command: ['false'] } }]").await;

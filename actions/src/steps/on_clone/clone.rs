@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::time::Instant;
 use understudy_clients::rbd::Cli;
 use understudy_clients::rbd_output::{Snapshot, complete, recovery_points};
-use understudy_core::{Finding, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint, RunKind, SNAPSHOT};
+use understudy_core::{Finding, ImageName, ImagePoint, OLDER_THAN, RecoveryPoint, SNAPSHOT};
 
 use super::provision::{self, Provisioned, exists_already};
 use super::{Clone, IMAGE, NAME, POINT, RUN, VOLUME, cli, discard, objects};
@@ -131,7 +131,7 @@ async fn choose_volume(
     claim: &Claim,
     source: &ImageName,
 ) -> Result<(), StepError> {
-    let is_outage = ctx.order.kind == RunKind::Takeover;
+    let is_outage = ctx.order.kind.is_takeover();
     let configured = ctx.pair.restore.as_ref().map_or(PROVISIONER_WITHIN, |restore| restore.bound_within.0);
     let within = if is_outage { configured.min(PROVISIONER_WITHIN) } else { configured };
     let why = match provision::obstacle(ctx, cli, claim, source).await? {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 use understudy_clients::nexus::ReadOnly;
-use understudy_core::{ImageName, KEEP_IMAGE, LEFTOVER, RunKind, Step, StepOrder};
+use understudy_core::{ImageName, KEEP_IMAGE, LEFTOVER, Step, StepOrder};
 
 use super::objects::{delete, delete_and_wait, delete_claim};
 use super::{Clone, cli, isolation, provision};
@@ -85,7 +85,7 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
 
 /// Why the image may hold the only copy of something, if it may (X8).
 async fn why_needed(ctx: &Context) -> Result<Option<&'static str>, StepError> {
-    if ctx.order.kind == RunKind::Return && ctx.noted_by(Step::Replicate, REPLICATED).is_none() {
+    if ctx.order.kind.is_return() && ctx.noted_by(Step::Replicate, REPLICATED).is_none() {
         return Ok(Some(BY_FILES));
     }
     changed_after_return(ctx).await

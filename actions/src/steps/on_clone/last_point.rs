@@ -6,15 +6,13 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
-use understudy_clients::clock::wall_ms;
-use understudy_clients::rbd_output::recovery_points;
-use understudy_core::{RecoveryPoint, UNTOLD_MS};
+use understudy_core::{PointState, RecoveryPoint, UNTOLD_MS};
 
-use super::cli;
 use crate::context::poller::Looks;
 use crate::rbd::recovery_point;
 use crate::steps::fence::stop;
 use crate::{Context, StepDone, StepError};
+use understudy_clients::clock::wall_ms;
 
 /// One minute's uploads are copied within this, also over a slow line.
 const WITHIN: Duration = Duration::from_secs(900);
@@ -28,7 +26,6 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         return Err(StepError::permanent("only a pair with one image can be cloned"));
     };
     let site = ctx.active_site();
-    let active = ctx.primary()?;
     let is_stopped = stop::was_begun(ctx);
     if !is_stopped {
         // The database of Nexus tells the file within this what was acknowledged.
@@ -41,10 +38,17 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         stop::confirm(ctx).await?;
         recovery_point::snapshot(&ctx.pair, site, point, &*ctx.gate).await?;
     } else {
-        recovery_point::take(&ctx.pair, site, active, &ctx.state, point, &*ctx.gate).await?;
+        recovery_point::take_last(ctx, point, &*ctx.gate).await?;
     }
-    let (cli, mut looks) = (cli(ctx)?, Looks::within(WITHIN));
-    while recovery_points(&cli.snapshots(image).await?).last() != Some(&point) {
+    let mut looks = Looks::within(WITHIN);
+    loop {
+        let (states, _) = recovery_point::states(ctx).await?;
+        match states.iter().find(|(other, _)| *other == point) {
+            Some((_, PointState::Complete)) => break,
+            Some((_, PointState::Pending)) => {}
+            // The next attempt takes another one.
+            _ => return Err(StepError::transient(format!("rbd-mirror has passed over {image}@{point}"))),
+        }
         ctx.gate.progress(format!("copying the last uploads to {}", ctx.standby_site()));
         // A run that was cancelled gets none.
         ctx.gate.permit().await?;

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use tokio::time::timeout;
 use understudy_clients::http::shown;
 use understudy_config::{Pair, RouteTarget};
-use understudy_core::{Site, StepOrder};
+use understudy_core::{Routed, Site, StepOrder};
 
 use crate::steps::route::backend::Reading;
 use crate::steps::route::{dns_update, switch, webhook};
@@ -39,6 +39,20 @@ pub async fn now(ctx: &ReadContext) -> Overall {
     let all = readings(ctx, None).await;
     let leads = all.iter().map(|one| one.site).reduce(|one, other| one.filter(|_| one == other)).flatten();
     Overall { leads, ttl: all.iter().filter_map(|one| one.ttl).max() }
+}
+
+/// Where the route leads by the targets that answer in time. One of them may be at the site that is down.
+pub(crate) async fn by_those_that_answer(ctx: &ReadContext) -> Routed {
+    if !is_readable(&ctx.pair) {
+        return Routed::Unreadable;
+    }
+    let read = |target| async move { timeout(ACCOUNT_WITHIN, of(ctx, None, target)).await.unwrap_or_default().site };
+    let sites = join_all(ctx.pair.route.iter().map(read)).await;
+    match [Site::Local, Site::Remote].map(|site| sites.contains(&Some(site))) {
+        [true, false] => Routed::Here,
+        [false, true] => Routed::There,
+        _ => Routed::Unknown,
+    }
 }
 
 /// Where each of these targets leads.

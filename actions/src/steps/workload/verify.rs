@@ -7,6 +7,7 @@
 //! serves 200 with a length and no body. Start reading at [`run`].
 
 mod canary;
+mod published;
 mod service;
 
 use std::time::Duration;
@@ -109,6 +110,9 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
     };
     let checks = api.as_ref().map(|(nexus, api)| Checks { ctx, gate: Some(&*ctx.gate), nexus, api, deadline });
     if let Some(checks) = &checks {
+        if ctx.order.kind.serves_from_clone() {
+            published::wait(ctx, checks.api, deadline).await?;
+        }
         checks.identity(&mut account).await?;
         checks.data(ctx, &mut account).await?;
     }

@@ -1,12 +1,11 @@
-//! What is done ahead of an outage, or of its end: recovery points while all is well, and a Nexus on a clone as soon as an
-//! outage is suspected.
+//! Prepares a takeover: Nexus is started on a clone as soon as an outage is suspected.
 //!
 //! Start reading at [`DecisionState::prepare`].
 
 use super::start::new_run;
 use super::state::DecisionState;
 use crate::detect::{PairContext, due};
-use crate::model::{Authority, ClonePolicy, Command, Mode, Phase, Record, RecoveryPoint, Role, RunKind, Verdict};
+use crate::model::{Authority, Mode, Phase, Record, Role, RunKind, Verdict};
 use crate::run::RunState;
 
 impl PairContext<'_> {
@@ -15,27 +14,10 @@ impl PairContext<'_> {
         self.durable.open_run().is_none() && self.is_ours()
     }
 
-    fn is_ours(&self) -> bool {
+    /// Whether this daemon stands by, and may write.
+    pub(super) fn is_ours(&self) -> bool {
         let wanted = self.durable.pause.is_none() && self.rules.mode != Mode::Observe;
         wanted && self.durable.role == Role::AtRemote && self.is_led()
-    }
-
-    /// Takes a recovery point when one is due and all is well, also during a drill. Called as time goes by.
-    pub(crate) fn take_points(&mut self) {
-        let Some(ClonePolicy { every, .. }) = &self.rules.plan.clone else { return };
-        let points = &self.watch.points;
-        let due = !points.under_way && points.ordered_ms.is_none_or(|at| self.now.since(at) >= *every);
-        let quiet = self.durable.open_run().is_none_or(|run| {
-            // A return that has switched the route only cleans up.
-            run.kind.is_isolated() || run.kind.is_return() && run.is_beyond_return()
-        });
-        if !due || self.watch.verdict != Verdict::Up || !quiet || !self.is_ours() {
-            return;
-        }
-        (self.watch.points.ordered_ms, self.watch.points.under_way) = (Some(self.now.boot_ms), true);
-        let point = RecoveryPoint { taken_ms: self.now.wall_ms };
-        self.journal(Record::PointBegun { pair: self.name(), point });
-        self.out.push(Command::TakePoint { pair: self.id, point, epoch: self.durable.epoch });
     }
 }
 
@@ -76,6 +58,7 @@ impl DecisionState {
         match () {
             () if self.denied == Some(hold.since) => Some("an operator declined the failover"),
             () if !self.is_wanted(pair) => Some("the settings no longer ask for it"),
+            () if !pair.way().is_takeover() => Some("a promotion would lose less"),
             () => None,
         }
     }

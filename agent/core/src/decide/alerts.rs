@@ -9,7 +9,7 @@ use super::alerting::Cause;
 use crate::detect::PairContext;
 use crate::model::{
     Alert, AlertKind, AlertSeverity, Domain, GateState, LossBound, Mode, Now, PageKind, ProbeFault, Purpose, Reading,
-    Role, Run, Site, StepStatus, millis,
+    Role, Run, Site, StepStatus, Writes, millis,
 };
 use crate::run::RunState;
 
@@ -41,6 +41,7 @@ impl PairContext<'_> {
             self.review(AlertKind::NotReady, "service", Self::standby_does_not_serve),
             self.review(AlertKind::NotReady, "readiness", Self::standby_lacks_something),
             self.review(AlertKind::NoStandby, "", Self::no_standby),
+            self.review(AlertKind::StaleCopy, "points", Self::failing_points),
         ] {
             opened.iter().for_each(|alert| self.announce(alert));
         }
@@ -127,9 +128,11 @@ impl PairContext<'_> {
         let returned = self.watch.alarms.returned;
         // A machine that is switched off may never be read as Down.
         let is_gone = self.experiences(Site::Remote, |domain| domain == Domain::Service).all(|one| one.failing);
-        let holds = returned.serving && !is_gone || returned.both_ms.is_some();
+        let writes = self.watch.fence.reading.map(|(_, writers)| writers.remote);
+        let holds = returned.serving && (!is_gone || writes == Some(Writes::Accepted)) || returned.both_ms.is_some();
         let Some(cause) = self.watch.inputs.last_page(PageKind::OldPrimaryReturned).filter(|_| holds) else {
-            return self.absent_once_settled();
+            let is_fenced = matches!(writes, Some(Writes::Refused | Writes::NoAnswer));
+            return if is_fenced { Cause::Absent } else { self.absent_once_settled() };
         };
         let alert = self.draft(AlertKind::OldPrimaryReturned, Site::Remote, cause, "status");
         match self.rules.plan.purpose {
@@ -137,7 +140,10 @@ impl PairContext<'_> {
                 let command = format!("understudy return {}", self.rules.name);
                 Alert { severity: AlertSeverity::Warning, command, ..alert }.into()
             }
-            Purpose::Watch | Purpose::Failover => alert.into(),
+            Purpose::Watch | Purpose::Failover => {
+                let (state, advice) = self.fence_advice();
+                Alert { state: state.into(), advice, ..alert }.into()
+            }
         }
     }
 
@@ -251,6 +257,23 @@ impl PairContext<'_> {
             };
             Alert { advice: advice.into(), ..pair.draft(AlertKind::StaleCopy, Site::Local, cause, "why") }
         })
+    }
+
+    fn failing_points(&mut self) -> Cause {
+        let points = &self.watch.points;
+        if !self.stands_by() || self.rules.plan.clone.is_none() || self.rules.mode == Mode::Observe {
+            return Cause::Absent;
+        }
+        let Some((since, problem)) = points.failing_since.zip(points.problem.as_ref()) else {
+            return if points.ordered_ms.is_some() && !points.under_way { Cause::Absent } else { Cause::Undecided };
+        };
+        if !self.is_long_ago(since) || self.is_in_outage() {
+            return Cause::Undecided;
+        }
+        let cause = format!("Recovery points of {} are not taken as configured: {problem}", self.site(Site::Remote));
+        let advice = "A failover would lose more than usual".into();
+        let alert = self.draft(AlertKind::StaleCopy, Site::Remote, cause, "preflight");
+        Alert { since_wall_ms: since.wall_ms, advice, ..alert }.into()
     }
 
     /// Whether the other site could take over is for its own daemon to report. This one knows of a clone, and of a site

@@ -18,7 +18,7 @@ impl PairContext<'_> {
         let bound = self.bound();
         let bound_at_expiry = self.bound_at_expiry();
         Request {
-            id: RequestId::from(format!("{}-{}", self.rules.name, self.durable.requests + 1)),
+            id: RequestId::numbered(&self.rules.name, self.durable.requests + 1),
             pair: self.name(),
             question,
             evidence,
@@ -31,6 +31,7 @@ impl PairContext<'_> {
             escalated: false,
             why_unknown: self.why_unknown(),
             kind: self.durable.moving_run().map_or_else(|| self.way(), |run| run.kind),
+            bound_on_clone: self.bound_on_older_clone(),
             ready_since_wall_ms: self.durable.open_run().and_then(Run::ready_at).map(|ready| ready.wall_ms),
             route_ttl_s: self.watch.route_ttl_s,
             obstacles: self.known_obstacles(),

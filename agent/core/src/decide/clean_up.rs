@@ -17,9 +17,7 @@ impl PairContext<'_> {
         let why = format!("{} is down", self.site(Site::Remote));
         match run.phase {
             Phase::BringingBack { .. } => self.skip_undo(why),
-            Phase::Forward if !run.is_over(Step::LastPoint) => {
-                memory.stop(self, &why)
-            }
+            Phase::Forward if !run.is_over(Step::LastPoint) => memory.stop(self, &why),
             Phase::Forward if run.kind.is_return() && self.durable.role == Role::AtRemote && is_held_up(run) => {
                 let (pair, id) = (self.name(), run.id.clone());
                 let message = format!("run {id} was ended after its route was switched, because {why}");

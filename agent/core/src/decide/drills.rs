@@ -276,7 +276,7 @@ impl PairContext<'_> {
             ),
             (DrillObstacle::NoRecoveryPoint, None) => (
                 format!("there is no recovery point at {local} yet"),
-                "wait for the first one, which is taken once every probe is Up".into(),
+                "wait for the first one, which is taken as soon as the storage of the active site answers".into(),
             ),
         }
     }

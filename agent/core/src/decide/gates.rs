@@ -127,7 +127,7 @@ impl PairContext<'_> {
         let cloned = self.way().is_takeover();
         T::of(Gate::Approval, cloned, || match cloned {
             true => "the policy allows a takeover on a clone".into(),
-            false => "there is no clone to take over on: a promote needs an operator's yes".into(),
+            false => "there is no recent recovery point to clone, and a promotion needs approval".into(),
         })
     }
 

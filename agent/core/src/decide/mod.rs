@@ -13,8 +13,11 @@ mod evidence;
 mod gates;
 mod orders;
 mod outage;
+mod overlap;
 mod planned;
+mod points;
 mod route;
+mod standing_fence;
 mod start;
 mod state;
 

@@ -162,7 +162,7 @@ impl DecisionState {
 
 fn open_request(pair: &PairContext<'_>, id: &RequestId) -> Result<Request, Refusal> {
     let asked_now = match &pair.durable.request {
-        Some(open) if open.id == *id => return Ok(open.clone()),
+        Some(open) if open.id.is_same(id) => return Ok(open.clone()),
         Some(open) => format!("the open one is {}", open.id),
         None => "no question is open now".into(),
     };

@@ -18,6 +18,9 @@ pub(crate) struct DecisionState {
     /// Since when nothing points to an outage although Nexus was started here for one.
     #[serde(default)]
     pub(super) unsuspected: Lasting,
+    /// When extra readings were started last, in milliseconds of `Now::boot_ms`.
+    #[serde(default)]
+    pub(super) overlapped_ms: Option<u64>,
 }
 
 impl DecisionState {

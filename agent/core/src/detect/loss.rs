@@ -4,19 +4,13 @@
 
 use super::context::PairContext;
 use crate::model::{
-    ImageFacts, ImagePoint, LossBound, LossTerms, Site, UNTOLD_MS, bound_after, consistency_point, loss_bound,
-    millis, signed, skew_ms,
+    ImageFacts, ImagePoint, LossBound, LossTerms, Site, UNTOLD_MS, bound_after, loss_bound, millis, signed, skew_ms,
 };
 
 impl PairContext<'_> {
     /// What a takeover would leave now.
     pub fn points(&self) -> Vec<ImagePoint> {
-        if self.way().is_takeover() {
-            return self.cloned_points();
-        }
-        let (times, promoted) = (&self.durable.times, &self.durable.promoted);
-        let point = |facts| consistency_point(facts, times, promoted, |image| self.durable.doubt(image).is_some());
-        self.watch.seen.mirror.as_ref().map(|(_, facts)| point(facts)).unwrap_or_default()
+        if self.way().is_takeover() { self.cloned_points() } else { self.promoted_points() }
     }
 
     /// The loss bound now. With a third-site witness that says Down, the active site can not have acknowledged anything
@@ -25,16 +19,26 @@ impl PairContext<'_> {
         if !self.rules.plan.purpose.is_failover() {
             return LossBound::AtMost(0);
         }
-        let points = self.points();
-        if skew_ms(&points).is_none_or(|skew| skew > millis(self.rules.skew_max)) {
+        match self.way().is_takeover() {
+            // A recovery point was synced first, or is dated back.
+            true => self.bound_of(&self.cloned_points(), UNTOLD_MS),
+            false => self.bound_of(&self.promoted_points(), millis(self.rules.writeback_window)),
+        }
+    }
+
+    /// What a takeover on a clone would lose, if a promotion is chosen because it loses less.
+    pub fn bound_on_older_clone(&self) -> Option<LossBound> {
+        let is_chosen = self.durable.moving_run().is_none() && self.can_clone() && self.does_promotion_lose_less();
+        is_chosen.then(|| self.bound_of(&self.cloned_points(), UNTOLD_MS))
+    }
+
+    fn bound_of(&self, points: &[ImagePoint], writeback_ms: u64) -> LossBound {
+        if skew_ms(points).is_none_or(|skew| skew > millis(self.rules.skew_max)) {
             return LossBound::Infinite;
         }
         let end_wall_ms = self.served_until().unwrap_or(self.now.wall_ms);
-        // A recovery point was synced first.
-        let writeback_ms =
-            if self.way().is_takeover() { UNTOLD_MS } else { millis(self.rules.writeback_window) };
         let (now_wall_ms, clock_error_ms) = (self.now.wall_ms, self.durable.clock_error_ms);
-        loss_bound(&points, LossTerms { end_wall_ms, now_wall_ms, clock_error_ms, writeback_ms })
+        loss_bound(points, LossTerms { end_wall_ms, now_wall_ms, clock_error_ms, writeback_ms })
     }
 
     /// The same at the end of a question that is asked now.

@@ -4,6 +4,7 @@
 
 mod alarms;
 mod context;
+mod current;
 mod experience;
 mod hold_down;
 mod loss;

@@ -138,7 +138,7 @@ pub(crate) enum Fresh {
     Broken(String),
 }
 
-/// Judges the readings made since `since_ms` alone, for the rechecks (S2). A recheck may be held up by a pause or a lost
+/// Judges the readings that are current for a recheck that began at `since_ms` (S2). A recheck may be held up by a pause or a lost
 /// lease: the last reading of a probe counts only while the next one is not due.
 pub(crate) fn fresh_quorum(seen: &Observations, policy: &PairPolicy, since_ms: u64, now: Now) -> Fresh {
     let mut down = 0;
@@ -152,7 +152,9 @@ pub(crate) fn fresh_quorum(seen: &Observations, policy: &PairPolicy, since_ms: u
         for (probe, signal) in voters {
             let due_ms = now.boot_ms.saturating_sub(millis(probe.period + probe.timeout) + 1);
             match signal.last {
-                _ if !signal.read_since(since_ms.max(due_ms)) => (waiting, all_down) = (true, false),
+                _ if !signal.read_since(due_ms) || !seen.is_current(signal, policy, since_ms, now) => {
+                    (waiting, all_down) = (true, false)
+                }
                 Reading::Up => return Fresh::Broken(format!("probe {} is Up", probe.name)),
                 Reading::Down(_) => {}
                 Reading::Unknown(_) => (waiting, all_down) = (true, false),

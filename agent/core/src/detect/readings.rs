@@ -31,7 +31,10 @@ impl PairContext<'_> {
     /// A new snapshot of the remote site is a sign of life. None is nothing at all, and never a vote for Down (S4).
     pub fn read_mirror(&mut self, probe: usize, started_ms: u64, facts: MirrorFacts) {
         self.learn_times(&facts);
-        self.learn_point(&facts);
+        // Readings overlap, and an older one must not bring back a point that is gone.
+        if self.watch.seen.mirror.as_ref().is_none_or(|(last_ms, _)| started_ms >= *last_ms) {
+            self.learn_point(&facts);
+        }
         let advanced = self.watch.seen.take_mirror(started_ms, facts);
         let reading = if advanced { Reading::Up } else { Reading::Unknown(Reason::NoAdvance) };
         self.read(probe, Observation { reading, started_ms, latency_ms: 0, detail: None });

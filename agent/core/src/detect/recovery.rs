@@ -2,8 +2,13 @@
 //!
 //! Start reading at [`PairContext::way`].
 
+use std::time::Duration;
+
 use super::context::PairContext;
-use crate::model::{DAMAGED_POINT, ImagePoint, MirrorFacts, OLDER_THAN, Purpose, Record, RecoveryPoint, Run, RunKind};
+use crate::model::{
+    DAMAGED_POINT, ImagePoint, MirrorFacts, Mode, OLDER_THAN, Purpose, Record, RecoveryPoint, Run, RunKind, Step,
+    consistency_point, millis, signed,
+};
 
 impl PairContext<'_> {
     /// How a yes would take the service over now. Where a clone was tried in this outage and came to nothing, a promote is
@@ -12,25 +17,57 @@ impl PairContext<'_> {
         if self.rules.plan.purpose == Purpose::Route {
             return RunKind::Reroute;
         }
-        let cloned = self.rules.plan.clone.is_some() && self.durable.point.is_some() && !self.is_clone_spoilt();
-        if cloned { RunKind::Takeover } else { RunKind::Failover }
+        if let Some(run) = self.durable.moving_run().filter(|run| !run.plan().planned) {
+            return run.kind;
+        }
+        if self.can_clone() && !self.does_promotion_lose_less() { RunKind::Takeover } else { RunKind::Failover }
+    }
+
+    pub(super) fn can_clone(&self) -> bool {
+        self.rules.plan.clone.is_some() && self.durable.point.is_some() && !self.is_clone_spoilt()
+    }
+
+    /// Whether the mirrored image is much newer than the recovery point. A promotion is slower and harder to take back, so it must
+    /// save more than the points normally differ by. In `auto` it also needs an operator: it is chosen only if the clone would, too.
+    pub(super) fn does_promotion_lose_less(&self) -> bool {
+        let (Some(clone), Some((_, facts))) = (&self.rules.plan.clone, &self.watch.seen.mirror) else { return false };
+        // Beside recovery points, Ceph 16 crashes on a forced promotion in the middle of a copy.
+        if facts.images.iter().any(|image| image.syncing.is_some()) || self.tried(RunKind::Failover).is_some() {
+            return false;
+        }
+        let as_of = |points: Vec<ImagePoint>| points.iter().map(|point| point.source_time_ms).min().flatten();
+        let (Some(promoted), Some(cloned)) = (as_of(self.promoted_points()), as_of(self.cloned_points())) else {
+            return false;
+        };
+        let margin =
+            (2 * clone.every).max(if self.rules.mode == Mode::Auto { self.rules.rpo_max } else { Duration::ZERO });
+        let Some(clock_error_ms) = self.durable.clock_error_ms else { return false };
+        let needed = millis(margin + self.rules.writeback_window).saturating_add(clock_error_ms);
+        promoted.saturating_sub(cloned) > signed(needed)
+    }
+
+    /// What a forced promotion would leave now.
+    pub(super) fn promoted_points(&self) -> Vec<ImagePoint> {
+        let (times, promoted) = (&self.durable.times, &self.durable.promoted);
+        let point = |facts| consistency_point(facts, times, promoted, |image| self.durable.doubt(image).is_some());
+        self.watch.seen.mirror.as_ref().map(|(_, facts)| point(facts)).unwrap_or_default()
     }
 
     /// Whether a clone was tried in this outage and came to nothing, and an older one would fare no better.
     fn is_clone_spoilt(&self) -> bool {
-        self.tried_clone().is_some() && self.damaged_point().is_none()
+        self.tried(RunKind::Takeover).is_some() && self.damaged_point().is_none()
     }
 
-    /// The last run of this outage that has tried a clone in vain.
-    fn tried_clone(&self) -> Option<&Run> {
+    /// The last run, if it is of this outage and kind, and has ended in vain.
+    fn tried(&self, kind: RunKind) -> Option<&Run> {
         let since = self.watch.hold?.since.wall_ms;
-        let run = self.durable.run.as_ref().filter(|run| run.kind.is_takeover() && run.has_ended());
+        let run = self.durable.run.as_ref().filter(|run| run.kind == kind && run.has_ended());
         run.filter(|run| run.evidence.down_since_wall_ms == since)
     }
 
     /// The recovery point that it found damaged: the next one has to be older.
     pub(crate) fn damaged_point(&self) -> Option<&String> {
-        self.tried_clone()?.notes.get(DAMAGED_POINT)
+        self.tried(RunKind::Takeover)?.notes.get(DAMAGED_POINT)
     }
 
     /// What the clone that is prepared holds, or one that would be made now.
@@ -46,8 +83,15 @@ impl PairContext<'_> {
     /// Records a new recovery point once every volume has it. Which one is new is told by the order of the snapshots, and
     /// not by their times: a clock may have been set back.
     pub(super) fn learn_point(&mut self, facts: &MirrorFacts) {
-        let newest = facts.images.iter().map(|image| image.recovery).min().flatten();
-        newest.into_iter().for_each(|point| self.know_point(point));
+        let Some(newest) = facts.images.iter().map(|image| image.recovery).min() else { return };
+        let is_cloned = self.durable.open_run().is_some_and(|run| run.was_begun(Step::Clone));
+        match newest {
+            Some(point) => self.know_point(point),
+            None if self.durable.point.is_some() && !is_cloned => {
+                self.journal(Record::PointsLost { pair: self.name() })
+            }
+            None => {}
+        }
     }
 
     /// The same of a point that was cloned before any probe had read of it.

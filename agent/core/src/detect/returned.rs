@@ -1,10 +1,10 @@
-//! The return of a site after its service has moved away: it is reported each time, and nothing else happens. No
-//! write ever makes it the active site by itself (S12).
+//! Notices that the site which the service has left takes writes again, and reports it. `decide/standing_fence.rs` fences it. No write
+//! ever makes it the active site by itself (S12).
 
 use super::context::PairContext;
 use super::observations::Observations;
 use super::signal::Signal;
-use crate::model::{Domain, PageKind, PairPolicy, Purpose, Record, Role, Run, RunKind, Site, Step};
+use crate::model::{Domain, PageKind, PairPolicy, Purpose, Record, Role, Run, Site, Step, Writers, Writes, signed};
 
 /// What is known of a mirror daemon that has died counts as news for half a minute; a reading is believed well after
 /// that.
@@ -15,18 +15,18 @@ impl PairContext<'_> {
     pub(super) fn watch_for_return(&mut self) {
         let Some(since_ms) = self.moved_since() else { return };
         let told = self.watch.alarms.returned;
-        let still_told = told.serving && !self.is_silent();
-        // No Nexus runs on a demoted image: one that serves there was moved back, or shows as a second primary.
-        let demoted = self.durable.run.as_ref().is_some_and(|run| run.kind.swaps_roles());
-        let served = serving(&self.watch.seen, self.rules, since_ms).filter(|_| !demoted);
+        let served = self.second_writer(since_ms);
+        let is_fenced = served.is_none() && self.writers(since_ms).is_some_and(|read| read.remote != Writes::Unknown);
+        let takes_writes = self.writers(since_ms).is_some_and(|read| read.remote == Writes::Accepted);
+        let still_told = told.serving && !is_fenced && (takes_writes || !self.is_silent());
         let both = self.two_primaries(since_ms);
         self.watch.alarms.returned.serving = still_told;
         self.note_two_primaries(both.is_some());
         let remote = self.site(Site::Remote).to_owned();
         let seen = match (served, both) {
-            (Some(probe), _) if !still_told => {
+            (Some(seen), _) if !still_told => {
                 self.watch.alarms.returned.serving = true;
-                format!("Nexus at {remote} serves again (probe {probe})")
+                seen
             }
             (None, Some(image)) if !still_told && told.both_ms.is_none() => {
                 format!("image {image} is primary at both sites")
@@ -40,28 +40,80 @@ impl PairContext<'_> {
                 "The images at the standby site may be primaries already, and the failover is not over".into()
             }
         };
-        let is_refenced = |run: &Run| run.is_done(Step::Refence) && run.warnings().next().is_none();
-        let read_only =
-            |run: &Run| !run.kind.is_failover() && run.fence_confirmed().is_some() || is_refenced(run);
         if self.rules.plan.purpose == Purpose::Route {
             let (here, pair) = (self.site(Site::Local), &self.rules.name);
-            let message = format!("{seen}. Users are still led to {here}: `understudy return {pair}` leads them back");
+            let message =
+                format!("{seen}. Traffic is still routed to {here}: `understudy return {pair}` routes it back");
             return self.page(PageKind::OldPrimaryReturned, message);
         }
-        let advice = match self.durable.run.as_ref().is_some_and(read_only) {
-            true => format!("It was made read-only and should be so still. {rest}"),
-            false => format!("Both sites may take writes: keep users away from {remote} and stop its Nexus. {rest}"),
+        self.page(
+            PageKind::OldPrimaryReturned,
+            format!("{seen}. Both sites may take writes: keep users away from {remote}. {rest}"),
+        );
+    }
+
+    /// Takes a reading of who takes writes.
+    pub(crate) fn read_writers(&mut self, started_ms: u64, writers: Writers) {
+        let Some(since_ms) = self.moved_since() else { return };
+        let before_ms = self.watch.fence.reading.map_or(since_ms, |(at_ms, _)| at_ms);
+        if started_ms < before_ms {
+            return;
+        }
+        let before = self.watch.fence.reading.replace((started_ms, writers));
+        if before.is_none_or(|(_, before)| before.remote != writers.remote) {
+            self.watch.fence.unchanged_since_ms = started_ms;
+        }
+        if writers.remote != self.durable.old_site.writes {
+            let after_wall_ms = self.now.wall_ms.saturating_sub(signed(self.now.boot_ms.saturating_sub(before_ms)));
+            self.journal(Record::OldSiteRead { pair: self.name(), writes: writers.remote, after_wall_ms });
+        }
+    }
+
+    /// The newest reading of who takes writes, if it began since then.
+    fn writers(&self, since_ms: u64) -> Option<Writers> {
+        self.watch.fence.reading.filter(|(at_ms, _)| *at_ms >= since_ms).map(|(_, writers)| writers)
+    }
+
+    /// What shows that the old site takes writes that it should not, in words.
+    pub(crate) fn second_writer(&self, since_ms: u64) -> Option<String> {
+        let (remote, last) = (self.site(Site::Remote), self.durable.run.as_ref());
+        // After a planned move the old site answers because it is read-only, or because its own daemon has moved the service back.
+        let is_expected = last.is_some_and(|run| run.kind.is_switchover() || run.kind.swaps_roles());
+        let by_probe = || {
+            let probe = serving(&self.watch.seen, self.rules, since_ms).filter(|_| !is_expected)?;
+            Some(format!("Nexus at {remote} serves again (probe {probe})"))
         };
-        self.page(PageKind::OldPrimaryReturned, format!("{seen}. {advice}"));
+        if !self.rules.plan.standing_fence {
+            return by_probe();
+        }
+        let (at_ms, writers) = self.watch.fence.reading.filter(|(at_ms, _)| *at_ms >= since_ms)?;
+        match writers.remote {
+            Writes::Accepted => {
+                let is_handed_over = self.durable.role == Role::AtLocal
+                    && !self.durable.runs_on_a_clone()
+                    && (writers.local == Writes::Refused
+                        || writers.local == Writes::NoAnswer && last.is_some_and(|run| !run.kind.is_failover()));
+                (!is_handed_over).then(|| format!("Nexus at {remote} takes writes again"))
+            }
+            Writes::Refused => None,
+            // A probe that is answered all the while reaches it by another way.
+            Writes::NoAnswer => {
+                let silent_since_ms = Some(self.watch.fence.unchanged_since_ms);
+                let is_answered =
+                    |s: &Signal| s.state.is_up() && s.since.boot_ms < at_ms && s.last_up_ms > silent_since_ms;
+                let mut probes = self.watch.seen.remote(self.rules, Domain::Service);
+                by_probe().filter(|_| probes.any(|(_, signal)| is_answered(signal)))
+            }
+            Writes::Unknown => by_probe(),
+        }
     }
 
     /// Since when writes may be taken here, as far as this process knows, in milliseconds of `Now::boot_ms`.
     pub(crate) fn moved_since(&self) -> Option<u64> {
-        // Who has moved away from a site that is up expects it to be.
+        // These runs start and stop Nexus at both sites by themselves.
         let is_moved_back =
             |run: &Run| run.kind.swaps_roles() || run.entry(Step::CopyBack).is_some() && run.was_begun(Step::Carry);
-        let planned = |run: &Run| run.kind == RunKind::Switchover || is_moved_back(run) && !run.has_ended();
-        if self.durable.run.as_ref().is_some_and(planned) {
+        if self.durable.open_run().is_some_and(is_moved_back) {
             return None;
         }
         let writes_here = |run: &Run| run.entry(Step::Promote).or_else(|| run.entry(Step::Release))?.began;

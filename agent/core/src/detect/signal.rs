@@ -22,6 +22,9 @@ pub struct Signal {
     pub last_up_ms: Option<u64>,
     /// How long the last reading took.
     pub latency_ms: u32,
+    /// How long the last Up reading took.
+    #[serde(default)]
+    pub up_latency_ms: Option<u32>,
     /// What the last reading had to say.
     pub detail: Option<Box<str>>,
     ups: u32,
@@ -41,6 +44,7 @@ impl Signal {
             last_started_ms: None,
             last_up_ms: None,
             latency_ms: 0,
+            up_latency_ms: None,
             detail: None,
             ups: 0,
             downs: 0,
@@ -55,6 +59,7 @@ impl Signal {
         // (S4).
         if seen.reading.is_up() {
             self.last_up_ms = self.last_up_ms.max(Some(seen.started_ms));
+            self.up_latency_ms = Some(seen.latency_ms);
         }
         // Else a look that began before the last one says nothing new.
         if self.last_started_ms.is_some_and(|last| seen.started_ms < last) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::alarms::due;
 use super::context::PairContext;
 use super::quorum::Assessment;
-use crate::model::{ImageName, LossBound, PageKind, Phase, Record, Role, Run, Site, Verdict, millis};
+use crate::model::{ImageName, LossBound, PageKind, Phase, Record, Role, Run, Site, millis};
 
 /// A warning that nobody has acted on is paged again after this time.
 const WARN_AGAIN: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -115,7 +115,7 @@ impl PairContext<'_> {
         }
         self.watch.alarms.judged_copy_ms = self.now.boot_ms;
         let tells_age = self.rules.plan.mirrored || self.rules.plan.aged;
-        if self.watch.verdict != Verdict::Up || self.durable.role != Role::AtRemote || !tells_age {
+        if self.watch.hold.is_some() || self.doubts() || self.durable.role != Role::AtRemote || !tells_age {
             // Once reported, it is reported again only after the copy was young.
             self.watch.alarms.stale = self.watch.alarms.stale.filter(|(_, told)| *told);
             return;

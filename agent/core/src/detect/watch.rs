@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::alarms::Alarms;
 use super::experience::AlertInputs;
 use super::observations::Observations;
-use crate::model::{Now, PairPolicy, Verdict};
+use crate::model::{Now, PairPolicy, RecoveryPoint, Verdict, Writers};
 
 /// A hold-down that is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,7 +28,34 @@ pub(crate) struct Points {
     pub ordered_ms: Option<u64>,
     /// It is being taken.
     pub under_way: bool,
-    /// Why it could not be taken.
+    /// Why it could not be taken, or only without a sync.
+    pub problem: Option<String>,
+    /// Since when each one has had a problem.
+    #[serde(default)]
+    pub failing_since: Option<Now>,
+    /// The newest one that was complete here while every probe was Up.
+    #[serde(default)]
+    pub healthy: Option<RecoveryPoint>,
+}
+
+/// What the standing fence remembers until the next restart (X7). Times are in milliseconds of `Now::boot_ms`.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(crate) struct StandingFence {
+    /// When the last reading was ordered.
+    pub ordered_ms: Option<u64>,
+    /// The newest reading, and when it began.
+    pub reading: Option<(u64, Writers)>,
+    /// When the first reading began that found the old site as the newest one does.
+    pub unchanged_since_ms: u64,
+    /// An attempt to fence is under way.
+    pub under_way: bool,
+    /// When the last one ended.
+    pub ended_ms: u64,
+    /// How long the next one waits, if the last one had no effect.
+    pub pause_ms: u64,
+    /// Attempts since the old site was last found to take no writes.
+    pub attempts: u32,
+    /// Why the last one has failed.
     pub problem: Option<String>,
 }
 
@@ -61,6 +88,9 @@ pub(crate) struct WatchState {
     /// Recovery points that this daemon has taken.
     #[serde(default)]
     pub points: Points,
+    /// The fence of the site that the service has left.
+    #[serde(default)]
+    pub fence: StandingFence,
     /// What alerts are derived from.
     #[serde(default)]
     pub inputs: AlertInputs,
@@ -84,6 +114,7 @@ impl WatchState {
             lease_holder: None,
             role_since_ms: now.boot_ms,
             points: Points::default(),
+            fence: StandingFence::default(),
             inputs: AlertInputs::default(),
             alarms: Alarms::default(),
         }

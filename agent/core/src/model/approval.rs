@@ -49,6 +49,9 @@ pub struct Request {
     /// What a yes starts: by a promote, or on a clone.
     #[serde(default, skip_serializing_if = "RunKind::is_failover")]
     pub kind: RunKind,
+    /// What a takeover on a clone would lose, if a promotion is requested because it loses less.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bound_on_clone: Option<LossBound>,
     /// Since when Nexus is ready on its clone, in milliseconds since the Unix epoch; none = it is not, or there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready_since_wall_ms: Option<i64>,

@@ -8,6 +8,7 @@ use super::alert::Alert;
 use super::approval::Request;
 use super::copies::Interrupted;
 use super::drills::Drills;
+use super::fence::OldSite;
 use super::mirror::{Promoted, SourceTimes};
 use super::names::{ImageName, RunId};
 use super::recovery::RecoveryPoint;
@@ -90,6 +91,9 @@ pub struct DurablePair {
     /// The notes of a run that has ended without removing its clone: see [`LEFTOVER`](super::run::LEFTOVER).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub leftover: BTreeMap<String, String>,
+    /// What is known of the site that the service has left.
+    #[serde(default, skip_serializing_if = "OldSite::is_unread")]
+    pub old_site: OldSite,
     /// The open alerts, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alerts: Vec<Alert>,

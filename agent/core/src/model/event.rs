@@ -2,13 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::fence::Writers;
 use super::mirror::MirrorFacts;
 use super::names::{ImageName, PairId, PairName, RequestId, RunId, Ticket};
 use super::notice::Notice;
 use super::reading::{Observation, Site};
 use super::record::Record;
 use super::recovery::RecoveryPoint;
-use super::result::StepResult;
+use super::result::{FenceOutcome, StepResult};
 use super::run::StepOrder;
 use super::step::Step;
 use super::witness::{Speaker, WitnessReport};
@@ -150,8 +151,24 @@ pub enum Event {
     PointTaken {
         /// The pair.
         pair: PairId,
-        /// What kept it from being taken, and what to do; none = nothing.
+        /// Why there is no new point, or one without a sync, and what to do; none = nothing is wrong.
         problem: Option<String>,
+    },
+    /// It was read which sites take writes.
+    WritersRead {
+        /// The pair.
+        pair: PairId,
+        /// When the reading began, in milliseconds of `Now::boot_ms`.
+        started_ms: u64,
+        /// What was read.
+        writers: Writers,
+    },
+    /// An attempt to fence the old site again has ended.
+    Refenced {
+        /// The pair.
+        pair: PairId,
+        /// How.
+        outcome: FenceOutcome,
     },
     /// An operator gave an order.
     Ordered {
@@ -311,6 +328,25 @@ pub enum Command {
         /// The pair.
         pair: PairId,
     },
+    /// Start one more reading of each probe of the quorum, beside those under way. It may be left out under load.
+    OverlapProbes {
+        /// The pair.
+        pair: PairId,
+    },
+    /// Read which sites take writes, and report by [`Event::WritersRead`].
+    ReadWriters {
+        /// The pair.
+        pair: PairId,
+        /// Whether a probe gets answers from the old site: then this site and the route are read, too, unless it is read-only.
+        answers: bool,
+    },
+    /// Fence the site that the service has left again, and report by [`Event::Refenced`].
+    Refence {
+        /// The pair.
+        pair: PairId,
+        /// The last run, whose authority and objects it uses.
+        order: Box<StepOrder>,
+    },
     /// Take the pair's lease and keep it.
     HoldLease {
         /// The pair.
@@ -322,6 +358,8 @@ pub enum Command {
         pair: PairId,
         /// Which.
         point: RecoveryPoint,
+        /// The points that must not expire (X8).
+        protected: Vec<RecoveryPoint>,
         /// The epoch that each write carries.
         epoch: u64,
     },
@@ -374,5 +412,19 @@ impl Refusal {
     /// A refusal that says `why`.
     pub fn new(why: impl Into<String>) -> Self {
         Self { why: why.into() }
+    }
+}
+
+impl Command {
+    /// Whether the journal must be on disk before it is carried out.
+    #[must_use]
+    pub fn has_effect(&self) -> bool {
+        !matches!(
+            self,
+            Command::Journal(_)
+                | Command::ProbeNow { .. }
+                | Command::OverlapProbes { .. }
+                | Command::ReadWriters { .. }
+        )
     }
 }

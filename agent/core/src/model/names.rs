@@ -46,16 +46,40 @@ name! {
     PairName
 }
 name! {
-    /// One durable run of a plan: `PAIR-EPOCH-failover`.
+    /// One durable run of a plan: `PAIR-EPOCH`.
     RunId
 }
 name! {
-    /// A question to an operator: `PAIR-NUMBER`; numbers are never used twice.
+    /// An approval request: `PAIR-reqNUMBER`. Numbers are never used twice.
     RequestId
 }
 name! {
     /// An RBD image, `POOL/IMAGE`.
     ImageName
+}
+
+impl RequestId {
+    const MARK: &str = "req";
+
+    /// The name of a pair's request with this number.
+    #[must_use]
+    pub fn numbered(pair: &PairName, number: u64) -> Self {
+        format!("{pair}-{}{number}", Self::MARK).into()
+    }
+
+    /// Its pair and number. Earlier releases named requests `PAIR-NUMBER`, like runs; that is still understood.
+    #[must_use]
+    pub fn parts(&self) -> Option<(&str, u64)> {
+        let (pair, number) = self.0.rsplit_once('-').filter(|(pair, _)| !pair.is_empty())?;
+        let digits = number.strip_prefix(Self::MARK).unwrap_or(number);
+        Some((pair, digits.parse().ok().filter(|_| digits.bytes().all(|byte| byte.is_ascii_digit()))?))
+    }
+
+    /// Whether both name the same request, in either form.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
+        self == other || self.parts().is_some_and(|parts| other.parts() == Some(parts))
+    }
 }
 
 /// A pair's position in the policy.

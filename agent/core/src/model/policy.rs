@@ -244,6 +244,12 @@ pub struct PlanPolicy {
     pub verify_valid: Duration,
     /// The longest time one outside call may take, plus a margin: no write is sent with less left of the lease.
     pub lease_margin: Duration,
+    /// Whether the site that the service has left is fenced again whenever it takes writes (X7). Earlier releases did not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub standing_fence: bool,
+    /// Time between the extra readings that are started while a recheck is near; none = there are none, as in earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overlap: Option<Duration>,
     /// How this site takes over on a clone; none = by a promote alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clone: Option<ClonePolicy>,

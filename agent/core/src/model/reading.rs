@@ -79,6 +79,18 @@ impl Reading {
         matches!(self, Reading::Down(_))
     }
 
+    /// Whether the probe has waited for its whole timeout.
+    #[must_use]
+    pub fn is_timeout(self) -> bool {
+        matches!(self, Reading::Down(Reason::TimedOut | Reason::StorageSilent))
+    }
+
+    /// Whether nothing answered at all, not even with an error.
+    #[must_use]
+    pub fn is_silence(self) -> bool {
+        self.is_timeout() || matches!(self, Reading::Down(Reason::Refused | Reason::Reset))
+    }
+
     /// Whether it says neither.
     #[must_use]
     pub fn is_unknown(self) -> bool {

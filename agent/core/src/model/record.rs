@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::alert::{Alert, AlertKind};
 use super::approval::{Answer, Consent, Request};
 use super::durable::{DurablePair, PlannedSwitchover};
+use super::fence::{Writers, Writes};
 use super::gate::GateState;
 use super::loss::LossBound;
 use super::names::{ImageName, PairName, RequestId, RunId};
@@ -14,7 +15,7 @@ use super::notice::PageKind;
 use super::policy::Policy;
 use super::reading::Reading;
 use super::recovery::RecoveryPoint;
-use super::result::{FenceProof, StepResult};
+use super::result::{FenceOutcome, FenceProof, StepResult};
 use super::role::{Pause, Role};
 use super::run::{Ending, Run};
 use super::step::Step;
@@ -203,6 +204,14 @@ pub enum Record {
         pair: PairName,
         /// Which.
         point: RecoveryPoint,
+        /// The points that must not expire (X8); none = an earlier release expired them by count.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        protected: Option<Vec<RecoveryPoint>>,
+    },
+    /// No recovery point is complete at this site any more.
+    PointsLost {
+        /// The pair.
+        pair: PairName,
     },
     /// A recovery point is complete at this site.
     PointArrived {
@@ -346,7 +355,7 @@ pub enum Record {
         /// The epoch from here on, of an open run too.
         epoch: u64,
     },
-    /// What allows the promote that follows to be forced (S6).
+    /// What allows the promotion or the release that follows (S6).
     FenceProven {
         /// The pair.
         pair: PairName,
@@ -452,6 +461,33 @@ pub enum Record {
         /// What was seen.
         seen: String,
     },
+    /// The site that the service has left answers otherwise than before whether it takes writes (X7).
+    OldSiteRead {
+        /// The pair.
+        pair: PairName,
+        /// What it answers.
+        writes: Writes,
+        /// The change happened after this, in milliseconds since the Unix epoch.
+        after_wall_ms: i64,
+    },
+    /// The site that the service has left takes writes, and is about to be fenced again (X7).
+    RefenceBegun {
+        /// The pair.
+        pair: PairName,
+        /// The reading that allows it.
+        writers: Writers,
+        /// The epoch that its writes carry.
+        epoch: u64,
+        /// Until when the lease was ours, in milliseconds of `Now::boot_ms` (S1).
+        lease_until_ms: Option<u64>,
+    },
+    /// That attempt has ended.
+    RefenceEnded {
+        /// The pair.
+        pair: PairName,
+        /// How.
+        outcome: FenceOutcome,
+    },
     /// Somebody was paged.
     Paged {
         /// The pair; none = the daemon itself.
@@ -529,6 +565,10 @@ impl Record {
             | Record::PreparationBegan { pair, .. }
             | Record::PointBegun { pair, .. }
             | Record::PointArrived { pair, .. }
+            | Record::PointsLost { pair }
+            | Record::OldSiteRead { pair, .. }
+            | Record::RefenceBegun { pair, .. }
+            | Record::RefenceEnded { pair, .. }
             | Record::Intent { pair, .. }
             | Record::Noted { pair, .. }
             | Record::Outcome { pair, .. }

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 /// Nexus acknowledges an upload before its database has told the file: up to 0.6 s, measured on 3.71.
 pub const UNTOLD_MS: u64 = 1000;
 
-/// A recovery point, by the time at which its sync began: all that was acknowledged a second before is in it.
+/// A recovery point, by the time at which its sync began: all that was acknowledged a second before is in it. One that was taken
+/// without a sync is dated back by the write-back window, so that the same holds.
 ///
 /// Its snapshot bears that time in its name, so that either site can tell it, whoever has taken it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]

@@ -9,6 +9,7 @@ use super::approval::{Answer, Question};
 use super::copies::Mark;
 use super::drills::{DrillFailure, Drills, ExportChanges};
 use super::durable::{Drill, DurablePair};
+use super::fence::OldSite;
 use super::kind::RunKind;
 use super::loss::{LossBound, LossTerms, loss_bound, skew_ms};
 use super::mirror::{ImageFacts, consistency_point};
@@ -49,7 +50,7 @@ impl DurablePair {
                 if run.is_moving() {
                     // The run alone makes the pair Moving: a crash before the next record must not leave it half begun.
                     self.role = Role::Moving { run: run.id.clone() };
-                    (self.role_untold, self.route_skipped) = (true, false);
+                    (self.role_untold, self.route_skipped, self.old_site) = (true, false, OldSite::default());
                 }
                 if run.kind.is_switchover() {
                     self.planned = None;
@@ -58,6 +59,10 @@ impl DurablePair {
             }
             Record::PreparationBegan { run, .. } => (self.epoch, self.run) = (run.epoch, Some((**run).clone())),
             Record::PointArrived { point, .. } => self.point = Some(*point),
+            Record::PointsLost { .. } => self.point = None,
+            Record::OldSiteRead { writes, after_wall_ms, .. } => {
+                self.old_site.take(*writes, *after_wall_ms, at.wall_ms)
+            }
             Record::RunEnded { ending, .. } => {
                 self.epoch += 1;
                 self.keep_leftover();
@@ -71,6 +76,9 @@ impl DurablePair {
             Record::RoleChanged { role, epoch, .. } => {
                 if !matches!(role, Role::Moving { .. }) {
                     self.half_way = None;
+                }
+                if *role == Role::AtRemote {
+                    self.old_site = OldSite::default();
                 }
                 self.at_home &= *role == Role::AtLocal;
                 self.role = role.clone();

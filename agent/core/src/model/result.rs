@@ -72,6 +72,9 @@ pub struct Look {
     pub reading: Reading,
     /// When the look began, in milliseconds of `Now::boot_ms`; none = never.
     pub started_ms: Option<u64>,
+    /// How long it took, in milliseconds.
+    #[serde(default)]
+    pub latency_ms: u32,
 }
 
 /// How the fence ended.

@@ -12,6 +12,7 @@ use super::loss::LossBound;
 use super::mirror::ImagePoint;
 use super::names::{ImageName, RequestId, RunId};
 use super::plan::Plan;
+use super::reading::Domain;
 use super::result::FenceOutcome;
 use super::step::Step;
 use super::time::Now;
@@ -47,6 +48,9 @@ pub const WAITS: &str = "waits";
 
 /// A note whose key begins with this holds a warning for operators, of a step that did not fail.
 pub const WARNING: &str = "warning";
+
+/// The note of `verify` with the milliseconds for which it waited until the cluster had published Nexus.
+pub const PUBLISHED_AFTER: &str = "published-after-ms";
 
 /// Who orders the drills that no operator has ordered.
 pub const SCHEDULE: &str = "the schedule";
@@ -514,4 +518,8 @@ pub struct StepOrder {
     /// The storage of the other site answers, so that a copy under way can still become complete and is waited for (X5).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub other_storage_up: bool,
+    /// Of a fence that may stay unconfirmed: the domains of the other site that no probe gets an answer from. These are not waited
+    /// for; the standing fence takes over when they answer (X7).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub silent: Vec<Domain>,
 }

@@ -52,29 +52,40 @@ impl PairContext<'_> {
 
     pub(super) fn send(&mut self, step: Step, attempt: u32, resumed: bool, start_before_ms: Option<u64>) {
         let Some(run) = self.durable.open_run() else { return };
+        let order = StepOrder {
+            resumed,
+            // The daemon may hang between this order and the write (S9).
+            start_before_ms: match step {
+                Step::Route(_) => self.verified_until_ms(run),
+                _ => start_before_ms,
+            },
+            silent: if step == Step::Fence { self.not_waited_for(run) } else { Vec::new() },
+            ..self.order_for(run, step, attempt)
+        };
+        self.out.push(Command::RunStep { pair: self.id, order: Box::new(order) });
+    }
+
+    /// The order for an attempt that no earlier one has preceded.
+    pub(crate) fn order_for(&self, run: &Run, step: Step, attempt: u32) -> StepOrder {
         // The daemon of the other site numbers its runs alike.
         let to: String = run.destination.iter().map(|site| format!("/{site}")).collect();
-        let order = StepOrder {
+        StepOrder {
             run: run.id.clone(),
             kind: run.kind,
             step,
             attempt,
             epoch: run.epoch,
             key: run.key(step) + &to,
-            resumed,
+            resumed: false,
             images: self.rules.images.clone(),
             points: run.points.clone(),
             nonce: run.nonce.clone(),
             notes: run.notes.clone(),
             bound: run.bound,
-            // The daemon may hang between this order and the write (S9).
-            start_before_ms: match step {
-                Step::Route(_) => self.verified_until_ms(run),
-                _ => start_before_ms,
-            },
+            start_before_ms: None,
             other_storage_up: self.remote_storage_is_up(&run.authority),
-        };
-        self.out.push(Command::RunStep { pair: self.id, order: Box::new(order) });
+            silent: Vec::new(),
+        }
     }
 
     /// Whether a copy under way may still become complete. Without a probe that reads the storage only a planned move

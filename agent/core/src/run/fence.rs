@@ -19,6 +19,21 @@ impl PairContext<'_> {
         }
     }
 
+    /// The domains that the fence need not wait for: no probe gets an answer there, the run may go on without a confirmation, and the
+    /// standing fence follows (X7).
+    pub(super) fn not_waited_for(&self, run: &Run) -> Vec<Domain> {
+        let (rules, seen) = (self.rules, &self.watch.seen);
+        let is_accepted = run.unfenced.is_some() || seen.third_site_down(rules, 0, self.now).is_some();
+        if !is_accepted || !rules.plan.standing_fence || run.plan().planned {
+            return Vec::new();
+        }
+        let is_silent = |domain: &Domain| {
+            let mut probes = seen.remote(rules, *domain).peekable();
+            probes.peek().is_some() && probes.all(|(_, signal)| signal.state.is_down() && signal.last.is_silence())
+        };
+        Domain::ALL.into_iter().filter(is_silent).collect()
+    }
+
     /// Whether the run waits for somebody to accept a fence that is not confirmed.
     pub(crate) fn needs_consent_to_unfenced(&self) -> bool {
         self.durable.open_run().is_some_and(|run| {

@@ -57,6 +57,7 @@ impl RunState {
             && (step != Step::MirrorBack || self.has_landed(pair, run))
             && pair.durable.pause.is_none()
             && pair.is_led()
+            && !pair.is_held_by_mode()
             && match row.guard {
                 Guard::Free => true,
                 Guard::Fenced => pair.fenced(run).is_some(),

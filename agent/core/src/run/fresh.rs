@@ -71,11 +71,12 @@ impl PairContext<'_> {
         let Some(mut probes) = self.probes_of_force(run) else { return Rechecked::Good };
         let fenced = run.fence_confirmed().filter(|fenced| fenced.boot_id == self.now.boot_id);
         let since_ms = fenced.map_or(asked_ms, |fenced| fenced.boot_ms.max(asked_ms));
+        let is_current = |signal: &Signal, since_ms| self.watch.seen.is_current(signal, self.rules, since_ms, self.now);
         // One that was not read yet may be up, and is then asked for its fence again.
         let mut api = self.watch.seen.remote(self.rules, Domain::ControlPlane);
-        let api_was_read = api.all(|(_, signal)| signal.read_since(asked_ms));
+        let api_was_read = api.all(|(_, signal)| is_current(signal, asked_ms));
         match () {
-            () if api_was_read && probes.all(|(_, signal)| signal.read_since(since_ms)) => Rechecked::Good,
+            () if api_was_read && probes.all(|(_, signal)| is_current(signal, since_ms)) => Rechecked::Good,
             () if self.waited_too_long(since_ms) => {
                 let site = self.site(Site::Remote);
                 Rechecked::Stop(format!("no probe could check {site} behind its fence in time"))

@@ -12,10 +12,17 @@ impl Run {
     #[must_use]
     pub fn is_ready(&self, step: Step) -> bool {
         let Some(row) = self.row(step) else { return false };
-        let every_target = || self.steps.iter().filter(|e| matches!(e.step, Step::Route(_))).all(|e| e.status.is_over());
+        let every_target =
+            || self.steps.iter().filter(|e| matches!(e.step, Step::Route(_))).all(|e| e.status.is_over());
         let next_target = !matches!(step, Step::Route(n) if n > 0 && !self.is_over(Step::Route(n - 1)));
         next_target
             && row.needs.iter().all(|need| if let Step::Route(_) = need { every_target() } else { self.is_over(*need) })
+    }
+
+    /// Whether a step that writes to a site is still to come, or under way.
+    #[must_use]
+    pub fn has_writes_left(&self) -> bool {
+        self.steps.iter().any(|entry| !entry.status.is_over() && entry.step != Step::Report)
     }
 
     /// Whether an operator may leave `step` out.

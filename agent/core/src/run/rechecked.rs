@@ -41,5 +41,10 @@ fn what_was_rechecked(pair: &PairContext<'_>) -> (String, Finding) {
 }
 
 fn look((probe, signal): (&ProbePolicy, &Signal)) -> Look {
-    Look { probe: probe.name.clone(), reading: signal.last, started_ms: signal.last_started_ms }
+    Look {
+        probe: probe.name.clone(),
+        reading: signal.last,
+        started_ms: signal.last_started_ms,
+        latency_ms: signal.latency_ms,
+    }
 }

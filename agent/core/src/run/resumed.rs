@@ -12,7 +12,7 @@ impl RunState {
     /// end of a pause and for a check of the remote site, like every step.
     pub(super) fn send_again(&mut self, pair: &mut PairContext<'_>) {
         self.read_promote(pair);
-        let free = pair.durable.pause.is_none() && pair.is_led();
+        let free = pair.durable.pause.is_none() && pair.is_led() && !pair.is_held_by_mode();
         let prepares = self.unsent.iter().all(|(step, _)| step.is_preparation());
         let may_go_on = |run: &Run| free && (run.phase != Phase::Forward || prepares || run.is_over(Step::Recheck));
         if self.unsent.is_empty() || !pair.durable.open_run().is_some_and(may_go_on) {

@@ -22,6 +22,9 @@ pub(crate) struct RunState {
     /// Since when it waits for another pair's run.
     #[serde(default)]
     pub(super) held_up: Lasting,
+    /// Since when the mode `observe` keeps it from going on.
+    #[serde(default)]
+    pub(super) held_by_mode: Lasting,
 }
 
 impl RunState {
@@ -37,6 +40,7 @@ impl RunState {
             withdrawn: None,
             unled: None,
             held_up: None,
+            held_by_mode: None,
         }
     }
 }

@@ -4,15 +4,18 @@
 use super::fresh::too_much;
 use super::state::RunState;
 use crate::detect::PairContext;
-use crate::model::{Command, Ending, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepStatus};
+use crate::model::{Command, Ending, Mode, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepStatus};
 
 impl RunState {
     /// A sign of life before the point of no return ends the run, whichever step it has come to (S4, S2). So does a
-    /// possible loss that is more than what was accepted (S8).
+    /// possible loss that is more than what was accepted (S8), and the mode `observe`.
     pub(super) fn stop_if_refuted(&mut self, pair: &mut PairContext<'_>) {
         let forward = |run: &&Run| run.phase == Phase::Forward && !run.is_beyond_return();
         let Some(run) = pair.durable.open_run().filter(forward) else { return };
-        if let Some(why) = run.spoilt().or_else(|| pair.alive_against(run)).or_else(|| too_much(run, run.bound)) {
+        let observes =
+            (pair.rules.mode == Mode::Observe && run.has_writes_left()).then(|| "mode is observe".to_owned());
+        let refuted = || run.spoilt().or_else(|| pair.alive_against(run)).or_else(|| too_much(run, run.bound));
+        if let Some(why) = observes.or_else(refuted) {
             self.stop(pair, &why);
         }
     }

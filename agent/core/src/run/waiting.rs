@@ -6,10 +6,18 @@ use std::time::Duration;
 
 use super::state::RunState;
 use crate::detect::{PairContext, due};
-use crate::model::{GateState, PageKind, PairName, Phase, Run, Site, Step, StepLimit, StepStatus};
+use crate::model::{GateState, Mode, PageKind, PairName, Phase, Run, Site, Step, StepLimit, StepStatus};
 
 /// As much as all that users have uploaded is copied within this.
 const LONG_WORK: Duration = Duration::from_secs(24 * 3600);
+
+impl PairContext<'_> {
+    /// Whether the mode `observe` keeps the open run from going on. Before its point of no return it is cancelled instead.
+    pub(super) fn is_held_by_mode(&self) -> bool {
+        let goes_on = |run: &Run| run.phase == Phase::Forward && run.has_writes_left();
+        self.rules.mode == Mode::Observe && self.durable.open_run().is_some_and(goes_on)
+    }
+}
 
 impl RunState {
     /// Called after every event.
@@ -17,11 +25,12 @@ impl RunState {
         report_overdue(pair);
         self.report_unled(pair);
         self.report_held_up(pair);
+        self.report_held_by_mode(pair);
     }
 
     /// Whether the run has waited too long for its lease or for another pair; none = it waits for neither.
     pub(crate) fn wait_was_reported(&self) -> Option<bool> {
-        [self.unled, self.held_up].into_iter().flatten().map(|(_, reported)| reported).max()
+        [self.unled, self.held_up, self.held_by_mode].into_iter().flatten().map(|(_, reported)| reported).max()
     }
 
     /// A run that waits for its lease longer than any step may take.
@@ -36,6 +45,22 @@ impl RunState {
             let site = pair.site(Site::Local);
             let message =
                 format!("run {} can not continue without the pair's lease at {site}: {}", run.id, lease.value);
+            pair.page(PageKind::Stuck, message);
+        }
+    }
+
+    /// A reload to `observe` is refused beyond the point of no return, but the daemon may be started in that mode.
+    fn report_held_by_mode(&mut self, pair: &mut PairContext<'_>) {
+        let Some(run) = pair.durable.open_run().filter(|run| run.is_beyond_return() && pair.is_held_by_mode()) else {
+            self.held_by_mode = None;
+            return;
+        };
+        if due(&mut self.held_by_mode, pair.now, Duration::ZERO).is_some() {
+            let message = format!(
+                "run {id} cannot be cancelled any more, and does not continue while the mode is observe: set `mode: confirm` and reload, \
+                 or `understudy abandon {id}`",
+                id = run.id
+            );
             pair.page(PageKind::Stuck, message);
         }
     }

@@ -533,3 +533,12 @@ fn who_lifts_his_no_is_asked_again_in_the_same_outage() {
 
     assert!(world.request().is_some());
 }
+
+#[test]
+fn a_request_never_has_the_name_of_a_run_and_its_old_name_still_works() {
+    let mut world = down_and_asked();
+    assert_eq!(world.request().unwrap().id.as_str(), "nexus-req1");
+
+    assert!(world.order(approve("nexus-2".into())).is_err());
+    assert!(world.order(approve("nexus-1".into())).is_ok());
+}

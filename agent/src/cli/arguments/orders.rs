@@ -149,9 +149,7 @@ pub enum Order {
         follow: Follow,
     },
     /// Skip a stuck step that you have done by hand.
-    #[command(
-        after_help = "Example:\n  understudy skip nexus-ddrs-7 mirror-back --reason \"done by hand\"\n\nThese steps cannot be skipped: recheck, fence, consistency-point, quiesce, bound, promote-recheck, promote, clone, start, check, release, last-point, flatten, survey, preserve, copy-back, hand-over, home, replicate, verify."
-    )]
+    #[command(after_help = skip_help())]
     Skip {
         /// The run.
         run: String,
@@ -286,6 +284,14 @@ impl Order {
             Order::Pause { .. } | Order::Resume { .. } | Order::Silence { .. } => false,
         }
     }
+}
+
+fn skip_help() -> String {
+    let never: Vec<String> = Step::ALL.iter().filter(|step| !step.is_ever_skippable()).map(Step::to_string).collect();
+    format!(
+        "Example:\n  understudy skip nexus-ddrs-7 mirror-back --reason \"done by hand\"\n\nThese steps can never be skipped: {}.",
+        never.join(", ")
+    )
 }
 
 fn loss(text: &str) -> Result<u64, String> {

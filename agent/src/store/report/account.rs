@@ -6,14 +6,15 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    Authority, Drill, DurablePair, Ending, Evidence, Now, PairName, Phase, Record, Run, RunId, SiteNames, Step,
-    StepEntry, StepStatus, Verdict,
+    Authority, Drill, DurablePair, Ending, Evidence, Now, PUBLISHED_AFTER, PairName, Phase, Record, RequestId, Run,
+    RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
 };
 use understudy_words::sites::Sites;
 use understudy_words::tell::{sentence, step_word};
 use understudy_words::text::{between, ended_at};
 
 use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
+use super::old_site::OldSiteAccount;
 use crate::store::evidence::evidence_digest;
 use crate::store::expected::step_ms;
 use crate::store::journal::Entry;
@@ -65,7 +66,7 @@ impl<'a> Search<'a> {
         match &entry.record {
             Record::Verdict { from: Verdict::Up, .. } => lead.sign = Some(lead.instant),
             Record::Verdict { to: Verdict::Up, .. } | Record::RunEnded { .. } => lead.sign = None,
-            Record::RunStarted { run, .. } if self.run.is_none_or(|wanted| *wanted == run.id) => {
+            Record::RunStarted { run, .. } if self.run.is_none_or(|wanted| is_named(run, wanted)) => {
                 let first = lead.sign.unwrap_or(lead.instant);
                 self.found = Some(RunRange {
                     run: run.id.clone(),
@@ -77,6 +78,15 @@ impl<'a> Search<'a> {
             _ => {}
         }
     }
+}
+
+/// A run is also found by the name of the request that started it. One of an earlier release may be that of another run, and is not.
+fn is_named(run: &Run, name: &RunId) -> bool {
+    let is_its_request = |request: &RequestId| {
+        let in_new_form = request.parts().map(|(pair, number)| RequestId::numbered(&pair.into(), number));
+        in_new_form.is_some_and(|request| request.as_str() == name.as_str())
+    };
+    run.id == *name || matches!(&run.authority, Authority::Approved { request, .. } if is_its_request(request))
 }
 
 /// What is known of a run so far.
@@ -97,6 +107,7 @@ pub struct Account {
     tries: BTreeMap<Step, u32>,
     answers: Vec<Answered>,
     timeline: Vec<Moment>,
+    old_site: OldSiteAccount,
 }
 
 #[derive(PartialEq, Eq)]
@@ -122,11 +133,13 @@ impl Account {
             tries: BTreeMap::new(),
             answers: vec![],
             timeline: vec![],
+            old_site: OldSiteAccount::default(),
         }
     }
 
     /// Takes in the next entry. Those before the story give the pair's state at its beginning.
     pub fn see(&mut self, entry: &Entry) {
+        self.old_site.see(entry, &self.range.pair, &self.range.run);
         if self.end == End::Complete {
             return;
         }
@@ -208,6 +221,11 @@ impl Account {
             steps: state.steps.iter().map(|entry| self.step(entry, state)).collect(),
             loss: Loss { accepted: state.accepted, bound: state.bound, points: state.points.clone() },
             fence: state.fence.clone(),
+            old_site: self.old_site.report(),
+            published_after_ms: state
+                .notes
+                .get(&format!("{}/{PUBLISHED_AFTER}", Step::Verify))
+                .and_then(|ms| ms.parse().ok()),
             evidence_sha256: evidence_digest(approved.unwrap_or(&state.evidence)),
             answers: self.answers,
             timeline: self.timeline,

@@ -3,6 +3,7 @@
 use serde::Serialize;
 use understudy_core::{
     Answer, Authority, FenceOutcome, ImagePoint, LossBound, PairName, RequestId, RunId, RunKind, SiteNames, Step,
+    Writes,
 };
 
 /// The report of one run.
@@ -38,12 +39,27 @@ pub struct Report {
     pub loss: Loss,
     /// How the fence ended.
     pub fence: Option<FenceOutcome>,
+    /// What the site that the service has left did afterwards.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub old_site: Option<OldSiteReport>,
+    /// How much of `verify` the cluster needed to publish Nexus, in milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub published_after_ms: Option<u64>,
     /// The digest of the evidence that it rests on, as the notice of its question had it.
     pub evidence_sha256: String,
     /// Who answered what.
     pub answers: Vec<Answered>,
     /// Everything of the pair from the first sign to the end.
     pub timeline: Vec<Moment>,
+}
+
+/// What the old site has answered when it was asked whether it takes writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct OldSiteReport {
+    /// Its last answer.
+    pub writes: Writes,
+    /// For how long at most both sites could take writes, in milliseconds, without the time in which it did not answer.
+    pub two_writers_ms: u64,
 }
 
 /// How a run stands.

@@ -1,11 +1,12 @@
 //! A report as text.
 
-use understudy_core::{ANY_LOSS, Answer, Authority, FenceOutcome, LossBound};
+use understudy_core::{ANY_LOSS, Answer, Authority, FenceOutcome, LossBound, Writes};
 use understudy_words::question;
+use understudy_words::sites::from;
 use understudy_words::tell::done_words;
 use understudy_words::text::{Page, data_words, date_time, duration, time_of_day};
 
-use super::content::{Answered, Outcome, Report, StepReport};
+use super::content::{Answered, OldSiteReport, Outcome, Report, StepReport};
 
 impl Report {
     /// The report as text; whatever others wrote stays on its line.
@@ -52,6 +53,10 @@ impl Report {
         let mut facts =
             vec![("started", date_time(self.started_wall_ms)), ("authority", authority_words(&self.authority))];
         facts.extend(self.warnings.iter().map(|warning| ("warning", warning.clone())));
+        facts.extend(self.old_site.map(|old| ("two writers", two_writers_words(old, from(&self.sites)))));
+        facts.extend(
+            self.published_after_ms.map(|ms| ("published after", format!("{}, as a part of verify", duration(ms)))),
+        );
         if self.kind.swaps_roles() {
             facts.push(("loss accepted", "none: Nexus is stopped before its last data is copied".into()));
             return facts;
@@ -112,6 +117,21 @@ fn fence_words(fence: &FenceOutcome) -> String {
         FenceOutcome::Confirmed { how, at_wall_ms } => format!("confirmed at {}: {how}", time_of_day(*at_wall_ms)),
         FenceOutcome::Unconfirmed { why } => format!("NOT CONFIRMED: {why}"),
     }
+}
+
+fn two_writers_words(old: OldSiteReport, site: &str) -> String {
+    let time = if old.two_writers_ms == 0 {
+        "not seen".into()
+    } else {
+        format!("for at most {}", duration(old.two_writers_ms))
+    };
+    let last = match old.writes {
+        Writes::Accepted => "TOOK WRITES",
+        Writes::Refused => "was read-only",
+        Writes::NoAnswer => "did not answer; users who can reach it may upload there",
+        Writes::Unknown => "did not say whether it takes writes",
+    };
+    format!("{time}. When it was last asked, {site} {last}")
 }
 
 fn answer_words(answered: &Answered) -> String {

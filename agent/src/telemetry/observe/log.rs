@@ -3,7 +3,7 @@
 //! `error`: wake someone. `warn`: look at it today. `info`: what happened. `debug`: what has no consequence by itself.
 
 use tracing::{debug, error, info, warn};
-use understudy_core::{AlertSeverity, Answer, Ending, Record, Role, SiteNames, StepResult, Verdict};
+use understudy_core::{AlertSeverity, Answer, Ending, FenceOutcome, Record, Role, SiteNames, StepResult, Verdict};
 use understudy_words::sites::{from, role};
 use understudy_words::tell::{proof_words, says_words};
 
@@ -76,7 +76,16 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::RouteFollowed { .. } => info!(pair, "the route leads to the other site"),
         Record::Led { epoch, .. } => warn!(pair, epoch, "this daemon took over from another one"),
         Record::FenceProven { run, proof, .. } => {
-            warn!(pair, %run, cause = proof_words(proof), "the promotion may be forced")
+            warn!(pair, %run, cause = proof_words(proof), "the fence allows the run to continue")
+        }
+        Record::PointsLost { .. } => warn!(pair, "no recovery point is complete at this site any more"),
+        Record::OldSiteRead { writes, .. } => info!(pair, ?writes, "the old site was asked whether it takes writes"),
+        Record::RefenceBegun { .. } => warn!(pair, "fencing the old site again"),
+        Record::RefenceEnded { outcome: FenceOutcome::Confirmed { how, .. }, .. } => {
+            info!(pair, cause = how, "the old site has confirmed its fence");
+        }
+        Record::RefenceEnded { outcome: FenceOutcome::Unconfirmed { why }, .. } => {
+            error!(pair, cause = why, "the old site has not confirmed its fence");
         }
         Record::Paused { pause, .. } => info!(pair, by = pause.by, cause = pause.reason, "paused"),
         Record::Resumed { by, .. } => info!(pair, by = by.as_deref().unwrap_or("its time"), "pause ended"),

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use understudy_actions::promote_supervisor::{Folder, Process, State};
-use understudy_core::{Ending, ImagePoint, LossBound, Question, Record, Role, Step, StepResult, Verdict};
+use understudy_core::{
+    AlertKind, Ending, ImagePoint, LossBound, Question, Record, Role, Step, StepResult, Verdict, Writes,
+};
 
 use super::{RUN, SOON, WORD, b_serves, die_and_approve, verdict};
 use crate::rehearse::play::Play;
@@ -212,6 +214,11 @@ pub async fn old_primary_returns(directory: PathBuf, show: Show) -> anyhow::Resu
     play.say("A returns by itself and serves");
     play.stage.world.a.restart().await?;
     play.until("the alarm", SOON, |r| matches!(r, Record::OldPrimaryReturned { .. })).await?;
+    play.until("it is read-only", SOON, |r| matches!(r, Record::OldSiteRead { writes: Writes::Refused, .. })).await?;
+    let is_over = |r: &Record| matches!(r, Record::AlertResolved { kind: AlertKind::OldPrimaryReturned, .. });
+    play.until("the alert ends", SOON, is_over).await?;
+    let (_, report) = play.command(&["report"]).await?;
+    ensure!(report.contains("two writers") && report.contains("for at most"), "{report}");
 
     let back = |r: &Record| matches!(r, Record::RoleChanged { role: Role::AtRemote, .. });
     play.never("a return by itself", Duration::from_secs(5), back).await?;

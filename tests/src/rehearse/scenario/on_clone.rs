@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::ensure;
-use understudy_core::{Question, Record, Role, Step, StepResult};
+use understudy_core::{Question, Record, Role, Step, StepResult, Writes};
 
 use super::{RUN, SOON, WORD, b_serves};
 use crate::rehearse::play::{ARTIFACT, PAYLOAD, Play};
@@ -58,7 +58,7 @@ pub async fn there_and_back(directory: PathBuf, show: Show) -> anyhow::Result<Ta
 
     play.say("power is back at A");
     play.stage.world.a.restart().await?;
-    play.until("A is seen again", SOON, |r| matches!(r, Record::OldPrimaryReturned { .. })).await?;
+    play.until("A is fenced again", SOON, |r| matches!(r, Record::OldSiteRead { writes: Writes::Refused, .. })).await?;
     let pair = play.stage.world.plan.name.clone();
     let (code, said) = play.command(&["return", &pair, "--dry-run"]).await?;
     ensure!(code == 0 && said.contains("have changed") && said.contains("uploads are refused"), "{said}");

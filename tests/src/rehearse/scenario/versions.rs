@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::ensure;
-use understudy_core::{Question, Record, Step, StepResult};
+use understudy_core::{FenceOutcome, Question, Record, Step, StepResult};
 
 use super::{RUN, SOON, WORD, b_serves};
 use crate::rehearse::play::{PAYLOAD, Play};
@@ -29,7 +29,9 @@ pub async fn takeover_on_3_91(directory: PathBuf, show: Show) -> anyhow::Result<
 
     play.upload(LAST, PAYLOAD).await?;
     play.stage.world.a.restart().await?;
-    play.until("A is seen again", SOON, |r| matches!(r, Record::OldPrimaryReturned { .. })).await?;
+    let is_fenced = |r: &Record| matches!(r, Record::RefenceEnded { outcome: FenceOutcome::Confirmed { .. }, .. });
+    play.until("A is fenced again", SOON, is_fenced).await?;
+    ensure!(!play.stage.world.a.nexus.is_running().await, "Nexus at A still runs");
     let pair = play.stage.world.plan.name.clone();
     play.human(&["return", &pair, "--reason", "A is repaired", "--wait"]).await?;
     play.route_is_at(Side::A).await?;

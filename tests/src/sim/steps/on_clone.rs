@@ -1,6 +1,9 @@
 //! Recovery points, and the steps of a Nexus on a clone.
 
-use understudy_core::{Event, Failure, FenceOutcome, Finding, ImagePoint, LEFTOVER, RecoveryPoint, Step, millis};
+use understudy_core::{
+    Domain, Event, Failure, FenceOutcome, Finding, ImagePoint, LEFTOVER, RecoveryPoint, Retention, Step, millis,
+    retention, signed,
+};
 
 use super::{Input, Next, Task, Write, done, failed, found};
 use crate::sim::fault::Kind;
@@ -10,6 +13,10 @@ use crate::sim::{Ms, Sim, What};
 
 /// From the begin of the sync to the mirror snapshot.
 const POINT_TAKES: Ms = 1_500;
+/// `clone.keep`: the least that is allowed.
+const KEEP: usize = 2;
+/// Those, three that are protected, and the last points of switchovers that were cancelled.
+const MOST_POINTS: usize = KEEP + 6;
 /// A copy of what one minute brings.
 const LAST_POINT_WITHIN: Ms = 40_000;
 /// An A that does not answer holds the fence up for so long.
@@ -36,7 +43,7 @@ impl Clone {
 
 impl Sim<'_> {
     /// The core has ordered a recovery point.
-    pub fn order_point(&mut self, point: RecoveryPoint, epoch: u64) {
+    pub fn order_point(&mut self, point: RecoveryPoint, protected: Vec<RecoveryPoint>, epoch: u64) {
         let problem = match self.permit(epoch) {
             Err(why) => Some(why),
             Ok(_) if !self.world.reaches_a() || !self.world.heard_of_a() => Some("A does not answer".into()),
@@ -48,16 +55,29 @@ impl Sim<'_> {
                 let event = Box::new(Event::PointTaken { pair: PAIR, problem: Some(problem) });
                 self.at(t + POINT_TAKES, What::Heard { life, event });
             }
-            None => self.at(t + POINT_TAKES, What::Point { life, point, upto }),
+            None => self.at(t + POINT_TAKES, What::Point { life, point, protected, upto }),
         }
     }
 
     /// It is taken, whether or not who ordered it lives.
-    pub fn take_point(&mut self, life: u32, point: RecoveryPoint, upto: Ms) {
-        let a_wall = self.a_wall();
-        let taken = self.world.point(point, upto, &self.plot.setting, a_wall);
+    pub fn take_point(&mut self, life: u32, point: RecoveryPoint, protected: &[RecoveryPoint], upto: Ms) {
+        let Retention { expired, may_take } = retention(&self.world.point_states(), KEEP, protected);
+        let newest = self.world.images[0].point.map(|(newest, _)| newest);
+        self.judge_that(
+            "world X8: the newest point at B stays",
+            newest.is_none_or(|newest| !expired.contains(&newest)),
+            || format!("{newest:?} expires, and B has no newer one"),
+        );
+        self.world.points_at_a.retain(|(point, _)| !expired.contains(point));
+        let piled = self.world.points_at_a.len();
+        self.judge_that("world X8: points do not pile up", piled <= MOST_POINTS, || format!("A has {piled}"));
+        // Without its API server the pod is not synced.
+        let lacks = if self.world.faults.hit(Kind::ApiDies) { self.plot.setting.writeback_ms } else { 0 };
+        let window = if lacks > 0 { millis(self.plot.policy.pairs[0].writeback_window) } else { 0 };
+        let (point, a_wall) = (RecoveryPoint { taken_ms: point.taken_ms - signed(window) }, self.a_wall());
+        let taken = may_take && self.world.point(point, upto.saturating_sub(lacks), &self.plot.setting, a_wall);
         if self.daemon.life == life {
-            let problem = (!taken).then(|| "A died over it".to_owned());
+            let problem = (!taken).then(|| "the mirror lags, or A went down".to_owned());
             let event = Box::new(Event::PointTaken { pair: PAIR, problem });
             self.at(self.world.t + 1, What::Heard { life, event });
         }
@@ -130,7 +150,8 @@ impl Sim<'_> {
             let outcome = FenceOutcome::Confirmed { how: "A is read-only".into(), at_wall_ms: self.now().wall_ms };
             return found("A is read-only", Finding::Fence(outcome));
         }
-        if t >= task.deadline || task.sent >= 3 {
+        let is_given_up = !answers && task.order.silent.contains(&Domain::Service);
+        if t >= task.deadline || task.sent >= 3 || is_given_up {
             let why = "Nexus at A does not answer".to_owned();
             return found(&why, Finding::Fence(FenceOutcome::Unconfirmed { why: why.clone() }));
         }

@@ -90,6 +90,8 @@ pub fn policy() -> Policy {
                 promote_overdue: secs(30),
                 verify_valid: secs(60),
                 lease_margin: secs(5),
+                standing_fence: false,
+                overlap: None,
                 clone: None,
             },
         }],

@@ -1,0 +1,62 @@
+//! Orders recovery points: whenever one is due and can be taken, whatever the verdict (X8).
+//!
+//! Start reading at [`PairContext::take_points`].
+
+use crate::detect::PairContext;
+use crate::model::{ClonePolicy, Command, Domain, Record, RecoveryPoint, Run, Verdict};
+
+impl PairContext<'_> {
+    /// Called as time goes by.
+    pub(crate) fn take_points(&mut self) {
+        let Some(ClonePolicy { every, .. }) = &self.rules.plan.clone else { return };
+        let points = &mut self.watch.points;
+        if self.watch.verdict == Verdict::Up {
+            points.healthy = self.durable.point;
+        }
+        let is_due = !points.under_way && points.ordered_ms.is_none_or(|at| self.now.since(at) >= *every);
+        if !is_due
+            || !self.is_ours()
+            || !self.durable.open_run().is_none_or(leaves_image_alone)
+            || !self.is_storage_up()
+        {
+            return;
+        }
+        (self.watch.points.ordered_ms, self.watch.points.under_way) = (Some(self.now.boot_ms), true);
+        let (point, protected) = (RecoveryPoint { taken_ms: self.now.wall_ms }, self.protected_points());
+        self.journal(Record::PointBegun { pair: self.name(), point, protected: Some(protected.clone()) });
+        self.out.push(Command::TakePoint { pair: self.id, point, protected, epoch: self.durable.epoch });
+    }
+
+    /// The attempt has ended.
+    pub(crate) fn point_taken(&mut self, problem: Option<String>) {
+        let points = &mut self.watch.points;
+        points.failing_since = problem.as_ref().map(|_| points.failing_since.unwrap_or(self.now));
+        (points.under_way, points.problem) = (false, problem);
+    }
+
+    /// Without a probe of the storage, any sign that the site is up will do.
+    fn is_storage_up(&self) -> bool {
+        let seen = &self.watch.seen;
+        let mut storage = seen.remote(self.rules, Domain::Storage).peekable();
+        if storage.peek().is_some() {
+            return storage.any(|(_, signal)| signal.state.is_up());
+        }
+        seen.quorum(self.rules).any(|(_, signal)| signal.state.is_up())
+    }
+
+    /// The newest complete point, the one that a clone was made of, and the last one of a healthy Nexus: those of a Nexus that has a
+    /// full disk or a damaged database must not replace it.
+    fn protected_points(&self) -> Vec<RecoveryPoint> {
+        let cloned = self.durable.open_run().into_iter().flat_map(|run| &run.points);
+        let cloned = cloned.filter_map(|point| Some(RecoveryPoint { taken_ms: point.source_time_ms? }));
+        let mut all: Vec<_> = self.durable.point.into_iter().chain(self.watch.points.healthy).chain(cloned).collect();
+        all.sort_unstable();
+        all.dedup();
+        all
+    }
+}
+
+/// A return that has switched the route only cleans up.
+fn leaves_image_alone(run: &Run) -> bool {
+    run.kind.is_isolated() || run.is_preparing() || run.kind.is_return() && run.is_beyond_return()
+}

@@ -1,0 +1,98 @@
+//! Recovery points are judged by what is complete at the standby site (X8).
+
+use understudy_core::*;
+
+use crate::common::*;
+
+#[test]
+fn points_are_taken_whenever_the_storage_answers() {
+    for (sees, is_taken) in [
+        (Sees { api: DOWN, ..ALIVE }, true),
+        (Sees { web: DOWN, ..ALIVE }, true),
+        (Sees { ceph: DOWN, ..ALIVE }, false),
+    ] {
+        let mut world = World::with_a_point(cloning());
+        world.sees = sees;
+        world.run(5);
+        world.sent.clear();
+
+        take_points(&mut world, 130, None);
+
+        assert_eq!(!protected(&world).is_empty(), is_taken);
+    }
+}
+
+#[test]
+fn the_newest_complete_point_and_the_last_one_of_a_healthy_nexus_are_protected() {
+    let mut world = World::with_a_point(cloning());
+    let healthy = world.point.unwrap();
+    world.sees = Sees { web: DOWN, ..ALIVE };
+    world.run(5);
+    let newest = RecoveryPoint { taken_ms: world.now.wall_ms };
+    world.point = Some(newest);
+
+    take_points(&mut world, 70, None);
+
+    assert_eq!(protected(&world).last(), Some(&vec![healthy, newest]));
+}
+
+#[test]
+fn a_point_that_is_gone_is_not_named_any_more() {
+    let mut world = World::with_a_point(cloning());
+
+    world.point = None;
+    world.second();
+
+    assert_eq!(world.durable().point, None);
+    assert_eq!(world.view().takeover, RunKind::Failover);
+}
+
+#[test]
+fn points_that_keep_failing_are_an_alert_until_one_succeeds() {
+    let is_open =
+        |world: &World| world.durable().alerts.iter().any(|alert| alert.is_about(AlertKind::StaleCopy, "points"));
+    let mut world = World::with_a_point(cloning());
+
+    let patience = world.policy.blind_page.as_secs();
+    take_points(&mut world, patience + 5, Some("the mirror lags"));
+    assert!(is_open(&world));
+    assert!(world.pages().contains(&PageKind::StaleCopy));
+
+    take_points(&mut world, 70, None);
+    assert!(!is_open(&world));
+}
+
+#[test]
+fn a_promotion_is_requested_if_it_loses_much_less_than_the_clone() {
+    for (point_age_ms, is_copying, kind) in
+        [(60_000, false, RunKind::Takeover), (600_000, false, RunKind::Failover), (600_000, true, RunKind::Takeover)]
+    {
+        let mut world = World::healthy(cloning());
+        world.point = Some(RecoveryPoint { taken_ms: world.now.wall_ms - point_age_ms });
+        world.syncing = is_copying.then_some(11);
+        world.run(2);
+
+        world.sees = DEAD;
+        world.run(20);
+
+        let request = world.request().unwrap();
+        assert_eq!(request.kind, kind, "{point_age_ms}");
+        assert_eq!(request.bound_on_clone.is_some_and(|on_clone| on_clone.exceeds(request.bound)), kind.is_failover());
+    }
+}
+
+/// Every attempt ends within a second.
+fn take_points(world: &mut World, seconds: u64, problem: Option<&str>) {
+    for _ in 0..seconds {
+        world.event(Event::PointTaken { pair: PAIR, problem: problem.map(str::to_owned) });
+        world.second();
+    }
+}
+
+fn protected(world: &World) -> Vec<Vec<RecoveryPoint>> {
+    let of = |command: &Command| match command {
+        Command::TakePoint { protected, .. } => Some(protected.clone()),
+        _ => None,
+    };
+    world.sent.iter().filter_map(of).collect()
+}

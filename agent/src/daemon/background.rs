@@ -1,0 +1,94 @@
+//! Work that the core orders outside a run: recovery points, and the standing fence. Each is a task that reports its result as an event.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use tokio_util::sync::CancellationToken;
+use understudy_actions::recovery_point::{self, Taken};
+use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError, standing_fence};
+use understudy_core::{Event, PairId, RecoveryPoint, StepOrder};
+use understudy_probes::clock;
+
+use crate::resources::access::Access;
+use crate::resources::pair::PairResources;
+
+/// One piece of such work for a pair.
+pub struct Background {
+    pub pair: PairId,
+    /// The epoch that its writes carry.
+    pub epoch: u64,
+    pub resources: PairResources,
+    pub access: Access,
+    /// Once this is cancelled it may write no more: the pair was paused, or the settings have changed.
+    pub withdrawn: CancellationToken,
+}
+
+impl Background {
+    /// Takes a recovery point, and reports by [`Event::PointTaken`].
+    pub fn take_point(self, point: RecoveryPoint, protected: Vec<RecoveryPoint>) {
+        self.spawn("recovery point", async move |this| {
+            let ctx = this.resources.with_exports().await.context();
+            let problem = match recovery_point::take(&ctx, point, &protected, &*this).await {
+                Ok(Taken::Synced) => None,
+                Ok(Taken::Unsynced(why)) => Some(format!("the last one was taken without a sync: {why}")),
+                Err(error) => Some(error.whole()),
+            };
+            if let Some(problem) = &problem {
+                tracing::warn!(pair = ctx.pair.name, "recovery point: {problem}");
+            }
+            Event::PointTaken { pair: this.pair, problem }
+        });
+    }
+
+    /// Reads which sites take writes, and reports by [`Event::WritersRead`].
+    pub fn read_writers(self, answers: bool) {
+        self.spawn("reading of the old site", async move |this| {
+            let started_ms = clock::now().boot_ms;
+            let writers = standing_fence::read(&this.resources.context(), answers).await;
+            Event::WritersRead { pair: this.pair, started_ms, writers }
+        });
+    }
+
+    /// Fences the old site again, and reports by [`Event::Refenced`].
+    pub fn refence(self, order: StepOrder) {
+        self.spawn("standing fence", async move |this| {
+            let (pair, read) = (this.pair, this.resources.with_exports().await.context());
+            // Only a promotion starts this program again.
+            let ctx = Context { read, order: Arc::new(order), program: PathBuf::new(), gate: this };
+            Event::Refenced { pair, outcome: standing_fence::apply(&ctx).await }
+        });
+    }
+
+    fn spawn<F>(self, name: &'static str, work: impl FnOnce(Arc<Self>) -> F)
+    where
+        F: Future<Output = Event> + Send + 'static,
+    {
+        let inbox = self.access.inbox.clone();
+        let (work, supervisor) = (work(Arc::new(self)), inbox.clone());
+        tokio::spawn(supervisor.supervised(name, async move { inbox.event(work.await).await }));
+    }
+}
+
+impl Gatekeeper for Background {
+    fn permit(&self) -> Later<'_, Result<Permit, StepError>> {
+        Box::pin(async {
+            let permit = self.access.permit(self.epoch).await?;
+            self.access.judged().await?;
+            self.access.is_open()?;
+            match self.withdrawn.is_cancelled() {
+                true => Err(StepError::NoLease("the pair was paused, or the settings have changed".into())),
+                false => Ok(permit),
+            }
+        })
+    }
+
+    /// The core has journaled the intent, and no later attempt depends on what this one did.
+    fn note<'a>(&'a self, key: &'a str, value: String) -> Later<'a, Result<(), StepError>> {
+        tracing::info!(pair = self.resources.pair.name, key, value, "standing fence");
+        Box::pin(async { Ok(()) })
+    }
+
+    fn progress(&self, text: String) {
+        tracing::debug!(pair = self.resources.pair.name, "{text}");
+    }
+}
