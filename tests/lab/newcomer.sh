@@ -13,19 +13,12 @@ newcomer() { # [FILES]: how many files the volume holds beside Nexus' own
 }
 
 first_day() { # FILES
-  local files=$LAB/newcomer processes
+  local processes
   add_files "$1"
   processes=$(pod_processes a)
   lap
-  expect "one command sets up the pair" at us "$programs/understudy" init "$files" --yes --apply \
-    --active "gz=$LAB/k8s/site-a/admin.kubeconfig" --standby "sh=$LAB/k8s/site-b/admin.kubeconfig" \
-    --ceph "gz=$LAB/ceph/a/ceph.conf" --ceph "sh=$LAB/ceph/b/ceph.conf" --address "sh=${address[b]}" \
-    --tsig "$LAB/named/tsig" --notify "http://${address[users]}:8080/"
-  cp "$LAB/run/silent" "$LAB/run/init.log"
+  run_init
   lap init
-  # As if it lay in /etc/understudy and /var/lib/understudy of a machine of its own.
-  ln -sfn "$files/sh" "$LAB/us-newcomer"; desk=us-newcomer
-  echo "state: { file: $files/state }" >>"$files/sh/understudy.yaml"
   start_daemon
   soon 240 "the daemon guards the pair" guards
   lap "until the first recovery point"
@@ -41,6 +34,18 @@ first_day() { # FILES
   begin_writing
   soon 20 "recovery points left no process in the pod at a: it has $processes" has_processes a "$processes"
   first_outage "$1"
+}
+
+run_init() {
+  local files=$LAB/newcomer
+  expect "one command sets up the pair" at us "$programs/understudy" init "$files" --yes --apply \
+    --active "gz=$LAB/k8s/site-a/admin.kubeconfig" --standby "sh=$LAB/k8s/site-b/admin.kubeconfig" \
+    --ceph "gz=$LAB/ceph/a/ceph.conf" --ceph "sh=$LAB/ceph/b/ceph.conf" --address "sh=${address[b]}" \
+    --tsig "$LAB/named/tsig" --notify "http://${address[users]}:8080/"
+  cp "$LAB/run/silent" "$LAB/run/init.log"
+  # As if it lay in /etc/understudy and /var/lib/understudy of a machine of its own.
+  ln -sfn "$files/sh" "$LAB/us-newcomer"; desk=us-newcomer
+  echo "state: { file: $files/state }" >>"$files/sh/understudy.yaml"
 }
 
 first_outage() { # FILES

@@ -195,7 +195,6 @@ one_drill() {
 
 # Median and maximum of each figure, into docs/performance.md between its markers.
 write_takeovers() {
-  local page=$root/docs/performance.md table; table=$(mktemp)
   jq -rs '
     def cell(f): map(f | select(. != null)) | sort
       | if length == 0 then "–" else "\(.[(length - 1) / 2 | floor] / 100 | round / 10) / \(.[-1] / 100 | round / 10)" end;
@@ -213,10 +212,14 @@ write_takeovers() {
     (("clone", "start", "check", "recheck", "fence", "release", "verify", "route-0", "route-check", "discard") as $s
       | row($s; cell(.steps[$s]))),
     row("uploads older than the recovery point / of these not whole at B"; "\(sum(.old)) / \(sum(.lost))"),
-    row("uploads to B / of these not whole at A after `return`"; "\(sum(.carried)) / \(sum(.astray))")' "$taken_over" >"$table"
-  awk -v table="$table" '
-    /^<!-- end of takeovers -->$/ { skip = 0 }
+    row("uploads to B / of these not whole at A after `return`"; "\(sum(.carried)) / \(sum(.astray))")' "$taken_over" | write_table takeovers
+}
+write_table() { # MARKER: the standard input replaces what is between the markers
+  local page=$root/docs/performance.md table; table=$(mktemp)
+  cat >"$table"
+  awk -v table="$table" -v marker="$1" '
+    $0 == "<!-- end of " marker " -->" { skip = 0 }
     !skip
-    /^<!-- takeovers -->$/ { while ((getline line < table) > 0) print line; skip = 1 }' "$page" >"$page.new"
+    $0 == "<!-- " marker " -->" { while ((getline line < table) > 0) print line; skip = 1 }' "$page" >"$page.new"
   mv "$page.new" "$page"; cat "$table"; rm "$table"
 }
