@@ -1,7 +1,7 @@
 //! Whether the other site can still write, and what allows a run to go on if nobody knows (S6).
 
 use crate::detect::PairContext;
-use crate::model::{Domain, FenceOutcome, FenceProof, Finding, Phase, Run, RunKind, Site, StepResult};
+use crate::model::{Domain, FenceOutcome, FenceProof, Finding, Phase, Run, Site, StepResult};
 
 impl PairContext<'_> {
     /// The proof that everything behind the fence needs.
@@ -17,6 +17,21 @@ impl PairContext<'_> {
             Some(witness) => Some(FenceProof::Witnessed { witness: witness.to_owned() }),
             None => run.unfenced.clone().map(FenceProof::Accepted),
         }
+    }
+
+    /// The domains that the fence need not wait for: no probe gets an answer there, the run may go on without a confirmation, and the
+    /// standing fence follows (X7).
+    pub(super) fn not_waited_for(&self, run: &Run) -> Vec<Domain> {
+        let (rules, seen) = (self.rules, &self.watch.seen);
+        let is_accepted = run.unfenced.is_some() || seen.third_site_down(rules, 0, self.now).is_some();
+        if !is_accepted || !rules.plan.standing_fence || run.plan().planned {
+            return Vec::new();
+        }
+        let is_silent = |domain: &Domain| {
+            let mut probes = seen.remote(rules, *domain).peekable();
+            probes.peek().is_some() && probes.all(|(_, signal)| signal.state.is_down() && signal.last.is_silence())
+        };
+        Domain::ALL.into_iter().filter(is_silent).collect()
     }
 
     /// Whether the run waits for somebody to accept a fence that is not confirmed.
@@ -37,7 +52,7 @@ impl PairContext<'_> {
     pub(super) fn alive_against(&self, run: &Run) -> Option<String> {
         let remote = self.site(Site::Remote);
         // Nothing of the old site is overwritten by a clone: one that is fenced stays so, and the takeover goes on (X4).
-        if !run.is_moving() || run.kind == RunKind::Takeover && run.fence_confirmed().is_some() {
+        if !run.is_moving() || run.kind.is_takeover() && run.fence_confirmed().is_some() {
             return None;
         }
         if run.kind.is_switchover() {

@@ -1,10 +1,9 @@
 //! Moves a run forward: which of its steps may begin now.
 
 use super::fresh::Rechecked;
-use super::plan::{Guard, Part};
 use super::state::RunState;
 use crate::detect::PairContext;
-use crate::model::{Ending, Phase, Step};
+use crate::model::{Ending, Guard, Part, Phase, Step};
 
 impl RunState {
     /// Does whatever the open run asks for now. Called after every event.
@@ -58,6 +57,7 @@ impl RunState {
             && (step != Step::MirrorBack || self.has_landed(pair, run))
             && pair.durable.pause.is_none()
             && pair.is_led()
+            && !pair.is_held_by_mode()
             && match row.guard {
                 Guard::Free => true,
                 Guard::Fenced => pair.fenced(run).is_some(),
