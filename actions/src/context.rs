@@ -74,7 +74,7 @@ pub trait Gatekeeper: Send + Sync {
     /// Reads the lease again and permits one write.
     ///
     /// # Errors
-    /// [`StepError::NoLease`] if it is not ours, too short, or can not be read.
+    /// [`StepError::NoLease`] if it is not ours, too short, or cannot be read.
     fn permit(&self) -> Later<'_, Result<Permit, StepError>>;
 
     /// Writes `key = value` into the journal; it is on disk when this returns. Later attempts find it in

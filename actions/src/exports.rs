@@ -3,10 +3,12 @@
 //!
 //! ```text
 //! gather   reads the objects at the active site
-//! drift    what differs between two exports, without any value of a Secret
-//! store    versions in the state directory: whole, private, few
-//! round    all of that: has something changed, and would the standby site take it?
-//! chosen   what a failover uses: the newest proven version, else the files that the settings name
+//! drift    compares two exports, without showing the values of Secrets
+//! store    keeps versions in the state directory
+//! dry_run  validates objects at the standby site's API server
+//! round    does all of that once
+//! chosen   selects what a failover uses: the newest validated version, or else the user's files
+//! capture  compares the user's files with the active site, and updates them
 //! ```
 //!
 //! A version is read by the same code as a user's files: its paths replace those in the pair's settings. Start reading

@@ -123,7 +123,7 @@ fn of_refusal(json: &[u8]) -> Read {
     Err(CallFault::of(kube::Error::Api(Box::new(status))).to_string())
 }
 
-/// Everything that the promote by csi-addons depends on.
+/// Everything that the promotion by csi-addons depends on.
 fn of_replication(json: &[u8]) -> Read {
     let object = Replication::from(object::<DynamicObject>(json)?);
     let (word, generation) = (object.word(), object.generation());

@@ -27,7 +27,7 @@ pub async fn run(ctx: Context) -> StepResult {
     }
 }
 
-/// Boxed one by one: otherwise the compiler can not prove that all of them are `Send`.
+/// Boxed one by one: otherwise the compiler cannot prove that all of them are `Send`.
 fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
     let is_return = ctx.order.kind.is_return();
     match ctx.order.step {
@@ -47,7 +47,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::UndoPoint => Box::pin(storage::undo_point(ctx)),
         Step::MirrorBack => Box::pin(storage::mirror_back(ctx)),
         Step::Deploy => Box::pin(deploy::run(ctx)),
-        Step::Verify | Step::Route(_) | Step::RouteCheck => Box::pin(lead(ctx)),
+        Step::Verify | Step::Route(_) | Step::RouteCheck => Box::pin(verify_and_route(ctx)),
         // The agent writes the report from the journal.
         Step::Report => Box::pin(ready(Ok(StepDone::with_detail("")))),
         Step::Clone => Box::pin(on_clone::clone::run(ctx)),
@@ -82,7 +82,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
 }
 
 /// Runs the steps that verify the destination site and route traffic to it.
-async fn lead(ctx: &Context) -> Result<StepDone, StepError> {
+async fn verify_and_route(ctx: &Context) -> Result<StepDone, StepError> {
     let turned = if ctx.order.kind.is_return() { Some(ctx.turned()?) } else { None };
     let ctx = turned.as_ref().unwrap_or(ctx);
     match ctx.order.step {

@@ -27,7 +27,7 @@ pub fn yaml<T: DeserializeOwned>(text: &str) -> T {
 pub struct Gate {
     pub notes: Mutex<Vec<(String, String)>>,
     pub permits: Mutex<u32>,
-    /// How many more permits are given before the lease is lost; none = it is kept.
+    /// How many more permits are given before the lease is lost; `None` means it is kept.
     pub lease_lasts: Mutex<Option<u32>>,
     /// The durations of the next permits, the last first; all later ones are long.
     pub leaves: Mutex<Vec<Duration>>,

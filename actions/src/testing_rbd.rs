@@ -1,7 +1,7 @@
 //! A fake `rbd`, `rados` and `ceph` for the tests of the storage steps: shell scripts over a folder of plain files.
 //!
 //! Each image is a folder: `info`, `snaps` and `status` hold the JSON that is printed; `watchers` has a line
-//! `ADDRESS CLIENT` for each; `promote` is the script that a forced promote runs. In the root folder, `blocklist` has a
+//! `ADDRESS CLIENT` for each; `promote` is the script that a forced promotion runs. In the root folder, `blocklist` has a
 //! line for each client and `ranges` the JSON of each range. Every call is written to `calls`. A file `break-NAME` in
 //! the root folder holds a script that runs first in calls whose words, joined by `-`, begin with NAME.
 
@@ -94,7 +94,7 @@ case "$*" in
 esac
 "#;
 
-/// A forced promote that works.
+/// A forced promotion that works.
 const PROMOTE: &str =
     r#"cp "$dir/promoted.info" "$at/info"; cp "$dir/promoted.snaps" "$at/snaps"; echo "Image promoted to primary""#;
 
@@ -131,7 +131,7 @@ pub fn goes_on(site: &Site, snapshots: &str) {
     );
 }
 
-/// Snapshots after a forced promote that did not finish.
+/// Snapshots after a forced promotion that did not finish.
 pub const ORPHANED: &str = r#"[{"id":7,"name":".mirror.non_primary.g.h","namespace":{"type":"mirror","state":"non-primary","mirror_peer_uuids":[],"complete":true,"primary_mirror_uuid":"a","primary_snap_id":5,"last_copied_object_number":16}},{"id":9,"name":".mirror.non_primary.g.j","namespace":{"type":"mirror","state":"non-primary","mirror_peer_uuids":[],"complete":true,"primary_mirror_uuid":"","primary_snap_id":18446744073709551614,"last_copied_object_number":0}}]"#;
 
 const PROMOTED: &str = r#"[{"id":10,"name":".mirror.primary.g.k","namespace":{"type":"mirror","state":"primary","mirror_peer_uuids":["p"],"complete":true}}]"#;
@@ -277,7 +277,7 @@ pub fn permanent<T: std::fmt::Debug>(result: Result<T, StepError>) -> String {
     error.whole()
 }
 
-/// The message of a promote that was refused before any attempt started one.
+/// The message of a promotion that was refused before any attempt started one.
 #[track_caller]
 pub fn refused<T: std::fmt::Debug>(result: Result<T, StepError>) -> String {
     let error = result.unwrap_err();
@@ -285,7 +285,7 @@ pub fn refused<T: std::fmt::Debug>(result: Result<T, StepError>) -> String {
     error.whole()
 }
 
-/// Whether a JSON file in a promote's folder exists and is complete.
+/// Whether a JSON file in a promotion's folder exists and is complete.
 pub fn is_there(path: &Path) -> bool {
     path.metadata().is_ok_and(|metadata| metadata.len() > 0)
 }

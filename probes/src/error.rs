@@ -1,8 +1,8 @@
-//! Why a probe can not be created.
+//! Why a probe cannot be created.
 
 use understudy_clients::tls::TlsError;
 
-/// Why a probe can not be created from its settings.
+/// Why a probe cannot be created from its settings.
 #[derive(Debug, thiserror::Error)]
 pub enum ProbeError {
     /// Correct the URL.

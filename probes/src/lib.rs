@@ -1,7 +1,7 @@
 //! The probes of a site, one file for each kind. They read and never change anything.
 //!
 //! In: settings. Out: a [`Probe`], whose [`Probe::look`] returns Up, Down or Unknown with a reason. A probe never
-//! fails: if it can not measure, the reading is Unknown. The core decides how many readings make an outage. Each kind
+//! fails: if it cannot measure, the reading is Unknown. The core decides how many readings make an outage. Each kind
 //! has a table of its readings at the top of its file. Nothing here starts a task. Start reading at [`Probe`], and at
 //! [`watch`] for the schedule.
 

@@ -51,7 +51,7 @@ impl Measurement {
     }
 }
 
-/// A target that does not answer within the total time-out is down. The answer is checked before the time, so that it
+/// A target that does not answer within the total timeout is down. The answer is checked before the time, so that it
 /// is not lost if both arrive together.
 pub(crate) async fn answered(within: Duration, look: impl Future<Output = Measurement>) -> Measurement {
     time::timeout(within, look).await.unwrap_or_else(|_elapsed| no_answer(within))

@@ -27,7 +27,7 @@ pub(crate) struct Net(Arc<Mutex<Cache>>);
 
 #[derive(Default)]
 struct Cache {
-    /// By the file of roots; none = the system's.
+    /// By the file of roots; `None` means the system's.
     trusted: BTreeMap<Option<PathBuf>, Arc<ClientConfig>>,
     names: BTreeMap<Box<str>, Weak<Name>>,
 }

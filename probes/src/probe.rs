@@ -49,7 +49,7 @@ impl Probe {
     /// The probe `probe` of `pair` at `site`.
     ///
     /// # Errors
-    /// [`ProbeError`] if it can not be created from its settings, or from their files and secrets.
+    /// [`ProbeError`] if it cannot be created from its settings, or from their files and secrets.
     pub async fn of_pair(
         probe: &config::Probe,
         pair: &Pair,
@@ -67,7 +67,7 @@ impl Probe {
     /// The self-check `check`.
     ///
     /// # Errors
-    /// [`ProbeError`] if it can not be created from its settings, or if its kind needs a pair.
+    /// [`ProbeError`] if it cannot be created from its settings, or if its kind needs a pair.
     pub async fn of_self_check(
         check: &SelfCheck,
         config: &config::Config,
@@ -85,7 +85,7 @@ impl Probe {
         self.period
     }
 
-    /// Total time-out of one run.
+    /// Total timeout of one run.
     #[must_use]
     pub fn timeout(&self) -> Duration {
         self.timeout

@@ -21,7 +21,8 @@ use crate::clock;
 /// (0.3 to 0.5 s).
 const LATE: Duration = Duration::from_millis(300);
 
-/// Probes start together at multiples of this. To wake a thread costs more than a probe does, and 25 of them take about a millisecond.
+/// Probes start together at multiples of this. Waking a thread costs more than a probe, and 25 probes take about a
+/// millisecond.
 const BEAT: Duration = Duration::from_millis(25);
 
 /// The times at which a probe runs: `phase`, and then every `period`, counted from the machine's boot.
@@ -116,7 +117,7 @@ pub trait Looks: Send + Sync {
     fn late(&self, late: Late) -> Self::Seen;
 }
 
-/// A run whose result can not be used, because our own machine was late.
+/// A run whose result cannot be used, because our own machine was late.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Late {
     /// When it started or should have started, in milliseconds of `Now::boot_ms`.

@@ -17,7 +17,7 @@ use url::Url;
 
 use crate::{Probe, ProbeError, Shared};
 
-/// Long enough for everything on loopback. If a test needs a time-out, time is paused.
+/// Long enough for everything on loopback. If a test needs a timeout, time is paused.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A request as a server received it.

@@ -89,7 +89,7 @@ pub fn is_our_nonce(nonce: &str) -> bool {
     nonce.starts_with(OURS.as_str())
 }
 
-/// Identifies the machine and network of this process until the next boot; none = the kernel does not report it.
+/// Identifies the machine and network of this process until the next boot; `None` means the kernel does not report it.
 #[must_use]
 pub fn our_place() -> Option<u64> {
     *PLACE
@@ -145,7 +145,7 @@ impl Witness {
     /// The witness of `pair` that `settings` describe.
     ///
     /// # Errors
-    /// [`ProbeError`] if its URL or its secret can not be used.
+    /// [`ProbeError`] if its URL or its secret cannot be used.
     pub fn new(settings: &Settings, pair: &str, shared: &mut Shared) -> Result<Self, ProbeError> {
         let reach = Reach { url: &settings.url, connect_to: None, ca: None, proxy: None };
         let timeout = settings.timeout.0;
@@ -168,13 +168,13 @@ impl Witness {
         self.period
     }
 
-    /// Total time-out of one request.
+    /// Total timeout of one request.
     #[must_use]
     pub fn timeout(&self) -> Duration {
         self.timeout
     }
 
-    /// Sends one request; never takes longer than its time-out. The author of every signed answer is returned, even if
+    /// Sends one request; never takes longer than its timeout. The author of every signed answer is returned, even if
     /// the answer is wrong otherwise.
     pub async fn look(&self) -> (WitnessReport, Option<Speaker>) {
         let absent = |why: &str| WitnessReport::Absent { why: brief(why) };

@@ -8,7 +8,7 @@ use understudy_core::{Failure, StepResult};
 /// Why a step failed. [`StepError::failure`] says what can be done about it.
 #[derive(Debug, thiserror::Error)]
 pub enum StepError {
-    /// The lease is not ours, or can not be read. Nothing was sent; it is safe to retry.
+    /// The lease is not ours, or cannot be read. Nothing was sent; it is safe to retry.
     #[error("no write permission: {0}")]
     NoLease(String),
     /// A note could not be written to disk. Nothing was sent.
@@ -28,10 +28,10 @@ pub enum StepError {
         #[source]
         source: Option<Box<dyn std::error::Error + Send + Sync>>,
     },
-    /// For a promote: no attempt of the run has started one, and its preconditions did not hold until it could start.
+    /// For a promotion: no attempt of the run has started one, and its preconditions did not hold until it could start.
     #[error("nothing was promoted: {0}")]
     NotBegun(String),
-    /// For a promote: no attempt of the run has started one, and an operator must check what prevents it.
+    /// For a promotion: no attempt of the run has started one, and an operator must check what prevents it.
     #[error("nothing was promoted: {0}")]
     Refused(String),
     /// Retrying will not help.

@@ -38,7 +38,7 @@ struct Renewal {
 /// What has changed at the active site since the files were exported.
 ///
 /// # Errors
-/// [`Fault`] if a file can not be read, or the API server does not answer.
+/// [`Fault`] if a file cannot be read, or the API server does not answer.
 pub async fn changes(pair: &Pair, active: &kube::Client) -> Result<Vec<Change>, Fault> {
     Ok(compare(pair, active).await?.0)
 }
@@ -46,7 +46,7 @@ pub async fn changes(pair: &Pair, active: &kube::Client) -> Result<Vec<Change>, 
 /// Writes what has changed into the files. Each old file is kept in a directory beside the bundle, `NAME.before`.
 ///
 /// # Errors
-/// [`Fault`] as [`changes`], or if a file can not be written.
+/// [`Fault`] as [`changes`], or if a file cannot be written.
 pub async fn renew(pair: &Pair, active: &kube::Client) -> Result<Vec<Change>, Fault> {
     let (changes, renewals) = compare(pair, active).await?;
     for Renewal { path, objects } in renewals {

@@ -27,7 +27,7 @@ const FILES: &str = "files";
 pub struct InUse {
     /// The pair's settings, which name the files of the version.
     pub pair: Arc<Pair>,
-    /// None if it is the user's files.
+    /// `None` if it is the user's files.
     pub version: Option<Version>,
     /// Why newer validated versions cannot be used.
     pub unusable: Vec<String>,
@@ -67,7 +67,7 @@ pub(super) fn readable(pair: &Pair) -> Result<(), Fault> {
 /// - `began`: when the run started. Versions that were validated later are ignored.
 ///
 /// # Errors
-/// [`StepError::NotNoted`] if the choice can not be journaled.
+/// [`StepError::NotNoted`] if the choice cannot be journaled.
 pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError> {
     // Nothing is journaled before a step that is urgent and restores nothing.
     if !ctx.order.step.spec().uses_exports {
@@ -91,7 +91,7 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
     Ok(ctx.with(|read| read.pair = pair))
 }
 
-/// What the run has chosen. One that takes a clone back, or keeps it, goes on with the objects of that clone.
+/// What the run has chosen. One that takes a clone back, or keeps it, continues with the objects of that clone.
 fn noted(order: &StepOrder) -> Option<&str> {
     let mut notes = order.notes.iter().filter(|(key, _)| key.rsplit('/').next() == Some(NOTE));
     let own = notes.find_map(|(_, note)| note.split_once(' ').filter(|(run, _)| *run == order.run.as_str()));

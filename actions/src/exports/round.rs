@@ -60,7 +60,7 @@ pub async fn round(ctx: &ReadContext) -> Result<Account, Fault> {
 /// What has changed at the active site since the newest version. Nothing is written.
 ///
 /// # Errors
-/// [`Fault`] if the active site can not be read.
+/// [`Fault`] if the active site cannot be read.
 pub async fn changes(ctx: &ReadContext) -> Result<Vec<String>, Fault> {
     let (before, now) = compare(ctx).await?;
     Ok(changes_of(before.as_ref(), &now, versions(&ctx.pair, &ctx.state).is_empty()))
@@ -90,7 +90,7 @@ async fn compare(ctx: &ReadContext) -> Result<(Option<Export>, Export), Fault> {
     Ok((known.newest, now))
 }
 
-/// The newest version as it was stored; none if it can not be read.
+/// The newest version as it was stored; `None` if it cannot be read.
 fn newest(ctx: &ReadContext) -> Option<Export> {
     let versions = versions(&ctx.pair, &ctx.state);
     let pair = with_version(&ctx.pair, &ctx.state, &versions.first()?.name);

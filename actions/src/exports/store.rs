@@ -72,7 +72,7 @@ struct Metadata {
     changes: Vec<String>,
 }
 
-/// The versions of a pair, the newest first. A failover uses none that can not be read.
+/// The versions of a pair, the newest first. A failover uses none that cannot be read.
 #[must_use]
 pub fn versions(pair: &Pair, state: &Path) -> Vec<Version> {
     let folder = folder_of(pair, state);
@@ -102,7 +102,7 @@ pub(super) fn with_version(pair: &Pair, state: &Path, name: &str) -> Pair {
     pair
 }
 
-/// Why the versions of `pair` are protected by file permissions alone, or can not be written.
+/// Why the versions of `pair` are protected by file permissions alone, or cannot be written.
 #[must_use]
 pub fn unprotected(pair: &Pair) -> Option<Fault> {
     let capture = pair.restore.as_ref()?.capture.as_ref()?;
@@ -194,7 +194,7 @@ impl Store {
     /// Stores a new version atomically.
     ///
     /// # Errors
-    /// [`Fault`] if it can not be encrypted or written.
+    /// [`Fault`] if it cannot be encrypted or written.
     pub(super) fn write(&self, export: &Export, changes: Vec<String>) -> Result<Version, Fault> {
         let taken = Timestamp::now();
         let number = names(&self.folder).first().and_then(|name| number_of(name)).unwrap_or(0) + 1;
@@ -277,7 +277,7 @@ impl Store {
         versions.retain(|version| {
             let stays = at < keep || Some(at) == proven;
             at += 1;
-            // One that can not be removed now is removed the next time.
+            // One that cannot be removed now is removed the next time.
             stays || std::fs::remove_dir_all(self.folder.join(&version.name)).is_err()
         });
     }

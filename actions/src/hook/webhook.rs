@@ -29,7 +29,7 @@ use crate::{Failed, Secrets, StepError, UnknownVariable, Words, fill};
 /// Why a webhook call failed.
 #[derive(Debug, thiserror::Error)]
 pub enum WebhookError {
-    /// The settings can not be used; nothing was sent.
+    /// The settings cannot be used; nothing was sent.
     #[error("failed to prepare the call of {target}")]
     Unusable { target: String, source: Box<dyn std::error::Error + Send + Sync> },
     /// There was no complete answer.
@@ -41,7 +41,7 @@ pub enum WebhookError {
     /// The value to be changed is no longer current (409, 412): nothing was changed.
     #[error("{target} refused, because it was changed in the meantime: {said}")]
     Conflict { target: String, said: String },
-    /// The receiver reports that it can not accept it now (429, 503): it is safe to retry.
+    /// The receiver reports that it cannot accept it now (429, 503): it is safe to retry.
     #[error("{target} did not take it now: {said}")]
     NotNow {
         target: String,
@@ -79,7 +79,7 @@ impl WebhookError {
         }
     }
 
-    /// Whether the receiver can not have done anything, because the call never reached it. Answers are judged
+    /// Whether the receiver cannot have done anything, because the call never reached it. Answers are judged
     /// elsewhere.
     #[must_use]
     pub fn nothing_was_sent(&self) -> bool {
@@ -148,7 +148,7 @@ async fn send(
 
 const JSON: &str = "application/json";
 
-/// Which setting can not be sent.
+/// Which setting cannot be sent.
 #[derive(Debug, thiserror::Error)]
 enum BadCall {
     #[error("{0:?} is no HTTP method")]

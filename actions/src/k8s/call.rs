@@ -117,7 +117,7 @@ pub(crate) async fn read<T>(what: &str, call: impl Future<Output = kube::Result<
     answer.map_err(|fault| fault.of_read(format!("failed to {what}")))
 }
 
-/// Reads one object; none if it does not exist.
+/// Reads one object; `None` if it does not exist.
 ///
 /// It is only missing if the server says so about this very name: an unknown resource, a proxy and a wrong address
 /// answer 404 as well.

@@ -30,7 +30,7 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 impl Instance {
-    /// None if `deployment` is something else, or is scaled to zero.
+    /// `None` if `deployment` is something else, or is scaled to zero.
     #[must_use]
     pub fn of(deployment: &Value) -> Option<Self> {
         if deployment["spec"]["replicas"] == 0 {

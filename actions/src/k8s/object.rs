@@ -58,7 +58,7 @@ impl Object {
         Self { api: self.api.clone(), kind: self.kind.clone(), name: name.to_owned() }
     }
 
-    /// Reads it; none if it does not exist.
+    /// Reads it; `None` if it does not exist.
     pub(crate) async fn get(&self) -> Result<Option<DynamicObject>, StepError> {
         get(&self.api, &self.kind, &self.name).await
     }

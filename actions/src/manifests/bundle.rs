@@ -91,7 +91,7 @@ impl Claim {
     /// [`Fault`] if the volume is not one of ceph-csi.
     ///
     /// # Source
-    /// ceph-csi, `docs/static-pvc.md`. With a secret for its controller such a volume can not be detached (pull request 6328).
+    /// ceph-csi, `docs/static-pvc.md`. With a secret for its controller such a volume cannot be detached (pull request 6328).
     pub(crate) fn make_static(&mut self, image: &str) -> Result<(), Fault> {
         let volume = &mut self.volume;
         let Some(csi) = volume.object.pointer_mut("/spec/csi").and_then(Value::as_object_mut) else {

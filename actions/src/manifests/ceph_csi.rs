@@ -53,7 +53,7 @@ pub fn handle_for_standby(handle: &str, cluster_id: Option<&str>, pool_id: Optio
     Some(format!("{version}-{:04x}-{cluster}-{pool:016x}-{uuid}", cluster.len()))
 }
 
-/// The number of the pool in a volume handle; none if it is not from ceph-csi.
+/// The number of the pool in a volume handle; `None` if it is not from ceph-csi.
 #[must_use]
 pub fn pool_id_of(handle: &str) -> Option<u64> {
     Some(Handle::read(handle)?.pool_id)
@@ -69,7 +69,7 @@ pub(crate) struct Handle<'a> {
 }
 
 impl<'a> Handle<'a> {
-    /// None if the handle is not from ceph-csi.
+    /// `None` if the handle is not from ceph-csi.
     pub(crate) fn read(handle: &'a str) -> Option<Self> {
         let (version, rest) = split_hex(handle, 4)?;
         let (length, rest) = split_hex(rest, 4)?;

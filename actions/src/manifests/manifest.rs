@@ -90,7 +90,7 @@ fn text<'a>(object: &'a Value, pointer: &str) -> Option<&'a str> {
 /// The objects of one file.
 ///
 /// # Errors
-/// [`Fault`] if it can not be read, or contains something other than Kubernetes objects.
+/// [`Fault`] if it cannot be read, or contains something other than Kubernetes objects.
 pub fn read_file(path: &Path) -> Result<Vec<Manifest>, Fault> {
     read_sealed(path, None)
 }

@@ -48,7 +48,7 @@ pub(crate) enum Nexus {
 }
 
 /// The fault in the log of any pod with a claim: the database is damaged, or the disk took no writes and Nexus exited.
-/// A log that can not be read in time is ignored.
+/// A log that cannot be read in time is ignored.
 pub(crate) async fn trouble(
     site: &str,
     client: &kube::Client,

@@ -1,7 +1,7 @@
 //! The random artifact that shows which site answers.
 //!
 //! A copy of a Nexus has the same repositories, artifacts and node id, so nothing else in it identifies the site. After
-//! the promote `verify` uploads the artifact at the standby site's own address, so it exists only there: `route_check`
+//! the promotion `verify` uploads the artifact at the standby site's own address, so it exists only there: `route_check`
 //! must find it behind the public name.
 
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ impl Nonce {
     /// The one that an earlier attempt of `verify` has noted.
     ///
     /// # Errors
-    /// [`StepError::Permanent`] if the note can not be parsed.
+    /// [`StepError::Permanent`] if the note cannot be parsed.
     pub(crate) fn noted(order: &StepOrder) -> Result<Option<Self>, StepError> {
         let Some(note) = order.notes.get(&format!("{}/{NOTE}", Step::Verify)) else { return Ok(None) };
         serde_json::from_str(note).map(Some).map_err(|source| {

@@ -40,7 +40,7 @@ impl Call {
     /// The calls that deliver `words` to `to`, in order.
     ///
     /// # Errors
-    /// [`WebhookError::Unusable`] if a secret can not be read or is no address.
+    /// [`WebhookError::Unusable`] if a secret cannot be read or is no address.
     pub fn all(to: &Notify, words: &Message) -> Result<Vec<Self>, WebhookError> {
         Ok(match to {
             Notify::Webhook(hook) => {

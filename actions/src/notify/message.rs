@@ -33,7 +33,7 @@ pub struct AlertState {
     pub text: String,
     /// The link to the web UI; empty if there is none.
     pub link: String,
-    /// When it ended, in milliseconds since the Unix epoch; none = it is open.
+    /// When it ended, in milliseconds since the Unix epoch; `None` means it is open.
     pub ended_wall_ms: Option<i64>,
 }
 

@@ -40,7 +40,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     results
 }
 
-/// Why the user may not change the images; none if it may.
+/// Why the user may not change the images; `None` if it may.
 async fn read_only(cli: &Cli<'_>, settings: &Rbd, site: &str) -> Result<Option<String>, String> {
     let images: Vec<ImageName> = settings.images.iter().map(|image| image.as_str().into()).collect();
     for pool in images.iter().map(pool_of).collect::<BTreeSet<_>>() {

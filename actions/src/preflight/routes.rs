@@ -59,7 +59,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     results.into_iter().chain(hidden).chain(hosts).chain(rivals).collect()
 }
 
-/// None if nothing reads it.
+/// `None` if nothing reads it.
 async fn dry_run_check(ctx: &ReadContext, target: &RouteTarget) -> Result<Option<DryRunResult>, StepError> {
     match target {
         RouteTarget::DnsUpdate(update) => dns_update::dry_run_check(ctx, update).await.map(Some),

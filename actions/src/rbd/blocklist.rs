@@ -1,6 +1,6 @@
 //! Blocks the rbd-mirror of the standby site at its OSDs, and removes that block.
 //!
-//! A forced promote hangs if rbd-mirror runs in the middle of a sync, and a killed daemon leaves a watch and locks
+//! A forced promotion hangs if rbd-mirror runs in the middle of a sync, and a killed daemon leaves a watch and locks
 //! until they time out. Blocklisting this client ends both at once. An rbd-mirror is recognized by the `instance_id`
 //! that the pool reports. Every other client that has an image open is a workload and is never blocked.
 //!
@@ -18,7 +18,7 @@ use understudy_core::{ImageName, Step};
 use crate::rbd::change_again;
 use crate::{Context, StepError};
 
-/// Longer than any failover. When it has expired, every promote still checks for watchers.
+/// Longer than any failover. When it has expired, every promotion still checks for watchers.
 const EXPIRY_SECONDS: u64 = 3600;
 
 /// The note of the step `quiesce` that holds the addresses, as a JSON list.

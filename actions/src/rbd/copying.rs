@@ -42,7 +42,7 @@ impl Timeouts {
 /// copies that it has started.
 ///
 /// # Errors
-/// [`StepError::Transient`] if the copy of a demotion still makes progress at the timeout. A promote can not roll back
+/// [`StepError::Transient`] if the copy of a demotion still makes progress at the timeout. A promotion cannot roll back
 /// a part of it, so the next attempt continues to wait.
 pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, timeouts: Timeouts) -> Result<bool, StepError> {
     if !ctx.order.other_storage_up {

@@ -14,10 +14,10 @@ use understudy_core::{Failure, ImageFacts, ImageName};
 
 use crate::StepError;
 
-/// The core never repeats a promote, so a read that failed temporarily is repeated here.
+/// The core never repeats a promotion, so a read that failed temporarily is repeated here.
 const AGAIN: ConstantBuilder = ConstantBuilder::new().with_delay(Duration::from_millis(500)).with_max_times(3);
 
-/// The message about an image whose forced promote did not finish.
+/// The message about an image whose forced promotion did not finish.
 pub(crate) fn orphan(image: &ImageName) -> String {
     format!(
         "a forced promote of {image} did not finish, so the content of the image is unknown: check `rbd snap ls --all {image}` \
@@ -30,7 +30,7 @@ pub(crate) async fn read_facts(cli: &Cli<'_>, images: &[ImageName]) -> Result<Ve
     try_join_all(images.iter().map(|image| look(cli, image))).await
 }
 
-/// Reads one image. The status comes first, so that its time is never too late; if it can not be read, the time stays
+/// Reads one image. The status comes first, so that its time is never too late; if it cannot be read, the time stays
 /// unknown.
 async fn look(cli: &Cli<'_>, image: &ImageName) -> Result<ImageFacts, StepError> {
     let status = cli.status(image).await.ok().map(|(status, _)| status);

@@ -39,7 +39,7 @@ fn read(state: &Path) -> io::Result<All> {
 /// Records that `pair` uses `images` from now on.
 ///
 /// # Errors
-/// If the file can not be read or written.
+/// If the file cannot be read or written.
 pub fn write(state: &Path, pair: &Pair, images: &[ImageName]) -> io::Result<()> {
     let Some(rbd) = pair.storage.rbd() else { return Ok(()) };
     let now: Vec<String> = images.iter().map(ToString::to_string).collect();
@@ -52,7 +52,7 @@ pub fn write(state: &Path, pair: &Pair, images: &[ImageName]) -> io::Result<()> 
 /// Replaces the images in the settings by those that each pair uses now.
 ///
 /// # Errors
-/// If the file is there and can not be read.
+/// If the file is there and cannot be read.
 pub fn follow(config: &mut Config) -> io::Result<()> {
     let all = read(&config.state.file)?;
     for pair in &mut config.pairs {

@@ -67,7 +67,7 @@ pub(crate) async fn note_late_interruptions(ctx: &Context, cli: &Cli<'_>) -> Res
     Copies::noted(ctx)?.note(&images, true).await
 }
 
-/// The new note for an image; none if the old one is still correct.
+/// The new note for an image; `None` if the old one is still correct.
 fn judge(noted: Option<&InterruptedCopy>, now: Option<InterruptedCopy>, interrupted: bool) -> Option<CopyNote> {
     match (noted, now) {
         (None, now) => now.map(CopyNote::Interrupted),
@@ -91,7 +91,7 @@ pub(crate) fn under_way(facts: &ImageFacts) -> Option<InterruptedCopy> {
 /// What the step `quiesce` of this run, or of an earlier one, has noted.
 ///
 /// # Errors
-/// [`StepError::Permanent`] if a note can not be parsed.
+/// [`StepError::Permanent`] if a note cannot be parsed.
 pub(crate) fn noted(ctx: &Context) -> Result<BTreeMap<ImageName, InterruptedCopy>, StepError> {
     let mut copies = BTreeMap::new();
     for image in &ctx.order.images {

@@ -1,8 +1,8 @@
-//! Checks whether a promote would leave one complete generation of an image's data (X5).
+//! Checks whether a promotion would leave one complete generation of an image's data (X5).
 //!
-//! In the middle of a copy the content of the image is a mixture. For an ordinary copy a forced promote rolls back the
+//! In the middle of a copy the content of the image is a mixture. For an ordinary copy a forced promotion rolls back the
 //! partial data; for the copy of a demotion it keeps the mixture, with and without force, and exits with 0. A user's
-//! snapshot below the copy in progress makes each forced promote crash.
+//! snapshot below the copy in progress makes each forced promotion crash.
 //!
 //! In: the state of an image. Out: nothing, or a [`StepError`] with the possible ways to continue. Start reading at
 //! [`check`].
@@ -20,7 +20,7 @@ use crate::{Context, StepError};
 /// Describes how to get the last complete generation.
 const MANUAL: &str = "docs/on-call.md, \"A copy that must not be promoted\"";
 
-/// Checked before a copy is interrupted for a promote that would then be refused.
+/// Checked before a copy is interrupted for a promotion that would then be refused.
 ///
 /// # Errors
 /// Those of [`check`].
@@ -28,7 +28,7 @@ pub(crate) async fn check_all(ctx: &Context, cli: &Cli<'_>, images: &[ImageFacts
     all(join_all(images.iter().map(|facts| check(ctx, cli, facts))).await).map(drop)
 }
 
-/// Checked right before a promote, by `rbd` or by csi-addons.
+/// Checked right before a promotion, by `rbd` or by csi-addons.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if the copy must not be promoted in its current state.

@@ -1,4 +1,5 @@
-//! Recovery points: at the active site the file system of Nexus is synced, then its image gets a snapshot, and then one for mirroring.
+//! Takes recovery points at the active site: syncs the file system of Nexus, then takes a snapshot of its image, then a
+//! mirror snapshot.
 //!
 //! In: the active site's API server and its `rbd`, and the snapshots at both sites. Out: a snapshot that holds all that was acknowledged
 //! before the time in its name. The core's [`retention`] says which older ones are removed. Nexus is not frozen, and waits for nothing.
@@ -26,7 +27,7 @@ use understudy_clients::clock::wall_ms;
 /// After large uploads a sync takes long. The next point waits for it, Nexus does not.
 const SYNC_WITHIN: Duration = Duration::from_secs(120);
 
-/// The first one may take long, and what is written meanwhile is on the disk in any order. The second one leaves little of that.
+/// The first sync may take long, and writes during it reach the disk in any order. The second sync leaves few of those.
 const SYNC: &str = r#"for _ in 1 2; do sync -f "$1" 2>/dev/null || sync; done"#;
 
 /// How a recovery point was taken.
@@ -143,7 +144,7 @@ fn at_active_site<'p>(pair: &'p Pair, site: &str) -> Result<(Cli<'p>, ImageName)
     Ok((Cli::of_rbd(program, rbd.timeout.0), image.as_str().into()))
 }
 
-/// Has the pod of Nexus write everything to its disk.
+/// Syncs the file system in the pod of Nexus.
 async fn sync(ctx: &ReadContext) -> Result<(), StepError> {
     let (pair, site, active) = (&*ctx.pair, ctx.active_site(), ctx.primary()?);
     let bundle = Bundle::of(pair).map_err(|fault| StepError::permanent(fault.to_string()))?;
@@ -153,7 +154,7 @@ async fn sync(ctx: &ReadContext) -> Result<(), StepError> {
     sync_in(&shell, site, active).await
 }
 
-/// The same at any site.
+/// Syncs the file system in a pod of Nexus at either site.
 pub(crate) async fn sync_pod(bundle: &Bundle, site: &str, client: &kube::Client) -> Result<(), StepError> {
     let all = pods::list(client, &bundle.namespace).await?;
     sync_in(&shell(&all, bundle, site)?, site, client).await

@@ -2,15 +2,15 @@
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
-    /// Read back: it can not write any more.
+    /// Read back: it cannot write any more.
     Confirmed(String),
     /// A hook reported success, and nothing was read back.
     Said(String),
-    /// The active site itself shows something that may still write. A hook can not override this.
+    /// The active site itself shows something that may still write. A hook cannot override this.
     Shown(String),
     /// Unknown.
     Unconfirmed(String),
-    /// The active site can not write any more, but the standby site may lack its last writes. A promote would lose
+    /// The active site cannot write any more, but the standby site may lack its last writes. A promotion would lose
     /// them, so no confirmed part can override this.
     Incomplete(String),
 }

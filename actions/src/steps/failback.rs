@@ -8,7 +8,7 @@
 //! hand-over  Nexus on the clone takes no more writes; the last pass, and a recovery point
 //! home       Nexus starts at the old site, on its own claim
 //! replicate  that recovery point is complete at this site
-//! undo       `refence` and `unfence`, if the run is cancelled
+//! refence    and `unfence`: undo a cancelled run
 //! ```
 //!
 //! The image stays primary and mirrored, so no resync is needed. `docs/decisions/0015-a-return-copies-blocks.md` has the reasons. Start

@@ -52,7 +52,7 @@ pub(super) async fn apply(ctx: &Context, parts: &[Part<'_>], method: FenceMethod
         if tally.incomplete.is_some() {
             break;
         }
-        // Nothing is deleted where Nexus itself has stopped to write.
+        // Nothing is deleted if Nexus is confirmed to be read-only.
         if method == FenceMethod::Mildest && tally.is_confirmed() {
             break;
         }

@@ -1,15 +1,15 @@
 //! The steps for Nexus on a clone of the newest recovery point: they create it, release it to users, and delete it.
 //!
 //! ```text
-//! clone    make      clone the snapshot; Secrets, a claim, and a volume of the provisioner for it (provision)
-//! start    start     isolated (isolation), read-only by a marker (init_pod), unpublished (private): then the custom resource
-//! check    check     looks inside the pod, since nobody reaches it
-//! release  release   takes writes, published, no longer isolated
-//! discard  discard   all of it goes
-//! flatten  keep      the clone needs no other image any more
-//! last-point last    of a service that is up: everything that was uploaded is here
-//! hold     hold      a Nexus on a kept snapshot stays up for an operator
-//! carry    carry     what only an old site has is uploaded to the one that serves
+//! clone       clones the snapshot, and creates Secrets, a claim and a volume for it (provision)
+//! start       starts Nexus isolated (isolation), read-only (init_pod) and unpublished (private)
+//! check       checks Nexus through a port forward (inside)
+//! release     makes Nexus writable, publishes it, and ends the isolation
+//! discard     deletes all of it
+//! flatten     makes the clone independent of its parent image
+//! last-point  takes a recovery point with every upload, for a planned move
+//! hold        keeps a Nexus on a kept snapshot up for an operator
+//! carry       copies uploads that only the old site has to the site that serves users
 //! ```
 //!
 //! Every object is annotated with the run that created it, and the journal names the clone. Nothing else is ever
@@ -61,9 +61,9 @@ pub(crate) struct CloneRef {
     pub(crate) run: String,
     /// The name of the init pod, of the NetworkPolicy, and of a static volume and its image.
     name: String,
-    /// None until there is a volume.
+    /// `None` until there is a volume.
     image: Option<ImageName>,
-    /// None if the volume is static.
+    /// `None` if the volume is static.
     provisioned: Option<Provisioned>,
 }
 

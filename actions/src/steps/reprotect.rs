@@ -2,10 +2,10 @@
 //! it gets a new copy.
 //!
 //! ```text
-//! survey   survey   which image Nexus uses at each site; nothing goes on before an operator has named the one that is set aside
-//! carry             what only this site has is uploaded to the active one (`on_clone/carry.rs`)
-//! clear    clear    Nexus here goes, with its claim and its volume. The image stays, and is mirrored no more
-//! copy     copy     the image of the active site is mirrored, until its copy here is complete
+//! survey  finds the image that Nexus uses at each site; an operator must confirm the one that is set aside
+//! carry   copies uploads that only this site has to the active one (`on_clone/carry.rs`)
+//! clear   deletes Nexus here with its claim and volume; the image stays, and is no longer mirrored
+//! copy    mirrors the active site's image, until its copy here is complete
 //! ```
 //!
 //! "Here" is the site of this daemon. Nothing is deleted that holds data. The names of the images come from the claims, and
@@ -91,7 +91,7 @@ pub(crate) async fn claim_and_volume(
     Ok((claim, volume))
 }
 
-/// The image of Nexus at a site; none if it has no volume there.
+/// The image of Nexus at a site; `None` if it has no volume there.
 pub(crate) async fn image_at(
     ctx: &Context,
     client: &kube::Client,

@@ -8,10 +8,10 @@
 //! - [`promote()`] is done when every volume is reported as primary at the standby site, and it is never repeated
 //!   automatically.
 //! - [`consistency_point`], [`quiesce()`], [`undo_point()`] and [`mirror_back()`] are in the plan if the policy says
-//!   that the storage is mirrored. [`mirror_back()`] also runs when a run is cancelled before the promote.
+//!   that the storage is mirrored. [`mirror_back()`] also runs when a run is cancelled before the promotion.
 //!
-//! `rbd` implements all of them. `volume_replication` does the same except for the promote, which writes an object.
-//! `hooks` implements the promote, and the consistency point if there is an age hook: how its replication is stopped
+//! `rbd` implements all of them. `volume_replication` does the same except for the promotion, which writes an object.
+//! `hooks` implements the promotion, and the consistency point if there is an age hook: how its replication is stopped
 //! and started is unknown, so the plan omits the other steps. A new kind is a variant of
 //! [`understudy_config::Storage`], and does not compile until it implements every step.
 
@@ -53,7 +53,7 @@ async fn fitness(pair: &Pair, site: &str, standby: Option<&kube::Client>) -> Res
         Storage::VolumeReplication(settings) => {
             warnings.extend(volume_replication::readiness::fitness(pair, settings, site, standby).await?);
         }
-        // Status hooks run only for the promote: they may be slow or expensive.
+        // Status hooks run only for the promotion: they may be slow or expensive.
         Storage::Rbd(_) | Storage::Hooks(_) | Storage::None => {}
     }
     Ok(warnings)
@@ -90,7 +90,7 @@ fn lies_in(image: &str, pool: &Pool) -> bool {
 }
 
 /// Volumes whose handle names another pool than that of their image. Unless ceph-csi maps one to the other, no pod can
-/// mount them, which would only show after the promote.
+/// mount them, which would only show after the promotion.
 fn in_other_pools(pair: &Pair, settings: &Rbd, site: &str, pools: &[Pool]) -> Vec<String> {
     // The readiness check reports the faults of a bundle.
     let Ok(bundle) = Bundle::of(pair) else { return Vec::new() };
@@ -107,10 +107,10 @@ fn in_other_pools(pair: &Pair, settings: &Rbd, site: &str, pools: &[Pool]) -> Ve
     bundle.claims.iter().filter_map(|claim| other(&claim.volume)).collect()
 }
 
-/// Reads what a promote would keep.
+/// Reads what a promotion would keep.
 ///
 /// # Errors
-/// [`StepError`] if this can not be read.
+/// [`StepError`] if this cannot be read.
 pub async fn consistency_point(ctx: &Context) -> Result<StepDone, StepError> {
     match &ctx.pair.storage {
         Storage::Rbd(_) | Storage::VolumeReplication(_) => consistency_point::run(ctx, mirrored(ctx)?).await,
@@ -151,7 +151,7 @@ pub async fn undo_point(ctx: &Context) -> Result<StepDone, StepError> {
 /// Restores the replication to its state before [`quiesce()`].
 ///
 /// # Errors
-/// [`StepError`] if it can not be restored now.
+/// [`StepError`] if it cannot be restored now.
 pub async fn mirror_back(ctx: &Context) -> Result<StepDone, StepError> {
     if let Storage::VolumeReplication(settings) = &ctx.pair.storage {
         volume_replication::refuse_pending_promotion(ctx, settings).await?;

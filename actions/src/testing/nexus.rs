@@ -30,7 +30,7 @@ pub struct Inside {
     /// The type of its only blob store; empty if the login may not see it.
     pub store: &'static str,
     pub store_path: &'static str,
-    /// None if it has no web UI, which reports edition and database.
+    /// `None` if it has no web UI, which reports edition and database.
     pub edition: Option<&'static str>,
     pub uses_postgresql: bool,
     pub has_read_only_mode: bool,

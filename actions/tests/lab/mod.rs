@@ -20,7 +20,7 @@ use understudy_core::{
 
 use crate::support::{context, order, until};
 
-/// A wrapper passes its arguments to the keeper process in this variable.
+/// A wrapper passes its arguments to the supervisor process in this variable.
 pub const SUPERVISOR_ARGS: &str = "UNDERSTUDY_TEST_KEEPER_ARGS";
 
 const OBJECT: u64 = 4 * 1024 * 1024;
@@ -210,7 +210,7 @@ pub struct Trial<'a> {
     pub csi_addons: Option<CsiAddons>,
     /// Whether the steps are told that the storage of site A is up.
     pub other_storage_up: bool,
-    /// The verb of `ceph-lab.sh` by which the quiesce stops rbd-mirror; none = it only blocklists it.
+    /// The verb of `ceph-lab.sh` by which the quiesce stops rbd-mirror; `None` means it only blocklists it.
     pub mirror_stops_by: Option<&'static str>,
     /// `limits.step_overdue`.
     pub step_overdue: &'static str,
@@ -304,7 +304,7 @@ impl Trial<'_> {
 
     /// A client at site B that has the image open.
     pub async fn workload(&self, image: usize) -> Child {
-        // A copy can not be opened for writing, so this one watches it like a client that has it mapped.
+        // A copy cannot be opened for writing, so this one watches it like a client that has it mapped.
         let mut child = self.lab.data("b", &self.images[image], "hold").stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         std::io::BufRead::read_line(&mut std::io::BufReader::new(child.stdout.take().unwrap()), &mut line).unwrap();
@@ -331,7 +331,7 @@ impl Trial<'_> {
         snapshots.as_array().unwrap().iter().map(short).collect::<Vec<_>>().join(" ")
     }
 
-    /// Reverts a promote that did not finish.
+    /// Reverts a promotion that did not finish.
     pub fn demote_by_hand(&self, image: usize) {
         self.lab.run("b", &["mirror", "image", "demote", &self.images[image]]);
     }
@@ -358,7 +358,7 @@ impl Trial<'_> {
         self.notes.lock().unwrap().get(&key).map(|note| note.parse().unwrap())
     }
 
-    /// How long a promote by hand takes.
+    /// How long a promotion by hand takes.
     pub async fn promote_by_hand(&self, image: usize) -> Duration {
         let began = Instant::now();
         self.lab.run("b", &["mirror", "image", "promote", "--force", &self.images[image]]);
@@ -439,7 +439,7 @@ impl Trial<'_> {
         self.state.path().join("runs").join(&self.run).join(format!("promote-{image}-1"))
     }
 
-    /// The process of the promote, once it runs.
+    /// The process of the promotion, once it runs.
     pub fn promote_process(&self, image: usize) -> Option<Process> {
         serde_json::from_slice(&fs::read(self.folder(image).join("running")).ok()?).ok()
     }

@@ -82,7 +82,7 @@ pub async fn like(site: &Site, name: &str) {
         seen = plain(&site.replication().await?);
         (seen == recorded).then_some(())
     });
-    // A promote that hangs is killed after 120 s.
+    // A promotion that hangs is killed after 120 s.
     if tokio::time::timeout(PATIENCE + PATIENCE / 4, alike).await.is_err() {
         let missing = |these: &[String], from: &[String]| {
             these.iter().filter(|line| !from.contains(line)).cloned().collect::<Vec<_>>().join("\n  ")

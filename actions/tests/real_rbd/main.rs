@@ -200,7 +200,7 @@ async fn storage_whose_pool_is_full_is_not_fit() {
 }
 
 impl Trial<'_> {
-    /// Starts the promote and kills keeper and promote after `after`.
+    /// Starts the promotion and kills supervisor and promote after `after`.
     async fn kill_promote_after(&mut self, after: Duration) -> StepResult {
         self.until_promote().await;
         let promoting = tokio::spawn(understudy_actions::run(self.context(Step::Promote, 1)));

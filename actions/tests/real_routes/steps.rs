@@ -118,7 +118,7 @@ impl Update {
     }
 }
 
-/// Proves that `nexus` leads to the standby site; `settings` say by which servers.
+/// Proves that `nexus` points to the standby site; `settings` say by which servers.
 pub async fn check(settings: &str, gate: Arc<Gate>) -> StepResult {
     let check = format!(
         "route: []\nroute_check: {{ name: nexus.example.net, expect: [{B}], nonce_through_public: false, {settings} }}"

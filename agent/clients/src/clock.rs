@@ -1,6 +1,6 @@
 //! The clocks of this machine, as the core's [`Now`].
 //!
-//! Waits are measured by `CLOCK_BOOTTIME`: it can not be set, and includes suspended time. The wall clock is for people
+//! Waits are measured by `CLOCK_BOOTTIME`: it cannot be set, and includes suspended time. The wall clock is for people
 //! and for comparison with other machines.
 
 use std::sync::LazyLock;

@@ -37,7 +37,7 @@ pub const LONGEST_ANSWER: usize = 64 * 1024;
 /// Why a call has no answer.
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
-    /// The settings can not be used: correct them.
+    /// The settings cannot be used: correct them.
     #[error("failed to prepare a call of {target}: {why}")]
     Unusable {
         target: String,
@@ -129,7 +129,7 @@ impl Endpoint {
     /// Connecting may take half of that time: a call that ends without a connection has certainly not been sent.
     ///
     /// # Errors
-    /// [`HttpError::Unusable`] if the URL, `connect_to` or the CA file can not be used.
+    /// [`HttpError::Unusable`] if the URL, `connect_to` or the CA file cannot be used.
     pub fn open(reach: Reach<'_>, within: Duration) -> Result<Self, HttpError> {
         let target = shown(reach.url);
         let unusable = |why: &str, source| HttpError::Unusable { target: target.clone(), why: why.into(), source };

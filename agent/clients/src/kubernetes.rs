@@ -64,7 +64,7 @@ pub enum KubeClientError {
     /// `in_cluster: false` has no meaning.
     #[error("in_cluster is false: leave the cluster out, or name a kubeconfig")]
     Nowhere,
-    /// The client can not be created.
+    /// The client cannot be created.
     #[error("failed to make a client for {url}")]
     Build { url: String, source: Box<kube::Error> },
 }

@@ -287,7 +287,7 @@ impl NexusApi {
         Self { downloads: self.downloads.within(within), ..self }
     }
 
-    /// The version of its web layer, such as `3.71.0-06 (OSS)`; none if a proxy hides it. It does not check the disk.
+    /// The version of its web layer, such as `3.71.0-06 (OSS)`; `None` if a proxy hides it. It does not check the disk.
     pub async fn version(&self) -> Result<Option<String>, NexusError> {
         let answer = self.bodiless("status", STATUS).await?;
         Ok(server(&answer.headers).strip_prefix(NAME).map(str::to_owned))
@@ -334,13 +334,13 @@ impl NexusApi {
         })
     }
 
-    /// The node's id; none if the login may not read it. A wrong password is an error.
+    /// The node's id; `None` if the login may not read it. A wrong password is an error.
     pub async fn node(&self) -> Result<Option<String>, NexusError> {
         let node: Option<Node> = unless(StatusCode::FORBIDDEN, self.list("login", NODE, &[]).await)?;
         Ok(node.map(|node| node.node_id))
     }
 
-    /// The system checks by name; none if the login may not read them.
+    /// The system checks by name; `None` if the login may not read them.
     pub async fn checks(&self) -> Result<Option<std::collections::BTreeMap<String, SystemCheck>>, NexusError> {
         unless(StatusCode::FORBIDDEN, self.list("status/check", CHECKS, &[]).await)
     }
@@ -561,7 +561,7 @@ impl NexusApi {
     }
 }
 
-/// None if Nexus itself answered with `expected`, which is no error then.
+/// `None` if Nexus itself answered with `expected`, which is no error then.
 fn unless<T>(expected: StatusCode, result: Result<T, NexusError>) -> Result<Option<T>, NexusError> {
     match result {
         Err(NexusError::Said { status, .. }) if status == expected => Ok(None),

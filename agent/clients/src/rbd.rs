@@ -322,8 +322,8 @@ impl<'a> Cli<'a> {
         self.ceph_call(&["osd", "blocklist", "rm", address])
     }
 
-    /// The command line of a forced promote. Only connecting has a timeout, because then nothing was sent: an
-    /// interrupted promote would stay incomplete.
+    /// The command line of a forced promotion. Only connecting has a timeout, because then nothing was sent: an
+    /// interrupted promotion would stay incomplete.
     #[must_use]
     pub fn promote_words(&self, image: &ImageName) -> Vec<String> {
         self.promote(&["--force", image.as_str()])

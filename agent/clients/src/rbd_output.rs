@@ -60,7 +60,7 @@ pub struct Info {
     pub non_primary: bool,
     /// A part of its data is still that of the image that it was cloned from.
     pub is_clone: bool,
-    /// None if mirroring is disabled.
+    /// `None` if mirroring is disabled.
     pub mirroring: Option<Mirroring>,
 }
 
@@ -117,7 +117,7 @@ pub struct MirrorSnapshot {
     pub state: MirrorState,
     /// Whether it is complete at this site.
     pub complete: bool,
-    /// The cluster of the original snapshot; empty for our own and for the one that an unfinished forced promote
+    /// The cluster of the original snapshot; empty for our own and for the one that an unfinished forced promotion
     /// leaves.
     #[serde(default)]
     pub primary_mirror_uuid: String,
@@ -148,7 +148,7 @@ impl MirrorSnapshot {
         !self.primary_mirror_uuid.is_empty()
     }
 
-    /// Whether it is the snapshot that a forced promote creates until it is finished.
+    /// Whether it is the snapshot that a forced promotion creates until it is finished.
     #[must_use]
     pub fn is_orphan(&self) -> bool {
         !self.is_copy() && self.state == MirrorState::NonPrimary
@@ -483,7 +483,7 @@ pub fn is_left_by_a_demotion(snapshots: &[Snapshot]) -> bool {
     newest.is_some_and(|copy| copy.is_copy() && copy.complete && copy.state == MirrorState::Demoted)
 }
 
-/// The snapshot that makes each forced promote crash, if there is one. In the middle of a copy a promote rolls back to
+/// The snapshot that makes each forced promotion crash, if there is one. In the middle of a copy a promotion rolls back to
 /// the last complete mirror snapshot, and Ceph's library assumes that each snapshot in between is one of mirroring.
 ///
 /// # Source
@@ -503,7 +503,7 @@ pub fn crashes_a_promote(snapshots: &[Snapshot]) -> Option<&Snapshot> {
 pub struct Release(pub u32, pub u32, pub u32);
 
 impl Release {
-    /// Whether a promote by a client of this release works in spite of a snapshot that [`crashes_a_promote`] finds.
+    /// Whether a promotion by a client of this release works in spite of a snapshot that [`crashes_a_promote`] finds.
     ///
     /// # Source
     /// Ceph pull requests 62045 and 62044.

@@ -48,7 +48,7 @@ pub fn trust(ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     Ok(config)
 }
 
-/// Whether the server of `name` behind `stream` speaks TLS or plain HTTP; none if its answer shows neither. Only the first message of a
+/// Whether the server of `name` behind `stream` speaks TLS or plain HTTP; `None` if its answer shows neither. Only the first message of a
 /// handshake is sent, and no certificate is judged. The caller limits the time.
 pub async fn is_spoken_by(stream: &mut TcpStream, name: &str) -> Option<bool> {
     let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions().ok()?;

@@ -60,7 +60,7 @@ impl Ceph {
     /// Logs in with the objects in Rook's namespace; `None` if there is no Rook.
     ///
     /// # Errors
-    /// If the API server does not answer, or the files can not be written.
+    /// If the API server does not answer, or the files cannot be written.
     pub async fn of_rook(cluster: &Cluster) -> Result<Option<Self>> {
         let clusters = cluster.list("/apis/ceph.rook.io/v1/cephclusters").await?;
         let Some(namespace) = clusters.first().and_then(|one| one["metadata"]["namespace"].as_str()) else {

@@ -43,7 +43,7 @@ impl Cluster {
     /// Reads the kubeconfig, with its current context or the given one. Nothing is sent.
     ///
     /// # Errors
-    /// If it can not be used.
+    /// If it cannot be used.
     pub async fn open(path: &Path, context: Option<&str>) -> Result<Self> {
         tls::install_provider();
         let named = || format!("kubeconfig {} cannot be used", path.display());

@@ -47,7 +47,7 @@ impl Folder {
     /// Writes a generated file that users do not edit.
     ///
     /// # Errors
-    /// If it can not be written.
+    /// If it cannot be written.
     pub fn renew(&self, name: &str, content: &str) -> Result<()> {
         let path = self.path.join(name);
         path.parent().map_or(Ok(()), make_private)?;
@@ -61,7 +61,7 @@ impl Folder {
     /// Writes a file that users may edit. If it has been edited, it is kept.
     ///
     /// # Errors
-    /// If it can not be read or written.
+    /// If it cannot be read or written.
     pub fn put(&self, name: &str, content: &str) -> Result<Put> {
         let path = self.path.join(name);
         let known = match std::fs::read_to_string(&path) {

@@ -128,7 +128,7 @@ pub struct Output {
 /// by line.
 ///
 /// # Errors
-/// If the active site has no Nexus, or files can not be written.
+/// If the active site has no Nexus, or files cannot be written.
 pub async fn set_up(mut wanted: Wanted, prompter: &Person, say: &dyn Fn(&str)) -> Result<Output> {
     let mut missing = Vec::new();
     let (active, standby) = futures::join!(Site::open(&wanted.active), Site::open(&wanted.standby));

@@ -22,7 +22,7 @@ const SLOWER: u32 = 4;
 #[derive(Debug, Default)]
 pub struct Pod(pub Value);
 
-/// The elements of a list; none if it is missing.
+/// The elements of a list; `None` if it is missing.
 pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }

@@ -55,7 +55,7 @@ fn granted(kind: &str, metadata: &Value, rule: &Value, subjects: &[Value]) -> [V
 /// The account of the daemon at its own site.
 ///
 /// # Errors
-/// If the manifest can not be read.
+/// If the manifest cannot be read.
 pub fn own(workload: &Workload, namespaces: &[String]) -> Result<Account> {
     account(OWN, workload, namespaces)
 }
@@ -63,7 +63,7 @@ pub fn own(workload: &Workload, namespaces: &[String]) -> Result<Account> {
 /// The account of the other site's daemon.
 ///
 /// # Errors
-/// If the manifest can not be read.
+/// If the manifest cannot be read.
 pub fn other(workload: &Workload, namespaces: &[String]) -> Result<Account> {
     account(OTHER, workload, namespaces)
 }

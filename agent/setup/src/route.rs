@@ -274,7 +274,7 @@ fn without_target(records: &Records, all: &[(&str, Records)], active: Option<IpA
     (!is_same_place).then(elsewhere)
 }
 
-/// The records of the active and the standby site; none if they follow from `sites`.
+/// The records of the active and the standby site; `None` if they follow from `sites`.
 fn values(now: &Records, [active, standby]: [Option<IpAddr>; 2], to: Option<&Destination>) -> Option<[Destination; 2]> {
     let active = active?;
     let is_there = now.alias.is_some() || now.addresses.contains(&active);

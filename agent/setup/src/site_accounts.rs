@@ -28,7 +28,7 @@ pub struct Accounts<'s>(Vec<SiteAccounts<'s>>);
 
 impl<'s> Accounts<'s> {
     /// # Errors
-    /// If the shipped manifests can not be read.
+    /// If the shipped manifests cannot be read.
     pub fn of(sites: &[&'s Site], workload: &Workload) -> Result<Self> {
         let of_site = |site: &&'s Site| {
             let (own, other) = (rbac::own(workload, &site.namespaces)?, rbac::other(workload, &site.namespaces)?);
@@ -82,7 +82,7 @@ impl<'s> Accounts<'s> {
     /// Writes the credentials with which the daemon at `here` reaches `site`, and returns what is still missing.
     ///
     /// # Errors
-    /// If the site does not answer, or a file can not be written.
+    /// If the site does not answer, or a file cannot be written.
     pub async fn write(&self, site: &Site, here: &str, folder: &Folder, wait: bool) -> Result<Vec<String>> {
         let Some(found) = self.0.iter().find(|one| one.site.name == site.name) else { return Ok(Vec::new()) };
         let account = if site.name == here { &found.own } else { &found.other };
@@ -112,7 +112,7 @@ impl<'s> Accounts<'s> {
     /// Writes the accounts to files: manifests for `kubectl apply -f`, and the command for Ceph.
     ///
     /// # Errors
-    /// If they can not be written.
+    /// If they cannot be written.
     pub fn leave(&self, directory: &Path) -> Result<()> {
         let folder = Folder::make(directory.join("apply"))?;
         for SiteAccounts { site, own, other } in &self.0 {

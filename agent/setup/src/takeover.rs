@@ -22,7 +22,7 @@ const GRACEFUL: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(30)
 /// The takeover settings. The default is for a Nexus that could not be inspected.
 #[derive(Debug, Clone, Default)]
 pub struct Takeover {
-    /// Why Nexus cannot run on a clone; none = it can.
+    /// Why Nexus cannot run on a clone; `None` means it can.
     pub no_clone: Option<&'static str>,
     pub timing: Option<Timing>,
 }
@@ -35,7 +35,7 @@ pub struct Timing {
     pub ready_within: Span,
     pub fence_within: Span,
     pub graceful: Span,
-    /// None if the default is enough.
+    /// `None` if the default is enough.
     pub step_overdue: Option<Span>,
 }
 

@@ -75,8 +75,7 @@ impl Address {
             Look::Http(http) => Self::of_target(&http.url, http.connect_to),
             Look::Tcp(tcp) => Self::of_text(&tcp.address),
             Look::Dns(dns) => dns.server.map(Self::from),
-            Look::Nexus(_) | Look::Kubernetes(_) | Look::Kind(_) => None,
-            Look::RbdMirror(_) | Look::Rook(_) | Look::Ceph(_) | Look::Exec(_) => None,
+            _ => None,
         }
     }
 

@@ -208,7 +208,7 @@ fn look(files: &mut Files, look: &Look, at: &Key) {
         }
         Look::Exec(exec) => program(files, &exec.command, &at.key("command")),
         Look::Kind(kind) => certificates(files, &kind.ca, &at),
-        Look::Nexus(_) | Look::Kubernetes(_) | Look::RbdMirror(_) | Look::Rook(_) | Look::Tcp(_) | Look::Dns(_) => {}
+        _ => {}
     }
 }
 

@@ -33,7 +33,7 @@ fn check_loss(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
         );
         return;
     }
-    // With a third site the loss is counted until the active site was last Up, else until the promote.
+    // With a third site the loss is counted until the active site was last Up, else until the promotion.
     let bound_ends = pair.witnesses.iter().any(|witness| witness.kind == WitnessKind::ThirdSite);
     if bound_ends {
         return;

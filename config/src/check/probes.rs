@@ -163,14 +163,7 @@ fn check_kind(lint: &mut Lint<'_>, look: &Look, at: &Key) {
         Look::Ceph(ceph) if ceph.rbd.is_empty() => {
             lint.error(&at.key("rbd"), "there is no program", "write [rbd], or remove the key");
         }
-        Look::Nexus(_)
-        | Look::RbdMirror(_)
-        | Look::Rook(_)
-        | Look::Ceph(_)
-        | Look::Tcp(_)
-        | Look::Dns(_)
-        | Look::Exec(_)
-        | Look::Kind(_) => {}
+        _ => {}
     }
 }
 

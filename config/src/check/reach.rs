@@ -190,13 +190,7 @@ fn written_address(lint: &Lint<'_>, probe: &Probe) -> Option<(Address, &'static 
         Look::Tcp(tcp) => Some((Address::of_text(&tcp.address)?, "write the address of")),
         Look::Dns(dns) => Some((Address::of_name(&dns.name), "ask for a name of")),
         Look::Kubernetes(which) => Some((lint.api_server(*which)?, "write a kubeconfig with the address of")),
-        Look::Http(_)
-        | Look::Nexus(_)
-        | Look::RbdMirror(_)
-        | Look::Rook(_)
-        | Look::Ceph(_)
-        | Look::Exec(_)
-        | Look::Kind(_) => None,
+        _ => None,
     }
 }
 

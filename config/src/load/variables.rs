@@ -22,7 +22,7 @@ pub(crate) struct Variable {
     value: Tree,
 }
 
-/// A variable that can not be used, and what to do.
+/// A variable that cannot be used, and what to do.
 #[derive(Debug)]
 pub(crate) struct InvalidVariable {
     pub(crate) name: String,

@@ -25,7 +25,7 @@ pub struct SelfCheck {
     pub group: Option<String>,
     /// The time from one start to the next.
     pub period: Span,
-    /// Total time-out of one probe.
+    /// Total timeout of one probe.
     pub timeout: Span,
 }
 
@@ -43,9 +43,9 @@ pub struct Probe {
     pub look: Look,
     /// The time from one start to the next.
     pub period: Span,
-    /// Total time-out of one probe.
+    /// Total timeout of one probe.
     pub timeout: Span,
-    /// Time-out of the connection alone; two thirds of `timeout` if left out.
+    /// Timeout of the connection alone; two thirds of `timeout` if left out.
     pub connect_timeout: Option<Span>,
     /// How many consecutive Down readings make it down.
     pub fall: u32,
@@ -205,7 +205,7 @@ with_kind! {
         /// The time from one start to the next.
         #[serde(default = "defaults::period")]
         period: Span,
-        /// Total time-out of one probe.
+        /// Total timeout of one probe.
         #[serde(default = "defaults::timeout")]
         timeout: Span,
     }
@@ -233,10 +233,10 @@ with_kind! {
         /// The time from one start to the next.
         #[serde(default = "defaults::period")]
         period: Span,
-        /// Total time-out of one probe.
+        /// Total timeout of one probe.
         #[serde(default = "defaults::timeout")]
         timeout: Span,
-        /// Time-out of the connection alone; two thirds of `timeout` if left out.
+        /// Timeout of the connection alone; two thirds of `timeout` if left out.
         #[serde(default)]
         connect_timeout: Option<Span>,
         /// How many consecutive Down readings make it down.

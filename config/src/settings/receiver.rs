@@ -89,7 +89,7 @@ pub enum NoticeLanguage {
 }
 
 impl ReceiverOptions {
-    /// The zone of `time_zone`, UTC if that is left out; none if this machine does not know it.
+    /// The zone of `time_zone`, UTC if that is left out; `None` if this machine does not know it.
     #[must_use]
     pub fn zone(&self) -> Option<TimeZone> {
         let Some(name) = &self.time_zone else { return Some(TimeZone::UTC) };

@@ -114,7 +114,7 @@ settings! {
         /// The settings of the kind; see docs/routes.md.
         #[schemars(default, with = "serde_json::Map<String, serde_json::Value>")]
         pub with: serde_json::Value,
-        /// Total time-out of each call.
+        /// Total timeout of each call.
         #[serde(default = "defaults::call")]
         pub timeout: Span,
     }
@@ -190,7 +190,7 @@ macro_rules! with_webhook {
             /// A field of the answer that must have a value.
             #[serde(default)]
             pub expect_json: Option<ExpectJson>,
-            /// Total time-out.
+            /// Total timeout.
             #[serde(default = "defaults::call")]
             pub timeout: Span,
             /// PEM file with the roots to trust instead of the system's.

@@ -70,7 +70,7 @@ settings! {
         /// Program and leading arguments of `ceph` for the standby site.
         #[serde(default = "defaults::ceph")]
         pub ceph: Vec<String>,
-        /// Time-out of every call but the promote.
+        /// Timeout of every call but the promotion.
         #[serde(default = "defaults::call")]
         pub timeout: Span,
         /// How rbd-mirror at the standby site is stopped, in addition to the blocklist.
@@ -79,7 +79,7 @@ settings! {
         /// Whether a snapshot of the promoted image is kept as an undo point.
         #[serde(default = "defaults::yes")]
         pub undo_point: bool,
-        /// Schedule of mirror snapshots to add at the standby site after the promote, such as `1m`.
+        /// Schedule of mirror snapshots to add at the standby site after the promotion, such as `1m`.
         #[serde(default)]
         pub schedule: Option<String>,
     }
@@ -196,7 +196,7 @@ settings! {
     pub struct CommandHook {
         /// Program and arguments.
         pub command: Vec<String>,
-        /// Its time-out.
+        /// Its timeout.
         #[serde(default = "defaults::hook")]
         pub timeout: Span,
     }
@@ -268,7 +268,7 @@ impl Default for OnClone {
     }
 }
 
-/// What is stopped at the active site before the promote, in this order; each has a time limit.
+/// What is stopped at the active site before the promotion, in this order; each has a time limit.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Fence {

@@ -7,7 +7,7 @@
 //! | outcome | reading |
 //! |---|---|
 //! | exit 0 and a list | Up |
-//! | exit 110 (timed out) or 111 (refused), or killed after the time-out | Down(StorageSilent) |
+//! | exit 110 (timed out) or 111 (refused), or killed after the timeout | Down(StorageSilent) |
 //! | exit 13 (key, user or rights) or 108 (blocklisted) | Unknown(Forbidden) |
 //! | exit 2 (no such pool) | Unknown(Unmapped) |
 //! | no program, no right to run it, or it does not know our options | Unknown(ToolMissing) |

@@ -1,7 +1,7 @@
 //! Sends a DNS query to a configured server, or to the system's. Domain: `service`, unless another one is configured.
 //!
 //! Every probe sends a new query: nothing is cached, `/etc/hosts` is not read. A configured server is asked for the
-//! exact name, the system's servers with the system's search list. A lost query is repeated once within the time-out.
+//! exact name, the system's servers with the system's search list. A lost query is repeated once within the timeout.
 //!
 //! | outcome | a configured server | the system's servers |
 //! |---|---|---|
@@ -9,7 +9,7 @@
 //! | other addresses, no address, or no such name | Down(WrongAnswer) | Down(WrongAnswer) |
 //! | `SERVFAIL`, which a resolver also returns for another server's fault, and any other code | Unknown(Unmapped) | Unknown(LocalDns) |
 //! | `REFUSED` | Unknown(Forbidden) | Unknown(LocalDns) |
-//! | no answer within the time-out, also from a closed port, which UDP does not report | Down(TimedOut) | Unknown(LocalDns) |
+//! | no answer within the timeout, also from a closed port, which UDP does not report | Down(TimedOut) | Unknown(LocalDns) |
 //! | any other error of the socket | as [`crate::net::fault`] lists | Unknown(LocalDns) |
 //! | not DNS | Down(TimedOut): an invalid answer, or one to another query, is ignored as a forgery | Unknown(LocalDns) |
 //! | anything else | Unknown(Unmapped) | Unknown(LocalDns) |

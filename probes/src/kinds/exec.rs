@@ -5,7 +5,7 @@
 //! | exit 0 | Up |
 //! | exit 1 | Down(ProgramSaysDown) |
 //! | any other code, or ended by a signal | Unknown(Unmapped) |
-//! | still running after the time-out: killed with its process group | Unknown(TimedOut) |
+//! | still running after the timeout: killed with its process group | Unknown(TimedOut) |
 //! | more than 64 KiB on either pipe: killed with its process group | Unknown(TooLarge) |
 //! | no such program, or no right to run it | Unknown(ToolMissing) |
 //! | could not be started | Unknown(LocalFault) |

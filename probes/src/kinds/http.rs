@@ -11,7 +11,7 @@
 //! | 5xx | Down(ServerError) |
 //! | a redirect whose code is not in `expect` | the reading of its target; see [`Http::follow`] |
 //! | any other code | Unknown(Unmapped) |
-//! | no answer within the time-out | Down(TimedOut) |
+//! | no answer within the timeout | Down(TimedOut) |
 //! | no complete answer | as [`crate::net::fault`] lists |
 
 use std::time::Duration;

@@ -17,9 +17,9 @@
 //! | 200 and something else | Unknown(Unparsable) | same |
 //! | any other answer, among them a load balancer's 5xx | Unknown(Unmapped) | same |
 //! | refused; reset, also within the handshake | Down(Refused), Down(Reset) | same |
-//! | no answer within the time-out: a frozen server accepts the connection and hangs in TLS; a frozen etcd | Down(TimedOut) | same |
+//! | no answer within the timeout: a frozen server accepts the connection and hangs in TLS; a frozen etcd | Down(TimedOut) | same |
 //! | certificate not trusted | Unknown(Tls) | same |
-//! | the token file can not be read | Unknown(LocalFault) | same |
+//! | the token file cannot be read | Unknown(LocalFault) | same |
 //! | anything else | as [`crate::net::fault`] lists | same |
 //!
 //! Behind a proxy, no answer is Unknown(Unreachable): the proxy may be down, and not the server (S4).

@@ -30,7 +30,7 @@
 //! | the body is interrupted | Down(Reset) | same | same | GET Down(CanaryDamaged) |
 //! | the body is longer than 64 KiB | Unknown(TooLarge) | same | same | GET Down(CanaryDamaged) |
 //! | any other code, redirects among them | Unknown(Unmapped) | same | same | same |
-//! | no answer within the time-out | Down(TimedOut) | same | same | same |
+//! | no answer within the timeout | Down(TimedOut) | same | same | same |
 //! | anything else | as [`crate::net::fault`] lists | same | same | same |
 //!
 //! `status` and `writable` do not check the disk: they stay 200 while it is full, hung or read-only. Only `checks`, if

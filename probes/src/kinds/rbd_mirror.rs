@@ -13,7 +13,7 @@
 //! | every image could be read | facts; Unknown(NoAdvance) until the core has compared them |
 //! | `(13) Permission denied` with exit 0: the user may not see the daemons | Unknown(Forbidden) |
 //! | exit 13 or 108 | Unknown(Forbidden) |
-//! | exit 110 or 111, or killed after the time-out: *our* cluster is silent | Unknown(TimedOut) |
+//! | exit 110 or 111, or killed after the timeout: *our* cluster is silent | Unknown(TimedOut) |
 //! | exit 2 (no such image), 22 (not mirrored), anything else | Unknown(Unmapped) |
 //! | not mirrored, mirrored by a journal, or unknown output | Unknown(Unparsable) |
 //! | more than 16 MiB | Unknown(TooLarge) |
@@ -33,7 +33,7 @@ use crate::ProbeError;
 use crate::measurement::Measurement;
 use crate::measurement::program::reason;
 
-/// So many images are read at the same time: each call is a process of about 30 MiB.
+/// This many images are read at the same time: each call is a process of about 30 MiB.
 const AT_ONCE: usize = 4;
 
 /// The mirrored images of a pair.

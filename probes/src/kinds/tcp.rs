@@ -3,7 +3,7 @@
 //! | outcome | reading |
 //! |---|---|
 //! | connected | Up |
-//! | no connection within the time-out | Down(TimedOut) |
+//! | no connection within the timeout | Down(TimedOut) |
 //! | any error | as [`crate::net::fault`] lists |
 //!
 //! A frozen process still accepts connections: this is the weakest of all probes.

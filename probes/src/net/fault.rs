@@ -7,11 +7,11 @@
 //! |---|---|
 //! | `ECONNREFUSED` | Down(Refused) |
 //! | `ECONNRESET`, `ECONNABORTED`, `EPIPE`, end of stream before the answer is complete, also within the TLS handshake | Down(Reset) |
-//! | `ETIMEDOUT` of the kernel, no connection within its time-out | Down(TimedOut) |
+//! | `ETIMEDOUT` of the kernel, no connection within its timeout | Down(TimedOut) |
 //! | `ENETUNREACH`, `EHOSTUNREACH`, `ENETDOWN`, `EHOSTDOWN`; `EACCES` and `EPERM`, which come from our own packet filter | Unknown(Unreachable) |
 //! | `EMFILE`, `ENFILE`, `ENOBUFS`, `ENOMEM`, `EAGAIN`, `EADDRNOTAVAIL` (no port left) | Unknown(LocalFault) |
 //! | TLS: certificate, protocol, alert | Unknown(Tls) |
-//! | the name can not be resolved, or not in time | Unknown(LocalDns) |
+//! | the name cannot be resolved, or not in time | Unknown(LocalDns) |
 //! | head of the answer too large or with too many headers, body too large | Unknown(TooLarge) |
 //! | not HTTP | Unknown(Unparsable) |
 //! | anything else | Unknown(Unmapped) |

@@ -2,7 +2,7 @@
 //!
 //! In: a [`Target`] (an address, parsed once) and a [`Call`] to it (created once, sent as often as needed). Out: an
 //! [`Answer`], or the [`Fault`]. It follows no redirect, uses no proxy, keeps no connection and resumes no TLS session,
-//! so that every probe works like a new user. The caller sets the total time-out; connecting has its own.
+//! so that every probe works like a new user. The caller sets the total timeout; connecting has its own.
 //! [`crate::net::fault`] lists the readings of errors. Start reading at [`Target::send`].
 
 use std::future::{Future, poll_fn};

@@ -39,7 +39,7 @@ impl Name {
         Self { host: host.into(), lookup, state: watch::Sender::default() }
     }
 
-    /// Its addresses. A failure or a time-out says nothing about the target.
+    /// Its addresses. A failure or a timeout says nothing about the target.
     pub(crate) async fn resolve(self: &Arc<Self>, within: Duration) -> Result<Vec<IpAddr>, Fault> {
         self.begin()
             .map_err(|error| Fault::new(Stage::Resolve, Reading::Unknown(Reason::LocalFault), error.to_string()))?;

@@ -28,7 +28,7 @@ pub(crate) struct ProxyRoute {
 }
 
 impl ProxyRoute {
-    /// Through `proxy`, which is at `destination`, to `server`; none if one of them has no usable address.
+    /// Through `proxy`, which is at `destination`, to `server`; `None` if one of them has no usable address.
     pub(crate) fn through(proxy: &Url, destination: Destination, server: &Url) -> Option<Self> {
         let server: Uri = server.as_str().parse().ok()?;
         let access = Matcher::builder().all(proxy.as_str()).build().intercept(&server)?;

@@ -100,7 +100,7 @@ async fn a_suspended_machine_makes_the_round_that_slept_through_it_late() {
 
 #[tokio::test(start_paused = true)]
 async fn a_probe_that_overruns_into_the_next_round_does_not_shift_the_grid() {
-    // 1.1 s is within time-out (0.8 s) and allowed lateness (0.3 s), but after the next planned time.
+    // 1.1 s is within timeout (0.8 s) and allowed lateness (0.3 s), but after the next planned time.
     let world = World::new(|n| Plan { takes: ms(if n == 0 { 1100 } else { 10 }), stall: Duration::ZERO });
 
     let rounds = world.watch(3).await;

@@ -44,7 +44,7 @@ async fn a_silent_holders_lease_is_taken_after_it_was_seen_unchanged_for_its_who
     let site = Site::new();
     let (one, two) = (site.supervisor("one"), site.supervisor("two"));
     one.turn().await;
-    // However old it is when first seen: the clocks can not be compared.
+    // However old it is when first seen: the clocks cannot be compared.
     tokio::time::advance(Duration::from_secs(3600)).await;
 
     assert!(matches!(two.turn().await, Turn::Theirs { .. }));

@@ -19,7 +19,7 @@ pub(crate) struct Layout {
 }
 
 impl Layout {
-    /// None if no running pod can be found.
+    /// `None` if no running pod can be found.
     pub(crate) async fn read(client: &kube::Client, bundle: &Bundle) -> Option<Self> {
         let all = pods::list(client, &bundle.namespace).await.ok()?;
         let claims: Vec<&str> = bundle.claims.iter().map(|one| one.claim.name.as_str()).collect();

@@ -24,7 +24,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         .noted_by(Step::HandOver, POINT)
         .ok_or_else(|| StepError::permanent("hand-over has noted no recovery point"))?;
     sites.until_mirrored(point, PATIENCE).await?;
-    // A forced promote in the middle of a copy falls back by one mirror snapshot, which must not be one of an unfinished pass (S8).
+    // A forced promotion in the middle of a copy falls back by one mirror snapshot, which must not be one of an unfinished pass (S8).
     let (remote, marker) = (sites.there.cli(), snapshots::new_pass(0));
     snapshots::ensure(&remote, &sites.image, &marker, &*ctx.gate).await?;
     change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;

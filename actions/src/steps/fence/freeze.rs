@@ -1,7 +1,7 @@
 //! Makes the Nexus of the active site read-only.
 //!
-//! This is the whole fence of a takeover on a clone, where Nexus answers and has that mode: it stays so over a restart, nothing is deleted,
-//! and it is taken back with one call. Start reading at [`freeze`].
+//! This is the whole fence of a takeover on a clone, if Nexus responds and has that mode. The mode persists across
+//! restarts, nothing is deleted, and one call undoes it. Start reading at [`freeze`].
 
 use understudy_clients::nexus::{NexusApi, ReadOnly};
 use understudy_config::Nexus;
@@ -10,7 +10,7 @@ use crate::nexus::read_only::{self, FROZEN};
 use crate::rbd::verdict::Verdict;
 use crate::{Context, StepError};
 
-/// Has it take no more writes, and reads that back. None if it has no read-only mode: nothing was done then.
+/// Makes Nexus read-only, and reads the state back. `None` if it has no such mode; nothing was done then.
 ///
 /// # Errors
 /// Only if the lease is lost or the journal is not writable.

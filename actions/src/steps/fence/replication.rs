@@ -3,11 +3,11 @@
 //!
 //! This runs only after the workload is proven to be gone, and is no proof of its own: csi-addons reports what it did,
 //! not the current state. `state: Secondary` means that the active site has released the volume. About 15 s later,
-//! `volume is marked secondary` means that the standby site has all data. An earlier promote would need force: data in
+//! `volume is marked secondary` means that the standby site has all data. An earlier promotion would need force: data in
 //! transit is lost, and the old image must be copied again from the beginning.
 //!
 //! In: the API server of the active site. Out: [`Verdict::Confirmed`] once the standby site has all data, otherwise
-//! [`Verdict::Incomplete`] for any reason: an order without an answer may still be carried out. Start reading at
+//! [`Verdict::Incomplete`] for any reason: a request without a response may still be carried out. Start reading at
 //! [`demote`].
 
 use std::time::Duration;
@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 use understudy_config::VolumeReplication;
 
-use super::workload::{GIVE_UP, Silence};
+use super::workload::{GIVE_UP, Unreachability};
 use crate::k8s::call::{merge_patch, try_write};
 use crate::k8s::object::{collection, marks};
 use crate::k8s::watch::Watched;
@@ -26,7 +26,7 @@ use crate::rbd::verdict::Verdict;
 use crate::steps::storage::volume_replication::object::{Demotion, Replication, resource};
 use crate::{Context, StepError};
 
-/// If something else keeps changing an object back, this stops after so many attempts.
+/// The limit of attempts, in case something else keeps reverting an object.
 const MOST_TURNS: u32 = 5;
 
 /// At most this long between two reads, even if the watch reports nothing.
@@ -47,7 +47,7 @@ pub(super) async fn demote(
     let objects = collection(client, &resource(), Some(namespace));
     let watched = Watched::all(objects.clone(), format!("the VolumeReplications of {}", ctx.active_site()));
     let mut demoter = Demoter { ctx, settings, objects, turns: 0, faults: Vec::new() };
-    let mut silence = Silence::from_now(ctx);
+    let mut silence = Unreachability::from_now(ctx);
     let (mut left, mut version) = ("nobody has answered".to_owned(), String::new());
     loop {
         let look = async {

@@ -23,11 +23,11 @@ use crate::nexus::second_instance;
 use crate::rbd::verdict::Verdict;
 use crate::{Context, ReadContext, StepError};
 
-/// The note that this run stops Nexus instead of making it read-only, with the grace period of its pod in seconds. The core adds these to
-/// the time limit of the step.
+/// The note that this run stops Nexus instead of making it read-only. Its value is the pod's grace period in seconds,
+/// which the core adds to the time limit of the step.
 const STOPS: &str = "waits-grace";
 
-/// Beyond the grace period of the pod: for its operator to uninstall it, and for its volume to be detached.
+/// Time in addition to the pod's grace period, for the operator to uninstall Nexus and for the volume to be detached.
 const BEYOND_GRACE: Duration = Duration::from_secs(120);
 
 /// Whether the fence of this run has begun to stop Nexus gracefully.
@@ -60,7 +60,7 @@ pub(super) async fn gracefully(ctx: &Context) -> Result<Verdict, StepError> {
 }
 
 async fn prepare(ctx: &Context) -> Result<u64, StepError> {
-    // Once it is stopped, nobody can ask it.
+    // This must come first: a stopped Nexus cannot be queried.
     match second_instance::refusal(&ctx.pair, ctx.active_site(), ctx.primary()?, &ctx.state).await {
         Some(why) => Err(StepError::permanent(why)),
         None => dry_run_check(ctx).await,
@@ -71,7 +71,7 @@ async fn prepare(ctx: &Context) -> Result<u64, StepError> {
 /// pod, in seconds.
 ///
 /// # Errors
-/// What stands against it, and the fix.
+/// Why it cannot, and the fix.
 pub(crate) async fn dry_run_check(ctx: &ReadContext) -> Result<u64, StepError> {
     let at = ctx.active_site();
     if !ctx.pair.fence.workload {
@@ -101,7 +101,8 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext) -> Result<u64, StepError> {
     Ok(periods.max().map_or(30, i64::unsigned_abs))
 }
 
-/// The claim of a template outlives its StatefulSet. One that has an owner, or is a part of a Helm release, does not.
+/// Refuses claims that would be deleted with Nexus. A claim from a template outlives its StatefulSet; one that has an
+/// owner or belongs to a Helm release does not.
 pub(crate) async fn refuse_owned_claims(ctx: &ReadContext) -> Result<(), StepError> {
     let bundle = ctx.bundle()?;
     let api: Api<PersistentVolumeClaim> = Api::namespaced(ctx.primary()?.clone(), &bundle.namespace);

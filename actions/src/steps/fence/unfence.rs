@@ -1,4 +1,4 @@
-//! Step `unfence`: takes back what the fence of a cancelled run has done. Nexus is started again, and takes writes. Start reading at
+//! Step `unfence`: undoes the fence of a cancelled run. Nexus is started again and accepts writes. Start reading at
 //! [`run`].
 
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::nexus::api_of;
 use crate::nexus::read_only::{self, FROZEN};
 use crate::{Context, StepDone, StepError};
 
-/// So long the step waits for a Nexus that it has started. After that the probes report it.
+/// How long the step waits for a Nexus that it has started. After that, the probes report it.
 const START_WITHIN: Duration = Duration::from_secs(120);
 
 /// Runs the step.

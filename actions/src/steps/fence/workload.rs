@@ -201,7 +201,7 @@ impl Stop<'_> {
         }
     }
 
-    /// One read, and one attempt to stop what is left; none if the workload is proven to be gone.
+    /// One read, and one attempt to stop what is left; `None` if the workload is proven to be gone.
     async fn turn(&mut self) -> Result<Option<Remaining>, StepError> {
         let look = self.site.look().await?;
         let left = self.left(&look).await;
@@ -211,7 +211,7 @@ impl Stop<'_> {
         Ok(left)
     }
 
-    /// What is left of the workload; none if it is proven to be gone.
+    /// What is left of the workload; `None` if it is proven to be gone.
     async fn left(&self, look: &WorkloadState) -> Option<Remaining> {
         if let Some(what) = look.left(&self.site) {
             return Some(Remaining { what, shown: true });

@@ -21,7 +21,7 @@ const WITHIN: Duration = Duration::from_secs(300);
 /// Marks the end of a complete list.
 const END: &str = "#end\n";
 
-/// `$2`: a number of minutes. Only root may read `lost+found`, and `tmp$…` belongs to uploads that are under way.
+/// `$2`: a number of minutes. Only root may read `lost+found`, and `tmp$…` belongs to uploads that are in progress.
 const LIST: &str = r#"find "$1" -path "$1/lost+found" -prune -o \
     -path '*/content/*' -name '*.properties' ! -name 'tmp$*' -mmin "-$2" -exec cat {} + && echo '#end'"#;
 
@@ -36,7 +36,7 @@ pub(super) fn is_canary(file: &Asset) -> bool {
 /// The files that were written here since the two sites diverged.
 ///
 /// # Errors
-/// Why the blob store can not be read.
+/// Why the blob store cannot be read.
 pub(super) async fn since(ctx: &Context, parted: Timestamp) -> Result<Files, String> {
     let bundle = ctx.bundle().map_err(|error| error.to_string())?;
     let client = ctx.standby().map_err(|error| error.to_string())?;

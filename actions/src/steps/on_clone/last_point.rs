@@ -20,7 +20,7 @@ const WITHIN: Duration = Duration::from_secs(900);
 /// Runs the step.
 ///
 /// # Errors
-/// [`StepError`] if it can not be taken, or does not arrive in time.
+/// [`StepError`] if it cannot be taken, or does not arrive in time.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let [image] = &ctx.order.images[..] else {
         return Err(StepError::permanent("only a pair with one image can be cloned"));

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod};
 /// The init container of Alauda's chart for 3.76, which a chart value can disable.
 const OPTIONAL: &str = "volume-permissions";
 
-/// None if the pod changes no owner at its start.
+/// `None` if the pod changes no owner at its start.
 pub(super) fn cost(pod: &Pod) -> Option<String> {
     let parts: Vec<String> = by_containers(pod).chain(by_kubelet(pod)).collect();
     (!parts.is_empty()).then(|| {

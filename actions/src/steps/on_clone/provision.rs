@@ -1,7 +1,7 @@
 //! Gets a volume from the standby's provisioner, and replaces its empty image by the clone.
 //!
 //! Such a volume has a regular handle, so that it can be expanded, snapshotted and replicated. A static volume can only be mounted; it is
-//! used where [`obstacle`] finds a reason. ceph-csi keeps the id of each image in the pool, and stores a missing one anew. Start reading
+//! used where [`obstacle`] finds a reason. ceph-csi keeps the id of each image in the pool, and stores a missing one again. Start reading
 //! at [`claim`].
 //!
 //! # Source
@@ -48,7 +48,7 @@ impl Provisioned {
     }
 }
 
-/// Why the provisioner of the standby site cannot make the volume for a clone of `source`; none if it can.
+/// Why the provisioner of the standby site cannot make the volume for a clone of `source`; `None` if it can.
 ///
 /// # Errors
 /// [`StepError::Transient`] if the API server does not answer.
@@ -92,7 +92,7 @@ fn mismatch(class: &StorageClass, csi: &Value, source: &ImageName) -> Option<Str
     Some(format!("has {key} {found:?}, not {wanted:?}"))
 }
 
-/// Creates the claim without a volume, and waits for the provisioner. None if that has made no volume `within` this time.
+/// Creates the claim without a volume, and waits for the provisioner. `None` if that has made no volume `within` this time.
 ///
 /// The caller has made sure that the claim did not exist before this run.
 pub(super) async fn claim(

@@ -41,7 +41,7 @@ pub async fn now(ctx: &ReadContext) -> RouteState {
     RouteState { leads, ttl: all.iter().filter_map(|one| one.ttl).max() }
 }
 
-/// Where the route leads by the targets that answer in time. One of them may be at the site that is down.
+/// Where the route points, according to the targets that respond in time. One may be at the site that is down.
 pub(crate) async fn by_those_that_answer(ctx: &ReadContext) -> Routed {
     if !is_readable(&ctx.pair) {
         return Routed::Unreadable;
@@ -55,7 +55,7 @@ pub(crate) async fn by_those_that_answer(ctx: &ReadContext) -> Routed {
     }
 }
 
-/// Where each of these targets leads.
+/// The site that each readable target points to.
 pub(crate) async fn each(ctx: &Context) -> Vec<Option<Site>> {
     readings(ctx, Some(&ctx.order)).await.into_iter().map(|one| one.site).collect()
 }

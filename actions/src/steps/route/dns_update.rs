@@ -91,7 +91,7 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, update: &DnsUpdate) -> Resu
     Ok(DryRunResult { detail, warning, reading: plan.reading(Site::Remote, &before) })
 }
 
-/// The site to which the name leads.
+/// The site that the name points to.
 pub(crate) async fn read(ctx: &ReadContext, update: &DnsUpdate) -> Result<Reading, StepError> {
     let plan = plan(update)?;
     let (site, found) = plan.check(ctx).await?;
@@ -159,7 +159,7 @@ impl Plan<'_> {
     fn site_of(&self, found: &Resolution) -> Option<Site> {
         let own = Records::of(found);
         let has = |site: &Records| matches!(site, Records::Addresses(addresses) if *addresses == found.addresses);
-        // An alias that the settings do not name counts by the addresses that it leads to.
+        // An alias that the settings do not name counts by the addresses that it points to.
         if own == self.to || has(&self.to) {
             return Some(Site::Local);
         }

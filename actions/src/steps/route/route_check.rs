@@ -1,4 +1,4 @@
-//! Proves from outside that the public name leads to the standby site.
+//! Step `route-check`: checks from outside that the public name resolves to the standby site.
 //!
 //! In: authoritative servers, resolvers, the public address, and the nonce artifact that `verify` has uploaded at the
 //! standby site. Out: the step is done when every authoritative server answers with exactly the addresses of the
@@ -68,7 +68,7 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
 }
 
-/// Whether each server that the step asks knows the name.
+/// Checks that each server that the step queries knows the name.
 pub(crate) async fn dry_run_check(ctx: &ReadContext) -> Vec<(String, Result<String, StepError>)> {
     let Some(check) = &ctx.pair.route_check else { return Vec::new() };
     let servers: BTreeSet<SocketAddr> = check.authoritative.iter().chain(&check.resolvers).copied().collect();
@@ -92,7 +92,7 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext) -> Vec<(String, Result<Stri
     join_all(asked).await
 }
 
-/// Asks as a user would. The server of a DNS update is asked with its key, which may select the view of the users.
+/// Queries as a client would. The server of a DNS update is queried with its key, which may select the clients' view.
 pub(crate) async fn look_up(ctx: &ReadContext, server: SocketAddr, name: &Name) -> Result<Resolution, DnsError> {
     let has_name = |update: &&DnsUpdate| dns_update::absolute(&update.zone).is_ok_and(|zone| zone.zone_of(name));
     let update = dns_update::all(ctx).filter(has_name).find(|update| update.server == server);
@@ -166,7 +166,7 @@ impl<'a> View<'a> {
         Ok(Self { ctx, name, expected, authoritative, resolvers, nonce, began: Instant::now(), old_ttl: old_ttl(ctx) })
     }
 
-    /// Checks everything that has not led to the standby site yet.
+    /// Checks everything that does not point to the standby site yet.
     async fn look(&mut self) {
         let expected = &self.expected;
         let asking = async {
@@ -293,7 +293,7 @@ impl<'a> NonceSearch<'a> {
         Ok(Self { nexus, ways, nonce, seen: None })
     }
 
-    /// One way after another, until the artifact came back; each on a new connection.
+    /// Tries each address on a new connection, until the artifact is found.
     async fn fetch(&mut self) {
         for way in &self.ways {
             if !matches!(self.seen, Some(Ok(true))) {
@@ -365,7 +365,7 @@ fn expected(ctx: &Context, check: &RouteCheck, name: &Name) -> Destination {
 }
 
 /// The time to live that the name had before the switch, as noted by `dns_update`: a cache that was filled right before
-/// the switch keeps the old answer for so long.
+/// the switch keeps the old answer for this long.
 fn old_ttl(ctx: &Context) -> Duration {
     let notes = ctx.pair.route.iter().enumerate().filter_map(|(number, target)| match target {
         RouteTarget::DnsUpdate(_) => ctx.order.notes.get(&format!("route-{number}/before")),

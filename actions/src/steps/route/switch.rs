@@ -54,12 +54,12 @@ pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, Step
     Ok(StepDone::with_detail(format!("{name} pointed to {from} and points to {to} now")))
 }
 
-/// The site to which it leads.
+/// The site to which it points.
 pub(crate) async fn read(ctx: &ReadContext, order: Option<&StepOrder>, switch: &Switch) -> Result<Reading, StepError> {
     Ok(made(switch)?.read(ctx, order).await?.reading)
 }
 
-/// Where it leads now, and whether it can be switched.
+/// Where it points now, and whether it can be switched.
 pub(crate) async fn dry_run_check(ctx: &ReadContext, switch: &Switch) -> Result<DryRunResult, StepError> {
     let (route, Switch { from, to, .. }) = (made(switch)?, switch);
     let (name, seen) = (route.name(), route.read(ctx, None).await?);

@@ -24,7 +24,7 @@ enum RoutedTo {
     Active(String),
 }
 
-/// Switches `route` and reads it back. Safe to repeat: a route that already leads to the standby site is not changed,
+/// Switches `route` and reads it back. Safe to repeat: a route that already points to the standby site is not changed,
 /// and every attempt has the same idempotency key.
 ///
 /// # Errors
@@ -48,7 +48,7 @@ pub async fn run(ctx: &Context, route: &RouteWebhook) -> Result<StepDone, StepEr
     )))
 }
 
-/// The site to which it leads; none = the settings do not say which value means the active one.
+/// The site to which it points; `None` means the settings do not say which value means the active one.
 pub(crate) async fn points_to(ctx: &ReadContext, call: &Webhook, read: &ReadBack) -> Result<Option<Site>, StepError> {
     Ok(match check(ctx, call, read).await? {
         RoutedTo::Standby => Some(Site::Local),
@@ -56,7 +56,7 @@ pub(crate) async fn points_to(ctx: &ReadContext, call: &Webhook, read: &ReadBack
     })
 }
 
-/// Where it leads now; none if nothing reads it.
+/// Where it points now; `None` if nothing reads it.
 pub(crate) async fn dry_run_check(ctx: &ReadContext, route: &RouteWebhook) -> Result<Option<String>, StepError> {
     let Some(read) = &route.read else { return Ok(None) };
     match check(ctx, &route.call, read).await? {
@@ -170,7 +170,7 @@ async fn await_done(ctx: &Context, call: &Webhook, read: &ReadBack) -> Result<()
     }
 }
 
-/// The value that shows where the route leads.
+/// The current value of the route.
 async fn value_of(call: &Webhook, read: &ReadBack) -> Result<String, StepError> {
     let what = || format!("failed to read the route at {}", shown(&read.url));
     let reach = Reach { url: &read.url, connect_to: None, ca: call.ca.as_deref(), proxy: call.proxy.as_ref() };

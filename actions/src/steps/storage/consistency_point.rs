@@ -15,10 +15,10 @@ use crate::{Context, StepDone, StepError};
 /// Reads every image of the pair.
 ///
 /// # Errors
-/// [`StepError::Permanent`] if a forced promote of an image did not finish, or an answer can not be parsed.
+/// [`StepError::Permanent`] if a forced promotion of an image did not finish, or an answer cannot be parsed.
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
     let cli = Cli::of(settings);
-    copying::wait(ctx, &cli, copying::Patience::of(ctx)).await?;
+    copying::wait(ctx, &cli, copying::Timeouts::of(ctx)).await?;
     let images = read_facts(&cli, &ctx.order.images).await?;
     if images.is_empty() {
         return Err(StepError::permanent("the pair has no images: name them in storage.rbd.images"));

@@ -1,7 +1,7 @@
 //! Storage that is promoted by user-supplied hooks.
 //!
-//! The status hook prints `primary`, `secondary` or `unknown`; its output after the promote decides. A promote hook
-//! that is a command runs like a forced promote: as a separate process that is never killed, so its timeout does not
+//! The status hook prints `primary`, `secondary` or `unknown`; its output after the promotion decides. A promote hook
+//! that is a command runs like a forced promotion: as a separate process that is never killed, so its timeout does not
 //! apply. A webhook has its timeout. The promote hook must make sure that the copy can be promoted and that nothing
 //! replicates into it meanwhile.
 //!
@@ -32,7 +32,7 @@ const AGE_WITHIN: Duration = Duration::from_secs(10);
 /// Older than any copy.
 const OLDEST: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
-/// How long the status may lag behind the promote.
+/// How long the status may lag behind the promotion.
 const LAG: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 30 });
 
 /// Makes the standby site primary, unless the status hook reports that it already is.
@@ -85,7 +85,7 @@ async fn by_webhook(
         Ok(()) => StepError::unknown("the promote hook succeeded, yet the status hook does not say primary"),
         Err(NotDone::Unclear(error)) => error,
         Err(NotDone::NotCalled(error)) => {
-            // If this can not be noted, the webhook counts as called, and the status hook is asked first.
+            // If this cannot be noted, the webhook counts as called, and the status hook is asked first.
             if let Err(unnoted) = ctx.gate.note(ASKED, asked.unwrap_or(NO_EFFECT).to_owned()).await {
                 tracing::warn!(%unnoted, "the promote webhook was not called, which could not be noted");
             }
@@ -102,7 +102,7 @@ async fn by_webhook(
 enum NotDone {
     /// Nothing was sent.
     NotCalled(StepError),
-    /// It was sent. Whatever the answer is, such as an unexpected 202, a promote may have started.
+    /// It was sent. Whatever the answer is, such as an unexpected 202, a promotion may have started.
     Unclear(StepError),
 }
 

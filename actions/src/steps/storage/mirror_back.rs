@@ -1,7 +1,7 @@
 //! Step `mirror-back`: restores the local rbd-mirror to its state before the quiesce, and adds the snapshot schedule
 //! for the reverse direction.
 //!
-//! It runs after the promote, and when a run is cancelled before it. In: the notes of the step `quiesce`. Out: our
+//! It runs after the promotion, and when a run is cancelled before it. In: the notes of the step `quiesce`. Out: our
 //! addresses removed from the blocklist, rbd-mirror started again, Rook's operator enabled again, and a schedule of
 //! mirror snapshots on a promoted image. Each part reads first, so it is safe to repeat. Start reading at [`run`].
 
@@ -20,7 +20,7 @@ use crate::{Context, StepDone, StepError};
 /// Reverts the step `quiesce`.
 ///
 /// # Errors
-/// [`StepError`] if something can not be reverted now.
+/// [`StepError`] if something cannot be reverted now.
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
     refuse_if_any_runs(ctx)?;
     let cli = Cli::of(settings);
@@ -42,7 +42,7 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
     Ok(StepDone::with_detail(detail))
 }
 
-/// Adds the schedule to an image that is primary at this site. If the run was cancelled before the promote, no image
+/// Adds the schedule to an image that is primary at this site. If the run was cancelled before the promotion, no image
 /// is, and nothing is added.
 pub(crate) async fn schedule(
     ctx: &Context,

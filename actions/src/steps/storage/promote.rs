@@ -1,8 +1,8 @@
 //! Step `promote`: promotes all images of the pair at the standby site, by force.
 //!
-//! This is the point of no return. First the promotes of earlier attempts are waited for and checked
+//! This is the point of no return. First the promotions of earlier attempts are waited for and checked
 //! ([`promote_attempt`](crate::steps::storage::promote_attempt)). Then *all* remaining images are checked: no client
-//! has them open, no unfinished promote has touched them, their snapshots are those of the consistency point, and the
+//! has them open, no unfinished promotion has touched them, their snapshots are those of the consistency point, and the
 //! preconditions of the step are recent. Only then all of them are promoted at the same time: each needs four commits
 //! of Ceph's monitor, which they share.
 //!
@@ -15,7 +15,7 @@ use understudy_clients::rbd_output::is_left_by_a_demotion;
 use understudy_config::Rbd;
 use understudy_core::{ImageFacts, ImageName, ImagePoint};
 
-use crate::rbd::blocklist::{self, Open};
+use crate::rbd::blocklist::{self, ImageClient};
 use crate::rbd::images::{self, all, with_retries};
 use crate::rbd::promotable;
 use crate::steps::storage::promote_attempt::{
@@ -26,7 +26,7 @@ use crate::{Context, StepDone, StepError};
 /// Promotes every image that is not primary.
 ///
 /// # Errors
-/// [`StepError::NotBegun`] and [`StepError::Refused`] as long as no attempt of the run has started a promote.
+/// [`StepError::NotBegun`] and [`StepError::Refused`] as long as no attempt of the run has started a promotion.
 /// [`StepError::Permanent`] if an operator must act: the images that could be promoted are promoted.
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
     let cli = Cli::of(settings);
@@ -72,9 +72,9 @@ pub(crate) struct Image<'a> {
 
 /// The state of an image.
 pub(crate) enum ImageState {
-    /// It is primary, and its promote is complete.
+    /// It is primary, and its promotion is complete.
     Primary,
-    /// It is a copy, and no promote has touched it.
+    /// It is a copy, and no promotion has touched it.
     Copy(ImageFacts),
     /// Neither of the two, with the reason.
     Unclean(String),
@@ -89,7 +89,7 @@ impl Subject for Image<'_> {
         self.cli.promote_words(self.image)
     }
 
-    /// The other conditions of an image that is not primary are checked by [`Image::check`] before its promote.
+    /// The other conditions of an image that is not primary are checked by [`Image::check`] before its promotion.
     async fn is_primary(&self) -> Result<bool, StepError> {
         let info = with_retries(|| self.cli.info(self.image)).await?;
         if info.mirroring.is_some_and(|mirroring| mirroring.primary) { self.becomes_primary().await } else { Ok(false) }
@@ -105,7 +105,7 @@ impl Subject for Image<'_> {
 }
 
 impl Image<'_> {
-    /// Checks whether the image may be promoted, right before the promote.
+    /// Checks whether the image may be promoted, right before the promotion.
     pub(crate) async fn check(&self, ctx: &Context) -> Result<(), StepError> {
         let images = std::slice::from_ref(self.image);
         let (open, seen) =
@@ -165,7 +165,7 @@ impl Image<'_> {
             () if facts.syncing.is_some() && !facts.half_demoted => Ok(ImageState::Unclean(format!(
                 "{image} is reported as primary, but a sync is still running: check `rbd snap ls --all {image}`"
             ))),
-            // Seen on Ceph 16: a promote that was killed in its last second leaves an image that is reported as primary
+            // Seen on Ceph 16: a promotion that was killed in its last second leaves an image that is reported as primary
             // but refuses every write; a second `promote --force` reports that it is primary already.
             () if info.non_primary => Ok(ImageState::Unclean(format!(
                 "{image} is reported as primary, but is read-only because its promote did not finish: an operator may run \
@@ -176,8 +176,8 @@ impl Image<'_> {
     }
 }
 
-/// A forced promote hangs while another client has the image open.
-pub(crate) fn still_open(open: &[Open]) -> StepError {
+/// A forced promotion hangs while another client has the image open.
+pub(crate) fn still_open(open: &[ImageClient]) -> StepError {
     StepError::permanent(format!(
         "nothing was promoted: still open: {}; a forced promote would hang: stop it, then retry \
          (Ceph forgets a killed client after about 30 s)",

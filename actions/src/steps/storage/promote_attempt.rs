@@ -1,16 +1,16 @@
-//! Runs a promote at most once, and finds its result after any crash.
+//! Runs a promotion at most once, and finds its result after any crash.
 //!
 //! For each thing to promote, its [`Subject`], in this order:
 //!
 //! 1. It is completely primary: done, by an earlier attempt or by an operator.
 //! 2. An earlier attempt still runs: wait for it without limit.
-//! 3. An earlier attempt has run and the subject is not primary: notify an operator. Only a retry that is ordered after
+//! 3. An earlier attempt has run and the subject is not primary: notify an operator. Only a retry that is requested after
 //!    that continues.
-//! 4. Start its promote as a separate process ([`promote_supervisor`](crate::steps::storage::promote_supervisor)) and
+//! 4. Start its promotion as a separate process ([`promote_supervisor`](crate::steps::storage::promote_supervisor)) and
 //!    wait for it. The state of the storage afterwards counts, not the exit code.
 //!
-//! Each attempt has its own [`Folder`], `runs/RUN/promote-SUBJECT-NUMBER` in the state directory. If keeper and promote
-//! were both killed without a result, it is unknown whether the promote had any effect. A subject that is not primary
+//! Each attempt has its own [`Folder`], `runs/RUN/promote-SUBJECT-NUMBER` in the state directory. If supervisor and promote
+//! were both killed without a result, it is unknown whether the promotion had any effect. A subject that is not primary
 //! then also needs an operator, whose retry starts a new attempt.
 //!
 //! Start reading at [`Promote::settle`], [`Promote::prepare`] and [`Ready::send`].
@@ -30,11 +30,11 @@ use understudy_core::Failure;
 use crate::steps::storage::promote_supervisor::{Ended, Ending, Folder, KEEPER_COMMAND, Process, State};
 use crate::{Context, StepError};
 
-/// Between two checks of the folder of a running promote: the shortest first, then doubled each time. The end of our
-/// own keeper is noticed at once.
+/// Between two checks of the folder of a running promotion: the shortest first, then doubled each time. The end of our
+/// own supervisor is noticed at once.
 const PAUSES: [Duration; 2] = [Duration::from_millis(5), Duration::from_millis(50)];
 
-/// From starting the first keeper to the last keeper's own check of the clock.
+/// From starting the first supervisor to the last supervisor's own check of the clock.
 const TO_BEGIN_MS: u64 = 500;
 
 /// The prefix of each attempt's folder.
@@ -53,19 +53,19 @@ pub(crate) trait Subject: Send + Sync {
     /// Whether it is primary now. An error if this is unknown.
     fn is_primary(&self) -> impl Future<Output = Result<bool, StepError>> + Send;
 
-    /// Whether its promote, which has ended, made it primary.
+    /// Whether its promotion, which has ended, made it primary.
     fn becomes_primary(&self) -> impl Future<Output = Result<bool, StepError>> + Send {
         self.is_primary()
     }
 }
 
-/// The promote of one subject.
+/// The promotion of one subject.
 pub(crate) struct Promote<'a, S> {
     pub ctx: &'a Context,
     pub subject: S,
 }
 
-/// No promote starts if its preconditions were checked too long ago: the daemon may have been down for an hour since
+/// No promotion starts if its preconditions were checked too long ago: the daemon may have been down for an hour since
 /// the core issued the command (S2).
 ///
 /// # Errors
@@ -77,7 +77,7 @@ pub(crate) fn in_time(ctx: &Context) -> Result<(), StepError> {
     }
 }
 
-/// Refuses while any promote runs, of any run and subject: an abandoned run may have left one, and it would never end
+/// Refuses while any promotion runs, of any run and subject: an abandoned run may have left one, and it would never end
 /// beside a restarted rbd-mirror (S9).
 ///
 /// # Errors
@@ -109,7 +109,7 @@ pub(crate) fn refuse_if_any_runs(ctx: &Context) -> Result<(), StepError> {
     }
 }
 
-/// The folders of all runs that have started a promote.
+/// The folders of all runs that have started a promotion.
 fn run_folders(ctx: &Context) -> io::Result<Vec<PathBuf>> {
     match fs::read_dir(ctx.state.join("runs")) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
@@ -121,8 +121,8 @@ fn pid_of(process: Option<Process>) -> String {
     process.map_or_else(String::new, |process| format!(", process {}", process.pid))
 }
 
-/// An attempt without a promote allows the run to be cancelled only if no attempt of the run has started one. Then the
-/// core probes the active site again, or an operator first checks what prevents the promote (S2, S7).
+/// An attempt without a promotion allows the run to be cancelled only if no attempt of the run has started one. Then the
+/// core probes the active site again, or an operator first checks what prevents the promotion (S2, S7).
 pub(crate) fn classify_by_progress(begun: bool, error: StepError) -> StepError {
     let whole = error.whole();
     let why = whole.strip_prefix("nothing was promoted: ").unwrap_or(&whole).to_owned();
@@ -136,14 +136,14 @@ pub(crate) fn classify_by_progress(begun: bool, error: StepError) -> StepError {
     }
 }
 
-/// A promote that may start; only its keeper is missing.
+/// A promotion that may start; only its supervisor is missing.
 pub(crate) struct Ready<'a, S> {
     promote: &'a Promote<'a, S>,
     folder: Folder,
     start_before_ms: u64,
 }
 
-/// The permission that expires first counts for all, because half a pair is worse than none. Keepers that are started
+/// The permission that expires first counts for all, because half a pair is worse than none. Supervisors that are started
 /// together check the clock within less than [`TO_BEGIN_MS`].
 ///
 /// # Errors
@@ -158,7 +158,7 @@ pub(crate) fn begin_together<S>(ready: &mut [Ready<'_, S>]) -> Result<(), StepEr
 }
 
 impl<'a, S: Subject> Ready<'a, S> {
-    /// Starts the keeper.
+    /// Starts the supervisor.
     pub(crate) fn send(self) -> Result<Started<'a, S>, StepError> {
         let (ctx, subject) = (self.promote.ctx, &self.promote.subject);
         let said =
@@ -180,7 +180,7 @@ impl<'a, S: Subject> Ready<'a, S> {
     }
 }
 
-/// A promote whose keeper was started.
+/// A promotion whose supervisor was started.
 pub(crate) struct Started<'a, S> {
     promote: &'a Promote<'a, S>,
     folder: Folder,
@@ -195,7 +195,7 @@ impl<S: Subject> Started<'_, S> {
 }
 
 impl<'a, S: Subject> Promote<'a, S> {
-    /// Waits for earlier attempts and checks their results. `Some`: the subject is primary. `None`: a promote may
+    /// Waits for earlier attempts and checks their results. `Some`: the subject is primary. `None`: a promotion may
     /// start, if nothing else prevents it.
     pub(crate) async fn settle(&self) -> Result<Option<String>, StepError> {
         for folder in self.folders()? {
@@ -222,7 +222,7 @@ impl<'a, S: Subject> Promote<'a, S> {
         self.is_alone()
     }
 
-    /// No promote of this subject from another run may still run: an abandoned run leaves its promote behind, and two
+    /// No promotion of this subject from another run may still run: an abandoned run leaves its promotion behind, and two
     /// at once were never tested (S10).
     fn is_alone(&self) -> Result<(), StepError> {
         for run in run_folders(self.ctx).map_err(|source| self.unreadable(&self.ctx.state, source))? {
@@ -238,8 +238,8 @@ impl<'a, S: Subject> Promote<'a, S> {
         Ok(())
     }
 
-    /// Whether any attempt of this run may have started a promote of this subject. Only then the run can not be
-    /// cancelled any more. This also closes the folder for a keeper that has not started yet.
+    /// Whether any attempt of this run may have started a promotion of this subject. Only then the run cannot be
+    /// cancelled any more. This also closes the folder for a supervisor that has not started yet.
     pub(crate) fn may_have_begun(&self) -> Result<bool, StepError> {
         for folder in self.folders()? {
             match self.state(&folder)? {
@@ -253,7 +253,7 @@ impl<'a, S: Subject> Promote<'a, S> {
 
     async fn settle_one(&self, folder: &Folder) -> Result<Option<String>, StepError> {
         match self.state(folder)? {
-            // Its keeper may still start: close the folder before another keeper is started.
+            // Its supervisor may still start: close the folder before another supervisor is started.
             State::Untouched if self.close(folder)? => Ok(None),
             State::Closed | State::Ended(Ended { ending: Ending::NotRun { .. }, .. }) => Ok(None),
             State::Untouched | State::Running(_) => self.attend(folder, None).await.map(Some),
@@ -268,7 +268,7 @@ impl<'a, S: Subject> Promote<'a, S> {
         Ok(judged.is_some_and(|attempt| attempt < self.ctx.order.attempt))
     }
 
-    /// Prepares the start of a keeper; this does not start a promote.
+    /// Prepares the start of a supervisor; this does not start a promotion.
     pub(crate) async fn prepare(&'a self) -> Result<Ready<'a, S>, StepError> {
         let folder = self.folder(self.folders()?.len() + 1);
         folder.create().map_err(|source| {
@@ -300,13 +300,13 @@ impl<'a, S: Subject> Promote<'a, S> {
         Err(StepError::permanent(format!("the promote of {} {}: {why}", self.name(), text(how.as_ref()))))
     }
 
-    /// The result of the attempt; none if it left none.
+    /// The result of the attempt; `None` if it left none.
     async fn wait(&self, folder: &Folder, mut supervisor: Option<Child>) -> Result<Option<Ended>, StepError> {
         let began = Instant::now();
         let mut noted = false;
         let [mut pause, longest] = PAUSES;
         loop {
-            // Checked before the folder, so that the keeper's last write is seen.
+            // Checked before the folder, so that the supervisor's last write is seen.
             let keeper_left = supervisor.as_mut().map(|supervisor| supervisor.try_wait().ok().flatten());
             match self.state(folder)? {
                 State::Ended(ended) => return Ok(Some(ended)),
@@ -314,7 +314,7 @@ impl<'a, S: Subject> Promote<'a, S> {
                 State::Running(Some(process)) if !noted => {
                     noted = true;
                     let note = serde_json::json!({ "folder": folder.path(), "process": process }).to_string();
-                    // The folder has the same information, synced. The promote runs, and is waited for even if this can
+                    // The folder has the same information, synced. The promotion runs, and is waited for even if this can
                     // not be journaled.
                     if let Err(error) = self.ctx.gate.note(self.name(), note).await {
                         tracing::warn!(subject = self.name(), %error, "the running promote could not be journaled");
@@ -385,7 +385,7 @@ impl<'a, S: Subject> Promote<'a, S> {
         folder.close().map_err(|source| self.unreadable(folder.path(), source))
     }
 
-    /// Whether a promote runs must never be guessed.
+    /// Whether a promotion runs must never be guessed.
     fn unreadable(&self, folder: &Path, source: io::Error) -> StepError {
         let what =
             format!("failed to read {}, which shows whether a promote of {} runs", folder.display(), self.name());

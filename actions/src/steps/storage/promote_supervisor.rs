@@ -1,9 +1,9 @@
-//! Runs one promote as a separate process that survives the daemon.
+//! Runs one promotion as a separate process that survives the daemon.
 //!
-//! A promote must neither be killed nor repeated (S10), but the daemon may stop at any moment. So the daemon starts
-//! itself again as `understudy promote-supervisor --dir FOLDER --start-before BOOT_MS -- PROGRAM ARGS…`. This keeper starts
+//! A promotion must neither be killed nor repeated (S10), but the daemon may stop at any moment. So the daemon starts
+//! itself again as `understudy promote-supervisor --dir FOLDER --start-before BOOT_MS -- PROGRAM ARGS…`. This supervisor starts
 //! its own session, takes the lock of the folder, records that it started, runs the program, waits without limit, and
-//! records the result. The daemon learns everything about a promote from the [`Folder`].
+//! records the result. The daemon learns everything about a promotion from the [`Folder`].
 //!
 //! In: the arguments. Out: the files of the folder, and exit code 0 if they contain the result of the program. Start
 //! reading at [`keeper_main`].
@@ -24,19 +24,19 @@ pub use folder::{Ended, Ending, Folder, Process, State};
 use understudy_clients::clock::boot_ms;
 use understudy_clients::process::last_words;
 
-/// The argument that starts the program as a keeper.
+/// The argument that starts the program as a supervisor.
 pub const KEEPER_COMMAND: &str = "promote-keeper";
 
-/// The exit code of a keeper whose folder was already used by another one (`EX_TEMPFAIL`).
+/// The exit code of a supervisor whose folder was already used by another one (`EX_TEMPFAIL`).
 pub const REFUSED: u8 = 75;
 
-/// The exit code of a keeper with invalid arguments (`EX_USAGE`).
+/// The exit code of a supervisor with invalid arguments (`EX_USAGE`).
 const USAGE: u8 = 64;
 
-/// The exit code of a keeper that could not write into the folder (`EX_IOERR`).
+/// The exit code of a supervisor that could not write into the folder (`EX_IOERR`).
 const IO: u8 = 74;
 
-/// Why a keeper gave up. The program did not run, unless the folder says so.
+/// Why a supervisor gave up. The program did not run, unless the folder says so.
 #[derive(Debug, thiserror::Error)]
 enum SupervisorError {
     #[error("{0}; usage: {KEEPER_COMMAND} --dir FOLDER --start-before BOOT_MS -- PROGRAM ARGS…")]
@@ -65,7 +65,7 @@ impl SupervisorError {
     }
 }
 
-/// The arguments of a keeper.
+/// The arguments of a supervisor.
 struct Arguments {
     folder: Folder,
     /// In milliseconds since boot: later another daemon may hold the lease (S1).
@@ -73,7 +73,7 @@ struct Arguments {
     words: Vec<OsString>,
 }
 
-/// The keeper's `main`. `args` are the arguments after [`KEEPER_COMMAND`].
+/// The supervisor's `main`. `args` are the arguments after [`KEEPER_COMMAND`].
 ///
 /// Call it before the daemon sets anything up: it must hold no lock and no socket of the daemon.
 pub fn keeper_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
@@ -110,7 +110,7 @@ fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Arguments, Supervis
 }
 
 fn keep(arguments: &Arguments) -> Result<(), SupervisorError> {
-    // Neither a closed terminal nor a signal to the daemon's process group may reach the promote.
+    // Neither a closed terminal nor a signal to the daemon's process group may reach the promotion.
     rustix::process::setsid().map_err(|errno| SupervisorError::io("start a session")(errno.into()))?;
     let lock =
         arguments.folder.lock().map_err(SupervisorError::io("take the lock"))?.ok_or(SupervisorError::Refused)?;
@@ -125,7 +125,7 @@ fn keep(arguments: &Arguments) -> Result<(), SupervisorError> {
 fn promote(arguments: &Arguments, lock: &File) -> Result<Ended, SupervisorError> {
     let not_run = |why: String, again| Ended { ending: Ending::NotRun { why, again }, last_words: String::new() };
     let (stdout, stderr) = arguments.folder.outputs().map_err(SupervisorError::io("create the output files"))?;
-    // The program keeps the lock if the keeper is killed: while one of them runs, the promote counts as running.
+    // The program keeps the lock if the supervisor is killed: while one of them runs, the promotion counts as running.
     rustix::io::fcntl_setfd(lock.as_fd(), FdFlags::empty())
         .map_err(|errno| SupervisorError::io("hand down the lock")(errno.into()))?;
     // As late as possible: the write follows immediately.

@@ -138,7 +138,7 @@ async fn stop(ctx: &Context, settings: &Rbd) -> Result<String, StepError> {
 /// Restores rbd-mirror to its state before the quiesce. Returns what it did.
 ///
 /// # Errors
-/// [`StepError`] if it can not be restored now, [`StepError::Permanent`] if something was stopped that the settings no
+/// [`StepError`] if it cannot be restored now, [`StepError::Permanent`] if something was stopped that the settings no
 /// longer name.
 pub(crate) async fn start_again(ctx: &Context, settings: &Rbd) -> Result<String, StepError> {
     no_command_is_forgotten(ctx, settings)?;

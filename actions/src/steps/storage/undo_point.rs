@@ -15,7 +15,7 @@ use crate::{Context, StepDone, StepError};
 /// Takes the missing snapshots.
 ///
 /// # Errors
-/// [`StepError`] if one can not be taken.
+/// [`StepError`] if one cannot be taken.
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
     let cli = Cli::of(settings);
     let name = snapshot_name(ctx);

@@ -1,8 +1,8 @@
 //! Lets csi-addons promote the pair's images at the standby site: by a VolumeReplication for each claim that asks for
 //! `primary`.
 //!
-//! Once an object asks for `primary`, this can not be undone: csi-addons promotes, and uses force as soon as Ceph
-//! refuses. So this write is the promote, and needs all checks of a forced promote before it: csi-addons runs
+//! Once an object asks for `primary`, this cannot be undone: csi-addons promotes, and uses force as soon as Ceph
+//! refuses. So this write is the promotion, and needs all checks of a forced promotion before it: csi-addons runs
 //! (otherwise it carries out the request whenever it is back, even if the active site is up again by then), no client
 //! has an image open, the copy is the one that was read, and the recheck is recent.
 //!
@@ -39,7 +39,7 @@ use crate::manifests::bundle::AUTO_RESYNC;
 use crate::manifests::ceph_csi::image_of;
 use crate::rbd::images::{all, with_retries};
 use crate::rbd::{blocklist, promotable};
-use crate::steps::storage::promote::{Image, Seen, still_open};
+use crate::steps::storage::promote::{Image, ImageState, still_open};
 use crate::steps::storage::promote_attempt::{classify_by_progress, in_time};
 use crate::{Context, StepDone, StepError};
 
@@ -97,7 +97,7 @@ async fn run_with(ctx: &Context, settings: &VolumeReplication, timeouts: Timeout
 }
 
 /// Refuses while csi-addons still has a request to promote a copy, from any run: it retries without end and uses force.
-/// If rbd-mirror has started a sync by then, the promote hangs and leaves a partial copy (S6).
+/// If rbd-mirror has started a sync by then, the promotion hangs and leaves a partial copy (S6).
 ///
 /// # Errors
 /// [`StepError::Permanent`] if there is such a request. The message says how to revoke it.
@@ -184,7 +184,7 @@ impl<'a> Promoter<'a> {
             in_time(self.ctx)?;
         }
         for (volume, chosen) in volumes.iter().zip(&moves) {
-            // Nothing was sent before this note; after it this is uncertain. The core counts the note as the promote of
+            // Nothing was sent before this note; after it this is uncertain. The core counts the note as the promotion of
             // this run.
             if !chosen.writes() && self.asked(volume).is_some() {
                 continue;
@@ -274,7 +274,7 @@ impl<'a> Promoter<'a> {
             let of_pair = self.settings.volumes.iter().find(|volume| object.claim() == Some(&volume.claim));
             let Some(volume) = of_pair else { continue };
             let is_primary = match self.volume(volume).await {
-                Ok(volume) => matches!(self.image(&volume).read_with_retries().await?, Seen::Primary),
+                Ok(volume) => matches!(self.image(&volume).read_with_retries().await?, ImageState::Primary),
                 // The request takes effect once the claim is repaired.
                 Err(StepError::Permanent { .. }) => false,
                 Err(error) => return Err(error),
@@ -331,8 +331,8 @@ impl<'a> Promoter<'a> {
             _ if !object.asks_for_primary() => Action::Turn,
             // An interrupted trigger. If it stayed like this, the next planned move would destroy the healthy copy.
             _ if object.is_auto_resync() => Action::Nudge,
-            (ReportedState::Promoted, Seen::Primary) => Action::Settled,
-            (ReportedState::Promoted, Seen::Copy(_) | Seen::Unclean(_)) => Action::Follow,
+            (ReportedState::Promoted, ImageState::Primary) => Action::Settled,
+            (ReportedState::Promoted, ImageState::Copy(_) | ImageState::Unclean(_)) => Action::Follow,
             _ if asked_now => Action::Follow,
             _ => Action::Nudge,
         })
@@ -354,10 +354,10 @@ impl<'a> Promoter<'a> {
     async fn may_promote(&self, volume: &Volume<'_>, chosen: Action) -> Result<(), StepError> {
         let image = self.image(volume);
         match image.read_with_retries().await? {
-            Seen::Primary => return Ok(()),
+            ImageState::Primary => return Ok(()),
             // Do not trigger it if that would do harm. A first request has more checks, below.
-            Seen::Copy(facts) if !chosen.begins() => promotable::check(self.ctx, &self.cli, &facts).await?,
-            Seen::Copy(_) | Seen::Unclean(_) => {}
+            ImageState::Copy(facts) if !chosen.begins() => promotable::check(self.ctx, &self.cli, &facts).await?,
+            ImageState::Copy(_) | ImageState::Unclean(_) => {}
         }
         let began = Instant::now();
         loop {
@@ -493,7 +493,7 @@ impl<'a> Promoter<'a> {
         let name = volume.object;
         match object.word() {
             ReportedState::Promoted => match self.image(volume).read_with_retries().await? {
-                Seen::Primary => {
+                ImageState::Primary => {
                     let mut said = self.is_primary(volume);
                     said.push_str(&format!(" after {:.1} s", wait.began.elapsed().as_secs_f64()));
                     if object.is_auto_resync() {
@@ -501,7 +501,7 @@ impl<'a> Promoter<'a> {
                     }
                     return Ok(Some(said));
                 }
-                Seen::Copy(_) if wait.lasts(ReportedState::Promoted) >= self.timeouts.lag => {
+                ImageState::Copy(_) if wait.lasts(ReportedState::Promoted) >= self.timeouts.lag => {
                     return Err(StepError::permanent(format!(
                         "VolumeReplication {name} says Promoted, and rbd says that {} is a copy: it was demoted without \
                          csi-addons, which promotes only volumes that it does not report as Primary; set its replicationState to secondary, \
@@ -509,10 +509,10 @@ impl<'a> Promoter<'a> {
                         volume.image
                     )));
                 }
-                Seen::Unclean(why) if wait.lasts(ReportedState::Promoted) >= self.timeouts.lag => {
+                ImageState::Unclean(why) if wait.lasts(ReportedState::Promoted) >= self.timeouts.lag => {
                     return Err(StepError::permanent(format!("VolumeReplication {name} says Promoted, but {why}")));
                 }
-                Seen::Copy(_) | Seen::Unclean(_) => {}
+                ImageState::Copy(_) | ImageState::Unclean(_) => {}
             },
             ReportedState::Failed(why) => {
                 let lasts = wait.lasts(ReportedState::Failed(String::new()));
@@ -546,9 +546,9 @@ impl<'a> Promoter<'a> {
             Liveness::Silent(why) | Liveness::Unknown(why) => why,
         };
         let role = match self.image(volume).read_with_retries().await {
-            Ok(Seen::Primary) => "rbd says primary",
-            Ok(Seen::Copy(_)) => "rbd says that it is a copy",
-            Ok(Seen::Unclean(_)) => "rbd shows the mark of a promote that did not finish",
+            Ok(ImageState::Primary) => "rbd says primary",
+            Ok(ImageState::Copy(_)) => "rbd says that it is a copy",
+            Ok(ImageState::Unclean(_)) => "rbd shows the mark of a promote that did not finish",
             Err(_) => "rbd does not say what it is",
         };
         let text = format!(

@@ -17,7 +17,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
         service::kept(&to)?;
     }
     service::is_absent(&to).await?;
-    // The promote will have to read them.
+    // The promotion will have to read them.
     of_claims(&to.ctx).await?;
     roles::catch_up(&from, &to).await?;
     Ok(StepDone::with_detail(format!("{} is in sync, and rbd-mirror runs at both sites", to.name())))

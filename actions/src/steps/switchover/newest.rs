@@ -16,7 +16,7 @@ pub(super) enum Newest {
         /// How many objects have arrived, while it is incomplete.
         partly: Option<u64>,
     },
-    /// None, or the mark of a forced promote that did not finish.
+    /// None, or the mark of a forced promotion that did not finish.
     Unusable,
 }
 

@@ -20,7 +20,7 @@ use crate::steps::storage::promote::Image;
 use crate::steps::storage::promote_attempt::{Promote, Subject};
 use crate::steps::storage::volume_replication::existing::of_claims;
 
-/// rbd-mirror keeps an image locked for a second or two after it has copied a demotion, and Ceph refuses a promote meanwhile.
+/// rbd-mirror keeps an image locked for a second or two after it has copied a demotion, and Ceph refuses a promotion meanwhile.
 const LOCKED: Duration = Duration::from_secs(10);
 
 /// Takes a mirror snapshot, and waits until it is copied and mirroring in the reverse direction is possible.
@@ -134,7 +134,7 @@ pub(super) async fn promote(side: &Side) -> Result<(), StepError> {
     for image in images {
         let (promote, mut tries) = (promote_of(side, image), Poller::within(LOCKED));
         promote.wait_for_attempts().await?;
-        // Only a promote that has ended and left a clean copy is repeated (S10).
+        // Only a promotion that has ended and left a clean copy is repeated (S10).
         while !promote.subject.is_primary().await? {
             if by_addons {
                 return Err(StepError::transient(format!(

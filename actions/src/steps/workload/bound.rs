@@ -86,7 +86,7 @@ fn done(bundle: &Bundle, nudges: u32) -> StepDone {
 
 /// A claim that is not Bound yet.
 struct Waiting {
-    /// None if the read itself failed.
+    /// `None` if the read itself failed.
     claim: Option<String>,
     why: String,
 }
@@ -117,7 +117,7 @@ async fn look(
     Ok((waiting, seen.version))
 }
 
-/// Why the claim is not Bound yet; none if it is Bound to the right volume.
+/// Why the claim is not Bound yet; `None` if it is Bound to the right volume.
 async fn state(
     client: &kube::Client,
     pair: &Claim,

@@ -248,14 +248,14 @@ fn is_outdated(current: &Value) -> bool {
     seen.zip(current["metadata"]["generation"].as_i64()).is_some_and(|(seen, newest)| seen < newest)
 }
 
-/// How many replicas of a workload are not ready yet; none if all are ready.
+/// How many replicas of a workload are not ready yet; `None` if all are ready.
 fn not_running(current: &Value) -> Option<String> {
     let wanted = current["spec"]["replicas"].as_u64().unwrap_or(1);
     let ready = current["status"]["readyReplicas"].as_u64().filter(|_| !is_outdated(current)).unwrap_or(0);
     (ready < wanted).then(|| format!("{ready} of {wanted} replicas are ready"))
 }
 
-/// The first condition that is not true yet; none if all are.
+/// The first condition that is not true yet; `None` if all are.
 pub(crate) fn unmet(current: &Value, wanted: &[String]) -> Option<String> {
     if is_outdated(current) {
         return Some("the operator has not seen this version yet".into());

@@ -33,7 +33,7 @@ pub(crate) async fn put(ctx: &Context, bundle: &Bundle) -> Result<StepDone, Step
     // The namespace first; then each claim after its volume, and the rest in any order.
     let (first, others) = bundle.before.split_first().expect("a bundle begins with its namespace");
     let mut outcomes = vec![restorer.restore(first).await];
-    // Boxed one by one: otherwise the compiler can not prove that the stream of closures is `Send`.
+    // Boxed one by one: otherwise the compiler cannot prove that the stream of closures is `Send`.
     let mut jobs: Vec<BoxFuture<'_, Vec<Result<Outcome, StepError>>>> = Vec::new();
     for item in others {
         jobs.push(Box::pin(async { vec![restorer.restore(item).await] }));

@@ -1,5 +1,5 @@
-//! Checks that the right Nexus runs with the right data. No user is sent to the standby site before this step has
-//! succeeded.
+//! Step `verify`: checks that the right Nexus runs with the right data. No traffic is routed to the standby site before
+//! it succeeds.
 //!
 //! In: the standby site's own address and what must be there. Out: the step is done when Nexus takes writes, is the
 //! configured node, accepts the login, has the repositories, returns known artifacts byte for byte, and has taken a
@@ -46,7 +46,7 @@ struct Summary {
     said: Vec<String>,
     /// How many parts of the replicated data were checked and found correct.
     items: usize,
-    /// How many of them no other Nexus has: known artifacts, and canaries.
+    /// How many of them identify this Nexus: known artifacts and canaries.
     own: usize,
     /// The node's id is to be compared, and the login may not see it.
     is_unseen: bool,
@@ -55,7 +55,7 @@ struct Summary {
 }
 
 impl Summary {
-    /// What was said since the last call.
+    /// Takes the results that were added since the last call.
     fn tell(&mut self) -> String {
         std::mem::take(&mut self.said).join("; ")
     }
@@ -71,8 +71,8 @@ struct Checks<'a> {
     deadline: Instant,
 }
 
-/// Checks Nexus at the standby site until all is well or the time is over. Safe to repeat: it uploads one artifact for
-/// each run.
+/// Checks Nexus at the standby site until all checks pass or the time is over. Safe to repeat: it uploads one artifact
+/// for each run.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if something is wrong that waiting does not fix, or if there was nothing to check.
@@ -103,7 +103,7 @@ async fn trouble(ctx: &Context, nexus: log::Nexus) -> Option<String> {
 
 async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> {
     let mut summary = Summary::default();
-    // Where no data moves nothing of it is compared, and no login is needed.
+    // If no data moves, none is compared and no login is needed.
     let api = match ctx.pair.nexus.as_ref().filter(|_| ctx.pair.purpose().is_failover()) {
         Some(nexus) => Some((nexus, open(nexus, deadline).await?)),
         None => None,
@@ -150,7 +150,7 @@ pub(crate) async fn look(ctx: &Context, nexus: &Nexus, api: &NexusApi, deadline:
     Ok(summary.tell())
 }
 
-/// Compares a Nexus that is active with what the settings say of it, part by part. Changes nothing.
+/// Compares the active Nexus with the settings, part by part. Changes nothing.
 pub(crate) async fn settings(
     ctx: &ReadContext,
     nexus: &Nexus,
@@ -235,7 +235,7 @@ impl Checks<'_> {
         Ok(())
     }
 
-    /// It has the data, and is the right Nexus, by its node id or by what only that one has.
+    /// Checks that it has the data, and that it is the right Nexus, by its node id or by content that only it has.
     async fn data(&self, ctx: &Context, summary: &mut Summary) -> Result<(), StepError> {
         self.repositories(&self.ctx.pair.verify.repositories, summary).await?;
         self.artifacts(summary).await?;

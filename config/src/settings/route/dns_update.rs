@@ -35,7 +35,7 @@ pub struct DnsUpdate {
     pub algorithm: String,
     /// The key, base64.
     pub tsig: SecretRef,
-    /// Total time-out.
+    /// Total timeout.
     pub timeout: Span,
 }
 
@@ -83,7 +83,7 @@ struct Written {
     algorithm: String,
     /// The key, base64.
     tsig: SecretRef,
-    /// Total time-out.
+    /// Total timeout.
     #[serde(default = "defaults::call")]
     timeout: Span,
 }

@@ -18,7 +18,7 @@ use crate::{ProbeError, clock};
 pub(crate) struct Server {
     pub(crate) target: Target,
     status: Call,
-    /// None without credentials.
+    /// `None` without credentials.
     identity: Option<Identity>,
     compares_clock: bool,
 }

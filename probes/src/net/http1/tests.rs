@@ -324,7 +324,7 @@ async fn no_connection_in_time_is_timed_out() {
 
 #[tokio::test]
 async fn an_unresolvable_name_is_a_local_fault() {
-    // RFC 6761: never resolves. Whether a resolver says so or can not be reached, the target is not at fault.
+    // RFC 6761: never resolves. Whether a resolver says so or cannot be reached, the target is not at fault.
     let url = "http://nothing.invalid/".parse().unwrap();
 
     assert_eq!(reading_of(get(&url).await), Reading::Unknown(Reason::LocalDns));

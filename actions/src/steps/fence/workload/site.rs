@@ -38,7 +38,7 @@ pub(crate) struct WorkloadState {
 }
 
 impl WorkloadState {
-    /// What is left, as text; none if nothing is.
+    /// What is left, as text; `None` if nothing is.
     pub(crate) fn left(&self, site: &Site) -> Option<String> {
         let mut left = Vec::new();
         if let Some(resource) = &self.resource {
@@ -95,7 +95,7 @@ impl Site {
         Ok(self.volumes.iter().cloned().chain(named).collect())
     }
 
-    /// Why these nodes prove nothing; none if all are Ready.
+    /// Why these nodes prove nothing; `None` if all are Ready.
     pub(crate) async fn not_ready(&self, nodes: &BTreeSet<String>) -> Option<String> {
         let api: Api<Node> = Api::all(self.client.clone());
         for name in nodes {

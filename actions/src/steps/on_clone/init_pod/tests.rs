@@ -1,4 +1,4 @@
-//! The scripts run in a real shell here, with a real `curl` and a socket in the place of the API server.
+//! The scripts run in a real shell here, with a real `curl` and a socket in place of the API server.
 
 use std::io::Write;
 use std::net::TcpListener;

@@ -1,7 +1,7 @@
 //! A route that is a field of a Kubernetes object, such as the targets of a DNSEndpoint or the backend of an HTTPRoute.
 //!
 //! The field is changed by one JSON Patch that first tests the value that was read, so the API server refuses it if
-//! somebody else has changed the field in between. Start reading at [`Object::patch`].
+//! someone else has changed the field in between. Start reading at [`Object::patch`].
 //!
 //! # Source
 //! RFC 6902 (JSON Patch), RFC 6901 (JSON Pointer).

@@ -97,7 +97,7 @@ mod tests {
         let programs = tempfile::tempdir().unwrap();
         let is_at = programs.path().join("address");
         std::fs::write(&is_at, "10.1.0.20\n").unwrap();
-        // Written by another process: a file that this one has open can not be run while another test starts a program.
+        // Written by another process: a file that this one has open cannot be run while another test starts a program.
         let fakes = r#"
             program() { printf '#!/bin/sh -e\n%s\n' "$2" >"$1"; chmod +x "$1"; }
             program dig 'cat "$PROGRAMS/address"'

@@ -1,4 +1,4 @@
-//! Hooks that are shell scripts, run by real keepers.
+//! Hooks that are shell scripts, run by real supervisors.
 
 use understudy_core::{Failure, Step};
 
@@ -47,7 +47,7 @@ async fn a_daemon_that_died_waits_for_the_promote_hook_that_still_runs() {
 
 #[tokio::test]
 async fn a_status_that_lags_behind_the_promote_is_waited_for() {
-    // The first status after the promote does not show it yet.
+    // The first status after the promotion does not show it yet.
     let seen = tempfile::tempdir().unwrap();
     let seen = seen.path().display();
     let lagging = format!(

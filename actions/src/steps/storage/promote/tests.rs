@@ -1,4 +1,4 @@
-//! Against a fake `rbd` and real keepers, which are this test program started again.
+//! Against a fake `rbd` and real supervisors, which are this test program started again.
 
 use std::fs;
 use std::path::PathBuf;
@@ -237,7 +237,7 @@ async fn a_promote_that_says_no_and_did_it_is_a_success() {
     assert!(done.detail.contains("ended with exit 1"), "{}", done.detail);
 }
 
-/// How a `kubectl exec` ends if its stream is lost. The promote continues in the pod.
+/// How a `kubectl exec` ends if its stream is lost. The promotion continues in the pod.
 const LOST_STREAMS: [&str; 4] = [
     "echo 'error: error reading from error stream: next reader: websocket: close 1006 (abnormal closure)' >&2; exit 1",
     "echo 'error: unable to upgrade connection: container not found' >&2; exit 1",
@@ -249,7 +249,7 @@ const LOST_STREAMS: [&str; 4] = [
 async fn a_promote_in_a_toolbox_whose_stream_is_lost_is_left_to_an_operator_and_is_never_joined_by_another() {
     for lost in LOST_STREAMS {
         let site = Site::quiesced(&[IMAGE]);
-        // As a forced promote does: first an incomplete snapshot without a source, at the end a primary.
+        // As a forced promotion does: first an incomplete snapshot without a source, at the end a primary.
         site.write("orphaned.snaps", ORPHANED);
         site.write("rbd/data/promote", r#"cp "$dir/orphaned.snaps" "$at/snaps""#);
         in_toolbox(&site, "mirror image promote", lost);
@@ -261,7 +261,7 @@ async fn a_promote_in_a_toolbox_whose_stream_is_lost_is_left_to_an_operator_and_
         assert!(retried.contains("a forced promote of rbd/data did not finish"), "{lost}: {retried}");
         assert_eq!(forced(&site), 1, "{lost}");
 
-        // The pod's promote completes after all.
+        // The pod's promotion completes after all.
         site.write("rbd/data/info", &site.read("promoted.info"));
         site.write("rbd/data/snaps", &site.read("promoted.snaps"));
         let done = promote_in_toolbox(&site, 3).await.unwrap();
@@ -397,7 +397,7 @@ async fn an_image_that_is_not_primary_after_supervisor_and_promotion_were_killed
 #[tokio::test]
 async fn a_late_supervisor_finds_its_folder_closed_and_another_does_the_work() {
     let site = Site::quiesced(&[IMAGE]);
-    // The daemon created the folder, started a keeper and stopped; the keeper has not started yet.
+    // The daemon created the folder, started a supervisor and stopped; the supervisor has not started yet.
     folder(&site, 1).create().unwrap();
 
     promote(&site, 1).await.unwrap();
@@ -582,7 +582,7 @@ fn promote_late(site: &Site, attempt: u32) -> impl Future<Output = Result<StepDo
     async move { run(&ctx, &settings).await }
 }
 
-/// How many forced promotes were run.
+/// How many forced promotions were run.
 fn forced(site: &Site) -> usize {
     site.calls("rbd mirror image promote --force").len()
 }
@@ -594,7 +594,7 @@ fn folder(site: &Site, number: u32) -> Folder {
     )))
 }
 
-/// Waits until the promote runs; its process id.
+/// Waits until the promotion runs; its process id.
 async fn running(site: &Site) -> u32 {
     until("it runs", || {
         site.path("rbd/data/pid").exists() && crate::testing_rbd::is_there(&folder(site, 1).path().join("running"))

@@ -1,13 +1,13 @@
-//! The folder of one attempt of one promote: keeper and daemon exchange their state in files that survive both.
+//! The folder of one attempt of one promotion: supervisor and daemon exchange their state in files that survive both.
 //!
 //! | file | written by | content |
 //! |---|---|---|
-//! | `lock` | | an exclusive `flock` is held while the keeper *or the promote itself* runs |
-//! | `started` | the keeper, once, synced | its process; in a closed folder: that no keeper may start any more |
-//! | `running` | the keeper | the process of the promote |
-//! | `stdout`, `stderr` | the promote | its output |
-//! | `ended` | the keeper, synced | the result of the promote |
-//! | `judged` | the daemon, synced | in which attempt of the step an operator was notified that this promote failed |
+//! | `lock` | | an exclusive `flock` is held while the supervisor *or the promotion itself* runs |
+//! | `started` | the supervisor, once, synced | its process; in a closed folder: that no supervisor may start any more |
+//! | `running` | the supervisor | the process of the promotion |
+//! | `stdout`, `stderr` | the promotion | its output |
+//! | `ended` | the supervisor, synced | the result of the promotion |
+//! | `judged` | the daemon, synced | in which attempt of the step an operator was notified that this promotion failed |
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -69,7 +69,7 @@ fn state_and_start(stat: &str) -> Option<(char, u64)> {
     Some((state, fields.nth(18)?.parse().ok()?))
 }
 
-/// The result of a promote.
+/// The result of a promotion.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ended {
     pub ending: Ending,
@@ -77,7 +77,7 @@ pub struct Ended {
     pub last_words: String,
 }
 
-/// How a promote ended.
+/// How a promotion ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "ending")]
 pub enum Ending {
@@ -91,7 +91,7 @@ pub enum Ending {
         /// Whether a retry may help.
         again: bool,
     },
-    /// The keeper could not wait for it.
+    /// The supervisor could not wait for it.
     Lost { why: String },
 }
 
@@ -107,19 +107,19 @@ impl std::fmt::Display for Ended {
     }
 }
 
-/// The state of an attempt of a promote.
+/// The state of an attempt of a promotion.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum State {
-    /// No keeper has started. One that was sent may still start.
+    /// No supervisor has started. One that was sent may still start.
     Untouched,
-    /// The keeper or the promote runs.
+    /// The supervisor or the promotion runs.
     Running(Option<Process>),
-    /// The keeper has recorded the result.
+    /// The supervisor has recorded the result.
     Ended(Ended),
-    /// The keeper was killed before it could record anything, and no process runs. Only the storage shows the result of
-    /// the promote.
+    /// The supervisor was killed before it could record anything, and no process runs. Only the storage shows the result of
+    /// the promotion.
     Died(Process),
-    /// Closed before a keeper started: nothing happened, and nothing will.
+    /// Closed before a supervisor started: nothing happened, and nothing will.
     Closed,
 }
 
@@ -131,7 +131,7 @@ enum Started {
     Closed,
 }
 
-/// The folder of one attempt of one promote.
+/// The folder of one attempt of one promotion.
 #[derive(Debug, Clone)]
 pub struct Folder(PathBuf);
 
@@ -145,7 +145,7 @@ impl Folder {
     /// Creates the folder, so that it survives a crash.
     ///
     /// # Errors
-    /// If it can not be created.
+    /// If it cannot be created.
     pub fn create(&self) -> io::Result<()> {
         fs::create_dir_all(&self.0)?;
         // The parents that may have a new entry; the folder itself is synced with its first file.
@@ -163,9 +163,9 @@ impl Folder {
     /// The state of the attempt.
     ///
     /// # Errors
-    /// If an existing file can not be read or parsed.
+    /// If an existing file cannot be read or parsed.
     pub fn state(&self) -> io::Result<State> {
-        // In this order: a keeper takes the lock before it records its start, and records the result before it releases
+        // In this order: a supervisor takes the lock before it records its start, and records the result before it releases
         // the lock.
         let started = self.read::<Started>("started")?;
         if self.is_locked()? {
@@ -189,27 +189,27 @@ impl Folder {
         })
     }
 
-    /// Prevents any keeper from starting in this folder. `false`: one has started.
+    /// Prevents any supervisor from starting in this folder. `false`: one has started.
     ///
     /// # Errors
-    /// If the file can not be written.
+    /// If the file cannot be written.
     pub fn close(&self) -> io::Result<bool> {
         self.write_once("started", &Started::Closed)
     }
 
-    /// In which attempt of the step an operator was notified that the promote of this folder failed.
+    /// In which attempt of the step an operator was notified that the promotion of this folder failed.
     ///
     /// # Errors
-    /// If an existing file can not be read or parsed.
+    /// If an existing file cannot be read or parsed.
     pub fn judged(&self) -> io::Result<Option<u32>> {
         self.read("judged")
     }
 
-    /// Records that an operator is notified, in attempt `attempt` of the step, that the promote of this folder failed.
+    /// Records that an operator is notified, in attempt `attempt` of the step, that the promotion of this folder failed.
     /// The first call counts.
     ///
     /// # Errors
-    /// If the file can not be written.
+    /// If the file cannot be written.
     pub fn judge(&self, attempt: u32) -> io::Result<()> {
         self.write_once("judged", &attempt).map(|_| ())
     }
@@ -245,7 +245,7 @@ impl Folder {
         Ok((File::create(self.0.join("stdout"))?, File::create(self.0.join("stderr"))?))
     }
 
-    /// The end of the promote's standard error, if it can be read; for a message.
+    /// The end of the promotion's standard error, if it can be read; for a message.
     pub(super) fn stderr_tail(&self) -> Vec<u8> {
         let read = || -> io::Result<Vec<u8>> {
             let mut file = File::open(self.0.join("stderr"))?;

@@ -1,4 +1,4 @@
-//! The keepers are real processes: this test program, started again with [`keeper_process`] as its only test.
+//! The supervisors are real processes: this test program, started again with [`keeper_process`] as its only test.
 
 use std::ffi::OsString;
 use std::os::unix::fs::PermissionsExt;
@@ -37,7 +37,7 @@ pub(crate) fn program(dir: &Path) -> PathBuf {
 /// Writes an executable script.
 pub(crate) fn script(path: &Path, text: &str) -> PathBuf {
     // Written by a child: while a file is open for writing here, another test's child may also have it open, and then
-    // it can not be run ("text file busy").
+    // it cannot be run ("text file busy").
     let mut cat = Command::new("/bin/sh")
         .args(["-c", "cat > \"$0\" && chmod 755 \"$0\""])
         .arg(path)
@@ -157,7 +157,8 @@ fn a_folder_in_which_a_supervisor_has_started_cannot_be_closed() {
 #[test]
 fn a_program_that_is_not_there_was_not_run() {
     let place = Place::new();
-    let orders = Orders { folder: place.folder.clone(), start_before: later(), words: vec!["/nonexistent/rbd".into()] };
+    let orders =
+        Arguments { folder: place.folder.clone(), start_before: later(), words: vec!["/nonexistent/rbd".into()] };
     let lock = place.folder.lock().unwrap().unwrap();
 
     let ended = promote(&orders, &lock).unwrap();
@@ -219,7 +220,7 @@ impl Place {
         Self { dir, folder }
     }
 
-    /// A keeper that runs `script`, which first adds a line to `runs`.
+    /// A supervisor that runs `script`, which first adds a line to `runs`.
     fn supervisor(&self, script: &str, start_before: u64) -> Child {
         let program = self.dir.path().join("understudy");
         let program = if program.exists() { program } else { super::tests::program(self.dir.path()) };

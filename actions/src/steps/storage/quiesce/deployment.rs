@@ -117,7 +117,7 @@ pub(super) async fn scale_back(
     }
 }
 
-/// The desired number of replicas; none if the Deployment does not exist.
+/// The desired number of replicas; `None` if the Deployment does not exist.
 async fn replicas(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> Result<Option<i32>, StepError> {
     let what = format!("failed to read the Deployment {}", full_name(deployment));
     match time::timeout(settings.timeout.0, deployments(ctx, deployment)?.get_scale(&deployment.name)).await {
@@ -215,7 +215,7 @@ pub(crate) async fn remove_skip_label(ctx: &Context, settings: &Rbd) -> Result<(
 
 type Labels = BTreeMap<String, String>;
 
-/// Its labels, which are empty if it does not exist; none if we lack the right.
+/// Its labels, which are empty if it does not exist; `None` if we lack the right.
 async fn labels(ctx: &Context, settings: &Rbd, deployment: &DeploymentRef) -> Result<Option<Labels>, StepError> {
     let api = deployments(ctx, deployment)?;
     let what = || format!("failed to read the labels of Deployment {}", full_name(deployment));

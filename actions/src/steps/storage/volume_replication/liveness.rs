@@ -31,7 +31,7 @@ pub(crate) enum Liveness {
     Unknown(String),
 }
 
-/// Checks every Lease. One that seems old is watched for its whole duration, because the clocks of two machines can not
+/// Checks every Lease. One that seems old is watched for its whole duration, because the clocks of two machines cannot
 /// be compared.
 pub(crate) async fn liveness_of(client: &kube::Client, leases: &[String], site: &str) -> Liveness {
     let mut worst = Liveness::Alive;
@@ -85,7 +85,7 @@ fn lasts(lease: &Lease) -> Duration {
         .map_or(LASTS, |seconds| Duration::from_secs(seconds.min(120)))
 }
 
-/// By our own clock; none if the renewal is in the future or there was none.
+/// By our own clock; `None` if the renewal is in the future or there was none.
 fn age(lease: &Lease) -> Option<Duration> {
     let renewed = lease.spec.as_ref()?.renew_time.as_ref()?.0;
     Duration::try_from(jiff::Timestamp::now().duration_since(renewed)).ok()

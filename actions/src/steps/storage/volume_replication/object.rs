@@ -30,7 +30,7 @@ fn of_kind(kind: &str) -> ApiResource {
 /// What csi-addons reports about the current spec.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ReportedState {
-    /// Nothing. A promote in progress, one that hangs and a controller that is down look the same.
+    /// Nothing. A promotion in progress, one that hangs and a controller that is down look the same.
     Silent,
     /// The volume is primary. The object of a second primary reports this too.
     Promoted,
@@ -64,7 +64,7 @@ impl Replication {
         self.text("/metadata/name").unwrap_or_default()
     }
 
-    /// Its claim; none if it is about a group.
+    /// Its claim; `None` if it is about a group.
     pub(crate) fn claim(&self) -> Option<&str> {
         let of_claim = self.text("/spec/dataSource/kind") == Some("PersistentVolumeClaim");
         self.text("/spec/dataSource/name").filter(|_| of_claim)
@@ -171,7 +171,7 @@ impl Replication {
     }
 }
 
-/// Whether the call may still be running after this failure: a promote that collided with a sync of rbd-mirror is
+/// Whether the call may still be running after this failure: a promotion that collided with a sync of rbd-mirror is
 /// killed after 120 s and started again, and while one call hangs the next one is refused.
 pub(crate) fn hangs(failure: &str) -> bool {
     ["deadline exceeded", "DeadlineExceeded", "operation with the given Volume ID"]

@@ -1,7 +1,7 @@
 //! Finds in advance what would prevent csi-addons at the standby site from promoting the pair.
 //!
 //! In: the settings and the API server of the standby site. Out: the first fault, or warnings about problems that do
-//! not prevent a promote. Only reads. Start reading at [`fitness`].
+//! not prevent a promotion. Only reads. Start reading at [`fitness`].
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use understudy_config::{Pair, VolumeReplication};
@@ -11,7 +11,7 @@ use super::*;
 /// Warnings about a csi-addons that would accept the request.
 ///
 /// # Errors
-/// The first fault: the promote would refuse it too.
+/// The first fault: the promotion would refuse it too.
 pub(crate) async fn fitness(
     pair: &Pair,
     settings: &VolumeReplication,

@@ -14,7 +14,7 @@ use crate::{Context, StepError};
 const BETWEEN: Duration = Duration::from_millis(150);
 const EACH_WITHIN: Duration = Duration::from_secs(3);
 
-/// After this time the checks go on at their slower pace, and name what answers instead.
+/// After this time the checks continue at their slower pace, and name what answers instead.
 const AT_MOST: Duration = Duration::from_secs(20);
 
 /// Returns when Nexus answers at its address, or when waiting is no use.
@@ -34,7 +34,7 @@ pub(super) async fn wait(ctx: &Context, api: &NexusApi, deadline: Instant) -> Re
     }
 }
 
-/// When the first request that Nexus has answered was sent; none = something answers that waiting does not change.
+/// When the first request that Nexus has answered was sent; `None` means something answers that waiting does not change.
 async fn first_answer(api: &NexusApi) -> Option<Instant> {
     let (mut turns, mut requests) = (interval(BETWEEN), FuturesUnordered::new());
     turns.set_missed_tick_behavior(MissedTickBehavior::Delay);
