@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::Result;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
-use understudy_clients::dns::{self, Carried};
+use understudy_clients::dns::{self, Transport};
 use understudy_config::Destination;
 
 /// The timeout of a query to a given server.
@@ -62,7 +62,7 @@ fn absolute(name: &str) -> Option<Name> {
 pub async fn records(name: &str, server: Option<IpAddr>) -> Records {
     let Some(name) = absolute(name) else { return Records::default() };
     if let Some(server) = server
-        && let Ok(found) = dns::look_up((server, 53).into(), &name, Carried::ByTcp, WITHIN).await
+        && let Ok(found) = dns::look_up((server, 53).into(), &name, Transport::ByTcp, WITHIN).await
         && found.authoritative
     {
         return Records { alias: found.alias.as_ref().map(plain), addresses: found.addresses };

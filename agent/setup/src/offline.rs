@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use crate::ask::Person;
 use crate::route::RouteOptions;
 use crate::settings::Settings;
-use crate::{Output, Wanted, exports_key, leave_endpoint, prompt, write};
+use crate::{Output, Wanted, ask, exports_key, leave_endpoint, write};
 
 /// Writes settings without a volume, which `understudy check` then asks for.
 ///

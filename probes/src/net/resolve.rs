@@ -17,7 +17,7 @@ use crate::net::fault::{Fault, Stage};
 /// long.
 const REUSED_FOR: Duration = Duration::from_secs(60);
 
-type Found = Result<Vec<IpAddr>, String>;
+type Addresses = Result<Vec<IpAddr>, String>;
 
 /// A name, shared by all probes that connect to it.
 pub(crate) struct Name {
@@ -30,7 +30,7 @@ pub(crate) struct Name {
 struct Lookups {
     is_running: bool,
     /// The last result, and when its lookup began.
-    last: Option<(Found, Instant)>,
+    last: Option<(Addresses, Instant)>,
 }
 
 impl Name {

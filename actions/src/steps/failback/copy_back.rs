@@ -21,7 +21,7 @@ const QUICK: Duration = Duration::from_secs(10);
 const MOST_PASSES: u32 = 8;
 
 /// How long a broken link or a stalled mirror is waited for. Users are served meanwhile.
-const PATIENCE: Duration = Duration::from_secs(1800);
+const STALL_LIMIT: Duration = Duration::from_secs(1800);
 
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -47,8 +47,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             Err(error) if error.failure() == Failure::Permanent => return Err(error),
             Err(error) => {
                 // An attempt that made progress for a long time before it failed restarts the timeout.
-                failing_since = failing_since.filter(|_| began.elapsed() < PATIENCE / 2);
-                if failing_since.get_or_insert_with(Instant::now).elapsed() >= PATIENCE {
+                failing_since = failing_since.filter(|_| began.elapsed() < STALL_LIMIT / 2);
+                if failing_since.get_or_insert_with(Instant::now).elapsed() >= STALL_LIMIT {
                     return Err(error);
                 }
                 // Stop waiting if the run was cancelled or paused.
@@ -66,7 +66,7 @@ async fn round(ctx: &Context, sites: &ReturnSites, passes: &mut Passes) -> Resul
     let bytes = passes.run(ctx, sites).await?;
     let (local, remote, equal) = (sites.here.cli(), sites.there.cli(), passes.equal.clone().unwrap_or_default());
     change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;
-    sites.until_mirrored(&equal, PATIENCE).await?;
+    sites.until_mirrored(&equal, STALL_LIMIT).await?;
     let is_older = |name: &str| snapshots::time_of_pass(name).is_some() && name != equal;
     tokio::try_join!(
         snapshots::remove(&local, &sites.clone, is_older, &*ctx.gate),

@@ -12,7 +12,7 @@ use crate::steps::on_clone::discard::REPLICATED;
 use crate::{Context, StepDone, StepError};
 
 /// Uploads are refused meanwhile, so a mirror that stalls for this long cancels the return.
-const PATIENCE: Duration = Duration::from_secs(120);
+const STALL_LIMIT: Duration = Duration::from_secs(120);
 
 /// Runs the step.
 ///
@@ -23,12 +23,12 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let point = ctx
         .noted_by(Step::HandOver, POINT)
         .ok_or_else(|| StepError::permanent("hand-over has noted no recovery point"))?;
-    sites.until_mirrored(point, PATIENCE).await?;
+    sites.until_mirrored(point, STALL_LIMIT).await?;
     // A forced promotion in the middle of a copy falls back by one mirror snapshot, which must not be one of an unfinished pass (S8).
     let (remote, marker) = (sites.there.cli(), snapshots::new_pass(0));
     snapshots::ensure(&remote, &sites.image, &marker, &*ctx.gate).await?;
     change_again(remote.mirror_snapshot(&sites.image), ctx.gate.permit().await?).await?;
-    sites.until_mirrored(&marker, PATIENCE).await?;
+    sites.until_mirrored(&marker, STALL_LIMIT).await?;
     ctx.gate.note(REPLICATED, point.to_owned()).await?;
     Ok(StepDone::with_detail(format!(
         "{}@{point} has all data of the clone, and is complete at {}",
