@@ -11,6 +11,26 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations: { summary: "A daemon of understudy is down, and may have been the only one that watches the active site. {{ $labels.instance }}" }
+      - alert: UnderstudyTwoWriters
+        expr: understudy_protection{job="understudy",state="two_writers"} == 1
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.pair }}: Two writers. Both sites may take writes. Keep users away from the old site, and stop its Nexus." }
+      - alert: UnderstudyUnprotected
+        expr: understudy_protection{job="understudy",state="unprotected"} == 1 unless on (pair) understudy_silenced{job="understudy"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.pair }}: Unprotected. There is no standby. `understudy status {{ $labels.pair }}` shows the next command." }
+      - alert: UnderstudyAtRisk
+        expr: understudy_protection{job="understudy",state="at_risk"} == 1 unless on (pair) understudy_silenced{job="understudy"} == 1
+        # Longer than a drill that follows a change of the exported objects may wait.
+        for: 7h
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.pair }}: At risk. A failover would miss a target or is not proven. `understudy status {{ $labels.pair }}` shows why." }
+      - alert: UnderstudyDrillTooOld
+        # 31 days, whatever `drill_every` says. Set it to what your runbook demands.
+        expr: understudy_last_drill_age_seconds{job="understudy"} > 31 * 86400
+        labels: { severity: warning }
+        annotations: { summary: "The last successful drill of {{ $labels.pair }} is more than 31 days old. Run `understudy drill {{ $labels.pair }} --wait`." }
       - alert: UnderstudyBlind
         expr: understudy_blind{job="understudy"} == 1
         for: 10m

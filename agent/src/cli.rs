@@ -14,8 +14,10 @@ mod notify;
 mod orders;
 mod outcome;
 mod peer;
+mod period;
 mod preflight;
 mod records;
+mod remote;
 mod replay;
 mod run;
 mod status;
@@ -31,13 +33,14 @@ use std::process::ExitCode;
 use anyhow::Context as _;
 use arguments::{Arguments, Command, GlobalArgs, Journal, Notify};
 use clap::{CommandFactory, Parser};
+use client::Endpoint;
 use outcome::{Exit, Failure, Outcome, print_json};
 use understudy_actions::promote_supervisor;
-use understudy_config::{Config, Loaded, Severity};
+use understudy_config::{Config, Loaded, LogFormat, Severity};
 use understudy_core::{Purpose, millis};
 use understudy_scenario::forecast::forecast;
 use understudy_words::sites;
-use understudy_words::text::{Page, duration, say};
+use understudy_words::text::{Page, duration, say, say_json as say_verbatim};
 
 use crate::daemon::check::check;
 use crate::daemon::watcher::Watcher;
@@ -64,7 +67,7 @@ where
     // A second installation fails, and the first one is as good.
     drop(rustls::crypto::ring::default_provider().install_default());
     match Arguments::try_parse_from(words) {
-        Ok(arguments) => ended(obey(arguments, watcher)),
+        Ok(arguments) => ended(dispatch(arguments, watcher)),
         Err(error) => {
             // If this can not be printed, nothing can.
             drop(error.print());
@@ -83,82 +86,125 @@ fn ended(outcome: Outcome) -> ExitCode {
     }
 }
 
-fn obey(arguments: Arguments, watcher: Watcher) -> Outcome {
-    let place = arguments.place;
-    place.here.iter().for_each(|site| understudy_config::run_at(site));
+fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
+    let (global, json) = (&arguments.global, arguments.global.json);
+    global.here.iter().for_each(|site| understudy_config::run_at(site));
+    let serve = |role| {
+        let mut loaded = load(&global.config)?;
+        if json {
+            loaded.config.telemetry.log_format = LogFormat::Json;
+        }
+        run::start(&global.config, loaded, watcher, role)
+    };
     match arguments.command {
-        Command::Run => run::start(&place.config, load(&place.config)?, watcher, run::RunAs::Daemon),
-        Command::Witness => run::start(&place.config, load(&place.config)?, watcher, run::RunAs::Witness),
-        Command::Init(wanted) => talk(init::init(*wanted)),
+        Command::Run => serve(run::RunAs::Daemon),
+        Command::Witness => serve(run::RunAs::Witness),
+        Command::Init(wanted) => talk(init::init(*wanted, json)),
         Command::Capture { pair, dry_run, list } => {
-            let loaded = load(&place.config)?;
-            let socket = place.socket.unwrap_or_else(|| loaded.config.state.file.join(SOCKET));
-            talk(capture::capture(loaded, &socket, pair.as_deref(), dry_run, list))
+            let loaded = local_settings(global)?;
+            let socket = global.socket.clone().unwrap_or_else(|| loaded.config.state.file.join(SOCKET));
+            talk(capture::capture(loaded, &Endpoint::Socket(socket), pair.as_deref(), dry_run, list, json))
         }
-        Command::Check { file, explain: true, .. } => {
-            say(&load(&file.unwrap_or(place.config))?.effective());
-            Ok(Exit::Done)
-        }
-        Command::Check { file, json, explain: false } => lint(&file.unwrap_or(place.config), json),
-        Command::Preflight { pair, json } => {
-            let mut loaded = load(&place.config)?;
+        Command::Check { file, explain: true } => explain(file.as_ref().unwrap_or(&global.config), json),
+        Command::Check { file, explain: false } => lint(file.as_ref().unwrap_or(&global.config), json),
+        Command::Preflight { pair } => {
+            let mut loaded = local_settings(global)?;
             preflight::follow_images(&mut loaded)?;
             talk(preflight::preflight(&loaded, pair.as_deref(), json))
         }
-        Command::Notify(Notify::Test { pair }) => talk(notify::test(&load(&place.config)?, pair.as_deref())),
-        Command::Schema { scenario: true } => print_json(&understudy_scenario::schema()),
-        Command::Schema { scenario: false } => print_json(&understudy_config::schema()),
-        Command::Test { files, json, show } => test::test(&files, json, show),
-        Command::Replay { path, policy, pair, json } => {
-            let path = directory(path, &place)?;
+        Command::Notify(Notify::Test { pair }) => talk(notify::test(&local_settings(global)?, pair.as_deref(), json)),
+        Command::Schema { openapi: true, .. } => print_json(&crate::http::api::openapi()),
+        Command::Schema { scenario: true, .. } => print_json(&understudy_scenario::schema()),
+        Command::Schema { .. } => print_json(&understudy_config::schema()),
+        Command::Test { files, show } => test::test(&files, json, show),
+        Command::Replay { path, policy, pair } => {
+            let path = directory(path, global)?;
             let rules = policy.as_deref().map(load).transpose()?.map(|loaded| loaded.policy());
             replay::replay(&path, rules.as_ref(), pair.as_deref(), json)
         }
         Command::Completions { shell } => {
-            clap_complete::generate(shell, &mut Arguments::command(), "understudy", &mut std::io::stdout());
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut Arguments::command(), "understudy", &mut script);
+            let script = String::from_utf8_lossy(&script);
+            if json {
+                return print_json(&serde_json::json!({ "shell": shell.to_string(), "script": script }));
+            }
+            say_verbatim(script.trim_end());
             Ok(Exit::Done)
         }
-        Command::Status { pair, watch: true, .. } => talk(status::watch(&socket(&place)?, pair.as_deref())),
-        Command::Status { pair, json, exit_code, watch: false } => {
-            talk(status::status(&socket(&place)?, pair.as_deref(), json, exit_code))
+        Command::Status { pair, watch, exit_code, require_protected, verbose } => {
+            let options = status::Options { pair, json, verbose, exit_code, require_protected };
+            let daemon = endpoint(global)?;
+            if watch { talk(status::watch(&daemon, &options)) } else { talk(status::status(&daemon, &options)) }
         }
-        Command::Why { pair, json } => talk(status::why(&socket(&place)?, &pair, json)),
+        Command::Why { pair } => talk(status::why(&endpoint(global)?, &pair, json)),
         Command::Order(arguments::Order::Return { planned, dry_run: true }) => {
-            let mut loaded = load(&place.config)?;
+            let mut loaded = local_settings(global)?;
             preflight::follow_images(&mut loaded)?;
-            talk(dry_run::of_return(&loaded, &planned.pair))
+            talk(dry_run::of_return(&loaded, &planned.pair, json))
         }
-        Command::Order(order) => talk(orders::give(&socket(&place)?, order)),
-        Command::History { pair, json } => records::history(&directory(None, &place)?, pair.as_deref(), json),
-        Command::Report { run, html, json } => {
-            records::report(&directory(None, &place)?, run.map(Into::into), html.as_deref(), json)
+        Command::Order(order) => talk(orders::give(&endpoint(global)?, order, json)),
+        Command::History { pair } if global.server.is_some() => {
+            talk(remote::history(&endpoint(global)?, pair.as_deref(), json))
         }
-        Command::Journal(Journal::Verify { directory: named, json }) => {
-            records::verify(&directory(named, &place)?, json)
+        Command::History { pair } => records::history(&directory(None, global)?, pair.as_deref(), json),
+        Command::Report { period: Some(period), pair, output, html, .. } => {
+            let report = match global.server {
+                Some(_) => talk(remote::period(&endpoint(global)?, &period, pair.as_deref()))?,
+                None => period::read(&directory(None, global)?, &period, pair.as_deref())?,
+            };
+            period::show(&report, html.as_deref(), json, output.as_deref())
         }
-        Command::Journal(Journal::Show { directory: named, after, pair, json }) => {
-            records::show(&directory(named, &place)?, after, pair.as_deref(), json)
+        Command::Report { run, html, .. } if global.server.is_some() => {
+            talk(remote::report(&endpoint(global)?, run, html.as_deref(), json))
+        }
+        Command::Report { run, html, .. } => {
+            records::report(&directory(None, global)?, run.map(Into::into), html.as_deref(), json)
+        }
+        Command::Journal(Journal::Verify { directory: named }) => records::verify(&directory(named, global)?, json),
+        Command::Journal(Journal::Show { directory: named, after, pair }) => {
+            records::show(&directory(named, global)?, after, pair.as_deref(), json)
         }
     }
 }
 
 /// Runs a command that talks to the daemon.
-fn talk(conversation: impl Future<Output = Outcome>) -> Outcome {
+fn talk<T>(conversation: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.context("failed to start")?.block_on(conversation)
 }
 
-/// The daemon's socket: as given, or in the state directory that the configuration names.
-fn socket(place: &GlobalArgs) -> Result<PathBuf, Failure> {
-    match &place.socket {
-        Some(socket) => Ok(socket.clone()),
-        None => Ok(directory(None, place)?.join(SOCKET)),
+/// The daemon: a remote one, the given socket, or the socket in the configured state directory.
+fn endpoint(global: &GlobalArgs) -> Result<Endpoint, Failure> {
+    match (&global.server, &global.socket) {
+        (Some(url), _) => Endpoint::remote(url, global.token_file.as_deref(), global.server_ca.as_deref()),
+        (None, Some(socket)) => Ok(Endpoint::Socket(socket.clone())),
+        (None, None) => Ok(Endpoint::Socket(directory(None, global)?.join(SOCKET))),
     }
 }
 
 /// The state directory: the one that the command names, or else the configured one.
-fn directory(named: Option<PathBuf>, place: &GlobalArgs) -> Result<PathBuf, Failure> {
-    named.map_or_else(|| Ok(load(&place.config)?.config.state.file), Ok)
+fn directory(named: Option<PathBuf>, global: &GlobalArgs) -> Result<PathBuf, Failure> {
+    named.map_or_else(|| Ok(local_settings(global)?.config.state.file), Ok)
+}
+
+/// The settings, for a command that works on this machine. With `--server` its result would pass for that of the remote daemon.
+fn local_settings(global: &GlobalArgs) -> Result<Loaded, Failure> {
+    if global.server.is_some() {
+        return Err(Failure::usage("this command uses the daemon's files: run it on that machine, without --server"));
+    }
+    load(&global.config)
+}
+
+/// `check --explain`.
+fn explain(path: &Path, json: bool) -> Outcome {
+    let yaml = load(path)?.effective();
+    if json {
+        let settings: serde_json::Value = serde_saphyr::from_str(&yaml).context("failed to convert the settings")?;
+        return print_json(&settings);
+    }
+    say(&yaml);
+    Ok(Exit::Done)
 }
 
 fn load(path: &Path) -> Result<Loaded, Failure> {

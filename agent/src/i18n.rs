@@ -1,9 +1,19 @@
-//! Texts in English and Chinese, for the web UI and for notifications.
+//! Messages in English and Chinese, for the web UI, reports, `status` and notifications.
+//!
+//! A message is a key with arguments: a method of [`Language`], defined in a `messages!` table with both languages side by side.
+//! Steps and probes report plain English text, which the journal stores. [`diagnostic`] translates the common ones.
 
+mod actions;
 mod alert;
-mod phrases;
+mod diagnostics;
+mod language;
+mod protection;
+mod records;
+mod reports;
 mod texts;
 
-pub use alert::alert_cause;
-pub use phrases::{said, told};
-pub use texts::{Language, fill};
+pub use alert::{alert_cause, alert_summary};
+pub use diagnostics::{diagnostic, translated};
+pub use language::{Language, capitalized};
+pub use protection::{is_idle, site_name};
+pub use records::chinese_sentence;

@@ -287,6 +287,18 @@ pub fn view() -> View {
         self_checks: vec![SignalView { site: None, domain: None, votes: false, ..signal_view("own-api", Reading::Up) }],
         pairs: vec![PairView {
             name: "nexus".into(),
+            protection: protection(vec![Concern::ProbesNotUp]),
+            targets: Targets {
+                rpo_max_ms: Some(900_000),
+                rto_max_ms: Some(300_000),
+                recovery: Some(RecoveryEstimate {
+                    detection_ms: 100_000,
+                    takeover_ms: 85_000,
+                    route_ttl_ms: 30_000,
+                    total_ms: 215_000,
+                    assumed: true,
+                }),
+            },
             sites: sites(),
             purpose: Purpose::Failover,
             mode: Mode::Confirm,
@@ -469,6 +481,7 @@ pub fn policy() -> Policy {
             rpo_max: 900 * second,
             writeback_window: 35 * second,
             skew_max: 60 * second,
+            rto_max: None,
             approval_ttl: 900 * second,
             recovery_block: 3600 * second,
             images: vec!["pool/image".into()],
@@ -488,4 +501,10 @@ pub fn drill_status(state: understudy_core::DrillState) -> understudy_core::Dril
         due_wall_ms: Some(0),
         warnings: vec!["chown took long".into()],
     }
+}
+
+/// The protection of the samples' pair if it has these reasons.
+pub fn protection(reasons: Vec<Concern>) -> Protection {
+    let state = reasons.iter().map(Concern::state).min().unwrap_or(ProtectionState::Protected);
+    Protection { state, next: reasons.iter().find_map(|reason| reason.command("nexus")), reasons }
 }

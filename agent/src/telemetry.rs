@@ -1,30 +1,18 @@
-//! Logs to standard error, traces to an OTLP collector if one is configured.
+//! Logs to standard error, and traces, metrics and logs to an OTLP collector if one is configured.
 //!
-//! In: [`Telemetry`] of the settings. Out: the process' one subscriber, and a [`Traces`] to be shut down at the end.
-//! Metrics are in [`metrics`](crate::telemetry::metrics).
+//! [`start`] makes the process' one subscriber. Every metric is named in [`metrics`].
 
 pub mod metrics;
 pub mod observe;
+pub mod otlp;
 pub mod recent;
 pub mod status_texts;
 
-use std::future::Future;
 use std::io::IsTerminal;
-use std::pin::Pin;
-use std::time::Duration;
 
 use anyhow::Context as _;
-use bytes::Bytes;
-use http::{Request, Response};
-use opentelemetry::KeyValue;
-use opentelemetry::trace::TracerProvider as _;
-use opentelemetry_http::{HttpClient, HttpError};
-use opentelemetry_otlp::{Protocol, SpanExporter, WithExportConfig, WithHttpConfig};
-use opentelemetry_sdk::Resource;
-use opentelemetry_sdk::trace::SdkTracerProvider;
-use tokio::runtime::Handle;
 use tracing::Subscriber;
-use tracing_subscriber::filter::{EnvFilter, ParseError, filter_fn};
+use tracing_subscriber::filter::{EnvFilter, ParseError};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::LookupSpan;
@@ -32,29 +20,19 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, Registry};
 use understudy_config::{LogFormat, Telemetry};
 
-/// Time-out of one export; the spans of one that fails are lost, and nothing else waits for it.
-const EXPORT: Duration = Duration::from_secs(5);
-/// A collector answers with a few bytes.
-const MAX_ANSWER_BYTES: usize = 64 * 1024;
-/// How long the last spans may take when the daemon stops.
-const SHUTDOWN: Duration = Duration::from_secs(5);
-
-/// The traces' way out; nothing where none is configured.
-#[derive(Debug, Default)]
-pub struct Traces(Option<SdkTracerProvider>);
+use self::otlp::Exporters;
 
 /// Makes the process' subscriber. Called once, inside the runtime.
 ///
-/// - `site`: named in every trace.
-///
 /// # Errors
-/// A filter that can not be read, or an endpoint that can not be used.
-pub fn start(settings: &Telemetry, site: &str) -> anyhow::Result<Traces> {
-    let traces = Traces::to(settings, site)?;
+/// A filter that cannot be read. An exporter that cannot be made is only a warning: failover does not depend on it.
+pub fn start(settings: &Telemetry, site: &str) -> anyhow::Result<Exporters> {
     let logs = logs(settings, std::io::stderr, std::io::stderr().is_terminal())?;
-    let spans = traces.layer();
-    Registry::default().with(logs).with(spans).try_init().context("failed to start logging: it is running already")?;
-    Ok(traces)
+    let (exporters, warnings) = Exporters::new(settings, site);
+    let subscriber = Registry::default().with(logs).with(exporters.spans()).with(exporters.logs(filter(settings)?));
+    subscriber.try_init().context("failed to start logging: it is running already")?;
+    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    Ok(exporters)
 }
 
 /// Which lines are written.
@@ -81,96 +59,13 @@ where
     })
 }
 
-impl Traces {
-    fn to(settings: &Telemetry, site: &str) -> anyhow::Result<Self> {
-        let Some(endpoint) = &settings.otlp_endpoint else { return Ok(Self(None)) };
-        let client = reqwest::Client::builder().timeout(EXPORT).build().context("failed to make the OTLP client")?;
-        let exporter = SpanExporter::builder()
-            .with_http()
-            .with_http_client(OnRuntime { runtime: Handle::current(), client })
-            .with_protocol(Protocol::HttpBinary)
-            .with_endpoint(traces_url(endpoint))
-            .with_timeout(EXPORT)
-            .build()
-            .with_context(|| format!("telemetry.otlp_endpoint: failed to export to {endpoint}"))?;
-        let site = KeyValue::new("understudy.site", site.to_owned());
-        let version = KeyValue::new("service.version", env!("CARGO_PKG_VERSION"));
-        let resource = Resource::builder_empty().with_service_name("understudy").with_attributes([site, version]);
-        let provider = SdkTracerProvider::builder().with_batch_exporter(exporter).with_resource(resource.build());
-        Ok(Self(Some(provider.build())))
-    }
-
-    /// The layer that makes traces of plans and steps; whatever the log's filter is, and of nothing else.
-    fn layer<S>(&self) -> Option<impl Layer<S> + use<S>>
-    where
-        S: Subscriber + for<'a> LookupSpan<'a>,
-    {
-        let tracer = self.0.as_ref()?.tracer("understudy");
-        let ours = filter_fn(|metadata| metadata.is_span() && metadata.target().starts_with("understudy_"));
-        Some(tracing_opentelemetry::layer().with_tracer(tracer).with_filter(ours))
-    }
-
-    /// Sends what is left, within a limit.
-    pub async fn shutdown(self) {
-        let Some(provider) = self.0 else { return };
-        // It blocks until the exporter's thread is done, which in turn needs this runtime.
-        let done = tokio::task::spawn_blocking(move || provider.shutdown_with_timeout(SHUTDOWN)).await;
-        if !matches!(done, Ok(Ok(()))) {
-            tracing::warn!("the last spans were not exported");
-        }
-    }
-}
-
-/// Adds the path to a collector's base address, which has no path or, at some providers, one that ends with `otlp`. Any other path is
-/// whole, also that of Splunk, `/v2/trace/otlp`.
-fn traces_url(endpoint: &url::Url) -> String {
-    let mut url = endpoint.clone();
-    let base = url.path().trim_end_matches('/').to_owned();
-    if base.is_empty() || base.ends_with("/otlp") && !base.contains("/trace") {
-        url.set_path(&format!("{base}/v1/traces"));
-    }
-    url.into()
-}
-
-/// Sends on our runtime: the exporter's own thread has none, and an async client panics there.
-#[derive(Debug)]
-struct OnRuntime {
-    runtime: Handle,
-    client: reqwest::Client,
-}
-
-impl HttpClient for OnRuntime {
-    fn send_bytes<'a, 'f>(
-        &'a self,
-        request: Request<Bytes>,
-    ) -> Pin<Box<dyn Future<Output = Result<Response<Bytes>, HttpError>> + Send + 'f>>
-    where
-        'a: 'f,
-        Self: 'f,
-    {
-        let sending = self.runtime.spawn(send(self.client.clone(), request));
-        Box::pin(async move { sending.await? })
-    }
-}
-
-async fn send(client: reqwest::Client, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
-    let mut answer = client.execute(request.try_into()?).await?;
-    let mut body = Vec::new();
-    while let Some(chunk) = answer.chunk().await? {
-        if body.len() + chunk.len() > MAX_ANSWER_BYTES {
-            return Err("the collector's answer is too large".into());
-        }
-        body.extend_from_slice(&chunk);
-    }
-    Ok(Response::builder().status(answer.status()).body(Bytes::from(body))?)
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::{Arc, Mutex};
 
     use axum::Router;
     use axum::routing::post;
+    use bytes::Bytes;
     use tokio::sync::mpsc;
 
     use super::*;
@@ -183,9 +78,9 @@ mod tests {
         let (bodies, mut received) = mpsc::unbounded_channel();
         let collector = collector(bodies).await;
         let settings = Telemetry { otlp_endpoint: Some(collector), ..Telemetry::default() };
-        let traces = Traces::to(&settings, "standby-b").unwrap();
+        let traces = Exporters::new(&settings, "standby-b").0;
         {
-            let _guard = tracing::subscriber::set_default(Registry::default().with(traces.layer()));
+            let _guard = tracing::subscriber::set_default(Registry::default().with(traces.spans()));
             let mut observer = Observer::new(Arc::default());
             for (at, record) in failover() {
                 observer.observe(at, &record);
@@ -208,8 +103,8 @@ mod tests {
             install_provider();
             let collector = "http://collector.invalid:4318".parse().unwrap();
             let settings = Telemetry { otlp_endpoint: Some(collector), ..Telemetry::default() };
-            let traces = Traces::to(&settings, "standby-b").unwrap();
-            tracing::subscriber::with_default(Registry::default().with(traces.layer()), || {
+            let traces = Exporters::new(&settings, "standby-b").0;
+            tracing::subscriber::with_default(Registry::default().with(traces.spans()), || {
                 drop(tracing::info_span!(target: "understudy_agent", "failover"));
             });
             return traces.shutdown().await;
@@ -228,9 +123,9 @@ mod tests {
 
     #[tokio::test]
     async fn without_an_endpoint_nothing_is_exported_and_shutdown_is_immediate() {
-        let traces = Traces::to(&Telemetry::default(), "standby-b").unwrap();
+        let traces = Exporters::new(&Telemetry::default(), "standby-b").0;
 
-        assert!(traces.0.is_none());
+        assert!(traces.spans::<Registry>().is_none());
         traces.shutdown().await;
     }
 
@@ -261,17 +156,6 @@ mod tests {
         let error = logs::<Registry, _>(&settings, std::io::sink, false).err().unwrap();
 
         assert!(error.to_string().starts_with("telemetry.log_filter: \"=,=\""), "{error}");
-    }
-
-    #[test]
-    fn a_collector_is_named_by_its_base_or_by_its_whole_path() {
-        let url = |url: &str| traces_url(&url.parse().unwrap());
-
-        assert_eq!(["http://c:4318", "http://c:4318/"].map(url), ["http://c:4318/v1/traces"; 2]);
-        assert_eq!(["http://c/otlp/", "http://c/otlp/v1/traces"].map(url), ["http://c/otlp/v1/traces"; 2]);
-        for whole in ["http://c/v2/trace/otlp", "http://c/behind/a/proxy"] {
-            assert_eq!(url(whole), whole);
-        }
     }
 
     fn logged(settings: &Telemetry, record: &understudy_core::Record) -> String {

@@ -214,7 +214,8 @@ fn orders_are_answered_refused_and_outlive_a_kill() {
     let _daemon = place.start();
     let uid = rustix::process::getuid().as_raw();
     let pause = place.json(&["why", "nexus", "--json"])["pause"].clone();
-    assert_eq!((&pause["by"], &pause["reason"]), (&format!("uid {uid}").into(), &"maintenance".into()));
+    let by = pause["by"].as_str().unwrap().split(" (").next().unwrap();
+    assert_eq!((by, &pause["reason"]), (format!("uid {uid}").as_str(), &"maintenance".into()));
     assert_eq!(code(&place.understudy(&["resume"])), DONE);
     assert_eq!(code(&place.understudy(&["resume"])), REFUSED);
     let journal = text(&place.understudy(&["journal", "show", "--json", "--pair", "nexus"]));

@@ -173,6 +173,7 @@ fn pair_policy(pair: &Pair, config: &Config) -> core::PairPolicy {
             quiet: pair.flap.quiet.unwrap_or(pair.hold_down).0,
         },
         rpo_max: pair.rpo_max.0,
+        rto_max: None,
         writeback_window: pair.writeback_window.0,
         skew_max: pair.skew_max.0,
         approval_ttl: pair.approval_ttl.0,

@@ -29,4 +29,8 @@ while (texts.nextNode()) {
   if (document.documentElement.lang === 'zh' && !element.closest('[lang=en],code') && /([a-z]{2,} ){3}[a-z]{2,}/i.test(text))
     faults.push(`English: "${text}"`);
 }
+// Only a failure is worth a quotation in English.
+if (document.documentElement.lang === 'zh')
+  for (const quote of document.querySelectorAll('main [lang=en]'))
+    if (quote.checkVisibility() && !quote.closest('.stuck,#probes,#timeline,#facts')) faults.push(`quoted: "${quote.textContent}"`);
 return faults;

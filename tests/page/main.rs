@@ -16,12 +16,13 @@ use std::time::Duration;
 
 use checks::{check, show_both};
 use tempfile::TempDir;
-use understudy_core::Question;
-use understudy_tests::browser::{Browser, ENTER, PHONE, Screen};
+use understudy_core::{Question, Record};
+use understudy_tests::browser::{Browser, DESKTOP, ENTER, PHONE, Screen};
 use understudy_tests::on_call::Person;
 use understudy_tests::rehearse::play::Play;
 use understudy_tests::rehearse::show::Show;
 use understudy_tests::rehearse::stage::{APPROVER, VIEWER, Wishes};
+use understudy_tests::standin::lb::Fault;
 
 /// What is there, or comes with the next answer.
 const NOW: Duration = Duration::from_secs(15);
@@ -50,11 +51,12 @@ async fn an_outage_is_seen_answered_and_followed_on_a_phone() {
     mark(&phone).await;
     phone.reads("Last run", RUN).await.unwrap();
     is_the_same_page(&phone).await;
-    phone.reads("Succeeded", NOW).await.unwrap();
+    phone.reads("Completed, but the fencing of gz was not confirmed", NOW).await.unwrap();
+    becomes(&phone, "Unprotected").await;
 
     phone.click("#run a").await.unwrap();
     phone.reads("accepting an unconfirmed fence: the power is off", NOW).await.unwrap();
-    phone.reads("token maria approved", NOW).await.unwrap();
+    phone.reads("maria (token) approved", NOW).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -113,40 +115,71 @@ const FORGED: &str = "
     document.body.append(form);
     form.submit()";
 
+/// Also: every screen fits, is readable, and speaks its reader's language.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a browser: tests/lab/parts.sh get browser"]
-async fn every_screen_fits_is_readable_and_speaks_its_readers_language() {
-    let mut outage = Outage::begin().await;
+async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_protected() {
+    let mut outage = Outage::with_an_operator().await;
     let home = outage.address();
     let pair = format!("{home}pairs/nexus-ddrs");
-    let browser = Browser::open(PHONE, "en-GB").await.expect("there is a browser");
-    let mut faults = check(&browser, "login", &home).await;
-    outage.log_in(&browser, APPROVER).await;
-    browser.reads("All is well", NOW).await.unwrap();
-    faults.extend(check(&browser, "well", &home).await);
-    faults.extend(check(&browser, "pair", &pair).await);
+    let browser = &Browser::open(PHONE, "en-GB").await.expect("there is a browser");
+    let mut faults = check(browser, "login", &home).await;
+    outage.log_in(browser, APPROVER).await;
+    browser.reads("No drill has proven the takeover yet", SOON).await.unwrap();
+    faults.extend(check(browser, "at-risk", &pair).await);
 
+    faults.extend(check(browser, "confirm", &format!("{pair}/actions/drill")).await);
+    browser.click("[name=confirm]").await.unwrap();
+    becomes(browser, "Protected").await;
+    faults.extend(check(browser, "well", &home).await);
+    faults.extend(check(browser, "protected", &pair).await);
+
+    outage.play.stage.world.balancer.set_fault(Fault::Refuse);
     outage.play.kill_a().await;
-    browser.go(&home).await.unwrap();
     browser.reads("Start the failover to sh?", SOON).await.unwrap();
-    faults.extend(check(&browser, "asked", &home).await);
-    faults.extend(check(&browser, "question", &pair).await);
-
-    browser.go(&pair).await.unwrap();
+    becomes(browser, "Down").await;
+    faults.extend(check(browser, "asked", &home).await);
+    faults.extend(check(browser, "question", &pair).await);
     browser.click("[name=unfenced]").await.unwrap();
     browser.fill("[name=reason]", "PDU 7").await.unwrap();
     browser.click("[value=approve]").await.unwrap();
-    browser.until("return document.querySelectorAll('li.done').length > 5", RUN).await.unwrap();
-    faults.extend(check(&browser, "run", &pair).await);
-    browser.reads("Last run", RUN).await.unwrap();
-    faults.extend(check(&browser, "after", &pair).await);
-    faults.extend(check(&browser, "history", &format!("{pair}/history")).await);
-    assert!(outage.play.run_ends(NOW).await.expect("the journal says so"));
-    let run = outage.play.run_id().expect("there was a run");
-    faults.extend(check(&browser, "report", &format!("{home}runs/{run}")).await);
 
-    show_both(&browser).await;
+    browser.reads("Retry the step", RUN).await.unwrap();
+    faults.extend(check(browser, "run", &pair).await);
+    outage.play.stage.world.balancer.set_fault(Fault::None);
+    act(browser, &pair, "retry", "zh", "重新执行步骤").await;
+    becomes(browser, "无保护").await;
+    faults.extend(check(browser, "unprotected", &pair).await);
+    let run = browser.run("return document.querySelector('#run a').pathname.slice(1)").await.unwrap();
+    let report = format!("{home}{}", run.as_str().expect("it has a link to its report"));
+
+    outage.play.stage.world.a.restart().await.expect("power is back");
+    becomes(browser, "Two writers").await;
+    faults.extend(check(browser, "two-writers", &pair).await);
+
+    browser.show_on(DESKTOP).await.unwrap();
+    act(browser, &pair, "return", "en", "Uploads are refused").await;
+    becomes(browser, "Moving").await;
+    becomes(browser, "Protected").await;
+    faults.extend(check(browser, "history", &format!("{pair}/history")).await);
+    faults.extend(check(browser, "report", &report).await);
+    faults.extend(check(browser, "month", &format!("{home}reports/month")).await);
+
+    show_both(browser).await;
     assert!(faults.is_empty(), "{}", faults.into_iter().collect::<Vec<_>>().join("\n"));
+}
+
+/// Waits until the open page of a pair has this headline.
+async fn becomes(browser: &Browser, state: &str) {
+    browser.until(&format!("return document.getElementById('state').textContent === '{state}'"), RUN).await.unwrap();
+}
+
+/// Presses the button of an action, reads what will happen, and confirms it.
+async fn act(browser: &Browser, pair: &str, action: &str, language: &str, effect: &str) {
+    browser.go(&format!("{pair}?lang={language}")).await.unwrap();
+    browser.click(&format!("[data-action={action}]")).await.unwrap();
+    browser.reads(effect, NOW).await.unwrap();
+    browser.click("[name=confirm]").await.unwrap();
 }
 
 /// The real daemon with its page, between two sites of which one is about to be lost.
@@ -157,9 +190,26 @@ struct Outage {
 
 impl Outage {
     async fn begin() -> Self {
+        Self::with(Wishes::default()).await
+    }
+
+    /// The pair takes over on a clone, and the holder of [`APPROVER`] is an operator.
+    async fn with_an_operator() -> Self {
+        let mut outage = Self::with(Wishes { takeover: "clone", ..Wishes::default() }).await;
+        let path = outage.play.stage.settings();
+        let settings = std::fs::read_to_string(&path).expect("the stage has written them");
+        std::fs::write(&path, settings.replace("role: approver", "role: operator")).expect("they can be changed");
+        outage.play.kill_daemon().await.expect("it ran");
+        outage.play.start_daemon().expect("it starts again");
+        let is_back = |record: &Record| matches!(record, Record::Started { .. });
+        outage.play.until("the daemon is back", SOON, is_back).await.expect("it starts again");
+        outage
+    }
+
+    async fn with(wishes: Wishes) -> Self {
         let place = tempfile::tempdir().expect("there is a place");
         let program = Path::new(env!("CARGO_BIN_EXE_rehearse"));
-        let mut wishes = Wishes { page: true, approval_ttl: "4m", ..Wishes::default() };
+        let mut wishes = Wishes { page: true, approval_ttl: "4m", ..wishes };
         // Long enough to be looked at.
         wishes.plan.ceph.force_promote = Duration::from_secs(7);
         let play = Play::begin_with_program(program, place.path(), &wishes, Show::new(true)).await;

@@ -17,7 +17,7 @@ Exit codes:
   2  a mistake in the command or the configuration
   3  the daemon refused the order
   4  the daemon does not answer
-  5  not everything is healthy, or the run is not over (status --exit-code, report)
+  5  not everything is healthy, or the run is not over (status --exit-code or --require-protected, report)
 
 First steps:
   understudy check /etc/understudy/understudy.yaml
@@ -31,12 +31,12 @@ First steps:
 #[command(name = "understudy", version, after_help = EXIT_CODES, max_term_width = 120)]
 pub struct Arguments {
     #[command(flatten)]
-    pub place: GlobalArgs,
+    pub global: GlobalArgs,
     #[command(subcommand)]
     pub command: Command,
 }
 
-/// Where the daemon's files are.
+/// The options of every command.
 #[derive(Debug, Args)]
 pub struct GlobalArgs {
     /// The configuration file.
@@ -54,6 +54,18 @@ pub struct GlobalArgs {
     /// The daemon's socket [default: the one in the configured state directory].
     #[arg(long, global = true, env = "UNDERSTUDY_SOCKET", value_name = "PATH")]
     pub socket: Option<PathBuf>,
+    /// A daemon on another machine, as https://HOST:PORT. It needs a token: --token-file, or UNDERSTUDY_TOKEN.
+    #[arg(long, global = true, env = "UNDERSTUDY_SERVER", value_name = "URL")]
+    pub server: Option<url::Url>,
+    /// A file with a token of that daemon's listen.tokens.
+    #[arg(long, global = true, env = "UNDERSTUDY_TOKEN_FILE", value_name = "FILE")]
+    pub token_file: Option<PathBuf>,
+    /// The CA of that daemon's certificate [default: the system's].
+    #[arg(long, global = true, env = "UNDERSTUDY_SERVER_CA", value_name = "FILE")]
+    pub server_ca: Option<PathBuf>,
+    /// Print JSON. Progress and errors go to standard error.
+    #[arg(long, global = true)]
+    pub json: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -104,11 +116,8 @@ pub enum Command {
     Check {
         /// The file to check [default: that of --config].
         file: Option<PathBuf>,
-        /// Print the findings as JSON.
-        #[arg(long)]
-        json: bool,
         /// Print all settings that are in force instead, as YAML with the origin of each value.
-        #[arg(long, conflicts_with = "json")]
+        #[arg(long)]
         explain: bool,
     },
     /// Try everything that a failover needs, and show how to fix what it would stop at.
@@ -121,38 +130,36 @@ pub enum Command {
     Preflight {
         /// Only this pair.
         pair: Option<String>,
-        /// Print JSON.
-        #[arg(long)]
-        json: bool,
     },
     /// Test the receivers of pages and questions.
     #[command(subcommand)]
     Notify(Notify),
-    /// Show the state of each pair, open questions and the progress of a failover.
+    /// Show whether each pair is protected, why not, and what to do next.
     #[command(
-        after_help = "Examples:\n  understudy status --watch\n  understudy status nexus-ddrs --json\n  understudy status --exit-code || page-someone"
+        after_help = "Examples:\n  understudy status --watch\n  understudy status nexus-ddrs --json\n  understudy status --exit-code || page-someone\n  understudy status --require-protected && start-maintenance"
     )]
     Status {
         /// Only this pair.
         pair: Option<String>,
         /// Update the display until Ctrl-C.
-        #[arg(long, short, conflicts_with_all = ["json", "exit_code"])]
+        #[arg(long, short, conflicts_with_all = ["exit_code", "require_protected"])]
         watch: bool,
-        /// Print JSON, as the API returns it.
-        #[arg(long)]
-        json: bool,
-        /// Exit with 5 if an operator should look: a pair is not Up or has an outage, a question is open, a step is stuck, a self-check fails.
+        /// Exit with 5 if an operator should look: the active site is not healthy, both sites take writes, an approval request is open, a step is
+        /// stuck, the standby is not ready, or a self-check fails.
         #[arg(long)]
         exit_code: bool,
+        /// Exit with 5 unless every pair is Protected. A service that is only watched must be Up.
+        #[arg(long)]
+        require_protected: bool,
+        /// Also show every probe, the copies and the gates.
+        #[arg(long, short)]
+        verbose: bool,
     },
     /// Show why there is no failover now, and what is still needed before one.
     #[command(after_help = "Example:\n  understudy why nexus-ddrs")]
     Why {
         /// The pair.
         pair: String,
-        /// Print JSON, as the API returns it.
-        #[arg(long)]
-        json: bool,
     },
     #[command(flatten)]
     Order(Order),
@@ -164,24 +171,30 @@ pub enum Command {
         /// Only this pair.
         #[arg(long)]
         pair: Option<String>,
-        /// Print JSON.
-        #[arg(long)]
-        json: bool,
     },
-    /// Show the report of a failover: timeline, durations, possible loss, approvals.
+    /// Show the report of a run, or write that of a month or a year.
+    ///
+    /// The report of a run has targets and results, what was lost, who approved it, and the timeline. That of a period has the time
+    /// protected, outages, the possible loss over time, drills, failovers and approvals.
     #[command(
-        after_help = "Examples:\n  understudy report                 the last run\n  understudy report nexus-ddrs-7 --json\n\nExit code: 0 it succeeded, 1 it failed, 5 it is not over. It also works while the daemon is down."
+        after_help = "Examples:\n  understudy report                 the last run\n  understudy report nexus-ddrs-7 --json\n  understudy report --period 2026   writes understudy-2026.html, .zh.html and .json\n\nExit code for a run: 0 it succeeded, 1 it failed, 5 it is not over. It also works while the daemon is down."
     )]
     Report {
         /// The run, as shown by `history` [default: the last one].
         run: Option<String>,
+        /// A month or a year in UTC: 2026-11, 2026, month, year, last-month or last-year. Without --html or --json, files are written.
+        #[arg(long, conflicts_with = "run")]
+        period: Option<String>,
+        /// With --period: only this pair.
+        #[arg(long, requires = "period")]
+        pair: Option<String>,
+        /// With --period: where the files are written [default: the current directory].
+        #[arg(long, value_name = "DIRECTORY", requires = "period", conflicts_with_all = ["html", "json"])]
+        output: Option<PathBuf>,
         /// Print one HTML file to forward or print, in English or with `--html=zh` in Chinese.
         #[arg(long, value_name = "LANGUAGE", value_parser = ["en", "zh"], conflicts_with = "json")]
         #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "en")]
         html: Option<String>,
-        /// Print JSON.
-        #[arg(long)]
-        json: bool,
     },
     /// Verify or print the journal.
     #[command(subcommand)]
@@ -197,9 +210,6 @@ pub enum Command {
         /// Scenario files, or directories of them.
         #[arg(required = true, value_name = "SCENARIO")]
         files: Vec<PathBuf>,
-        /// Print JSON.
-        #[arg(long)]
-        json: bool,
         /// Show the chart of every scenario, not only of those that fail.
         #[arg(long, conflicts_with = "json")]
         show: bool,
@@ -220,18 +230,18 @@ pub enum Command {
         /// Only this pair.
         #[arg(long)]
         pair: Option<String>,
-        /// Print JSON.
-        #[arg(long)]
-        json: bool,
     },
     /// Print the JSON Schema of the configuration, for your editor.
     #[command(
-        after_help = "Examples:\n  understudy schema > understudy.schema.json\n  understudy schema --scenario > scenario.schema.json"
+        after_help = "Examples:\n  understudy schema > understudy.schema.json\n  understudy schema --scenario > scenario.schema.json\n  understudy schema --openapi > openapi.json"
     )]
     Schema {
         /// The schema of scenario files instead.
         #[arg(long)]
         scenario: bool,
+        /// The OpenAPI description of the HTTP API instead.
+        #[arg(long, conflicts_with = "scenario")]
+        openapi: bool,
     },
     /// Print tab completions for your shell.
     #[command(after_help = "Example:\n  understudy completions bash > /etc/bash_completion.d/understudy")]
@@ -279,9 +289,6 @@ pub enum Journal {
     Verify {
         /// The state directory [default: the configured one].
         directory: Option<PathBuf>,
-        /// Print JSON.
-        #[arg(long)]
-        json: bool,
     },
     /// Print the records of the journal.
     #[command(
@@ -296,8 +303,5 @@ pub enum Journal {
         /// Only records of this pair.
         #[arg(long)]
         pair: Option<String>,
-        /// Print each record as one line of JSON, with all its fields.
-        #[arg(long)]
-        json: bool,
     },
 }

@@ -7,21 +7,29 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use serde_json::{Value, json};
 use understudy_actions::ReadContext;
 use understudy_actions::capture::{changes, renew};
 use understudy_actions::exports::{self, Account, Trial, Version, may_read, versions};
 use understudy_config::{Loaded, Pair};
 use understudy_core::{Role, millis};
-use understudy_words::text::{Page, duration, say};
+use understudy_words::text::{Page, duration};
 
-use super::client;
-use super::outcome::{Exit, Failure, Outcome};
+use super::client::{self, Endpoint};
+use super::outcome::{Exit, Failure, Outcome, print};
 use super::preflight::{chosen, follow_images};
 use crate::monitor::probes::Clients;
 use crate::resources::exported::{captures, named, shown};
 
 /// Shows what has changed at the active site since the export, and stores it unless that is not wanted.
-pub async fn capture(mut loaded: Loaded, socket: &Path, pair: Option<&str>, dry_run: bool, lists: bool) -> Outcome {
+pub async fn capture(
+    mut loaded: Loaded,
+    daemon: &Endpoint,
+    pair: Option<&str>,
+    dry_run: bool,
+    lists: bool,
+    json: bool,
+) -> Outcome {
     if loaded.config.pairs.iter().any(captures) {
         follow_images(&mut loaded)?;
         may_read(&loaded.config.state.file).map_err(|fault| Failure::new(Exit::Failed, fault))?;
@@ -31,46 +39,64 @@ pub async fn capture(mut loaded: Loaded, socket: &Path, pair: Option<&str>, dry_
     let mut page = Page::default();
     if lists {
         pairs.iter().for_each(|(_, pair)| list(&mut page, pair, &config.state.file));
-        say(&page);
-        return Ok(Exit::Done);
+        let all: Vec<Value> = pairs.iter().map(|(_, pair)| as_json(pair, &config.state.file, None)).collect();
+        return print(json, &all, |_| page.into());
     }
     let clients = Clients::of(&config.clusters).await.map_err(|error| Failure::new(Exit::Usage, error))?;
     let Some(active) = &clients.primary else {
         return Err(Failure::usage("the settings name no API server of the active site: add it"));
     };
-    let mut exit = Exit::Done;
+    let (mut exit, mut all) = (Exit::Done, Vec::new());
     for (n, pair) in pairs {
-        let ended = if captures(pair) {
+        let (ended, changes) = if captures(pair) {
             let ctx = clients.context(Arc::new(pair.clone()), &policy.pairs[n].sites, &config.state.file);
-            stands_by(socket, &pair.name).await?;
+            stands_by(daemon, &pair.name).await?;
             one_round(&mut page, &ctx, dry_run).await?
         } else {
             of_files(&mut page, pair, active, dry_run).await?
         };
         exit = if exit == Exit::Done { ended } else { exit };
+        all.push(as_json(pair, &config.state.file, Some(changes)));
     }
-    say(&page);
+    print(json, &all, |_| page.into())?;
     Ok(exit)
 }
 
+/// The exit code for a pair, and what has changed at its active site.
+type Compared = Result<(Exit, Vec<String>), Failure>;
+
+fn as_json(pair: &Pair, state: &Path, changes: Option<Vec<String>>) -> Value {
+    let version = |version: &Version| {
+        let (trial, why) = match &version.trial {
+            Trial::Proven { .. } => ("proven", None),
+            Trial::Untried => ("untried", None),
+            Trial::Refused { why } => ("refused", Some(why)),
+        };
+        json!({ "taken": version.taken, "trial": trial, "why": why, "changes": version.changes })
+    };
+    json!({ "pair": pair.name, "changes": changes, "versions": versions(pair, state).iter().map(version).collect::<Vec<_>>() })
+}
+
 /// Renews the files that the settings name.
-async fn of_files(page: &mut Page, pair: &Pair, active: &kube::Client, dry_run: bool) -> Outcome {
+async fn of_files(page: &mut Page, pair: &Pair, active: &kube::Client, dry_run: bool) -> Compared {
     let found = if dry_run { changes(pair, active).await } else { renew(pair, active).await };
     let found = found.map_err(|fault| Failure::new(Exit::Failed, fault))?;
     if found.is_empty() {
         page.line(format!("{}: nothing has changed since the export", pair.name));
     }
+    let found: Vec<String> =
+        found.iter().map(|change| format!("{}: {}", change.object, change.what.join(", "))).collect();
     for change in &found {
         let verb = if dry_run { "has changed" } else { "renewed" };
-        page.line(format!("{}: {verb}: {}: {}", pair.name, change.object, change.what.join(", ")));
+        page.line(format!("{}: {verb}: {change}", pair.name));
     }
-    Ok(if !found.is_empty() && dry_run { Exit::NotWell } else { Exit::Done })
+    Ok((if !found.is_empty() && dry_run { Exit::NotWell } else { Exit::Done }, found))
 }
 
 /// Refuses a round while the service is moved, or runs at this site: the other one is not the one to copy then. Without a daemon
 /// an operator knows that alone.
-async fn stands_by(socket: &Path, pair: &str) -> Result<(), Failure> {
-    let status = match client::status(socket).await {
+async fn stands_by(daemon: &Endpoint, pair: &str) -> Result<(), Failure> {
+    let status = match client::status(daemon).await {
         Ok(status) => status,
         Err(Failure { exit: Exit::Unreachable, .. }) => return Ok(()),
         Err(failure) => return Err(failure),
@@ -83,19 +109,19 @@ async fn stands_by(socket: &Path, pair: &str) -> Result<(), Failure> {
     Err(Failure::new(Exit::Refused, anyhow::anyhow!(message)))
 }
 
-async fn one_round(page: &mut Page, ctx: &ReadContext, dry_run: bool) -> Outcome {
+async fn one_round(page: &mut Page, ctx: &ReadContext, dry_run: bool) -> Compared {
     let name = &ctx.pair.name;
     if dry_run {
         let changes = exports::changes(ctx).await.map_err(|fault| Failure::new(Exit::Failed, fault))?;
         add_changes(page, name, "has changed", &changes);
-        return Ok(if changes.is_empty() { Exit::Done } else { Exit::NotWell });
+        return Ok((if changes.is_empty() { Exit::Done } else { Exit::NotWell }, changes));
     }
     let done = exports::round(ctx).await.map_err(|fault| Failure::new(Exit::Failed, fault))?;
     let Account { changes, versions } = done;
     add_changes(page, name, "exported", &changes);
     page.line(format!("{name}: a failover uses the {}", shown(&ctx.pair, &ctx.state).trim_start_matches("the ")));
     let is_proven = versions.first().is_some_and(|newest| matches!(newest.trial, Trial::Proven { .. }));
-    Ok(if is_proven { Exit::Done } else { Exit::NotWell })
+    Ok((if is_proven { Exit::Done } else { Exit::NotWell }, changes))
 }
 
 fn add_changes(page: &mut Page, pair: &str, verb: &str, changes: &[String]) {

@@ -1,63 +1,103 @@
-//! Talks HTTP to the daemon over its Unix socket.
+//! Talks HTTP to the daemon over its Unix socket, or over TLS with a token.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::Request;
 use hyper::body::Bytes;
+use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
-use serde::Deserialize;
+use secrecy::{ExposeSecret as _, SecretString};
 use serde::de::DeserializeOwned;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 use understudy_words::text::one_line;
+use url::Url;
 
 use super::outcome::{Exit, Failure};
 use super::peer;
-use crate::http::bodies::{OrderBody, Status};
+use crate::http::bodies::{AnswerBody, ErrorBody, OrderBody, Status};
 
 /// Longer than the daemon's own limits.
-const PATIENCE: Duration = Duration::from_secs(25);
+const TIMEOUT: Duration = Duration::from_secs(25);
 /// The status of thousands of pairs.
 const MAX_ANSWER_BYTES: usize = 64 * 1024 * 1024;
 
-#[derive(Deserialize)]
-struct ErrorBody {
-    error: String,
+/// Where the daemon is reached.
+pub enum Endpoint {
+    Socket(PathBuf),
+    Remote { url: Url, token: SecretString, client: reqwest::Client },
 }
 
-#[derive(Deserialize)]
-struct AnswerBody {
-    answer: String,
+impl Endpoint {
+    /// The daemon at `url`. The token is never sent without TLS, and never to another address.
+    pub fn remote(url: &Url, token_file: Option<&Path>, ca: Option<&Path>) -> Result<Self, Failure> {
+        if url.scheme() != "https" || !url.username().is_empty() || url.password().is_some() {
+            return Err(Failure::usage("--server must be https://HOST:PORT, without a user or a password"));
+        }
+        let token = match token_file {
+            Some(file) => std::fs::read_to_string(file)
+                .map_err(|error| Failure::usage(format!("failed to read {}: {error}", file.display())))?,
+            None => std::env::var("UNDERSTUDY_TOKEN").unwrap_or_default(),
+        };
+        if token.trim().is_empty() {
+            return Err(Failure::usage("--server needs a token: give --token-file, or set UNDERSTUDY_TOKEN"));
+        }
+        let tls = understudy_clients::tls::trust(ca).map_err(|error| Failure::new(Exit::Usage, error))?;
+        let client =
+            reqwest::Client::builder().tls_backend_preconfigured(tls).redirect(reqwest::redirect::Policy::none());
+        let client = client.build().context("failed to make an HTTP client")?;
+        Ok(Self::Remote { url: url.clone(), token: token.trim().into(), client })
+    }
+
+    fn name(&self) -> String {
+        match self {
+            Self::Socket(path) => path.display().to_string(),
+            Self::Remote { url, .. } => url.to_string(),
+        }
+    }
 }
 
 /// The daemon's state.
-pub async fn status(socket: &Path) -> Result<Status, Failure> {
-    ask(socket, "GET", "/v1/status", Vec::new()).await
+pub async fn status(daemon: &Endpoint) -> Result<Status, Failure> {
+    parse(&get(daemon, "/v1/status").await?)
 }
 
-/// Gives an order and returns the answer.
-pub async fn order(socket: &Path, order: &OrderBody) -> Result<String, Failure> {
+/// Sends a command and returns the answer.
+pub async fn order(daemon: &Endpoint, order: &OrderBody) -> Result<String, Failure> {
     let body = serde_json::to_vec(order).map_err(|error| Failure::new(Exit::Failed, error))?;
-    let AnswerBody { answer } = ask(socket, "POST", "/v1/orders", body).await?;
+    let AnswerBody { answer } = parse(&request(daemon, Method::POST, "/v1/orders", body).await?)?;
     Ok(one_line(&answer).into_owned())
 }
 
-async fn ask<T: DeserializeOwned>(
-    socket: &Path,
-    method: &'static str,
-    path: &str,
-    body: Vec<u8>,
-) -> Result<T, Failure> {
-    let silent = |_| anyhow!("the daemon on {} did not answer within {} s", socket.display(), PATIENCE.as_secs());
-    let talk = timeout(PATIENCE, send(socket, method, path, body)).await.map_err(silent).flatten();
-    let (status, body) = talk.map_err(|error| Failure::new(Exit::Unreachable, error))?;
+/// The body at `path`, which may have a query.
+pub async fn get(daemon: &Endpoint, path: &str) -> Result<Bytes, Failure> {
+    request(daemon, Method::GET, path, Vec::new()).await
+}
+
+pub fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Failure> {
+    let unknown = "the daemon's answer has an unknown format: use the same version of understudy as the daemon";
+    Ok(serde_json::from_slice(body).context(unknown)?)
+}
+
+async fn request(daemon: &Endpoint, method: Method, path: &str, body: Vec<u8>) -> Result<Bytes, Failure> {
+    let silent = |_| anyhow!("the daemon on {} did not answer within {} s", daemon.name(), TIMEOUT.as_secs());
+    let exchange = async {
+        match daemon {
+            Endpoint::Socket(socket) => send(socket, method, path, body).await,
+            Endpoint::Remote { url, token, client } => {
+                let request = client.request(method, format!("{}{path}", url.as_str().trim_end_matches('/')));
+                let sent = send_remote(request.bearer_auth(token.expose_secret()).body(body)).await;
+                sent.with_context(|| format!("failed to reach the daemon at {url}"))
+            }
+        }
+    };
+    let answer = timeout(TIMEOUT, exchange).await.map_err(silent).flatten();
+    let (status, body) = answer.map_err(|error| Failure::new(Exit::Unreachable, error))?;
     if (200..300).contains(&status) {
-        let unknown = "the daemon's answer has an unknown format: use the same version of understudy as the daemon";
-        return Ok(serde_json::from_slice(&body).context(unknown)?);
+        return Ok(body);
     }
     let said = match serde_json::from_slice::<ErrorBody>(&body) {
         Ok(ErrorBody { error }) => one_line(&error).into_owned(),
@@ -72,7 +112,17 @@ async fn ask<T: DeserializeOwned>(
     Err(Failure::new(exit, anyhow!(said)))
 }
 
-async fn send(socket: &Path, method: &str, path: &str, body: Vec<u8>) -> anyhow::Result<(u16, Bytes)> {
+async fn send_remote(request: reqwest::RequestBuilder) -> anyhow::Result<(u16, Bytes)> {
+    let mut answer = request.send().await.map_err(reqwest::Error::without_url)?;
+    let mut body = Vec::new();
+    while let Some(chunk) = answer.chunk().await? {
+        anyhow::ensure!(body.len() + chunk.len() <= MAX_ANSWER_BYTES, "its answer is too large");
+        body.extend_from_slice(&chunk);
+    }
+    Ok((answer.status().as_u16(), body.into()))
+}
+
+async fn send(socket: &Path, method: Method, path: &str, body: Vec<u8>) -> anyhow::Result<(u16, Bytes)> {
     const BROKEN: &str = "the daemon's answer was incomplete";
     let failed = |error| not_connected(socket, error);
     let stream = UnixStream::connect(socket).await.map_err(failed)?;
@@ -122,7 +172,7 @@ mod tests {
             return;
         }
 
-        let refused = status(&socket).await.unwrap_err();
+        let refused = status(&Endpoint::Socket(socket)).await.unwrap_err();
 
         assert_eq!(refused.exit, Exit::Unreachable);
         let message = refused.error.to_string();

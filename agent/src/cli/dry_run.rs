@@ -5,14 +5,14 @@ use std::sync::Arc;
 use understudy_actions::exports::{in_use, may_read};
 use understudy_actions::failback;
 use understudy_config::Loaded;
-use understudy_words::text::{Page, say};
+use understudy_words::text::Page;
 
-use super::outcome::{Exit, Failure, Outcome};
+use super::outcome::{Exit, Failure, Outcome, print};
 use super::preflight::chosen;
 use crate::monitor::probes::Clients;
 
 /// Prints what a return of `name` would do, or fails with what stands against it.
-pub async fn of_return(loaded: &Loaded, name: &str) -> Outcome {
+pub async fn of_return(loaded: &Loaded, name: &str, json: bool) -> Outcome {
     let (config, policy) = (&loaded.config, loaded.policy());
     may_read(&config.state.file).map_err(|fault| Failure::new(Exit::Failed, fault))?;
     let clients = Clients::of(&config.clusters).await?;
@@ -25,7 +25,8 @@ pub async fn of_return(loaded: &Loaded, name: &str) -> Outcome {
         for line in lines.map_err(|error| Failure::new(Exit::Refused, anyhow::anyhow!(error.whole())))? {
             page.line(line);
         }
-        say(&page);
+        let plan = serde_json::json!({ "pair": name, "plan": page.lines().collect::<Vec<_>>() });
+        print(json, &plan, |_| page.into())?;
     }
     Ok(Exit::Done)
 }

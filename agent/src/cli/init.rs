@@ -8,50 +8,55 @@ use understudy_config::{Config, Loaded};
 use understudy_setup::account::Login;
 use understudy_setup::ask::Person;
 use understudy_setup::{Access, Wanted, set_up};
-use understudy_words::text::say_line;
+use understudy_words::text::one_line;
 
 use super::arguments::{Init, PerSite};
 use super::effects::{effects, first_drill};
-use super::outcome::{Exit, Failure, Outcome};
-use super::preflight::preflight;
+use super::outcome::{Exit, Failure, Outcome, print_json, progress};
+use super::preflight::check_pairs;
 
 /// Reads both sites, writes the files, and tries them if nothing is missing.
-pub async fn init(wanted: Init) -> Outcome {
+pub async fn init(wanted: Init, json: bool) -> Outcome {
+    let line = |text: &str| text.split('\n').for_each(|one| progress(json, &format!("{}\n", one_line(one))));
     let person = Person::new(wanted.yes);
     let wanted = told(wanted, &person)?;
     let (active, standby, directory) =
         (wanted.active.name.clone(), wanted.standby.name.clone(), wanted.directory.clone());
     let made = set_up(wanted, &person, &line).await?;
     line(&format!("written      {0}/{active} and {0}/{standby}", directory.display()));
+    let finish = |exit, preflight: Vec<serde_json::Value>| {
+        if json {
+            print_json(
+                &serde_json::json!({ "settings": made.settings, "missing": made.missing, "preflight": preflight }),
+            )?;
+        }
+        Ok(exit)
+    };
     let loaded = Config::load(&made.settings);
     if !made.missing.is_empty() {
-        loaded.iter().for_each(announce);
+        loaded.iter().for_each(|loaded| announce(loaded, &line));
         line("\nStill missing:");
         made.missing.iter().for_each(|what| line(&format!("  - {what}")));
-        return Ok(Exit::NotWell);
+        return finish(Exit::NotWell, Vec::new());
     }
     let loaded = loaded.map_err(|error| Failure::new(Exit::Usage, error))?;
-    let exit = preflight(&loaded, None, false).await?;
-    announce(&loaded);
+    let (exit, checks) = check_pairs(&loaded, None, json).await?;
+    announce(&loaded, &line);
     line(&format!(
         "\nNext, at {standby}: copy {}/{standby} to /etc/understudy, let the daemon's group read it, and start the daemon:\n  \
          sudo cp -a {0}/{standby}/. /etc/understudy && sudo chgrp -R understudy /etc/understudy && sudo systemctl enable --now understudy",
         directory.display()
     ));
     loaded.policy().pairs.iter().for_each(|pair| line(&format!("\n{}", first_drill(pair))));
-    Ok(exit)
+    finish(exit, checks)
 }
 
 /// Says what the daemon will do, before anybody starts it.
-fn announce(loaded: &Loaded) {
+fn announce(loaded: &Loaded, line: &dyn Fn(&str)) {
     for pair in &loaded.policy().pairs {
         line(&format!("\nOnce it is started, the daemon does this for {}:", pair.name));
         effects(pair).iter().for_each(|effect| line(&format!("  - {effect}")));
     }
-}
-
-fn line(text: &str) {
-    text.split('\n').for_each(say_line);
 }
 
 /// What the arguments say, and what somebody answers where they are silent.

@@ -3,15 +3,15 @@
 use futures::future::join_all;
 use understudy_actions::notify;
 use understudy_config::{Loaded, Receiver};
-use understudy_words::text::{Page, say};
+use understudy_words::text::Page;
 
-use super::outcome::{Exit, Failure, Outcome};
+use super::outcome::{Exit, Failure, Outcome, print};
 use super::preflight::chosen;
 use crate::notices::links::page_of;
 use crate::notices::test_message;
 
 /// Sends the message to the receivers of `pair`, or of all, and prints what each answers.
-pub async fn test(loaded: &Loaded, pair: Option<&str>) -> Outcome {
+pub async fn test(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
     let config = &loaded.config;
     let mut receivers: Vec<(&str, Receiver)> = Vec::new();
     for (_, pair) in chosen(config, pair)? {
@@ -30,18 +30,29 @@ pub async fn test(loaded: &Loaded, pair: Option<&str>) -> Outcome {
         tell(&config.site, pair, link, notify)
     });
     let told = join_all(told).await;
-    let (rows, taken): (Vec<Vec<String>>, Vec<bool>) = told.into_iter().unzip();
-    let mut page = Page::default();
-    page.table("", &rows);
-    say(&page);
-    Ok(if taken.iter().all(|taken| *taken) { Exit::Done } else { Exit::NotWell })
+    print(json, &told, |all| {
+        let row = |one: &Delivery| {
+            vec![if one.delivered { "ok" } else { "FAILED" }.into(), one.receiver.clone(), one.detail.clone()]
+        };
+        let mut page = Page::default();
+        page.table("", &all.iter().map(row).collect::<Vec<_>>());
+        page.into()
+    })?;
+    Ok(if told.iter().all(|one| one.delivered) { Exit::Done } else { Exit::NotWell })
 }
 
-/// A row about a receiver, and whether it took the message.
-async fn tell(site: &str, pair: &str, link: String, to: Receiver) -> (Vec<String>, bool) {
-    let target = notify::name(&to.to);
-    match notify::send(&to.to, &test_message(&to, site, pair, link)).await {
-        Ok(answer) => (vec!["ok".into(), target, answer], true),
-        Err(error) => (vec!["FAILED".into(), target, format!("{:#}", anyhow::Error::from(error))], false),
-    }
+/// What became of the message to one receiver.
+#[derive(serde::Serialize)]
+struct Delivery {
+    receiver: String,
+    delivered: bool,
+    /// Its answer, or the error.
+    detail: String,
+}
+
+async fn tell(site: &str, pair: &str, link: String, to: Receiver) -> Delivery {
+    let sent = notify::send(&to.to, &test_message(&to, site, pair, link)).await;
+    let delivered = sent.is_ok();
+    let detail = sent.unwrap_or_else(|error| format!("{:#}", anyhow::Error::from(error)));
+    Delivery { receiver: notify::name(&to.to), delivered, detail }
 }

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use understudy_words::text::{say, say_json};
+use understudy_words::text::{printable, say, say_json};
 
 /// What the exit code says; also in `understudy --help`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,4 +67,13 @@ pub fn print_json(value: &impl serde::Serialize) -> Outcome {
     let text = serde_json::to_string_pretty(value).context("failed to write JSON")?;
     say_json(&text);
     Ok(Exit::Done)
+}
+
+/// Prints progress: on standard error if standard output is for JSON.
+pub fn progress(json: bool, text: &str) {
+    if json {
+        eprint!("{}", printable(text));
+    } else {
+        say(text);
+    }
 }

@@ -18,6 +18,19 @@ use crate::monitor::readiness::files;
 
 /// Tries the pairs, prints what came of it, worst first, and fails if something is broken.
 pub async fn preflight(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
+    let (exit, results) = check_pairs(loaded, pair, json).await?;
+    if json {
+        print_json(&results)?;
+    }
+    Ok(exit)
+}
+
+/// The exit code, and the results as JSON. They are printed as text unless JSON is wanted.
+pub(super) async fn check_pairs(
+    loaded: &Loaded,
+    pair: Option<&str>,
+    json: bool,
+) -> Result<(Exit, Vec<serde_json::Value>), Failure> {
     let (config, policy) = (&loaded.config, loaded.policy());
     may_read(&config.state.file).map_err(|fault| Failure::new(Exit::Failed, fault))?;
     let pairs = chosen(config, pair)?;
@@ -36,16 +49,14 @@ pub async fn preflight(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outco
         all.push((pair, results));
     }
     let is_broken = all.iter().flat_map(|(_, results)| results).any(CheckResult::is_error);
-    if json {
-        let pairs = all.into_iter().map(|(pair, results)| {
+    if !json {
+        all.iter().for_each(|(pair, results)| say(&page(&pair.name, results)));
+    }
+    let pairs = all.into_iter().map(|(pair, results)| {
             let results: Vec<_> = results.iter().map(json_of).collect();
             serde_json::json!({ "pair": pair.name, "proofs": results })
         });
-        print_json(&pairs.collect::<Vec<_>>())?;
-    } else {
-        all.iter().for_each(|(pair, results)| say(&page(&pair.name, results)));
-    }
-    Ok(if is_broken { Exit::NotWell } else { Exit::Done })
+    Ok((if is_broken { Exit::NotWell } else { Exit::Done }, pairs.collect()))
 }
 
 /// Gives the pairs the images that they have got by `understudy reprotect`.

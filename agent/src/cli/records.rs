@@ -37,11 +37,16 @@ pub fn report(directory: &Path, run: Option<RunId>, html: Option<&str>, json: bo
         Some(_) => report_file(report, Language::of(html, None)),
         None => report.to_text(),
     })?;
-    Ok(match report.outcome {
+    Ok(exit_of(report.outcome))
+}
+
+/// The exit code of `report`.
+pub(super) fn exit_of(outcome: RunOutcome) -> Exit {
+    match outcome {
         RunOutcome::Succeeded => Exit::Done,
         RunOutcome::UnderWay => Exit::NotWell,
         RunOutcome::Stuck | RunOutcome::Stopped | RunOutcome::Abandoned => Exit::Failed,
-    })
+    }
 }
 
 /// `journal verify`.
@@ -166,7 +171,7 @@ fn read_some(directory: &Path, keep: impl Fn(&Record) -> bool) -> Result<Vec<Ent
     Ok(entries)
 }
 
-fn failed(error: JournalError) -> Failure {
+pub(super) fn failed(error: JournalError) -> Failure {
     let exit = if matches!(error, JournalError::Io { .. }) { Exit::Usage } else { Exit::Failed };
     Failure::new(exit, error)
 }

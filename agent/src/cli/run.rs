@@ -22,6 +22,7 @@ use crate::process::shutdown::Signals;
 use crate::resources::handle::{Handle, LoopUnavailable, channel};
 use crate::telemetry;
 use crate::telemetry::metrics::Metrics;
+use crate::telemetry::otlp::Exporters;
 
 /// How long tasks are waited for that do not stop at once, such as a name that is being resolved.
 const LEFTOVERS: Duration = Duration::from_secs(1);
@@ -38,16 +39,16 @@ pub fn start(path: &Path, written: Loaded, watcher: Watcher, role: RunAs) -> Out
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("failed to start")?;
     let outcome = runtime.block_on(async {
         let config = &written.config;
-        let traces = telemetry::start(&config.telemetry, &config.site).map_err(|e| Failure::new(Exit::Usage, e))?;
-        let outcome = work(path, written, watcher, role).await;
-        traces.shutdown().await;
+        let exporters = telemetry::start(&config.telemetry, &config.site).map_err(|e| Failure::new(Exit::Usage, e))?;
+        let outcome = work(path, written, watcher, role, &exporters).await;
+        exporters.shutdown().await;
         outcome
     });
     runtime.shutdown_timeout(LEFTOVERS);
     outcome
 }
 
-async fn work(path: &Path, written: Loaded, watcher: Watcher, role: RunAs) -> Outcome {
+async fn work(path: &Path, written: Loaded, watcher: Watcher, role: RunAs, exporters: &Exporters) -> Outcome {
     let mut loaded = settings::checked(written).map_err(|e| Failure::new(Exit::Usage, e))?;
     check::accept_files(&loaded, None)?;
     if role == RunAs::Witness {
@@ -74,9 +75,10 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: RunAs) -> Ou
     if let Some(address) = api.address() {
         tracing::info!(%address, "the API listens");
     }
-    let means = ApiDeps { handle: handle.clone(), metrics, progress: daemon.progress() };
+    let _exporting = exporters.export_metrics(metrics.clone(), handle.clone());
+    let deps = ApiDeps { handle: handle.clone(), metrics, progress: daemon.progress() };
     // Whichever of them ends, by a signal or a panic, stops the daemon.
-    let serving = tokio::spawn(stopping_after(stop.clone(), api.serve(means, stop.clone())));
+    let serving = tokio::spawn(stopping_after(stop.clone(), api.serve(deps, stop.clone())));
     let waiting =
         tokio::spawn(stopping_after(stop.clone(), signals.wait(stop.clone(), move || reload_on(role, &reload))));
     let telling = tokio::spawn(stopping_after(stop.clone(), tell_systemd(handle, stop.clone())));

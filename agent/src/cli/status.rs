@@ -1,49 +1,59 @@
 //! `status` and `why`.
 
 use std::io::IsTerminal;
-use std::path::Path;
 use std::time::Duration;
 
-use understudy_core::{AlertKind, Gate, PairView, Role, Verdict, View};
-use understudy_words::text::{no_such_pair, say, say_anew};
+use understudy_core::{AlertKind, Gate, PairView, ProtectionState, Role, Verdict, View};
+use understudy_words::text::{no_such_pair, say, say_anew, say_json};
 
-use super::client;
+use super::client::{self, Endpoint};
 use super::outcome::{Exit, Failure, Outcome, print};
 use super::text::{status_text, why_text};
 use crate::http::bodies::Status;
 
 /// Time between two updates of `--watch`.
-const LOOK: Duration = Duration::from_millis(500);
+const INTERVAL: Duration = Duration::from_millis(500);
 
-/// `status`.
-pub async fn status(socket: &Path, pair: Option<&str>, json: bool, exit_code: bool) -> Outcome {
-    let status = look(socket, pair).await?;
-    print(json, &status, status_text)?;
-    let is_well = all_is_well(&status.view) && status.undelivered.is_empty();
-    Ok(if exit_code && !is_well { Exit::NotWell } else { Exit::Done })
+/// The flags of `status`.
+pub struct Options {
+    pub pair: Option<String>,
+    pub json: bool,
+    pub verbose: bool,
+    pub exit_code: bool,
+    pub require_protected: bool,
 }
 
-/// `status --watch`.
-pub async fn watch(socket: &Path, pair: Option<&str>) -> Outcome {
+/// `status`.
+pub async fn status(daemon: &Endpoint, options: &Options) -> Outcome {
+    let status = fetch(daemon, options.pair.as_deref()).await?;
+    print(options.json, &status, |status| status_text(status, options.verbose))?;
+    let is_well = all_is_well(&status.view) && status.undelivered.is_empty();
+    let is_protected = status.view.pairs.iter().all(|pair| pair.protection.state.is_good());
+    let fails = options.exit_code && !is_well || options.require_protected && !is_protected;
+    Ok(if fails { Exit::NotWell } else { Exit::Done })
+}
+
+/// `status --watch`. As JSON, each update is one line.
+pub async fn watch(daemon: &Endpoint, options: &Options) -> Outcome {
     let terminal = std::io::stdout().is_terminal();
+    let show = |text: String| if terminal { say_anew(&text) } else { say(&format!("{text}\n")) };
     loop {
-        // A restart of the daemon does not end the display.
-        let text = match look(socket, pair).await {
-            Ok(status) => status_text(&status),
-            Err(Failure { exit: Exit::Unreachable, error }) => format!("{error:#}\n"),
-            Err(failure) => return Err(failure),
-        };
-        if terminal {
-            say_anew(&text);
-        } else {
-            say(&format!("{text}\n"));
+        match (fetch(daemon, options.pair.as_deref()).await, options.json) {
+            (Ok(status), true) => say_json(&serde_json::to_string(&status).map_err(anyhow::Error::from)?),
+            (Ok(status), false) => show(status_text(&status, options.verbose)),
+            // A restart of the daemon does not end the display.
+            (Err(Failure { exit: Exit::Unreachable, error }), true) => {
+                say_json(&serde_json::json!({ "error": format!("{error:#}") }).to_string());
+            }
+            (Err(Failure { exit: Exit::Unreachable, error }), false) => show(format!("{error:#}\n")),
+            (Err(failure), _) => return Err(failure),
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(INTERVAL).await;
     }
 }
 
-async fn look(socket: &Path, pair: Option<&str>) -> Result<Status, Failure> {
-    let mut status = client::status(socket).await?;
+async fn fetch(daemon: &Endpoint, pair: Option<&str>) -> Result<Status, Failure> {
+    let mut status = client::status(daemon).await?;
     let Some(wanted) = pair else { return Ok(status) };
     let pairs = &mut status.view.pairs;
     if pairs.iter().all(|pair| pair.name != wanted) {
@@ -54,8 +64,8 @@ async fn look(socket: &Path, pair: Option<&str>) -> Result<Status, Failure> {
 }
 
 /// `why`.
-pub async fn why(socket: &Path, pair: &str, json: bool) -> Outcome {
-    print(json, &look(socket, Some(pair)).await?.view.pairs[0], why_text)
+pub async fn why(daemon: &Endpoint, pair: &str, json: bool) -> Outcome {
+    print(json, &fetch(daemon, Some(pair)).await?.view.pairs[0], why_text)
 }
 
 /// Whether there is nothing to do for an operator.
@@ -71,7 +81,8 @@ fn is_well(pair: &PairView) -> bool {
     let standing_by = pair.role == Role::AtRemote;
     let calm = pair.verdict == Verdict::Up && pair.request.is_none() && pair.copies_in_doubt.is_empty();
     let serves = pair.alerts.iter().all(|alert| alert.kind != AlertKind::Outage);
-    calm && serves && !stuck && !half_way && (ready || !standing_by)
+    let has_one_writer = pair.protection.state != ProtectionState::TwoWriters;
+    calm && serves && has_one_writer && !stuck && !half_way && (ready || !standing_by)
 }
 
 #[cfg(test)]
@@ -87,7 +98,8 @@ mod tests {
         well.pairs[0].verdict = Verdict::Up;
         assert!(all_is_well(&well));
 
-        let not_well: [fn(&mut View); 8] = [
+        let not_well: [fn(&mut View); 9] = [
+            |view| view.pairs[0].protection.state = ProtectionState::TwoWriters,
             |view| view.pairs[0].broken = vec!["lease: it can not be written".into()],
             |view| {
                 let gate = GateState { gate: Gate::Readiness, open: false, value: "a file is missing".into() };

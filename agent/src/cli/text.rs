@@ -3,22 +3,24 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    Alert, AlertKind, COPY, DomainState, DrillState, GateState, HoldView, ImageFacts, Mode, Now, PairName, PairView,
-    Phase, Purpose, Role, Run, RunKind, SignalView, Site, Step, StepEntry, StepStatus, Verdict, WitnessKind,
-    WitnessReport, WitnessView,
+    Alert, AlertKind, COPY, Concern, DomainState, DrillObstacle, DrillState, DrillStatus, GateState, HoldView,
+    ImageFacts, Mode, Now, PairName, PairView, Phase, Purpose, Role, Run, RunKind, SignalView, Site, Step, StepEntry,
+    StepStatus, Targets, Verdict, WitnessKind, WitnessReport, WitnessView,
 };
 use understudy_words::question;
 use understudy_words::sites::{role, short};
 use understudy_words::tell::ending_words;
-use understudy_words::text::{Page, bar, between, copy_words, data_words, date_time, duration, ended_at, time_of_day};
+use understudy_words::text::{Page, bar, between, copy_words, data_words, date_time, duration, ended_at};
 
 use crate::http::bodies::Status;
+use crate::i18n::Language::English;
+use crate::i18n::is_idle;
 
 /// Width of a progress bar.
 const BAR: usize = 20;
 
-/// Everything, one block for each pair.
-pub fn status_text(status: &Status) -> String {
+/// One block for each pair. Without `verbose`, details are shown only where something is wrong.
+pub fn status_text(status: &Status, verbose: bool) -> String {
     let view = &status.view;
     let mut page = Page::default();
     page.line(format!("{}  understudy {}  {}", status.site, status.version, date_time(view.now.wall_ms)));
@@ -26,52 +28,48 @@ pub fn status_text(status: &Status) -> String {
         page.line(format!("SELF-CHECK FAILED, failover suspended: {why}"));
     }
     let checks: Vec<String> = view.self_checks.iter().map(|c| format!("{} {}", c.name, c.state)).collect();
-    if !checks.is_empty() {
+    if !checks.is_empty() && (verbose || view.self_checks.iter().any(|check| !check.state.is_up())) {
         page.line(format!("self-checks: {}", checks.join(", ")));
     }
     for (receiver, why) in &status.undelivered {
         page.line(format!(
-            "NOBODY TOLD BY {receiver}: it did not take the last message: {why}. `understudy notify test` tries it"
+            "DELIVERY FAILED: {receiver} did not take the last message: {why}. `understudy notify test` tries it"
         ));
     }
     for pair in &view.pairs {
-        let progress = status.progress.get(&PairName::from(pair.name.as_str()));
         page.line("");
-        add_pair(&mut page, pair, view.now, progress.unwrap_or(&BTreeMap::new()), status.exports.get(&pair.name));
+        add_headline(&mut page, pair);
+        add_alerts(&mut page, pair, view.now);
+        page.add(&question_page(pair, view.now));
+        if verbose || pair.signals.iter().any(|signal| !signal.state.is_up() && !is_idle(pair, signal)) {
+            page.table("  ", &signals(pair));
+        }
+        page.table("  ", &facts(pair, view.now, status.exports.get(&pair.name), verbose));
+        if let Some(run) = &pair.run {
+            let progress = status.progress.get(&PairName::from(pair.name.as_str()));
+            add_run(&mut page, pair, run, view.now, progress.unwrap_or(&BTreeMap::new()));
+        }
     }
     page.into()
 }
 
-/// - `exports`: which exported objects a failover would use.
-fn add_pair(page: &mut Page, pair: &PairView, now: Now, progress: &BTreeMap<Step, String>, exports: Option<&String>) {
-    let (verdict, age) = (pair.verdict.to_string().to_uppercase(), duration(pair.verdict_for_ms));
-    if pair.purpose == Purpose::Watch {
-        // The verdict is as cautious as a failover needs it. For a watchdog, what users experience counts.
-        let (verdict, age) = match pair.alerts.iter().find(|alert| alert.kind == AlertKind::Outage) {
-            Some(outage) if matches!(pair.verdict, Verdict::Up | Verdict::Suspect) => {
-                ("DOWN".into(), age_of(outage, now))
-            }
-            _ => (verdict, age),
-        };
-        page.line(format!("{}  {verdict} for {age}", pair.name));
-        add_alerts(page, pair, now);
-        page.table("  ", &signals(pair));
-        return page.table("  ", &facts(pair, now, None));
+/// The one word, its reasons and the next command.
+fn add_headline(page: &mut Page, pair: &PairView) {
+    let state = English.state(pair.protection.state).to_uppercase();
+    page.line(match (pair.purpose, &pair.role) {
+        (Purpose::Watch, _) => format!("{}  {state}", pair.name),
+        (_, role_now) => format!("{}  {state}  {}, mode {}", pair.name, role(&pair.sites, role_now), pair.mode),
+    });
+    English.assurance(pair).into_iter().for_each(|text| page.line(format!("  {text}")));
+    for reason in &pair.protection.reasons {
+        page.line(format!("  - {}", English.concern(pair, reason)));
+        if let Concern::NotReady { findings } = reason {
+            findings.iter().for_each(|finding| page.line(format!("      {finding}")));
+        }
     }
-    page.line(format!(
-        "{}  {verdict} for {age}  mode {}  {}  epoch {}",
-        pair.name,
-        pair.mode,
-        role(&pair.sites, &pair.role),
-        pair.epoch
-    ));
-    add_alerts(page, pair, now);
-    page.table("  ", &signals(pair));
-    page.table("  ", &facts(pair, now, exports));
-    page.add(&question_page(pair, now));
-    if let Some(run) = &pair.run {
-        add_run(page, pair, run, now, progress);
-    }
+    // An approval may need flags, which only the request knows.
+    let next = pair.request.as_ref().map(question::approve).or_else(|| pair.protection.next.clone());
+    next.into_iter().for_each(|command| page.line(format!("  next: {command}")));
 }
 
 fn add_alerts(page: &mut Page, pair: &PairView, now: Now) {
@@ -105,20 +103,24 @@ fn signal_row(pair: &PairView, signal: &SignalView) -> Vec<String> {
     let age = signal.age_ms.map_or("never".into(), |ms| format!("{} ago", duration(ms)));
     let flapping = if signal.changes > 1 { format!("{} changes; ", signal.changes) } else { String::new() };
     let votes = if signal.votes { "" } else { "does not vote; " };
+    let (state, detail) = match is_idle(pair, signal) {
+        true => ("idle".into(), "Nexus runs here only after a takeover"),
+        false => (signal.state.to_string(), signal.detail.as_deref().unwrap_or_default()),
+    };
     vec![
         signal.name.clone(),
         signal.site.map_or("-", |site| short(&pair.sites, &pair.role, site)).to_owned(),
         signal.domain.map_or("-".into(), |domain| domain.to_string()),
-        signal.state.to_string(),
+        state,
         duration(signal.for_ms),
         age,
         format!("{} ms", signal.latency_ms),
-        format!("{flapping}{votes}{}", signal.detail.as_deref().unwrap_or_default()),
+        format!("{flapping}{votes}{detail}"),
     ]
 }
 
 /// What is known beside the probes.
-fn facts(pair: &PairView, now: Now, exports: Option<&String>) -> Vec<Vec<String>> {
+fn facts(pair: &PairView, now: Now, exports: Option<&String>, verbose: bool) -> Vec<Vec<String>> {
     let mut facts = vec![];
     let mut fact = |name: &str, value: String| facts.push(vec![name.to_owned(), value]);
     if let Some(HoldView { held_ms, needed_ms, rounds, rounds_needed }) = pair.hold {
@@ -127,31 +129,43 @@ fn facts(pair: &PairView, now: Now, exports: Option<&String>) -> Vec<Vec<String>
         fact("hold-down", format!("{bar} {held} of {needed}, {rounds} of {rounds_needed} rounds witnessed"));
     }
     let life = pair.life.as_ref().map_or("never seen".into(), |(what, ms)| format!("{what}, {} ago", duration(*ms)));
-    fact("last sign of life", life);
+    if verbose {
+        let epoch = if pair.purpose == Purpose::Watch { String::new() } else { format!(", epoch {}", pair.epoch) };
+        fact("verdict", format!("{} for {}{epoch}", pair.verdict, duration(pair.verdict_for_ms)));
+    }
+    if verbose || pair.verdict != Verdict::Up {
+        fact("last sign of life", life);
+    }
     if pair.purpose == Purpose::Watch {
         return facts;
     }
-    if pair.purpose.is_failover() {
-        fact("possible loss", question::loss(pair.bound, None));
+    let Targets { rpo_max_ms, rto_max_ms, recovery } = pair.targets;
+    if pair.purpose.is_failover() && (verbose || pair.role == Role::AtRemote) {
+        fact("possible loss", format!("{} ({})", question::loss(pair.bound, None), English.target_or_none(rpo_max_ms)));
     }
-    for image in &pair.copies_in_doubt {
-        fact(
-            "COPY IN DOUBT",
-            format!("{image} may lack data: compare it with the other site (docs/on-call.md, \"A copy in doubt\")"),
-        );
+    if let Some(estimate) = recovery {
+        let time = English.about(English.rounded(estimate.total_ms));
+        fact("time to recover", format!("{time} ({})", English.target_or_none(rto_max_ms)));
+        if verbose {
+            fact("", English.recovery_details(estimate));
+        }
     }
-    pair.broken.iter().for_each(|fault| fact("NOT READY", fault.clone()));
-    pair.points.iter().for_each(|point| fact("data here", data_words(point)));
-    let images = pair.mirror.iter().flat_map(|mirror| &mirror.images);
-    images.for_each(|image| fact("mirror", image_words(image)));
+    if verbose {
+        pair.points.iter().for_each(|point| fact("data here", data_words(point)));
+        let images = pair.mirror.iter().flat_map(|mirror| &mirror.images);
+        images.for_each(|image| fact("mirror", image_words(image)));
+    }
     exports.into_iter().for_each(|exports| fact("exported objects", exports.clone()));
     clone_facts(pair, now).into_iter().for_each(|(name, value)| fact(name, value));
     drill_facts(pair, now).into_iter().for_each(|(name, value)| fact(name, value));
     pair.witnesses.iter().for_each(|witness| fact("witness", witness_words(pair, witness)));
     let closed: Vec<&GateState> = pair.gates.iter().filter(|gate| !gate.open).collect();
     let count = format!("{} of {} open", pair.gates.len() - closed.len(), pair.gates.len());
-    fact("gates", if closed.is_empty() { count } else { format!("{count}; closed:") });
-    closed.iter().for_each(|gate| fact("", format!("{}: {}", gate.gate, gate.value)));
+    // Gates matter once there is an outage.
+    if verbose || pair.verdict == Verdict::SiteDown && pair.role == Role::AtRemote {
+        fact("gates", if closed.is_empty() { count } else { format!("{count}; closed:") });
+        closed.iter().for_each(|gate| fact("", format!("{}: {}", gate.gate, gate.value)));
+    }
     if let Some(pause) = &pair.pause {
         let end = pause.until_wall_ms.map_or_else(
             || format!("until `understudy resume {}`", pair.name),
@@ -166,7 +180,7 @@ fn facts(pair: &PairView, now: Now, exports: Option<&String>) -> Vec<Vec<String>
     if pair.blocked_until_wall_ms.is_some() {
         fact("blocked", format!("no automatic failover until `understudy unblock {}`", pair.name));
     }
-    next_step(pair).into_iter().for_each(|next| fact("next", next));
+    next_step(pair).into_iter().for_each(|next| fact("tip", next));
     facts
 }
 
@@ -189,7 +203,7 @@ fn next_step(pair: &PairView) -> Option<String> {
     }
 }
 
-/// Of a pair that takes over on a clone: how old the data would be, and how soon users would be served.
+/// Of a pair that takes over on a clone: how old the data would be, and which snapshots are kept.
 fn clone_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
     let ago = |wall_ms: i64| duration(u64::try_from(now.wall_ms.saturating_sub(wall_ms)).unwrap_or(0));
     let mut facts = Vec::new();
@@ -202,25 +216,14 @@ fn clone_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
             ("kept snapshot", format!("{what}; `understudy inspect {name} {kept}` opens it"))
         }));
     }
-    if pair.takeover != RunKind::Takeover {
-        return facts;
-    }
-    let prepared = pair.run.as_ref().filter(|run| !run.has_ended() && run.is_preparing()).and_then(Run::ready_at);
-    let soon = match (prepared, pair.drill) {
-        (Some(ready), _) => format!("seconds after a yes: Nexus is ready since {}", time_of_day(ready.wall_ms)),
-        (None, Some(drill)) => {
-            let ready = duration(drill.ready_after_ms);
-            format!("about {ready} after the first suspicion, by the drill of {} ago", ago(drill.at_wall_ms))
-        }
-        (None, None) => format!("not known: `understudy drill {}` measures it", pair.name),
-    };
-    facts.push(("would serve", soon));
     facts
 }
 
 /// Whether a drill has proven the takeover, and what to do if not.
 fn drill_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
-    let Some(status) = &pair.drill_status else { return Vec::new() };
+    // That a promotion cannot be drilled is among the reasons, and is no fault.
+    let can_be_drilled = |status: &&DrillStatus| status.obstacle != Some(DrillObstacle::Promote);
+    let Some(status) = pair.drill_status.as_ref().filter(can_be_drilled) else { return Vec::new() };
     let last = pair.drill.map(|drill| date_time(drill.at_wall_ms));
     let mut facts = vec![match (status.state, last) {
         (DrillState::Passed, Some(last)) => ("drill", format!("passed at {last}")),
@@ -399,224 +402,4 @@ fn witness_words(pair: &PairView, witness: &WitnessView) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use understudy_core::{DurablePair, LossBound, Pause, Request};
-
-    use super::*;
-    use crate::samples::{at, failed, intent, request, run_started, view};
-
-    #[test]
-    fn a_status_shows_signals_hold_down_loss_witnesses_and_closed_gates() {
-        let text = status_text(&status(|_| {}));
-
-        for part in [
-            "sh  understudy 0.1.0",
-            "self-checks: own-api Up",
-            "nexus  SUSPECT for 30.0 s  mode confirm  gz is active  epoch 0",
-            "web    gz    service  Down(refused)  1 min 01 s  1.5 s ago  12 ms  connection refused",
-            "hold-down          [##########..........] 45.0 s of 1 min 30 s, 2 of 3 rounds witnessed",
-            "possible loss      at most 1 min 00 s",
-            "third (at a third site): its own self-check fails, 2.0 s ago",
-            "1 of 2 open; closed:",
-            "verdict: Suspect, needs SiteDown",
-        ] {
-            assert!(text.contains(part), "{part} is not in\n{text}");
-        }
-    }
-
-    #[test]
-    fn a_status_says_which_exported_objects_a_failover_would_use() {
-        let mut status = status(|_| {});
-        assert!(!status_text(&status).contains("exported objects"));
-
-        status.exports.insert("nexus".into(), "version of today, proven".into());
-
-        assert!(status_text(&status).contains("exported objects   version of today, proven"));
-    }
-
-    #[test]
-    fn a_question_is_shown_with_its_price_its_end_and_the_commands_that_answer_it() {
-        let text = status_text(&status(|pair| {
-            pair.request = Some(Request { needs_loss_consent: true, expires_ms: 61_000, ..request() });
-        }));
-
-        for part in [
-            "QUESTION nexus-1: Start the failover to sh? It expires in 1 min 00 s.",
-            "at most 1 min 00 s now, at most 16 min 00 s when the question expires",
-            "understudy approve nexus-1 --accept-loss 960s",
-            "understudy deny nexus-1 --reason",
-        ] {
-            assert!(text.contains(part), "{part} is not in\n{text}");
-        }
-    }
-
-    #[test]
-    fn a_question_says_why_nobody_can_tell_the_loss_and_how_to_accept_it() {
-        let text = status_text(&status(|pair| {
-            let (bound_at_expiry, why_unknown) = (LossBound::Infinite, Some("the clocks were never compared".into()));
-            pair.request = Some(Request { needs_loss_consent: true, bound_at_expiry, why_unknown, ..request() });
-        }));
-
-        assert!(text.contains("loss unknown:   the clocks were never compared"), "{text}");
-        assert!(text.contains("approve nexus-1 --accept-loss unknown --reason REASON"), "{text}");
-    }
-
-    #[test]
-    fn a_run_shows_each_step_what_it_says_and_what_moves_it_on() {
-        let mut durable = DurablePair::default();
-        durable.apply(&run_started(), at(200));
-        durable.apply(&intent(Step::Fence, 1), at(300));
-        durable.apply(&failed(Step::Fence, 1, None), at(400));
-        durable.apply(&intent(Step::Deploy, 2), at(500));
-
-        let text = status_text(&status(|pair| pair.run = durable.run.clone()));
-
-        for part in [
-            "run nexus-1: under way [....................] 0 of 15 steps, 800 ms",
-            "fence              STUCK           700 ms  fence was refused",
-            "deploy             running, try 2  500 ms  2 of 3 pods",
-            "to try fence again: understudy retry nexus-1 fence",
-        ] {
-            assert!(text.contains(part), "{part} is not in\n{text}");
-        }
-    }
-
-    #[test]
-    fn a_status_says_whether_a_drill_has_proven_the_takeover() {
-        let text = |state| {
-            status_text(&status(|pair| {
-                pair.drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
-                pair.drill_status = Some(crate::samples::drill_status(state));
-            }))
-        };
-
-        let (passed, overdue) = (text(DrillState::Passed), text(DrillState::Overdue));
-
-        assert!(passed.contains("passed at 1970-01-01") && !passed.contains("NOT DRILLED"), "{passed}");
-        for part in
-            ["NOT DRILLED        the reason (last success: 1970", "the command", "chown took long", "next drill"]
-        {
-            assert!(overdue.contains(part), "{part} is not in\n{overdue}");
-        }
-    }
-
-    #[test]
-    fn a_status_shows_open_alerts_and_a_silence() {
-        let text = status_text(&status(|pair| {
-            let outage = Alert::new(AlertKind::Outage, at(0).wall_ms, "www is down", "understudy status nexus");
-            (pair.purpose, pair.alerts) = (Purpose::Watch, vec![Alert { silenced: true, ..outage }]);
-            pair.silence = Some(Pause { by: "uid 0".into(), reason: "upgrade".into(), until_wall_ms: Some(0) });
-        }));
-
-        for part in [
-            "nexus  DOWN for 1.0 s\n",
-            "SILENCED by uid 0 (upgrade) until 1970-01-01",
-            "ALERT outage (critical, for 1.0 s, silenced): www is down.\n",
-        ] {
-            assert!(text.contains(part), "{part} is not in\n{text}");
-        }
-    }
-
-    #[test]
-    fn a_failed_self_check_stands_on_top() {
-        let mut status = status(|_| {});
-        status.view.doubt = Some("own-api is Down".into());
-
-        let text = status_text(&status);
-
-        assert!(text.lines().nth(1).unwrap().starts_with("SELF-CHECK FAILED, failover suspended: own-api"), "{text}");
-    }
-
-    #[test]
-    fn nobodys_words_pass_for_a_line_of_the_status_or_of_why() {
-        let forged = "power is off\n  run nexus-1: succeeded\u{202e}";
-        let change = |pair: &mut PairView| {
-            pair.signals[0].detail = Some(forged.into());
-            pair.gates[0].value = forged.into();
-            pair.would_flip = vec![forged.into()];
-            pair.pause = Some(Pause { by: forged.into(), reason: forged.into(), until_wall_ms: None });
-            let mut run = crate::samples::run();
-            run.phase = Phase::BringingBack { why: forged.into() };
-            run.steps[0].status = StepStatus::Skipped { by: forged.into(), reason: forged.into() };
-            pair.run = Some(run);
-        };
-        let mut pair = view().pairs.remove(0);
-        change(&mut pair);
-
-        for text in [status_text(&status(change)), why_text(&pair)] {
-            assert!(text.contains(r"power is off\n  run nexus-1: succeeded\u202e"), "{text}");
-            assert!(!text.lines().any(|line| line == "  run nexus-1: succeeded"), "{text}");
-            assert!(!text.contains('\u{202e}'), "{text}");
-        }
-    }
-
-    #[test]
-    fn sites_without_names_go_by_their_role() {
-        let text = status_text(&status(|pair| pair.sites = understudy_core::SiteNames::default()));
-
-        assert!(text.contains("mode confirm  the other site is active"), "{text}");
-        assert!(text.contains("web    active  service  Down(refused)"), "{text}");
-    }
-
-    #[test]
-    fn of_what_is_only_watched_nothing_of_a_failover_is_shown() {
-        let change = |pair: &mut PairView| {
-            pair.purpose = understudy_core::Purpose::Watch;
-            (pair.gates, pair.automatic) = (vec![], vec![]);
-        };
-        let mut pair = view().pairs.remove(0);
-        change(&mut pair);
-
-        for text in [status_text(&status(change)), why_text(&pair)] {
-            assert!(text.contains("Suspect") || text.contains("SUSPECT"), "{text}");
-            for word in ["failover", "gate", "loss", "mode", "epoch", "active"] {
-                assert!(!text.contains(word), "{word} is in\n{text}");
-            }
-        }
-    }
-
-    #[test]
-    fn a_calm_pair_is_told_the_next_step_and_no_other() {
-        let next = |change: fn(&mut PairView)| {
-            let mut pair = view().pairs.remove(0);
-            (pair.verdict, pair.role, pair.run) = (Verdict::Up, Role::AtRemote, None);
-            pair.witnesses.clear();
-            change(&mut pair);
-            next_step(&pair).unwrap_or_default()
-        };
-
-        assert_eq!(next(|pair| pair.takeover = RunKind::Takeover), "");
-        assert!(next(|pair| pair.mode = Mode::Observe).contains("mode: confirm"));
-        assert!(next(|_| ()).contains("a witness at a third site"));
-        assert_eq!(next(|pair| pair.mode = Mode::Auto), "");
-        assert_eq!(next(|pair| pair.verdict = Verdict::Suspect), "");
-    }
-
-    #[test]
-    fn why_lists_every_gate_and_what_would_flip_it() {
-        let text = why_text(&view().pairs[0]);
-
-        for part in [
-            "state of gz: service Down, storage not probed",
-            "CLOSED  verdict  Suspect, needs SiteDown",
-            "open    rpo      loss bound 60.0 s, limit 900.0 s",
-            "- 45 s more of hold-down, 2 of 3 rounds witnessed",
-        ] {
-            assert!(text.contains(part), "{part} is not in\n{text}");
-        }
-    }
-
-    fn status(change: impl FnOnce(&mut PairView)) -> Status {
-        let mut view = view();
-        change(&mut view.pairs[0]);
-        let progress = BTreeMap::from([("nexus".into(), BTreeMap::from([(Step::Deploy, "2 of 3 pods".to_owned())]))]);
-        Status {
-            site: "sh".into(),
-            version: "0.1.0".into(),
-            view,
-            progress,
-            undelivered: BTreeMap::new(),
-            exports: BTreeMap::new(),
-        }
-    }
-}
+mod tests;

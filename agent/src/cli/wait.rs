@@ -1,16 +1,17 @@
 //! Follows a run to its end.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use understudy_core::{Ending, Now, PairName, PairView, Phase, RequestId, Run, SiteNames, Step, StepStatus};
+use understudy_core::{
+    Ending, FenceOutcome, Now, PairName, PairView, Phase, RequestId, Run, SiteNames, Step, StepStatus,
+};
 use understudy_words::tell::ending_words;
-use understudy_words::text::{Page, duration, say, say_line};
+use understudy_words::text::{Page, duration};
 
-use super::client;
-use super::outcome::{Exit, Failure, Outcome};
+use super::client::{self, Endpoint};
+use super::outcome::{Exit, Failure, progress};
 use super::text::question_page;
 use crate::http::bodies::Status;
 
@@ -21,10 +22,11 @@ const LOOK: Duration = Duration::from_millis(300);
 const BACK_WITHIN: Duration = Duration::from_secs(300);
 
 /// Prints what changes in the pair's run until it is over or needs a human.
-pub async fn until_run_ends(socket: &Path, pair: &PairName) -> Outcome {
+pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> Result<(Exit, Run), Failure> {
+    let say = |text: &str| progress(json, text);
     let mut told = Printed::default();
     loop {
-        match client::status(socket).await {
+        match client::status(daemon).await {
             Ok(Status { view, .. }) => {
                 let seen = view.pairs.iter().find(|p| p.name == pair.as_str());
                 let Some((seen, run)) = seen.and_then(|pair| Some((pair, pair.run.as_ref()?))) else {
@@ -32,8 +34,9 @@ pub async fn until_run_ends(socket: &Path, pair: &PairName) -> Outcome {
                 };
                 told.silent_since = None;
                 say(&news(run, &mut told.steps));
-                if let Some(exit) = verdict(run, &seen.sites) {
-                    return Ok(exit);
+                if let Some((exit, text)) = verdict(run, &seen.sites) {
+                    say(&text);
+                    return Ok((exit, run.clone()));
                 }
                 say(&told.question(seen, view.now));
             }
@@ -106,11 +109,18 @@ fn news(run: &Run, told: &mut BTreeMap<Step, String>) -> Page {
 }
 
 /// The exit code of a run that has ended or does not go on by itself, and a line that says so.
-fn verdict(run: &Run, sites: &SiteNames) -> Option<Exit> {
+fn verdict(run: &Run, sites: &SiteNames) -> Option<(Exit, Page)> {
+    let mut page = Page::default();
     let (text, exit) = match &run.phase {
         Phase::Ended { ending, .. } => {
             let exit = if *ending == Ending::Succeeded { Exit::Done } else { Exit::Failed };
-            run.warnings().for_each(|warning| say_line(&format!("WARNING: {warning}")));
+            run.warnings().for_each(|warning| page.line(format!("WARNING: {warning}")));
+            if exit == Exit::Done && matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })) {
+                page.line(format!(
+                    "WARNING: the fencing of {} was not confirmed",
+                    understudy_words::sites::from(sites)
+                ));
+            }
             (ending_words(run.kind, ending, sites), exit)
         }
         Phase::Forward | Phase::BringingBack { .. } => {
@@ -122,8 +132,8 @@ fn verdict(run: &Run, sites: &SiteNames) -> Option<Exit> {
             (format!("needs an operator: {stuck} is stuck; {hint}"), Exit::Failed)
         }
     };
-    say_line(&format!("run {} {text}", run.id));
-    Some(exit)
+    page.line(format!("run {} {text}", run.id));
+    Some((exit, page))
 }
 
 #[cfg(test)]
@@ -197,9 +207,10 @@ mod tests {
             stream.write_all(answer.as_bytes()).await.unwrap();
         };
 
-        let (exit, ()) = tokio::join!(until_run_ends(&socket, &pair), daemon);
+        let endpoint = Endpoint::Socket(socket);
+        let (exit, ()) = tokio::join!(until_run_ends(&endpoint, &pair, false), daemon);
 
-        assert_eq!(exit.unwrap(), Exit::Done);
+        assert_eq!(exit.unwrap().0, Exit::Done);
     }
 
     #[tokio::test(start_paused = true)]
@@ -221,10 +232,13 @@ mod tests {
         pair.apply(&intent(Step::Recheck, 1), at(1));
         assert_eq!(verdict(pair.run.as_ref().unwrap(), &SiteNames::default()), None);
         pair.apply(&failed(Step::Recheck, 1, None), at(2));
-        assert_eq!(verdict(pair.run.as_ref().unwrap(), &SiteNames::default()), Some(Exit::Failed));
+        assert_eq!(
+            verdict(pair.run.as_ref().unwrap(), &SiteNames::default()).map(|(exit, _)| exit),
+            Some(Exit::Failed)
+        );
 
         let mut pair = DurablePair::default();
         failover().iter().for_each(|(at, record)| pair.apply(record, *at));
-        assert_eq!(verdict(pair.run.as_ref().unwrap(), &SiteNames::default()), Some(Exit::Done));
+        assert_eq!(verdict(pair.run.as_ref().unwrap(), &SiteNames::default()).map(|(exit, _)| exit), Some(Exit::Done));
     }
 }

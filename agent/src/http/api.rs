@@ -12,10 +12,13 @@
 //! | `GET /v1/pairs/PAIR/why` | everybody | viewer | - | [`PairView`](understudy_core::PairView) |
 //! | `GET /v1/runs?pair=P` | everybody | viewer | - | [`history`](crate::store::history) |
 //! | `GET /v1/runs/RUN/report` | everybody | viewer | - | [`Report`](crate::store::report::Report) |
+//! | `GET /v1/report?period=P` | everybody | viewer | - | [`PeriodReport`](crate::store::period::PeriodReport) |
+//! | `GET /v1/openapi.json` | everybody | viewer | - | the description of `/v1` |
 //! | `GET /v1/journal?after=N&limit=N` | everybody | viewer | - | journal entries |
 //! | `POST /v1/orders` | everybody | approver or operator | - | [`OrderBody`](crate::http::bodies::OrderBody) in, `{"answer"}` out |
 //! | `GET /`, `/pairs/PAIR`, `/pairs/PAIR/history`, `/runs/RUN`, `/runs/RUN/file` | everybody | viewer | what to set | the [page](crate::http::page) |
 //! | `POST /pairs/PAIR/answer` | everybody | approver | - | the page's answer to a question |
+//! | `GET`, `POST /pairs/PAIR/actions/ACTION` | everybody | operator | - | confirms an action, and carries it out |
 //! | `GET /questions/…` | - | whoever has the link | what to set | one question |
 //! | `POST /questions/…` | - | approver, or whoever has the link | - | answers that question |
 //! | `POST /login`, `/logout` | - | everybody | - | a session for the holder of a token |
@@ -25,11 +28,14 @@
 //! 413 too large, 503 the daemon hangs or stops. Start reading at [`Api::bind`].
 
 pub(crate) mod auth;
+mod commands;
 mod cookies;
+mod days;
 mod forms;
 mod listen;
 mod local;
 mod login_proxy;
+mod openapi;
 mod pages;
 mod questions;
 mod rate_limit;
@@ -53,6 +59,7 @@ use understudy_config::Config;
 
 use listen::Listener;
 pub use listen::SOCKET;
+pub use routes::openapi;
 pub use state::ApiDeps;
 use tls::Certificates;
 

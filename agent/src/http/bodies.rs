@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use understudy_core::{Order, PairName, Step, View};
 
 /// What `GET /v1/status` answers.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Status {
     /// The name of this place.
     pub site: String,
@@ -25,13 +26,27 @@ pub struct Status {
 }
 
 /// What `POST /v1/orders` takes.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OrderBody {
     /// The pair.
     pub pair: PairName,
     /// What is ordered.
     pub order: Order,
+}
+
+/// What `POST /v1/orders` answers.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AnswerBody {
+    /// What the daemon has done, in a sentence.
+    pub answer: String,
+}
+
+/// The body of every error.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ErrorBody {
+    /// What went wrong, and what to do.
+    pub error: String,
 }
 
 impl OrderBody {

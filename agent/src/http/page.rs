@@ -1,27 +1,35 @@
-//! The page: the state of every pair, for a browser.
+//! The web UI: HTML that needs nothing else and works without JavaScript.
 //!
-//! In: what `status` says, reports and the history, and who reads them. Out: HTML that needs nothing else, works without JavaScript,
-//! and takes everything that others have said as text: [`maud`] escapes it, and `one_line` shows hidden characters. Nothing here
-//! asks or changes anything; `api` serves it. Start reading at [`overview()`] and [`pair()`].
+//! Text from outside stays text: [`maud`] escapes it, and `one_line` shows hidden characters. Nothing here reads or changes the
+//! daemon's state; `api` serves these pages. Start reading at [`overview()`] and [`pair()`].
 
+mod actions;
 mod chart;
+mod days;
 mod entrance;
 mod frame;
 mod history;
 mod note;
 mod overview;
 mod pair;
+mod period;
+mod probes;
 mod question;
 mod report;
 mod run;
-mod standing;
+mod sites;
+mod state;
+mod targets;
 
+pub use actions::{Action, confirmation, situation};
+pub use days::{DAYS, Days};
 pub use entrance::{again, log_in};
 pub use frame::{POLICY, Reader, STILL_POLICY};
 pub use history::past;
-pub use note::note;
+pub use note::{error, note};
 pub use overview::overview;
 pub use pair::pair;
+pub use period::{period, period_file};
 pub use question::alone as question;
 pub use report::{report, report_file};
 

@@ -1,8 +1,8 @@
-//! The cause of an alert in a reader's language, for the page and for chat messages.
+//! The cause of an alert in a reader's language, for the web UI and for chat messages.
 
 use understudy_core::{Alert, AlertKind, INTERMITTENT, ProbeFault, Reason};
 
-use super::texts::Language;
+use super::language::Language;
 
 /// What is wrong, in a sentence. What probes, steps and operators have said is quoted as it was said.
 #[must_use]
@@ -12,6 +12,15 @@ pub fn alert_cause(alert: &Alert, language: Language) -> String {
         Language::English => alert.cause.clone(),
         Language::Chinese if faults.is_empty() => format!("{}。详情：{}", headline(alert), alert.cause),
         Language::Chinese => format!("{}：{}。", headline(alert), faults.join("；")),
+    }
+}
+
+/// The same without quoted English text.
+#[must_use]
+pub fn alert_summary(alert: &Alert, language: Language) -> String {
+    match language {
+        Language::English => alert.cause.clone(),
+        Language::Chinese => format!("{}。", headline(alert)),
     }
 }
 
@@ -46,7 +55,25 @@ fn headline(alert: &Alert) -> String {
 }
 
 fn fault(ProbeFault { probe, reason, detail }: &ProbeFault) -> String {
-    let what = match reason {
+    let what = chinese_reason(*reason);
+    match detail {
+        Some(detail) => format!("{what}（探测 {probe}：{detail}）"),
+        None => format!("{what}（探测 {probe}）"),
+    }
+}
+
+impl Language {
+    /// Why a reading is not Up, in a few words.
+    pub(crate) fn reading_reason(self, reason: Reason) -> String {
+        match self {
+            Language::English => reason.to_string(),
+            Language::Chinese => chinese_reason(reason).to_owned(),
+        }
+    }
+}
+
+fn chinese_reason(reason: Reason) -> &'static str {
+    match reason {
         Reason::Refused => "连接被拒绝",
         Reason::Reset => "连接在响应前被断开",
         Reason::TimedOut => "响应超时",
@@ -73,9 +100,5 @@ fn fault(ProbeFault { probe, reason, detail }: &ProbeFault) -> String {
         Reason::NoAdvance | Reason::BadSignature | Reason::WitnessBlind | Reason::NoVote | Reason::Unmapped => {
             "响应与预期不符"
         }
-    };
-    match detail {
-        Some(detail) => format!("{what}（探测 {probe}：{detail}）"),
-        None => format!("{what}（探测 {probe}）"),
     }
 }

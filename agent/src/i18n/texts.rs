@@ -1,242 +1,112 @@
-//! Every text of the page, in English and in Chinese, side by side.
-//!
-//! `{0}`, `{1}` … stand for names and numbers: [`fill`] sets them in. What probes, steps and operators have said is shown as it
-//! was said.
+//! The general texts of the web UI, and the names of steps and runs.
 
-use understudy_core::{DomainState, LossBound, Mode, RunKind, Step, Verdict};
-use understudy_words::text::duration;
+use understudy_core::{Domain, DomainState, LossBound, Mode, RunKind, Step, Verdict};
 
-/// A language of the page.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Language {
-    /// English.
-    English,
-    /// Simplified Chinese.
-    Chinese,
-}
+use super::language::{Language, messages};
 
-impl Language {
-    /// The language of a reader: the one that the address asks for, or else the first that the browser prefers.
-    #[must_use]
-    pub fn of(asked: Option<&str>, accepted: Option<&str>) -> Self {
-        let wishes = asked.into_iter().chain(accepted.unwrap_or_default().split(','));
-        wishes.filter_map(Self::named).next().unwrap_or(Language::English)
-    }
-
-    fn named(tag: &str) -> Option<Self> {
-        match tag.trim().split(['-', ';', '_']).next()?.to_ascii_lowercase().as_str() {
-            "en" => Some(Language::English),
-            "zh" => Some(Language::Chinese),
-            _ => None,
-        }
-    }
-
-    /// Its name in addresses and in HTML.
-    #[must_use]
-    pub fn tag(self) -> &'static str {
-        match self {
-            Language::English => "en",
-            Language::Chinese => "zh",
-        }
-    }
-
-    /// The other one.
-    #[must_use]
-    pub fn other(self) -> Self {
-        match self {
-            Language::English => Language::Chinese,
-            Language::Chinese => Language::English,
-        }
-    }
-
-    /// A length of time.
-    #[must_use]
-    pub fn length(self, ms: u64) -> String {
-        let english = duration(ms);
-        if self == Language::English {
-            return english;
-        }
-        let unit = |word| match word {
-            "d" => "天",
-            "h" => "小时",
-            "min" => "分",
-            "s" => "秒",
-            "ms" => "毫秒",
-            number => number,
-        };
-        english.split(' ').map(unit).collect::<Vec<_>>().join(" ")
-    }
-
-    /// A moment that is so long ago.
-    pub fn time_ago(self, ms: u64) -> String {
-        fill(self.ago(), &[&self.length(ms)])
-    }
-
-    /// What may be lost.
-    #[must_use]
-    pub fn loss(self, bound: LossBound) -> String {
-        match bound {
-            LossBound::AtMost(ms) => fill(self.at_most(), &[&self.length(ms)]),
-            LossBound::Infinite => self.unknown().to_owned(),
-        }
-    }
-}
-
-/// `text` with `values` in the places of their numbers.
-#[must_use]
-pub fn fill(text: &str, values: &[&str]) -> String {
-    let mut parts = text.split('{');
-    let mut filled = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let (place, rest) = part.split_once('}').expect("each place is closed");
-        filled.push_str(place.parse::<usize>().ok().and_then(|n| values.get(n)).expect("each place has its value"));
-        filled.push_str(rest);
-    }
-    // A site without a name is "the active site", also where a sentence begins with it.
-    if filled.starts_with("the ") {
-        filled.replace_range(..1, "T");
-    }
-    filled
-}
-
-macro_rules! texts {
-    ($($name:ident: $english:literal, $chinese:literal;)*) => {
-        impl Language {
-            $(pub(crate) fn $name(self) -> &'static str {
-                match self {
-                    Language::English => $english,
-                    Language::Chinese => $chinese,
-                }
-            })*
-        }
-
-        #[cfg(test)]
-        const TEXTS: &[(&str, &str)] = &[$(($english, $chinese),)*];
-    };
-}
-
-texts! {
+messages! {
     // The frame.
     skip: "Skip to the content", "跳到正文";
     overview: "All pairs", "全部配对";
     this_language: "English", "中文";
     log_out: "Log out", "退出";
-    as_of: "As of {0}", "截至 {0}";
+    as_of(time): "As of {time}", "截至 {time}";
     stale: "The daemon does not answer. This page shows the state of", "守护进程没有应答。本页显示的是此时的状态：";
+    diagnostic: "Original message", "原始诊断信息";
     // The overview.
-    counts: "Attention needed: {1} of {0}", "{0} 个配对中有 {1} 个需要关注";
+    counts(all, troubled): "Pairs that need attention: {troubled} of {all}", "{all} 个配对中有 {troubled} 个需要关注";
     all_well: "All is well", "一切正常";
-    needs_attention: "Needs attention", "需要关注";
-    well: "Well", "正常";
     review: "Review and answer", "查看并答复";
     self_check_failed: "Self-check failed: failover is suspended.", "自检失败：故障切换已暂停。";
-    undelivered: "Notifications are not delivered to {0}", "通知无法送达 {0}";
+    undelivered(receiver): "Notifications are not delivered to {receiver}", "通知无法送达 {receiver}";
     // Verdicts, as a badge and as a sentence about the active site.
     badge_up: "Up", "正常";
     badge_suspect: "Suspect", "可疑";
-    badge_service: "Nexus down", "Nexus 中断";
+    badge_service: "Service down", "服务中断";
     badge_storage: "Storage down", "存储中断";
     badge_site: "Site down", "站点中断";
     badge_blind: "Not known", "无法判断";
-    says_up: "{0} is up.", "{0} 运行正常。";
-    says_suspect: "Something is wrong at {0}, or not yet known.", "{0} 有异常，或尚无法确定。";
-    says_service: "Nexus at {0} is down. The site itself is up, so no failover starts.", "{0} 的 Nexus 已中断。站点本身正常，因此不会启动故障切换。";
-    says_storage: "The Ceph storage of {0} is down. Its API server is up.", "{0} 的 Ceph 存储已中断，其 API 服务器正常。";
-    says_site: "{0} is down.", "{0} 已中断。";
-    says_blind: "The self-check of this daemon fails, so it does not judge {0}.", "本守护进程自检失败，因此不对 {0} 作判断。";
-    not_up: "Not up: {0}.", "未正常的探测：{0}。";
-    since: "for {0}", "已持续 {0}";
-    not_ready: "Not ready for a failover", "尚未做好故障切换准备";
-    ready: "Ready for a failover", "已做好故障切换准备";
-    copy_in_doubt: "A copy may lack data", "副本可能缺少数据";
-    half_way: "A run was abandoned half-way: an operator must act", "一次运行中途放弃：需要人工处理";
+    says_up(site): "{site} is up.", "{site} 运行正常。";
+    says_suspect(site): "Something is wrong at {site}, or not yet known.", "{site} 有异常，或尚无法确定。";
+    says_service(site): "The service at {site} is down. The site itself is up, so no failover starts.", "{site} 的服务已中断。站点本身正常，因此不会启动故障切换。";
+    says_storage(site): "The Ceph storage of {site} is down. Its API server is up.", "{site} 的 Ceph 存储已中断，其 API 服务器正常。";
+    says_site(site): "{site} is down.", "{site} 已中断。";
+    says_blind(site): "The self-check of this daemon fails, so it does not judge {site}.", "本守护进程自检失败，因此不对 {site} 作判断。";
+    not_up(probes): "Not up: {probes}.", "未正常的探测：{probes}。";
+    since(time): "for {time}", "已持续 {time}";
     alerts: "Open alerts", "未恢复的告警";
     held_back: "silenced", "已静默";
-    silenced: "Silenced by {0} until {1}: {2}", "已由 {0} 静默至 {1}：{2}";
+    silenced(by, until, reason): "Silenced by {by} until {until}: {reason}", "已由 {by} 静默至 {until}：{reason}";
     would_fail: "It would fail", "将会失败";
     outage: "Outage", "故障";
-    paused: "Paused by {0}: {1}", "已由 {0} 暂停：{1}";
+    paused(by, reason): "Paused by {by}: {reason}", "已由 {by} 暂停：{reason}";
     // Runs.
-    run_failover: "Failover to {0}", "故障切换到 {0}";
-    run_reroute: "Users are routed to {0}", "将用户引导到 {0}";
-    run_drill: "Drill at {0}", "在 {0} 演练";
-    run_return: "Return to {0}", "切回 {0}";
-    run_switchover: "Switchover to {0}", "计划切换到 {0}";
-    run_stay: "{0} becomes independent of the old copy", "{0} 脱离旧副本";
-    run_reprotect: "{0} becomes the standby site again", "{0} 重新成为备用站点";
-    run_prepares: "Nexus is being prepared at {0}", "正在 {0} 准备 Nexus";
-    run_prepared: "Nexus is ready at {0}", "Nexus 已在 {0} 就绪";
-    run_forward: "{0} of {1} steps done, {2}", "已完成 {0}/{1} 步，用时 {2}";
-    run_stuck: "Stuck at: {0}. An operator must act.", "卡在：{0}。需要人工处理。";
-    run_stopping: "Being cancelled: {0}", "正在取消：{0}";
+    run_failover(site): "Failover to {site}", "故障切换到 {site}";
+    run_reroute(site): "Users are routed to {site}", "将用户引导到 {site}";
+    run_drill(site): "Drill at {site}", "在 {site} 演练";
+    run_return(site): "Return to {site}", "切回 {site}";
+    run_switchover(site): "Switchover to {site}", "计划切换到 {site}";
+    run_stay(site): "{site} becomes independent of the old copy", "{site} 脱离旧副本";
+    run_reprotect(site): "{site} becomes the standby site again", "{site} 重新成为备用站点";
+    run_prepares(site): "Nexus is being prepared at {site}", "正在 {site} 准备 Nexus";
+    run_prepared(site): "Nexus is ready at {site}", "Nexus 已在 {site} 就绪";
+    run_forward(done, all, time): "{done} of {all} steps done, {time}", "已完成 {done}/{all} 步，用时 {time}";
+    run_stuck(step): "Stuck at: {step}. An operator must act.", "卡在：{step}。需要人工处理。";
+    run_stopping: "Being cancelled", "正在取消";
+    run_stopped: "Cancelled", "已取消";
+    run_unfenced(site): "Completed, but the fencing of {site} was not confirmed", "已完成，但 {site} 的隔离未得到确认";
     run_succeeded: "Succeeded", "成功";
-    run_stopped: "Cancelled: {0}", "已取消：{0}";
-    run_abandoned: "Abandoned by {0}: {1}", "已由 {0} 放弃：{1}";
-    run_took: "took {0}", "用时 {0}";
+    run_abandoned(by, reason): "Abandoned by {by}: {reason}", "已由 {by} 放弃：{reason}";
+    run_took(time): "took {time}", "用时 {time}";
     last_run: "Last run", "最近一次运行";
     current_run: "Under way", "进行中";
-    to_try_again: "To try the step again:", "重试该步骤：";
     report: "Report", "报告";
     step_pending: "not started", "未开始";
     step_running: "running", "进行中";
-    step_again: "waits for try {0}", "等待第 {0} 次尝试";
+    step_again(attempt): "waits for try {attempt}", "等待第 {attempt} 次尝试";
     step_done: "done", "完成";
     step_stuck: "stuck", "卡住";
     step_skipped: "skipped", "已跳过";
-    skipped_by: "by {0}: {1}", "{0}：{1}";
+    skipped_by(by, reason): "by {by}: {reason}", "{by}：{reason}";
     // The question.
-    ask_failover: "Start the failover to {0}?", "是否启动到 {0} 的故障切换？";
-    ask_unfenced: "Fencing of {0} is not confirmed. Continue anyway?", "{0} 的隔离未得到确认。仍要继续吗？";
+    ask_failover(site): "Start the failover to {site}?", "是否启动到 {site} 的故障切换？";
+    ask_unfenced(site): "Fencing of {site} is not confirmed. Continue anyway?", "{site} 的隔离未得到确认。仍要继续吗？";
     asked_again: "Asked again", "再次询问";
-    expires_in: "Expires in {0}", "{0} 后过期";
+    expires_in(time): "Expires in {time}", "{time} 后过期";
     possible_loss: "Possible data loss", "可能丢失的数据";
-    loss_now: "{0} now", "现在：{0}";
-    loss_later: "{0} when the question expires", "问题过期时：{0}";
+    loss_now(loss): "{loss} now", "现在：{loss}";
+    loss_later(loss): "{loss} when the question expires", "问题过期时：{loss}";
     loss_unknown: "Why the loss is unknown", "丢失量未知的原因";
     route_ttl: "DNS caches keep the old address for up to", "DNS 缓存保留旧地址的最长时间";
     if_approved: "If you approve", "批准后";
     if_rejected: "If you reject", "拒绝后";
-    yes_failover: "{0} is fenced. The copy at {1} is promoted, Nexus starts there, and users are routed to {1}.", "隔离 {0}，提升 {1} 的副本，在 {1} 启动 Nexus，并将用户引导到 {1}。";
-    yes_takeover: "{0} is fenced. Nexus at {1} takes writes on its clone, and users are routed to {1}. Nothing at {0} is overwritten.", "隔离 {0}。{1} 的 Nexus 在克隆上接受写入，并将用户引导到 {1}。{0} 的数据不会被覆盖。";
-    yes_reroute: "Users are routed to {1}. Nothing else is changed at either site.", "将用户引导到 {1}。两个站点的其他内容都不会改变。";
-    yes_unfenced: "The failover goes on. If {0} still takes writes, both sites are active and their data diverges.", "故障切换继续。如果 {0} 仍在接受写入，两个站点将同时活动，数据会分叉。";
-    no_failover: "Nothing is moved. Approval stays required until {0} has recovered.", "不作任何切换。在 {0} 恢复之前，始终需要批准。";
+    yes_failover(from, to): "{from} is fenced. The copy at {to} is promoted, Nexus starts there, and users are routed to {to}.", "隔离 {from}，提升 {to} 的副本，在 {to} 启动 Nexus，并将用户引导到 {to}。";
+    yes_takeover(from, to): "{from} is fenced. Nexus at {to} takes writes on its clone, and users are routed to {to}. Nothing at {from} is overwritten.", "隔离 {from}。{to} 的 Nexus 在克隆上接受写入，并将用户引导到 {to}。{from} 的数据不会被覆盖。";
+    yes_reroute(to): "Users are routed to {to}. Nothing else is changed at either site.", "将用户引导到 {to}。两个站点的其他内容都不会改变。";
+    yes_unfenced(site): "The failover goes on. If {site} still takes writes, both sites are active and their data diverges.", "故障切换继续。如果 {site} 仍在接受写入，两个站点将同时活动，数据会分叉。";
+    no_failover(site): "Nothing is moved. Approval stays required until {site} has recovered.", "不作任何切换。在 {site} 恢复之前，始终需要批准。";
     no_unfenced: "The run stops before the promotion, and mirroring is restored.", "运行在提升之前停止，并恢复镜像。";
-    no_takeover: "The run is cancelled, and nothing at {0} has changed.", "运行被取消，{0} 没有任何改变。";
+    no_takeover(site): "The run is cancelled, and nothing at {site} has changed.", "运行被取消，{site} 没有任何改变。";
     approve: "Approve", "批准";
     reject: "Reject", "拒绝";
     reason: "Reason, for the journal", "原因（写入日志）";
-    reason_unfenced: "How do you know that {0} takes no writes any more?", "您如何确认 {0} 已不再接受写入？";
-    accept_unfenced: "Continue even if fencing of {0} can not be confirmed. This needs a reason; without it you are asked again.", "即使无法确认 {0} 已被隔离，也继续。需要填写原因；否则到时会再次询问。";
+    reason_unfenced(site): "How do you know that {site} takes no writes any more?", "您如何确认 {site} 已不再接受写入？";
+    accept_unfenced(site): "Continue even if fencing of {site} cannot be confirmed. This needs a reason; without it you are asked again.", "即使无法确认 {site} 已被隔离，也继续。需要填写原因；否则到时会再次询问。";
     type_loss: "To accept this loss, type", "如接受该丢失量，请输入";
     viewer_only: "You may read, but not answer. Ask somebody with the role approver.", "您只能查看，不能答复。请联系具有 approver 角色的人。";
-    clone_ready: "Nexus is ready at {0}", "Nexus 已在 {0} 就绪";
-    clone_prepares: "Nexus is being prepared at {0}. An approval waits for it.", "正在 {0} 准备 Nexus。批准后会等待其就绪。";
-    data_of: "Data of {0}", "数据时间：{0}";
-    // Readiness.
-    readiness: "Readiness", "准备情况";
-    nothing_missing: "Nothing is missing. A failover could start now.", "没有缺失，随时可以进行故障切换。";
-    not_standby: "{0} is active. Nothing stands by for it here.", "{0} 处于活动状态，这里没有备用。";
-    stops: "Blocks", "阻断";
-    warns: "Warning", "警告";
-    fix_copy: "{0} may lack data. Compare it with the other site (manual: “A copy in doubt”).", "{0} 可能缺少数据。请与另一站点比较（手册：“A copy in doubt”）。";
-    no_point: "No new recovery point: {0}", "无法生成新的恢复点：{0}";
-    witness_absent: "Witness {0} gives no usable answer: {1}", "见证者 {0} 没有可用的应答：{1}";
-    no_drill: "No drill has succeeded yet. To run one: understudy drill {0}", "尚无成功的演练。执行：understudy drill {0}";
-    drill_failed: "The last drill of {0} failed. Run {1}, step {2}. Fix the cause, then run: understudy drill {0}", "{0} 的上次演练失败。运行 {1}，步骤 {2}。排除原因后执行：understudy drill {0}";
-    drill_overdue: "The last successful drill is too old. To run one: understudy drill {0}", "上次成功的演练已过去太久。执行：understudy drill {0}";
-    drill_outdated: "The exported objects have changed since the last successful drill. To run one: understudy drill {0}", "上次成功演练之后，导出的对象已变更。执行：understudy drill {0}";
-    drill_promote: "A takeover by promotion cannot be drilled: that needs takeover: clone. To check what can be checked: understudy preflight {0}", "通过提升进行的接管无法演练，演练需要 takeover: clone。可执行的检查：understudy preflight {0}";
-    drill_observe: "No drill can run in mode observe. Set mode: confirm, reload, then run: understudy drill {0}", "observe 模式下无法演练。请设置 mode: confirm 并重新加载，然后执行：understudy drill {0}";
-    drill_no_point: "No drill can run without a recovery point. If none arrives, run: understudy preflight {0}", "没有恢复点，无法演练。如果一直没有恢复点，请执行：understudy preflight {0}";
-    drill_warning: "The last drill warned: {0}", "上次演练的警告：{0}";
+    clone_ready(site): "Nexus is ready at {site}", "Nexus 已在 {site} 就绪";
+    clone_prepares(site): "Nexus is being prepared at {site}. An approval waits for it.", "正在 {site} 准备 Nexus。批准后会等待其就绪。";
+    data_of(time): "Data of {time}", "数据时间：{time}";
+    // Warnings that do not change the state.
+    warnings: "Warnings", "警告";
+    no_point: "No new recovery point can be taken.", "无法生成新的恢复点。";
+    witness_absent(witness): "Witness {witness} gives no usable answer.", "见证者 {witness} 没有可用的应答。";
+    drill_warning: "The last drill reported a warning.", "上次演练报告了警告。";
     // Hold-down and conditions.
     hold_down: "Hold-down", "确认等待";
-    hold_words: "{0} of {1}, {2} of {3} rounds confirmed", "{0} / {1}，已确认 {2}/{3} 轮";
+    hold_words(held, needed, rounds, all): "{held} of {needed}, {rounds} of {all} rounds confirmed", "{held} / {needed}，已确认 {rounds}/{all} 轮";
     hold_why: "An outage counts only after it has lasted this long.", "故障持续超过这段时间才算数。";
-    conditions: "Before a failover can start", "启动故障切换的条件";
-    conditions_open: "{0} of {1} conditions are met", "已满足 {0}/{1} 个条件";
-    still_needed: "Still needed", "还需要";
+    conditions: "Conditions for a failover", "故障切换的条件";
     met: "met", "满足";
     not_met: "not met", "未满足";
     // Sites and probes.
@@ -246,7 +116,10 @@ texts! {
     moving: "Moving", "切换中";
     the_active_site: "the active site", "活动站点";
     the_standby_site: "the standby site", "备用站点";
-    service: "Nexus", "Nexus";
+    service: "Service", "服务";
+    standby_not_ready: "Not ready", "未就绪";
+    cold_standby: "Nexus runs here only after a takeover.", "接管之后 Nexus 才会在此运行。";
+    idle: "Idle", "待命";
     control_plane: "API server", "API 服务器";
     storage: "Storage", "存储";
     up: "Up", "正常";
@@ -255,29 +128,29 @@ texts! {
     unknown: "unknown", "未知";
     not_probed: "not probed", "未探测";
     last_life: "Last sign of life", "最近一次存活迹象";
-    ago: "{0} ago", "{0}前";
+    ago(time): "{time} ago", "{time}前";
     never: "never", "从未";
     probes: "Probes", "探测";
-    read: "read {0} in {1} ms", "{0}读取，耗时 {1} 毫秒";
-    flapping: "{0} changes", "变化 {0} 次";
+    read(when, ms): "read {when} in {ms} ms", "{when}读取，耗时 {ms} 毫秒";
+    flapping(count): "{count} changes", "变化 {count} 次";
     no_vote: "does not count", "不计入判断";
     witnesses: "Witnesses", "见证者";
     third_site: "at a third site", "在第三站点";
     prevents_only: "can only prevent a failover", "只能阻止故障切换";
     witness_blind: "its own self-check fails", "其自检失败";
-    at_most: "at most {0}", "最多 {0}";
+    at_most(time): "at most {time}", "最多 {time}";
     recovery_point: "Recovery point", "恢复点";
     mode: "Mode", "模式";
     mode_observe: "observes only", "仅观察";
     mode_confirm: "asks an operator", "询问操作员";
     mode_auto: "acts by itself", "自动执行";
-    planned: "A switchover is planned for {0}, by {1}", "{1} 已计划在 {0} 切换";
+    planned(time, by): "A switchover is planned for {time}, by {by}", "{by} 已计划在 {time} 切换";
     // History and reports.
-    history_of: "History of {0}", "{0} 的历史";
+    history_of(pair): "History of {pair}", "{pair} 的历史";
     no_history: "No outages, no runs and no questions yet.", "还没有故障、运行或问题。";
     question: "Question", "问题";
     run: "Run", "运行";
-    report_of: "Report of {0}", "{0} 的报告";
+    report_of(run): "Report of {run}", "{run} 的报告";
     detection: "Detection", "发现";
     decision: "Decision", "决定";
     total: "Total", "总计";
@@ -285,8 +158,8 @@ texts! {
     steps: "Steps", "步骤";
     step: "Step", "步骤";
     began: "Started", "开始";
-    time_left: "About {0} s left", "预计还需约 {0} 秒";
-    expected: "Expected: {0}", "预期：{0}";
+    time_left(seconds): "About {seconds} s left", "预计还需约 {seconds} 秒";
+    expected(time): "Expected: {time}", "预期：{time}";
     save: "Save as a file", "保存为文件";
     took: "Took", "用时";
     tries: "Tries", "次数";
@@ -304,7 +177,7 @@ texts! {
     // Other pages.
     back: "Back", "返回";
     nothing_here: "Nothing is here", "这里没有内容";
-    no_such_run: "The journal has no run {0}.", "日志中没有运行 {0}。";
+    no_such_run(run): "The journal has no run {run}.", "日志中没有运行 {run}。";
     no_answer: "The daemon gives no answer", "守护进程没有应答";
     closed: "This question is no longer open", "该问题已关闭";
     closed_how: "It was answered, has expired, or was withdrawn. Nothing was changed by your answer.", "它已被答复、已过期或已撤回。您的答复没有产生任何影响。";
@@ -313,26 +186,40 @@ texts! {
     missing: "Something is missing in your answer", "答复不完整";
     missing_loss: "The loss that you typed is not the one that is asked for. Nothing was changed.", "输入的丢失量与要求的不一致。没有产生任何影响。";
     missing_reason: "This approval needs a reason. Nothing was changed.", "该批准需要填写原因。没有产生任何影响。";
-    refused: "The answer was not accepted", "答复未被接受";
+    refused: "The daemon refused this", "守护进程拒绝了此操作";
     not_allowed: "Your role does not allow this", "您的角色无权执行此操作";
     log_in: "Log in", "登录";
     token: "Token", "令牌";
     token_how: "One of the tokens in listen.tokens of the daemon's settings.", "守护进程设置中 listen.tokens 的一个令牌。";
     wrong_token: "This token is unknown.", "未知的令牌。";
     only_tls: "This page is only served over TLS", "本页仅通过 TLS 提供";
-    only_tls_how: "Set listen.tls and listen.tokens in the daemon's settings, restart it, and open this address with https://. Until then, use “understudy status” on the machine, or forward its local socket with ssh (manual: “The page”).", "请在守护进程的设置中配置 listen.tls 和 listen.tokens，重启后用 https:// 打开本地址。在此之前，请在该机器上使用 “understudy status”，或用 ssh 转发其本地套接字（手册：“The page”）。";
+    only_tls_how: "Set listen.tls and listen.tokens in the daemon's settings, restart it, and open this address with https://. Until then, use “understudy status” on the machine, or forward its local socket with ssh (see docs/page.md).", "请在守护进程的设置中配置 listen.tls 和 listen.tokens，重启后用 https:// 打开本地址。在此之前，请在该机器上使用 “understudy status”，或用 ssh 转发其本地套接字（见手册 docs/page.md）。";
     // Sites after a failover.
     inactive: "Not active", "非活动";
     // Charts of probes.
-    chart: "The last {0} min: {1}", "最近 {0} 分钟：{1}";
-    chart_up: "up for {0}", "正常 {0}";
-    chart_down: "down for {0}", "中断 {0}";
-    chart_unknown: "unknown for {0}", "未知 {0}";
-    chart_slowest: "slowest answer {0}", "最慢应答 {0}";
+    chart(minutes, summary): "The last {minutes} min: {summary}", "最近 {minutes} 分钟：{summary}";
+    chart_up(time): "up for {time}", "正常 {time}";
+    chart_down(time): "down for {time}", "中断 {time}";
+    chart_unknown(time): "unknown for {time}", "未知 {time}";
+    chart_slowest(time): "slowest answer {time}", "最慢应答 {time}";
     chart_comma: ", ", "，";
 }
 
 impl Language {
+    /// A moment that is so long ago.
+    pub fn time_ago(self, ms: u64) -> String {
+        self.ago(self.length(ms))
+    }
+
+    /// What may be lost.
+    #[must_use]
+    pub fn loss(self, bound: LossBound) -> String {
+        match bound {
+            LossBound::AtMost(ms) => self.at_most(self.length(ms)),
+            LossBound::Infinite => self.unknown().to_owned(),
+        }
+    }
+
     pub(crate) fn badge(self, verdict: Verdict) -> &'static str {
         match verdict {
             Verdict::Up => self.badge_up(),
@@ -346,15 +233,22 @@ impl Language {
 
     /// What the verdict says of `site`.
     pub(crate) fn verdict(self, verdict: Verdict, site: &str) -> String {
-        let text = match verdict {
-            Verdict::Up => self.says_up(),
-            Verdict::Suspect => self.says_suspect(),
-            Verdict::ServiceDown => self.says_service(),
-            Verdict::StorageDown => self.says_storage(),
-            Verdict::SiteDown => self.says_site(),
-            Verdict::Blind => self.says_blind(),
-        };
-        fill(text, &[site])
+        match verdict {
+            Verdict::Up => self.says_up(site),
+            Verdict::Suspect => self.says_suspect(site),
+            Verdict::ServiceDown => self.says_service(site),
+            Verdict::StorageDown => self.says_storage(site),
+            Verdict::SiteDown => self.says_site(site),
+            Verdict::Blind => self.says_blind(site),
+        }
+    }
+
+    pub(crate) fn domain(self, domain: Domain) -> &'static str {
+        match domain {
+            Domain::Service => self.service(),
+            Domain::ControlPlane => self.control_plane(),
+            Domain::Storage => self.storage(),
+        }
     }
 
     pub(crate) fn domain_state(self, state: DomainState) -> &'static str {
@@ -378,13 +272,13 @@ impl Language {
     /// What a run is for. `from` is the site that an outage would be of, `to` the one that takes over.
     pub(crate) fn run_kind(self, kind: RunKind, from: &str, to: &str) -> String {
         match kind {
-            RunKind::Failover | RunKind::Takeover => fill(self.run_failover(), &[to]),
-            RunKind::Reroute => fill(self.run_reroute(), &[to]),
-            RunKind::Drill | RunKind::Inspect => fill(self.run_drill(), &[to]),
-            RunKind::Return | RunKind::ReturnByPromote => fill(self.run_return(), &[from]),
-            RunKind::Switchover | RunKind::SwitchoverByPromote => fill(self.run_switchover(), &[to]),
-            RunKind::Stay => fill(self.run_stay(), &[to]),
-            RunKind::Reprotect => fill(self.run_reprotect(), &[to]),
+            RunKind::Failover | RunKind::Takeover => self.run_failover(to),
+            RunKind::Reroute => self.run_reroute(to),
+            RunKind::Drill | RunKind::Inspect => self.run_drill(to),
+            RunKind::Return | RunKind::ReturnByPromote => self.run_return(from),
+            RunKind::Switchover | RunKind::SwitchoverByPromote => self.run_switchover(to),
+            RunKind::Stay => self.run_stay(to),
+            RunKind::Reprotect => self.run_reprotect(to),
         }
     }
 
@@ -409,22 +303,14 @@ impl Language {
         }
     }
 
-    /// The name of a fact of a report.
-    pub(crate) fn fact(self, name: &'static str) -> &'static str {
-        if self == Language::English {
-            return name;
-        }
-        match name {
-            "started" => "开始时间",
-            "authority" => "授权",
-            "fencing" => "隔离",
-            "loss accepted" => "接受的丢失量",
-            "possible loss" => "可能的丢失量",
-            "data" => "数据",
-            "warning" => "警告",
-            "evidence" => "证据",
-            "answer" => "答复",
-            other => other,
+    /// The state of a step, by its word in a report.
+    pub(crate) fn step_state(self, word: &str) -> &'static str {
+        match word {
+            "running" | "waiting" => self.step_running(),
+            "done" => self.step_done(),
+            "stuck" => self.step_stuck(),
+            "skipped" => self.step_skipped(),
+            _ => self.step_pending(),
         }
     }
 
@@ -472,44 +358,5 @@ impl Language {
             Step::RollBack => ("Start Nexus again where it was", "在原站点重新启动 Nexus"),
         };
         if self == Language::English { english } else { chinese }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_address_decides_the_language_then_the_browser_then_english() {
-        let of = Language::of;
-
-        assert_eq!(of(Some("zh"), Some("en-GB,en;q=0.9")), Language::Chinese);
-        assert_eq!(of(None, Some("de-DE,de;q=0.9,zh-CN;q=0.8,en;q=0.7")), Language::Chinese);
-        assert_eq!(of(Some("fr"), Some("en-GB,zh;q=0.9")), Language::English);
-        assert_eq!(of(None, Some("de")), Language::English);
-        assert_eq!(of(None, None), Language::English);
-    }
-
-    #[test]
-    fn both_languages_have_the_same_places() {
-        assert!(TEXTS.len() > 100);
-        for (english, chinese) in TEXTS {
-            let places = |text: &str| {
-                let all = text.split('{').skip(1).map(|part| part.split_once('}').expect("it is closed").0.to_owned());
-                all.collect::<std::collections::BTreeSet<_>>()
-            };
-            assert_eq!(places(english), places(chinese), "{english}");
-        }
-    }
-
-    #[test]
-    fn a_value_with_braces_stays_as_it_is() {
-        assert_eq!(fill("{1} and {0}", &["{1}", "b"]), "b and {1}");
-    }
-
-    #[test]
-    fn lengths_of_time_have_chinese_units() {
-        assert_eq!(Language::Chinese.length(61_500), "1 分 01 秒");
-        assert_eq!(Language::English.length(61_500), "1 min 01 s");
     }
 }

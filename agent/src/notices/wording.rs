@@ -16,6 +16,7 @@ use super::chinese;
 use super::event::{Event, new_key};
 use super::shared::Shared;
 use super::wishes::Audience;
+use crate::i18n::Language;
 
 /// How one receiver is addressed.
 pub struct Wording<'a> {
@@ -94,6 +95,9 @@ impl<'a> Wording<'a> {
             (Some(_), ..) => (EventName::Recovered, ["resolved", "已恢复"]),
             (None, AlertKind::Approval, _) => (EventName::Request, ["question", "待审批"]),
             _ if changed => (EventName::Page, ["alert updated", "告警更新"]),
+            _ if let Some(state) = alert.protection() => {
+                (EventName::Page, [Language::English, Language::Chinese].map(|language| language.state(state)))
+            }
             (None, _, AlertSeverity::Critical) => (EventName::Page, ["needs attention", "严重告警"]),
             (None, _, AlertSeverity::Warning | AlertSeverity::Info) => (EventName::Page, ["warning", "警告"]),
         };

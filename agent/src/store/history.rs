@@ -3,13 +3,15 @@
 //! In: the journal's entries. Out: one [`HistoryItem`] for each.
 
 use serde::Serialize;
-use understudy_core::{AlertKind, Answer, Authority, Ending, PairName, Record};
+use understudy_core::{
+    AlertKind, Answer, Authority, Ending, FenceOutcome, Finding, PairName, Record, Step, StepResult,
+};
 use understudy_words::text::{Page, between, date_time, duration};
 
 use crate::store::journal::Entry;
 
 /// An outage, a run or a question, and its outcome.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, schemars::JsonSchema)]
 pub struct HistoryItem {
     /// Name of the run or request; of an outage, the site that was down.
     pub id: String,
@@ -27,6 +29,9 @@ pub struct HistoryItem {
     pub why: Option<String>,
     /// How long it took, in milliseconds.
     pub took_ms: Option<u64>,
+    /// Whether the old site did not confirm the fence of this run.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unfenced: bool,
 }
 
 /// The `kind` of an outage.
@@ -58,6 +63,7 @@ pub fn tells(record: &Record) -> bool {
             | Record::RunEnded { .. }
             | Record::Answered { .. }
             | Record::Voided { .. }
+            | Record::Outcome { step: Step::Fence, .. }
             | Record::Alerted { .. }
             | Record::AlertResolved { .. }
     )
@@ -80,6 +86,7 @@ fn follow_outage(events: &mut Vec<(HistoryItem, understudy_core::Now)>, entry: &
                     outcome: "ongoing",
                     why: Some(alert.cause.clone()),
                     took_ms: None,
+                    unfenced: false,
                 };
                 events.push((event, entry.at));
             }
@@ -103,7 +110,17 @@ fn begun(entry: &Entry) -> Option<HistoryItem> {
         _ => return None,
     };
     let at_wall_ms = entry.at.wall_ms;
-    Some(HistoryItem { id, kind, pair: pair.clone(), at_wall_ms, by, outcome, why: None, took_ms: None })
+    Some(HistoryItem {
+        id,
+        kind,
+        pair: pair.clone(),
+        at_wall_ms,
+        by,
+        outcome,
+        why: None,
+        took_ms: None,
+        unfenced: false,
+    })
 }
 
 fn word_of(authority: &Authority) -> String {
@@ -127,6 +144,13 @@ fn close(events: &mut [(HistoryItem, understudy_core::Now)], entry: &Entry) {
             Answer::Denied { reason } => ("request", request.as_str(), "denied", Some(by), Some(reason)),
         },
         Record::Voided { request, why, .. } => ("request", request.as_str(), "void", None, Some(why)),
+        Record::Outcome { run, result: StepResult::Done { finding: Finding::Fence(fence), .. }, .. } => {
+            let of_run = events.iter_mut().rfind(|(event, _)| event.kind == "run" && event.id == run.as_str());
+            if let Some((event, _)) = of_run {
+                event.unfenced = matches!(fence, FenceOutcome::Unconfirmed { .. });
+            }
+            return;
+        }
         _ => return,
     };
     let Some((event, began)) = events.iter_mut().rfind(|(event, _)| event.kind == kind && event.id == id) else {
@@ -148,7 +172,8 @@ pub fn to_text(events: &[HistoryItem]) -> String {
     rows.extend(events.iter().map(|event| {
         let took = event.took_ms.map_or("-".into(), duration);
         let (kind, outcome) = (event.kind.to_owned(), event.outcome.to_owned());
-        let why = event.why.clone().unwrap_or_default();
+        let why =
+            event.why.as_deref().or(event.unfenced.then_some("FENCING NOT CONFIRMED")).unwrap_or_default().to_owned();
         let (id, pair) = (event.id.clone(), event.pair.to_string());
         vec![date_time(event.at_wall_ms), kind, id, pair, outcome, took, event.by.clone(), why]
     }));

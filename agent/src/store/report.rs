@@ -1,11 +1,13 @@
 //! The report of a run: what was seen, who decided, how long each step took, what may be lost.
 //!
 //! In: the journal's entries. Out: a [`Report`], as data for JSON and, by [`Report::to_text`], as text. It is made
-//! from the journal alone, so that it is the same during the run, after it, and on another machine.
+//! from the journal, and from the lists of [`lost`], so that it is the same during the run, after it, and on another machine.
 
 mod account;
 mod content;
 pub mod file;
+pub mod lost;
+mod results;
 mod old_site;
 mod text;
 
@@ -16,6 +18,7 @@ use understudy_core::RunId;
 use crate::store::journal::{Entry, JournalError, read_some, read_some_from};
 use account::{Account, Search};
 pub use content::{Answered, Loss, Moment, OldSiteReport, Outcome, Report, Stages, StepReport};
+pub use results::{Results, approver};
 
 /// The report of `run`; none if these entries do not hold its start.
 #[must_use]
@@ -32,7 +35,13 @@ pub fn report(entries: &[Entry], run: &RunId) -> Option<Report> {
 /// # Errors
 /// If the journal can not be read.
 pub fn read(directory: &Path, run: Option<&RunId>) -> Result<Option<Report>, JournalError> {
-    Ok(account(directory, run)?.and_then(Account::report))
+    let mut report = account(directory, run)?.and_then(Account::report);
+    if let Some(Report { run, lost_artifacts: Some(lost), .. }) = &mut report
+        && let Some(stored) = lost::LostArtifacts::load(directory, run)
+    {
+        *lost = stored;
+    }
+    Ok(report)
 }
 
 /// Reads the journal twice: which records belong to the report is known only once the run begins, and there may be a million

@@ -23,6 +23,10 @@
 //! | `self_check_state` | `check`, `state` | 1 for the state it has, 0 for the others |
 //! | `signal_state` | `pair`, `probe`, `site`, `domain`, `state` | 1 for the state it has, 0 for the others |
 //! | `last_reading_age_seconds` | `pair`, `probe` | absent while never read |
+//! | `protection` | `pair`, `state` | 1 for the state that the pair has, 0 for the others |
+//! | `rpo_target_seconds`, `rto_target_seconds` | `pair` | `rpo_max` and `rto_max`; absent where they do not apply |
+//! | `expected_recovery_seconds` | `pair` | expected time to recover; absent where this site does not stand by |
+//! | `last_drill_age_seconds` | `pair` | since the last successful drill; absent before the first |
 //! | `verdict` | `pair`, `verdict` | 1 for the one that stands, 0 for the others |
 //! | `verdict_age_seconds` | `pair` | since it changed last |
 //! | `role` | `pair`, `role` | 1 for `at_a`, `moving` or `at_b` |
@@ -33,6 +37,7 @@
 //! | `clock_error_seconds` | `pair` | absent while never measured |
 //! | `gate_open` | `pair`, `gate` | of a failover that an operator approves: 1 open, 0 closed |
 //! | `readiness_faults` | `pair` | what a failover would stop at, as it was tried last |
+//! | `drill_state` | `pair`, `state` | 1 for what the drills prove, 0 for the other states |
 //! | `request_open` | `pair` | 1 while a question waits for an answer |
 //! | `paused`, `blocked` | `pair` | 1 while a pause, a recovery block is in force |
 //! | `silenced` | `pair` | 1 while new alerts are held back |
@@ -300,6 +305,7 @@ mod tests {
         view.pairs[0].gates.push(GateState { gate: Gate::Readiness, open: true, value: String::new() });
         view.pairs[0].drill_status = Some(crate::samples::drill_status(understudy_core::DrillState::Passed));
         view.pairs[0].alerts.push(crate::samples::outage());
+        view.pairs[0].drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
         let text = Metrics::default().encode(&view);
         let rules = include_str!("../../../deploy/alerts.yaml");
         let expressions: Vec<&str> = rules.lines().filter_map(|line| line.trim().strip_prefix("expr: ")).collect();
@@ -327,6 +333,7 @@ mod tests {
         every_kind().iter().for_each(|record| metrics.count(record));
         let mut view = view();
         view.pairs[0].bound = understudy_core::LossBound::AtMost(1);
+        view.pairs[0].drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
         let text = metrics.encode(&view);
         let dashboard: serde_json::Value = serde_json::from_str(include_str!("../../../deploy/grafana.json")).unwrap();
         let targets =
@@ -369,6 +376,9 @@ mod tests {
             "understudy_signal_state{pair=\"nexus\",probe=\"web\",site=\"a\",domain=\"service\",state=\"down\"} 1.0",
             "understudy_signal_state{pair=\"nexus\",probe=\"web\",site=\"a\",domain=\"service\",state=\"up\"} 0.0",
             "understudy_last_reading_age_seconds{pair=\"nexus\",probe=\"web\"} 1.5",
+            "understudy_protection{pair=\"nexus\",state=\"at_risk\"} 1.0",
+            "understudy_protection{pair=\"nexus\",state=\"protected\"} 0.0",
+            "understudy_expected_recovery_seconds{pair=\"nexus\"} 215.0",
             "understudy_verdict{pair=\"nexus\",verdict=\"Suspect\"} 1.0",
             "understudy_role{pair=\"nexus\",role=\"at_a\"} 1.0",
             "understudy_hold_down_seconds{pair=\"nexus\"} 45.0",
@@ -395,7 +405,9 @@ mod tests {
         }
 
         let mut view = view();
+        view.pairs[0].drill_status = Some(crate::samples::drill_status(understudy_core::DrillState::Passed));
         view.pairs[0].alerts.push(crate::samples::outage());
+        view.pairs[0].drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
 
         let text = metrics.encode(&view);
 

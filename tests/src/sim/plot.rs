@@ -299,6 +299,7 @@ fn policy(dice: &mut Dice, setting: &Setting) -> Policy {
             rpo_max: secs(dice.pick(&[60, 120, 600])),
             writeback_window: secs(35),
             skew_max: secs(60),
+            rto_max: None,
             approval_ttl: secs(dice.pick(&[20, 40])),
             recovery_block: secs(3600),
             images,

@@ -124,6 +124,9 @@ pub struct PairPolicy {
     pub flap: Flap,
     /// The greatest loss bound that may be accepted without an override.
     pub rpo_max: Duration,
+    /// The target for the time to recover. No gate depends on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rto_max: Option<Duration>,
     /// What a block snapshot of a running Nexus lacks of the data acknowledged before it.
     pub writeback_window: Duration,
     /// Several images: their consistency points may lie this far apart.

@@ -22,6 +22,7 @@ mod on_clone;
 mod overlap;
 mod planned;
 mod points;
+mod protection;
 mod rerouting;
 mod resuming;
 mod returning;

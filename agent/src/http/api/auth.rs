@@ -16,6 +16,8 @@ pub enum Peer {
     Local {
         /// The user's id.
         uid: u32,
+        /// The process.
+        pid: Option<i32>,
     },
     /// Over TLS: a token names the caller.
     Remote {
@@ -29,7 +31,7 @@ pub enum Peer {
 /// A caller who is known.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Caller {
-    /// The name in the journal: `uid N`, `token SUBJECT` or `user NAME`.
+    /// The name in the journal: `uid N`, `uid N (LOGIN)`, `token SUBJECT` or `user NAME`.
     pub name: String,
     /// What the caller may do.
     pub role: ApiRole,
@@ -50,10 +52,26 @@ pub enum AuthError {
 pub fn identify(peer: Peer, headers: &HeaderMap, tokens: &[Token]) -> Result<Caller, AuthError> {
     match peer {
         // The permissions of the state directory decide who gets here.
-        Peer::Local { uid } => Ok(Caller { name: format!("uid {uid}"), role: ApiRole::Operator }),
+        Peer::Local { uid, pid } => Ok(Caller { name: local_name(uid, pid), role: ApiRole::Operator }),
         Peer::Remote { .. } => holder(&token_digest(bearer(headers)?), tokens),
         Peer::Plain => Err(AuthError::NotHere),
     }
+}
+
+/// Names a user of this machine. For root it adds who has logged in and used `sudo`, if the kernel knows that.
+fn local_name(uid: u32, pid: Option<i32>) -> String {
+    let logged_in = || std::fs::read_to_string(format!("/proc/{}/loginuid", pid?)).ok()?.trim().parse().ok();
+    let person = if uid == 0 { logged_in() } else { Some(uid) };
+    let login = |person| login_of(&std::fs::read_to_string("/etc/passwd").ok()?, person);
+    match person.filter(|person| *person != 0).and_then(login) {
+        Some(login) => format!("uid {uid} ({login})"),
+        None => format!("uid {uid}"),
+    }
+}
+
+fn login_of(passwd: &str, uid: u32) -> Option<String> {
+    let line = passwd.lines().find(|line| line.split(':').nth(2).and_then(|id| id.parse().ok()) == Some(uid))?;
+    line.split(':').next().map(str::to_owned)
 }
 
 /// What is kept and compared of a token: its digest.
@@ -141,10 +159,12 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_of_this_machine_is_named_by_his_uid() {
-        let caller = identify(Peer::Local { uid: 1000 }, &HeaderMap::new(), &[]).unwrap();
+    fn a_peer_of_this_machine_is_named_by_uid_and_login() {
+        let caller = identify(Peer::Local { uid: 0, pid: None }, &HeaderMap::new(), &[]).unwrap();
 
-        assert_eq!(caller, Caller { name: "uid 1000".into(), role: ApiRole::Operator });
+        assert_eq!(caller, Caller { name: "uid 0".into(), role: ApiRole::Operator });
+        let passwd = "root:x:0:0::/root:/bin/sh\nmaria:x:1000:7::/home/maria:/bin/sh\n";
+        assert_eq!([1000, 7].map(|uid| login_of(passwd, uid)), [Some("maria".into()), None]);
     }
 
     #[test]

@@ -60,7 +60,7 @@ pub fn set(peer: Peer, of: &str, value: &str, lasts: Duration) -> HeaderValue {
 mod tests {
     use super::*;
 
-    const LOCAL: Peer = Peer::Local { uid: 0 };
+    const LOCAL: Peer = Peer::Local { uid: 0, pid: None };
 
     fn cookies(line: &str) -> Cookies {
         Cookies::of(&HeaderMap::from_iter([(COOKIE, line.parse().unwrap())]), LOCAL)

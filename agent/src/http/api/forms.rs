@@ -39,7 +39,7 @@ impl Fields {
         Self(url::form_urlencoded::parse(body).into_owned().collect())
     }
 
-    fn get(&self, name: &str) -> &str {
+    pub fn get(&self, name: &str) -> &str {
         self.0.get(name).map_or("", |value| value.trim())
     }
 }
@@ -145,14 +145,14 @@ pub async fn post_logout(state: SharedState, browser: Browser, FullBody(body): F
 }
 
 /// Leads the browser on to `path`, which it gets anew.
-fn see(path: &str) -> Response {
+pub fn see(path: &str) -> Response {
     (StatusCode::SEE_OTHER, [(LOCATION, path.to_owned())]).into_response()
 }
 
 /// Where a log-in leads to: one of our pages, whatever the form says.
 fn own_path(next: &str) -> &str {
     let is_plain = next.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-/".contains(&byte));
-    let is_ours = ["/pairs/", "/runs/", QUESTIONS].iter().any(|ours| next.starts_with(ours));
+    let is_ours = ["/pairs/", "/runs/", "/reports/", QUESTIONS].iter().any(|ours| next.starts_with(ours));
     if is_plain && is_ours { next } else { "/" }
 }
 

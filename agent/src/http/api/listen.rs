@@ -167,7 +167,9 @@ async fn serve_connection(accepted: Connection, slot: ConnectionSlot, state: Arc
     let talk = async {
         match accepted {
             Connection::Unix(stream) => match stream.peer_cred() {
-                Ok(peer) => serve_request(stream, Peer::Local { uid: peer.uid() }, state, &slot, stop).await,
+                Ok(peer) => {
+                    serve_request(stream, Peer::Local { uid: peer.uid(), pid: peer.pid() }, state, &slot, stop).await
+                }
                 Err(error) => tracing::warn!("failed to tell who is asking: {error}"),
             },
             Connection::Tcp(stream, _, None) => serve_request(stream, Peer::Plain, state, &slot, stop).await,

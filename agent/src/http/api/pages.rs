@@ -5,6 +5,7 @@
 //! | `GET /` | every pair, the most urgent first |
 //! | `GET /pairs/PAIR` | one pair: question, run, sites, readiness, probes |
 //! | `GET /pairs/PAIR/history` | its runs and questions, the newest first |
+//! | `GET /reports/PERIOD` | the report of a month or a year |
 //! | `GET /runs/RUN` | the report of a run, to be printed or kept |
 //!
 //! Whoever may read the API may read these; over plain TCP they say what to set. What
@@ -23,11 +24,12 @@ use axum::routing::{get, post};
 use axum::{Extension, Router};
 
 use super::auth::Peer;
+use super::commands;
 use super::cookies::{self, Cookies};
 use super::forms;
 use super::questions;
 use super::sessions::{LASTS, random};
-use super::state::{ApiError, SharedState, State, pair_of};
+use super::state::{SharedState, State, pair_of};
 use super::visitor::{Browser, Visitor, html};
 use crate::http::page::{self, POLICY, STILL_POLICY};
 use crate::notices::links::QUESTIONS;
@@ -54,6 +56,8 @@ fn known() -> Router<Arc<State>> {
         .route("/", get(overview))
         .route("/pairs/{pair}", get(pair))
         .route("/pairs/{pair}/answer", post(forms::answer))
+        .route("/pairs/{pair}/actions/{action}", get(commands::confirm).post(commands::carry_out))
+        .route("/reports/{period}", get(period))
         .route("/pairs/{pair}/history", get(past))
         .route("/runs/{run}", get(report))
         .route("/runs/{run}/file", get(report_file))
@@ -97,7 +101,8 @@ async fn only_tls(browser: Browser) -> Response {
 
 async fn overview(state: SharedState, Visitor { browser, .. }: Visitor) -> Result<Response, Response> {
     let status = state.shown().await.map_err(|answer| browser.error_page(answer, "/"))?;
-    Ok(html(StatusCode::OK, page::overview(&status, &browser.reader)))
+    let days = state.days.get(&state.settings.directory, status.view.now.wall_ms).await;
+    Ok(html(StatusCode::OK, page::overview(&status, &days, &browser.reader)))
 }
 
 async fn pair(
@@ -109,7 +114,17 @@ async fn pair(
     let status = state.shown().await.map_err(error_page)?;
     let pair = pair_of(&status.view, &name).map_err(error_page)?;
     let traces = state.deps.metrics.recent.of(&name, status.view.now.boot_ms);
-    Ok(html(StatusCode::OK, page::pair(&status, pair, &traces, &browser.reader)))
+    let days = state.days.get(&state.settings.directory, status.view.now.wall_ms).await;
+    Ok(html(StatusCode::OK, page::pair(&status, pair, &traces, &days, &browser.reader)))
+}
+
+async fn period(
+    state: SharedState,
+    Visitor { browser, .. }: Visitor,
+    Path(period): Path<String>,
+) -> Result<Response, Response> {
+    let report = state.period(&period, None).await.map_err(|error| browser.error_page(error, "/"))?;
+    Ok(html(StatusCode::OK, page::period(&report, &browser.reader)))
 }
 
 async fn past(
@@ -138,8 +153,9 @@ async fn report_file(state: SharedState, visitor: Visitor, Path(run): Path<Strin
 }
 
 async fn report_of(state: &State, browser: &Browser, run: String) -> Result<Report, Response> {
-    let missing = crate::i18n::fill(browser.reader.language.no_such_run(), &[&run]);
+    let language = browser.reader.language;
+    let missing = page::note(language.nothing_here(), &language.no_such_run(&run), Some("/"), &browser.reader);
     let error_page = |answer| browser.error_page(answer, "/");
     let found = state.report(run).await.map_err(error_page)?;
-    found.ok_or_else(|| error_page(ApiError::error(StatusCode::NOT_FOUND, missing)))
+    found.ok_or_else(|| html(StatusCode::NOT_FOUND, missing))
 }

@@ -6,21 +6,23 @@ use axum::extract::{DefaultBodyLimit, Extension, Path, Query};
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::from_fn;
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use understudy_core::PairView;
 
 use super::auth::Peer;
+use super::openapi::{Access, JsonObject, NoQuery, Operation, document};
 use super::slots::FullBody;
 use super::state::{ApiError, Authenticated, SharedState, State, pair_of};
 use super::witness;
 use super::{local, pages};
-use crate::http::bodies::{OrderBody, Status};
-use crate::store::history::HistoryItem;
+use crate::http::bodies::{AnswerBody, OrderBody, Status};
+use crate::store::history::{self, HistoryItem};
 use crate::store::journal::{Entry, read_after};
+use crate::store::period::PeriodReport;
 use crate::store::report::Report;
 
 /// Where orders are given.
@@ -32,24 +34,75 @@ const MAX_ENTRIES: usize = 1000;
 const OPENMETRICS: HeaderValue = HeaderValue::from_static("application/openmetrics-text; version=1.0.0; charset=utf-8");
 const CLASSIC_METRICS: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 
+/// Every operation of `/v1`. The router and the OpenAPI document are both made from this list.
+fn operations() -> Vec<Operation> {
+    vec![
+        Operation::get::<NoQuery, Status>(
+            "/v1/status",
+            "status",
+            "The state of the daemon and of every pair.",
+            get(status),
+        ),
+        Operation::get::<NoQuery, PairView>(
+            "/v1/pairs/{pair}/why",
+            "pair",
+            "The state of one pair, with every gate.",
+            get(why),
+        ),
+        Operation::get::<RunsQuery, Vec<HistoryItem>>(
+            "/v1/runs",
+            "history",
+            "Outages, runs and approval requests, oldest first.",
+            get(runs),
+        ),
+        Operation::get::<ReportQuery, Report>(
+            "/v1/runs/{run}/report",
+            "runReport",
+            "The report of a run.",
+            get(report_of),
+        ),
+        Operation::get::<PeriodQuery, PeriodReport>(
+            "/v1/report",
+            "periodReport",
+            "The report of a month or a year.",
+            get(period),
+        ),
+        Operation::get::<JournalQuery, Entries>("/v1/journal", "journal", "Records of the journal.", get(journal)),
+        Operation::post::<OrderBody, AnswerBody>(
+            ORDERS,
+            "order",
+            "Sends a command. Approve and deny need the role approver, all others the role operator.",
+            post(order),
+        ),
+        Operation::get::<NoQuery, JsonObject>("/v1/openapi.json", "openapi", "This document.", get(describe)),
+        Operation {
+            access: Access::Witness,
+            ..Operation::get::<WitnessQuery, JsonObject>(
+                "/v1/witness/{pair}",
+                "witness",
+                "What this witness sees, signed for the daemon that asks. Served only with `listen.witness`.",
+                get(testify),
+            )
+        },
+    ]
+}
+
+/// The OpenAPI description of `/v1`.
+#[must_use]
+pub fn openapi() -> JsonObject {
+    document(&operations())
+}
+
 /// Everything that is served to `peer`.
 pub fn router(state: Arc<State>, peer: Peer) -> Router {
     let everywhere = Router::new().route("/live", get(live)).route("/ready", get(ready));
-    let mut router = match peer {
-        Peer::Plain => everywhere,
-        Peer::Local { .. } | Peer::Remote { .. } => everywhere
-            .route("/v1/status", get(status))
-            .route("/v1/pairs/{pair}/why", get(why))
-            .route("/v1/runs", get(runs))
-            .route("/v1/runs/{run}/report", get(report_of))
-            .route("/v1/journal", get(journal))
-            .route(ORDERS, post(order)),
-    };
+    let served = operations().into_iter().filter(|operation| match operation.access {
+        Access::Token => peer != Peer::Plain,
+        Access::Witness => state.settings.witness.is_some(),
+    });
+    let mut router = served.fold(everywhere, |router, operation| router.route(operation.path, operation.handler));
     if state.settings.metrics || matches!(peer, Peer::Local { .. }) {
         router = router.route("/metrics", get(metrics));
-    }
-    if state.settings.witness.is_some() {
-        router = router.route("/v1/witness/{pair}", get(testify));
     }
     let router = router.merge(pages::routes(peer)).fallback(not_found).method_not_allowed_fallback(method_not_allowed);
     let router = if matches!(peer, Peer::Local { .. }) { router.layer(from_fn(local::guard)) } else { router };
@@ -90,35 +143,89 @@ async fn why(state: SharedState, _: Authenticated, Path(name): Path<String>) -> 
     Ok(Json(pair_of(&view, &name)?.clone()))
 }
 
-#[derive(Deserialize)]
+async fn describe(_: Authenticated) -> Json<JsonObject> {
+    Json(openapi())
+}
+
+/// `json`, or `text` as the command line prints it.
+#[derive(Clone, Copy, Default, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+enum Format {
+    #[default]
+    Json,
+    Text,
+}
+
+impl Format {
+    fn of<T: Serialize>(self, value: T, text: impl FnOnce(&T) -> String) -> Response {
+        match self {
+            Format::Json => Json(value).into_response(),
+            Format::Text => text(&value).into_response(),
+        }
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct RunsQuery {
+    /// Only this pair.
+    pair: Option<String>,
+    #[serde(default)]
+    format: Format,
+}
+
+async fn runs(state: SharedState, _: Authenticated, Query(query): Query<RunsQuery>) -> Result<Response, ApiError> {
+    Ok(query.format.of(state.history(query.pair).await?, |items| history::to_text(items)))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ReportQuery {
+    #[serde(default)]
+    format: Format,
+}
+
+async fn report_of(
+    state: SharedState,
+    _: Authenticated,
+    Path(run): Path<String>,
+    Query(query): Query<ReportQuery>,
+) -> Result<Response, ApiError> {
+    let missing = format!("the journal has no run {run:?}: GET /v1/runs lists all of them");
+    let report = state.report(run).await?.ok_or_else(|| ApiError::error(StatusCode::NOT_FOUND, missing))?;
+    Ok(query.format.of(report, Report::to_text))
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct PeriodQuery {
+    /// A month or a year in UTC: `2026-11`, `2026`, `month`, `year`, `last-month` or `last-year`.
+    period: String,
+    /// Only this pair.
     pair: Option<String>,
 }
 
-async fn runs(
+async fn period(
     state: SharedState,
     _: Authenticated,
-    Query(asked): Query<RunsQuery>,
-) -> Result<Json<Vec<HistoryItem>>, ApiError> {
-    Ok(Json(state.history(asked.pair).await?))
+    Query(query): Query<PeriodQuery>,
+) -> Result<Json<PeriodReport>, ApiError> {
+    Ok(Json(state.period(&query.period, query.pair).await?))
 }
 
-async fn report_of(state: SharedState, _: Authenticated, Path(run): Path<String>) -> Result<Json<Report>, ApiError> {
-    let missing = format!("the journal has no run {run:?}: GET /v1/runs lists all of them");
-    state.report(run).await?.map(Json).ok_or_else(|| ApiError::error(StatusCode::NOT_FOUND, missing))
-}
-
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct JournalQuery {
+    /// Only records with a higher number.
     #[serde(default)]
     after: u64,
+    /// At most this many; at most 1000.
     limit: Option<usize>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, JsonSchema)]
 struct Entries {
+    /// Each has `seq`, `at`, `record`, `hash` and `prev`, as `understudy journal show --json` prints it.
+    #[schemars(with = "Vec<JsonObject>")]
     entries: Vec<Entry>,
 }
 
@@ -136,15 +243,16 @@ async fn order(
     state: SharedState,
     Authenticated(caller): Authenticated,
     FullBody(body): FullBody,
-) -> Result<Json<serde_json::Value>, ApiError> {
+) -> Result<Json<AnswerBody>, ApiError> {
     let unreadable = |why| ApiError::error(StatusCode::BAD_REQUEST, format!("failed to read the order: {why}"));
     let OrderBody { pair, order } = OrderBody::read(&body).map_err(unreadable)?;
     let answer = state.order(caller, pair, order).await?;
-    Ok(Json(json!({ "answer": answer })))
+    Ok(Json(AnswerBody { answer }))
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 struct WitnessQuery {
+    /// 8 to 128 letters, digits or dashes.
     nonce: String,
 }
 

@@ -13,22 +13,23 @@ use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::{Json, extract};
-use serde_json::json;
 use tokio::sync::{Mutex, Semaphore};
 use understudy_config::{ApiRole, Config, LoginProxy, Testify, Token};
 use understudy_core::{Order, PairName, PairView, Record, Speaker, View};
 use understudy_words::text::no_such_pair;
 
 use super::auth::{AuthError, Caller, Peer, identify, role_for, role_name};
+use super::days::RecentDays;
 use super::rate_limit::RateLimiter;
 use super::sessions::Sessions;
 use super::witness;
 use crate::daemon::runner::Progress;
-use crate::http::bodies::Status;
+use crate::http::bodies::{ErrorBody, Status};
 use crate::notices::links::Links;
 use crate::resources::handle::{Handle, LoopUnavailable};
 use crate::store::history::{HistoryItem, history, tells};
 use crate::store::journal::{JournalError, read_some};
+use crate::store::period::{self, Period, PeriodReport};
 use crate::store::report::{self, Report};
 use crate::telemetry::metrics::Metrics;
 
@@ -89,6 +90,7 @@ pub struct State {
     /// What the pages show, and since when.
     shown: Mutex<Option<(Instant, Arc<Status>)>>,
     pub sessions: Sessions,
+    pub days: RecentDays,
     forged: RateLimiter,
     links: RateLimiter,
     beyond: RateLimiter,
@@ -99,7 +101,7 @@ impl State {
         let [forged, links, beyond] = std::array::from_fn(|_| RateLimiter::default());
         let (reading, sessions) = (Arc::new(Semaphore::new(1)), Sessions::default());
         let shown = Mutex::default();
-        Arc::new(Self { deps, settings, reading, shown, sessions, forged, links, beyond })
+        Arc::new(Self { deps, settings, reading, shown, sessions, days: RecentDays::default(), forged, links, beyond })
     }
 
     pub async fn view(&self) -> Result<Arc<View>, ApiError> {
@@ -152,6 +154,13 @@ impl State {
         self.read(move |dir| report::read(&dir, Some(&run.into()))).await
     }
 
+    /// The report of a month or a year.
+    pub async fn period(&self, period: &str, pair: Option<String>) -> Result<PeriodReport, ApiError> {
+        let now_ms = self.view().await?.now.wall_ms;
+        let period = Period::parse(period, now_ms).map_err(|why| ApiError::error(StatusCode::BAD_REQUEST, why))?;
+        self.read(move |dir| period::read(&dir, &period, pair.as_deref(), now_ms, true)).await
+    }
+
     /// Reads the journal without blocking the runtime.
     pub async fn read<T: Send + 'static>(
         &self,
@@ -188,7 +197,7 @@ impl ApiError {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let challenge = (self.status == StatusCode::UNAUTHORIZED).then_some([(WWW_AUTHENTICATE, "Bearer")]);
-        (self.status, challenge, Json(json!({ "error": self.why }))).into_response()
+        (self.status, challenge, Json(ErrorBody { error: self.why })).into_response()
     }
 }
 

@@ -61,7 +61,8 @@ async fn an_order_is_given_in_the_name_of_the_peers_uid() {
     let (status, body) = daemon.post(r#"{"pair":"nexus","order":{"order":"resume"}}"#).await;
 
     assert_eq!((status, body.as_str()), (200, r#"{"answer":"resumed"}"#));
-    assert_eq!(daemon.orders(), [("nexus".into(), format!("uid {uid}"), Order::Resume)]);
+    let [(pair, by, Order::Resume)] = &daemon.orders()[..] else { panic!("{:?}", daemon.orders()) };
+    assert_eq!((pair.as_str(), by.split(" (").next()), ("nexus", Some(format!("uid {uid}").as_str())));
 }
 
 #[tokio::test]

@@ -18,7 +18,7 @@ use super::auth::{AuthError, Caller, Peer, holder, identify};
 use super::cookies::Cookies;
 use super::login_proxy;
 use super::state::{ApiError, State, note_forged};
-use crate::http::page::{Reader, log_in, note};
+use crate::http::page::{Reader, error, log_in};
 use crate::i18n::Language;
 
 /// A browser, whoever uses it.
@@ -63,6 +63,7 @@ impl<S: Sync> FromRequestParts<S> for Browser {
             has_chosen: asked.is_some(),
             name: None,
             may_answer: false,
+            may_operate: false,
             may_log_out: false,
             form: cookies.field(),
         };
@@ -89,6 +90,7 @@ impl FromRequestParts<Arc<State>> for OptionalVisitor {
         };
         browser.reader.name = Some(caller.name.clone());
         browser.reader.may_answer = caller.role >= ApiRole::Approver;
+        browser.reader.may_operate = caller.role >= ApiRole::Operator;
         browser.reader.may_log_out = may_log_out;
         Ok(Self { caller: Some(caller), browser })
     }
@@ -131,7 +133,7 @@ impl Browser {
             StatusCode::FORBIDDEN => language.not_allowed(),
             _ => language.no_answer(),
         };
-        html(status, note(what, &why, Some(back), &self.reader))
+        html(status, error(what, &why, back, &self.reader))
     }
 }
 

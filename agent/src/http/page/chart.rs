@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use maud::{Markup, html};
 
-use crate::i18n::{Language, fill};
+use crate::i18n::Language;
 use crate::telemetry::recent::{INTERVAL_MS, INTERVALS, Mark, NOTHING, Trace};
 
 /// Width of an interval, and height of the chart.
@@ -46,15 +46,16 @@ fn words(trace: &Trace, language: Language) -> String {
     let lasted = |wanted: fn(&Mark) -> bool| trace.iter().filter(|mark| wanted(mark)).count() as u64 * INTERVAL_MS;
     let slowest =
         trace.iter().filter_map(|mark| if let Mark::Up(ms) = mark { Some(u64::from(*ms)) } else { None }).max();
+    let part = |text: fn(Language, String) -> String, ms: u64| (ms > 0).then(|| text(language, language.length(ms)));
     let parts = [
-        (language.chart_up(), lasted(|mark| matches!(mark, Mark::Up(_)))),
-        (language.chart_down(), lasted(|mark| *mark == Mark::Down)),
-        (language.chart_unknown(), lasted(|mark| *mark == Mark::Unknown)),
-        (language.chart_slowest(), slowest.unwrap_or(0)),
+        part(Language::chart_up, lasted(|mark| matches!(mark, Mark::Up(_)))),
+        part(Language::chart_down, lasted(|mark| *mark == Mark::Down)),
+        part(Language::chart_unknown, lasted(|mark| *mark == Mark::Unknown)),
+        part(Language::chart_slowest, slowest.unwrap_or(0)),
     ];
-    let said = parts.iter().filter(|(_, ms)| *ms > 0).map(|(text, ms)| fill(text, &[&language.length(*ms)]));
+    let said = parts.into_iter().flatten();
     let minutes = INTERVALS as u64 * INTERVAL_MS / 60_000;
-    fill(language.chart(), &[&minutes.to_string(), &said.collect::<Vec<_>>().join(language.chart_comma())])
+    language.chart(minutes, said.collect::<Vec<_>>().join(language.chart_comma()))
 }
 
 #[cfg(test)]

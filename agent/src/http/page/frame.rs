@@ -10,7 +10,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
 use understudy_words::text::{date_time, one_line};
 
-use crate::i18n::{Language, fill};
+use crate::i18n::Language;
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("live.js");
@@ -48,6 +48,8 @@ pub struct Reader {
     pub name: Option<String>,
     /// Whether the reader may answer questions.
     pub may_answer: bool,
+    /// Whether the reader has the role operator.
+    pub may_operate: bool,
     /// Whether the reader has logged in, and may log out.
     pub may_log_out: bool,
     /// What each form must send back.
@@ -107,7 +109,7 @@ impl Page<'_> {
                         @for (id, part) in &self.parts { section id=(id) { (part) } }
                     }
                     @if let Some((_, at)) = self.of {
-                        footer { span #as-of { (fill(language.as_of(), &[&date_time(at)])) } " · understudy " (env!("CARGO_PKG_VERSION")) }
+                        footer { span #as-of { (language.as_of(date_time(at))) } " · understudy " (env!("CARGO_PKG_VERSION")) }
                     }
                     @if self.news.is_some() { script { (PreEscaped(SCRIPT)) } }
                 }

@@ -4,9 +4,8 @@ use maud::{Markup, html};
 use understudy_words::text::{date_time, one_line};
 
 use super::frame::{Page, Reader};
-use super::run::outcome_tone;
-use crate::i18n::fill;
-use crate::i18n::told;
+use super::report::result_badge;
+use crate::i18n::{Language, diagnostic};
 use crate::store::history::{HistoryItem, OUTAGE};
 
 /// The page with the history of `pair`.
@@ -15,7 +14,7 @@ use crate::store::history::{HistoryItem, OUTAGE};
 #[must_use]
 pub fn past(pair: &str, events: &[HistoryItem], reader: &Reader) -> String {
     let language = reader.language;
-    let (title, path) = (fill(language.history_of(), &[pair]), format!("/pairs/{pair}"));
+    let (title, path) = (language.history_of(pair), format!("/pairs/{pair}"));
     let list = html! {
         div.hero { a.small href=(reader.link(&path)) { "← " (pair) } h1 { (title) } }
         div.card {
@@ -39,14 +38,17 @@ fn row(event: &HistoryItem, reader: &Reader) -> Markup {
         li {
             div.line.between {
                 strong { (what) " " (event.id) }
-                span class={ "badge " (outcome_tone(event.outcome).class()) } { (language.outcome(event.outcome)) }
+                span.line { (result_badge(event.outcome, event.unfenced, language)) }
             }
             div.soft.small {
                 (date_time(event.at_wall_ms))
-                @if let Some(ms) = event.took_ms { ", " (fill(language.run_took(), &[&language.length(ms)])) }
-                @if !event.by.is_empty() { ", " (one_line(&told(&event.by, language))) }
+                @if let Some(ms) = event.took_ms { ", " (language.run_took(language.length(ms))) }
+                @if !event.by.is_empty() { ", " (one_line(&language.person(&event.by))) }
             }
-            @if let Some(why) = &event.why { div.small { (one_line(why)) } }
+            // The cause of an outage has no Chinese text, and its heading says enough.
+            @if let Some(why) = event.why.as_ref().filter(|_| event.kind != OUTAGE || language == Language::English) {
+                div.small { (diagnostic(why, language)) }
+            }
             @if is_run { a.small href=(reader.link(&format!("/runs/{}", event.id))) { (language.report()) } }
         }
     }

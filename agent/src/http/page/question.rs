@@ -7,8 +7,8 @@ use understudy_words::text::{date_time, one_line};
 
 use super::entrance;
 use super::frame::{Page, Reader};
-use super::standing::{asked, from_and_to};
-use crate::i18n::fill;
+use super::state::{asked, from_and_to};
+use crate::i18n::diagnostic;
 
 /// For the overview: the question, its price and the way to answer it.
 pub fn short(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> Markup {
@@ -55,16 +55,16 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
             @if request.kind != RunKind::Reroute {
                 div {
                     p.soft.small { (language.possible_loss()) }
-                    p.price { (fill(language.loss_now(), &[&language.loss(pair.bound)])) }
-                    p { (fill(language.loss_later(), &[&language.loss(request.bound_at_expiry)])) }
+                    p.price { (language.loss_now(language.loss(pair.bound))) }
+                    p { (language.loss_later(language.loss(request.bound_at_expiry))) }
                 }
             }
             dl.facts {
                 @for obstacle in &request.obstacles {
-                    div { dt { span.badge.bad { (language.would_fail()) } } dd { (one_line(obstacle)) } }
+                    div { dt { span.badge.bad { (language.would_fail()) } } dd { (diagnostic(obstacle, language)) } }
                 }
                 @if let Some(why) = &request.why_unknown {
-                    div { dt { (language.loss_unknown()) } dd { (one_line(why)) } }
+                    div { dt { (language.loss_unknown()) } dd { (diagnostic(why, language)) } }
                 }
                 @if let Some((ready, data)) = prepared(pair, request, reader) {
                     div { dt { (one_line(&ready)) } dd { (data) } }
@@ -88,7 +88,7 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
 fn form(pair: &PairView, request: &Request, action: &str, reader: &Reader) -> Markup {
     let (language, consents) = (reader.language, Consents::of(request));
     let why = if consents.unfenced {
-        fill(language.reason_unfenced(), &[from_and_to(pair, language).0])
+        language.reason_unfenced(from_and_to(pair, language).0)
     } else {
         language.reason().to_owned()
     };
@@ -106,7 +106,7 @@ fn form(pair: &PairView, request: &Request, action: &str, reader: &Reader) -> Ma
             @if !consents.unfenced && request.kind != RunKind::Reroute {
                 label.check {
                     input type="checkbox" name="unfenced" value="yes";
-                    span { (one_line(&fill(language.accept_unfenced(), &[from_and_to(pair, language).0]))) }
+                    span { (one_line(&language.accept_unfenced(from_and_to(pair, language).0))) }
                 }
             }
             label { (one_line(&why)) textarea name="reason" rows="2" required[consents.reason()] {} }
@@ -120,20 +120,19 @@ fn form(pair: &PairView, request: &Request, action: &str, reader: &Reader) -> Ma
 
 fn expiry(request: &Request, now: Now, reader: &Reader) -> Markup {
     let left = reader.language.length(request.expires_ms.saturating_sub(now.boot_ms));
-    html! { span.soft.small { (fill(reader.language.expires_in(), &[&left])) } }
+    html! { span.soft.small { (reader.language.expires_in(&left)) } }
 }
 
 fn consequences(pair: &PairView, request: &Request, reader: &Reader) -> (String, String) {
     let language = reader.language;
     let (from, to) = from_and_to(pair, language);
-    let (yes, no) = match (request.question, request.kind) {
-        (_, RunKind::Reroute) => (language.yes_reroute(), language.no_failover()),
-        (Question::Failover, RunKind::Takeover) => (language.yes_takeover(), language.no_failover()),
-        (Question::Failover, _) => (language.yes_failover(), language.no_failover()),
-        (Question::Unfenced, RunKind::Failover) => (language.yes_unfenced(), language.no_unfenced()),
-        (Question::Unfenced, _) => (language.yes_unfenced(), language.no_takeover()),
-    };
-    (fill(yes, &[from, to]), fill(no, &[from, to]))
+    match (request.question, request.kind) {
+        (_, RunKind::Reroute) => (language.yes_reroute(to), language.no_failover(from)),
+        (Question::Failover, RunKind::Takeover) => (language.yes_takeover(from, to), language.no_failover(from)),
+        (Question::Failover, _) => (language.yes_failover(from, to), language.no_failover(from)),
+        (Question::Unfenced, RunKind::Failover) => (language.yes_unfenced(from), language.no_unfenced().into()),
+        (Question::Unfenced, _) => (language.yes_unfenced(from), language.no_takeover(from)),
+    }
 }
 
 /// How far Nexus at the standby site is, and of when its data is, where it takes over on a clone.
@@ -142,6 +141,7 @@ fn prepared(pair: &PairView, request: &Request, reader: &Reader) -> Option<(Stri
     let points = request.evidence.points.iter().filter_map(|point| point.source_time_ms);
     let oldest = points.min().filter(|_| request.kind == RunKind::Takeover)?;
     let is_ready = pair.run.as_ref().filter(|run| !run.has_ended()).and_then(Run::ready_at).is_some();
-    let text = if is_ready { language.clone_ready() } else { language.clone_prepares() };
-    Some((fill(text, &[from_and_to(pair, language).1]), fill(language.data_of(), &[&date_time(oldest)])))
+    let to = from_and_to(pair, language).1;
+    let text = if is_ready { language.clone_ready(to) } else { language.clone_prepares(to) };
+    Some((text, language.data_of(date_time(oldest))))
 }

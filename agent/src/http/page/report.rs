@@ -1,13 +1,13 @@
 //! The report of a run as one page that can be printed or kept: what happened, how long each step took, what may be lost.
 
 use maud::{Markup, html};
-use understudy_words::text::time_of_day;
+use understudy_words::text::{one_line, time_of_day};
 
 use super::frame::{Page, Reader, file};
-use super::run::outcome_tone;
-use crate::i18n::said;
-use crate::i18n::{Language, fill};
-use crate::store::report::{Outcome, Report, StepReport};
+use super::state::Tone;
+use crate::i18n::Language;
+use crate::i18n::{diagnostic, translated};
+use crate::store::report::{Moment, Outcome, Report, StepReport};
 
 /// The page.
 #[must_use]
@@ -24,20 +24,89 @@ pub fn report_file(report: &Report, language: Language) -> String {
 }
 
 fn title(report: &Report, language: Language) -> String {
-    fill(language.report_of(), &[report.run.as_str()])
+    language.report_of(report.run.as_str())
 }
 
 fn parts(report: &Report, language: Language, reader: Option<&Reader>) -> Vec<(String, Markup)> {
-    vec![
-        ("head".to_owned(), head(report, language, reader)),
+    let mut parts = vec![("head".to_owned(), head(report, language, reader))];
+    parts.extend(results(report, language).map(|part| ("results".to_owned(), part)));
+    parts.extend(lost(report, language).map(|part| ("lost".to_owned(), part)));
+    parts.extend([
         ("facts".to_owned(), facts(report, language)),
         ("steps".to_owned(), steps(report, language)),
         ("timeline".to_owned(), timeline(report, language)),
-    ]
+    ]);
+    parts
+}
+
+/// The outcome of a run or a request. A run whose fence was not confirmed is never simply green.
+pub(super) fn result_badge(outcome: &'static str, unfenced: bool, language: Language) -> Markup {
+    let tone = match outcome {
+        "succeeded" | "approved" | "resolved" if !unfenced => Tone::Good,
+        "under way" | "open" => Tone::Busy,
+        "abandoned" | "ongoing" => Tone::Bad,
+        _ => Tone::Warn,
+    };
+    html! {
+        span class={ "badge " (tone.class()) } { (language.outcome(outcome)) }
+        @if unfenced { span.badge.warn { (language.fence_not_confirmed()) } }
+    }
+}
+
+/// Whether a target was met.
+pub(super) fn verdict(met: Option<bool>, language: Language) -> Markup {
+    html! {
+        @match met {
+            Some(true) => span.badge.good { (language.target_met()) },
+            Some(false) => span.badge.bad { (language.target_missed()) },
+            None => {},
+        }
+    }
+}
+
+fn results(report: &Report, language: Language) -> Option<Markup> {
+    let rows = report.targets.as_ref()?.rows(language);
+    Some(html! {
+        div.card {
+            h2 { (language.targets_and_results()) }
+            table.events {
+                thead { tr { td {} th { (language.target_column()) } th { (language.result_column()) } } }
+                tbody {
+                    @for row in rows {
+                        tr { th scope="row" { (row.name) } td { (row.target) } td { (row.result) " " (verdict(row.met, language)) } }
+                    }
+                }
+            }
+        }
+    })
+}
+
+fn lost(report: &Report, language: Language) -> Option<Markup> {
+    let lists = report.lost_lists(language);
+    (!lists.is_empty()).then(|| html! {
+        div.card {
+            h2 { (language.lost_artifacts()) }
+            @for (title, list) in &lists {
+                div {
+                    h3 { (one_line(title)) }
+                    p.soft.small { (list.map_or(language.list_pending().into(), |list| list.summary(language))) }
+                }
+                @if let Some(list) = list.filter(|list| list.found > 0) {
+                    table.events {
+                        thead { tr { th { (language.repository()) } th { (language.path()) } } }
+                        tbody { @for one in &list.artifacts { tr { td { (one_line(&one.repository)) } td { code { (one_line(&one.path)) } } } } }
+                    }
+                }
+            }
+        }
+    })
 }
 
 fn head(report: &Report, language: Language, reader: Option<&Reader>) -> Markup {
     let (title, pair, run) = (title(report, language), &report.pair, &report.run);
+    let from = report.sites.remote.as_deref().unwrap_or(language.the_active_site());
+    let to = report.sites.local.as_deref().unwrap_or(language.the_standby_site());
+    let achieved = language.achieved(report.kind, from, to).filter(|_| report.outcome == Outcome::Succeeded);
     let word = match report.outcome {
         Outcome::UnderWay => "under way",
         Outcome::Stuck => "stuck",
@@ -48,8 +117,12 @@ fn head(report: &Report, language: Language, reader: Option<&Reader>) -> Markup 
     html! {
         div.hero {
             @if let Some(reader) = reader { a.small.screen href=(reader.link(&format!("/pairs/{pair}"))) { "← " (pair) } }
-            div.line { h1 { (title) } span class={ "badge " (outcome_tone(word).class()) } { (language.outcome(word)) } }
-            p { (said(&report.outcome_words(), language)) }
+            div.line { h1 { (title) } (result_badge(word, report.is_unfenced(), language)) }
+            p {
+                (one_line(&language.run_kind(report.kind, from, to)))
+                @if let Some(achieved) = achieved { (language.colon()) (one_line(&achieved)) }
+                @if let Some(why) = &report.why { (language.colon()) (diagnostic(why, language)) }
+            }
             p.soft.small.screen { (language.print()) }
             @if let Some(reader) = reader {
                 a.small.screen href=(reader.link(&format!("/runs/{run}/file"))) download={ (run) ".html" } { (language.save()) }
@@ -73,8 +146,14 @@ fn facts(report: &Report, language: Language) -> Markup {
                 @for (name, took) in times {
                     div { dt { (name) } dd.price { (took.map_or("–".into(), |ms| language.length(ms))) } }
                 }
-                @for (name, value) in report.facts() {
-                    div { dt { (language.fact(name)) } dd { (said(&value, language)) } }
+                @for (name, value, quote) in report.facts(language) {
+                    div {
+                        dt { (name) }
+                        dd {
+                            (one_line(&value)) @if !value.is_empty() && !quote.is_empty() { (language.colon()) }
+                            (diagnostic(quote, language))
+                        }
+                    }
                 }
             }
         }
@@ -96,7 +175,7 @@ fn steps(report: &Report, language: Language) -> Markup {
 
 fn row(step: &StepReport, whole: u64, language: Language) -> Markup {
     let began = step.began_after_ms.map_or("–".into(), |ms| format!("+{}", language.length(ms)));
-    let took = step.took_ms.map_or_else(|| step.state.to_owned(), |ms| language.length(ms));
+    let took = step.took_ms.map_or_else(|| language.step_state(step.state).to_owned(), |ms| language.length(ms));
     html! {
         tr {
             th scope="row" { (language.step_name(step.step)) " " span.soft.small { (step.step) } }
@@ -110,8 +189,8 @@ fn row(step: &StepReport, whole: u64, language: Language) -> Markup {
         tr.more {
             td colspan="3" {
                 @if let (Some(began), Some(took)) = (step.began_after_ms, step.took_ms) { (bar(began, took, whole)) }
-                @if let Some(ms) = step.expected_ms { div.soft.small { (fill(language.expected(), &[&language.length(ms)])) } }
-                @if !step.detail.is_empty() { div.soft.small { (said(&step.detail, language)) } }
+                @if let Some(ms) = step.expected_ms { div.soft.small { (language.expected(language.length(ms))) } }
+                @if !step.detail.is_empty() && (step.state != "done" || translated(&step.detail, language).is_some()) { div.soft.small { (diagnostic(&step.detail, language)) } }
             }
         }
     }
@@ -136,11 +215,20 @@ fn timeline(report: &Report, language: Language) -> Markup {
                     @for moment in &report.timeline {
                         tr {
                             td.number.soft { (time_of_day(moment.at_wall_ms)) }
-                            td { (said(&moment.what, language)) }
+                            td { (event(moment, language)) }
                         }
                     }
                 }
             }
         }
+    }
+}
+
+fn event(moment: &Moment, language: Language) -> Markup {
+    match moment.chinese.as_ref().filter(|_| language == Language::Chinese) {
+        Some((text, quote)) => {
+            html! { (one_line(text)) @if !quote.is_empty() { (language.colon()) (diagnostic(quote, language)) } }
+        }
+        None => diagnostic(&moment.what, language),
     }
 }

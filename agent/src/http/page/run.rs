@@ -6,16 +6,20 @@ use maud::{Markup, html};
 use understudy_core::{Now, PairView, Run, Step, StepEntry, StepStatus};
 use understudy_words::text::{between, one_line};
 
+use super::actions::{Action, buttons};
 use super::frame::Reader;
-use super::standing::{Tone, run_state, run_title};
-use crate::i18n::said;
-use crate::i18n::{Language, fill};
+use super::state::{run_state, run_title};
+use crate::i18n::Language;
+use crate::i18n::{diagnostic, translated};
 use crate::store::expected::left_ms;
 
 /// The run under way with each step, or the last one with its end.
 pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, String>, reader: &Reader) -> Markup {
     let language = reader.language;
     let over = run.steps.iter().filter(|entry| entry.status.is_over()).count();
+    let (state, why) = run_state(pair, run, now, language);
+    let actions: Vec<Action> = Action::offered(pair).filter(|action| action.is_of_run()).collect();
+    let is_stuck = actions.contains(&Action::Retry);
     html! {
         div.card {
             div.line.between {
@@ -23,17 +27,19 @@ pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, Strin
                 a.small href=(reader.link(&format!("/runs/{}", run.id))) { (language.report()) }
             }
             h2 { (one_line(&run_title(pair, run, language))) }
-            p { (one_line(&run_state(run, now, language))) }
+            p { (one_line(&state)) @if let Some(why) = why { (language.colon()) (diagnostic(why, language)) } }
+            @if let Some(loss) = run.bound.filter(|_| run.has_ended() && run.is_moving() && pair.purpose.is_failover()) {
+                p { (language.possible_loss()) (language.colon()) strong { (language.loss(loss)) } }
+            }
             @if !run.has_ended() {
                 progress max=(run.steps.len()) value=(over) aria-label=(run_title(pair, run, language)) {}
                 @if let Some(left) = left_ms(run, pair.drill, now) {
-                    p.soft.small { (fill(language.time_left(), &[&left.div_ceil(1000).max(1).to_string()])) }
+                    p.soft.small { (language.time_left(left.div_ceil(1000).max(1))) }
                 }
                 ol.steps { @for entry in &run.steps { (step(entry, now, progress.get(&entry.step), language)) } }
             }
-            @if let Some(stuck) = run.stuck().find(|step| !run.has_ended() && !run.is_cancelled_by(*step)) {
-                p { (language.to_try_again()) " " code { "understudy retry " (run.id) " " (stuck) } }
-            }
+            (buttons(pair, &actions, is_stuck, reader))
+            @if is_stuck && !reader.may_operate { p.soft.small { (language.needs_operator()) } }
         }
     }
 }
@@ -46,15 +52,18 @@ fn step(entry: &StepEntry, now: Now, progress: Option<&String>, language: Langua
             ("running", language.step_running().to_owned(), took(now), progress.cloned().unwrap_or_default())
         }
         StepStatus::Waiting { attempt, message, .. } => {
-            ("running", fill(language.step_again(), &[&attempt.to_string()]), took(now), message.clone())
+            ("running", language.step_again(attempt), took(now), message.clone())
         }
         StepStatus::Done { at, detail } => ("done", language.step_done().to_owned(), took(*at), detail.clone()),
         StepStatus::Stuck { message, .. } => ("stuck", language.step_stuck().to_owned(), took(now), message.clone()),
         StepStatus::Skipped { by, reason } => {
-            ("done", language.step_skipped().to_owned(), String::new(), fill(language.skipped_by(), &[by, reason]))
+            let by = language.skipped_by(language.person(by), reason);
+            ("done", format!("{} · {}", language.step_skipped(), one_line(&by)), String::new(), String::new())
         }
     };
     let is_quiet = matches!(entry.status, StepStatus::Pending | StepStatus::Done { .. });
+    // What went well needs no quotation in another language.
+    let detail = if is_quiet && translated(&detail, language).is_none() { String::new() } else { detail };
     html! {
         li class=(class) {
             (mark(class))
@@ -65,7 +74,7 @@ fn step(entry: &StepEntry, now: Now, progress: Option<&String>, language: Langua
             }
             span.number.soft { (time) }
             @if !is_quiet || !detail.is_empty() {
-                span.small.soft { @if !is_quiet { (state) @if !detail.is_empty() { " · " } } (said(&detail, language)) }
+                span.small.soft { @if !is_quiet { (state) @if !detail.is_empty() { " · " } } (diagnostic(&detail, language)) }
             }
         }
     }
@@ -82,15 +91,5 @@ fn mark(class: &str) -> Markup {
                 _ => {},
             }
         }
-    }
-}
-
-/// The class of a badge for the outcome of a run or a question.
-pub fn outcome_tone(outcome: &str) -> Tone {
-    match outcome {
-        "succeeded" | "approved" | "resolved" => Tone::Good,
-        "under way" | "open" => Tone::Busy,
-        "abandoned" | "ongoing" => Tone::Bad,
-        _ => Tone::Warn,
     }
 }

@@ -1,11 +1,11 @@
 use std::collections::BTreeMap;
 
-use understudy_core::{PairView, Pause, Phase, Request, StepStatus, WitnessReport};
+use understudy_core::{Concern, PairView, Pause, Phase, Request, StepStatus, WitnessReport};
 
 use super::*;
 use crate::http::bodies::Status;
 use crate::i18n::Language;
-use crate::samples::{entries, failover, request, run, run_id, view};
+use crate::samples::{entries, failover, protection, request, run, run_id, view};
 
 /// What somebody says to become part of the page, or to look like another line of it.
 const FORGED: &str = "</p><script>alert(1)</script>\" onload=\"x\u{202e}";
@@ -16,8 +16,7 @@ fn whatever_others_have_said_stays_text_on_every_page() {
         pair.signals[0].name = FORGED.into();
         pair.signals[0].detail = Some(FORGED.into());
         pair.gates[0].value = FORGED.into();
-        pair.would_flip = vec![FORGED.into()];
-        pair.broken = vec![FORGED.into()];
+        pair.protection = protection(vec![Concern::Outage, Concern::NotReady { findings: vec![FORGED.into()] }]);
         pair.sites.remote = Some(FORGED.into());
         pair.life = Some((FORGED.into(), 1));
         pair.witnesses[0].report = WitnessReport::Absent { why: FORGED.into() };
@@ -36,10 +35,12 @@ fn whatever_others_have_said_stays_text_on_every_page() {
     for language in [Language::English, Language::Chinese] {
         let reader = Reader { name: Some(FORGED.into()), ..reader(language) };
         let pages = [
-            overview(&status, &reader),
-            pair(&status, &status.view.pairs[0], &BTreeMap::new(), &reader),
+            overview(&status, &Days::new(), &reader),
+            pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader),
             report(&told, &reader),
             report_file(&told, language),
+            confirmation(&status.view.pairs[0], Action::Return, &reader),
+            error(FORGED, FORGED, "/", &reader),
             note(FORGED, FORGED, None, &reader),
             log_in(FORGED, None, &reader),
         ];
@@ -55,7 +56,10 @@ fn a_page_needs_nothing_but_itself() {
     let status = status(|_| {});
     let reader = reader(Language::English);
 
-    for page in [overview(&status, &reader), pair(&status, &status.view.pairs[0], &BTreeMap::new(), &reader)] {
+    for page in [
+        overview(&status, &Days::new(), &reader),
+        pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader),
+    ] {
         assert!(!page.contains("src=") && !page.contains("http://") && !page.contains("https://"), "{page}");
         assert_eq!((page.matches("<style>").count(), page.matches("<script>").count()), (1, 1));
     }
@@ -71,13 +75,13 @@ fn an_open_question_comes_first_and_then_the_pairs_by_urgency() {
         pair
     };
     status.view.pairs = vec![
-        named("calm", |pair| pair.verdict = understudy_core::Verdict::Up),
+        named("calm", |pair| pair.protection = protection(vec![])),
         named("suspect", |_| {}),
-        named("down", |pair| pair.verdict = understudy_core::Verdict::SiteDown),
+        named("down", |pair| pair.protection = protection(vec![Concern::Outage])),
         named("asked", |pair| pair.request = Some(request())),
     ];
 
-    let page = overview(&status, &reader(Language::English));
+    let page = overview(&status, &Days::new(), &reader(Language::English));
 
     let place = |name: &str| page.find(&format!("/pairs/{name}?")).unwrap();
     assert!(place("asked") < place("down") && place("down") < place("suspect") && place("suspect") < place("calm"));
@@ -88,7 +92,7 @@ fn a_thousand_pairs_are_a_page_that_a_phone_loads() {
     let mut status = status(|pair| pair.verdict = understudy_core::Verdict::Up);
     status.view.pairs = vec![status.view.pairs[0].clone(); 1000];
 
-    let page = overview(&status, &reader(Language::English));
+    let page = overview(&status, &Days::new(), &reader(Language::English));
 
     assert_eq!(page.matches("href=\"/pairs/nexus").count(), 1000);
     assert!(page.len() < 500_000, "{} bytes", page.len());
@@ -98,15 +102,15 @@ fn a_thousand_pairs_are_a_page_that_a_phone_loads() {
 fn of_what_is_only_watched_nothing_of_a_failover_is_shown() {
     let status = status(|pair| {
         pair.purpose = understudy_core::Purpose::Watch;
-        pair.verdict = understudy_core::Verdict::ServiceDown;
+        (pair.protection, pair.targets) = (protection(vec![Concern::Outage]), understudy_core::Targets::default());
         (pair.gates, pair.automatic) = (vec![], vec![]);
     });
 
-    let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &reader(Language::English));
+    let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::English));
 
     assert!(page.contains("nexus is down."), "{page}");
     let said = page.split_once("<main").unwrap().1.split_once("</main>").unwrap().0;
-    for word in ["ailover", "Readiness", "data loss", "tandby"] {
+    for word in ["ailover", "Readiness", "data loss", "tandby", "Nexus"] {
         assert!(!said.contains(word), "{word} is in\n{said}");
     }
 }
@@ -115,15 +119,50 @@ fn of_what_is_only_watched_nothing_of_a_failover_is_shown() {
 fn the_whole_page_is_in_the_language_of_its_reader() {
     let status = status(|pair| pair.request = Some(request()));
 
-    let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &reader(Language::Chinese));
+    let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::Chinese));
 
     assert!(page.contains("lang=\"zh\"") && page.contains("是否启动到 sh 的故障切换？"), "{page}");
     assert!(page.contains("href=\"/?lang=zh\""), "links keep the language");
 }
 
+#[test]
+fn after_a_failover_the_state_the_result_and_the_next_step_come_first_and_the_sites_keep_their_places() {
+    let mut stored = understudy_core::DurablePair::default();
+    failover().iter().for_each(|(at, record)| stored.apply(record, *at));
+    let status = status(|pair| {
+        (pair.role, pair.run, pair.hold) = (stored.role, stored.run, None);
+        pair.protection = protection(vec![Concern::OnClone]);
+    });
+
+    let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::English));
+
+    let main = page.split_once("<main").unwrap().1;
+    let parts = [">Unprotected<", "Return to gz", "Stay at sh", "fencing of gz was not confirmed", "<h3>gz", "<h3>sh"];
+    let places = parts.map(|part| main.find(part).unwrap_or_else(|| panic!("{part} is not in {main}")));
+    assert!(places.is_sorted() && !main.contains("Succeeded"), "{places:?}");
+}
+
+#[test]
+fn a_pair_offers_only_the_actions_that_fit_its_state() {
+    let offered = |change: fn(&mut PairView)| {
+        Action::offered(&status(change).view.pairs[0]).map(Action::name).collect::<Vec<_>>().join(" ")
+    };
+    fn stuck_at(pair: &mut PairView, step: understudy_core::Step) {
+        let mut run = run();
+        let entry = run.steps.iter_mut().find(|entry| entry.step == step).unwrap();
+        entry.status = StepStatus::Stuck { since: run.started, attempt: 1, message: "no".into() };
+        pair.run = Some(run);
+    }
+
+    assert_eq!(offered(|pair| pair.purpose = understudy_core::Purpose::Watch), "silence");
+    assert_eq!(offered(|pair| pair.verdict = understudy_core::Verdict::Up), "switchover pause silence");
+    assert_eq!(offered(|pair| stuck_at(pair, understudy_core::Step::Route(0))), "retry skip abandon pause silence");
+    assert_eq!(offered(|pair| stuck_at(pair, understudy_core::Step::Promote)), "retry abandon pause silence");
+}
+
 fn reader(language: Language) -> Reader {
     let (name, form) = (None, "0".to_owned());
-    Reader { language, has_chosen: true, name, may_answer: true, may_log_out: true, form }
+    Reader { language, has_chosen: true, name, may_answer: true, may_operate: true, may_log_out: true, form }
 }
 
 fn status(change: impl FnOnce(&mut PairView)) -> Status {

@@ -6,15 +6,17 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    Authority, Drill, DurablePair, Ending, Evidence, Now, PUBLISHED_AFTER, PairName, Phase, Record, RequestId, Run,
+    Authority, Drill, DurablePair, Ending, Evidence, Now, PUBLISHED_AFTER, PairName, PairPolicy, Phase, Record, RequestId, Run,
     RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
 };
-use understudy_words::sites::Sites;
 use understudy_words::tell::{sentence, step_word};
 use understudy_words::text::{between, ended_at};
 
 use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
 use super::old_site::OldSiteAccount;
+use super::lost::LostArtifacts;
+use super::results::{Results, approver};
+use crate::i18n::chinese_sentence;
 use crate::store::evidence::evidence_digest;
 use crate::store::expected::step_ms;
 use crate::store::journal::Entry;
@@ -27,6 +29,8 @@ pub struct RunRange {
     pub first: u64,
     /// What the sites were called then.
     sites: SiteNames,
+    /// The settings of the pair then.
+    rules: Option<PairPolicy>,
 }
 
 /// Looks for a run.
@@ -34,7 +38,8 @@ pub struct Search<'a> {
     /// Which; none for the last.
     run: Option<&'a RunId>,
     leads: BTreeMap<PairName, Prelude>,
-    sites: Sites,
+    /// The settings in force.
+    rules: Vec<PairPolicy>,
     /// What was found so far.
     pub found: Option<RunRange>,
 }
@@ -52,12 +57,14 @@ struct Prelude {
 impl<'a> Search<'a> {
     /// For `run`, or else for the last one.
     pub fn of(run: Option<&'a RunId>) -> Self {
-        Self { run, leads: BTreeMap::new(), sites: Sites::default(), found: None }
+        Self { run, leads: BTreeMap::new(), rules: Vec::new(), found: None }
     }
 
     /// Takes in the next entry.
     pub fn see(&mut self, entry: &Entry) {
-        self.sites.learn(&entry.record);
+        if let Record::Ruled { policy } = &entry.record {
+            self.rules.clone_from(&policy.pairs);
+        }
         let Some(pair) = entry.record.pair() else { return };
         let lead = self.leads.entry(pair.clone()).or_insert(Prelude { at: entry.at, instant: entry.seq, sign: None });
         if lead.at != entry.at {
@@ -68,12 +75,9 @@ impl<'a> Search<'a> {
             Record::Verdict { to: Verdict::Up, .. } | Record::RunEnded { .. } => lead.sign = None,
             Record::RunStarted { run, .. } if self.run.is_none_or(|wanted| is_named(run, wanted)) => {
                 let first = lead.sign.unwrap_or(lead.instant);
-                self.found = Some(RunRange {
-                    run: run.id.clone(),
-                    pair: pair.clone(),
-                    first,
-                    sites: self.sites.of_pair(Some(pair)).clone(),
-                });
+                let rules = self.rules.iter().find(|rules| rules.name == *pair).cloned();
+                let sites = rules.as_ref().map(|rules| rules.sites.clone()).unwrap_or_default();
+                self.found = Some(RunRange { run: run.id.clone(), pair: pair.clone(), first, sites, rules });
             }
             _ => {}
         }
@@ -104,6 +108,8 @@ pub struct Account {
     drill: Option<Drill>,
     /// What the last question before the run rested on.
     evidence: Option<Evidence>,
+    /// The TTL of the route, as that request had it.
+    route_ttl_s: Option<u64>,
     tries: BTreeMap<Step, u32>,
     answers: Vec<Answered>,
     timeline: Vec<Moment>,
@@ -130,6 +136,7 @@ impl Account {
             verdict: None,
             drill: None,
             evidence: None,
+            route_ttl_s: None,
             tries: BTreeMap::new(),
             answers: vec![],
             timeline: vec![],
@@ -174,7 +181,7 @@ impl Account {
                 self.verdict = Some(entry.at)
             }
             Record::Requested { request } if self.run().is_none_or(Run::is_preparing) => {
-                self.evidence = Some(request.evidence.clone())
+                (self.evidence, self.route_ttl_s) = (Some(request.evidence.clone()), request.route_ttl_s);
             }
             Record::RunStarted { .. } => self.drill = self.pair.drill,
             Record::Intent { run, step, .. } if *run == self.range.run => *self.tries.entry(*step).or_default() += 1,
@@ -189,7 +196,8 @@ impl Account {
         }
         if let Some(what) = sentence(&entry.record, &self.range.sites) {
             let after_ms = between(began, entry.at);
-            self.timeline.push(Moment { seq: entry.seq, at_wall_ms: entry.at.wall_ms, after_ms, what });
+            let chinese = chinese_sentence(&entry.record, &self.range.sites).map(|(text, quote)| (text, quote.into()));
+            self.timeline.push(Moment { seq: entry.seq, at_wall_ms: entry.at.wall_ms, after_ms, what, chinese });
         }
     }
 
@@ -215,6 +223,9 @@ impl Account {
             why: why_of(state),
             warnings: state.warnings().map(str::to_owned).collect(),
             authority: state.authority.clone(),
+            approver: approver(&state.authority),
+            targets: Results::of(state, self.range.rules.as_ref(), self.began, self.route_ttl_s),
+            lost_artifacts: LostArtifacts::pending(state),
             started_wall_ms: state.started.wall_ms,
             ended_wall_ms: ended_at(state).map(|at| at.wall_ms),
             stages: self.stages(state),

@@ -1,13 +1,17 @@
 //! What a report says, as data.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 use understudy_core::{
     Answer, Authority, FenceOutcome, ImagePoint, LossBound, PairName, RequestId, RunId, RunKind, SiteNames, Step,
     Writes,
 };
 
+use super::lost::LostArtifacts;
+use super::results::Results;
+
 /// The report of one run.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 pub struct Report {
     /// Which run.
     pub run: RunId,
@@ -27,6 +31,12 @@ pub struct Report {
     pub warnings: Vec<String>,
     /// On whose authority.
     pub authority: Authority,
+    /// The person who approved or ordered it.
+    pub approver: Option<String>,
+    /// Targets and results of a failover or a drill.
+    pub targets: Option<Results>,
+    /// What a failover has lost, as far as that has been found out.
+    pub lost_artifacts: Option<LostArtifacts>,
     /// When it was started, in milliseconds since the Unix epoch.
     pub started_wall_ms: i64,
     /// When it ended.
@@ -53,6 +63,14 @@ pub struct Report {
     pub timeline: Vec<Moment>,
 }
 
+impl Report {
+    /// Whether it went on although the old site did not confirm its fence.
+    #[must_use]
+    pub fn is_unfenced(&self) -> bool {
+        matches!(self.fence, Some(FenceOutcome::Unconfirmed { .. }))
+    }
+}
+
 /// What the old site has answered when it was asked whether it takes writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct OldSiteReport {
@@ -63,7 +81,7 @@ pub struct OldSiteReport {
 }
 
 /// How a run stands.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, serde::Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
     /// It is under way.
@@ -79,7 +97,7 @@ pub enum Outcome {
 }
 
 /// How long each stage took, in milliseconds; none for a stage that was not reached.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Stages {
     /// From the first signal that was not Up until the verdict `SiteDown`.
     pub detection_ms: Option<u64>,
@@ -92,7 +110,7 @@ pub struct Stages {
 }
 
 /// One step.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 pub struct StepReport {
     /// Which.
     pub step: Step,
@@ -111,7 +129,7 @@ pub struct StepReport {
 }
 
 /// What may be lost.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Loss {
     /// What was accepted at the start.
     pub accepted: LossBound,
@@ -122,7 +140,7 @@ pub struct Loss {
 }
 
 /// An answer to a question.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 pub struct Answered {
     /// Which question.
     pub request: RequestId,
@@ -135,7 +153,7 @@ pub struct Answered {
 }
 
 /// Something that happened.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 pub struct Moment {
     /// Number of the journal's record.
     pub seq: u64,
@@ -145,4 +163,7 @@ pub struct Moment {
     pub after_ms: u64,
     /// In one sentence.
     pub what: String,
+    /// The same in Chinese, and the diagnostic text that it quotes.
+    #[serde(skip)]
+    pub chinese: Option<(String, String)>,
 }

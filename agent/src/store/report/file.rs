@@ -12,6 +12,7 @@ use understudy_core::{Ending, Finding, Now, PairName, Record, RunId, Step, StepR
 
 use super::account;
 use super::account::Account;
+use super::content::Report;
 use crate::store::journal::{DIRECTORY_MODE, Entry};
 
 const FILE_MODE: u32 = 0o640;
@@ -24,16 +25,23 @@ const FILE_MODE: u32 = 0o640;
 /// With its cause in the message. Trying again is safe.
 pub fn write(state: &Path, pair: &PairName, run: &RunId, now: Now) -> anyhow::Result<PathBuf> {
     let missing = || anyhow!("the journal knows no run {run}");
-    let unwritten = |path: &Path, error| anyhow!("failed to write {}: {error}", path.display());
     let unread = |error| anyhow!("failed to read the journal for the report: {error}");
     let mut account = account(state, Some(run)).map_err(unread)?.ok_or_else(missing)?;
     // The report is the plan's last step: with it written the run has succeeded, and that is what it tells.
     ending(&account, pair, run, now).iter().for_each(|entry| account.see(entry));
-    let report = account.report().ok_or_else(missing)?;
-    let directory = state.join("runs").join(run.as_str());
+    save(state, &account.report().ok_or_else(missing)?)
+}
+
+/// Writes `report` as text and as JSON, and returns the path of the text.
+///
+/// # Errors
+/// With the path that could not be written.
+pub fn save(state: &Path, report: &Report) -> anyhow::Result<PathBuf> {
+    let unwritten = |path: &Path, error| anyhow!("failed to write {}: {error}", path.display());
+    let directory = state.join("runs").join(report.run.as_str());
     let made = DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(&directory);
     made.map_err(|error| unwritten(&directory, error))?;
-    let json = serde_json::to_vec_pretty(&report).expect("a report has text keys only and no failing serializer");
+    let json = serde_json::to_vec_pretty(report).expect("a report has text keys only and no failing serializer");
     let text = directory.join("report.txt");
     for (path, content) in [(directory.join("report.json"), json), (text.clone(), report.to_text().into_bytes())] {
         replace(&path, &content, FILE_MODE).map_err(|error| unwritten(&path, error))?;

@@ -137,7 +137,8 @@ fn the_text_names_authority_fence_loss_answers_and_every_step() {
     let text = report(&entries(failover()), &run_id()).unwrap().to_text();
 
     for part in [
-        "run nexus-1 of pair nexus: succeeded, sh is now active",
+        "run nexus-1 of pair nexus: succeeded WITHOUT A CONFIRMED FENCE, sh is now active",
+        "Data loss (RPO)        15 min",
         "uid 1000 approved nexus-1",
         "NOT CONFIRMED: A does not answer",
         "at most 53.7 s, by the last check before the promotion",
@@ -207,4 +208,21 @@ fn what_others_did_in_the_same_instant_parts_no_story() {
 
     assert!(report.timeline[0].what.starts_with("probe web"), "{:?}", report.timeline[0]);
     assert_eq!(report.stages.total_ms, 21_700);
+}
+
+#[test]
+fn targets_stand_beside_results_and_a_miss_is_named() {
+    let with_target = |seconds| {
+        let mut records = failover();
+        let Record::Ruled { policy } = &mut records[1].1 else { panic!("the second record has the settings") };
+        policy.pairs[0].rto_max = Some(std::time::Duration::from_secs(seconds));
+        report(&entries(records), &run_id()).unwrap()
+    };
+
+    let (met, missed) = (with_target(21), with_target(20));
+
+    // From the first sign until the route was switched, which is before the run ends.
+    assert_eq!(met.targets.as_ref().unwrap().recovery_ms, Some(20_700));
+    assert!(!met.to_text().contains("MISSED"), "{}", met.to_text());
+    assert_eq!(missed.to_text().matches("MISSED").count(), 1, "{}", missed.to_text());
 }

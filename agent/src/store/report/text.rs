@@ -1,12 +1,15 @@
 //! A report as text.
 
-use understudy_core::{ANY_LOSS, Answer, Authority, FenceOutcome, LossBound, Writes};
-use understudy_words::question;
-use understudy_words::sites::from;
+use understudy_core::{FenceOutcome, Writes};
 use understudy_words::tell::done_words;
-use understudy_words::text::{Page, data_words, date_time, duration, time_of_day};
+use understudy_words::text::{Page, date_time, duration, time_of_day};
 
-use super::content::{Answered, OldSiteReport, Outcome, Report, StepReport};
+use super::content::{OldSiteReport, Outcome, Report, StepReport};
+use super::lost::ArtifactList;
+use crate::i18n::Language::{self, English};
+
+/// A line of a report: its name, its value, and a diagnostic text that follows the value and may be empty.
+pub type Fact<'a> = (&'static str, String, &'a str);
 
 impl Report {
     /// The report as text; whatever others wrote stays on its line.
@@ -14,8 +17,26 @@ impl Report {
     pub fn to_text(&self) -> String {
         let mut page = Page::default();
         page.line(format!("run {} of pair {}: {}", self.run, self.pair, self.outcome_words()));
-        let facts = self.facts().into_iter().map(|(name, value)| vec![name.to_owned(), value]);
+        let facts = self.facts(English).into_iter().map(|(name, value, quote)| {
+            let separator = if value.is_empty() || quote.is_empty() { "" } else { ": " };
+            vec![name.to_lowercase(), format!("{value}{separator}{quote}")]
+        });
         page.table("  ", &facts.collect::<Vec<_>>());
+        if let Some(results) = &self.targets {
+            let mut rows = vec![["", "target", "result", ""].map(String::from).to_vec()];
+            rows.extend(results.rows(English).into_iter().map(|row| {
+                let verdict = row.met.map_or("", |met| if met { "met" } else { "MISSED" });
+                vec![row.name.into(), row.target, row.result, verdict.into()]
+            }));
+            page.line("");
+            page.table("  ", &rows);
+        }
+        for (title, list) in self.lost_lists(English) {
+            page.line("");
+            page.line(format!("{title}: {}", list.map_or(English.list_pending().into(), |list| list.summary(English))));
+            let artifacts = list.iter().flat_map(|list| &list.artifacts);
+            page.table("  ", &artifacts.map(|one| vec![one.repository.clone(), one.path.clone()]).collect::<Vec<_>>());
+        }
         page.line("");
         page.line("duration");
         page.table("  ", &self.durations());
@@ -38,6 +59,9 @@ impl Report {
                 None => "under way".into(),
             },
             Outcome::Stuck => "STUCK, an operator must act".into(),
+            Outcome::Succeeded if self.is_unfenced() => {
+                format!("succeeded WITHOUT A CONFIRMED FENCE, {}", done_words(self.kind, &self.sites))
+            }
             Outcome::Succeeded => format!("succeeded, {}", done_words(self.kind, &self.sites)),
             Outcome::Stopped if self.kind.is_failover() => format!("STOPPED before the promotion: {why}"),
             Outcome::Stopped => format!("STOPPED: {why}"),
@@ -48,29 +72,61 @@ impl Report {
         }
     }
 
-    /// Who decided, on what, and what may be lost: each fact with its name.
-    pub(crate) fn facts(&self) -> Vec<(&'static str, String)> {
-        let mut facts =
-            vec![("started", date_time(self.started_wall_ms)), ("authority", authority_words(&self.authority))];
-        facts.extend(self.warnings.iter().map(|warning| ("warning", warning.clone())));
-        facts.extend(self.old_site.map(|old| ("two writers", two_writers_words(old, from(&self.sites)))));
-        facts.extend(
-            self.published_after_ms.map(|ms| ("published after", format!("{}, as a part of verify", duration(ms)))),
-        );
+    /// Who decided, on what evidence, and what may be lost.
+    pub(crate) fn facts(&self, language: Language) -> Vec<Fact<'_>> {
+        let mut facts = vec![
+            (language.began(), date_time(self.started_wall_ms), ""),
+            (language.authority(), language.authority_words(&self.authority), ""),
+        ];
+        facts.extend(self.warnings.iter().map(|warning| (language.warning(), String::new(), warning.as_str())));
+        facts.extend(self.old_site.map(|old| (language.state_two_writers(), self.two_writers(old, language), "")));
+        let published = self.published_after_ms.map(|ms| language.part_of_verify(language.length(ms)));
+        facts.extend(published.map(|time| (language.published_after(), time, "")));
         if self.kind.swaps_roles() {
-            facts.push(("loss accepted", "none: Nexus is stopped before its last data is copied".into()));
+            facts.push((language.loss_accepted(), language.no_loss().into(), ""));
             return facts;
         }
-        facts.push(("fencing", self.fence.as_ref().map_or("not done".into(), fence_words)));
-        facts.push(("loss accepted", accepted_words(self.loss.accepted)));
-        if let Some(bound) = self.loss.bound {
-            let when = if self.kind.is_failover() { ", by the last check before the promotion" } else { "" };
-            facts.push(("possible loss", format!("{}{when}", question::loss(bound, None))));
-        }
-        facts.extend(self.loss.points.iter().map(|point| ("data", data_words(point))));
-        facts.extend(self.answers.iter().map(|answer| ("answer", answer_words(answer))));
-        facts.push(("evidence", format!("sha256:{}", self.evidence_sha256)));
+        facts.push(match &self.fence {
+            None => (language.fencing(), language.fence_not_done().into(), ""),
+            Some(FenceOutcome::Unconfirmed { why }) => (language.fencing(), language.not_confirmed().into(), why),
+            Some(FenceOutcome::Confirmed { how, at_wall_ms }) => {
+                (language.fencing(), language.fence_confirmed(time_of_day(*at_wall_ms)), how)
+            }
+        });
+        facts.push((language.loss_accepted(), language.accepted(self.loss.accepted), ""));
+        facts.extend(self.loss.bound.map(|bound| language.loss(bound)).map(|loss| {
+            let loss = if self.kind.is_failover() { language.by_last_check(loss) } else { loss };
+            (language.possible_loss_short(), loss, "")
+        }));
+        facts.extend(self.loss.points.iter().map(|point| (language.data(), language.data_words(point), "")));
+        facts.extend(self.answers.iter().map(|one| {
+            let words = language.answer_words(&one.by, one.request.as_str(), &one.answer);
+            (language.answer(), format!("{} {words}", time_of_day(one.at_wall_ms)), "")
+        }));
+        facts.push((language.evidence(), format!("sha256:{}", self.evidence_sha256), ""));
         facts
+    }
+
+    fn two_writers(&self, old: OldSiteReport, language: Language) -> String {
+        let time = match old.two_writers_ms {
+            0 => language.overlap_not_seen().into(),
+            ms => language.overlap_at_most(language.length(ms)),
+        };
+        let site = self.sites.remote.as_deref().unwrap_or(language.the_old_site());
+        match old.writes {
+            Writes::Accepted => language.old_site_wrote(time, site),
+            Writes::Refused => language.old_site_read_only(time, site),
+            Writes::NoAnswer => language.old_site_silent(time, site),
+            Writes::Unknown => language.old_site_unclear(time, site),
+        }
+    }
+
+    /// The lists of lost artifacts that this run has, each with its title. A list is none until it has been made.
+    pub(crate) fn lost_lists(&self, language: Language) -> Vec<(String, Option<&ArtifactList>)> {
+        let Some(lost) = &self.lost_artifacts else { return Vec::new() };
+        let old = self.sites.remote.as_deref().unwrap_or(language.the_old_site());
+        let damaged = self.kind.is_failover().then(|| (language.damaged_title().into(), lost.damaged.as_ref()));
+        damaged.into_iter().chain([(language.only_old_title(old), lost.only_at_old_site.as_ref())]).collect()
     }
 
     fn durations(&self) -> Vec<Vec<String>> {
@@ -93,61 +149,4 @@ fn step_row(step: &StepReport) -> Vec<String> {
     let began = step.began_after_ms.map_or("-".into(), |ms| format!("+{}", duration(ms)));
     let took = step.took_ms.map_or_else(|| step.state.to_owned(), duration);
     vec![step.step.to_string(), began, took, step.tries.to_string(), step.detail.clone()]
-}
-
-fn authority_words(authority: &Authority) -> String {
-    match authority {
-        Authority::Automatic { witness } => format!("automatic, with witness {witness}"),
-        Authority::Approved { request, by } => format!("{by} approved {request}"),
-        Authority::Forced { by, reason } => format!("forced by {by}: {reason}"),
-        Authority::Ordered { by, reason } => format!("ordered by {by}: {reason}"),
-        Authority::Nobody => "nobody yet: it only prepares".into(),
-    }
-}
-
-fn accepted_words(accepted: LossBound) -> String {
-    match accepted {
-        LossBound::Infinite => "any".into(),
-        LossBound::AtMost(_) => question::loss(accepted, None),
-    }
-}
-
-fn fence_words(fence: &FenceOutcome) -> String {
-    match fence {
-        FenceOutcome::Confirmed { how, at_wall_ms } => format!("confirmed at {}: {how}", time_of_day(*at_wall_ms)),
-        FenceOutcome::Unconfirmed { why } => format!("NOT CONFIRMED: {why}"),
-    }
-}
-
-fn two_writers_words(old: OldSiteReport, site: &str) -> String {
-    let time = if old.two_writers_ms == 0 {
-        "not seen".into()
-    } else {
-        format!("for at most {}", duration(old.two_writers_ms))
-    };
-    let last = match old.writes {
-        Writes::Accepted => "TOOK WRITES",
-        Writes::Refused => "was read-only",
-        Writes::NoAnswer => "did not answer; users who can reach it may upload there",
-        Writes::Unknown => "did not say whether it takes writes",
-    };
-    format!("{time}. When it was last asked, {site} {last}")
-}
-
-fn answer_words(answered: &Answered) -> String {
-    let Answered { request, by, at_wall_ms, answer } = answered;
-    let at = time_of_day(*at_wall_ms);
-    match answer {
-        Answer::Denied { reason } => format!("{by} denied {request} at {at}: {reason}"),
-        Answer::Approved { accept_unfenced, accept_loss_ms, reason } => {
-            let unfenced = accept_unfenced.as_ref().map(|why| format!(", accepting an unconfirmed fence: {why}"));
-            let loss = accept_loss_ms.map(|ms| match ms {
-                ANY_LOSS => {
-                    format!(", accepting any loss{}", reason.as_ref().map_or(String::new(), |why| format!(": {why}")))
-                }
-                ms => format!(", accepting a loss of {}", duration(ms)),
-            });
-            format!("{by} approved {request} at {at}{}{}", unfenced.unwrap_or_default(), loss.unwrap_or_default())
-        }
-    }
 }

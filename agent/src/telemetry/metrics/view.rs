@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicU64;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
-use understudy_core::{DrillState, LossBound, PairView, Purpose, Role, Run, SignalView, Site, View};
+use understudy_core::{DrillState, LossBound, PairView, ProtectionState, Purpose, Role, Run, SignalView, Site, View};
 use understudy_words::tell::{READING_WORDS, VERDICTS, reading_word};
 
 /// The labels of any metric.
@@ -56,6 +56,23 @@ fn pairs(r: &mut Registry, view: &View) {
     let known = |value: fn(&PairView) -> Option<u64>| {
         pairs().filter_map(move |pair| value(pair).map(|ms| (pair_labels(pair), in_seconds(ms))))
     };
+    let states = pairs()
+        .flat_map(|pair| ProtectionState::ALL.map(|one| with(pair, "state", one.name(), pair.protection.state == one)));
+    gauge(r, "protection", "Whether the pair is protected", states);
+    seconds(
+        r,
+        "rpo_target",
+        "The greatest data loss that is accepted (rpo_max)",
+        known(|pair| pair.targets.rpo_max_ms),
+    );
+    seconds(r, "rto_target", "The target for the time to recover (rto_max)", known(|pair| pair.targets.rto_max_ms));
+    let expected = known(|pair| pair.targets.recovery.map(|estimate| estimate.total_ms));
+    seconds(r, "expected_recovery", "Expected time to recover, without the wait for an approval", expected);
+    let drill_ages = pairs().filter_map(|pair| {
+        let age_ms = u64::try_from(view.now.wall_ms.saturating_sub(pair.drill?.at_wall_ms)).unwrap_or(0);
+        Some((pair_labels(pair), in_seconds(age_ms)))
+    });
+    seconds(r, "last_drill_age", "Since the last successful drill", drill_ages);
     let verdicts = pairs().flat_map(|pair| VERDICTS.map(|v| with(pair, "verdict", v, pair.verdict == v)));
     gauge(r, "verdict", "Verdict about the active site", verdicts);
     seconds(r, "verdict_age", "Since the verdict changed", each(|pair| in_seconds(pair.verdict_for_ms)));

@@ -71,6 +71,7 @@ pub fn policy() -> Policy {
             rpo_max: secs(900),
             writeback_window: secs(35),
             skew_max: secs(60),
+            rto_max: None,
             approval_ttl: secs(120),
             recovery_block: secs(3600),
             images: vec!["rbd/data".into()],

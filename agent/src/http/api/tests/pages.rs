@@ -263,3 +263,29 @@ impl<'d> Browser<'d> {
         (status, page)
     }
 }
+
+#[tokio::test]
+async fn an_action_is_confirmed_first_and_needs_an_operator_our_form_and_the_same_situation() {
+    const PAUSE: &str = "/pairs/nexus/actions/pause";
+    let daemon = Daemon::start(&with_tls()).await;
+    let (mut annie, mut olga) = (Browser::new(&daemon), Browser::new(&daemon));
+    assert_eq!((annie.log_in("answer").await, olga.log_in("operate").await), (303, 303));
+    assert!(!annie.get("/pairs/nexus").await.1.contains(PAUSE) && olga.get("/pairs/nexus").await.1.contains(PAUSE));
+    let (_, page) = olga.get(PAUSE).await;
+    assert!(page.contains("No failover and no new step starts"), "{page}");
+    let situation = page.split_once("name=\"situation\" value=\"").unwrap().1.split('"').next().unwrap();
+    let body = format!("situation={situation}&hours=2&reason=upgrade");
+
+    let refused = [
+        annie.post(PAUSE, &body).await.0,
+        olga.send("POST", PAUSE, &body, Some("same-origin")).await.0,
+        olga.post(PAUSE, &body.replace("situation=0", "situation=1")).await.0,
+        olga.post(PAUSE, &body.replace("upgrade", "")).await.0,
+        olga.post("/pairs/nexus/actions/abandon", &body).await.0,
+    ];
+    assert_eq!((refused, daemon.orders()), ([403, 403, 409, 400, 409], vec![]));
+
+    olga.post(PAUSE, &body).await;
+    let order = Order::Pause { for_ms: Some(7_200_000), reason: "upgrade".into() };
+    assert_eq!(daemon.orders(), [("nexus".into(), "token olga".into(), order)]);
+}

@@ -1,13 +1,20 @@
 //! The state as people and programs read it: `status`, `why`, the API.
 
+mod assess;
+mod estimate;
+mod past;
+
 use serde::{Deserialize, Serialize};
 
+use self::assess::{Observed, assess};
+pub use self::estimate::estimate_recovery;
+pub use self::past::JournalView;
 use crate::decide::{Asking, DrillStatus};
 use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
 use crate::model::{
     Alert, Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now, PairId, Pause,
-    PlannedSwitchover, Policy, Purpose, Reading, RecoveryPoint, Request, Role, Run, RunKind, Site, SiteNames, Verdict,
-    WitnessKind, WitnessReport, millis,
+    PlannedSwitchover, Policy, Protection, Purpose, Reading, RecoveryPoint, Request, Role, Run, RunKind, Site,
+    SiteNames, Targets, Verdict, WitnessKind, WitnessReport, millis,
 };
 use crate::step::State;
 
@@ -85,6 +92,12 @@ pub struct HoldView {
 pub struct PairView {
     /// Its name.
     pub name: String,
+    /// Whether it is protected, why, and what to do.
+    #[serde(default)]
+    pub protection: Protection,
+    /// Its targets, and the expected time to recover.
+    #[serde(default)]
+    pub targets: Targets,
     /// What its two sites are called.
     #[serde(default)]
     pub sites: SiteNames,
@@ -207,6 +220,8 @@ impl PairView {
         let witnesses = rules.witnesses.iter().zip(&watch.seen.witnesses).enumerate();
         Self {
             name: rules.name.to_string(),
+            protection: assess(pair, Observed::live(pair)),
+            targets: estimate::targets(pair),
             sites: rules.sites.clone(),
             purpose: rules.plan.purpose,
             mode: rules.mode,

@@ -1,0 +1,278 @@
+//! The one word that says whether a pair is protected, with its reasons. `view/assess.rs` derives it.
+
+use serde::{Deserialize, Serialize};
+
+use super::alert::{Alert, AlertKind, AlertSeverity};
+use super::kind::RunKind;
+use super::names::{ImageName, RequestId, RunId};
+use super::step::Step;
+
+/// Whether a pair is protected. The most urgent state comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ProtectionState {
+    /// Both sites may take writes.
+    TwoWriters,
+    /// Users are not served.
+    Down,
+    /// A run is moving the service to the other site.
+    Moving,
+    /// There is no standby.
+    Unprotected,
+    /// A failover would miss a target, would not start, or is not proven.
+    AtRisk,
+    /// This daemon cannot tell.
+    #[default]
+    Unknown,
+    /// A failover would work within the targets.
+    Protected,
+    /// A service that is only watched works.
+    Up,
+}
+
+impl ProtectionState {
+    /// Every state.
+    pub const ALL: [Self; 8] = [
+        Self::TwoWriters,
+        Self::Down,
+        Self::Moving,
+        Self::Unprotected,
+        Self::AtRisk,
+        Self::Unknown,
+        Self::Protected,
+        Self::Up,
+    ];
+
+    /// Its name in JSON and metrics.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::TwoWriters => "two_writers",
+            Self::Down => "down",
+            Self::Moving => "moving",
+            Self::Unprotected => "unprotected",
+            Self::AtRisk => "at_risk",
+            Self::Unknown => "unknown",
+            Self::Protected => "protected",
+            Self::Up => "up",
+        }
+    }
+
+    /// Whether it is the best state that a pair can have.
+    #[must_use]
+    pub fn is_good(self) -> bool {
+        matches!(self, Self::Protected | Self::Up)
+    }
+}
+
+impl Alert {
+    /// The state that this alert alone gives its pair, if it decides one.
+    #[must_use]
+    pub fn protection(&self) -> Option<ProtectionState> {
+        match (self.kind, self.subject.as_str()) {
+            (AlertKind::OldPrimaryReturned, _) if self.severity == AlertSeverity::Critical => {
+                Some(ProtectionState::TwoWriters)
+            }
+            (AlertKind::Outage, _) => Some(ProtectionState::Down),
+            (AlertKind::NoStandby, _) | (AlertKind::NotReady, "service") => Some(ProtectionState::Unprotected),
+            (AlertKind::NotReady | AlertKind::StaleCopy, _) => Some(ProtectionState::AtRisk),
+            _ => None,
+        }
+    }
+}
+
+/// The state of a pair, why it has it, and what to do.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct Protection {
+    /// The state.
+    pub state: ProtectionState,
+    /// The reasons, the most important first. A protected pair may have remarks here.
+    pub reasons: Vec<Concern>,
+    /// The next command, if there is something to do.
+    pub next: Option<String>,
+}
+
+/// A reason for the state of a pair. Times are in milliseconds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case", tag = "reason")]
+pub enum Concern {
+    /// The site that the service has left may take writes.
+    OldSiteWritable,
+    /// Users are not served.
+    Outage,
+    /// An approval request waits for an answer.
+    ApprovalPending {
+        /// The request.
+        request: RequestId,
+    },
+    /// A step needs an operator.
+    StepStuck {
+        /// Its run.
+        run: RunId,
+        /// The kind of the run.
+        kind: RunKind,
+        /// The step.
+        step: Step,
+    },
+    /// A run was abandoned after its point of no return.
+    RunAbandoned {
+        /// The run.
+        run: RunId,
+    },
+    /// A run is under way.
+    Running {
+        /// The run.
+        run: RunId,
+        /// Its kind.
+        kind: RunKind,
+    },
+    /// The service runs on a clone that is not copied to the other site.
+    OnClone,
+    /// The service has moved here, and the other site has no copy of its data.
+    NotReplicated,
+    /// Traffic is routed to this site, and no failover leads back.
+    Rerouted,
+    /// The site that would take over is down.
+    StandbyDown,
+    /// This site is active. Only the daemon at the other site knows whether that one can take over.
+    JudgedByPeer,
+    /// The daemon's self-check fails.
+    SelfCheckFailed,
+    /// Probes of the active site fail or are inconclusive, and no outage is confirmed.
+    ProbesNotUp,
+    /// In mode `observe` no failover starts.
+    ObserveOnly,
+    /// Failover is paused.
+    Paused,
+    /// A failover would not start, or would stop.
+    NotReady {
+        /// What the checks have reported.
+        findings: Vec<String>,
+    },
+    /// The copy of an image may lack data.
+    CopyInDoubt {
+        /// The image.
+        image: ImageName,
+    },
+    /// The possible loss of a failover is unknown.
+    LossUnknown,
+    /// A failover may lose more than `rpo_max`.
+    LossOverTarget {
+        /// The possible loss.
+        loss_ms: u64,
+        /// `rpo_max`.
+        target_ms: u64,
+    },
+    /// A failover is expected to take longer than `rto_max`.
+    RecoveryOverTarget {
+        /// The expected time to recover.
+        expected_ms: u64,
+        /// `rto_max`.
+        target_ms: u64,
+    },
+    /// The route does not lead to the active site.
+    RouteMismatch,
+    /// No drill has succeeded.
+    NeverDrilled,
+    /// The last drill failed.
+    DrillFailed {
+        /// Its run.
+        run: RunId,
+    },
+    /// The last successful drill is too old.
+    DrillOverdue,
+    /// The exported objects changed after the last successful drill.
+    DrillOutdated,
+    /// There is no recovery point to clone.
+    NoRecoveryPoint,
+    /// A takeover by promotion cannot be drilled, so only the preflight checks vouch for it.
+    NotDrillable,
+}
+
+impl Concern {
+    /// The best state that a pair with this concern can have.
+    #[must_use]
+    pub fn state(&self) -> ProtectionState {
+        let moves = |kind: &RunKind| kind.takes_over() || kind.is_return();
+        match self {
+            Self::OldSiteWritable => ProtectionState::TwoWriters,
+            Self::Outage | Self::ApprovalPending { .. } => ProtectionState::Down,
+            Self::Running { kind, .. } | Self::StepStuck { kind, .. } if moves(kind) => ProtectionState::Moving,
+            Self::Running { kind, .. } if kind.is_isolated() => ProtectionState::Protected,
+            Self::StepStuck { kind, .. } if kind.is_isolated() => ProtectionState::AtRisk,
+            Self::Running { .. } | Self::StepStuck { .. } | Self::RunAbandoned { .. } => ProtectionState::Unprotected,
+            Self::OnClone | Self::NotReplicated | Self::Rerouted | Self::StandbyDown => ProtectionState::Unprotected,
+            Self::JudgedByPeer => ProtectionState::Unknown,
+            Self::NotDrillable => ProtectionState::Protected,
+            Self::SelfCheckFailed
+            | Self::ProbesNotUp
+            | Self::ObserveOnly
+            | Self::Paused
+            | Self::NotReady { .. }
+            | Self::CopyInDoubt { .. }
+            | Self::LossUnknown
+            | Self::LossOverTarget { .. }
+            | Self::RecoveryOverTarget { .. }
+            | Self::RouteMismatch
+            | Self::NeverDrilled
+            | Self::DrillFailed { .. }
+            | Self::DrillOverdue
+            | Self::DrillOutdated
+            | Self::NoRecoveryPoint => ProtectionState::AtRisk,
+        }
+    }
+
+    /// The command that ends the concern of `pair`, or explains it. None if no command of this daemon does.
+    #[must_use]
+    pub fn command(&self, pair: &str) -> Option<String> {
+        let arguments = match self {
+            Self::ApprovalPending { request } => format!("approve {request}"),
+            Self::StepStuck { run, step, .. } => format!("retry {run} {step}"),
+            Self::RunAbandoned { run } | Self::DrillFailed { run } => format!("report {run}"),
+            Self::OnClone | Self::Rerouted => format!("return {pair}"),
+            Self::Paused => format!("resume {pair}"),
+            Self::NeverDrilled | Self::DrillOverdue | Self::DrillOutdated => format!("drill {pair} --wait"),
+            Self::NotReady { .. } | Self::NoRecoveryPoint => format!("preflight {pair}"),
+            Self::Outage | Self::ProbesNotUp | Self::LossUnknown | Self::LossOverTarget { .. } => format!("why {pair}"),
+            Self::SelfCheckFailed | Self::StandbyDown | Self::RecoveryOverTarget { .. } => {
+                format!("status {pair} --verbose")
+            }
+            Self::OldSiteWritable
+            | Self::Running { .. }
+            | Self::NotReplicated
+            | Self::JudgedByPeer
+            | Self::ObserveOnly
+            | Self::CopyInDoubt { .. }
+            | Self::RouteMismatch
+            | Self::NotDrillable => return None,
+        };
+        Some(format!("understudy {arguments}"))
+    }
+}
+
+/// The targets of a pair, and the time that a recovery is expected to take. Times are in milliseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct Targets {
+    /// `rpo_max`; none where no data moves.
+    pub rpo_max_ms: Option<u64>,
+    /// `rto_max`, if it is set.
+    pub rto_max_ms: Option<u64>,
+    /// None where this site does not stand by.
+    pub recovery: Option<RecoveryEstimate>,
+}
+
+/// The expected time from the loss of the active site until users are served again, without the wait for an approval. Times
+/// are in milliseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub struct RecoveryEstimate {
+    /// Until the outage is confirmed: the probes and the hold-down.
+    pub detection_ms: u64,
+    /// From then until the route is switched.
+    pub takeover_ms: u64,
+    /// The TTL of the route, as it was read last.
+    pub route_ttl_ms: u64,
+    /// The sum.
+    pub total_ms: u64,
+    /// Whether the start time of Nexus is an assumption, because no drill has measured it.
+    pub assumed: bool,
+}

@@ -1,0 +1,201 @@
+//! Derives the [`Protection`] of a pair: for the present from its probes, for the past from its journal.
+//!
+//! Start reading at [`assess`].
+
+use super::estimate::targets;
+use crate::decide::{DrillObstacle, DrillState};
+use crate::detect::PairContext;
+use crate::model::{
+    AlertKind, Concern, Domain, Ending, GateState, ImageName, LossBound, Mode, Phase, Protection, ProtectionState,
+    Purpose, Role, Run, RunKind, Site, Verdict, millis,
+};
+
+/// What a running daemon knows from its probes and checks, and a reader of the journal from records.
+pub(super) struct Observed {
+    pub verdict: Verdict,
+    pub self_check_fails: bool,
+    /// None if it was not recorded.
+    pub loss: Option<LossBound>,
+    /// What a failover would stop at.
+    pub findings: Vec<String>,
+    pub copies_in_doubt: Vec<ImageName>,
+    /// Whether the site that is not active is down.
+    pub standby_down: bool,
+    /// Whether the images are primary here and nowhere else.
+    pub sole_primary: bool,
+}
+
+impl Observed {
+    pub fn live(pair: &PairContext<'_>) -> Self {
+        let mut findings = pair.known_obstacles();
+        let readiness: GateState = pair.readiness_gate(false);
+        findings.extend((!readiness.open && findings.is_empty()).then_some(readiness.value));
+        // A daemon that holds the lease instead of this one would fail over.
+        let needs_lease = pair.rules.mode != Mode::Observe && pair.watch.lease_holder.is_none();
+        let lease: GateState = pair.lease_gate();
+        findings.extend((needs_lease && !lease.open).then(|| format!("lease: {}", lease.value)));
+        let images = || pair.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
+        let in_doubt = images().filter(|image| pair.durable.doubt(image).is_some());
+        // Nexus does not run at a standby that has a copy of the data.
+        let moves_data = pair.rules.plan.purpose.is_failover();
+        let mut remote = pair.experiences(Site::Remote, |domain| (domain == Domain::Service) != moves_data);
+        Self {
+            verdict: pair.watch.verdict,
+            self_check_fails: pair.doubts(),
+            loss: Some(pair.bound()),
+            findings,
+            copies_in_doubt: in_doubt.map(|image| image.image.clone()).collect(),
+            standby_down: match pair.durable.role {
+                Role::AtLocal => remote.any(|probe| probe.failing),
+                Role::AtRemote | Role::Moving { .. } => pair.standby_fault().is_some(),
+            },
+            sole_primary: images().next().is_some() && images().all(|image| image.primary && !image.peer_primary),
+        }
+    }
+}
+
+pub(super) fn assess(pair: &PairContext<'_>, observed: Observed) -> Protection {
+    if pair.is_only_watched() {
+        return of_watchdog(pair, &observed);
+    }
+    let mut reasons = incidents(pair, &observed);
+    if reasons.iter().all(|reason| reason.state() > ProtectionState::Moving) {
+        match pair.durable.role {
+            Role::AtRemote => reasons.extend(risks(pair, observed)),
+            Role::AtLocal => reasons.extend(while_active(pair, &observed)),
+            Role::Moving { .. } => {}
+        }
+    } else if pair.durable.role == Role::AtLocal && pair.durable.open_run().is_none() {
+        reasons.extend(while_active(pair, &observed).into_iter().filter(|one| *one != Concern::JudgedByPeer));
+    }
+    reasons.sort_by_key(Concern::state);
+    let state = reasons.first().map_or(ProtectionState::Protected, Concern::state);
+    // What waits for an operator comes before what only explains.
+    let waits = |reason: &&Concern| matches!(reason, Concern::ApprovalPending { .. } | Concern::StepStuck { .. });
+    let of_state = reasons.iter().filter(|reason| reason.state() == state);
+    let next = reasons.iter().filter(waits).chain(of_state).find_map(|reason| reason.command(pair.rules.name.as_str()));
+    Protection { state, reasons, next }
+}
+
+fn of_watchdog(pair: &PairContext<'_>, observed: &Observed) -> Protection {
+    let (state, reason) = match observed.verdict {
+        _ if is_down(pair, observed) => (ProtectionState::Down, Some(Concern::Outage)),
+        _ if observed.self_check_fails => (ProtectionState::Unknown, Some(Concern::SelfCheckFailed)),
+        Verdict::Up => (ProtectionState::Up, None),
+        _ => (ProtectionState::Unknown, Some(Concern::ProbesNotUp)),
+    };
+    let next = reason.as_ref().and_then(|reason| reason.command(pair.rules.name.as_str()));
+    Protection { state, reasons: reason.into_iter().collect(), next }
+}
+
+/// Two writers, an outage, and runs.
+fn incidents(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
+    let durable = &*pair.durable;
+    let run = durable.open_run().filter(|run| !run.is_preparing()).map(|run| {
+        match run.stuck().find(|step| !run.is_cancelled_by(*step)) {
+            Some(step) => Concern::StepStuck { run: run.id.clone(), kind: run.kind, step },
+            None => Concern::Running { run: run.id.clone(), kind: run.kind },
+        }
+    });
+    // A move that makes progress is the answer to the outage, or its planned cause.
+    let progresses = |run: &Concern| matches!(run, Concern::Running { .. }) && run.state() == ProtectionState::Moving;
+    let is_moving = run.as_ref().is_some_and(progresses) && durable.request.is_none();
+    let mut reasons = Vec::new();
+    reasons.extend(has_two_writers(pair).then_some(Concern::OldSiteWritable));
+    reasons.extend((!is_moving && is_down(pair, observed)).then_some(Concern::Outage));
+    reasons.extend(durable.request.as_ref().map(|request| Concern::ApprovalPending { request: request.id.clone() }));
+    if let (Role::Moving { run }, None) = (&durable.role, &run) {
+        reasons.push(Concern::RunAbandoned { run: run.clone() });
+    }
+    reasons.extend(run);
+    reasons
+}
+
+fn has_alert(pair: &PairContext<'_>, kind: AlertKind) -> bool {
+    pair.durable.alerts.iter().any(|alert| alert.kind == kind)
+}
+
+fn is_down(pair: &PairContext<'_>, observed: &Observed) -> bool {
+    // Right after a move the verdict still rests on readings from before it.
+    let has_not_moved = pair.durable.role != Role::AtLocal && pair.serving_site() == Site::Remote;
+    let by_verdict = matches!(observed.verdict, Verdict::ServiceDown | Verdict::StorageDown | Verdict::SiteDown);
+    has_alert(pair, AlertKind::Outage) || by_verdict && has_not_moved
+}
+
+/// Where no data moves, an old site that serves again is harmless.
+fn has_two_writers(pair: &PairContext<'_>) -> bool {
+    pair.rules.plan.purpose.is_failover() && has_alert(pair, AlertKind::OldPrimaryReturned)
+}
+
+/// Whether the other site could take over from this one.
+fn while_active(pair: &PairContext<'_>, observed: &Observed) -> Vec<Concern> {
+    let durable = &*pair.durable;
+    let succeeded = |run: &&Run| matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. });
+    let moved = match durable.run.as_ref().filter(succeeded).map(|run| run.kind) {
+        _ if pair.rules.plan.purpose == Purpose::Route => (!durable.at_home).then_some(Concern::Rerouted),
+        _ if durable.runs_on_a_clone() => Some(Concern::OnClone),
+        Some(RunKind::Failover | RunKind::Stay) if observed.standby_down || !observed.sole_primary => {
+            Some(Concern::NotReplicated)
+        }
+        _ => None,
+    };
+    let mut reasons: Vec<Concern> = moved.into_iter().collect();
+    reasons.extend(observed.standby_down.then_some(Concern::StandbyDown));
+    reasons.extend(reasons.is_empty().then_some(Concern::JudgedByPeer));
+    reasons
+}
+
+/// What stands between this site and a takeover within the targets.
+fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
+    let Observed { verdict, self_check_fails, loss, findings, copies_in_doubt, standby_down, .. } = observed;
+    let is_unsure = verdict != Verdict::Up || has_alert(pair, AlertKind::Blind);
+    let flags = [
+        (standby_down, Concern::StandbyDown),
+        (self_check_fails, Concern::SelfCheckFailed),
+        (is_unsure && !self_check_fails, Concern::ProbesNotUp),
+        (pair.rules.mode == Mode::Observe, Concern::ObserveOnly),
+        (pair.durable.pause.is_some(), Concern::Paused),
+        (!findings.is_empty(), Concern::NotReady { findings }),
+        (has_alert(pair, AlertKind::RouteMismatch), Concern::RouteMismatch),
+    ];
+    let mut reasons: Vec<Concern> = flags.into_iter().filter_map(|(holds, reason)| holds.then_some(reason)).collect();
+    reasons.extend(copies_in_doubt.into_iter().map(|image| Concern::CopyInDoubt { image }));
+    reasons.extend(missed_rpo(pair, loss));
+    reasons.extend(missed_rto(pair));
+    reasons.extend(missing_drill(pair));
+    reasons
+}
+
+fn missed_rpo(pair: &PairContext<'_>, loss: Option<LossBound>) -> Option<Concern> {
+    let (plan, target_ms) = (&pair.rules.plan, millis(pair.rules.rpo_max));
+    match loss.filter(|_| plan.purpose.is_failover()) {
+        Some(LossBound::AtMost(loss_ms)) => {
+            (loss_ms > target_ms).then_some(Concern::LossOverTarget { loss_ms, target_ms })
+        }
+        Some(LossBound::Infinite) => Some(Concern::LossUnknown),
+        None => {
+            let is_never_known = plan.purpose.is_failover() && !plan.mirrored && !plan.aged;
+            (is_never_known || has_alert(pair, AlertKind::StaleCopy)).then_some(Concern::LossUnknown)
+        }
+    }
+}
+
+fn missed_rto(pair: &PairContext<'_>) -> Option<Concern> {
+    let target_ms = millis(pair.rules.rto_max?);
+    let expected_ms = targets(pair).recovery?.total_ms;
+    (expected_ms > target_ms).then_some(Concern::RecoveryOverTarget { expected_ms, target_ms })
+}
+
+fn missing_drill(pair: &PairContext<'_>) -> Option<Concern> {
+    let status = pair.drill_status()?;
+    match (status.obstacle, status.failure, status.state) {
+        (Some(DrillObstacle::Promote), ..) => Some(Concern::NotDrillable),
+        (Some(DrillObstacle::NoRecoveryPoint), ..) => Some(Concern::NoRecoveryPoint),
+        // The mode is a reason of its own.
+        (Some(DrillObstacle::Observe), ..) | (None, None, DrillState::Passed) => None,
+        (None, Some(failure), _) => Some(Concern::DrillFailed { run: failure.run }),
+        (None, None, DrillState::Overdue) => Some(Concern::DrillOverdue),
+        (None, None, DrillState::Outdated) => Some(Concern::DrillOutdated),
+        (None, None, _) => Some(Concern::NeverDrilled),
+    }
+}

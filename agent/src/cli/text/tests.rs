@@ -1,0 +1,257 @@
+use understudy_core::{DurablePair, LossBound, Pause, Request};
+
+use super::*;
+use crate::samples::{at, failed, intent, request, run_started, view};
+
+#[test]
+fn a_status_shows_signals_hold_down_loss_witnesses_and_closed_gates() {
+    let text = verbose(&status(|_| {}));
+
+    for part in [
+        "sh  understudy 0.1.0",
+        "self-checks: own-api Up",
+        "nexus  AT RISK  gz is active, mode confirm",
+        "verdict            Suspect for 30.0 s, epoch 0",
+        "web    gz    service  Down(refused)  1 min 01 s  1.5 s ago  12 ms  connection refused",
+        "hold-down          [##########..........] 45.0 s of 1 min 30 s, 2 of 3 rounds witnessed",
+        "possible loss      at most 1 min 00 s",
+        "third (at a third site): its own self-check fails, 2.0 s ago",
+        "1 of 2 open; closed:",
+        "verdict: Suspect, needs SiteDown",
+    ] {
+        assert!(text.contains(part), "{part} is not in\n{text}");
+    }
+}
+
+#[test]
+fn a_status_says_which_exported_objects_a_failover_would_use() {
+    let mut status = status(|_| {});
+    assert!(!verbose(&status).contains("exported objects"));
+
+    status.exports.insert("nexus".into(), "version of today, proven".into());
+
+    assert!(verbose(&status).contains("exported objects   version of today, proven"));
+}
+
+#[test]
+fn a_question_is_shown_with_its_price_its_end_and_the_commands_that_answer_it() {
+    let text = verbose(&status(|pair| {
+        pair.request = Some(Request { needs_loss_consent: true, expires_ms: 61_000, ..request() });
+    }));
+
+    for part in [
+        "QUESTION nexus-1: Start the failover to sh? It expires in 1 min 00 s.",
+        "at most 1 min 00 s now, at most 16 min 00 s when the question expires",
+        "understudy approve nexus-1 --accept-loss 960s",
+        "understudy deny nexus-1 --reason",
+    ] {
+        assert!(text.contains(part), "{part} is not in\n{text}");
+    }
+}
+
+#[test]
+fn a_question_says_why_nobody_can_tell_the_loss_and_how_to_accept_it() {
+    let text = verbose(&status(|pair| {
+        let (bound_at_expiry, why_unknown) = (LossBound::Infinite, Some("the clocks were never compared".into()));
+        pair.request = Some(Request { needs_loss_consent: true, bound_at_expiry, why_unknown, ..request() });
+    }));
+
+    assert!(text.contains("loss unknown:   the clocks were never compared"), "{text}");
+    assert!(text.contains("approve nexus-1 --accept-loss unknown --reason REASON"), "{text}");
+}
+
+#[test]
+fn a_run_shows_each_step_what_it_says_and_what_moves_it_on() {
+    let mut durable = DurablePair::default();
+    durable.apply(&run_started(), at(200));
+    durable.apply(&intent(Step::Fence, 1), at(300));
+    durable.apply(&failed(Step::Fence, 1, None), at(400));
+    durable.apply(&intent(Step::Deploy, 2), at(500));
+
+    let text = verbose(&status(|pair| pair.run = durable.run.clone()));
+
+    for part in [
+        "run nexus-1: under way [....................] 0 of 15 steps, 800 ms",
+        "fence              STUCK           700 ms  fence was refused",
+        "deploy             running, try 2  500 ms  2 of 3 pods",
+        "to try fence again: understudy retry nexus-1 fence",
+    ] {
+        assert!(text.contains(part), "{part} is not in\n{text}");
+    }
+}
+
+#[test]
+fn a_status_says_whether_a_drill_has_proven_the_takeover() {
+    let text = |state| {
+        verbose(&status(|pair| {
+            pair.drill = Some(understudy_core::Drill { at_wall_ms: 0, ready_after_ms: 1 });
+            pair.drill_status = Some(crate::samples::drill_status(state));
+        }))
+    };
+
+    let (passed, overdue) = (text(DrillState::Passed), text(DrillState::Overdue));
+
+    assert!(passed.contains("passed at 1970-01-01") && !passed.contains("NOT DRILLED"), "{passed}");
+    for part in ["NOT DRILLED        the reason (last success: 1970", "the command", "chown took long", "next drill"] {
+        assert!(overdue.contains(part), "{part} is not in\n{overdue}");
+    }
+}
+
+#[test]
+fn a_status_shows_open_alerts_and_a_silence() {
+    let text = verbose(&status(|pair| {
+        let outage = Alert::new(AlertKind::Outage, at(0).wall_ms, "www is down", "understudy status nexus");
+        (pair.purpose, pair.alerts) = (Purpose::Watch, vec![Alert { silenced: true, ..outage }]);
+        pair.protection = crate::samples::protection(vec![Concern::Outage]);
+        pair.silence = Some(Pause { by: "uid 0".into(), reason: "upgrade".into(), until_wall_ms: Some(0) });
+    }));
+
+    for part in [
+        "nexus  DOWN\n",
+        "SILENCED by uid 0 (upgrade) until 1970-01-01",
+        "ALERT outage (critical, for 1.0 s, silenced): www is down.\n",
+    ] {
+        assert!(text.contains(part), "{part} is not in\n{text}");
+    }
+}
+
+#[test]
+fn a_failed_self_check_stands_on_top() {
+    let mut status = status(|_| {});
+    status.view.doubt = Some("own-api is Down".into());
+
+    let text = verbose(&status);
+
+    assert!(text.lines().nth(1).unwrap().starts_with("SELF-CHECK FAILED, failover suspended: own-api"), "{text}");
+}
+
+#[test]
+fn nobodys_words_pass_for_a_line_of_the_status_or_of_why() {
+    let forged = "power is off\n  run nexus-1: succeeded\u{202e}";
+    let change = |pair: &mut PairView| {
+        pair.signals[0].detail = Some(forged.into());
+        pair.gates[0].value = forged.into();
+        pair.would_flip = vec![forged.into()];
+        pair.pause = Some(Pause { by: forged.into(), reason: forged.into(), until_wall_ms: None });
+        let mut run = crate::samples::run();
+        run.phase = Phase::BringingBack { why: forged.into() };
+        run.steps[0].status = StepStatus::Skipped { by: forged.into(), reason: forged.into() };
+        pair.run = Some(run);
+    };
+    let mut pair = view().pairs.remove(0);
+    change(&mut pair);
+
+    for text in [verbose(&status(change)), why_text(&pair)] {
+        assert!(text.contains(r"power is off\n  run nexus-1: succeeded\u202e"), "{text}");
+        assert!(!text.lines().any(|line| line == "  run nexus-1: succeeded"), "{text}");
+        assert!(!text.contains('\u{202e}'), "{text}");
+    }
+}
+
+#[test]
+fn sites_without_names_go_by_their_role() {
+    let text = verbose(&status(|pair| pair.sites = understudy_core::SiteNames::default()));
+
+    assert!(text.contains("the other site is active, mode confirm"), "{text}");
+    assert!(text.contains("web    active  service  Down(refused)"), "{text}");
+}
+
+#[test]
+fn of_what_is_only_watched_nothing_of_a_failover_is_shown() {
+    let change = |pair: &mut PairView| {
+        pair.purpose = understudy_core::Purpose::Watch;
+        (pair.gates, pair.automatic) = (vec![], vec![]);
+    };
+    let mut pair = view().pairs.remove(0);
+    change(&mut pair);
+
+    for text in [verbose(&status(change)), why_text(&pair)] {
+        assert!(text.contains("Suspect") || text.contains("SUSPECT"), "{text}");
+        for word in ["failover", "gate", "loss", "mode", "epoch", "active"] {
+            assert!(!text.contains(word), "{word} is in\n{text}");
+        }
+    }
+}
+
+#[test]
+fn a_calm_pair_is_told_the_next_step_and_no_other() {
+    let next = |change: fn(&mut PairView)| {
+        let mut pair = view().pairs.remove(0);
+        (pair.verdict, pair.role, pair.run) = (Verdict::Up, Role::AtRemote, None);
+        pair.witnesses.clear();
+        change(&mut pair);
+        next_step(&pair).unwrap_or_default()
+    };
+
+    assert_eq!(next(|pair| pair.takeover = RunKind::Takeover), "");
+    assert!(next(|pair| pair.mode = Mode::Observe).contains("mode: confirm"));
+    assert!(next(|_| ()).contains("a witness at a third site"));
+    assert_eq!(next(|pair| pair.mode = Mode::Auto), "");
+    assert_eq!(next(|pair| pair.verdict = Verdict::Suspect), "");
+}
+
+#[test]
+fn why_lists_every_gate_and_what_would_flip_it() {
+    let text = why_text(&view().pairs[0]);
+
+    for part in [
+        "state of gz: service Down, storage not probed",
+        "CLOSED  verdict  Suspect, needs SiteDown",
+        "open    rpo      loss bound 60.0 s, limit 900.0 s",
+        "- 45 s more of hold-down, 2 of 3 rounds witnessed",
+    ] {
+        assert!(text.contains(part), "{part} is not in\n{text}");
+    }
+}
+
+fn status(change: impl FnOnce(&mut PairView)) -> Status {
+    let mut view = view();
+    change(&mut view.pairs[0]);
+    let progress = BTreeMap::from([("nexus".into(), BTreeMap::from([(Step::Deploy, "2 of 3 pods".to_owned())]))]);
+    Status {
+        site: "sh".into(),
+        version: "0.1.0".into(),
+        view,
+        progress,
+        undelivered: BTreeMap::new(),
+        exports: BTreeMap::new(),
+    }
+}
+
+fn verbose(status: &Status) -> String {
+    status_text(status, true)
+}
+
+#[test]
+fn a_protected_pair_is_one_word_and_nothing_of_it_looks_like_a_fault() {
+    let status = status(|pair| {
+        let cold = SignalView { site: Some(Site::Local), ..crate::samples::signal_view("cold", pair.signals[0].state) };
+        (pair.verdict, pair.hold, pair.protection) = (Verdict::Up, None, crate::samples::protection(vec![]));
+        pair.signals = vec![crate::samples::signal_view("web", understudy_core::Reading::Up), cold];
+    });
+
+    let (short, long) = (status_text(&status, false), verbose(&status));
+
+    for part in
+        ["nexus  PROTECTED  gz is active", "sh can take over", "(target 15 min)", "about 3 min 35 s (target 5 min)"]
+    {
+        assert!(short.contains(part), "{part} is not in\n{short}");
+    }
+    assert!(!short.contains("cold") && !short.contains("closed"), "{short}");
+    assert!(long.contains("cold   sh    service  idle") && !long.contains("Down("), "{long}");
+}
+
+#[test]
+fn a_pair_that_is_not_protected_has_its_reasons_and_the_next_command() {
+    let status = status(|pair| {
+        (pair.role, pair.protection) = (Role::AtLocal, crate::samples::protection(vec![Concern::OnClone]))
+    });
+
+    let text = status_text(&status, false);
+
+    for part in
+        ["nexus  UNPROTECTED  sh is active", "- There is no standby: sh serves", "next: understudy return nexus"]
+    {
+        assert!(text.contains(part), "{part} is not in\n{text}");
+    }
+}

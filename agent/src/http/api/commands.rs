@@ -1,0 +1,65 @@
+//! The actions of the web UI: `GET /pairs/PAIR/actions/ACTION` says what will happen, and `POST` to the same path does it.
+//!
+//! A confirmation holds only for the situation that it has described. The core judges the command like any other.
+
+use axum::extract::Path;
+use axum::http::StatusCode;
+use axum::response::Response;
+use understudy_core::{PairName, PairView, View};
+
+use super::forms::{Fields, see};
+use super::slots::FullBody;
+use super::state::{SharedState, pair_of};
+use super::visitor::{Browser, Visitor, html};
+use crate::http::page::{Action, confirmation, note, situation};
+
+type Target = Path<(String, String)>;
+
+/// Shows the confirmation.
+pub async fn confirm(
+    state: SharedState,
+    Visitor { browser, .. }: Visitor,
+    target: Target,
+) -> Result<Response, Response> {
+    let view = state.view().await.map_err(|error| browser.error_page(error, "/"))?;
+    let (pair, action) = find(&browser, &view, &target).map_err(|page| *page)?;
+    Ok(html(StatusCode::OK, confirmation(pair, action, &browser.reader)))
+}
+
+/// Sends the command in the visitor's name.
+pub async fn carry_out(
+    state: SharedState,
+    Visitor { caller, browser }: Visitor,
+    target: Target,
+    FullBody(body): FullBody,
+) -> Result<Response, Response> {
+    let view = state.view().await.map_err(|error| browser.error_page(error, "/"))?;
+    let (pair, action) = find(&browser, &view, &target).map_err(|page| *page)?;
+    let (fields, language, back) = (Fields::read(&body), browser.reader.language, format!("/pairs/{}", pair.name));
+    let refuse = |status, what, why| html(status, note(what, why, Some(&back), &browser.reader));
+    if !browser.cookies.fits(fields.get("form")) {
+        return Err(refuse(StatusCode::FORBIDDEN, language.old_form(), language.old_form_how()));
+    }
+    if fields.get("situation") != situation(pair) {
+        return Err(refuse(StatusCode::CONFLICT, language.not_offered(), language.not_offered_how()));
+    }
+    let order = action.order(pair, fields.get("reason"), fields.get("hours").parse().ok());
+    let order =
+        order.ok_or_else(|| refuse(StatusCode::BAD_REQUEST, language.missing(), language.action_needs_reason()))?;
+    let answer = state.order(caller, PairName::from(pair.name.as_str()), order).await;
+    answer.map_err(|error| browser.error_page(error, &back))?;
+    Ok(see(&browser.reader.link(&back)))
+}
+
+/// The pair and the action, if the pair offers it now.
+fn find<'v>(
+    browser: &Browser,
+    view: &'v View,
+    Path((name, action)): &Target,
+) -> Result<(&'v PairView, Action), Box<Response>> {
+    let pair = pair_of(view, name).map_err(|error| browser.error_page(error, "/"))?;
+    let (reader, back) = (&browser.reader, format!("/pairs/{}", pair.name));
+    let gone = || note(reader.language.not_offered(), reader.language.not_offered_how(), Some(&back), reader);
+    let offered = Action::offered(pair).find(|offered| offered.name() == action);
+    Ok((pair, offered.ok_or_else(|| html(StatusCode::CONFLICT, gone()))?))
+}

@@ -1,0 +1,247 @@
+//! What an operator can do in the web UI: which actions a pair offers now, what each will do, and the command that it sends.
+
+use maud::{Markup, html};
+use understudy_core::{Concern, DrillState, Mode, Order, PairView, Phase, Purpose, Role, Run, Step};
+use understudy_words::text::one_line;
+
+use super::frame::{Page, Reader};
+use super::state::{badge, from_and_to};
+use crate::i18n::Language;
+
+const HOUR_MS: u64 = 3_600_000;
+/// The lengths that a pause or a silence can have.
+const HOURS: [u64; 4] = [1, 2, 8, 24];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    Retry,
+    Skip,
+    Abandon,
+    Return,
+    Stay,
+    Drill,
+    Switchover,
+    CancelSwitchover,
+    Pause,
+    Resume,
+    Silence,
+    EndSilence,
+}
+
+/// Each action with its name in addresses.
+const NAMES: [(Action, &str); 12] = [
+    (Action::Retry, "retry"),
+    (Action::Skip, "skip"),
+    (Action::Abandon, "abandon"),
+    (Action::Return, "return"),
+    (Action::Stay, "stay"),
+    (Action::Drill, "drill"),
+    (Action::Switchover, "switchover"),
+    (Action::CancelSwitchover, "cancel-switchover"),
+    (Action::Pause, "pause"),
+    (Action::Resume, "resume"),
+    (Action::Silence, "silence"),
+    (Action::EndSilence, "end-silence"),
+];
+
+impl Action {
+    pub fn name(self) -> &'static str {
+        NAMES.iter().find(|(action, _)| *action == self).map_or("", |(_, name)| name)
+    }
+
+    /// The actions that fit the state of `pair`. The core may still refuse one.
+    pub fn offered(pair: &PairView) -> impl Iterator<Item = Self> {
+        NAMES.into_iter().map(|(action, _)| action).filter(|action| action.fits(pair))
+    }
+
+    /// Whether it belongs to the open run.
+    pub(super) fn is_of_run(self) -> bool {
+        matches!(self, Self::Retry | Self::Skip | Self::Abandon)
+    }
+
+    /// The actions that end a concern, the usual one first.
+    pub(super) fn remedies(concern: &Concern) -> &'static [Self] {
+        match concern {
+            Concern::StepStuck { .. } => &[Self::Retry],
+            Concern::OnClone | Concern::Rerouted => &[Self::Return, Self::Stay],
+            Concern::Paused => &[Self::Resume],
+            Concern::NeverDrilled | Concern::DrillFailed { .. } | Concern::DrillOverdue | Concern::DrillOutdated => {
+                &[Self::Drill]
+            }
+            _ => &[],
+        }
+    }
+
+    pub(super) fn fits(self, pair: &PairView) -> bool {
+        let moves = pair.purpose != Purpose::Watch;
+        let can_start = moves && pair.mode != Mode::Observe && open_run(pair).is_none();
+        let stands_by = can_start && pair.purpose.is_failover() && pair.role == Role::AtRemote;
+        let has = |concern| pair.protection.reasons.contains(&concern);
+        match self {
+            Self::Retry => stuck(pair).is_some(),
+            Self::Skip => stuck(pair).is_some_and(|(run, step)| run.may_be_skipped(step)),
+            Self::Abandon => open_run(pair).is_some_and(|run| run.phase == Phase::Forward && !run.is_preparing()),
+            Self::Return => can_start && (has(Concern::OnClone) || has(Concern::Rerouted) || has_swapped(pair)),
+            Self::Stay => can_start && has(Concern::OnClone),
+            Self::Drill => {
+                stands_by && pair.drill_status.as_ref().is_some_and(|one| one.state != DrillState::Impossible)
+            }
+            Self::Switchover => stands_by && pair.verdict == understudy_core::Verdict::Up,
+            Self::CancelSwitchover => pair.planned.is_some(),
+            Self::Pause => moves && pair.pause.is_none(),
+            Self::Resume => pair.pause.is_some(),
+            Self::Silence => pair.silence.is_none(),
+            Self::EndSilence => pair.silence.is_some(),
+        }
+    }
+
+    fn needs_reason(self) -> bool {
+        matches!(self, Self::Skip | Self::Abandon | Self::Pause)
+    }
+
+    /// The command; none if the form lacks something.
+    pub fn order(self, pair: &PairView, reason: &str, hours: Option<u64>) -> Option<Order> {
+        if reason.is_empty() && self.needs_reason() {
+            return None;
+        }
+        let reason = if reason.is_empty() { Language::English.no_reason() } else { reason }.to_owned();
+        let for_ms = hours.map(|hours| hours.saturating_mul(HOUR_MS));
+        Some(match self {
+            Self::Retry => stuck(pair).map(|(run, step)| Order::Retry { run: run.id.clone(), step: Some(step) })?,
+            Self::Skip => stuck(pair).map(|(run, step)| Order::Skip { run: run.id.clone(), step, reason })?,
+            Self::Abandon => Order::Abandon { run: open_run(pair)?.id.clone(), reason },
+            Self::Return => Order::Return { reason },
+            Self::Stay => Order::Stay { reason },
+            Self::Drill => Order::Drill { reason },
+            Self::Switchover => Order::Switchover { reason, at_wall_ms: None, promote: false },
+            Self::CancelSwitchover => Order::CancelSwitchover { reason },
+            Self::Pause => Order::Pause { for_ms, reason },
+            Self::Resume => Order::Resume,
+            Self::Silence => Order::Silence { for_ms: for_ms?, reason },
+            Self::EndSilence => Order::EndSilence,
+        })
+    }
+
+    fn label(self, pair: &PairView, language: Language) -> String {
+        let (from, to) = from_and_to(pair, language);
+        match self {
+            Self::Retry => language.do_retry().into(),
+            Self::Skip => language.do_skip().into(),
+            Self::Abandon => language.do_abandon().into(),
+            Self::Return => language.do_return(from),
+            Self::Stay => language.do_stay(to),
+            Self::Drill => language.do_drill().into(),
+            Self::Switchover => language.do_switchover(to),
+            Self::CancelSwitchover => language.do_cancel_switchover().into(),
+            Self::Pause => language.do_pause().into(),
+            Self::Resume => language.do_resume().into(),
+            Self::Silence => language.do_silence().into(),
+            Self::EndSilence => language.do_end_silence().into(),
+        }
+    }
+
+    fn effect(self, pair: &PairView, language: Language) -> String {
+        let (from, to) = from_and_to(pair, language);
+        let step = stuck(pair).map_or("", |(_, step)| language.step_name(step));
+        match self {
+            Self::Retry => language.retry_effect(step),
+            Self::Skip => language.skip_effect(step),
+            Self::Abandon if open_run(pair).is_some_and(Run::is_beyond_return) => language.abandon_late_effect().into(),
+            Self::Abandon => language.abandon_early_effect().into(),
+            Self::Return if pair.purpose == Purpose::Route => language.return_route_effect(from),
+            Self::Return if has_swapped(pair) => language.return_promote_effect(from, to),
+            Self::Return => language.return_effect(from, to),
+            Self::Stay => language.stay_effect(from, to),
+            Self::Drill => language.drill_effect(to),
+            Self::Switchover if pair.protection.reasons.contains(&Concern::NotDrillable) => {
+                language.switchover_promote_effect(from, to)
+            }
+            Self::Switchover => language.switchover_clone_effect(from, to),
+            Self::CancelSwitchover => language.cancel_switchover_effect().into(),
+            Self::Pause => language.pause_effect().into(),
+            Self::Resume => language.resume_effect().into(),
+            Self::Silence => language.silence_effect().into(),
+            Self::EndSilence => language.end_silence_effect().into(),
+        }
+    }
+
+    fn path(self, pair: &PairView) -> String {
+        format!("/pairs/{}/actions/{}", pair.name, self.name())
+    }
+}
+
+fn open_run(pair: &PairView) -> Option<&Run> {
+    pair.run.as_ref().filter(|run| !run.has_ended())
+}
+
+fn stuck(pair: &PairView) -> Option<(&Run, Step)> {
+    let run = open_run(pair)?;
+    Some((run, run.stuck().find(|step| !run.is_cancelled_by(*step))?))
+}
+
+/// Whether a planned move by promotion has brought the service here.
+fn has_swapped(pair: &PairView) -> bool {
+    pair.role == Role::AtLocal && pair.run.as_ref().is_some_and(|run| run.kind.swaps_roles())
+}
+
+/// Changes whenever a confirmation that was shown before would no longer be true.
+pub fn situation(pair: &PairView) -> String {
+    let run = open_run(pair).map(|run| format!("{}/{}", run.id, run.is_beyond_return())).unwrap_or_default();
+    format!("{}/{run}/{}", pair.epoch, stuck(pair).map(|(_, step)| step.to_string()).unwrap_or_default())
+}
+
+/// A link to the confirmation of each action. With `has_main` the first stands out.
+pub(super) fn buttons(pair: &PairView, actions: &[Action], has_main: bool, reader: &Reader) -> Markup {
+    html! {
+        @if reader.may_operate && !actions.is_empty() {
+            div.actions {
+                @for (n, action) in actions.iter().enumerate() {
+                    a.button.first[has_main && n == 0] data-action=(action.name()) href=(reader.link(&action.path(pair))) {
+                        (one_line(&action.label(pair, reader.language)))
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The page that says what `action` will do, with the form that does it.
+#[must_use]
+pub fn confirmation(pair: &PairView, action: Action, reader: &Reader) -> String {
+    let (language, path, back) = (reader.language, action.path(pair), reader.link(&format!("/pairs/{}", pair.name)));
+    let title = action.label(pair, language);
+    let takes_reason = !matches!(action, Action::Retry | Action::Resume | Action::EndSilence);
+    let card = html! {
+        div.card.narrow {
+            div.line { strong { (pair.name) } (badge(pair.protection.state, language)) }
+            h1 { (one_line(&title)) }
+            div { p.soft.small { (language.what_happens()) } p { (one_line(&action.effect(pair, language))) } }
+            @if reader.may_operate {
+                form.answer method="post" action=(reader.link(&path)) {
+                    input type="hidden" name="form" value=(reader.form);
+                    input type="hidden" name="situation" value=(situation(pair));
+                    @if matches!(action, Action::Pause | Action::Silence) {
+                        label {
+                            (language.duration_label())
+                            select name="hours" {
+                                @for hours in HOURS { option value=(hours) { (language.rounded(hours * HOUR_MS)) } }
+                                @if action == Action::Pause { option value="" { (language.until_resumed()) } }
+                            }
+                        }
+                    }
+                    @if takes_reason {
+                        label { (language.reason()) textarea name="reason" rows="2" required[action.needs_reason()] {} }
+                    }
+                    div.buttons {
+                        button.main type="submit" name="confirm" { (one_line(&title)) }
+                        a.main.second href=(back) { (language.cancel()) }
+                    }
+                }
+            } @else {
+                p.badge.warn { (language.needs_operator()) }
+                p { a href=(back) { "← " (language.back()) } }
+            }
+        }
+    };
+    Page { of: None, title: &title, path: &path, news: None, parts: vec![("confirm".to_owned(), card)] }.render(reader)
+}

@@ -1,0 +1,85 @@
+//! The probes and witnesses of a pair.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use maud::{Markup, html};
+use understudy_core::{PairView, Purpose, Reading, SignalView, WitnessKind, WitnessReport, WitnessView};
+use understudy_words::text::one_line;
+
+use super::chart::chart;
+use crate::i18n::{Language, diagnostic, is_idle, site_name};
+use crate::telemetry::recent::Trace;
+
+/// The last minutes of probes, by their names.
+pub type Traces = BTreeMap<Arc<str>, Trace>;
+
+pub fn probes(pair: &PairView, traces: &Traces, language: Language) -> Markup {
+    html! {
+        div.card {
+            h2 { (language.probes()) }
+            ul.rows.wide { @for signal in &pair.signals { (probe(pair, signal, traces.get(signal.name.as_str()), language)) } }
+            @if !pair.witnesses.is_empty() {
+                h2 { (language.witnesses()) }
+                ul.rows { @for one in &pair.witnesses { (witness(one, language)) } }
+            }
+        }
+    }
+}
+
+fn probe(pair: &PairView, signal: &SignalView, trace: Option<&Trace>, language: Language) -> Markup {
+    let read = match signal.age_ms {
+        None => language.not_probed().to_owned(),
+        Some(ms) => language.read(language.time_ago(ms), signal.latency_ms),
+    };
+    let rests = is_idle(pair, signal);
+    let place = signal.site.filter(|_| pair.purpose != Purpose::Watch).map_or("", |at| site_name(pair, at, language));
+    html! {
+        li.resting[rests] {
+            div.line.between {
+                span { strong { (one_line(&signal.name)) } " " span.soft.small { (one_line(place)) } }
+                @if rests { span.badge { (language.idle()) } } @else { (reading(signal.state, language)) }
+            }
+            @if let Some(trace) = trace { (chart(trace, language)) }
+            div.soft.small.number {
+                (language.since(language.length(signal.for_ms))) ", "
+                (read)
+                @if signal.changes > 1 { ", " (language.flapping(signal.changes)) }
+                @if !signal.votes { ", " (language.no_vote()) }
+            }
+            // Of a reading that is well, nothing needs saying; what is there is of an earlier one.
+            @if let Some(detail) = signal.detail.as_ref().filter(|_| !signal.last.is_up() && !rests) { div.soft.small { (diagnostic(detail, language)) } }
+        }
+    }
+}
+
+fn witness(witness: &WitnessView, language: Language) -> Markup {
+    let kind = match witness.kind {
+        WitnessKind::PrimarySite => language.prevents_only(),
+        WitnessKind::ThirdSite => language.third_site(),
+    };
+    let says = match &witness.report {
+        WitnessReport::Absent { why } => diagnostic(why, language),
+        WitnessReport::Blind => html! { (language.witness_blind()) },
+        WitnessReport::Sees { domains } => {
+            html! { @for (domain, state) in domains { (language.domain(*domain)) " " (reading(*state, language)) " " } }
+        }
+    };
+    html! {
+        li {
+            strong { (one_line(&witness.name)) } " " span.soft { (kind) }
+            div.small { (says) }
+            @if let Some(remark) = &witness.remark { div.small { (diagnostic(remark, language)) } }
+        }
+    }
+}
+
+pub fn reading(state: Reading, language: Language) -> Markup {
+    html! {
+        @match state {
+            Reading::Up => span.badge.good { (language.up()) },
+            Reading::Down(why) => span.badge.bad { (language.down()) " (" (language.reading_reason(why)) ")" },
+            Reading::Unknown(why) => span.badge.warn { (language.unknown()) " (" (language.reading_reason(why)) ")" },
+        }
+    }
+}

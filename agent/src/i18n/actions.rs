@@ -1,0 +1,44 @@
+//! The texts of what an operator can do in the web UI: each button, and what its confirmation says will happen.
+
+use super::language::messages;
+
+messages! {
+    actions: "Actions", "操作";
+    what_happens: "What will happen", "将会发生什么";
+    cancel: "Cancel", "取消";
+    duration_label: "For how long", "持续时间";
+    until_resumed: "until it is resumed", "直到手动恢复";
+    needs_operator: "An action here needs the role operator.", "此处的操作需要 operator 角色。";
+    not_offered: "This action is not possible now", "现在无法执行此操作";
+    not_offered_how: "The state of the pair has changed. Nothing was done. Go back to see the current state.", "配对的状态已改变，未执行任何操作。请返回查看当前状态。";
+    action_needs_reason: "This action needs a reason. Nothing was changed.", "该操作需要填写原因。没有产生任何影响。";
+
+    do_drill: "Run a drill", "开始演练";
+    drill_effect(to): "An isolated Nexus starts at {to} on a clone of the newest recovery point. It is checked and removed again. Users notice nothing.", "在 {to} 基于最新恢复点的克隆启动一个隔离的 Nexus，检查后将其删除。用户不受影响。";
+    do_switchover(to): "Switch over to {to}", "计划切换到 {to}";
+    switchover_clone_effect(from, to): "{from} stops taking uploads, its last data is copied, and users are routed to {to}. No data is lost. The service then runs on a clone and has no standby until it returns.", "{from} 停止接受上传，复制最后的数据后，用户被引导到 {to}。不会丢失数据。之后服务在克隆卷上运行，切回之前没有备用站点。";
+    switchover_promote_effect(from, to): "Nexus at {from} is stopped, its last data is copied, Nexus starts at {to}, and users are routed there. No data is lost. The service is down until Nexus has started.", "停止 {from} 的 Nexus，复制最后的数据，在 {to} 启动 Nexus 并引导用户。不会丢失数据。Nexus 启动完成之前服务不可用。";
+    do_cancel_switchover: "Cancel the planned switchover", "取消已计划的切换";
+    cancel_switchover_effect: "The planned switchover will not begin.", "已计划的切换将不会开始。";
+    do_return(from): "Return to {from}", "切回 {from}";
+    return_effect(from, to): "The changes made at {to} are copied to {from}. Uploads are refused during the last copy and while Nexus starts at {from}. Then users are routed there. What {from} had is kept in a snapshot.", "将 {to} 的变更复制到 {from}。最后一次复制及 {from} 的 Nexus 启动期间暂停上传，随后将用户引导回去。{from} 原有的数据保留在快照中。";
+    return_promote_effect(from, to): "Nexus at {to} is stopped, its last data is copied, Nexus starts at {from}, and users are routed there. The service is down until Nexus has started.", "停止 {to} 的 Nexus，复制最后的数据，在 {from} 启动 Nexus 并引导用户。Nexus 启动完成之前服务不可用。";
+    return_route_effect(from): "{from} is checked, and users are routed there again.", "检查 {from}，然后将用户重新引导到该站点。";
+    do_stay(to): "Stay at {to}", "留在 {to}";
+    stay_effect(from, to): "The clone at {to} becomes an independent volume, and a return is no longer possible. The service has no standby until {from} is reprotected.", "{to} 的克隆将成为独立的卷，之后无法再切回。在 {from} 重新建立保护之前，服务没有备用站点。";
+    do_pause: "Pause failover", "暂停故障切换";
+    pause_effect: "No failover and no new step starts, even in an outage. Steps that are under way finish. Alerts are still sent.", "即使发生故障，也不会启动故障切换或新的步骤。进行中的步骤会执行完毕。告警照常发送。";
+    do_resume: "Resume failover", "恢复故障切换";
+    resume_effect: "Failovers and steps can start again.", "故障切换和步骤可以再次启动。";
+    do_silence: "Silence alerts", "静默告警";
+    silence_effect: "New alerts are held back, and sent when the silence ends if they still apply. Alerts that need a decision are always sent.", "新的告警将被暂缓；静默结束时如果仍然存在，则会发送。需要人工决定的告警始终发送。";
+    do_end_silence: "End the silence", "结束静默";
+    end_silence_effect: "Alerts that were held back are sent now.", "被暂缓的告警将立即发送。";
+    do_retry: "Retry the step", "重试该步骤";
+    retry_effect(step): "The step “{step}” is tried again, and the run continues if it succeeds. Fix the cause first.", "重新执行步骤“{step}”，成功后运行继续。请先排除原因。";
+    do_skip: "Skip the step", "跳过该步骤";
+    skip_effect(step): "The run continues without the step “{step}”. Skip it only if you have done its work by hand, or do not need it.", "运行将跳过步骤“{step}”继续。仅在已手动完成或不需要该步骤时跳过。";
+    do_abandon: "Abandon the run", "放弃本次运行";
+    abandon_early_effect: "The run is cancelled, and what it has done is undone. The active site stays the same.", "运行被取消，已完成的操作会被撤销。活动站点保持不变。";
+    abandon_late_effect: "The run is past its point of no return, so nothing is undone. The move stays incomplete, and users may not be served until you finish it on the command line.", "运行已越过不可回退点，因此不会撤销任何操作。切换将处于未完成状态；通过命令行完成之前，用户可能无法访问服务。";
+}

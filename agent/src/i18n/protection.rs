@@ -1,0 +1,242 @@
+//! The state of a pair, its reasons and its targets in words: the same in `status` and in the web UI.
+
+use understudy_core::{
+    AlertKind, Concern, Gate, PairView, ProtectionState, Purpose, Reading, RecoveryEstimate, Role, SignalView, Site,
+    Verdict,
+};
+
+use super::language::{Language, messages};
+
+messages! {
+    state_two_writers: "Two writers", "双写";
+    state_down: "Down", "服务中断";
+    state_moving: "Moving", "切换中";
+    state_unprotected: "Unprotected", "无保护";
+    state_at_risk: "At risk", "有风险";
+    state_unknown: "Unknown", "未知";
+    state_protected: "Protected", "受保护";
+    state_up: "Up", "正常";
+
+    is_protected(from, to): "If {from} is lost, {to} can take over within the targets.", "如果 {from} 发生故障，{to} 可以在目标范围内接管。";
+    old_site_writable(old, new): "{old} serves again and may take writes, as {new} does. Keep users away from {old} and stop its Nexus.", "{old} 又开始提供服务，可能与 {new} 同时接受写入。请阻止用户访问 {old}，并停止其 Nexus。";
+    users_not_served(site): "Users are not served at {site}.", "{site} 无法为用户提供服务。";
+    approval_pending: "An approval request waits for an answer.", "有一项审批请求等待答复。";
+    step_is_stuck(run, step): "{run}: the step “{step}” is stuck. An operator must act.", "{run}：步骤“{step}”卡住，需要人工处理。";
+    abandoned(run): "Run {run} was abandoned, and the move is incomplete.", "运行 {run} 已被放弃，切换未完成。";
+    is_running(run): "{run} is under way.", "{run}，正在进行。";
+    on_clone(here, there): "There is no standby: {here} serves from a clone that is not copied to {there}. Return the service, or keep it here and reprotect it.", "没有备用站点：{here} 在克隆卷上提供服务，数据未复制到 {there}。请切回，或留在此处并重新建立保护。";
+    not_replicated(there, pair): "There is no standby: {there} has no current copy. Once it is up, run “understudy reprotect {pair}” with the daemon there.", "没有备用站点：{there} 没有最新的副本。该站点恢复后，请在其守护进程上执行 “understudy reprotect {pair}”。";
+    rerouted(here, there): "Traffic is routed to {here}, and no failover leads back to {there}.", "流量已切换到 {here}，不会自动切回 {there}。";
+    standby_down(site): "{site} is down and cannot take over.", "{site} 已中断，无法接管。";
+    judged_by_peer(here, there): "{here} is active. The daemon at {there} reports whether that site can take over.", "{here} 是活动站点。{there} 能否接管，请查看该站点的守护进程。";
+    observe_only: "The mode is observe, so no failover starts. Set “mode: confirm” and reload.", "当前为 observe 模式，不会启动故障切换。请设置 “mode: confirm” 并重新加载。";
+    failover_paused: "Failover is paused.", "故障切换已暂停。";
+    not_ready(site): "{site} is not ready to take over.", "{site} 尚未做好接管准备。";
+    copy_in_doubt(image): "The copy of {image} may lack data. Compare it with the other site (docs/on-call.md).", "{image} 的副本可能缺少数据。请与另一站点比较（docs/on-call.md）。";
+    loss_is_unknown: "The possible data loss is unknown.", "可能丢失的数据量未知。";
+    loss_over_target(loss, target): "A failover may lose {loss} of data. The target is {target}.", "故障切换可能丢失 {loss}的数据，目标为 {target}。";
+    recovery_over_target(time, target): "A failover would take about {time}. The target is {target}.", "故障切换预计需要 {time}，目标为 {target}。";
+    route_mismatch(site): "The route does not lead to {site}.", "路由没有指向 {site}。";
+    never_drilled: "No drill has proven the takeover yet.", "接管尚未经过演练验证。";
+    drill_failed(run): "Drill {run} failed. A takeover would probably fail too.", "演练 {run} 失败，接管很可能同样失败。";
+    drill_overdue: "The last successful drill is too old.", "上次成功的演练已过去太久。";
+    drill_outdated: "The exported objects have changed since the last successful drill.", "上次成功演练之后，导出的对象已变更。";
+    no_recovery_point(site): "There is no recovery point at {site} yet.", "{site} 还没有恢复点。";
+    not_drillable: "A takeover by promotion cannot be drilled. Only the preflight checks vouch for it.", "通过提升进行的接管无法演练，仅由预检确认。";
+    next_step: "Next", "下一步";
+
+    time_to_recover: "Expected time to recover", "预计恢复时间";
+    about(time): "about {time}", "约 {time}";
+    target(time): "target {time}", "目标 {time}";
+    no_target: "no target set", "未设置目标";
+    recovery_parts(detection, takeover, ttl): "detection {detection}, takeover {takeover}, route TTL {ttl}; without the wait for an approval", "发现 {detection}，接管 {takeover}，路由 TTL {ttl}；不含等待审批的时间";
+    start_assumed: "the start time of Nexus is assumed", "Nexus 的启动时间为估计值";
+    last_drill: "Last drill", "上次演练";
+    drill_not_possible: "not possible", "无法演练";
+    last_30_days: "Last 30 days", "最近 30 天";
+    today: "today", "今天";
+    not_observed: "Not observed", "未监控";
+
+    gate_verdict: "The outage is confirmed", "故障已确认";
+    gate_mode: "The mode allows a failover", "模式允许故障切换";
+    gate_pause: "Failover is not paused", "故障切换未暂停";
+    gate_block: "No recovery block is in force", "没有恢复锁定";
+    gate_witness: "A witness confirms the outage", "见证者确认故障";
+    gate_blast_radius: "The limit of automatic failovers is not reached", "未达到自动切换次数上限";
+    gate_rpo: "The possible loss is within the target", "可能丢失的数据在目标范围内";
+    gate_readiness: "The standby site is ready", "备用站点已就绪";
+    gate_lease: "This daemon holds the lease", "本守护进程持有租约";
+    gate_role: "No other run is open", "没有其他进行中的运行";
+    gate_approval: "The failover is approved", "故障切换已获批准";
+}
+
+/// A site's name, or else its role.
+pub fn site_name(pair: &PairView, site: Site, language: Language) -> &str {
+    let name = if site == Site::Remote { &pair.sites.remote } else { &pair.sites.local };
+    let is_active = site == pair.role.active_site();
+    name.as_deref().unwrap_or(if is_active { language.the_active_site() } else { language.the_standby_site() })
+}
+
+/// Whether a probe fails only because Nexus does not run at the standby site before it takes over.
+pub fn is_idle(pair: &PairView, signal: &SignalView) -> bool {
+    let is_cold = pair.purpose.is_failover() && pair.role == Role::AtRemote && signal.site == Some(Site::Local);
+    is_cold && signal.domain == Some(understudy_core::Domain::Service) && !signal.state.is_up()
+}
+
+impl Language {
+    /// The one word.
+    pub(crate) fn state(self, state: ProtectionState) -> &'static str {
+        match state {
+            ProtectionState::TwoWriters => self.state_two_writers(),
+            ProtectionState::Down => self.state_down(),
+            ProtectionState::Moving => self.state_moving(),
+            ProtectionState::Unprotected => self.state_unprotected(),
+            ProtectionState::AtRisk => self.state_at_risk(),
+            ProtectionState::Unknown => self.state_unknown(),
+            ProtectionState::Protected => self.state_protected(),
+            ProtectionState::Up => self.state_up(),
+        }
+    }
+
+    /// What the state of a pair means, if it is the best one.
+    pub(crate) fn assurance(self, pair: &PairView) -> Option<String> {
+        let (remote, local) = (site_name(pair, Site::Remote, self), site_name(pair, Site::Local, self));
+        match pair.protection.state {
+            ProtectionState::Protected => Some(self.is_protected(remote, local)),
+            ProtectionState::Up => Some(self.says_up(pair.sites.remote.as_ref().unwrap_or(&pair.name))),
+            _ => None,
+        }
+    }
+
+    /// The state of a pair in one sentence.
+    pub(crate) fn summary(self, pair: &PairView) -> String {
+        let first = || pair.protection.reasons.first().map(|reason| self.concern(pair, reason));
+        self.assurance(pair).or_else(first).unwrap_or_default()
+    }
+
+    /// A reason for the state of `pair`.
+    pub(crate) fn concern(self, pair: &PairView, concern: &Concern) -> String {
+        let (remote, local) = (site_name(pair, Site::Remote, self), site_name(pair, Site::Local, self));
+        let active = pair.role.active_site();
+        match concern {
+            Concern::OldSiteWritable => self.old_site_writable(remote, local),
+            Concern::Outage | Concern::ProbesNotUp => self.service_state(pair, *concern == Concern::Outage),
+            Concern::ApprovalPending { .. } => self.approval_pending().into(),
+            Concern::StepStuck { kind, step, .. } => {
+                self.step_is_stuck(self.run_kind(*kind, remote, local), self.step_name(*step))
+            }
+            Concern::RunAbandoned { run } => self.abandoned(run),
+            Concern::Running { kind, .. } => self.is_running(self.run_kind(*kind, remote, local)),
+            Concern::OnClone => self.on_clone(local, remote),
+            Concern::NotReplicated => self.not_replicated(remote, &pair.name),
+            Concern::Rerouted => self.rerouted(local, remote),
+            Concern::StandbyDown => self.standby_down(site_name(pair, active.other(), self)),
+            Concern::JudgedByPeer => self.judged_by_peer(local, remote),
+            Concern::SelfCheckFailed if pair.purpose == Purpose::Watch => self.says_blind(&pair.name),
+            Concern::SelfCheckFailed => self.self_check_failed().into(),
+            Concern::ObserveOnly => self.observe_only().into(),
+            Concern::Paused => self.failover_paused().into(),
+            Concern::NotReady { .. } => self.not_ready(local),
+            Concern::CopyInDoubt { image } => self.copy_in_doubt(image),
+            Concern::LossUnknown => self.loss_is_unknown().into(),
+            Concern::LossOverTarget { loss_ms, target_ms } => {
+                self.loss_over_target(self.length(*loss_ms), self.rounded(*target_ms))
+            }
+            Concern::RecoveryOverTarget { expected_ms, target_ms } => {
+                self.recovery_over_target(self.rounded(*expected_ms), self.rounded(*target_ms))
+            }
+            Concern::RouteMismatch => self.route_mismatch(site_name(pair, active, self)),
+            Concern::NeverDrilled => self.never_drilled().into(),
+            Concern::DrillFailed { run } => self.drill_failed(run),
+            Concern::DrillOverdue => self.drill_overdue().into(),
+            Concern::DrillOutdated => self.drill_outdated().into(),
+            Concern::NoRecoveryPoint => self.no_recovery_point(local),
+            Concern::NotDrillable => self.not_drillable().into(),
+        }
+    }
+
+    /// What is known of the active site, with the probes that are not Up.
+    fn service_state(self, pair: &PairView, is_down: bool) -> String {
+        let active = pair.role.active_site();
+        let alerted = pair.alerts.iter().find(|alert| alert.kind == AlertKind::Outage && !alert.site.is_empty());
+        let is_named = |name: &&String| alerted.is_some_and(|alert| alert.site == **name);
+        let site = pair.sites.local.as_ref().filter(is_named).map_or(site_name(pair, active, self), String::as_str);
+        let sentence = match (pair.purpose, pair.verdict, is_down) {
+            (Purpose::Watch, _, true) => self.says_site(&pair.name),
+            (Purpose::Watch, _, false) => self.says_suspect(&pair.name),
+            (_, _, false) => self.says_suspect(site),
+            (_, Verdict::ServiceDown | Verdict::StorageDown | Verdict::SiteDown, true)
+                if site == site_name(pair, Site::Remote, self) =>
+            {
+                self.verdict(pair.verdict, site)
+            }
+            (_, _, true) => self.users_not_served(site),
+        };
+        let failing = pair.signals.iter().filter(|signal| signal.site == Some(active));
+        let names: Vec<String> = failing
+            .filter_map(|signal| match signal.state {
+                Reading::Up => None,
+                Reading::Down(why) | Reading::Unknown(why) => {
+                    Some(format!("{} ({})", signal.name, self.reading_reason(why)))
+                }
+            })
+            .collect();
+        // Of a site that is down, every probe fails.
+        if names.is_empty() || pair.verdict == Verdict::SiteDown && pair.purpose != Purpose::Watch {
+            return sentence;
+        }
+        format!("{sentence} {}", self.not_up(names.join(self.chart_comma())))
+    }
+
+    /// A target or an estimate, in whole seconds and without a part that is zero.
+    pub(crate) fn rounded(self, ms: u64) -> String {
+        let exact = self.length(ms.div_ceil(1000).saturating_mul(1000));
+        match exact.split(' ').collect::<Vec<_>>()[..] {
+            [number, unit, "00", _] => format!("{number} {unit}"),
+            ["0", _] => self.rounded(1).replacen('1', "0", 1),
+            _ => exact.replace(".0 ", " "),
+        }
+    }
+
+    /// A target, or that there is none.
+    pub(crate) fn target_or_none(self, target_ms: Option<u64>) -> String {
+        target_ms.map_or(self.no_target().into(), |ms| self.target(self.rounded(ms)))
+    }
+
+    /// What an expected time to recover is made of.
+    pub(crate) fn recovery_details(self, estimate: RecoveryEstimate) -> String {
+        let RecoveryEstimate { detection_ms, takeover_ms, route_ttl_ms, assumed, .. } = estimate;
+        let [detection, takeover, ttl] = [detection_ms, takeover_ms, route_ttl_ms].map(|ms| self.rounded(ms));
+        let parts = self.recovery_parts(detection, takeover, ttl);
+        if assumed { [&parts, self.start_assumed()].join(self.semicolon()) } else { parts }
+    }
+
+    pub(crate) fn gate(self, gate: Gate) -> &'static str {
+        match gate {
+            Gate::Verdict => self.gate_verdict(),
+            Gate::Mode => self.gate_mode(),
+            Gate::Pause => self.gate_pause(),
+            Gate::Block => self.gate_block(),
+            Gate::Witness => self.gate_witness(),
+            Gate::BlastRadius => self.gate_blast_radius(),
+            Gate::Rpo => self.gate_rpo(),
+            Gate::Readiness => self.gate_readiness(),
+            Gate::Lease => self.gate_lease(),
+            Gate::Role => self.gate_role(),
+            Gate::Approval => self.gate_approval(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn targets_are_written_without_zeros() {
+        let rounded = [0, 29_001, 61_000, 900_000, 7_200_000].map(|ms| Language::English.rounded(ms));
+
+        assert_eq!(rounded, ["0 s", "30 s", "1 min 01 s", "15 min", "2 h"]);
+        assert_eq!(Language::Chinese.rounded(900_000), "15 分");
+    }
+}

@@ -1,0 +1,185 @@
+//! The texts of the report of a run and of the report of a period.
+
+use understudy_core::{ANY_LOSS, Answer, Authority, COPY, ImagePoint, LossBound, RunKind, SCHEDULE};
+use understudy_words::text::date_time;
+
+use super::language::{Language, messages};
+
+messages! {
+    colon: ": ", "：";
+    semicolon: "; ", "；";
+    done_active(site): "{site} is now active", "{site} 现在是活动站点";
+    done_returned(site): "the service is back at {site}", "服务已切回 {site}";
+    done_drill: "a failover would work", "故障切换可以正常工作";
+    fence_not_confirmed: "Fencing not confirmed", "隔离未确认";
+    targets_and_results: "Targets and results", "目标与结果";
+    target_column: "Target", "目标";
+    result_column: "Result", "结果";
+    recovery_time: "Time to recover (RTO)", "恢复时间（RTO）";
+    data_loss: "Data loss (RPO)", "数据丢失（RPO）";
+    target_met: "met", "达标";
+    target_missed: "missed", "未达标";
+    authority: "Authority", "授权";
+    fencing: "Fencing", "隔离";
+    fence_confirmed(time): "confirmed at {time}", "已于 {time} 确认";
+    not_confirmed: "NOT CONFIRMED", "未确认";
+    the_old_site: "the old site", "原站点";
+    possible_loss_short: "Possible loss", "可能的丢失量";
+    by_last_check(loss): "{loss}, by the last check before the promotion", "{loss}，按提升前的最后检查";
+    expected_after_drill(time): "about {time}, estimated from this drill", "约 {time}，根据本次演练估算";
+    overlap_not_seen: "not seen", "未发现";
+    overlap_at_most(time): "for at most {time}", "最多持续 {time}";
+    old_site_wrote(time, site): "{time}. When it was last asked, {site} TOOK WRITES", "{time}。最后一次询问时，{site} 仍在接受写入";
+    old_site_read_only(time, site): "{time}. When it was last asked, {site} was read-only", "{time}。最后一次询问时，{site} 为只读";
+    old_site_silent(time, site): "{time}. When it was last asked, {site} did not answer; users who can reach it may upload there", "{time}。最后一次询问时，{site} 没有应答；能访问它的用户仍可能向其上传";
+    old_site_unclear(time, site): "{time}. When it was last asked, {site} did not say whether it takes writes", "{time}。最后一次询问时，{site} 未表明是否接受写入";
+    published_after: "Published after", "发布用时";
+    part_of_verify(time): "{time}, as a part of verify", "{time}（计入验证步骤）";
+    fence_not_done: "not done", "未执行";
+    loss_accepted: "Loss accepted", "接受的丢失量";
+    any_loss: "any", "不限";
+    any_amount: "any amount", "不限";
+    no_loss: "none: Nexus is stopped before its last data is copied", "无：先停止 Nexus，再复制最后的数据";
+    data: "Data", "数据";
+    data_snapshot(image, snapshot, time): "{image}: snapshot {snapshot}, taken at {time}", "{image}：快照 {snapshot}，生成于 {time}";
+    data_point(image, time): "{image}: recovery point, taken at {time}", "{image}：恢复点，生成于 {time}";
+    data_copy(time): "copy as of {time}", "副本时间：{time}";
+    unknown_time: "an unknown time", "未知时间";
+    warning: "Warning", "警告";
+    critical: "Critical", "严重";
+    evidence: "Evidence", "证据";
+    answer: "Answer", "答复";
+    by_token(name): "{name} (token)", "{name}（令牌）";
+    by_link(address): "the holder of the link, from {address}", "链接持有者（来自 {address}）";
+    by_schedule: "the schedule", "定时计划";
+    by_witness(witness): "automatic, with witness {witness}", "自动（见证者 {witness}）";
+    approved_by(by, request): "{by} approved {request}", "{by} 批准了 {request}";
+    denied_by(by, request, reason): "{by} denied {request}: {reason}", "{by} 拒绝了 {request}：{reason}";
+    forced_by(by, reason): "forced by {by}: {reason}", "由 {by} 强制执行：{reason}";
+    ordered_by(by, reason): "ordered by {by}: {reason}", "由 {by} 发起：{reason}";
+    by_nobody: "nobody yet: the run only prepares", "尚无：运行仅在准备";
+    accepting_unfenced(reason): ", accepting an unconfirmed fence: {reason}", "，并接受未确认的隔离：{reason}";
+    accepting_loss(loss): ", accepting a loss of {loss}", "，并接受丢失量：{loss}";
+    no_reason: "no reason given", "未填写原因";
+
+    lost_artifacts: "What was lost", "丢失的内容";
+    damaged_title: "Artifacts that are listed but have lost their content", "仍在列表中但内容已丢失的制品";
+    only_old_title(site): "Uploads that only {site} has", "仅存在于 {site} 的上传";
+    list_pending: "Not known yet. The daemon adds the list as soon as it can be read.", "尚未得知。一旦可以读取，守护进程会补充该列表。";
+    list_summary(found, checked, time): "{found} of {checked} recent artifacts, checked at {time}", "最近的 {checked} 个制品中有 {found} 个，检查于 {time}";
+    list_unverified(count): "{count} more have no SHA-256 in Nexus and could not be compared", "另有 {count} 个在 Nexus 中没有 SHA-256，无法比较";
+    list_cut(count): "{count} more are not listed", "另有 {count} 项未列出";
+    repository: "Repository", "仓库";
+    path: "Path", "路径";
+
+    period_title(period): "Protection report {period}", "保护状况报告 {period}";
+    period_range(from, to): "From {from} to {to}", "自 {from} 至 {to}";
+    period_empty: "The journal has no records for this period.", "日志中没有该期间的记录。";
+    period_link: "Report of this month", "本月报告";
+    time_protected: "Time protected", "受保护时间";
+    time_up: "Time up", "正常时间";
+    outages: "Outages", "故障";
+    time_down: "Time down", "中断时间";
+    drills_passed: "Drills passed", "演练通过";
+    part_of(part, all): "{part} of {all}", "{part}／{all}";
+    time_by_state: "Time by state", "各状态时间";
+    loss_chart: "Highest possible data loss of each day", "每日最大可能丢失量";
+    loss_chart_words(worst, days): "The highest value was {worst}. Days above the target: {days}.", "最高值为 {worst}。超出目标的天数：{days}。";
+    failovers_and_moves: "Failovers and planned moves", "故障切换与计划切换";
+    drills: "Drills", "演练";
+    approvals: "Approvals", "审批";
+    none_in_period: "None in this period.", "该期间内没有。";
+    when: "When (UTC)", "时间（UTC）";
+    site_column: "Site", "站点";
+    lasted: "Duration", "持续时间";
+    ready_after: "Nexus ready after", "Nexus 就绪用时";
+    record_column: "Record", "记录";
+    proof: "Journal range", "日志范围";
+    proof_words(first, last): "This report was made from records {first} to {last}, whose hash chain was verified. “understudy journal verify” checks them again.", "本报告依据日志记录 {first} 至 {last} 生成，其哈希链已通过校验。可用 “understudy journal verify” 再次校验。";
+    hash_of(record): "SHA-256 of record {record}", "记录 {record} 的 SHA-256";
+}
+
+impl Language {
+    /// Who `by` of the journal is: `token maria`, `user maria`, `uid 0 (maria)` or `link from ADDRESS`.
+    pub(crate) fn person(self, by: &str) -> String {
+        match by.split_once(' ') {
+            _ if by == SCHEDULE => self.by_schedule().into(),
+            Some(("token", name)) => self.by_token(name),
+            Some(("user", name)) => name.into(),
+            Some(("link", from)) => self.by_link(from.trim_start_matches("from ")),
+            Some(("uid", rest)) => match rest.strip_suffix(')').and_then(|rest| rest.split_once(" (")) {
+                Some((uid, name)) => format!("{name} (uid {uid})"),
+                None => by.into(),
+            },
+            _ => by.into(),
+        }
+    }
+
+    /// The reason that somebody has given.
+    pub(crate) fn given_reason(self, reason: &str) -> &str {
+        if reason == Language::English.no_reason() { self.no_reason() } else { reason }
+    }
+
+    pub(crate) fn authority_words(self, authority: &Authority) -> String {
+        match authority {
+            Authority::Automatic { witness } => self.by_witness(witness),
+            Authority::Approved { request, by } => self.approved_by(self.person(by), request),
+            Authority::Forced { by, reason } => self.forced_by(self.person(by), self.given_reason(reason)),
+            Authority::Ordered { by, reason } => self.ordered_by(self.person(by), self.given_reason(reason)),
+            Authority::Nobody => self.by_nobody().into(),
+        }
+    }
+
+    /// An answer to `request`, with all that it accepts.
+    pub(crate) fn answer_words(self, by: &str, request: &str, answer: &Answer) -> String {
+        match answer {
+            Answer::Denied { reason } => self.denied_by(self.person(by), request, self.given_reason(reason)),
+            Answer::Approved { accept_unfenced, accept_loss_ms, reason } => {
+                let mut words = self.approved_by(self.person(by), request);
+                words.extend(accept_unfenced.as_ref().map(|why| self.accepting_unfenced(why)));
+                words.extend(accept_loss_ms.map(|ms| match (ms, reason) {
+                    (ANY_LOSS, Some(why)) => self.accepting_loss(format!("{} ({why})", self.any_amount())),
+                    (ANY_LOSS, None) => self.accepting_loss(self.any_amount()),
+                    (ms, _) => self.accepting_loss(self.length(ms)),
+                }));
+                words
+            }
+        }
+    }
+
+    pub(crate) fn accepted(self, loss: LossBound) -> String {
+        if loss == LossBound::Infinite { self.any_loss().into() } else { self.loss(loss) }
+    }
+
+    /// What a run that succeeded has achieved, where its title does not say it.
+    pub(crate) fn achieved(self, kind: RunKind, from: &str, to: &str) -> Option<String> {
+        match kind {
+            RunKind::Drill => Some(self.done_drill().into()),
+            _ if kind.takes_over() => Some(self.done_active(to)),
+            _ => kind.is_return().then(|| self.done_returned(from)),
+        }
+    }
+
+    /// The data of one image that a takeover continues with.
+    pub(crate) fn data_words(self, point: &ImagePoint) -> String {
+        let time = point.source_time_ms.map_or(self.unknown_time().into(), date_time);
+        match point.snapshot {
+            _ if point.image.as_str() == COPY => self.data_copy(time),
+            Some(snapshot) => self.data_snapshot(&point.image, snapshot, time),
+            None if point.source_time_ms.is_some() => self.data_point(&point.image, time),
+            None => format!("{}: {}", point.image, self.unknown()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn whoever_acted_is_named_as_a_person() {
+        let named = ["token maria", "user li", "uid 0 (maria)", "uid 7"].map(|by| Language::English.person(by));
+
+        assert_eq!(named, ["maria (token)", "li", "maria (uid 0)", "uid 7"]);
+    }
+}

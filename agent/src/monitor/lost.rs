@@ -1,0 +1,248 @@
+//! Finds out which artifacts a failover has lost, and adds them to its report. It only reads from Nexus.
+//!
+//! The work that is due follows from the files of the pair's last move, so that it continues after a restart. Start reading at
+//! [`watch`].
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use jiff::{SignedDuration, Timestamp};
+use serde::Deserialize;
+use tokio::task::spawn_blocking;
+use understudy_clients::nexus::copy::Upload;
+use understudy_clients::nexus::{Asset, NexusApi, NexusError};
+use understudy_config::Nexus;
+use understudy_core::{ImagePoint, PairId, PairName, RunId, RunKind};
+
+use crate::resources::inbox::Inbox;
+use crate::resources::pair::PairResources;
+use crate::store::report::lost::{ArtifactList, LostArtifacts};
+use crate::store::report::{self, file};
+
+/// Between two checks for work. After each failure in a row it doubles, up to [`LONGEST_PAUSE`].
+const PAUSE: Duration = Duration::from_secs(5);
+const LONGEST_PAUSE: Duration = Duration::from_secs(120);
+/// The download of one artifact.
+const DOWNLOAD_WITHIN: Duration = Duration::from_secs(3600);
+/// The clocks of Nexus, Ceph and this machine may differ by this much. More only means more checks.
+const CLOCK_SLACK: SignedDuration = SignedDuration::from_secs(120);
+/// Where the daemon uploads its own test files.
+const OWN_FILES: &str = "understudy/";
+
+/// What is needed of a stored report.
+#[derive(Debug, Clone, Deserialize)]
+struct Move {
+    run: RunId,
+    pair: PairName,
+    kind: RunKind,
+    started_wall_ms: i64,
+    loss: Loss,
+    /// Missing in the reports of earlier releases, whose failovers are long past.
+    lost_artifacts: Option<LostArtifacts>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+struct Loss {
+    points: Vec<ImagePoint>,
+}
+
+/// Completes the report of each failover of the pair.
+pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
+    let Some(nexus) = resources.pair.nexus.as_ref().filter(|_| resources.pair.purpose().is_failover()) else { return };
+    let (mut reports, mut pause) = (Reports::default(), PAUSE);
+    loop {
+        tokio::time::sleep(pause).await;
+        if inbox.stands_by(pair).await {
+            pause = PAUSE;
+            continue;
+        }
+        let (state, name) = (resources.state.clone(), resources.pair.name.clone());
+        reports = spawn_blocking(move || reports.refreshed(&state, &name)).await.unwrap_or_default();
+        let Some(last) = reports.last.as_ref().filter(|last| last.lost_artifacts.is_some()) else { continue };
+        match Box::pin(complete(&resources.state, last, nexus, resources.pair.writeback_window.0)).await {
+            Ok(()) => (reports.last, pause) = (None, PAUSE),
+            Err(error) => {
+                if pause == PAUSE {
+                    tracing::info!(run = %last.run, "the lost artifacts cannot be listed yet: {error:#}");
+                }
+                pause = (pause * 2).min(LONGEST_PAUSE);
+            }
+        }
+    }
+}
+
+/// The reports in the state directory.
+#[derive(Default)]
+struct Reports {
+    read: BTreeSet<PathBuf>,
+    /// The pair's last move, until its lists are complete.
+    last: Option<Move>,
+}
+
+impl Reports {
+    fn refreshed(mut self, state: &Path, pair: &str) -> Self {
+        let runs = std::fs::read_dir(state.join("runs")).into_iter().flatten().flatten();
+        for path in runs.map(|run| run.path().join("report.json")) {
+            if self.read.contains(&path) {
+                continue;
+            }
+            let Ok(text) = std::fs::read(&path) else { continue };
+            self.read.insert(path);
+            let Ok(found) = serde_json::from_slice::<Move>(&text) else { continue };
+            let is_newer = self.last.as_ref().is_none_or(|last| last.started_wall_ms < found.started_wall_ms);
+            if is_newer && found.pair.as_str() == pair && (found.kind.takes_over() || found.kind.is_return()) {
+                self.last = Some(found);
+            }
+        }
+        self
+    }
+}
+
+/// Makes the lists that `last` still lacks. One that fails does not hold up the other.
+async fn complete(state: &Path, last: &Move, nexus: &Nexus, writeback: Duration) -> anyhow::Result<()> {
+    let mut lost = LostArtifacts::load(state, &last.run).unwrap_or_default();
+    let since = first_doubtful(&last.loss.points, writeback);
+    let new = NexusApi::open(&nexus.standby, nexus.credentials.as_ref()).await?.with_downloads_within(DOWNLOAD_WITHIN);
+    let mut outcome = Ok(());
+    if lost.damaged.is_none() && last.kind.is_failover() {
+        let until = Timestamp::from_millisecond(last.started_wall_ms)?.saturating_add(CLOCK_SLACK)?;
+        outcome = match damaged(&new, since, until).await {
+            Ok(list) => {
+                lost.damaged = Some(list);
+                save(state, &last.run, &lost).await
+            }
+            Err(error) => Err(error).context("failed to check the new site"),
+        };
+    }
+    if lost.only_at_old_site.is_none() {
+        let old = NexusApi::open(&nexus.primary, nexus.credentials.as_ref()).await?;
+        let list = only_at(&old, &new, since, lost.damaged.as_ref()).await.context("failed to compare both sites")?;
+        lost.only_at_old_site = Some(list);
+        save(state, &last.run, &lost).await?;
+    }
+    outcome
+}
+
+/// Uploads from this time on may be missing or incomplete in the copy. If its age is unknown, any upload may be.
+fn first_doubtful(points: &[ImagePoint], writeback: Duration) -> Timestamp {
+    let oldest = points.iter().map(|point| point.source_time_ms).min().flatten();
+    let since = |ms| Timestamp::from_millisecond(ms)?.saturating_sub(writeback)?.saturating_sub(CLOCK_SLACK);
+    oldest.and_then(|ms| since(ms).ok()).unwrap_or(Timestamp::MIN)
+}
+
+async fn save(state: &Path, run: &RunId, lost: &LostArtifacts) -> anyhow::Result<()> {
+    let count = |list: &Option<ArtifactList>| list.as_ref().map(|list| list.found);
+    let (damaged, only_at_old_site) = (count(&lost.damaged), count(&lost.only_at_old_site));
+    tracing::info!(%run, damaged, only_at_old_site, "the report now lists the lost artifacts");
+    let (state, run, lost) = (state.to_owned(), run.clone(), lost.clone());
+    let write = move || {
+        let mut report = report::read(&state, Some(&run))?.context("the journal does not have the run")?;
+        anyhow::ensure!(report.ended_wall_ms.is_some(), "the run has not ended");
+        report.lost_artifacts = Some(lost.clone());
+        file::save(&state, &report)?;
+        // Last, because it marks the work as done.
+        Ok(lost.save(&state, &run)?)
+    };
+    spawn_blocking(write).await?
+}
+
+/// The uploads of hosted repositories between two times, page by page.
+struct Uploads<'a> {
+    api: &'a NexusApi,
+    times: std::ops::RangeInclusive<Timestamp>,
+    /// Name and format of the repositories that are left. The last one is being read.
+    repositories: Vec<(String, String)>,
+    token: Option<String>,
+}
+
+impl<'a> Uploads<'a> {
+    async fn of(api: &'a NexusApi, since: Timestamp, until: Timestamp) -> Result<Self, NexusError> {
+        let hosted = api.repositories().await?.into_iter().filter(|repository| repository.sort == "hosted");
+        let repositories = hosted.map(|repository| (repository.name, repository.format)).collect();
+        Ok(Self { api, times: since..=until, repositories, token: None })
+    }
+
+    async fn next_page(&mut self) -> Result<Option<(String, Vec<Asset>)>, NexusError> {
+        let Some((repository, format)) = self.repositories.last().cloned() else { return Ok(None) };
+        let (mut assets, token) = self.api.page_of_assets(&repository, self.token.as_deref()).await?;
+        assets.retain(|asset| {
+            let is_recent = asset.blob_created.or(asset.last_modified).is_none_or(|at| self.times.contains(&at));
+            is_recent && !asset.path.starts_with(OWN_FILES) && Upload::of(&format, &asset.path) != Upload::Generated
+        });
+        if token.is_none() {
+            self.repositories.pop();
+        }
+        self.token = token;
+        Ok(Some((repository, assets)))
+    }
+}
+
+/// Downloads each upload of the last write-back window, and lists those whose content is not what Nexus says.
+async fn damaged(api: &NexusApi, since: Timestamp, until: Timestamp) -> Result<ArtifactList, NexusError> {
+    let (mut uploads, mut list) = (Uploads::of(api, since, until).await?, ArtifactList::default());
+    while let Some((repository, assets)) = uploads.next_page().await? {
+        for asset in assets {
+            list.checked += 1;
+            let artifact = format!("{repository}/{}", asset.path);
+            let mut intact = is_intact(api, &artifact, &asset).await?;
+            if intact == Some(false) {
+                // A Nexus that restarts, or a broken connection, looks the same once.
+                api.repositories().await?;
+                intact = is_intact(api, &artifact, &asset).await?;
+            }
+            match intact {
+                Some(true) => {}
+                Some(false) => list.add(&repository, &asset.path),
+                None => list.unverified += 1,
+            }
+        }
+    }
+    Ok(finished(list))
+}
+
+/// None if it downloads and there is no digest to compare with.
+async fn is_intact(api: &NexusApi, artifact: &str, asset: &Asset) -> Result<Option<bool>, NexusError> {
+    match api.download(artifact, u64::MAX).await {
+        Ok(content) => Ok(asset.checksum.sha256.as_ref().map(|listed| listed.eq_ignore_ascii_case(&content.sha256))),
+        Err(NexusError::Broken { .. }) => Ok(Some(false)),
+        // Nexus answers so for an artifact whose blob is missing.
+        Err(NexusError::Said { status, .. }) if matches!(status.as_u16(), 404 | 500) => Ok(Some(false)),
+        Err(error) => Err(error),
+    }
+}
+
+/// The recent uploads of `old` that `new` lacks, has with other content, or has only in its list.
+async fn only_at(
+    old: &NexusApi,
+    new: &NexusApi,
+    since: Timestamp,
+    damaged: Option<&ArtifactList>,
+) -> Result<ArtifactList, NexusError> {
+    let (mut uploads, mut list) = (Uploads::of(old, since, Timestamp::MAX).await?, ArtifactList::default());
+    let damaged = damaged.iter().flat_map(|list| &list.artifacts);
+    let damaged: BTreeSet<String> = damaged.map(|one| format!("{}/{}", one.repository, one.path)).collect();
+    while let Some((repository, assets)) = uploads.next_page().await? {
+        for asset in assets {
+            list.checked += 1;
+            let artifact = format!("{repository}/{}", asset.path);
+            let is_there = !damaged.contains(&artifact)
+                && new.known(&artifact).await?.is_some_and(|known| {
+                    known.sha1.as_ref().zip(asset.checksum.sha1.as_ref()).is_none_or(|(new, old)| new == old)
+                });
+            if !is_there {
+                list.add(&repository, &asset.path);
+            }
+        }
+    }
+    Ok(finished(list))
+}
+
+fn finished(mut list: ArtifactList) -> ArtifactList {
+    list.artifacts.sort_unstable();
+    ArtifactList { at_wall_ms: Timestamp::now().as_millisecond(), ..list }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,241 @@
+//! Adds up the time that each pair spends in each state, record by record, and collects its events.
+//!
+//! Between the last record of a daemon and its next start nothing was observed. Start reading at [`Ledger::see`].
+
+use std::collections::BTreeMap;
+
+use understudy_core::{
+    AlertKind, FenceOutcome, JournalView, Now, PairName, Phase, ProtectionState, Purpose, Record, SiteNames, Verdict,
+    millis,
+};
+use understudy_words::text::{between, ended_at};
+
+use super::content::{Approval, DAY_MS, Day, Outage, PairPeriod, PeriodReport, RecordRef, RunSummary};
+use crate::store::journal::Entry;
+use crate::store::report::{Results, approver};
+
+/// Without a record, a state changes only as a copy or a drill grows old. That is checked this often.
+const STEP_MS: i64 = 60_000;
+/// Each list of a pair holds at most this many events.
+const MAX_EVENTS: usize = 2000;
+
+/// The period as far as it has been read.
+#[derive(Debug, Clone)]
+pub struct Ledger {
+    from_ms: i64,
+    to_ms: i64,
+    only: Option<PairName>,
+    view: JournalView,
+    pairs: BTreeMap<PairName, Tally>,
+    /// Number and time of the last record.
+    last: (u64, i64),
+    range: Option<[RecordRef; 2]>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Tally {
+    sites: SiteNames,
+    purpose: Purpose,
+    /// Up to when its time is counted.
+    until_ms: i64,
+    days: BTreeMap<i64, Day>,
+    outages: Vec<Outage>,
+    runs: Vec<RunSummary>,
+    approvals: Vec<Approval>,
+    omitted: u64,
+    outage: Option<Outage>,
+    /// When the active site stopped being healthy.
+    first_sign: Option<Now>,
+    route_ttl_s: Option<u64>,
+    /// The record that started the open run, and the first sign of the outage that led to it.
+    run: Option<(u64, Option<Now>)>,
+}
+
+impl Ledger {
+    /// For the time from `from_ms` until `to_ms`, and for one pair or all.
+    #[must_use]
+    pub fn new(from_ms: i64, to_ms: i64, only: Option<&str>) -> Self {
+        let (view, pairs) = (JournalView::default(), BTreeMap::new());
+        Self { from_ms, to_ms: to_ms.max(from_ms), only: only.map(Into::into), view, pairs, last: (0, 0), range: None }
+    }
+
+    /// Moves the period forward, and forgets the days before it.
+    pub fn slide(&mut self, from_ms: i64, to_ms: i64) {
+        (self.from_ms, self.to_ms) = (from_ms, to_ms);
+        self.pairs.values_mut().for_each(|tally| tally.days.retain(|day, _| *day >= from_ms));
+    }
+
+    /// The number of the last record that it has taken.
+    #[must_use]
+    pub fn last_seq(&self) -> u64 {
+        self.last.0
+    }
+
+    /// Takes the next entry. One that it has taken before is ignored.
+    pub fn see(&mut self, entry: &Entry) {
+        let (record, at_ms) = (&entry.record, entry.at.wall_ms);
+        if entry.seq <= self.last.0 {
+            return;
+        }
+        match record.pair() {
+            Some(name) => self.count(name, at_ms, true),
+            None if matches!(record, Record::Started { .. }) => self.count_gap(at_ms),
+            None => self.count_all(at_ms, true),
+        }
+        self.last = (entry.seq, at_ms);
+        if (self.from_ms..self.to_ms).contains(&at_ms) {
+            let here = || RecordRef { seq: entry.seq, hash: entry.hash.clone() };
+            self.range.get_or_insert_with(|| [here(), here()])[1] = here();
+        }
+        self.view.apply(record, entry.at);
+        if let Record::Ruled { policy } = record {
+            for rules in policy.pairs.iter().filter(|rules| self.only.as_ref().is_none_or(|only| *only == rules.name)) {
+                let new = || Tally { until_ms: at_ms, ..Tally::default() };
+                let tally = self.pairs.entry(rules.name.clone()).or_insert_with(new);
+                (tally.sites, tally.purpose) = (rules.sites.clone(), rules.plan.purpose);
+            }
+        }
+        self.collect(entry);
+    }
+
+    /// The report, with the time since the last record.
+    #[must_use]
+    pub fn report(mut self, period: &str, is_running: bool) -> PeriodReport {
+        if is_running {
+            self.count_all(self.to_ms, true);
+        } else {
+            self.count_gap(self.to_ms);
+        }
+        for name in self.pairs.keys().cloned().collect::<Vec<_>>() {
+            self.close_run(&name);
+            self.close_outage(&name, None);
+        }
+        let pairs = self.pairs.into_iter().filter(|(_, tally)| !tally.days.is_empty());
+        PeriodReport {
+            period: period.into(),
+            from_wall_ms: self.from_ms,
+            to_wall_ms: self.to_ms,
+            journal: self.range,
+            pairs: pairs.map(|(name, tally)| tally.into_period(name)).collect(),
+        }
+    }
+
+    /// The daemon ran until its last record, and not from then until `until_ms`.
+    fn count_gap(&mut self, until_ms: i64) {
+        self.count_all(self.last.1, true);
+        self.count_all(until_ms, false);
+    }
+
+    fn count_all(&mut self, until_ms: i64, observed: bool) {
+        for name in self.pairs.keys().cloned().collect::<Vec<_>>() {
+            self.count(&name, until_ms, observed);
+        }
+    }
+
+    /// Counts the time of a pair up to `until_ms`. A clock that was set back counts no time twice.
+    fn count(&mut self, name: &PairName, until_ms: i64, observed: bool) {
+        let Some(tally) = self.pairs.get_mut(name) else { return };
+        let (mut at_ms, end_ms) = (tally.until_ms.max(self.from_ms), until_ms.min(self.to_ms));
+        tally.until_ms = tally.until_ms.max(end_ms);
+        let Some(rpo_max_ms) = self.view.settings_of(name).map(|rules| millis(rules.rpo_max)) else { return };
+        let step_ms = if observed && tally.purpose.is_failover() { STEP_MS } else { DAY_MS };
+        while at_ms < end_ms {
+            let wall_ms = at_ms - at_ms.rem_euclid(DAY_MS);
+            let next_ms = (at_ms + step_ms).min(wall_ms + DAY_MS).min(end_ms);
+            let day = tally.days.entry(wall_ms).or_insert_with(|| Day { wall_ms, ..Day::default() });
+            // By the end of the step, where the copy is oldest: a doubtful minute does not count as protected.
+            match observed.then(|| self.view.state_at(name, next_ms)).flatten() {
+                None => day.unobserved_ms += next_ms.abs_diff(at_ms),
+                Some(state) => {
+                    *day.time_ms.entry(state).or_default() += next_ms.abs_diff(at_ms);
+                    let loss = self.view.possible_loss_ms(name, next_ms).filter(|_| state > ProtectionState::Moving);
+                    if loss > day.max_loss_ms {
+                        (day.max_loss_ms, day.rpo_max_ms) = (loss, Some(rpo_max_ms));
+                    }
+                }
+            }
+            at_ms = next_ms;
+        }
+    }
+
+    fn collect(&mut self, entry: &Entry) {
+        let Some((name, tally)) = entry.record.pair().and_then(|name| Some((name, self.pairs.get_mut(name)?))) else {
+            return;
+        };
+        let (seq, at_wall_ms) = (entry.seq, entry.at.wall_ms);
+        match &entry.record {
+            Record::Verdict { from: Verdict::Up, .. } => tally.first_sign = Some(entry.at),
+            Record::Verdict { to: Verdict::Up, .. } => (tally.first_sign, tally.route_ttl_s) = (None, None),
+            Record::Requested { request } => tally.route_ttl_s = request.route_ttl_s,
+            Record::RunStarted { .. } => tally.run = Some((seq, tally.first_sign)),
+            Record::RunEnded { .. } => {
+                tally.first_sign = None;
+                self.close_run(name);
+            }
+            Record::Alerted { alert, .. } if alert.kind == AlertKind::Outage => {
+                let (site, at_wall_ms) = (alert.site.clone(), alert.since_wall_ms);
+                tally.outage.get_or_insert(Outage { seq, site, at_wall_ms, took_ms: None });
+            }
+            Record::AlertResolved { kind: AlertKind::Outage, .. } => self.close_outage(name, Some(at_wall_ms)),
+            Record::Answered { request, by, answer, .. } if (self.from_ms..self.to_ms).contains(&at_wall_ms) => {
+                let (request, by, answer) = (request.clone(), by.clone(), answer.clone());
+                push(&mut tally.approvals, &mut tally.omitted, Approval { seq, request, at_wall_ms, by, answer });
+            }
+            _ => {}
+        }
+    }
+
+    fn close_outage(&mut self, name: &PairName, end_ms: Option<i64>) {
+        let Some(tally) = self.pairs.get_mut(name) else { return };
+        let overlaps = |outage: &Outage| outage.at_wall_ms < self.to_ms && end_ms.is_none_or(|end| end > self.from_ms);
+        if let Some(outage) = tally.outage.take().filter(overlaps) {
+            let took_ms = end_ms.map(|end| u64::try_from(end.saturating_sub(outage.at_wall_ms)).unwrap_or(0));
+            push(&mut tally.outages, &mut tally.omitted, Outage { took_ms, ..outage });
+        }
+    }
+
+    fn close_run(&mut self, name: &PairName) {
+        let Some(tally) = self.pairs.get_mut(name) else { return };
+        let Some((seq, first_sign)) = tally.run.take() else { return };
+        let run = self.view.stored(name).and_then(|stored| stored.run.as_ref());
+        let Some(run) = run.filter(|run| (self.from_ms..self.to_ms).contains(&run.started.wall_ms)) else { return };
+        let summary = RunSummary {
+            seq,
+            run: run.id.clone(),
+            kind: run.kind,
+            authority: run.authority.clone(),
+            approver: approver(&run.authority),
+            at_wall_ms: run.started.wall_ms,
+            took_ms: ended_at(run).map(|at| between(run.started, at)),
+            ending: match &run.phase {
+                Phase::Ended { ending, .. } => Some(ending.clone()),
+                Phase::Forward | Phase::BringingBack { .. } => None,
+            },
+            unfenced: matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })),
+            ready_after_ms: run.ready_at().map(|at| between(run.started, at)),
+            targets: Results::of(run, self.view.settings_of(name), first_sign, tally.route_ttl_s),
+        };
+        push(&mut tally.runs, &mut tally.omitted, summary);
+    }
+}
+
+fn push<T>(list: &mut Vec<T>, omitted: &mut u64, event: T) {
+    if list.len() < MAX_EVENTS {
+        list.push(event);
+    } else {
+        *omitted += 1;
+    }
+}
+
+impl Tally {
+    fn into_period(self, pair: PairName) -> PairPeriod {
+        let mut time_ms = BTreeMap::new();
+        for (state, ms) in self.days.values().flat_map(|day| &day.time_ms) {
+            *time_ms.entry(*state).or_default() += ms;
+        }
+        let Self { sites, purpose, days, outages, runs, approvals, omitted, .. } = self;
+        let unobserved_ms = days.values().map(|day| day.unobserved_ms).sum();
+        let days = days.into_values().collect();
+        PairPeriod { pair, sites, purpose, time_ms, unobserved_ms, days, outages, runs, approvals, omitted }
+    }
+}

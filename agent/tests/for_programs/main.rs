@@ -1,0 +1,130 @@
+//! What other programs use: the OpenAPI document, `--json`, `--server`, and OTLP. All against the real daemon.
+
+mod daemon;
+mod otlp;
+mod schema;
+
+use std::process::Output;
+
+use daemon::Daemon;
+use serde_json::{Value, json};
+
+fn ended(output: &Output) -> (i32, String) {
+    (output.status.code().unwrap(), String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+fn json_of(output: &Output) -> Value {
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"))
+}
+
+#[tokio::test]
+async fn every_operation_of_the_openapi_document_answers_as_it_is_described() {
+    understudy_clients::tls::install_provider();
+    let daemon = Daemon::after_a_takeover();
+    let document = json_of(&daemon.local(&["schema", "--openapi"]));
+    let tls = understudy_clients::tls::trust(Some(&daemon.file("tls.crt"))).unwrap();
+    let client = reqwest::Client::builder().no_proxy().tls_backend_preconfigured(tls).build().unwrap();
+    let order = json!({ "pair": "nexus-ddrs", "order": { "order": "pause", "reason": "upgrade" } });
+    let paths = document["paths"].as_object().unwrap();
+    assert!(paths.len() >= 9, "{paths:?}");
+
+    for (path, methods) in paths {
+        let (method, operation) = methods.as_object().unwrap().iter().next().unwrap();
+        let required = operation["parameters"].as_array().unwrap().iter().filter(|one| one["required"] == true);
+        let mut url = format!("{}{path}?", daemon.url);
+        for name in required.map(|parameter| parameter["name"].as_str().unwrap()) {
+            url = match name {
+                "pair" => url.replace("{pair}", "nexus-ddrs"),
+                "run" => url.replace("{run}", "nexus-ddrs-1"),
+                "period" => format!("{url}period=year"),
+                _ => format!("{url}{name}=0123456789"),
+            };
+        }
+        let conforms = |value: &Value, part: &Value| {
+            let schema = &part["content"]["application/json"]["schema"];
+            assert!(schema.is_object(), "{path}: {part}");
+            schema::check(value, schema, &document, path).unwrap_or_else(|why| panic!("{why}"));
+        };
+        let request = || if method == "post" { client.post(&url).json(&order) } else { client.get(&url) };
+        operation.get("requestBody").into_iter().for_each(|body| conforms(&order, body));
+
+        let (known, unknown) = (request().bearer_auth("olga-may-operate").send().await, request().send().await);
+
+        let (known, unknown) = (known.unwrap(), unknown.unwrap());
+        assert_eq!(known.status(), 200, "{url}");
+        let mut answer: Value = known.json().await.unwrap();
+        conforms(&answer, &operation["responses"]["200"]);
+        if operation.get("security").is_none() {
+            assert_eq!(unknown.status(), 401, "{url}");
+            conforms(&unknown.json().await.unwrap(), &operation["responses"]["default"]);
+        }
+        if path == "/v1/status" {
+            answer["view"]["pairs"][0]["run"]["epoch"] = json!("one");
+            let status = &document["components"]["schemas"]["Status"];
+            assert!(schema::check(&answer, status, &document, path).is_err(), "the check finds nothing");
+        }
+    }
+}
+
+#[test]
+fn the_command_line_reaches_a_remote_daemon_with_a_token() {
+    let daemon = Daemon::after_a_takeover();
+
+    for words in [&["history"][..], &["report"], &["report", "nexus-ddrs-1", "--html=zh"]] {
+        let (local, remote) = (ended(&daemon.local(words)), ended(&daemon.remote("viewer", words)));
+        assert!(local == remote && local.0 == 0 && local.1.contains("nexus-ddrs-1"), "{words:?}: {local:?} {remote:?}");
+    }
+    assert_eq!(
+        json_of(&daemon.remote("viewer", &["report", "--period", "year", "--json"]))["pairs"][0]["pair"],
+        "nexus-ddrs"
+    );
+    let (code, status) = ended(&daemon.remote("viewer", &["status", "--require-protected"]));
+    assert!(
+        code == 5 && status.contains("nexus-ddrs  UNPROTECTED") && status.contains("next: understudy return"),
+        "{status}"
+    );
+
+    let pause = ["pause", "nexus-ddrs", "--reason", "upgrade"];
+    assert_eq!(["viewer", "operator"].map(|token| ended(&daemon.remote(token, &pause)).0), [3, 0]);
+    assert_eq!(json_of(&daemon.local(&["why", "nexus-ddrs", "--json"]))["pause"]["by"], "token olga");
+
+    assert_eq!(ended(&daemon.remote("viewer", &["journal", "verify"])).0, 2, "it would verify the wrong journal");
+    let plain = daemon.url.replace("https", "http");
+    assert_eq!(ended(&daemon.local(&["status", "--server", &plain, "--token-file", "viewer"])).0, 2);
+    assert_eq!(ended(&daemon.local(&["status", "--server", &daemon.url, "--token-file", "viewer"])).0, 4, "unknown CA");
+}
+
+#[test]
+fn with_json_a_command_prints_one_document_and_nothing_else() {
+    let daemon = Daemon::after_a_takeover();
+
+    for (words, pointer) in [
+        (&["status"][..], "/view/pairs/0/protection/state"),
+        (&["silence", "nexus-ddrs", "--for", "1h"], "/answers/0/answer"),
+        (&["check", "--explain"], "/pairs/0/name"),
+        (&["capture", "--list"], "/0/versions"),
+        (&["preflight"], "/0/pair"),
+        (&["report"], "/approver"),
+        (&["journal", "verify"], "/sound"),
+        (&["completions", "bash"], "/script"),
+    ] {
+        let printed = json_of(&daemon.local(&[words, &["--json"]].concat()));
+
+        assert!(printed.pointer(pointer).is_some_and(|value| !value.is_null()), "{words:?}: {printed}");
+    }
+}
+
+#[test]
+fn the_report_of_a_period_is_written_as_html_in_both_languages_and_as_json() {
+    let daemon = Daemon::after_a_takeover();
+    assert_eq!(ended(&daemon.local(&["status"])).0, 0);
+
+    let (code, paths) = ended(&daemon.local(&["report", "--period", "year"]));
+
+    let files: Vec<String> = paths.lines().map(|path| std::fs::read_to_string(daemon.file(path)).unwrap()).collect();
+    assert!(code == 0 && files[0].contains("Time protected") && files[1].contains("受保护时间"), "{paths}");
+    let report: Value = serde_json::from_str(&files[2]).unwrap();
+    let journal = std::fs::read_to_string(daemon.file("state/journal-000001.jsonl")).unwrap();
+    assert!(journal.contains(report["journal"][1]["hash"].as_str().unwrap()));
+    assert_eq!(["week", "1999"].map(|period| ended(&daemon.local(&["report", "--period", period])).0), [2, 2]);
+}
