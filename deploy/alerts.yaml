@@ -75,7 +75,7 @@ groups:
         expr: understudy_request_open{job="understudy"} == 1
         for: 5m
         labels: { severity: critical }
-        annotations: { summary: "A question about {{ $labels.pair }} is not answered: use `understudy approve` or `deny`." }
+        annotations: { summary: "An approval request for {{ $labels.pair }} is not answered: use `understudy approve` or `deny`." }
       - alert: UnderstudyStuck
         expr: understudy_steps_stuck{job="understudy"} > 0
         labels: { severity: critical }
@@ -109,4 +109,4 @@ groups:
       - alert: UnderstudyNoticesFail
         expr: increase(understudy_notices_total{job="understudy",result="failed"}[15m]) > 0
         labels: { severity: warning }
-        annotations: { summary: "Pages and questions of understudy are not delivered. Check the daemon's log and the webhooks under `notify`." }
+        annotations: { summary: "Alerts and approval requests of understudy are not delivered. Check the daemon's log and the webhooks under `notify`." }

@@ -1,7 +1,6 @@
-//! Every place of this crate where bytes from outside become values; see [`understudy_config::fuzzing`].
+//! Fuzzing entry points: every place where this crate parses untrusted bytes. See [`understudy_config::fuzzing`].
 //!
-//! In: bytes of which nothing is known: a file of the journal, the body of an order. Out: what the daemon takes them for,
-//! as far as into the core: an order is judged, and what comes of it is written down and read again. Start reading at [`ALL`].
+//! A command that parses is also run through the core, journaled and read back. Start reading at [`ALL`].
 
 use std::path::Path;
 

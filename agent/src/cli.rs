@@ -1,8 +1,7 @@
-//! The command line: starts the daemon, gives it orders, and shows its state.
+//! The command line: starts the daemon, sends it commands, and shows its state.
 //!
-//! In: arguments. Out: text or JSON on standard output, errors on standard error, and an exit code (`cli/outcome.rs`).
-//! Orders and live state go through the daemon's socket; history is read from the journal's files, so
-//! that it also works while the daemon is down. Start reading at [`main_with`].
+//! Commands and live state go through the daemon's API. History and reports are read from the journal's files, so they also work
+//! while the daemon is down. Exit codes are in `cli/outcome.rs`. Start reading at [`main_with`].
 
 mod arguments;
 mod capture;
@@ -69,7 +68,7 @@ where
     match Arguments::try_parse_from(words) {
         Ok(arguments) => ended(dispatch(arguments, watcher)),
         Err(error) => {
-            // If this can not be printed, nothing can.
+            // If this cannot be printed, nothing can.
             drop(error.print());
             ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage as u8))
         }
@@ -226,7 +225,7 @@ fn lint(path: &Path, json: bool) -> Outcome {
     Ok(if errors == 0 { Exit::Done } else { Exit::Usage })
 }
 
-/// How soon a question would come, for the first pairs.
+/// How soon an approval request would come, for the first pairs.
 fn expected_times(loaded: &Loaded) -> Page {
     /// Each is played, and most pairs of a file are alike.
     const PAIRS: usize = 5;

@@ -1,6 +1,6 @@
 //! Keeps every receiver up to date, beside the event loop: a slow receiver delays neither the loop nor another receiver (L4).
 //!
-//! In: the open alerts of each pair, and events. Out: letters in the outbox of each receiver that wants them, which its
+//! In: the open alerts of each pair, and events. Out: notifications in the outbox of each receiver that wants them, which its
 //! [`Sender`] delivers. Start reading at [`Notices::follow`].
 
 mod chinese;
@@ -31,7 +31,7 @@ use self::store::{Store, name_of_outbox};
 pub use self::wording::test_message;
 use crate::telemetry::metrics::Metrics;
 
-/// How long the last letters may take when the daemon stops.
+/// How long the last notifications may take when the daemon stops.
 const DRAIN: Duration = Duration::from_secs(5);
 
 /// The scope of what concerns the daemon and no pair.
@@ -171,15 +171,14 @@ impl Notices {
             Answer::Approved { .. } => ("approved", format!("approved by {by}"), None),
             Answer::Denied { reason } => ("denied", format!("rejected by {by}: {reason}"), Some(reason)),
         };
-        let message = format!("{pair}: question {request} was {said}");
+        let message = format!("{pair}: approval request {request} was {said}");
         let body = json!({ "request": request, "answer": answer, "by": by, "reason": reason, "message": message });
         self.post(pair.as_str(), &self.event(EventName::RequestAnswered, pair.as_str(), body));
     }
 
     /// The journal is broken: the last alert. The next start resolves it.
     pub fn page_halted(&self, why: &str) {
-        let message =
-            format!("understudy can not write its journal, so that it starts no failover and no step any more: {why}");
+        let message = format!("understudy cannot write its journal, so it starts no failover and no step: {why}");
         self.post(DAEMON, &self.event(EventName::Page, DAEMON, json!({ "kind": "halted", "message": message })));
         let alert = Alert::new(AlertKind::Halted, clock::now().wall_ms, message, "understudy journal verify");
         self.bring_up_to(DAEMON, vec![alert]);

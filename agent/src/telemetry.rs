@@ -38,7 +38,7 @@ pub fn start(settings: &Telemetry, site: &str) -> anyhow::Result<Exporters> {
 /// Which lines are written.
 ///
 /// # Errors
-/// If the filter can not be read.
+/// If the filter cannot be read.
 pub fn filter(settings: &Telemetry) -> Result<EnvFilter, ParseError> {
     EnvFilter::try_new(&settings.log_filter)
 }

@@ -382,7 +382,7 @@ fn a_witness_signs_what_it_sees_and_never_becomes_a_daemon() {
     assert_eq!(mode(), "observe");
 
     daemon.signal(rustix::process::Signal::HUP);
-    place.until(|| place.log().contains("a witness can not reload"));
+    place.until(|| place.log().contains("a witness cannot reload"));
     assert_eq!(mode(), "observe");
 }
 

@@ -140,7 +140,8 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
     becomes(browser, "Down").await;
     faults.extend(check(browser, "asked", &home).await);
     faults.extend(check(browser, "question", &pair).await);
-    browser.click("[name=unfenced]").await.unwrap();
+    browser.reads("If you approve", SOON).await.unwrap();
+    browser.run("document.querySelector('[name=unfenced]')?.click()").await.unwrap();
     browser.fill("[name=reason]", "PDU 7").await.unwrap();
     browser.click("[value=approve]").await.unwrap();
 
@@ -209,7 +210,7 @@ impl Outage {
     async fn with(wishes: Wishes) -> Self {
         let place = tempfile::tempdir().expect("there is a place");
         let program = Path::new(env!("CARGO_BIN_EXE_rehearse"));
-        let mut wishes = Wishes { page: true, approval_ttl: "4m", ..wishes };
+        let mut wishes = Wishes { page: true, approval_ttl: "4m", rpo_max: "30m", ..wishes };
         // Long enough to be looked at.
         wishes.plan.ceph.force_promote = Duration::from_secs(7);
         let play = Play::begin_with_program(program, place.path(), &wishes, Show::new(true)).await;

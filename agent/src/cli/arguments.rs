@@ -15,7 +15,7 @@ Exit codes:
   0  done, or everything is healthy
   1  failed: a run did not succeed, the journal breaks a rule, the daemon had to end
   2  a mistake in the command or the configuration
-  3  the daemon refused the order
+  3  the daemon refused the command
   4  the daemon does not answer
   5  not everything is healthy, or the run is not over (status --exit-code or --require-protected, report)
 
@@ -131,7 +131,7 @@ pub enum Command {
         /// Only this pair.
         pair: Option<String>,
     },
-    /// Test the receivers of pages and questions.
+    /// Test the receivers of pages and approval requests.
     #[command(subcommand)]
     Notify(Notify),
     /// Show whether each pair is protected, why not, and what to do next.
@@ -216,7 +216,7 @@ pub enum Command {
     },
     /// Replay recorded events with other settings or another version.
     ///
-    /// The daemon records all readings and orders in its state directory. Replay weeks of them before an upgrade, or to see
+    /// The daemon records all readings and commands in its state directory. Replay weeks of them before an upgrade, or to see
     /// what another hold-down would have done: decisions that differ are listed.
     #[command(
         after_help = "Examples:\n  understudy replay                               with the recorded settings\n  understudy replay --policy other.yaml           with the settings in other.yaml\n  understudy replay /var/lib/understudy           recordings in another directory\n\nExit codes:\n  0  no difference\n  1  some decisions differ: - was decided then, + would be decided now\n  2  there is no recording, or it can not be read"

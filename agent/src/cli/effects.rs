@@ -1,6 +1,6 @@
-//! What a daemon with these settings will do without being asked, for whoever is about to start it.
+//! Tells the user of `init` what the daemon will do by itself once it is started.
 //!
-//! It is read from the settings as they are, since `init` keeps a file that was edited. Start reading at [`effects`].
+//! It reads the settings file, because `init` keeps a file that was edited. Start reading at [`effects`].
 
 use understudy_core::{ClonePolicy, Mode, PairPolicy, Site};
 use understudy_words::text::duration;

@@ -1,4 +1,4 @@
-//! `init`: sets up a pair, and tries what was set up.
+//! `init`: sets up a pair and runs its preflight checks.
 
 use std::path::PathBuf;
 

@@ -22,7 +22,7 @@ pub async fn test(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
         }
     }
     if receivers.is_empty() {
-        return Err(Failure::usage("nobody would be told of an outage: add a receiver to `notify`"));
+        return Err(Failure::usage("nobody would be notified of an outage: add a receiver to `notify`"));
     }
     let public = config.listen.as_ref().and_then(|listen| listen.public_url.as_ref());
     let told = receivers.into_iter().map(|(pair, notify)| {

@@ -1,4 +1,4 @@
-//! Sends an order to the daemon, which decides whether it is carried out.
+//! Sends a command to the daemon, which may refuse it.
 
 use serde_json::json;
 use understudy_core::{Order, PairName, PairView, Phase, Purpose, Role, RunId};
@@ -9,7 +9,7 @@ use super::typed::meant;
 use super::{arguments, client, wait};
 use crate::http::bodies::OrderBody;
 
-/// Gives the order, prints the answer, and follows the run if that was asked for.
+/// Sends the command, prints the answer, and follows the run if that was asked for.
 pub async fn give(daemon: &Endpoint, typed: arguments::Order, json: bool) -> Outcome {
     let say = |text: &str| progress(json, text);
     let mut answers = Vec::new();
@@ -20,7 +20,7 @@ pub async fn give(daemon: &Endpoint, typed: arguments::Order, json: bool) -> Out
         None => concerned(daemon, &order).await?,
     };
     let Some(first) = pairs.first() else {
-        return Err(Failure::new(Exit::Refused, anyhow::anyhow!("there is no pair for this order")));
+        return Err(Failure::new(Exit::Refused, anyhow::anyhow!("there is no pair for this command")));
     };
     if waits
         && matches!(order, Order::Drill { .. })
@@ -67,14 +67,14 @@ async fn moves_on_a_clone(daemon: &Endpoint, pair: &PairName) -> bool {
         .any(|known| known.name == pair.as_str() && known.role == Role::AtRemote && known.point.is_some())
 }
 
-/// The drill that the daemon has begun by itself, if one is under way. Why the daemon does not answer is reported by the order.
+/// The drill that the daemon has begun by itself, if one is under way. Why the daemon does not answer is reported by the command.
 async fn scheduled_drill(daemon: &Endpoint, pair: &PairName) -> Option<RunId> {
     let mut pairs = client::status(daemon).await.ok()?.view.pairs.into_iter();
     let run = pairs.find(|known| known.name == pair.as_str())?.run?;
     (run.is_scheduled() && run.phase == Phase::Forward).then_some(run.id)
 }
 
-/// The pairs of an order that names none: all, or those that have what it ends.
+/// The pairs of a command that names none: all, or those that have what it ends.
 async fn concerned(daemon: &Endpoint, order: &Order) -> Result<Vec<PairName>, Failure> {
     let all = client::status(daemon).await?.view.pairs;
     // If all are only watched, the refusal says what to do instead.

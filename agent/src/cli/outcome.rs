@@ -14,7 +14,7 @@ pub enum Exit {
     Failed = 1,
     /// A mistake in the command or the configuration.
     Usage = 2,
-    /// The daemon refused the order.
+    /// The daemon refused the command.
     Refused = 3,
     /// The daemon does not answer.
     Unreachable = 4,

@@ -1,8 +1,7 @@
-//! Checks that a socket belongs to the daemon, before any order is sent to it.
+//! Checks that a socket belongs to the daemon before anything is sent to it.
 //!
-//! In: the socket, and the user who listens, as the kernel names them. That may be root, the caller, or the user who owns the state
-//! directory, as with the packaged daemon. In a directory that everybody can write to, such as `/tmp`, only root and the caller
-//! are accepted. Start reading at [`check`].
+//! The listener must be root, the caller, or the owner of the state directory. In a world-writable directory such as `/tmp`, only root
+//! and the caller are accepted. Start reading at [`check`].
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -23,7 +22,7 @@ pub fn check(socket: &Path, listener: UCred) -> anyhow::Result<()> {
     if strangers.peek().is_none() {
         return Ok(());
     }
-    // A path that can not be read was given to nobody.
+    // A path that cannot be read was given to nobody.
     let mut hands = hands_on(socket, &[us]).unwrap_or_default();
     hands.retain(|hand| hand.at.is_dir());
     let Some((stranger, _)) = strangers.find(|(user, group)| !is_given_to(&hands, *user, *group)) else {

@@ -1,4 +1,4 @@
-//! `preflight`: tries everything that a failover needs, without the daemon.
+//! `preflight`: checks everything that a failover needs, without the daemon.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ pub(super) async fn check_pairs(
     let mut all = Vec::new();
     for (n, pair) in pairs {
         if !json {
-            let what = if pair.purpose() == Purpose::Watch { "who is told" } else { "what a failover needs" };
+            let what = if pair.purpose() == Purpose::Watch { "the receivers" } else { "what a failover needs" };
             eprintln!("{}: trying {what}; nothing is changed", pair.name);
         }
         let mut results = of_pair(config, pair, &policy.pairs[n].sites, &clients).await;

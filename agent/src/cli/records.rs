@@ -1,4 +1,4 @@
-//! `history`, `report` and `journal`: what the journal's files hold, also while the daemon is down.
+//! `history`, `report` and `journal`. They read the journal's files, so they also work while the daemon is down.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Puts the daemon together and runs it: settings, telemetry, loop, API, signals; then waits, and stops all of it.
+//! `run` and `witness`: starts telemetry, the event loop, the API and the signal handlers, and shuts them down.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -112,7 +112,7 @@ fn reload_on(role: RunAs, reload: &Notify) {
     match role {
         RunAs::Daemon => reload.notify_one(),
         // A reload would start a daemon that writes.
-        RunAs::Witness => tracing::warn!("a witness can not reload its configuration: restart it"),
+        RunAs::Witness => tracing::warn!("a witness cannot reload its configuration: restart it"),
     }
 }
 

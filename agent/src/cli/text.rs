@@ -195,10 +195,10 @@ fn next_step(pair: &PairView) -> Option<String> {
         // A drill comes first, and has its own line.
         _ if pair.takeover == RunKind::Takeover && pair.drill.is_none() && pair.mode != Mode::Observe => None,
         Mode::Observe => Some("with `mode: confirm` in the settings you are asked in an outage".into()),
-        Mode::Confirm if !has_judge => {
-            Some("with a witness at a third site and `mode: auto` nobody has to be awake: docs/operations.md".into())
-        }
-        Mode::Confirm => Some("with `mode: auto` in the settings nobody has to be awake".into()),
+        Mode::Confirm if !has_judge => Some(
+            "with a witness at a third site and `mode: auto`, a failover needs no approval: docs/operations.md".into(),
+        ),
+        Mode::Confirm => Some("with `mode: auto` a failover needs no approval".into()),
         Mode::Auto => None,
     }
 }
@@ -239,14 +239,14 @@ fn drill_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
     facts
 }
 
-/// The open question, if there is one, with the possible loss and the commands that answer it.
+/// The open approval request, if there is one, with the possible loss and the commands that answer it.
 pub(super) fn question_page(pair: &PairView, now: Now) -> Page {
     let mut page = Page::default();
     let Some(request) = &pair.request else { return page };
     let left = duration(request.expires_ms.saturating_sub(now.boot_ms));
     let again = if request.escalated { " (asked again)" } else { "" };
     page.line(format!(
-        "  QUESTION {}: {}{again} It expires in {left}.",
+        "  APPROVAL REQUEST {}: {}{again} It expires in {left}.",
         request.id,
         question::asked(request.question, &pair.sites)
     ));
@@ -254,7 +254,7 @@ pub(super) fn question_page(pair: &PairView, now: Now) -> Page {
     let (now, later) = (question::loss(request.bound, None), question::loss(request.bound_at_expiry, None));
     let mut rows = vec![];
     if pair.purpose.is_failover() {
-        rows.push(row("possible loss:", format!("{now} now, {later} when the question expires")));
+        rows.push(row("possible loss:", format!("{now} now, {later} when the request expires")));
     }
     let ready = pair.run.as_ref().filter(|run| !run.has_ended()).and_then(Run::ready_at);
     rows.extend(
@@ -354,8 +354,8 @@ fn gates(gates: &[GateState]) -> Vec<Vec<String>> {
 
 fn phase_words(pair: &PairView, run: &Run) -> String {
     match &run.phase {
-        Phase::Forward if run.is_preparing() && run.ready_at().is_some() => "ready, and waits for a yes".into(),
-        Phase::Forward if run.is_preparing() => "being prepared, before anybody has said yes".into(),
+        Phase::Forward if run.is_preparing() && run.ready_at().is_some() => "ready, and waits for approval".into(),
+        Phase::Forward if run.is_preparing() => "being prepared, before any approval".into(),
         Phase::Forward => "under way".into(),
         Phase::BringingBack { why } if run.kind.is_failover() => {
             format!("STOPPING, the mirror is being restored ({why})")

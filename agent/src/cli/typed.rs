@@ -1,4 +1,4 @@
-//! What an operator types, as orders of the core.
+//! Converts parsed arguments into the core's [`Order`].
 
 use clap::Parser as _;
 use understudy_core::{Order, PairName};

@@ -21,7 +21,7 @@ const LOOK: Duration = Duration::from_millis(300);
 /// A daemon that is restarted answers again long before this.
 const BACK_WITHIN: Duration = Duration::from_secs(300);
 
-/// Prints what changes in the pair's run until it is over or needs a human.
+/// Prints what changes in the pair's run until it is over or needs an operator.
 pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> Result<(Exit, Run), Failure> {
     let say = |text: &str| progress(json, text);
     let mut told = Printed::default();
@@ -56,7 +56,7 @@ struct Printed {
 }
 
 impl Printed {
-    /// The open question, once: the run waits for its answer.
+    /// The open approval request, once: the run waits for its answer.
     fn question(&mut self, pair: &PairView, now: Now) -> Page {
         let open = pair.request.as_ref().map(|request| request.id.clone());
         if open == self.question {
@@ -178,7 +178,7 @@ mod tests {
             assert!(first.contains(part), "{part} is not in\n{}", &*first);
         }
         assert_eq!(&*second, "");
-        assert!(next.contains("QUESTION nexus-2"), "{}", &*next);
+        assert!(next.contains("APPROVAL REQUEST nexus-2"), "{}", &*next);
     }
 
     #[tokio::test(start_paused = true)]

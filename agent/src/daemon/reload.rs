@@ -1,7 +1,6 @@
-//! Reads changed settings without stopping the event loop: for thousands of pairs, or large bundles, that takes seconds.
+//! Loads changed settings outside the event loop, because that takes seconds for thousands of pairs.
 //!
-//! In: the file, and the settings in force. Out: [`Reloaded`] settings with everything that is made of them, or why the old ones stay.
-//! The loop then applies them. Start reading at [`read()`].
+//! The loop then applies the [`Reloaded`] settings, or keeps the old ones. Start reading at [`read()`].
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Settings that the daemon may start with: read, and without an error of `check`.
+//! Loads the settings, and refuses them if `check` finds an error.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Shows each record to a program that embeds the daemon, as soon as it is on disk and before anything follows from it.
+//! A hook for programs that embed the daemon. It sees each record once it is on disk, before the daemon acts on it.
 
 use std::sync::Arc;
 

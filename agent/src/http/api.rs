@@ -17,10 +17,10 @@
 //! | `GET /v1/journal?after=N&limit=N` | everybody | viewer | - | journal entries |
 //! | `POST /v1/orders` | everybody | approver or operator | - | [`OrderBody`](crate::http::bodies::OrderBody) in, `{"answer"}` out |
 //! | `GET /`, `/pairs/PAIR`, `/pairs/PAIR/history`, `/runs/RUN`, `/runs/RUN/file` | everybody | viewer | what to set | the [page](crate::http::page) |
-//! | `POST /pairs/PAIR/answer` | everybody | approver | - | the page's answer to a question |
+//! | `POST /pairs/PAIR/answer` | everybody | approver | - | the web UI's answer to an approval request |
 //! | `GET`, `POST /pairs/PAIR/actions/ACTION` | everybody | operator | - | confirms an action, and carries it out |
 //! | `GET /questions/…` | - | whoever has the link | what to set | one question |
-//! | `POST /questions/…` | - | approver, or whoever has the link | - | answers that question |
+//! | `POST /questions/…` | - | approver, or whoever has the link | - | answers that approval request |
 //! | `POST /login`, `/logout` | - | everybody | - | a session for the holder of a token |
 //!
 //! "Everybody" on the Unix socket are those whom the permissions of the state directory let in. An error is

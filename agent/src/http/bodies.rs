@@ -1,4 +1,4 @@
-//! What the API takes and answers, for its routes and for the command line.
+//! The request and response bodies that the API and the command line share.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use understudy_core::{Order, PairName, Step, View};
 /// What `GET /v1/status` answers.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Status {
-    /// The name of this place.
+    /// The name of this site.
     pub site: String,
     /// The daemon's version.
     pub version: String,

@@ -45,7 +45,7 @@ messages! {
     not_drillable: "A takeover by promotion cannot be drilled. Only the preflight checks vouch for it.", "通过提升进行的接管无法演练，仅由预检确认。";
     next_step: "Next", "下一步";
 
-    time_to_recover: "Expected time to recover", "预计恢复时间";
+    time_to_recover: "Time to recover", "预计恢复时间";
     about(time): "about {time}", "约 {time}";
     target(time): "target {time}", "目标 {time}";
     no_target: "no target set", "未设置目标";

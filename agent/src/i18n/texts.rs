@@ -68,14 +68,14 @@ messages! {
     step_stuck: "stuck", "卡住";
     step_skipped: "skipped", "已跳过";
     skipped_by(by, reason): "by {by}: {reason}", "{by}：{reason}";
-    // The question.
+    // The approval request.
     ask_failover(site): "Start the failover to {site}?", "是否启动到 {site} 的故障切换？";
     ask_unfenced(site): "Fencing of {site} is not confirmed. Continue anyway?", "{site} 的隔离未得到确认。仍要继续吗？";
     asked_again: "Asked again", "再次询问";
     expires_in(time): "Expires in {time}", "{time} 后过期";
     possible_loss: "Possible data loss", "可能丢失的数据";
     loss_now(loss): "{loss} now", "现在：{loss}";
-    loss_later(loss): "{loss} when the question expires", "问题过期时：{loss}";
+    loss_later(loss): "{loss} when the request expires", "请求过期时：{loss}";
     loss_unknown: "Why the loss is unknown", "丢失量未知的原因";
     route_ttl: "DNS caches keep the old address for up to", "DNS 缓存保留旧地址的最长时间";
     if_approved: "If you approve", "批准后";
@@ -147,8 +147,8 @@ messages! {
     planned(time, by): "A switchover is planned for {time}, by {by}", "{by} 已计划在 {time} 切换";
     // History and reports.
     history_of(pair): "History of {pair}", "{pair} 的历史";
-    no_history: "No outages, no runs and no questions yet.", "还没有故障、运行或问题。";
-    question: "Question", "问题";
+    no_history: "No outages, runs or approval requests yet.", "还没有故障、运行或审批请求。";
+    question: "Approval request", "审批请求";
     run: "Run", "运行";
     report_of(run): "Report of {run}", "{run} 的报告";
     detection: "Detection", "发现";
@@ -165,21 +165,21 @@ messages! {
     tries: "Tries", "次数";
     timeline: "Timeline", "时间线";
     print: "Print this page, or save it as PDF: it needs nothing else.", "可直接打印本页或存为 PDF，无需其他文件。";
-    // Links to a question.
+    // Links to an approval request.
     log_in_to_answer: "Log in to answer.", "请登录后答复。";
     answered: "Your answer was accepted", "答复已被接受";
     answered_how: "It is in the journal. Go back to see what happens now.", "答复已写入日志。返回可查看后续进展。";
     forged_link: "This link is not valid", "链接无效";
     forged_link_how: "A part of it may be missing: open it from the message again, or copy it whole.", "链接可能不完整：请从消息中重新打开，或复制完整链接。";
     expired_link: "This link has expired", "链接已过期";
-    expired_link_how: "The question was not answered in time. If an approval is still needed, there is a newer message with a new link. Go back to see the state.", "该问题未能及时得到答复。如仍需批准，会有带新链接的新消息。返回可查看当前状态。";
-    used_link_how: "It was answered or withdrawn. If an approval is still needed, there is a newer message with a new link. Go back to see the state.", "该问题已被答复或撤回。如仍需批准，会有带新链接的新消息。返回可查看当前状态。";
+    expired_link_how: "The request was not answered in time. If an approval is still needed, there is a newer message with a new link. Go back to see the state.", "该请求未能及时得到答复。如仍需批准，会有带新链接的新消息。返回可查看当前状态。";
+    used_link_how: "It was answered or withdrawn. If an approval is still needed, there is a newer message with a new link. Go back to see the state.", "该请求已被答复或撤回。如仍需批准，会有带新链接的新消息。返回可查看当前状态。";
     // Other pages.
     back: "Back", "返回";
     nothing_here: "Nothing is here", "这里没有内容";
     no_such_run(run): "The journal has no run {run}.", "日志中没有运行 {run}。";
     no_answer: "The daemon gives no answer", "守护进程没有应答";
-    closed: "This question is no longer open", "该问题已关闭";
+    closed: "This request is no longer open", "该请求已关闭";
     closed_how: "It was answered, has expired, or was withdrawn. Nothing was changed by your answer.", "它已被答复、已过期或已撤回。您的答复没有产生任何影响。";
     old_form: "This form is too old", "表单已失效";
     old_form_how: "Nothing was changed. Go back, read the page again, and answer once more.", "没有产生任何影响。请返回，重新阅读页面后再次答复。";
@@ -282,7 +282,7 @@ impl Language {
         }
     }
 
-    /// How a run or a question ended, by its word in the history.
+    /// How a run or an approval request ended, by its word in the history.
     pub(crate) fn outcome(self, word: &'static str) -> &'static str {
         if self == Language::English {
             return word;

@@ -1,7 +1,7 @@
-//! Reads the age of the copy at the standby site by a hook, for storage that is promoted by hooks: it gives the possible loss (S8).
+//! Runs the `age` hook of storage that is promoted by hooks. The age of the copy gives the possible loss (S8).
 //!
-//! In: the hook. Out: the same as a mirror probe gives, with one image: the copy, as of a time. When that time advances it is a sign
-//! of life; an age that is unknown or grows never counts as Down (S4). Start reading at [`CopyAge`].
+//! It reports like a mirror probe with one image. A copy that advances is a sign of life; an unknown or growing age never counts as
+//! Down (S4). Start reading at [`CopyAge`].
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Is the standby site fit to take over? Checked all the time, so that nobody learns it during an outage.
+//! Checks continuously whether the standby site can take over, so that a problem is known before an outage.
 
 pub mod exports;
 pub mod files;
@@ -28,7 +28,7 @@ const CALL: Duration = Duration::from_secs(5);
 /// So many pairs' files are read at once, on threads of their own: a large bundle takes a processor for a while, and no probe waits for it.
 static READERS: Semaphore = Semaphore::const_new(2);
 
-/// Looks again and again, and tells the loop what is missing.
+/// Looks periodically, and tells the loop what is missing.
 pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
     let mut turns = tokio::time::interval(EVERY);
     turns.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -125,7 +125,7 @@ fn refused(error: kube::Error) -> StepError {
             ))
         }
         error => {
-            let what = "the API server of the standby site can not be asked, see clusters.standby".into();
+            let what = "the API server of the standby site cannot be reached, see clusters.standby".into();
             StepError::Transient { what, source: Some(Box::new(error)) }
         }
     }
@@ -183,7 +183,7 @@ mod tests {
         let told = api_silent(&client("127.0.0.1:1")).await.unwrap();
 
         assert!(
-            told.starts_with("the API server of the standby site can not be asked, see clusters.standby: "),
+            told.starts_with("the API server of the standby site cannot be reached, see clusters.standby: "),
             "{told}"
         );
         assert!(told.contains("Connection refused"), "{told}");

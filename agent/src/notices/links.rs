@@ -1,7 +1,7 @@
-//! The addresses at which people reach the page, and links to a single question that nobody else can make.
+//! Links to the web UI, and signed links to a single approval request.
 //!
-//! A link names question, pair and end, and carries a code over the three. Its key lies in the state directory, so that links still
-//! hold after a restart. What a link opens and allows is for `api` to say. Start reading at [`Links::question`].
+//! A signature covers the request, the pair and the expiry. Its key is in the state directory, so links survive a restart. Start
+//! reading at [`Links::question`].
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -40,7 +40,7 @@ impl Links {
             Err(error) => {
                 let path = path.display();
                 tracing::error!(
-                    "there are no links to questions: {path} can not be used: {error}; correct its permissions, or remove it"
+                    "there are no links to approval requests: {path} cannot be used: {error}; correct its permissions, or remove it"
                 );
                 None
             }
@@ -106,7 +106,7 @@ pub fn without_code(text: &str, link: &str) -> String {
 pub struct LinkTarget {
     /// The pair.
     pub pair: String,
-    /// The question.
+    /// The approval request.
     pub request: String,
     /// When the link ends, in milliseconds since the Unix epoch.
     pub until_ms: i64,

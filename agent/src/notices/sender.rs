@@ -1,6 +1,6 @@
-//! Empties the outbox of one receiver: in order, within its rate limits, and again until it works.
+//! Delivers the outbox of one receiver in order, within its rate limits, with retries.
 //!
-//! It also repeats the open alerts to an Alertmanager, which forgets them otherwise. Start reading at [`Sender::run`].
+//! It also repeats the open alerts to an Alertmanager, which would otherwise expire them. Start reading at [`Sender::run`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;

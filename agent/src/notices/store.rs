@@ -1,6 +1,6 @@
 //! The outbox of one receiver, in memory and as a file in `STATE/outbox/`.
 //!
-//! The file follows the memory within moments. If a crash comes between, a letter is repeated under the same id; the open alerts
+//! The file follows the memory within moments. If a crash comes between, a notification is repeated under the same id; the open alerts
 //! themselves are in the journal.
 
 use std::io::{self, ErrorKind};
@@ -88,7 +88,7 @@ impl Store {
         }
     }
 
-    /// The courier has nothing to do for now. `failed`: although letters wait.
+    /// The courier has nothing to do for now. `failed`: although notifications wait.
     pub fn settle(&self, failed: bool) {
         let outbox = self.outbox();
         self.is_settled.send_replace(failed || outbox.next_letter().is_none());

@@ -1,4 +1,4 @@
-//! Makes the message for a letter, in the language and time zone of its receiver. Start reading at [`Wording::message`].
+//! Renders a notification in the language and time zone of its receiver. Start reading at [`Wording::message`].
 
 use data_encoding::HEXLOWER;
 use jiff::Timestamp;
@@ -93,7 +93,7 @@ impl<'a> Wording<'a> {
         };
         let (name, what) = match (ended_wall_ms, alert.kind, alert.severity) {
             (Some(_), ..) => (EventName::Recovered, ["resolved", "已恢复"]),
-            (None, AlertKind::Approval, _) => (EventName::Request, ["question", "待审批"]),
+            (None, AlertKind::Approval, _) => (EventName::Request, ["approval needed", "待审批"]),
             _ if changed => (EventName::Page, ["alert updated", "告警更新"]),
             _ if let Some(state) = alert.protection() => {
                 (EventName::Page, [Language::English, Language::Chinese].map(|language| language.state(state)))
@@ -123,9 +123,9 @@ impl<'a> Wording<'a> {
         let what = match event.name {
             EventName::Page => ["needs attention", "告警"],
             EventName::Recovered => ["resolved", "已恢复"],
-            EventName::Request => ["question", "待审批"],
-            EventName::RequestVoid => ["question closed", "审批已撤回"],
-            EventName::RequestAnswered => ["question answered", "审批已答复"],
+            EventName::Request => ["approval needed", "待审批"],
+            EventName::RequestVoid => ["request withdrawn", "审批已撤回"],
+            EventName::RequestAnswered => ["request answered", "审批已答复"],
             EventName::Verdict => ["state changed", "状态变化"],
             EventName::RunStarted => ["run started", "运行开始"],
             EventName::RunEnded => ["run ended", "运行结束"],

@@ -1,7 +1,7 @@
-//! How many files and sockets the daemon may have open at once.
+//! Raises the limit of open files.
 //!
-//! While a site with thousands of probes is silent, each of them holds a socket until its time is up, and clients of the API
-//! hold some hundred more. A service gets 1,024 by default, although the system lets it ask for more.
+//! While a site is silent, each of its probes holds a socket until its timeout. With thousands of probes that exceeds the usual soft
+//! limit of 1,024.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 

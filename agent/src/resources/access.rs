@@ -1,4 +1,4 @@
-//! Whether anything may be written for a pair now: the same for each step of a run and for recovery points.
+//! Decides whether anything may be written for a pair now. Steps and recovery points both ask here.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

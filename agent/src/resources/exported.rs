@@ -1,4 +1,4 @@
-//! What people read of the exported objects of a pair: which a failover would use, and why a newer version is not used.
+//! Describes the exported objects of a pair: the version that a failover would use, and why a newer one is not used.
 
 use std::path::Path;
 use std::sync::Arc;

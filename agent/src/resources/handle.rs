@@ -1,9 +1,7 @@
-//! The API's access to the event loop.
+//! The API's channel to the event loop.
 //!
-//! In: questions and orders, from any task. Out: answers, from the loop alone, so that every order is judged by the
-//! same state that events change. The channel and every wait are limited, so that a loop that hangs gives an error.
-//!
-//! The loop receives [`LoopRequest`]s from the receiver that [`channel`] returns.
+//! Only the loop answers, so each command is judged by the current state. The channel and every wait are bounded: a loop that hangs
+//! gives an error. The loop takes [`LoopRequest`]s from the receiver that [`channel`] returns.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,7 +29,7 @@ pub enum LoopRequest {
         /// Who waits for it.
         reply: oneshot::Sender<Arc<View>>,
     },
-    /// An order: becomes an [`Event::OrderBody`](understudy_core::Event::OrderBody); its answer goes back.
+    /// A command: becomes an [`Event::Ordered`](understudy_core::Event::Ordered); its answer goes back.
     Order {
         /// The pair. One that is not configured is refused.
         pair: PairName,
@@ -62,7 +60,7 @@ pub enum LoopUnavailable {
     /// It has ended; the process is about to.
     #[error("the daemon is stopping")]
     Stopping,
-    /// It did not answer in time. An order may have been carried out: check before you repeat it.
+    /// It did not answer in time. A command may have been carried out: check before you repeat it.
     #[error("the daemon is running, but did not answer within {} s: see its log", PATIENCE.as_secs())]
     Hangs,
 }
@@ -91,7 +89,7 @@ impl Handle {
         self.ask(|reply| LoopRequest::View { reply }).await
     }
 
-    /// Gives an order and waits for the result.
+    /// Sends a command and waits for the result.
     ///
     /// # Errors
     /// [`LoopUnavailable`] if the loop does not answer.

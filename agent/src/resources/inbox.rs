@@ -1,4 +1,4 @@
-//! The way into the event loop for probes, steps and leases; orders of operators come in by [`handle`](crate::resources::handle).
+//! The channel into the event loop for probes, steps and leases. Commands of operators use [`handle`](crate::resources::handle).
 
 use std::panic::AssertUnwindSafe;
 

@@ -66,7 +66,7 @@ impl Lease {
     /// Permission for one write of `epoch`, from a fresh reading of the lease.
     ///
     /// # Errors
-    /// [`StepError::NoLease`] if it is not ours, about to expire, of a later epoch, or can not be read.
+    /// [`StepError::NoLease`] if it is not ours, about to expire, of a later epoch, or cannot be read.
     pub async fn permit(&self, epoch: u64) -> Result<Permit, StepError> {
         match self {
             Lease::AtB { keeper, margin } => keeper.permit(*margin, epoch).await,

@@ -1,4 +1,4 @@
-//! What is at hand for a pair: its settings, the API servers of both sites, its lease.
+//! The settings, the API server clients and the lease of a pair.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Outages, runs and questions, oldest first, each with its outcome.
+//! Outages, runs and approval requests, oldest first, each with its outcome.
 //!
 //! In: the journal's entries. Out: one [`HistoryItem`] for each.
 
@@ -10,7 +10,7 @@ use understudy_words::text::{Page, between, date_time, duration};
 
 use crate::store::journal::Entry;
 
-/// An outage, a run or a question, and its outcome.
+/// An outage, a run or an approval request, and its outcome.
 #[derive(Debug, Clone, PartialEq, Serialize, schemars::JsonSchema)]
 pub struct HistoryItem {
     /// Name of the run or request; of an outage, the site that was down.
@@ -166,7 +166,7 @@ fn close(events: &mut [(HistoryItem, understudy_core::Now)], entry: &Entry) {
 #[must_use]
 pub fn to_text(events: &[HistoryItem]) -> String {
     if events.is_empty() {
-        return "no outages, no runs and no questions yet\n".into();
+        return "no outages, runs or approval requests yet\n".into();
     }
     let mut rows = vec![["when", "what", "name", "pair", "outcome", "took", "by", ""].map(String::from).to_vec()];
     rows.extend(events.iter().map(|event| {

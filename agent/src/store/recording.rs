@@ -3,7 +3,7 @@
 //! In: events. Out: `recording-NNNNNN.jsonl` in the state directory, not synced: no decision depends on it. Each file can be
 //! replayed by itself: it begins with the policy, the whole state and the number of the journal's last record. The digest of a
 //! finished file is journaled, which proves later that it was not changed. When the files grow too large together, the oldest is
-//! removed. They leave half of the free space to the journal, without which the daemon can not start. If the disk is full, the
+//! removed. They leave half of the free space to the journal, without which the daemon cannot start. If the disk is full, the
 //! daemon logs it and continues.
 
 use std::fs::{File, OpenOptions};
@@ -258,10 +258,10 @@ impl Segment {
     }
 }
 
-/// Why a recording can not be played.
+/// Why a recording cannot be played.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordingError {
-    /// The file or directory can not be read.
+    /// The file or directory cannot be read.
     #[error("failed to read {}", path.display())]
     Io {
         /// Which.
@@ -276,7 +276,7 @@ pub enum RecordingError {
         path: PathBuf,
     },
     /// It is none, or not of this version.
-    #[error("{} can not be read by this version of understudy (line {line}: {why})", path.display())]
+    #[error("{} cannot be read by this version of understudy (line {line}: {why})", path.display())]
     Foreign {
         /// Which file.
         path: PathBuf,
@@ -301,7 +301,7 @@ pub struct Recorded {
 /// The recordings in `directory`, oldest first.
 ///
 /// # Errors
-/// If it can not be listed.
+/// If it cannot be listed.
 pub fn paths(directory: &Path) -> Result<Vec<PathBuf>, RecordingError> {
     let listed = list(directory).map_err(|source| RecordingError::Io { path: directory.to_owned(), source })?;
     Ok(listed.into_iter().map(|(_, path, _)| path).collect())

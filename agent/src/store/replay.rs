@@ -57,12 +57,12 @@ pub struct Replayed {
 /// - `rules`: other rules than those of then. Without, the core of today is tried on the rules of then.
 ///
 /// # Errors
-/// If nothing was recorded here, or a recording or the journal can not be read.
+/// If nothing was recorded here, or a recording or the journal cannot be read.
 pub fn replay(path: &Path, rules: Option<&Policy>) -> anyhow::Result<Replayed> {
     let (directory, files) = if path.is_dir() {
         (path.to_owned(), recording::paths(path)?)
     } else {
-        // The parent of a bare name is the empty path, which can not be listed.
+        // The parent of a bare name is the empty path, which cannot be listed.
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
         (parent.unwrap_or(Path::new(".")).to_owned(), vec![path.to_owned()])
     };
@@ -312,7 +312,7 @@ mod tests {
     use crate::store::journal::Journal;
     use crate::store::recording::Recorder;
 
-    /// What a daemon does, without probes and steps: ten seconds of life, death, a question, a no.
+    /// What a daemon does, without probes and steps: ten seconds of life, death, an approval request, a no.
     fn lived(directory: &Path, segment_bytes: u64) {
         let policy = policy();
         let (mut journal, _) = Journal::open(directory, 1 << 20).unwrap();

@@ -33,7 +33,7 @@ pub fn report(entries: &[Entry], run: &RunId) -> Option<Report> {
 /// The report of `run`, or else of the last one, from the journal in `directory`; none if there is no such run.
 ///
 /// # Errors
-/// If the journal can not be read.
+/// If the journal cannot be read.
 pub fn read(directory: &Path, run: Option<&RunId>) -> Result<Option<Report>, JournalError> {
     let mut report = account(directory, run)?.and_then(Account::report);
     if let Some(Report { run, lost_artifacts: Some(lost), .. }) = &mut report

@@ -38,7 +38,7 @@
 //! | `gate_open` | `pair`, `gate` | of a failover that an operator approves: 1 open, 0 closed |
 //! | `readiness_faults` | `pair` | what a failover would stop at, as it was tried last |
 //! | `drill_state` | `pair`, `state` | 1 for what the drills prove, 0 for the other states |
-//! | `request_open` | `pair` | 1 while a question waits for an answer |
+//! | `request_open` | `pair` | 1 while an approval request waits for an answer |
 //! | `paused`, `blocked` | `pair` | 1 while a pause, a recovery block is in force |
 //! | `silenced` | `pair` | 1 while new alerts are held back |
 //! | `alerts_open` | `pair`, `kind`, `severity` | open alerts that are not silenced; absent while none is open |
@@ -118,8 +118,8 @@ impl Default for Metrics {
             journal_records: counted(r, "journal_records", "Records appended to the journal"),
             journal_flush: seconds(r, "journal_flush", "Duration of flushes", Histogram::new(FLUSH_BUCKETS)),
             notices: counted(r, "notices", "Notices sent to operators"),
-            requests: counted(r, "requests", "Questions to operators"),
-            refused: counted(r, "orders_refused", "Orders and answers that were refused"),
+            requests: counted(r, "requests", "Approval requests by result"),
+            refused: counted(r, "orders_refused", "Commands and answers that were refused"),
             runs: counted(r, "runs", "Runs by result"),
             step_duration: seconds(r, "step_duration", "From the first try of a step until it was done", steps),
             step_results: counted(r, "step_results", "Tries of steps by result"),

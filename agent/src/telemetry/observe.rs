@@ -1,7 +1,6 @@
-//! What the outside sees of every record: one log line, counters, spans.
+//! Turns each journaled record into a log line, counters and spans, so that telemetry agrees with the journal.
 //!
-//! In: each record, right after it was journaled. Out: nothing that anybody waits for. Logs, metrics and traces come from the
-//! journaled records alone, so that they agree with the journal. Start reading at [`Observer::observe`].
+//! Start reading at [`Observer::observe`].
 
 mod log;
 

@@ -1,8 +1,7 @@
-//! What each probe has read in the last minutes, for the page's charts.
+//! The last minutes of readings of each probe, for the charts of the web UI.
 //!
-//! In: each reading, from the probe's own task: the event loop has no part in it. Out: a [`Trace`] for each probe. Kept in memory alone,
-//! 264 bytes for each probe that was ever configured since the start: 2.1 MB for 1,000 pairs with eight probes each. Start reading at
-//! [`Recent::take`].
+//! The probes' tasks write here directly. It takes 264 bytes of memory for each probe that was configured since the start. Start
+//! reading at [`Recent::take`].
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::{array, collections::BTreeMap};

@@ -38,18 +38,24 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         }
         Record::Requested { request } => {
             let asked = question::asked(request.question, sites);
-            format!("question {}: {asked} Possible loss: {}", request.id, question::loss(request.bound_at_expiry, None))
+            format!(
+                "approval request {}: {asked} Possible loss: {}",
+                request.id,
+                question::loss(request.bound_at_expiry, None)
+            )
         }
-        Record::Escalated { request, .. } => format!("question {request} is still unanswered and was sent again"),
+        Record::Escalated { request, .. } => {
+            format!("approval request {request} is still unanswered and was sent again")
+        }
         Record::Answered { request, by, answer: Answer::Approved { .. }, .. } => format!("{by} approved {request}"),
         Record::Answered { request, by, answer: Answer::Denied { reason }, .. } => {
             format!("{by} denied {request}: {reason}")
         }
-        Record::Voided { request, why, .. } => format!("question {request} was withdrawn: {why}"),
+        Record::Voided { request, why, .. } => format!("approval request {request} was withdrawn: {why}"),
         Record::Refused { by, order, why, .. } => format!("{order} by {by} was refused: {why}"),
         Record::RunStarted { run, .. } => format!("run {} started, {} steps", run.id, run.steps.len()),
         Record::PreparationBegan { run, .. } => {
-            format!("run {} prepares Nexus at {}, before anybody has said yes", run.id, to(sites))
+            format!("run {} prepares Nexus at {}, before any approval", run.id, to(sites))
         }
         Record::PointBegun { point, .. } => format!("recovery point of {} started", date_time(point.taken_ms)),
         Record::PointArrived { point, .. } => {

@@ -80,7 +80,7 @@ pub fn ended_at(run: &Run) -> Option<Now> {
     }
 }
 
-/// Text made of whole lines. There is no other way to add to it, so that text of others can not pass for a line of ours.
+/// Text made of whole lines. There is no other way to add to it, so that text of others cannot pass for a line of ours.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Page(String);
 

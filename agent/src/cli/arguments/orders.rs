@@ -9,13 +9,13 @@ use understudy_core::{ANY_LOSS, Step};
 pub enum Order {
     /// Approve a failover that the daemon asks for.
     ///
-    /// The question shows the possible data loss and how the active site will be fenced. An approval starts one failover. It
+    /// The approval request shows the possible data loss and how the active site will be fenced. An approval starts one failover. It
     /// becomes invalid when the situation changes.
     #[command(
         after_help = "Examples:\n  understudy approve nexus-ddrs-3\n  understudy approve nexus-ddrs-3 --accept-loss 20m\n  understudy approve nexus-ddrs-3 --accept-loss unknown --reason \"gz is lost for days\"\n  understudy approve nexus-ddrs-3 --accept-unfenced \"power of rack 4 is off, seen by Kim\" --wait"
     )]
     Approve {
-        /// The question, as shown by `status` and in the notification.
+        /// The approval request, as shown by `status` and in the notification.
         request: String,
         #[command(flatten)]
         accept: Accept,
@@ -30,7 +30,7 @@ pub enum Order {
     /// The daemon asks again only after the site has recovered and failed anew.
     #[command(after_help = "Example:\n  understudy deny nexus-ddrs-3 --reason \"gz is back in ten minutes\"")]
     Deny {
-        /// The question.
+        /// The approval request.
         request: String,
         /// Why.
         #[arg(long, default_value = "no reason given")]
@@ -123,7 +123,7 @@ pub enum Order {
     /// Make this site a standby again after its service has moved to the other one for good.
     ///
     /// What only this site has is uploaded to the other one. Then Nexus here is deleted, its image is set aside, and this site gets a copy
-    /// of what the other one uses. Order it from the daemon at the site that is to stand by.
+    /// of what the other one uses. Run it with the daemon at the site that is to stand by.
     #[command(
         after_help = "Example:\n  understudy reprotect nexus-ddrs --set-aside myblock/csi-vol-459e6f28-a158-4ae9-b5da-163448c35119 --wait"
     )]
@@ -246,7 +246,7 @@ pub struct Accept {
     /// Continue even if nobody confirms that the active site is fenced. Say why you know that it is down.
     #[arg(long, value_name = "REASON")]
     pub accept_unfenced: Option<String>,
-    /// Accept a possible loss above the limit, such as 20m; `unknown` if it can not be calculated.
+    /// Accept a possible loss above the limit, such as 20m; `unknown` if it cannot be calculated.
     #[arg(long, value_name = "DURATION", value_parser = loss)]
     pub accept_loss: Option<u64>,
 }

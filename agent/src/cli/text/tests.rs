@@ -40,8 +40,8 @@ fn a_question_is_shown_with_its_price_its_end_and_the_commands_that_answer_it() 
     }));
 
     for part in [
-        "QUESTION nexus-1: Start the failover to sh? It expires in 1 min 00 s.",
-        "at most 1 min 00 s now, at most 16 min 00 s when the question expires",
+        "APPROVAL REQUEST nexus-1: Start the failover to sh? It expires in 1 min 00 s.",
+        "at most 1 min 00 s now, at most 16 min 00 s when the request expires",
         "understudy approve nexus-1 --accept-loss 960s",
         "understudy deny nexus-1 --reason",
     ] {

@@ -1,4 +1,4 @@
-//! Who sends a request, and what they may do.
+//! Authenticates a request, and names the role that each command needs.
 
 use std::net::SocketAddr;
 
@@ -77,12 +77,12 @@ fn login_of(passwd: &str, uid: u32) -> Option<String> {
 /// What is kept and compared of a token: its digest.
 pub type TokenDigest = [u8; 32];
 
-/// The seal of a token.
+/// The digest of a token.
 pub fn token_digest(token: &str) -> TokenDigest {
     Sha256::digest(token.as_bytes()).into()
 }
 
-/// Whose token has this seal.
+/// Whose token has this digest.
 pub fn holder(given: &TokenDigest, tokens: &[Token]) -> Result<Caller, AuthError> {
     // Every token is compared, whichever matches.
     let mut found = None;
@@ -113,7 +113,7 @@ pub fn same(a: &[u8], b: &[u8]) -> bool {
     std::hint::black_box(differing) == 0 && a.len() == b.len()
 }
 
-/// The role that an order needs.
+/// The role that a command needs.
 pub fn role_for(order: &Order) -> ApiRole {
     match order {
         Order::Approve { .. } | Order::Deny { .. } => ApiRole::Approver,

@@ -1,7 +1,6 @@
-//! The page's two cookies, and what each form must send back.
+//! The web UI's two cookies: `session` identifies the login, and `form` protects against cross-site request forgery.
 //!
-//! `session` names who has logged in. `form` is a random text that only our own pages can turn into the hidden field of a form, so
-//! that no other site can send one. Both stay with this host and with requests that begin here. Start reading at [`Cookies::of`].
+//! Each form carries a hidden field that is derived from `form`. Start reading at [`Cookies::of`].
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
-//! What the page's forms send: log-in, log-out, and the answer to a question.
+//! What the web UI's forms send: log-in, log-out, and the answer to an approval request.
 //!
 //! | path | does |
 //! |---|---|
-//! | `POST /pairs/PAIR/answer` | approves or rejects the open question, by the order that the API takes |
+//! | `POST /pairs/PAIR/answer` | approves or rejects the open approval request, by the order that the API takes |
 //! | `POST /login` | begins a session for the holder of a token |
 //! | `POST /logout` | ends it |
 //!
@@ -44,7 +44,7 @@ impl Fields {
     }
 }
 
-/// Answers the open question of a pair in the visitor's name.
+/// Answers the open approval request of a pair in the visitor's name.
 pub async fn answer(
     state: SharedState,
     Visitor { caller, browser }: Visitor,
@@ -59,7 +59,7 @@ pub async fn answer(
     Ok(see(&browser.reader.link(&back)))
 }
 
-/// Gives the order of a form about the open question of `pair`.
+/// Sends the command of a form about the open approval request of `pair`.
 ///
 /// - `back`: the page that the form stands on.
 ///

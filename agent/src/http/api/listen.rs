@@ -1,7 +1,7 @@
-//! The sockets, and each connection on them: bounded in number, in time and in size.
+//! Accepts and serves connections, with limits on their number, duration and size.
 //!
-//! A connection carries one request and is closed. So the one limit on its time bounds a slow body and a slow reader alike;
-//! handshake and head have shorter ones. Which ones end when there are too many: [`slots`](super::slots).
+//! A connection carries one request, so one timeout covers both a slow body and a slow reader. [`slots`](super::slots) decides which
+//! connections are closed when there are too many.
 
 use std::io;
 use std::net::SocketAddr;
@@ -197,7 +197,7 @@ async fn serve_request(
         let (slot, router) = (slot.clone(), router.clone());
         async move {
             match request.uri().path() {
-                // Its body is still to come: the route takes the place once the order is whole.
+                // Its body is still to come: the route takes the slot once the command is whole.
                 path if path == routes::ORDERS || request.method() == Method::POST => {
                     request.extensions_mut().insert(slot);
                 }

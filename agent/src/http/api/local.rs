@@ -1,8 +1,7 @@
-//! Browsers on the local socket, which asks for no token.
+//! Protects the local socket, which needs no token, from other websites.
 //!
-//! An operator may forward the socket to a port of his own machine, and open the page there. Then every site that he visits can send
-//! requests to that port. So a browser is served under the names of its own machine alone, and nothing that another site has sent.
-//! Programs are no browsers, and are served as ever. Start reading at [`guard`].
+//! An operator may forward the socket to a local port, which any website in the same browser can then send requests to. So browsers
+//! are served only under `localhost` and from the same origin. Other clients are not restricted. Start reading at [`guard`].
 
 use axum::extract::Request;
 use axum::http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN};

@@ -1,7 +1,7 @@
-//! Who a reverse proxy has logged in.
+//! Takes the user's name from the headers of a trusted reverse proxy.
 //!
-//! For the page alone: the proxy adds the name to whatever a browser sends, and only the page's forms prove where a request began. The
-//! API asks for a token. Start reading at [`user`].
+//! Only the web UI accepts it. The proxy adds the name to every request of a browser, and only forms are protected against cross-site
+//! requests. The API needs a token. Start reading at [`user`].
 
 use axum::http::HeaderMap;
 use understudy_config::{ApiRole, LoginProxy};

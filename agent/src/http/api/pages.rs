@@ -1,10 +1,10 @@
-//! The page's routes.
+//! The web UI's routes.
 //!
 //! | path | says |
 //! |---|---|
 //! | `GET /` | every pair, the most urgent first |
 //! | `GET /pairs/PAIR` | one pair: question, run, sites, readiness, probes |
-//! | `GET /pairs/PAIR/history` | its runs and questions, the newest first |
+//! | `GET /pairs/PAIR/history` | its runs and approval requests, the newest first |
 //! | `GET /reports/PERIOD` | the report of a month or a year |
 //! | `GET /runs/RUN` | the report of a run, to be printed or kept |
 //!

@@ -1,8 +1,8 @@
-//! Links to a single question, as notices carry them.
+//! Links to a single approval request, as notices carry them.
 //!
 //! | path | does |
 //! |---|---|
-//! | `GET /questions/PAIR/REQUEST/UNTIL/CODE` | shows the question alone, to whoever has the link |
+//! | `GET /questions/PAIR/REQUEST/UNTIL/CODE` | shows the approval request alone, to whoever has the link |
 //! | `POST /questions/PAIR/REQUEST/UNTIL/CODE` | answers it |
 //!
 //! Opening a link changes nothing: previews of chat services and scanners of mail servers open it, too. Answering needs a log-in,
@@ -36,7 +36,7 @@ pub fn routes() -> Router<Arc<State>> {
 
 type Parts = Path<[String; 4]>;
 
-/// Shows the question.
+/// Shows the approval request.
 async fn show(
     state: SharedState,
     OptionalVisitor { caller, mut browser }: OptionalVisitor,
@@ -50,7 +50,7 @@ async fn show(
     Ok(html(StatusCode::OK, page))
 }
 
-/// Answers the question.
+/// Answers the approval request.
 async fn answer(
     state: SharedState,
     OptionalVisitor { caller, browser }: OptionalVisitor,
@@ -78,7 +78,7 @@ fn in_whose_name(state: &State, peer: Peer, caller: Option<Caller>) -> Option<Ca
     Some(Caller { name: format!("link from {}", address.ip()), role: ApiRole::Approver })
 }
 
-/// The question of a link that still holds.
+/// The approval request of a link that still holds.
 struct OpenRequest<'v> {
     pair: &'v PairView,
     request: &'v Request,
@@ -86,7 +86,7 @@ struct OpenRequest<'v> {
 }
 
 impl<'v> OpenRequest<'v> {
-    /// The question, or a page that says why there is none and what to do.
+    /// The approval request, or a page that says why there is none and what to do.
     async fn find(state: &State, browser: &Browser, view: &'v View, parts: &[String; 4]) -> Result<Self, Response> {
         let [pair, request, until, code] = parts;
         let language = browser.reader.language;

@@ -1,6 +1,4 @@
-//! Limits how often refusals are journaled that unknown callers can cause.
-//!
-//! In: the time of each refusal. Out: whether it is journaled, and how many before it were not. Start at [`RateLimiter::next`].
+//! Limits how often refused requests are journaled, so that an unknown caller cannot fill the disk.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! What each path does.
+//! The routes of the API and their handlers.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use crate::store::report::Report;
 
 /// Where orders are given.
 pub const ORDERS: &str = "/v1/orders";
-/// An order is a few hundred bytes.
+/// A command is a few hundred bytes.
 const MAX_BODY_BYTES: usize = 64 * 1024;
 /// Entries that one answer holds at most.
 const MAX_ENTRIES: usize = 1000;
@@ -244,7 +244,7 @@ async fn order(
     Authenticated(caller): Authenticated,
     FullBody(body): FullBody,
 ) -> Result<Json<AnswerBody>, ApiError> {
-    let unreadable = |why| ApiError::error(StatusCode::BAD_REQUEST, format!("failed to read the order: {why}"));
+    let unreadable = |why| ApiError::error(StatusCode::BAD_REQUEST, format!("failed to read the command: {why}"));
     let OrderBody { pair, order } = OrderBody::read(&body).map_err(unreadable)?;
     let answer = state.order(caller, pair, order).await?;
     Ok(Json(AnswerBody { answer }))

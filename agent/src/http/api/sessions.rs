@@ -1,8 +1,7 @@
-//! Who has logged in to the page.
+//! The login sessions of the web UI. They are kept in memory, and are limited in number and duration.
 //!
-//! In: the seal of a token, and the time. Out: a random id for the browser's cookie. Kept in memory alone, limited in number and in
-//! time. Whose token it is, and its role, is looked up at each request, so that a replaced token ends its sessions. Start reading at
-//! [`Sessions::open`].
+//! A session stores the digest of its token, which is looked up at each request, so replacing a token ends its sessions. Start reading
+//! at [`Sessions::open`].
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -17,7 +16,7 @@ pub const LASTS: Duration = Duration::from_secs(12 * 60 * 60);
 /// More are not kept: the one that would end first makes room.
 const AT_MOST: usize = 256;
 
-/// All sessions, by the seal of their id.
+/// All sessions, by the digest of their id.
 #[derive(Default)]
 pub struct Sessions(Mutex<BTreeMap<TokenDigest, Session>>);
 
@@ -27,7 +26,7 @@ struct Session {
 }
 
 impl Sessions {
-    /// Begins a session for whoever has the token with this seal; returns its id.
+    /// Begins a session for whoever has the token with this digest; returns its id.
     pub fn open(&self, token: TokenDigest, now: Instant) -> String {
         let mut sessions = self.lock();
         sessions.retain(|_, session| session.ends > now);
@@ -40,7 +39,7 @@ impl Sessions {
         id
     }
 
-    /// The seal of the token that the session with this id was begun with.
+    /// The digest of the token that the session with this id was begun with.
     pub fn token(&self, id: &str, now: Instant) -> Option<TokenDigest> {
         self.lock().get(&token_digest(id)).filter(|session| session.ends > now).map(|session| session.token)
     }

@@ -1,8 +1,8 @@
-//! Limits the connections of one socket. A new one still gets a place while another waits for nothing but its client.
+//! Limits the connections of one socket.
 //!
-//! In: each connection, and where it comes from. Out: a [`ConnectionSlot`] until it ends. When places run out, the origin with the most
-//! unanswered connections loses one: an idle one first, the oldest first. So a forgotten pool of connections harms only itself.
-//! Large answers are made in turn; liveness and orders do not wait. Start reading at [`ConnectionSlots::enter`].
+//! When no slot is free, the origin with the most unanswered connections loses one: an idle one first, then the oldest. So a leaking
+//! connection pool only harms itself. Large responses queue; liveness checks and commands do not. Start reading at
+//! [`ConnectionSlots::enter`].
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -35,7 +35,7 @@ pub enum Origin {
     Address(IpAddr),
 }
 
-/// All places at one socket.
+/// All slots at one socket.
 #[derive(Clone)]
 pub struct ConnectionSlots {
     clients: Arc<Mutex<Clients>>,
@@ -64,11 +64,11 @@ enum Stage {
     Asking,
     /// Waits for its turn.
     InLine,
-    /// Is being answered, and keeps its place.
+    /// Is being answered, and keeps its slot.
     Served,
 }
 
-/// The place of one connection, given back when dropped.
+/// The slot of one connection, given back when dropped.
 pub struct ConnectionSlot {
     slots: ConnectionSlots,
     number: u64,
@@ -85,7 +85,7 @@ impl ConnectionSlots {
         Self { clients: Arc::default(), turns: Arc::new(Semaphore::new(TURNS)) }
     }
 
-    /// A place for a connection from `origin`; none only if all others are being answered.
+    /// A slot for a connection from `origin`; none only if all others are being answered.
     #[must_use]
     pub fn enter(&self, from: Origin) -> Option<ConnectionSlot> {
         let mut clients = self.lock();
@@ -125,17 +125,17 @@ impl Clients {
 }
 
 impl ConnectionSlot {
-    /// Runs `talk` to its end, or until the place is needed for somebody else.
+    /// Runs `talk` to its end, or until the slot is needed for somebody else.
     pub async fn hold(&self, talk: impl Future<Output = ()>) {
         if self.evicted.run_until_cancelled(talk).await.is_none() {
             tracing::debug!("a connection without a request under way was closed: its place was needed");
         }
     }
 
-    /// The request is complete: from now on the connection keeps its place.
+    /// The request is complete: from now on the connection keeps its slot.
     pub async fn serve(&self) {
         if !self.come_to(Stage::Served) {
-            // It has just lost its place: nothing of it may begin.
+            // It has just lost its slot: nothing of it may begin.
             pending::<()>().await;
         }
     }
@@ -150,7 +150,7 @@ impl ConnectionSlot {
         self.serve().await;
     }
 
-    /// Whether the place is still held.
+    /// Whether the slot is still held.
     fn come_to(&self, stage: Stage) -> bool {
         let mut clients = self.slots.lock();
         let Some(client) = clients.present.get_mut(&self.number) else { return false };
@@ -159,7 +159,7 @@ impl ConnectionSlot {
     }
 }
 
-/// The body of a request. Only once it is complete does its connection keep its place.
+/// The body of a request. Only once it is complete does its connection keep its slot.
 pub struct FullBody(pub Bytes);
 
 impl<S: Send + Sync> FromRequest<S> for FullBody {

@@ -1,6 +1,6 @@
-//! What every request has in common: the daemon's means, who asks, and what is answered otherwise.
+//! The state that all handlers share, authentication as an extractor, and the error type.
 //!
-//! Start reading at [`State`]. Orders of the API and of the page are given by [`State::order`] alone.
+//! Every command from the API or the web UI goes through [`State::order`].
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -56,7 +56,7 @@ pub struct ApiSettings {
     pub login_proxy: Option<LoginProxy>,
     /// Tells links of ours from others; none = the settings name no address for any.
     pub links: Option<Links>,
-    /// Whether the holder of a link may answer its question without a log-in.
+    /// Whether the holder of a link may answer its approval request without a log-in.
     pub answer_by_link: bool,
     pub metrics: bool,
     pub witness: Option<Testify>,
@@ -133,7 +133,7 @@ impl State {
         Ok(status)
     }
 
-    /// Gives an order in the name of `caller`, if the caller's role allows it; returns the core's answer.
+    /// Sends a command in the name of `caller`, if the caller's role allows it; returns the core's answer.
     pub async fn order(&self, caller: Caller, pair: PairName, order: Order) -> Result<String, ApiError> {
         let needed = role_for(&order);
         if caller.role < needed {
@@ -144,7 +144,7 @@ impl State {
         answer?.map_err(|refusal| ApiError::error(StatusCode::CONFLICT, refusal.why))
     }
 
-    /// Runs and questions of one pair, or of all.
+    /// Runs and approval requests of one pair, or of all.
     pub async fn history(&self, pair: Option<String>) -> Result<Vec<HistoryItem>, ApiError> {
         self.read(move |dir| Ok(history(&read_some(&dir, |entry| tells(&entry.record))?, pair.as_deref()))).await
     }
@@ -268,13 +268,13 @@ pub fn pair_of<'a>(view: &'a View, name: &str) -> Result<&'a PairView, ApiError>
 
 async fn forbid(state: &State, caller: Caller, pair: PairName, order: &Order, needed: ApiRole) -> ApiError {
     let why = format!(
-        "{} has the role {}, but this order needs the role {}",
+        "{} has the role {}, but this command needs the role {}",
         caller.name,
         role_name(caller.role),
         role_name(needed)
     );
     let order: String = serde_json::to_string(order).unwrap_or_default().chars().take(SHOWN_ORDER).collect();
-    tracing::warn!(by = caller.name, order, "order refused: the caller's role does not allow it");
+    tracing::warn!(by = caller.name, order, "command refused: the caller's role does not allow it");
     // A record of an unknown pair would stay in every snapshot.
     let is_known = match state.view().await {
         Ok(view) => pair_of(&view, pair.as_str()).is_ok(),

@@ -353,7 +353,7 @@ struct Heard {
     /// Whoever wants to see the state waits.
     shows_nothing: bool,
     waiting: Vec<oneshot::Sender<Arc<View>>>,
-    /// The open question.
+    /// The open approval request.
     request: Option<understudy_core::Request>,
     orders: Vec<(PairName, String, Order)>,
     noted: Vec<Record>,

@@ -1,4 +1,4 @@
-//! The server's certificate, read again when its file changes: it is renewed far more often than the daemon restarts.
+//! The server's certificate. It is reloaded when its file changes.
 
 use std::fmt::Display;
 use std::path::Path;
@@ -32,7 +32,7 @@ impl Certificates {
         Ok(Self { paths: paths.clone(), loaded: Mutex::new(Loaded { changed, config }) })
     }
 
-    /// For a new connection. New files that can not be used are logged, and the old ones stay in use.
+    /// For a new connection. New files that cannot be used are logged, and the old ones stay in use.
     pub fn acceptor(&self) -> TlsAcceptor {
         let mut loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
         let now = changed(&self.paths);

@@ -1,7 +1,7 @@
-//! Who looks at a page, and in which language.
+//! Identifies the user of the web UI and their language.
 //!
-//! On the local socket it is a user of this machine, as for the API. Over TLS a token names the visitor: that of the session, or one
-//! that a program sends; or a [proxy](super::login_proxy) does. Everybody else is asked to log in. Start reading at [`Visitor`].
+//! On the local socket it is a user of this machine. Over TLS it is the holder of a session or a token, or whoever a
+//! [proxy](super::login_proxy) names. Everybody else gets the login form. Start reading at [`Visitor`].
 
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -19,7 +19,7 @@ pub fn is_nonce(nonce: &str) -> bool {
 
 /// How this witness identifies itself. The id stays the same after a restart, because it is stored in the state directory.
 pub fn speaker(config: &Config) -> Speaker {
-    // Where it can be neither read nor written the journal can not either, and the process is about to end.
+    // Where it can be neither read nor written the journal cannot either, and the process is about to end.
     let id = lease::directory(&config.state.file).unwrap_or_else(|_| uuid::Uuid::new_v4().to_string());
     let rehearsed = config.pairs.iter().all(understudy_config::Pair::is_rehearsed);
     let place = if rehearsed { None } else { our_place() };

@@ -1,5 +1,5 @@
-//! The last minutes of a probe, as a row of bars: the slower an answer, the higher its bar; Down fills the whole height, and so does
-//! what could not be told, with thinner bars. Who does not see it reads the same as a sentence.
+//! A bar chart of a probe's last minutes. A slower answer is a higher bar. Down has the full height, and so has Unknown, with a
+//! thinner bar. Screen readers get a summary.
 
 use std::fmt::Write as _;
 

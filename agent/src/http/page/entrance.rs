@@ -1,4 +1,4 @@
-//! The way in: the form that takes a token.
+//! The login form.
 
 use maud::{DOCTYPE, Markup, html};
 

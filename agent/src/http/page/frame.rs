@@ -1,7 +1,6 @@
-//! What every page has around its content: head, style, header with language and log-out, and the headers of the answer.
+//! The layout of every page, and its Content Security Policy.
 //!
-//! Style and script are part of each page, so that it needs nothing else. The browser runs these two and nothing more: their digests
-//! are in [`POLICY`]. Start reading at [`Page::render`].
+//! The style sheet and the script are inlined, and [`POLICY`] allows only these two. Start reading at [`Page::render`].
 
 use std::sync::LazyLock;
 
@@ -66,7 +65,7 @@ impl Reader {
 
 /// One page.
 pub struct Page<'a> {
-    /// The name of this place, and when the page was true; none = it is about no place.
+    /// The name of this site, and when the page was true; none = it is about no place.
     pub of: Option<(&'a str, i64)>,
     /// Its title.
     pub title: &'a str,

@@ -1,4 +1,4 @@
-//! The history of a pair: its outages, runs and questions, the newest first, each run with its report.
+//! The history of a pair: its outages, runs and approval requests, the newest first, each run with its report.
 
 use maud::{Markup, html};
 use understudy_words::text::{date_time, one_line};

@@ -1,4 +1,4 @@
-//! A page with one thing to say: why there is nothing else to see, and the way on.
+//! A page with a single message and a link back.
 
 use maud::{Markup, html};
 use understudy_words::text::one_line;

@@ -1,4 +1,4 @@
-//! An open question: what it asks, what it costs, what each answer leads to, and the form that answers it.
+//! An open approval request: the possible loss, the consequences of each answer, and the form.
 
 use maud::{Markup, html};
 use understudy_core::{Now, PairView, Question, Request, Run, RunKind};
@@ -10,7 +10,7 @@ use super::frame::{Page, Reader};
 use super::state::{asked, from_and_to};
 use crate::i18n::diagnostic;
 
-/// For the overview: the question, its price and the way to answer it.
+/// For the overview: the approval request, its price and the way to answer it.
 pub fn short(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> Markup {
     let language = reader.language;
     html! {
@@ -18,14 +18,14 @@ pub fn short(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> M
             div.line.between { span.badge.bad { (pair.name) } (expiry(request, now, reader)) }
             h2 { (one_line(&asked(pair, request, language))) }
             @if request.kind != RunKind::Reroute {
-                p { (language.possible_loss()) ": " strong { (language.loss(request.bound)) } }
+                p { (language.possible_loss()) (language.colon()) strong { (language.loss(request.bound)) } }
             }
             a.main href=(reader.link(&format!("/pairs/{}", pair.name))) { (language.review()) }
         }
     }
 }
 
-/// The page that a link to one question opens: the question alone.
+/// The page that a link to one question opens: the approval request alone.
 ///
 /// - `path`: that of the link, which also takes the answer.
 #[must_use]

@@ -10,7 +10,7 @@ use super::actions::{Action, buttons};
 use super::frame::Reader;
 use super::state::{run_state, run_title};
 use crate::i18n::Language;
-use crate::i18n::{diagnostic, translated};
+use crate::i18n::diagnostic;
 use crate::store::expected::left_ms;
 
 /// The run under way with each step, or the last one with its end.
@@ -24,7 +24,8 @@ pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, Strin
         div.card {
             div.line.between {
                 span.soft.small { (if run.has_ended() { language.last_run() } else { language.current_run() }) }
-                a.small href=(reader.link(&format!("/runs/{}", run.id))) { (language.report()) }
+                // A run that only prepares has no report.
+                @if !run.is_preparing() { a.small href=(reader.link(&format!("/runs/{}", run.id))) { (language.report()) } }
             }
             h2 { (one_line(&run_title(pair, run, language))) }
             p { (one_line(&state)) @if let Some(why) = why { (language.colon()) (diagnostic(why, language)) } }
@@ -54,7 +55,8 @@ fn step(entry: &StepEntry, now: Now, progress: Option<&String>, language: Langua
         StepStatus::Waiting { attempt, message, .. } => {
             ("running", language.step_again(attempt), took(now), message.clone())
         }
-        StepStatus::Done { at, detail } => ("done", language.step_done().to_owned(), took(*at), detail.clone()),
+        // What it has done is in the report.
+        StepStatus::Done { at, .. } => ("done", language.step_done().to_owned(), took(*at), String::new()),
         StepStatus::Stuck { message, .. } => ("stuck", language.step_stuck().to_owned(), took(now), message.clone()),
         StepStatus::Skipped { by, reason } => {
             let by = language.skipped_by(language.person(by), reason);
@@ -62,8 +64,6 @@ fn step(entry: &StepEntry, now: Now, progress: Option<&String>, language: Langua
         }
     };
     let is_quiet = matches!(entry.status, StepStatus::Pending | StepStatus::Done { .. });
-    // What went well needs no quotation in another language.
-    let detail = if is_quiet && translated(&detail, language).is_none() { String::new() } else { detail };
     html! {
         li class=(class) {
             (mark(class))
@@ -73,9 +73,7 @@ fn step(entry: &StepEntry, now: Now, progress: Option<&String>, language: Langua
                 span.hidden { ": " (state) }
             }
             span.number.soft { (time) }
-            @if !is_quiet || !detail.is_empty() {
-                span.small.soft { @if !is_quiet { (state) @if !detail.is_empty() { " · " } } (diagnostic(&detail, language)) }
-            }
+            @if !is_quiet { span.small.soft { (state) @if !detail.is_empty() { " · " (diagnostic(&detail, language)) } } }
         }
     }
 }

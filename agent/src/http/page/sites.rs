@@ -1,7 +1,7 @@
 //! The two sites of a pair. They keep their places whichever is active.
 
 use maud::{Markup, html};
-use understudy_core::{Concern, DomainState, Now, PairView, Role, Site};
+use understudy_core::{Concern, DomainState, Now, PairView, Role, Site, Verdict};
 use understudy_words::text::one_line;
 
 use super::probes::reading;
@@ -18,6 +18,7 @@ pub fn sites(pair: &PairView, now: Now, language: Language) -> Markup {
                         h3 { (one_line(&capitalized(site_name(pair, one, language).into()))) }
                         (role(pair, one == active, language))
                     }
+                    @if one == active && pair.verdict != Verdict::Up { p { strong { (language.badge(pair.verdict)) } } }
                     @if one == active { (domains(pair, language)) } @else { (standby(pair, one, now, language)) }
                 }
             }

@@ -26,7 +26,7 @@ pub fn figures(pair: &PairView, now: Now, in_full: bool, language: Language) -> 
             }
             div {
                 dt { (language.time_to_recover()) }
-                dd { (language.about(language.rounded(recovery.total_ms))) }
+                dd { (language.about(language.rounded(recovery.total_ms).replace(' ', "\u{a0}"))) }
                 dd.soft.small { (language.target_or_none(pair.targets.rto_max_ms)) }
             }
             @if pair.purpose.is_failover() { div { dt { (language.last_drill()) } dd { (drill) } } }

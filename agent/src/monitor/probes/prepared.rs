@@ -37,7 +37,7 @@ impl Prepared {
     /// - `leases`: those of the pairs, by their places, if there were settings before; they are kept.
     ///
     /// # Errors
-    /// The first setting that can not be used, with its fix.
+    /// The first setting that cannot be used, with its fix.
     pub async fn of(config: &Config, policy: &Policy, leases: &[Lease]) -> anyhow::Result<Self> {
         let clients = Clients::of(&config.clusters).await?;
         let holder = lease::holder(&config.state.file)?;
@@ -98,7 +98,7 @@ impl Clients {
     /// Clients of those that are configured. Nothing is sent yet.
     ///
     /// # Errors
-    /// Which of the settings can not be used.
+    /// Which of the settings cannot be used.
     pub async fn of(clusters: &Clusters) -> anyhow::Result<Self> {
         let one = async |which: &str, cluster: Option<&Cluster>| match cluster {
             None => anyhow::Ok(None),

@@ -1,6 +1,6 @@
-//! Exports the objects of the active site again and again, so that a failover has them as they were last.
+//! Exports the objects of the active site periodically, so that a failover has a recent version.
 //!
-//! No step and no decision waits for it. Nothing is exported while the service is moved, or runs at this site. Start reading at [`renew`].
+//! Nothing waits for an export. None runs during a move, or while this site is active. Start reading at [`renew`].
 
 use std::sync::Arc;
 use std::time::Duration;

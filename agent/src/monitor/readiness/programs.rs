@@ -41,7 +41,7 @@ fn fault(program: &str, places: Option<&OsStr>) -> Option<Fault> {
     // A program that may be run and not read is taken as it is.
     File::open(&file).and_then(|file| file.take(256).read_to_end(&mut start)).ok()?;
     let Some(line) = start.strip_prefix(b"#!") else {
-        let message = format!("{program} is a script without #! in its first line, which can not be started");
+        let message = format!("{program} is a script without #! in its first line, which cannot be started");
         return (!start.contains(&0)).then(|| Fault::new(message, "add a first line such as #!/bin/sh"));
     };
     let line = String::from_utf8_lossy(line.split(|byte| *byte == b'\n').next()?);

@@ -1,4 +1,4 @@
-//! Where the route leads, read again and again: whoever moves the service, the pair's role follows.
+//! Reads the route periodically. The pair's role follows it, whoever has moved the service.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What a failover needs, tried by the daemon again and again.
+//! Runs the preflight checks periodically.
 
 use std::time::Duration;
 

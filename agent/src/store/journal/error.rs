@@ -1,9 +1,9 @@
-//! Why the journal can not be used.
+//! Why the journal cannot be used.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why the journal can not be used. No step may write without it.
+/// Why the journal cannot be used. No step may write without it.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
     /// Another daemon uses this directory. Two on one directory would be two writers (S1).
@@ -52,7 +52,7 @@ pub enum JournalError {
         what: String,
     },
     /// An earlier write or flush failed: what is on disk is unknown.
-    #[error("the journal can not be written since an earlier failure ({0}): repair the disk, then restart the daemon")]
+    #[error("the journal cannot be written since an earlier failure ({0}): repair the disk, then restart the daemon")]
     Broken(String),
 }
 

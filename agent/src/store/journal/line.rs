@@ -111,7 +111,7 @@ pub fn decode(line: &[u8]) -> Result<Entry, BadLine> {
     let hash = check_hash(line)?;
     let sealed: Sealed =
         serde_json::from_slice(line).map_err(|e| BadLine::Damaged(format!("no journal line: {}", brief(&e))))?;
-    // The line is what was written, so a record that can not be read is one that this version does not know.
+    // The line is what was written, so a record that cannot be read is one that this version does not know.
     let record = serde_json::from_value(sealed.record)
         .map_err(|e| BadLine::Unknown(format!("unknown record: {}", brief(&e))))?;
     Ok(Entry { seq: sealed.seq, at: sealed.at, record, hash, prev: sealed.prev })

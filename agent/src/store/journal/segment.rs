@@ -17,7 +17,7 @@ const LINE_BYTES: u64 = 16 * 1024 * 1024;
 /// A file of the journal: `journal-NNNNNN.jsonl`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Segment {
-    /// Its place in the order, from 1.
+    /// Its number, from 1.
     pub number: u64,
     /// Where it lies.
     pub path: PathBuf,

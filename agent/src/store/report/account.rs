@@ -21,7 +21,7 @@ use crate::store::evidence::evidence_digest;
 use crate::store::expected::step_ms;
 use crate::store::journal::Entry;
 
-/// Where the story of a run stands in the journal.
+/// Where the report of a run stands in the journal.
 pub struct RunRange {
     run: RunId,
     pair: PairName,
@@ -44,11 +44,11 @@ pub struct Search<'a> {
     pub found: Option<RunRange>,
 }
 
-/// What the story of a run would begin with if one were started now.
+/// What the report of a run would begin with if one were started now.
 struct Prelude {
     /// When the last record of the pair was written.
     at: Now,
-    /// Number of the first record of that time: what changed together with a first sign belongs to the story.
+    /// Number of the first record of that time: what changed together with a first sign belongs to the report.
     instant: u64,
     /// The same for the time at which the pair ceased to be healthy; none if it is healthy, or if a run has ended since.
     sign: Option<u64>,
@@ -98,7 +98,7 @@ pub struct Account {
     range: RunRange,
     pair: DurablePair,
     end: End,
-    /// When the story began.
+    /// When the report began.
     began: Option<Now>,
     /// Number and time of the last record.
     last: Option<(u64, Now)>,
@@ -106,7 +106,7 @@ pub struct Account {
     verdict: Option<Now>,
     /// The last drill before the run.
     drill: Option<Drill>,
-    /// What the last question before the run rested on.
+    /// What the last approval request before the run rested on.
     evidence: Option<Evidence>,
     /// The TTL of the route, as that request had it.
     route_ttl_s: Option<u64>,
@@ -144,7 +144,7 @@ impl Account {
         }
     }
 
-    /// Takes in the next entry. Those before the story give the pair's state at its beginning.
+    /// Takes in the next entry. Those before the report give the pair's state at its beginning.
     pub fn see(&mut self, entry: &Entry) {
         self.old_site.see(entry, &self.range.pair, &self.range.run);
         if self.end == End::Complete {

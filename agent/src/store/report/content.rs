@@ -55,7 +55,7 @@ pub struct Report {
     /// How much of `verify` the cluster needed to publish Nexus, in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub published_after_ms: Option<u64>,
-    /// The digest of the evidence that it rests on, as the notice of its question had it.
+    /// The digest of the evidence that it rests on, as the notice of its approval request had it.
     pub evidence_sha256: String,
     /// Who answered what.
     pub answers: Vec<Answered>,
@@ -139,7 +139,7 @@ pub struct Loss {
     pub points: Vec<ImagePoint>,
 }
 
-/// An answer to a question.
+/// An answer to an approval request.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 pub struct Answered {
     /// Which question.

@@ -1,6 +1,4 @@
-//! The account of a run as files beside the journal: `runs/RUN/report.txt` and `runs/RUN/report.json`.
-//!
-//! In: the journal, when the step `report` runs, as the last of a plan. Out: both files, each whole or not there at all.
+//! Writes the report of a run to `runs/RUN/report.txt` and `runs/RUN/report.json`, each atomically.
 
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -17,7 +15,7 @@ use crate::store::journal::{DIRECTORY_MODE, Entry};
 
 const FILE_MODE: u32 = 0o640;
 
-/// Writes the account of `run`, whose last step is this one, into `state`.
+/// Writes the report of `run`, whose last step is this one, into `state`.
 ///
 /// - Returns the text's path.
 ///

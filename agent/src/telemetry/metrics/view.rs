@@ -1,4 +1,4 @@
-//! Gauges of a moment, made from the view of that moment.
+//! The gauges. They are computed from the view at each scrape.
 
 use std::sync::atomic::AtomicU64;
 
@@ -100,7 +100,12 @@ fn pairs(r: &mut Registry, view: &View) {
     let states =
         drilled.flat_map(|(pair, is)| DrillState::ALL.map(|(state, name)| with(pair, "state", name, state == is)));
     gauge(r, "drill_state", "Whether a recent drill has proven the takeover", states);
-    gauge(r, "request_open", "Whether a question waits for an answer", each(|pair| flag(pair.request.is_some())));
+    gauge(
+        r,
+        "request_open",
+        "Whether an approval request waits for an answer",
+        each(|pair| flag(pair.request.is_some())),
+    );
     gauge(r, "paused", "Whether a pause is in force", each(|pair| flag(pair.pause.is_some())));
     let blocked = each(|pair| flag(pair.blocked_until_wall_ms.is_some()));
     gauge(r, "blocked", "Whether a recovery block is in force", blocked);

@@ -38,12 +38,12 @@ pub fn line(record: &Record, sites: &SiteNames) {
             let (id, bound) = (&request.id, request.bound_at_expiry);
             warn!(pair, request = %id, question = ?request.question, loss_bound = %bound, "approval needed");
         }
-        Record::Escalated { request, .. } => error!(pair, %request, "question still unanswered"),
+        Record::Escalated { request, .. } => error!(pair, %request, "approval request still unanswered"),
         Record::Answered { request, by, answer: Answer::Approved { .. }, .. } => info!(pair, %request, by, "approved"),
         Record::Answered { request, by, answer: Answer::Denied { reason }, .. } => {
             info!(pair, %request, by, cause = reason, "denied");
         }
-        Record::Voided { request, why, .. } => info!(pair, %request, cause = why, "question withdrawn"),
+        Record::Voided { request, why, .. } => info!(pair, %request, cause = why, "approval request withdrawn"),
         Record::Refused { by, order, why, .. } => warn!(pair, by, order, cause = why, "refused"),
         Record::RunStarted { run, .. } => {
             warn!(pair, run = %run.id, epoch = run.epoch, authority = ?run.authority, "run started");

@@ -1,4 +1,4 @@
-//! Many clients at once: an operator gets in beside them.
+//! An operator is served while many other clients are connected.
 
 use std::sync::mpsc as std_mpsc;
 

@@ -188,7 +188,7 @@ async fn a_name_counts_only_from_the_proxy_and_only_if_it_is_the_only_one() {
     }
 }
 
-/// With an open question.
+/// With an open approval request.
 async fn behind_a_proxy(from: &str) -> Daemon {
     let keys = "user_header: X-User, groups_header: X-Groups, approvers: [maria], approver_groups: [on-call]";
     let daemon = Daemon::start(&format!("{}  login_proxy: {{ from: [{from}], {keys} }}\n", with_tls())).await;

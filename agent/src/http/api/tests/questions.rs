@@ -1,4 +1,4 @@
-//! Links to a single question, as a browser, a preview and a forger open them.
+//! Links to a single approval request, as a browser, a preview and a forger open them.
 
 use super::pages::Browser;
 use super::*;
@@ -6,7 +6,7 @@ use crate::notices::links::Links;
 
 const ANSWER: &str = "request=nexus-1&answer=approve";
 
-/// A daemon with an open question, and the path of the link to it.
+/// A daemon with an open approval request, and the path of the link to it.
 async fn asked(more: &str) -> (Daemon, String) {
     let listen = format!("{}  public_url: https://dr.example.net\n{more}", with_tls());
     let daemon = Daemon::start(&listen).await;
