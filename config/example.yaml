@@ -150,6 +150,7 @@ pairs:                                 # the protected pairs; one daemon guards 
       quiet: 90s                       # it ends when the signal has kept its state for this long (default hold_down)
 
     rpo_max: 30m                       # the greatest possible loss that needs no override
+    rto_max: 10m                       # the target for the time to recover: a pair that would miss it is At risk (default none)
     writeback_window: 35s              # what a snapshot of a running Nexus lacks (default, measured); less only with frozen snapshots, more where the nodes
                                        # of the active site write later than Linux' default: docs/by-hand.md
     skew_max: 60s                      # the snapshots of several images may lie this far apart (default)

@@ -173,7 +173,7 @@ fn pair_policy(pair: &Pair, config: &Config) -> core::PairPolicy {
             quiet: pair.flap.quiet.unwrap_or(pair.hold_down).0,
         },
         rpo_max: pair.rpo_max.0,
-        rto_max: None,
+        rto_max: pair.rto_max.map(|span| span.0),
         writeback_window: pair.writeback_window.0,
         skew_max: pair.skew_max.0,
         approval_ttl: pair.approval_ttl.0,
@@ -307,6 +307,12 @@ mod tests {
                 ("other", Domain::ControlPlane, true),
             ]
         );
+    }
+
+    #[test]
+    fn the_target_for_the_time_to_recover_is_optional() {
+        assert_eq!(pair_of(LEAST).rto_max, None);
+        assert_eq!(pair_of(&changed("rpo_max: 15m", "rpo_max: 15m\n    rto_max: 5m")).rto_max, Some(secs(300)));
     }
 
     #[test]

@@ -53,9 +53,9 @@ pub(super) async fn check_pairs(
         all.iter().for_each(|(pair, results)| say(&page(&pair.name, results)));
     }
     let pairs = all.into_iter().map(|(pair, results)| {
-            let results: Vec<_> = results.iter().map(json_of).collect();
-            serde_json::json!({ "pair": pair.name, "proofs": results })
-        });
+        let results: Vec<_> = results.iter().map(json_of).collect();
+        serde_json::json!({ "pair": pair.name, "proofs": results })
+    });
     Ok((if is_broken { Exit::NotWell } else { Exit::Done }, pairs.collect()))
 }
 

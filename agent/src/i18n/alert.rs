@@ -45,6 +45,7 @@ fn headline(alert: &Alert) -> String {
         (AlertKind::NotReady, "service") => format!("备用站点 {site} 无法提供服务"),
         (AlertKind::NotReady, "drill") => "演练失败，接管很可能在同一步骤失败".into(),
         (AlertKind::NotReady, _) => "现在进行故障切换将会失败".into(),
+        (AlertKind::StaleCopy, "points") => "恢复点未能按配置生成".into(),
         (AlertKind::StaleCopy, _) => "现在进行故障切换，丢失的数据可能超过上限".into(),
         (AlertKind::NoStandby, _) => format!("{site} 的服务没有可用的备用站点"),
         (AlertKind::RouteMismatch, _) => format!("路由没有指向主用站点 {site}"),

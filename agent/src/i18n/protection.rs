@@ -18,7 +18,7 @@ messages! {
     state_up: "Up", "正常";
 
     is_protected(from, to): "If {from} is lost, {to} can take over within the targets.", "如果 {from} 发生故障，{to} 可以在目标范围内接管。";
-    old_site_writable(old, new): "{old} serves again and may take writes, as {new} does. Keep users away from {old} and stop its Nexus.", "{old} 又开始提供服务，可能与 {new} 同时接受写入。请阻止用户访问 {old}，并停止其 Nexus。";
+    old_site_writable(old, new): "{old} serves again and may take writes, as {new} does. Unless it is fenced within moments, keep users away from it and stop its Nexus.", "{old} 又开始提供服务，可能与 {new} 同时接受写入。如果未能很快被重新隔离，请阻止用户访问它，并停止其 Nexus。";
     users_not_served(site): "Users are not served at {site}.", "{site} 无法为用户提供服务。";
     approval_pending: "An approval request waits for an answer.", "有一项审批请求等待答复。";
     step_is_stuck(run, step): "{run}: the step “{step}” is stuck. An operator must act.", "{run}：步骤“{step}”卡住，需要人工处理。";
@@ -42,6 +42,7 @@ messages! {
     drill_overdue: "The last successful drill is too old.", "上次成功的演练已过去太久。";
     drill_outdated: "The exported objects have changed since the last successful drill.", "上次成功演练之后，导出的对象已变更。";
     no_recovery_point(site): "There is no recovery point at {site} yet.", "{site} 还没有恢复点。";
+    points_fail: "Recovery points are not taken as configured.", "恢复点未能按配置生成。";
     not_drillable: "A takeover by promotion cannot be drilled. Only the preflight checks vouch for it.", "通过提升进行的接管无法演练，仅由预检确认。";
     next_step: "Next", "下一步";
 
@@ -151,6 +152,7 @@ impl Language {
             Concern::DrillOverdue => self.drill_overdue().into(),
             Concern::DrillOutdated => self.drill_outdated().into(),
             Concern::NoRecoveryPoint => self.no_recovery_point(local),
+            Concern::RecoveryPointsFail => self.points_fail().into(),
             Concern::NotDrillable => self.not_drillable().into(),
         }
     }

@@ -1,6 +1,8 @@
 //! A record of the journal as a Chinese sentence. The English one is [`understudy_words::tell::sentence`].
 
-use understudy_core::{Ending, FenceProof, Reading, Record, Role, SiteNames, StepResult, WitnessSays};
+use understudy_core::{
+    Ending, FenceOutcome, FenceProof, Reading, Record, Role, SiteNames, StepResult, WitnessSays, Writes,
+};
 use understudy_words::text::date_time;
 
 use super::alert::alert_summary;
@@ -73,10 +75,20 @@ pub fn chinese_sentence<'a>(record: &'a Record, sites: &SiteNames) -> Option<(St
         Record::RouteFollowed { .. } => "路由已指向另一站点，角色随之改变".into(),
         Record::Led { epoch, .. } => format!("本守护进程接替了另一个守护进程，纪元 {epoch}"),
         Record::FenceProven { proof, .. } => match proof {
-            FenceProof::Confirmed => "可以强制提升：隔离已确认".into(),
-            FenceProof::Witnessed { witness } => format!("可以强制提升：见证者 {witness} 报告站点中断"),
-            FenceProof::Accepted(consent) => format!("可以强制提升：{} 已接受隔离未确认", who(&consent.by)),
+            FenceProof::Confirmed => "隔离状态允许继续：隔离已确认".into(),
+            FenceProof::Witnessed { witness } => format!("隔离状态允许继续：见证者 {witness} 报告站点中断"),
+            FenceProof::Accepted(consent) => format!("隔离状态允许继续：{} 已接受隔离未确认", who(&consent.by)),
         },
+        Record::PointsLost { .. } => format!("{to} 已没有完整的恢复点"),
+        Record::OldSiteRead { writes, .. } => match writes {
+            Writes::Accepted => format!("{from} 的 Nexus 正在接受写入"),
+            Writes::Refused => format!("{from} 的 Nexus 为只读"),
+            Writes::NoAnswer => format!("{from} 的 Nexus 没有应答"),
+            Writes::Unknown => format!("{from} 的 Nexus 未表明是否接受写入"),
+        },
+        Record::RefenceBegun { .. } => format!("正在重新隔离 {from}"),
+        Record::RefenceEnded { outcome: FenceOutcome::Confirmed { .. }, .. } => "隔离已确认".into(),
+        Record::RefenceEnded { .. } => Chinese.fence_not_confirmed().into(),
         Record::Paused { pause, .. } => Chinese.paused(who(&pause.by), &pause.reason),
         Record::Resumed { .. } => "暂停已结束".into(),
         Record::Blocked { .. } => "自动故障切换已锁定，直到操作员允许".into(),
@@ -105,6 +117,7 @@ fn quoted(record: &Record) -> &str {
         | Record::Voided { why: text, .. }
         | Record::Refused { why: text, .. }
         | Record::Outcome { result: StepResult::Failed { message: text, .. }, .. }
+        | Record::RefenceEnded { outcome: FenceOutcome::Unconfirmed { why: text }, .. }
         | Record::Stuck { message: text, .. }
         | Record::RunStopping { why: text, .. } => text,
         _ => "",

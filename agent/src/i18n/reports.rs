@@ -79,7 +79,7 @@ messages! {
     time_protected: "Time protected", "受保护时间";
     time_up: "Time up", "正常时间";
     outages: "Outages", "故障";
-    time_down: "Time down", "中断时间";
+    time_down: "Time in outages", "故障总时长";
     drills_passed: "Drills passed", "演练通过";
     part_of(part, all): "{part} of {all}", "{part}／{all}";
     time_by_state: "Time by state", "各状态时间";

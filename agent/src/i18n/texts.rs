@@ -94,6 +94,8 @@ messages! {
     accept_unfenced(site): "Continue even if fencing of {site} cannot be confirmed. This needs a reason; without it you are asked again.", "即使无法确认 {site} 已被隔离，也继续。需要填写原因；否则到时会再次询问。";
     type_loss: "To accept this loss, type", "如接受该丢失量，请输入";
     viewer_only: "You may read, but not answer. Ask somebody with the role approver.", "您只能查看，不能答复。请联系具有 approver 角色的人。";
+    promotion_instead: "Why the copy is promoted", "为什么提升副本";
+    clone_loses_more(loss): "The newest recovery point is older: a clone of it would lose {loss}.", "最新的恢复点更旧：基于它的克隆将丢失{loss}。";
     clone_ready(site): "Nexus is ready at {site}", "Nexus 已在 {site} 就绪";
     clone_prepares(site): "Nexus is being prepared at {site}. An approval waits for it.", "正在 {site} 准备 Nexus。批准后会等待其就绪。";
     data_of(time): "Data of {time}", "数据时间：{time}";
@@ -316,47 +318,6 @@ impl Language {
 
     /// What a step does.
     pub(crate) fn step_name(self, step: Step) -> &'static str {
-        let (english, chinese) = match step {
-            Step::Recheck => ("Check the outage again", "再次确认故障"),
-            Step::Fence => ("Fence the old site", "隔离原站点"),
-            Step::ConsistencyPoint => ("Find the newest complete copy", "查找最新的完整副本"),
-            Step::Quiesce => ("Stop mirroring", "停止镜像"),
-            Step::Restore => ("Restore the volumes", "恢复卷"),
-            Step::Bound => ("Wait for the volumes", "等待卷绑定"),
-            Step::PromoteRecheck => ("Check once more before the promotion", "提升前最后确认"),
-            Step::Promote => ("Promote the copy", "提升副本"),
-            Step::UndoPoint => ("Take a snapshot to go back to", "创建可回退的快照"),
-            Step::Deploy => ("Start Nexus", "启动 Nexus"),
-            Step::Verify => ("Verify Nexus and its data", "验证 Nexus 及其数据"),
-            Step::Route(_) => ("Route users", "切换访问地址"),
-            Step::RouteCheck => ("Check the route from outside", "从外部检查访问地址"),
-            Step::MirrorBack => ("Restore mirroring", "恢复镜像"),
-            Step::Report => ("Write the report", "生成报告"),
-            Step::Clone => ("Clone the recovery point", "克隆恢复点"),
-            Step::Start => ("Start Nexus on the clone", "在克隆上启动 Nexus"),
-            Step::Check => ("Check the data of the clone", "检查克隆的数据"),
-            Step::Release => ("Let Nexus take writes", "允许 Nexus 写入"),
-            Step::Discard => ("Remove the clone", "删除克隆"),
-            Step::Unfence => ("End the fencing", "解除隔离"),
-            Step::Home => ("Start Nexus at the other site", "启动另一站点的 Nexus"),
-            Step::Carry => ("Copy the last uploads of the old site", "复制原站点最后上传的文件"),
-            Step::Preserve => ("Stop Nexus at the old site and keep a snapshot", "停止原站点的 Nexus 并保留快照"),
-            Step::CopyBack => ("Copy the changes back", "回传变更的数据"),
-            Step::HandOver => ("Refuse uploads and copy the last changes", "暂停上传并回传最后的变更"),
-            Step::Replicate => ("Wait for a new recovery point", "等待新的恢复点"),
-            Step::Refence => ("Fence the old site again", "重新隔离原站点"),
-            Step::Hold => ("Keep the snapshot open", "保持快照打开"),
-            Step::Flatten => ("Make the clone independent", "使克隆独立"),
-            Step::LastPoint => ("Take the last recovery point", "生成最后的恢复点"),
-            Step::Survey => ("Compare the images of both sites", "比较两个站点的镜像"),
-            Step::Clear => ("Remove the unused Nexus", "删除不再使用的 Nexus"),
-            Step::Copy => ("Copy the image", "复制镜像"),
-            Step::CatchUp => ("Bring the copy up to date", "同步副本"),
-            Step::Stop => ("Stop Nexus", "停止 Nexus"),
-            Step::Demote => ("Demote the images and copy the rest", "降级镜像并复制剩余数据"),
-            Step::CleanPromote => ("Promote the copy without force", "正常提升副本"),
-            Step::RollBack => ("Start Nexus again where it was", "在原站点重新启动 Nexus"),
-        };
-        if self == Language::English { english } else { chinese }
+        if self == Language::English { step.spec().title } else { step.spec().title_zh }
     }
 }

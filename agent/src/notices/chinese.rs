@@ -1,7 +1,7 @@
 //! Messages in Simplified Chinese. What probes, steps and operators have said is quoted as it was said.
 
 use understudy_config::EventName;
-use understudy_core::{Alert, AlertKind, Question, Request, RunKind, SiteNames};
+use understudy_core::{Alert, AlertKind, Question, Request, SiteNames};
 use understudy_words::question;
 
 use super::event::Event;
@@ -54,10 +54,12 @@ pub fn request(
     let mut lines = vec![format!("{again}{asked}"), format!("故障开始时间：{down}")];
     let prepared = if request.ready_since_wall_ms.is_some() { "已就绪" } else { "正在准备" };
     lines.extend(data.map(|data| format!("Nexus {prepared}，数据截至 {data}")));
-    if request.kind != RunKind::Reroute {
+    if !request.kind.only_routes() {
         let why = request.why_unknown.as_ref().map_or_else(String::new, |why| format!("（{why}）"));
         lines.push(format!("可能丢失的数据：{}{why}", Chinese.loss(request.bound_at_expiry)));
     }
+    let instead = request.bound_on_clone.map(|loss| Chinese.clone_loses_more(Chinese.loss(loss)));
+    lines.extend(instead.map(|why| format!("将提升副本。{why}")));
     let ttl = request.route_ttl_s.filter(|seconds| *seconds > 0);
     lines.extend(ttl.map(|ttl| format!("DNS 记录的 TTL 为 {ttl} 秒：切换后这段时间内，部分用户仍会访问原站点")));
     lines.extend(request.obstacles.iter().map(|one| format!("切换将会失败：{one}")));

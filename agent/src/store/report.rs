@@ -7,8 +7,8 @@ mod account;
 mod content;
 pub mod file;
 pub mod lost;
-mod results;
 mod old_site;
+mod results;
 mod text;
 
 use std::path::Path;

@@ -82,7 +82,7 @@ records! {
         name, mode, namespace, url: URL, nexus, probes, standby_probes, witnesses, site_down_when, hold_down, veto_within, flap,
         rpo_max, writeback_window, skew_max, storage, takeover, clone, fence, restore, deploy, verify, route, route_check, notify,
         approval_ttl, recovery_block, limits
-    } expanded { ca, user, password };
+    } added { rto_max } expanded { ca, user, password };
     Nexus as "Nexus" {
         resource: TEXT, url: URL, ca: PATH, user: TEXT, password: SECRET, primary, standby, public, credentials, node_id, checks,
         canary_repository

@@ -51,6 +51,9 @@ settings! {
         pub flap: Flap,
         /// The greatest possible loss that needs no override.
         pub rpo_max: Span,
+        /// The target for the time to recover. A pair that is expected to miss it is at risk; no failover depends on it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub rto_max: Option<Span>,
         /// What a block snapshot of a running Nexus lacks; shorter only where snapshots are taken with the file system frozen or synced.
         #[serde(default = "defaults::writeback")]
         pub writeback_window: Span,

@@ -185,6 +185,8 @@ pub enum Concern {
     DrillOutdated,
     /// There is no recovery point to clone.
     NoRecoveryPoint,
+    /// Recovery points are not taken as configured.
+    RecoveryPointsFail,
     /// A takeover by promotion cannot be drilled, so only the preflight checks vouch for it.
     NotDrillable,
 }
@@ -218,6 +220,7 @@ impl Concern {
             | Self::DrillFailed { .. }
             | Self::DrillOverdue
             | Self::DrillOutdated
+            | Self::RecoveryPointsFail
             | Self::NoRecoveryPoint => ProtectionState::AtRisk,
         }
     }
@@ -232,7 +235,7 @@ impl Concern {
             Self::OnClone | Self::Rerouted => format!("return {pair}"),
             Self::Paused => format!("resume {pair}"),
             Self::NeverDrilled | Self::DrillOverdue | Self::DrillOutdated => format!("drill {pair} --wait"),
-            Self::NotReady { .. } | Self::NoRecoveryPoint => format!("preflight {pair}"),
+            Self::NotReady { .. } | Self::NoRecoveryPoint | Self::RecoveryPointsFail => format!("preflight {pair}"),
             Self::Outage | Self::ProbesNotUp | Self::LossUnknown | Self::LossOverTarget { .. } => format!("why {pair}"),
             Self::SelfCheckFailed | Self::StandbyDown | Self::RecoveryOverTarget { .. } => {
                 format!("status {pair} --verbose")

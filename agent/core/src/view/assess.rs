@@ -156,6 +156,10 @@ fn risks(pair: &PairContext<'_>, observed: Observed) -> Vec<Concern> {
         (pair.rules.mode == Mode::Observe, Concern::ObserveOnly),
         (pair.durable.pause.is_some(), Concern::Paused),
         (!findings.is_empty(), Concern::NotReady { findings }),
+        (
+            pair.durable.alerts.iter().any(|alert| alert.is_about(AlertKind::StaleCopy, "points")),
+            Concern::RecoveryPointsFail,
+        ),
         (has_alert(pair, AlertKind::RouteMismatch), Concern::RouteMismatch),
     ];
     let mut reasons: Vec<Concern> = flags.into_iter().filter_map(|(holds, reason)| holds.then_some(reason)).collect();

@@ -88,7 +88,8 @@ impl JournalView {
     #[must_use]
     pub fn possible_loss_ms(&self, name: &PairName, wall_ms: i64) -> Option<u64> {
         let (rules, pair) = (self.settings_of(name)?, self.pairs.get(name)?);
-        if !rules.plan.purpose.is_failover() || pair.durable.role != Role::AtRemote {
+        // Before its first verdict a daemon has not read what was copied while it was down.
+        if !rules.plan.purpose.is_failover() || pair.durable.role != Role::AtRemote || pair.verdict.is_none() {
             return None;
         }
         let (copied_ms, unwritten_ms) = match pair.durable.point.filter(|_| rules.plan.clone.is_some()) {

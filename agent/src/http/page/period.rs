@@ -1,7 +1,7 @@
 //! The report of a month or a year as one page that can be printed or kept.
 
 use maud::{Markup, html};
-use understudy_core::{Authority, Ending, ProtectionState, Purpose, RunKind};
+use understudy_core::{Authority, Ending, Purpose, RunKind};
 use understudy_words::text::{date_time, one_line};
 
 use super::days::{bar, date};
@@ -80,7 +80,12 @@ fn summary(report: &PeriodReport, pair: &PairPeriod, language: Language) -> Mark
     let share = |ms: u64| percent(ms * 10_000 / pair.total_ms().max(1));
     let drills = || pair.runs.iter().filter(|run| run.kind == RunKind::Drill);
     let passed = drills().filter(|run| run.ending == Some(Ending::Succeeded)).count();
-    let down_ms = pair.time_ms.get(&ProtectionState::Down).copied().unwrap_or(0);
+    // An outage also lasts while the service is moving.
+    let down_ms = pair.outages.iter().map(|outage| {
+        let end_ms = outage.took_ms.map_or(i64::MAX, |ms| outage.at_wall_ms.saturating_add_unsigned(ms));
+        u64::try_from(end_ms.min(report.to_wall_ms) - outage.at_wall_ms.max(report.from_wall_ms)).unwrap_or(0)
+    });
+    let down_ms: u64 = down_ms.sum();
     let good = if pair.purpose == Purpose::Watch { language.time_up() } else { language.time_protected() };
     html! {
         div.card {
@@ -129,8 +134,8 @@ fn loss(report: &PeriodReport, pair: &PairPeriod, language: Language) -> Markup 
     let height = |ms: u64| (u128::from(ms.min(top)) * u128::from(HEIGHT) / u128::from(top)) as u64;
     let y = |ms| TOP + HEIGHT - height(ms);
     let count = day_count(report) as f64;
-    let x = |wall_ms: i64| format!("{:.2}%", (wall_ms - report.from_wall_ms) as f64 / DAY_MS as f64 * 100.0 / count);
-    let width = format!("{:.2}%", if count > 31.0 { 100.0 } else { 80.0 } / count);
+    let x = |wall_ms: i64| format!("{:.3}%", (wall_ms - report.from_wall_ms) as f64 / DAY_MS as f64 * 100.0 / count);
+    let width = format!("{:.3}%", if count > 31.0 { 110.0 } else { 80.0 } / count);
     let words = language.loss_chart_words(language.length(worst), known.iter().filter(|day| day.1 > day.2).count());
     let ticks = (0..day_count(report)).map(|n| report.from_wall_ms + n * DAY_MS).filter_map(|wall_ms| {
         let date = date(wall_ms);

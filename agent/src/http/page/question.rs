@@ -17,7 +17,7 @@ pub fn short(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> M
         div.card.ask {
             div.line.between { span.badge.bad { (pair.name) } (expiry(request, now, reader)) }
             h2 { (one_line(&asked(pair, request, language))) }
-            @if request.kind != RunKind::Reroute {
+            @if !request.kind.only_routes() {
                 p { (language.possible_loss()) (language.colon()) strong { (language.loss(request.bound)) } }
             }
             a.main href=(reader.link(&format!("/pairs/{}", pair.name))) { (language.review()) }
@@ -52,7 +52,7 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
             }
             h2 { (one_line(&asked(pair, request, language))) }
             // Where only the route is switched, no data is left behind.
-            @if request.kind != RunKind::Reroute {
+            @if !request.kind.only_routes() {
                 div {
                     p.soft.small { (language.possible_loss()) }
                     p.price { (language.loss_now(language.loss(pair.bound))) }
@@ -65,6 +65,9 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
                 }
                 @if let Some(why) = &request.why_unknown {
                     div { dt { (language.loss_unknown()) } dd { (diagnostic(why, language)) } }
+                }
+                @if let Some(loss) = request.bound_on_clone {
+                    div { dt { (language.promotion_instead()) } dd { (language.clone_loses_more(language.loss(loss))) } }
                 }
                 @if let Some((ready, data)) = prepared(pair, request, reader) {
                     div { dt { (one_line(&ready)) } dd { (data) } }
@@ -103,7 +106,7 @@ fn form(pair: &PairView, request: &Request, action: &str, reader: &Reader) -> Ma
                     input name="loss" required autocomplete="off" autocapitalize="none" spellcheck="false";
                 }
             }
-            @if !consents.unfenced && request.kind != RunKind::Reroute {
+            @if !consents.unfenced && !request.kind.only_routes() {
                 label.check {
                     input type="checkbox" name="unfenced" value="yes";
                     span { (one_line(&language.accept_unfenced(from_and_to(pair, language).0))) }
@@ -139,7 +142,7 @@ fn consequences(pair: &PairView, request: &Request, reader: &Reader) -> (String,
 fn prepared(pair: &PairView, request: &Request, reader: &Reader) -> Option<(String, String)> {
     let language = reader.language;
     let points = request.evidence.points.iter().filter_map(|point| point.source_time_ms);
-    let oldest = points.min().filter(|_| request.kind == RunKind::Takeover)?;
+    let oldest = points.min().filter(|_| request.kind.is_takeover())?;
     let is_ready = pair.run.as_ref().filter(|run| !run.has_ended()).and_then(Run::ready_at).is_some();
     let to = from_and_to(pair, language).1;
     let text = if is_ready { language.clone_ready(to) } else { language.clone_prepares(to) };

@@ -6,15 +6,15 @@
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    Authority, Drill, DurablePair, Ending, Evidence, Now, PUBLISHED_AFTER, PairName, PairPolicy, Phase, Record, RequestId, Run,
-    RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
+    Authority, Drill, DurablePair, Ending, Evidence, Now, PUBLISHED_AFTER, PairName, PairPolicy, Phase, Record,
+    RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
 };
 use understudy_words::tell::{sentence, step_word};
 use understudy_words::text::{between, ended_at};
 
 use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};
-use super::old_site::OldSiteAccount;
 use super::lost::LostArtifacts;
+use super::old_site::OldSiteAccount;
 use super::results::{Results, approver};
 use crate::i18n::chinese_sentence;
 use crate::store::evidence::evidence_digest;

@@ -72,7 +72,7 @@ impl Report {
 }
 
 /// What the old site has answered when it was asked whether it takes writes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct OldSiteReport {
     /// Its last answer.
     pub writes: Writes,
