@@ -154,11 +154,23 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
     let run = browser.run("return document.querySelector('#run a').pathname.slice(1)").await.unwrap();
     let report = format!("{home}{}", run.as_str().expect("it has a link to its report"));
 
+    // During a pause the daemon does not fence the old site again.
+    browser.click("[data-action=pause]").await.unwrap();
+    browser.fill("[name=reason]", "gz is being repaired").await.unwrap();
+    browser.click("[name=confirm]").await.unwrap();
+    browser.reads("Paused by maria", NOW).await.unwrap();
     outage.play.stage.world.a.restart().await.expect("power is back");
     becomes(browser, "Two writers").await;
     faults.extend(check(browser, "two-writers", &pair).await);
 
     browser.show_on(DESKTOP).await.unwrap();
+    act(browser, &pair, "resume", "en", "can start again").await;
+    becomes(browser, "Unprotected").await;
+    let read = format!("const get = new XMLHttpRequest(); get.open('GET', '{report}', false); get.send();");
+    browser
+        .until(&format!("{read} return get.responseText.includes('recent artifacts, checked at')"), SOON)
+        .await
+        .unwrap();
     act(browser, &pair, "return", "en", "Uploads are refused").await;
     becomes(browser, "Moving").await;
     becomes(browser, "Protected").await;

@@ -21,9 +21,10 @@ use crate::resources::pair::PairResources;
 use crate::store::report::lost::{ArtifactList, LostArtifacts};
 use crate::store::report::{self, file};
 
-/// Between two checks for work. After each failure in a row it doubles, up to [`LONGEST_PAUSE`].
+/// Between two checks for work.
 const PAUSE: Duration = Duration::from_secs(5);
-const LONGEST_PAUSE: Duration = Duration::from_secs(120);
+/// After a failure the pause is ten times as long as the attempt, up to this.
+const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 /// The download of one artifact.
 const DOWNLOAD_WITHIN: Duration = Duration::from_secs(3600);
 /// The clocks of Nexus, Ceph and this machine may differ by this much. More only means more checks.
@@ -51,7 +52,7 @@ struct Loss {
 /// Completes the report of each failover of the pair.
 pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
     let Some(nexus) = resources.pair.nexus.as_ref().filter(|_| resources.pair.purpose().is_failover()) else { return };
-    let (mut reports, mut pause) = (Reports::default(), PAUSE);
+    let (mut reports, mut pause, mut has_failed) = (Reports::default(), PAUSE, false);
     loop {
         tokio::time::sleep(pause).await;
         if inbox.stands_by(pair).await {
@@ -61,13 +62,14 @@ pub async fn watch(pair: PairId, resources: PairResources, inbox: Inbox) {
         let (state, name) = (resources.state.clone(), resources.pair.name.clone());
         reports = spawn_blocking(move || reports.refreshed(&state, &name)).await.unwrap_or_default();
         let Some(last) = reports.last.as_ref().filter(|last| last.lost_artifacts.is_some()) else { continue };
+        let began = tokio::time::Instant::now();
         match Box::pin(complete(&resources.state, last, nexus, resources.pair.writeback_window.0)).await {
-            Ok(()) => (reports.last, pause) = (None, PAUSE),
+            Ok(()) => (reports.last, pause, has_failed) = (None, PAUSE, false),
             Err(error) => {
-                if pause == PAUSE {
+                if !std::mem::replace(&mut has_failed, true) {
                     tracing::info!(run = %last.run, "the lost artifacts cannot be listed yet: {error:#}");
                 }
-                pause = (pause * 2).min(LONGEST_PAUSE);
+                pause = (began.elapsed() * 10).clamp(PAUSE, LONGEST_PAUSE);
             }
         }
     }

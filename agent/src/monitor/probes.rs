@@ -159,7 +159,7 @@ impl Monitor {
             );
             let exporting = readiness::exports::renew(id, of_pair.clone(), self.of_settings(), self.metrics.clone());
             self.after(first, "exports", exporting);
-            self.after(first, super::lost::watch(id, of_pair.clone(), self.of_settings()));
+            self.after(first, "lost artifacts", super::lost::watch(id, of_pair.clone(), self.of_settings()));
             resources.push(of_pair);
         }
         resources

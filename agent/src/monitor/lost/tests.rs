@@ -40,7 +40,7 @@ async fn the_report_gains_each_list_as_soon_as_its_site_can_be_read() {
     }
     let text = file::save(state.path(), &report::read(state.path(), None).unwrap().unwrap()).unwrap();
     let last = Reports::default().refreshed(state.path(), pair().as_str()).last.unwrap();
-    let mut nexus = understudy_config::boundary::example().config.pairs[0].nexus.clone().unwrap();
+    let mut nexus = understudy_config::fuzzing::example().config.pairs[0].nexus.clone().unwrap();
     let listed = |list: Option<ArtifactList>| {
         list.map(|list| list.artifacts.into_iter().map(|one| one.path).collect::<Vec<_>>())
     };
