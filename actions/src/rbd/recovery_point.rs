@@ -53,18 +53,18 @@ pub async fn take(
     let (pair, site) = (&*ctx.pair, ctx.active_site());
     let (cli, image) = at_active_site(pair, site)?;
     refuse_second_instance(ctx, gate).await?;
-    let (points, names) = states(ctx).await?;
+    let Inventory { points, copied } = Inventory::read(ctx).await?;
     let keep = usize::try_from(pair.clone.keep).unwrap_or(usize::MAX);
     let Retention { expired, may_take } = retention(&points, keep, protected);
     for (point, _) in points.iter().filter(|(point, state)| *state == PointState::Failed && expired.contains(point)) {
         tracing::warn!(pair = pair.name, "{image}@{point} has not arrived at {}, and is replaced", ctx.standby_site());
     }
-    let of_return = names.into_iter().filter(|name| snapshots::time_of_pass(name).is_some());
+    let of_return = copied.into_iter().filter(|name| snapshots::time_of_pass(name).is_some());
     for name in expired.iter().map(ToString::to_string).chain(of_return) {
         change_again(cli.remove_snapshot(&format!("{image}@{name}")), gate.permit().await?).await?;
     }
     if !may_take {
-        // A promotion can still use the newer data. Ceph limits the number of these snapshots by itself.
+        // It carries a point whose own one has failed, and a promotion can use its newer data. Ceph limits their number by itself.
         change_again(cli.mirror_snapshot(&image), gate.permit().await?).await?;
         return Err(StepError::transient(format!(
             "the earlier ones have not arrived at {} yet: check rbd-mirror there, and the link between the sites",
@@ -90,12 +90,14 @@ async fn refuse_second_instance(ctx: &ReadContext, gate: &dyn Gatekeeper) -> Res
     let site = ctx.active_site();
     let Some(why) = second_instance::refusal(&ctx.pair, site, ctx.primary()?, &ctx.state).await else { return Ok(()) };
     let (cli, image) = at_active_site(&ctx.pair, site)?;
-    snapshots::remove(&cli, &image, |name| RecoveryPoint::named(name).is_some(), gate).await?;
+    let copied = Inventory::read(ctx).await?.copied;
+    let goes = |name: &str| RecoveryPoint::named(name).is_some() && copied.iter().any(|copied| copied == name);
+    snapshots::remove(&cli, &image, goes, gate).await?;
     change_again(cli.mirror_snapshot(&image), gate.permit().await?).await?;
     Err(StepError::permanent(why))
 }
 
-/// The snapshots of a recovery point. If the second one fails, the next call of [`take`] removes the first.
+/// The snapshots of a recovery point. If the second one fails, the next mirror snapshot carries the point.
 pub(crate) async fn snapshot(
     pair: &Pair,
     site: &str,
@@ -107,29 +109,44 @@ pub(crate) async fn snapshot(
     change_again(cli.mirror_snapshot(&image), gate.permit().await?).await
 }
 
-/// The recovery points at the active site with their states, and the names of all its snapshots.
-pub(crate) async fn states(ctx: &ReadContext) -> Result<(Vec<(RecoveryPoint, PointState)>, Vec<String>), StepError> {
-    let (active, image) = at_active_site(&ctx.pair, ctx.active_site())?;
-    let standby =
-        ctx.pair.storage.rbd().map(Cli::of).ok_or_else(|| StepError::permanent("the pair has no RBD images"))?;
-    let (there, here) = (active.snapshots(&image).await?, standby.snapshots(&image).await?);
-    Ok((states_of(&there, &here), there.into_iter().map(|snapshot| snapshot.name).collect()))
+/// The snapshots at the active site, compared with those at the standby.
+///
+/// Only a snapshot that rbd-mirror is done with may be removed. If one goes just as its copy begins, the image at the standby site lacks
+/// data from then on, and Ceph reports nothing.
+///
+/// # Source
+/// Reproduced with `rbd` alone on Ceph 16.2.15.
+pub(crate) struct Inventory {
+    /// The recovery points, oldest first.
+    pub points: Vec<(RecoveryPoint, PointState)>,
+    /// The names of all snapshots that rbd-mirror is done with.
+    copied: Vec<String>,
 }
 
-fn states_of(active: &[Snapshot], standby: &[Snapshot]) -> Vec<(RecoveryPoint, PointState)> {
-    let complete = recovery_points(standby);
-    let copies = standby.iter().filter_map(|snapshot| snapshot.mirror.as_ref());
-    // Both are numbers of the active site's snapshots.
-    let copied =
-        copies.filter(|copy| copy.is_copy() && copy.complete).next_back().and_then(|copy| copy.primary_snap_id);
-    let mirrored = active.iter().filter(|snapshot| snapshot.mirror.is_some()).map(|snapshot| snapshot.id).max();
-    let state = |snapshot: &Snapshot, point| match Some(snapshot.id) {
-        _ if complete.contains(&point) => PointState::Complete,
-        id if id < copied || id > mirrored => PointState::Failed,
-        _ => PointState::Pending,
-    };
-    let points = active.iter().filter_map(|snapshot| Some((snapshot, RecoveryPoint::named(&snapshot.name)?)));
-    points.map(|(snapshot, point)| (point, state(snapshot, point))).collect()
+impl Inventory {
+    pub async fn read(ctx: &ReadContext) -> Result<Self, StepError> {
+        let (active, image) = at_active_site(&ctx.pair, ctx.active_site())?;
+        let standby =
+            ctx.pair.storage.rbd().map(Cli::of).ok_or_else(|| StepError::permanent("the pair has no RBD images"))?;
+        Ok(Self::of(&active.snapshots(&image).await?, &standby.snapshots(&image).await?))
+    }
+
+    fn of(active: &[Snapshot], standby: &[Snapshot]) -> Self {
+        let complete = recovery_points(standby);
+        let mut copies = standby.iter().filter_map(|snapshot| snapshot.mirror.as_ref());
+        let newest_copied = copies.rfind(|copy| copy.is_copy() && copy.complete).and_then(|copy| copy.primary_snap_id);
+        let is_copied = |snapshot: &Snapshot| Some(snapshot.id) < newest_copied;
+        let with_state = |snapshot: &Snapshot| {
+            let point = RecoveryPoint::named(&snapshot.name)?;
+            Some(match (is_copied(snapshot), complete.contains(&point)) {
+                (false, _) => (point, PointState::Pending),
+                (true, true) => (point, PointState::Complete),
+                (true, false) => (point, PointState::Failed),
+            })
+        };
+        let copied = active.iter().filter(|snapshot| is_copied(snapshot)).map(|snapshot| snapshot.name.clone());
+        Self { points: active.iter().filter_map(with_state).collect(), copied: copied.collect() }
+    }
 }
 
 /// The `rbd` of the active site, and the image of the pair.

@@ -21,13 +21,12 @@ async fn while_the_mirror_lags_nothing_that_the_standby_needs_is_removed_and_no_
 }
 
 #[tokio::test]
-async fn a_point_that_was_passed_over_and_one_that_failed_half_way_are_replaced() {
+async fn a_point_that_was_passed_over_is_replaced_and_one_that_may_still_be_copied_stays() {
     let sites = Sites::with(&[point(1), point(3), mirror(4), point(5)], &[point(1), copy(2, 4)]).await;
 
     sites.take().await.unwrap();
 
-    let removed = [3, 5].map(|time| format!("rbd snap rm rbd/data@understudy-point-{time}"));
-    assert_eq!(sites.active.calls("rbd snap rm"), removed);
+    assert_eq!(sites.active.calls("rbd snap rm"), ["rbd snap rm rbd/data@understudy-point-3"]);
     assert_eq!(sites.active.calls("rbd snap create").len(), 1);
 }
 
@@ -46,7 +45,7 @@ async fn without_the_pod_a_point_is_taken_unsynced_and_dated_back_by_the_write_b
 
 #[tokio::test]
 async fn without_a_licence_for_a_second_nexus_the_copy_stays_fresh_and_no_point_is_left_to_clone() {
-    let sites = Sites::with(&[point(1)], &[]).await;
+    let sites = Sites::with(&[point(1), mirror(2), point(3)], &[point(1), copy(2, 2)]).await;
     sites.nexus.inside().server = "Nexus/3.71.0-06 (PRO)";
 
     let taken = sites.take().await;

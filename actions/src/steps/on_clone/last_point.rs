@@ -42,7 +42,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     let mut looks = Looks::within(WITHIN);
     loop {
-        let (states, _) = recovery_point::states(ctx).await?;
+        let states = recovery_point::Inventory::read(ctx).await?.points;
         match states.iter().find(|(other, _)| *other == point) {
             Some((_, PointState::Complete)) => break,
             Some((_, PointState::Pending)) => {}

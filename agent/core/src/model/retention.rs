@@ -12,7 +12,7 @@ pub enum PointState {
     Complete,
     /// It is being copied, or will be.
     Pending,
-    /// It will not arrive: no mirror snapshot follows it, or a later one was copied without it.
+    /// It will not arrive: a later mirror snapshot was copied without it.
     Failed,
 }
 
@@ -33,7 +33,7 @@ pub struct Retention {
 pub fn retention(points: &[(RecoveryPoint, PointState)], keep: usize, protected: &[RecoveryPoint]) -> Retention {
     let having = |state| points.iter().filter(move |(_, has)| *has == state).map(|(point, _)| *point);
     let (keep, pending) = (keep.max(2), having(PointState::Pending).count());
-    // A pending point is never removed: rbd-mirror may be reading it.
+    // A pending point is never removed: if rbd-mirror is just beginning to copy it, that damages the copy.
     let may_take = pending + 1 < keep;
     let complete_kept = keep.saturating_sub(pending + usize::from(may_take)).max(1);
     let old = having(PointState::Complete).rev().skip(complete_kept);
