@@ -363,6 +363,10 @@ impl Pair {
         let (moves, returned) =
             (run.moves_pair() && !run.is_preparing(), run.returns() && *ending == Ending::Succeeded);
         let stayed = run.steps.contains_key(&Step::Flatten) && *ending == Ending::Succeeded;
+        // The standby has a copy of another image from now on.
+        if run.steps.contains_key(&Step::Copy) && *ending == Ending::Succeeded {
+            self.storage.last_point = None;
+        }
         if returned {
             (self.role, self.owed) = (Role::AtRemote, Some(Owed::Role));
         } else if stayed && self.role != Role::AtLocal {

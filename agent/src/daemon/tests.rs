@@ -46,6 +46,18 @@ async fn what_an_answer_announces_is_on_disk_before_it_is_given() {
     running.end().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_task_that_panics_ends_the_daemon() {
+    let trial = Trial::new("");
+    let (mut daemon, _asks) = trial.open(Arc::default(), Watcher::nobody()).await;
+    let (inbox, messages) = Inbox::new();
+    daemon.messages = messages;
+
+    tokio::spawn(inbox.supervised("readiness", async { panic!("a bug") }));
+
+    assert_eq!(timeout(PATIENCE, daemon.run()).await.expect("it ends").unwrap(), Ended::TaskFailed("readiness"));
+}
+
 /// A hang of the whole process is seen by no probe: only the time that went by tells of it.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_is_about_to_write_has_the_time_judged_that_went_by() {

@@ -24,7 +24,7 @@ fn told_at(now: Now, request: Request, escalated: bool, pair: &Pair) -> Value {
 #[test]
 fn a_question_carries_all_that_whoever_answers_must_know() {
     let mut asking = pair();
-    (asking.fence.demote, asking.fence.replication) = (Some(vec!["rbd".into()]), true);
+    asking.fence.demote = Some(vec!["rbd".into()]);
     let asked = Request { needs_loss_consent: true, ..request() };
 
     let body = told(asked, &asking);
@@ -45,11 +45,11 @@ fn a_question_carries_all_that_whoever_answers_must_know() {
         "obstacles": [],
         "fences": [
             "delete the workload at gz (custom resource, pods, volume attachments)",
-            "demote the volumes at gz with csi-addons",
             "demote the images at gz",
             "run 1 hooks for power or network",
         ],
         "takeover": "failover",
+        "loss_bound_on_clone": null,
         "ready_since_unix_ms": null,
         "if_unfenced": "the run stops before the promotion and asks again, unless you approve with --accept-unfenced REASON",
         "expires_unix_ms": 1_700_000_900_100_i64,

@@ -2,6 +2,7 @@
 
 mod broken_asking;
 mod broken_copies;
+mod broken_keeping;
 mod broken_running;
 mod broken_witness;
 mod document;

@@ -17,7 +17,8 @@ fn failovers_of_each_authority_and_one_that_stops_are_sound() {
 
 #[test]
 fn every_invariant_is_exercised_by_these_stories() {
-    let stories = [approved(), automatic(), forced(), stopped(), blind(), returned(), tried_again(), on_clone()];
+    let stories =
+        [approved(), automatic(), forced(), stopped(), blind(), returned(), tried_again(), on_clone(), fenced_again()];
 
     let counts = stories.iter().flat_map(|story| judge(story).expect("each is sound"));
     let exercised: BTreeSet<Invariant> = counts.filter(|(_, n)| *n > 0).map(|(invariant, _)| invariant).collect();

@@ -1,7 +1,7 @@
 //! Opens, renews and resolves alerts, and keeps silences. What is wrong is found in `alerts.rs` and `outage.rs`.
 
 use crate::detect::PairContext;
-use crate::model::{Alert, AlertKind, Notice, PageKind, Pause, Record, Refusal, Site, signed};
+use crate::model::{Alert, AlertKind, INTERMITTENT, Notice, PageKind, Pause, Record, Refusal, Site, signed};
 
 const WEEK_MS: i64 = 7 * 24 * 3_600_000;
 
@@ -74,11 +74,16 @@ impl PairContext<'_> {
     pub(super) fn announce(&mut self, alert: &Alert) {
         let kind = match alert.kind {
             AlertKind::Outage if self.serving_site() == Site::Local => PageKind::StandbyDown,
-            // A site that flaps starts no hold-down, even at a moment in which all its probes are Down.
-            AlertKind::Outage if !self.is_only_watched() && self.watch.hold.is_none() => PageKind::ServiceDown,
+            AlertKind::Outage if !self.is_only_watched() && !self.is_whole_site_down(alert) => PageKind::ServiceDown,
             kind => kind.as_page(),
         };
         self.notify(Notice::Page { kind, message: alert.full_text() });
+    }
+
+    /// A site that flaps is not, even at a moment in which all its probes are Down.
+    fn is_whole_site_down(&self, outage: &Alert) -> bool {
+        let seen = self.watch.seen.assess(self.rules, Site::Remote, self.now);
+        seen.quorum_down && !seen.flapping && outage.state != INTERMITTENT
     }
 
     fn is_silenced(&self, kind: AlertKind) -> bool {

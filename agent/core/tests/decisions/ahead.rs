@@ -6,12 +6,12 @@ use understudy_core::*;
 type Change = fn(&mut World);
 
 #[test]
-fn a_recovery_point_is_taken_only_of_a_healthy_site_that_we_may_write_to() {
+fn a_recovery_point_is_taken_only_of_a_storage_that_answers_and_that_we_may_write_to() {
     let cases: [(&str, Change, bool); 6] = [
         ("all is well", |_| {}, true),
         ("a drill", |world| drop(world.order(Order::Drill { reason: "friday".into() })), true),
         ("a reprotect", |world| drop(world.order(Order::Reprotect { reason: "anew".into(), set_aside: None })), false),
-        ("a probe is down", |world| world.sees.api = DOWN, false),
+        ("its storage is down", |world| world.sees.ceph = DOWN, false),
         ("no lease", |world| world.lease = false, false),
         ("observe", observe, false),
     ];

@@ -201,7 +201,7 @@ fn an_answer_to_a_request_that_never_was_is_refused() {
 
     let refusal = world.order(approve("nexus-99".into())).expect_err("nobody asked that");
 
-    assert!(refusal.why.contains("nexus-1"), "{refusal}");
+    assert!(refusal.why.contains("nexus-req1"), "{refusal}");
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn a_request_is_void_when_a_signal_of_the_quorum_changes_and_is_asked_anew() {
     world.sees.ceph = DOWN;
     world.run(20);
 
-    assert_eq!(world.request().expect("it is asked anew").id, "nexus-2".into());
+    assert_eq!(world.request().expect("it is asked anew").id, "nexus-req2".into());
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn a_request_is_void_when_the_copy_changes() {
     world.second();
     world.sees = DEAD;
     world.run(20);
-    assert_eq!(world.request().expect("it is open").id, "nexus-1".into());
+    assert_eq!(world.request().expect("it is open").id, "nexus-req1".into());
 
     // The sync is given up: no sign of life, but a promote would leave something else.
     world.syncing = None;
@@ -251,7 +251,7 @@ fn a_request_stands_while_nothing_changes_although_readings_go_on() {
 
     world.run(50);
 
-    assert_eq!(world.request().expect("it stands").id, "nexus-1".into());
+    assert_eq!(world.request().expect("it stands").id, "nexus-req1".into());
 }
 
 #[test]
@@ -264,7 +264,7 @@ fn an_unanswered_request_escalates_then_expires_and_is_asked_anew() {
     world.run(61);
 
     assert!(world.order(approve(first)).is_err());
-    assert_eq!(world.request().expect("it is asked anew").id, "nexus-2".into());
+    assert_eq!(world.request().expect("it is asked anew").id, "nexus-req2".into());
 }
 
 #[test]
@@ -294,7 +294,7 @@ fn a_restart_voids_an_open_request_and_asks_anew() {
     assert!(world.request().is_none());
     assert!(world.order(approve(first)).is_err());
     world.run(30);
-    assert_eq!(world.request().expect("it is asked anew").id, "nexus-2".into());
+    assert_eq!(world.request().expect("it is asked anew").id, "nexus-req2".into());
 }
 
 #[test]

@@ -78,7 +78,7 @@ async fn reload_during_a_look(from: &str, to: &str) -> (Monitor, TcpStream, mpsc
     let (inbox, messages) = Inbox::new();
     let mut monitor = Monitor::new(&inbox, &Arc::default());
     monitor.follow(Prepared::of(before.config, before.policy, &[]).await.unwrap(), None, before);
-    monitor.look_now(PairId(0));
+    // A probe with so long a period is read once at the start.
     let (asked, _) = timeout(PATIENCE, site.accept()).await.expect("it looks").unwrap();
 
     let prepared = Prepared::of(now.config, now.policy, &monitor.leases()).await.unwrap();

@@ -93,6 +93,20 @@ pub fn on_clone() -> Story {
     world.journal.clone()
 }
 
+/// After a takeover on a clone the old site takes writes, and is fenced again.
+pub fn fenced_again() -> Story {
+    let mut policy = cloning();
+    policy.pairs[0].plan.standing_fence = true;
+    let mut world = World::with_a_point(policy);
+    world.sees = DEAD;
+    world.run(20);
+    world.approve().expect("the request is good");
+    world.play_until(None);
+    let writers = Writers { remote: Writes::Accepted, local: Writes::Accepted, route: Routed::Here };
+    world.after(1, |world| Event::WritersRead { pair: PAIR, started_ms: world.now.boot_ms, writers });
+    world.journal.clone()
+}
+
 pub fn without(story: &[(Now, Record)], gone: impl Fn(&Record) -> bool) -> Story {
     let left: Story = story.iter().filter(|(_, record)| !gone(record)).cloned().collect();
     assert!(left.len() < story.len(), "nothing was taken out");
