@@ -23,7 +23,7 @@ const MAX_BYTES: u64 = 4096;
 /// The lock, held until this is dropped; the kernel releases it when the process ends.
 #[derive(Debug)]
 pub struct Lock {
-    _file: File,
+    file: File,
 }
 
 /// The holder of a lock, for the error message of the next daemon.
@@ -57,7 +57,16 @@ impl Lock {
             waited += LOOK_AGAIN;
         }
         write_holder(&mut file).map_err(|source| JournalError::io("write lock", &path, source))?;
-        Ok(Self { _file: file })
+        Ok(Self { file })
+    }
+}
+
+/// A child that was forked just now shares the open file, and would keep the lock until it has become another program.
+impl Drop for Lock {
+    fn drop(&mut self) {
+        if let Err(error) = self.file.unlock() {
+            tracing::debug!(%error, "failed to release the lock of the state directory");
+        }
     }
 }
 
