@@ -1,4 +1,4 @@
-//! Judges gates, questions, answers and pauses: what an operator was asked, and what the answer allows (S2, S8).
+//! Checks gates, approval requests, answers and pauses: what was requested, and what the answer allows (S2, S8).
 
 use understudy_core::{
     ANY_LOSS, Answer, Consent, Evidence, LossBound, Mode, Question, Record, Request, RequestId, Verdict,
@@ -40,7 +40,7 @@ impl Pair {
         }
     }
 
-    /// A pause that nobody ends lasts its whole time, within one boot also by the clock that nobody sets.
+    /// A pause that no operator ends lasts its full time. Within one boot, the monotonic clock must agree.
     fn end_pause(&mut self, context: &mut Context<'_>, by_operator: bool) -> Kept {
         let (pause, since) = (self.permission.pause.take(), self.permission.paused_at.take());
         if by_operator {
@@ -80,7 +80,7 @@ impl Pair {
         context.rule(Invariant::S2, rules.mode != Mode::Observe, || format!("{id} was asked in observe"))
     }
 
-    /// A loss over the limit, and over what was accepted for the open run, takes a consent of its own (S8).
+    /// A loss above the limit, and above what was accepted for the open run, needs explicit consent (S8).
     fn check_asks_for_loss(&self, context: &mut Context<'_>, request: &Request) -> Kept {
         let Some(rules) = context.rules else { return Ok(()) };
         let moving = self.open_run().filter(|run| run.moves_pair() && !run.is_preparing());
@@ -129,7 +129,7 @@ impl Pair {
         Ok(())
     }
 
-    /// What an approval is bound to still holds (S2).
+    /// The evidence that an approval is bound to is unchanged (S2).
     fn check_evidence(&self, context: &mut Context<'_>, id: &RequestId, evidence: &Evidence) -> Kept {
         let observed = &self.observed;
         let verdict = observed.verdict;
@@ -155,7 +155,7 @@ impl Pair {
     }
 }
 
-/// A loss over the limit is accepted by name, and an unknown one with a reason where there are snapshots (S8).
+/// A loss above the limit must be accepted explicitly. With mirrored images, an unknown loss also needs a reason (S8).
 fn check_consent(context: &mut Context<'_>, request: &Request, accept_loss_ms: Option<u64>, has_reason: bool) -> Kept {
     if !request.needs_loss_consent {
         return Ok(());
@@ -170,7 +170,7 @@ fn check_consent(context: &mut Context<'_>, request: &Request, accept_loss_ms: O
     })
 }
 
-/// What counts as accepted is the limit, or what an operator accepted by name (S8).
+/// The accepted loss is at most the limit, or what an operator accepted explicitly (S8).
 pub fn check_accepted(context: &mut Context<'_>, accepted: LossBound, named_ms: Option<u64>) -> Kept {
     let Some(rules) = context.rules else { return Ok(()) };
     let most = ms(rules.rpo_max).max(named_ms.unwrap_or(0));

@@ -1,4 +1,5 @@
-//! Judges the moment in which a step begins: who writes, in which order, and all that the table asks for (S1, S2, S6, S8, S9, X5).
+//! Checks the start of a step: the writer, the order of steps, and the preconditions in the step table
+//! (S1, S2, S6, S8, S9, X5).
 
 use understudy_core::{FenceProof, ImageName, LossBound, Mode, RunId, Step};
 
@@ -11,7 +12,7 @@ use crate::pair::Pair;
 use crate::run::{Progress, RunSoFar, Standing};
 use crate::steps::{Need, route_before, rule};
 
-/// A promote follows its recheck within this, where the records do not tell the rules. No probe is slower.
+/// The longest time between a recheck and the promotion if the journal holds no policy. No probe has a longer period.
 const RECHECK_VALID_MS: u64 = 120_000;
 
 impl Pair {
@@ -26,7 +27,7 @@ impl Pair {
         })
     }
 
-    /// Whatever the table asks for before `step`.
+    /// Checks every precondition that the table lists for `step`.
     pub fn check_begin(&self, context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
         let needs = rule(step).needs;
         if step == Step::Discard && run.steps.contains_key(&Step::Replicate) {
@@ -43,7 +44,7 @@ impl Pair {
         }
         let by_nobody = run.is_preparing() && !run.stopping && !rule(step).prepares;
         context.rule(Invariant::X3, !by_nobody, || format!("{step} was begun before anybody has said yes"))?;
-        // What is tried again was begun on one, and there is no way back from it.
+        // A retried step needs no new recheck: its first attempt had one, and it cannot be undone.
         if needs.contains(&Need::Recheck) && !run.is_fence_confirmed() && !run.is_moving() {
             self.check_recheck_is_fresh(context, run, step, Step::Recheck)?;
         }
@@ -64,7 +65,7 @@ impl Pair {
         Ok(())
     }
 
-    /// A verify of this epoch and boot that is not too old (S9).
+    /// `verify` succeeded recently, in this epoch and this boot (S9).
     fn check_verified(&self, context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
         let Some(Standing::Done { at, epoch }) = run.standing(Step::Verify) else { return Ok(()) };
         let ours = self.epoch;
@@ -75,12 +76,12 @@ impl Pair {
         context.rule(Invariant::S9, young, || format!("{step} rests on a verify of long ago"))
     }
 
-    /// The fence has ended, and if the other site did not confirm it, there is more to go by (S6).
+    /// The fence has ended. If the other site did not confirm it, a witness or an operator's consent is required (S6).
     fn check_fence(&self, context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
         let ended = run.fence.is_some();
         context.rule(Invariant::S6, ended, || format!("{step} was begun before the fence had an outcome"))?;
         let (confirmed, forced) = (run.is_fence_confirmed(), run.authority.is_forced());
-        // A forced run has no verdict behind it: what a witness does not see may be up from here.
+        // A forced run has no verdict, so a site that the witness reports as down must also be down by our own probes.
         let observed = &self.observed;
         let heard = |rules| observed.third_site_down(rules).is_some() && (!forced || observed.is_down_from_here(rules));
         let witnessed = context.rules.is_none_or(heard) || !context.own.complete;
@@ -92,7 +93,7 @@ impl Pair {
         })
     }
 
-    /// The reason why a promote may be forced is true (S6).
+    /// The records support the recorded justification for a forced promotion (S6).
     pub fn check_proof(&self, context: &mut Context<'_>, id: &RunId, proof: &FenceProof) -> Kept {
         let run = self.open(id)?;
         let holds = match proof {
@@ -108,12 +109,13 @@ impl Pair {
         })
     }
 
-    /// What can not be undone is begun on a fresh recheck: nothing came between that lets time go by, or doubt (S2, S3).
+    /// An irreversible step needs a recent recheck, with no delay or failed self-check in between (S2, S3).
     pub fn check_point_of_no_return(&self, context: &mut Context<'_>, run: &RunSoFar) -> Kept {
         context.rule(Invariant::S9, !run.mirror_let_in, || {
             "the promote was begun although another pair has brought rbd-mirror back since the quiesce".into()
         })?;
-        // A promote that an operator orders again was begun on a recheck, and there is no way back from it.
+        // A promotion that an operator retries needs no new recheck: its first attempt had one, and it cannot be
+        // undone.
         if !run.is_moving() {
             self.check_recheck_is_fresh(context, run, Step::Promote, Step::PromoteRecheck)?;
         }
@@ -145,7 +147,7 @@ impl Pair {
         })
     }
 
-    /// No promote rests on half a demotion, nor on a copy in doubt that nobody accepted by name (X5).
+    /// No promotion uses a partly copied demotion, or a suspect copy that no operator accepted explicitly (X5).
     fn check_copies(&self, context: &mut Context<'_>, run: &RunSoFar) -> Kept {
         let half = run.half_demoted.as_ref();
         context.rule(Invariant::X5, half.is_none(), || {
@@ -160,19 +162,19 @@ impl Pair {
     }
 }
 
-/// Whether `age` is known and below `valid`; without rules any age is.
+/// Whether `age` is known and below `valid`. Without a policy, any known age passes.
 fn is_younger(age: Option<u64>, valid: Option<u64>) -> bool {
     age.is_some_and(|age| valid.is_none_or(|valid| age < valid))
 }
 
-/// Every step after all that it needs; in a run that stops nothing but the way back of the mirror (S9, S6).
+/// Each step starts after its prerequisites. A cancelled run starts only undo steps (S9, S6).
 fn check_order(context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
     if run.stopping {
         let owed = run.undoes(step);
         return context.rule(Invariant::S6, owed, || format!("{step} was begun in a run that stops"));
     }
     let rule = rule(step);
-    // Earlier releases copied files, for which Nexus at the old site came first.
+    // Earlier releases copied files, and so started Nexus at the old site first.
     let by_files = run.steps.contains_key(&Step::HandOver) && !run.steps.contains_key(&Step::CopyBack);
     let after: &[Step] = match step {
         Step::Home if by_files => &[],
@@ -188,7 +190,7 @@ fn check_order(context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
     })
 }
 
-/// What would be lost is known and within what was accepted (S8).
+/// The possible loss is known and within the accepted bound (S8).
 fn check_loss(context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
     if run.steps.contains_key(&Step::ConsistencyPoint) || run.is_on_clone() {
         let known = run.bound.is_some();
@@ -198,7 +200,7 @@ fn check_loss(context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
     context.rule(Invariant::S8, fits, || format!("{step} was begun although the loss bound exceeds what was accepted"))
 }
 
-/// A try follows one that failed, or an order; what moves the pair only an order (S10).
+/// A new attempt needs a failed attempt or a retry command. A step that must run only once needs the command (S10).
 pub fn check_try(context: &mut Context<'_>, step: Step, attempt: u32, progress: Progress) -> Kept {
     let fits = match progress.standing {
         _ if progress.ordered => true,

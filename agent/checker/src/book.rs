@@ -1,4 +1,4 @@
-//! Counts what was judged, and what one judgement gives: `Ok`, or the rule that a record breaks.
+//! The result of one check (`Ok`, or the rule that a record breaks), and the count of checks for each invariant.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ pub struct Broken {
 
 pub type Kept = Result<(), Broken>;
 
-/// How often each invariant was judged, each in its own place.
+/// How often each invariant was checked, indexed by the invariant.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Book([u64; Invariant::ALL.len()]);
 
@@ -23,7 +23,7 @@ impl Book {
         Invariant::ALL.into_iter().map(|invariant| (invariant, self.0[invariant as usize])).collect()
     }
 
-    /// `Ok` if `holds`, else the invariant with what `what` says.
+    /// Returns `Ok` if `holds`, otherwise a breach of `invariant` with the message from `what`.
     pub fn rule(&mut self, invariant: Invariant, holds: bool, what: impl FnOnce() -> String) -> Kept {
         self.0[invariant as usize] += 1;
         if holds { Ok(()) } else { Err(Broken { invariant, what: what() }) }

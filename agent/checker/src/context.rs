@@ -1,4 +1,4 @@
-//! What is at hand while one record of a pair is judged.
+//! The context in which one record of a pair is checked.
 
 use understudy_core::{Now, PairPolicy};
 
@@ -9,7 +9,7 @@ use crate::own::Own;
 pub struct Context<'a> {
     pub book: &'a mut Book,
     pub own: &'a Own,
-    /// None = the records do not say, or the pair is no longer configured.
+    /// None if the journal holds no policy, or the pair is no longer configured.
     pub rules: Option<&'a PairPolicy>,
     /// When the record was written.
     pub at: Now,

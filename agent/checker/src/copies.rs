@@ -1,10 +1,10 @@
-//! Copies that the quiesce of a run has interrupted. Once rbd-mirror goes on with such a copy, it may lack an object (X5).
+//! Tracks copies that a run's quiesce has interrupted. Once rbd-mirror resumes such a copy, it may lack an object (X5).
 
 use std::collections::BTreeMap;
 
 use understudy_core::{CopyNote, ImageName, RunId};
 
-/// What is known of interrupted copies.
+/// The interrupted copies, by image.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Copies(BTreeMap<ImageName, Interrupted>);
 
@@ -15,7 +15,7 @@ struct Interrupted {
 }
 
 impl Copies {
-    /// A note of the quiesce of `run`.
+    /// Applies a note from the quiesce of `run`.
     pub fn note(&mut self, run: &RunId, key: &str, value: &str) {
         let (Some(image), Ok(note)) = (CopyNote::image(key), value.parse()) else { return };
         let known = self.0.get(&image).cloned();
@@ -27,17 +27,17 @@ impl Copies {
             (CopyNote::Interrupted(copy), Some(known)) if known.by == *run => {
                 self.0.insert(image, Interrupted { resumed: known.resumed || copy.resumed, ..known });
             }
-            // Whether a copy that an earlier run interrupted went on meanwhile is for the core to find out.
+            // Only the core can find out whether a copy that an earlier run interrupted has resumed since.
             _ => {}
         }
     }
 
-    /// What a snapshot of the journal says of `image`.
+    /// Restores the state of `image` from a journal snapshot.
     pub fn take_over(&mut self, image: &ImageName, by: &RunId, resumed: bool) {
         self.0.insert(image.clone(), Interrupted { by: by.clone(), resumed });
     }
 
-    /// rbd-mirror may go on with every copy.
+    /// rbd-mirror may now resume every copy.
     pub fn resume(&mut self) {
         self.0.values_mut().for_each(|copy| copy.resumed = true);
     }

@@ -1,55 +1,55 @@
-//! The invariants by name, each with its promise in a sentence. `docs/safety.md` says how each is held and tried.
+//! The invariants, each with a one-sentence statement. `docs/safety.md` explains how each is enforced and tested.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// How often each invariant was exercised: judged something that could have broken it. All of them are in it; 0 = never.
+/// For every invariant, how many checks could have found it broken; 0 = it was never exercised.
 pub type Counts = BTreeMap<Invariant, u64>;
 
-/// A promise that the records must show to be kept.
+/// A guarantee that every journal must satisfy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Invariant {
     /// One writer.
     S1,
     /// No action without authority.
     S2,
-    /// Self-doubt first.
+    /// The self-check comes first.
     S3,
-    /// Unknown is not down, and life vetoes death.
+    /// Unknown is not down, and a sign of life vetoes a failover.
     S4,
     /// Hold-down is continuous, witnessed time.
     S5,
     /// Fence before force.
     S6,
-    /// Nothing is destroyed by itself.
+    /// Nothing is destroyed automatically.
     S7,
     /// The RPO gate fails closed.
     S8,
-    /// Order, and route last.
+    /// Steps run in order, and the route is switched last.
     S9,
-    /// Intent before effect; crash anywhere.
+    /// The intent is journaled before the effect, so a crash is safe at any point.
     S10,
     /// Bounded actuation.
     S11,
-    /// No return by itself.
+    /// No automatic failback.
     S12,
     /// Complete record.
     X2,
-    /// Preparation touches nothing.
+    /// Preparation does not touch production.
     X3,
-    /// A takeover on a clone has every guard.
+    /// A takeover on a clone has all the safeguards of a failover.
     X4,
-    /// A copy in doubt is no copy.
+    /// A suspect copy is not promoted.
     X5,
-    /// The fence stands.
+    /// The old site stays fenced.
     X7,
-    /// Nothing goes before it is safe elsewhere.
+    /// Data is removed only when it is safe elsewhere.
     X8,
     /// Independence.
     L1,
     /// Progress.
     L2,
-    /// Watched watchdog.
+    /// The daemon reports when it cannot monitor.
     L3,
 }
 
@@ -79,7 +79,7 @@ impl Invariant {
         Invariant::L3,
     ];
 
-    /// What is promised.
+    /// The guarantee in one sentence.
     #[must_use]
     pub fn promise(self) -> &'static str {
         match self {
@@ -124,7 +124,7 @@ impl Invariant {
 
 impl fmt::Display for Invariant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The variants bear the names that the documents use.
+        // The variants have the names that the documentation uses.
         fmt::Debug::fmt(self, f)
     }
 }

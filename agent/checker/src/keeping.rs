@@ -1,4 +1,4 @@
-//! Judges what must be kept true between runs: the fence of the old site (X7), and the recovery points (X8).
+//! Checks what must hold between runs: the fence of the old site (X7) and the recovery points (X8).
 
 use understudy_core::{Mode, Record, RecoveryPoint, Role, Routed, Step, Writers, Writes};
 
@@ -12,7 +12,8 @@ impl Pair {
     pub fn keep(&mut self, context: &mut Context<'_>, record: &Record) -> Kept {
         match record {
             Record::OldSiteRead { writes, .. } => {
-                // Only the daemon at the other site could have made it writable for a reason, and that has no copy of a clone.
+                // Only the other site's daemon could legitimately make it writable, and that daemon has no copy of a
+                // clone.
                 let on_clone = self.run.as_ref().is_some_and(|run| run.is_on_clone() && run.is_done(Step::Release));
                 let is_news = *writes == Writes::Accepted && on_clone && self.role == Role::AtLocal;
                 self.observed.return_reported &= *writes == Writes::Accepted;

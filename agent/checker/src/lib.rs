@@ -1,19 +1,19 @@
-//! Finds the invariant that a journal breaks, and the record at which it does.
+//! Finds the first record of a journal that breaks an invariant.
 //!
-//! In: the records of a journal, one by one, as [`Seen`]. Out: the first [`Violation`], by the invariant's name; the
-//! entries up to its number are the shortest prefix that shows it. The same code judges simulated worlds, every small
-//! world there is, and journals from production.
+//! Input: the records of a journal, one by one, as [`Seen`]. Output: the first [`Violation`]. The entries up to its
+//! sequence number are the shortest prefix that shows it. The same code checks random simulations, the exhaustive
+//! exploration of small models, and production journals.
 //!
-//! What was allowed is derived here from the records alone, the rules that were journaled among them. Of `understudy-core`
-//! only the types of the records are used, never its choices: a mistake there must not excuse itself. A journal whose head
-//! was archived is judged from its first snapshot on, by what the records left say. This crate opens nothing and reads no
-//! clock. Start reading at [`Checker::see`].
+//! What was allowed is derived from the records alone, including the journaled policy. The crate uses only the record
+//! types of `understudy-core`, never its decisions, so that a bug in the core cannot hide itself. If the start of a
+//! journal was archived, checking begins at its first snapshot. This crate does no I/O and reads no clock. Start
+//! reading at [`Checker::see`].
 //!
 //! ```text
-//! lib  records                                       takes a record, chooses who judges it
-//! running  beginning  starting  asking  watching  keeping   judgements
-//! pair: run  observed  permission  storage           what is known of a pair
-//! steps                                              the table of steps: what holds of each in any run
+//! lib  records                                                      pass each record to its check
+//! run_events  step_start  run_start  approval  detection  steady    the checks
+//! pair: run  observed  permission  storage                          the state of a pair
+//! steps                                                             the step table: rules for each step in any run
 //! ```
 
 mod asking;
@@ -51,7 +51,7 @@ use run::RunSoFar;
 /// A record as the journal holds it, without its hashes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Seen {
-    /// Its number.
+    /// The sequence number.
     pub seq: u64,
     /// When it was written.
     pub at: Now,
@@ -63,15 +63,15 @@ pub struct Seen {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("record {seq} breaks {invariant}: {what}")]
 pub struct Violation {
-    /// Which.
+    /// The invariant.
     pub invariant: Invariant,
     /// Number of the record that breaks it.
     pub seq: u64,
-    /// How.
+    /// How it was broken.
     pub what: String,
 }
 
-/// What is known after the records so far.
+/// The state derived from the records so far.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Checker {
     book: Book,
@@ -81,10 +81,10 @@ pub struct Checker {
 }
 
 impl Checker {
-    /// Takes the next record.
+    /// Checks the next record.
     ///
     /// # Errors
-    /// The [`Violation`] that it is, or that it shows. The checker is of no further use then.
+    /// The [`Violation`] that the record commits or reveals. Do not use the checker after an error.
     pub fn see(&mut self, entry: &Seen) -> Result<(), Violation> {
         self.take(entry).map_err(|Broken { invariant, what }| Violation { invariant, seq: entry.seq, what })
     }
@@ -95,8 +95,8 @@ impl Checker {
         self.book.counts()
     }
 
-    /// The same knowledge with nothing counted and no record numbered: what any continuation will be judged by. Two
-    /// journals that lead to equal ones can go on alike.
+    /// The same state without counters and sequence number. Two journals with equal results allow the same
+    /// continuations.
     #[must_use]
     pub fn knowledge(&self) -> Self {
         Self { book: Book::default(), last: None, ..self.clone() }
@@ -125,14 +125,14 @@ impl Checker {
                     pair.lose_watch();
                 }
             }
-            // What could not be reported while the self-check failed is due when it has lasted as long again.
+            // A report that was suppressed while the self-check failed is due again after the full time limit.
             Record::Doubt { why: None } => pairs.for_each(|pair| {
                 let unreadable = &mut pair.observed.unreadable;
                 *unreadable = unreadable.filter(|(_, reported)| *reported);
             }),
             Record::Doubt { why: Some(_) } => pairs.for_each(|pair| {
                 pair.lose_watch();
-                // Nobody knows whether the site is silent meanwhile.
+                // While the self-check fails, it is unknown whether the site is silent.
                 pair.observed.silent = None;
             }),
             Record::Snapshot { pairs } => {
@@ -177,7 +177,8 @@ impl Checker {
         self.book.rule(Invariant::X2, forward, || "the monotonic clock went back".into())
     }
 
-    /// What was due before this record and is missing. While the self-check fails the daemon may have stood still.
+    /// Checks for records that were due before this one. Skipped while the self-check fails: the daemon may have
+    /// stalled.
     fn check_time(&mut self, at: Now) -> Kept {
         if self.own.doubt.is_some() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! What a forced promote may lose, derived from the times of snapshots and the facts that the records hold (S8).
+//! The possible loss of a forced promotion, derived from the journaled snapshot times and mirror facts (S8).
 
 use std::collections::BTreeMap;
 use std::ops::RangeBounds;
@@ -11,7 +11,7 @@ use crate::copies::Copies;
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Times {
     known: BTreeMap<ImageName, BTreeMap<u64, i64>>,
-    /// The newest snapshots whose times came from a clock that differed more from ours than it does now.
+    /// For each image, the newest snapshot whose time was read while the clock error was larger than it is now.
     distrusted: BTreeMap<ImageName, u64>,
 }
 
@@ -24,13 +24,13 @@ impl Times {
         *known = time_ms.max(*known);
     }
 
-    /// No time of `snapshot`, or of one before it, is taken any more.
+    /// Ignores all future times for `snapshot` and earlier snapshots.
     pub fn refuse(&mut self, image: &ImageName, snapshot: u64) {
         let last = self.distrusted.entry(image.clone()).or_insert(snapshot);
         *last = snapshot.max(*last);
     }
 
-    /// The clocks differed by `ms` more when these times were learnt: each snapshot may be older by as much.
+    /// The clock error was larger by `ms` when these times were read, so each snapshot may be that much older.
     pub fn distrust(&mut self, ms: u64) {
         if ms == 0 {
             return;
@@ -39,7 +39,8 @@ impl Times {
         self.refuse_newest(|_| true);
     }
 
-    /// Times that were learnt before the clocks were compared do not hold for an image with a snapshot from the future.
+    /// Discards the times of every image that has a snapshot after `latest_ms`. They were read before the clocks were
+    /// compared.
     pub fn forget_after(&mut self, latest_ms: i64) {
         self.refuse_newest(|at| at > latest_ms);
         self.known.retain(|_, times| times.values().all(|at| *at <= latest_ms));
@@ -62,9 +63,9 @@ impl Times {
         self.known.get(image)?.range(snapshots).next_back().map(|(_, at)| *at)
     }
 
-    /// When the primary took what a promote would leave of each image. During a sync that is the snapshot before the newest
-    /// complete one. An image that is primary already is what the run left that promoted it. Of half a demotion, and of a copy in
-    /// doubt, it is not known.
+    /// The source time of the data that a promotion would leave, for each image. During a sync this is the snapshot
+    /// before the newest complete one. An image that is already primary keeps the time from the run that promoted it.
+    /// The time is unknown for a partly copied demotion and for a suspect copy.
     pub fn left(&self, facts: &MirrorFacts, promoted: &Left, copies: &Copies) -> Left {
         let of = |image: &ImageFacts| match (image.orphan, image.primary, image.syncing) {
             (true, ..) => None,
@@ -77,7 +78,7 @@ impl Times {
     }
 }
 
-/// When the primary took what is, or would be, left of each image; none = not known.
+/// The source time of the data that survives a promotion, for each image; none = unknown.
 pub type Left = BTreeMap<ImageName, Option<i64>>;
 
 /// The source times of `points`.
@@ -85,19 +86,19 @@ pub fn left_of<'a>(points: impl IntoIterator<Item = &'a ImagePoint>) -> Left {
     points.into_iter().map(|point| (point.image.clone(), point.source_time_ms)).collect()
 }
 
-/// When the primary took the oldest of what is left; none = nothing is left, or not known.
+/// The oldest of the source times; none if there is none or one is unknown.
 pub fn oldest(left: &Left) -> Option<i64> {
     left.values().copied().min().flatten()
 }
 
-/// The greatest difference between the times of what is left; none = not known.
+/// The largest difference between the source times; none = unknown.
 pub fn skew_ms(left: &Left) -> Option<u64> {
     let known: Vec<i64> = left.values().copied().collect::<Option<_>>()?;
     let (oldest, newest) = (known.iter().min().unwrap_or(&0), known.iter().max().unwrap_or(&0));
     Some(u64::try_from(newest.saturating_sub(*oldest)).unwrap_or(u64::MAX))
 }
 
-/// All that the active site may have acknowledged after its snapshot of `oldest_ms`, until `end_ms`.
+/// The loss bound: all that the active site may have acknowledged between its snapshot at `oldest_ms` and `end_ms`.
 pub fn bound(oldest_ms: Option<i64>, end_ms: i64, clock_error_ms: Option<u64>, writeback_ms: u64) -> LossBound {
     let (Some(oldest), Some(error)) = (oldest_ms, clock_error_ms) else { return LossBound::Infinite };
     let age = u64::try_from(end_ms.saturating_sub(oldest)).unwrap_or(0);

@@ -1,4 +1,4 @@
-//! What probes and witnesses show of the active site, and what that proves (S4, S5).
+//! What probes and witnesses report about the active site, and what follows from it (S4, S5).
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::book::{Kept, between, ms};
 use crate::context::Context;
 use crate::invariant::Invariant;
 
-/// All of it begins anew with the daemon (S5).
+/// The readings of one pair. A restart of the daemon resets them (S5).
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Observed {
     /// None = never recorded since the daemon was started.
@@ -18,34 +18,34 @@ pub struct Observed {
     pub signals: BTreeMap<String, Reading>,
     pub witnesses: BTreeMap<String, Heard>,
     pub hold: Option<Hold>,
-    /// Since when every probe of the active site's service says Down.
+    /// Since when every service probe of the active site has been Down.
     pub silent: Option<Now>,
-    /// Since when the quorum can not be read, whatever becomes of the site, and whether that was reported.
+    /// Since when the quorum has been unreadable, whatever the state of the site, and whether that was reported.
     pub unreadable: Option<(Now, bool)>,
-    /// Since when the old primary serves again without a report of it.
+    /// Since when the old primary has been serving again, until that is reported.
     pub returned: Option<Now>,
-    /// Since when the old site says that it takes writes, until that is reported.
+    /// Since when the old site has been accepting writes, until that is reported.
     pub writable: Option<Now>,
-    /// A return was reported since the role changed, or since the old primary was silent for long.
+    /// A return was reported since the last role change or the last long silence of the old primary.
     pub return_reported: bool,
 }
 
-/// What a witness says.
+/// The last report of a witness.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Heard {
     pub says: WitnessSays,
     pub since: Now,
-    /// It is the daemon itself, or looks from the daemon's own site.
+    /// The witness is the daemon itself, or runs at the daemon's own site.
     pub is_ours: bool,
 }
 
-/// A hold-down that runs or is complete.
+/// A running or complete hold-down.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Hold {
     pub since: Now,
     pub rounds: u32,
     pub last_round: Now,
-    /// A sign of life that has not broken it yet.
+    /// A sign of life that has not reset the hold-down yet.
     pub life: Option<String>,
 }
 
@@ -64,7 +64,7 @@ impl Observed {
         probes.all(|probe| self.is_down(&probe.name))
     }
 
-    /// Enough domains are Down with all their voters, by the signals' own records (S4).
+    /// According to the signal records, all voters are Down in enough domains (S4).
     pub fn check_quorum(&self, context: &mut Context<'_>, what: &str) -> Kept {
         let Some(rules) = context.rules else { return Ok(()) };
         let complete = context.own.complete;
@@ -86,18 +86,18 @@ impl Observed {
         count_domains(rules, |probe| !unknown(&probe.name))
     }
 
-    /// Whether the active site's API server answers, as far as the records tell.
+    /// Whether the records show that the active site's API server answers.
     pub fn api_is_up(&self, rules: Option<&PairPolicy>) -> bool {
         let mut api = rules.into_iter().flat_map(|rules| voters_of(rules, Domain::ControlPlane));
         api.any(|probe| self.signals.get(&probe.name) == Some(&Reading::Up))
     }
 
-    /// The first witness at a third site that says Down now, and since when.
+    /// The first third-site witness that reports Down now, and since when.
     pub fn third_site_down<'a>(&'a self, rules: &'a PairPolicy) -> Option<(&'a str, Now)> {
         self.third_sites_down(rules).next()
     }
 
-    /// Every one, in the order of the policy. A witness at the daemon's own site does not count (S2).
+    /// All such witnesses, in policy order. A witness at the daemon's own site does not count (S2).
     pub fn third_sites_down<'a>(&'a self, rules: &'a PairPolicy) -> impl Iterator<Item = (&'a str, Now)> {
         let third = |witness: &&WitnessPolicy| witness.kind == WitnessKind::ThirdSite;
         let heard = |witness: &'a WitnessPolicy| Some((witness.name.as_str(), self.witnesses.get(&witness.name)?));
@@ -105,7 +105,7 @@ impl Observed {
         rules.witnesses.iter().filter(third).filter_map(heard).filter(down).map(|(name, heard)| (name, heard.since))
     }
 
-    /// How long the longest of them has said so, in milliseconds.
+    /// The longest time for which one of them has reported Down, in milliseconds.
     pub fn witnessed_ms(&self, rules: &PairPolicy, now: Now) -> Option<u64> {
         self.third_sites_down(rules).filter_map(|(_, since)| between(since, now)).max()
     }
@@ -134,7 +134,7 @@ pub fn voters(rules: &PairPolicy) -> impl Iterator<Item = &ProbePolicy> {
     rules.probes.iter().filter(|probe| probe.site == Site::Remote && probe.votes && rules.of.contains(&probe.domain))
 }
 
-/// The probes of the active site that can say Down of `domain`, whether or not the quorum asks for it.
+/// The probes of the active site that can report `domain` as Down, whether or not it is part of the quorum.
 pub fn voters_of(rules: &PairPolicy, domain: Domain) -> impl Iterator<Item = &ProbePolicy> {
     rules.probes.iter().filter(move |probe| probe.site == Site::Remote && probe.votes && probe.domain == domain)
 }

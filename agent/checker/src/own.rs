@@ -1,4 +1,4 @@
-//! What the records say of the daemon itself: its policy, its self-checks, its automatic failovers.
+//! The state of the daemon itself: its policy, its self-checks and its automatic failovers.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,7 +14,7 @@ use crate::invariant::Invariant;
 pub struct Rules(pub Arc<Policy>);
 
 impl fmt::Debug for Rules {
-    /// By its digest, which is that of the file.
+    /// Prints only the digest of the configuration file.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0.config_digest)
     }
@@ -35,15 +35,15 @@ struct Automatic {
     wall_ms: i64,
 }
 
-/// What is known of the daemon itself.
+/// The state of the daemon itself.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Own {
     rules: Option<Rules>,
-    /// The rules before these.
+    /// The previous policy.
     pub before: Option<Rules>,
     pub doubt: Option<Doubt>,
     checks: BTreeMap<String, Reading>,
-    /// The records reach back to a start of the daemon: what they do not say has not happened since.
+    /// The records reach back to a start of the daemon, so anything that they do not mention has not happened since.
     pub complete: bool,
     automatic: Vec<Automatic>,
 }
@@ -93,7 +93,7 @@ impl Own {
         })
     }
 
-    /// Why the daemon must not judge: an open doubt, or a self-check that is not Up by its own records.
+    /// Why the daemon must not decide: a recorded self-check failure, or a self-check whose last record is not Up.
     pub fn failed_check(&self) -> Option<String> {
         if let Some(doubt) = &self.doubt {
             return Some(doubt.why.clone());

@@ -1,4 +1,4 @@
-//! What the records say of one pair. Types and what keeps them true; the judgements stand in the files above.
+//! The state of one pair, as derived from the records. The checks are in other files, see `records.rs`.
 
 use understudy_core::{DurablePair, Now, PageKind, PairPolicy, Role, RunId, Step};
 
@@ -22,11 +22,11 @@ pub struct Pair {
     pub permission: Permission,
     pub storage: Storage,
     pub run: Option<RunSoFar>,
-    /// What the very next record has to be.
+    /// What the next record must be.
     pub owed: Option<Owed>,
 }
 
-/// What belongs to the record before it: only a crash may come between the two.
+/// A record that must directly follow the previous one, unless the daemon crashes in between.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Owed {
     /// An operator is paged.
@@ -36,7 +36,7 @@ pub enum Owed {
 }
 
 impl Pair {
-    /// Begins with what a snapshot says: the records before it are not at hand.
+    /// Starts from a snapshot, when the records before it are not available.
     pub fn of(durable: &DurablePair, at: Now) -> Self {
         let block_recorded = durable.blocked_until_wall_ms.is_some();
         Self {
@@ -76,9 +76,9 @@ impl Pair {
         open.ok_or_else(|| not_open(id))
     }
 
-    /// Whether the standby site's images may be primary: the old site is no longer the only one that may take writes.
+    /// Whether the standby site's images may be primary, so that the old site is no longer the only possible writer.
     pub fn is_moved(&self) -> bool {
-        // A return starts and stops Nexus there by itself.
+        // A return starts and stops Nexus at the old site itself.
         if self.open_run().is_some_and(|run| run.steps.contains_key(&Step::CopyBack) && run.was_begun(Step::Carry)) {
             return false;
         }
@@ -86,7 +86,7 @@ impl Pair {
         self.role == Role::AtLocal && !self.at_home || self.half_way.is_some() || moving
     }
 
-    /// The daemon was started again: what is not durable begins anew (S5), and what was asked is void (S2).
+    /// The daemon has restarted: volatile state is reset (S5), and open approval requests are void (S2).
     pub fn restart(&mut self, at: Now) {
         self.observed = Observed::default();
         self.permission.restart();
@@ -94,12 +94,12 @@ impl Pair {
         self.run.iter_mut().for_each(|run| run.restart(at));
     }
 
-    /// The active site was not watched for a while.
+    /// The active site was not monitored for a while.
     pub fn lose_watch(&mut self) {
         self.run.iter_mut().for_each(RunSoFar::lose_watch);
     }
 
-    /// Under other rules the hold-down that runs is not shortened, and what other probes saw is no evidence (S5).
+    /// Applies a reload. A running hold-down must not get shorter, and readings of other probes do not count (S5).
     pub fn rule_anew(&mut self, before: Option<&PairPolicy>, after: Option<&PairPolicy>) {
         let (Some(before), Some(after)) = (before, after) else { return };
         let other_probes =

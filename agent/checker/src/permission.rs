@@ -1,4 +1,4 @@
-//! What allows a run, and what forbids it: gates, questions and their answers, pauses, the recovery block.
+//! What allows or forbids a run: gates, approval requests and their answers, pauses, and the recovery block.
 
 use std::collections::BTreeMap;
 
@@ -6,38 +6,38 @@ use understudy_core::{Consent, Evidence, GateState, Now, Pause, Request, Request
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Permission {
-    /// The gates as they were read last.
+    /// The last evaluation of the gates.
     pub gates: Option<Gates>,
     pub question: Option<Open>,
-    /// How many questions were asked.
+    /// How many approval requests were made.
     pub requests: u64,
     /// Approvals that no run has used.
     pub approvals: BTreeMap<RequestId, Approval>,
-    /// An operator's consent to an unconfirmed fence, not used yet.
+    /// An operator's consent to an unconfirmed fence that was not used yet.
     pub consent: Option<FenceConsent>,
     pub pause: Option<Pause>,
-    /// When the pause was ordered; none = the records do not tell.
+    /// When the pause began; none if the records do not show it.
     pub paused_at: Option<Now>,
     /// No automatic failover until an operator lifts it.
     pub blocked: bool,
-    /// The block has its own record. A crash may come between that of the run and this one.
+    /// The block was journaled. It has its own record, and a crash may come between the run's record and that one.
     pub block_recorded: bool,
-    /// An operator declined a failover since the active site was healthy the last time.
+    /// An operator declined a failover since the active site was last healthy.
     pub denied: bool,
 }
 
-/// Gates that were read for a step.
+/// The gates as evaluated for a step.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Gates {
     pub at: Step,
     pub gates: Vec<GateState>,
 }
 
-/// A question that was neither answered nor withdrawn.
+/// An approval request that was neither answered nor withdrawn.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Open {
     pub request: Request,
-    /// It was asked since the daemon was started.
+    /// It was made since the daemon last started.
     pub answerable: bool,
 }
 
@@ -62,7 +62,7 @@ impl Gates {
 }
 
 impl Permission {
-    /// The daemon was started: what was asked before can not be answered any more (S2).
+    /// The daemon has restarted, so earlier requests can no longer be answered (S2).
     pub fn restart(&mut self) {
         (self.gates, self.consent) = (None, None);
         self.approvals.clear();

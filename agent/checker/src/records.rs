@@ -1,4 +1,4 @@
-//! Which judgement takes which record of a pair, and what is due by time. Start reading at [`Pair::take`].
+//! Passes each record of a pair to its check, and checks deadlines. Start reading at [`Pair::take`].
 
 use understudy_core::{PageKind, Record, Role};
 
@@ -61,7 +61,7 @@ impl Pair {
                     format!("we lead after another at epoch {epoch}, ours is {ours}")
                 })?;
                 self.epoch = *epoch;
-                // Nothing that was read before the other daemon led allows a promote.
+                // Readings from before the other daemon held the lease do not allow a promotion.
                 self.lose_watch();
                 Ok(())
             }
@@ -130,7 +130,7 @@ impl Pair {
         }
     }
 
-    /// Whoever leads the route elsewhere decides which site is active, but not about a run that is under way.
+    /// The role follows a route that was switched externally, but never during a run.
     fn follow_route(&mut self, context: &mut Context<'_>, role: &Role) -> Kept {
         let free = self.open_run().is_none() && !matches!(role, Role::Moving { .. });
         context.rule(Invariant::S12, free, || "the role follows the route in the middle of a run".into())?;
@@ -139,7 +139,7 @@ impl Pair {
         Ok(())
     }
 
-    /// The start and the end of a run change the role, and so do the steps of a return; this record only reports it.
+    /// The role changes at the start and end of a run, and during a return. This record only reports the change.
     fn check_role(&mut self, context: &mut Context<'_>, role: &Role, epoch: u64) -> Kept {
         if let Some(reached) = self.open_run().and_then(RunSoFar::role_in_return) {
             (self.role, self.half_way) = (reached, None);
@@ -154,10 +154,10 @@ impl Pair {
         Ok(())
     }
 
-    /// What should have been written before now.
+    /// Checks for records that are overdue.
     pub fn check_time(&mut self, context: &mut Context<'_>) -> Kept {
         let (Some(rules), Some(policy)) = (context.rules, context.own.policy()) else { return Ok(()) };
-        // The daemon's loop turns several times within this, or it reports a stall.
+        // The daemon's loop runs several times within this period, or else the daemon reports a stall.
         let slack = ms(policy.stall);
         if let Some(lasted) = self.observed.returned.and_then(|since| between(since, context.at)) {
             context

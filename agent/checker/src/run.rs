@@ -1,4 +1,4 @@
-//! A run, as far as the records tell: where each step stands, how the fence ended, what may be lost.
+//! The state of a run, derived from the records: its steps, the outcome of the fence, and the possible loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use understudy_core::{
 use crate::loss::{Left, bound, left_of, oldest, skew_ms};
 use crate::steps::{rule, undone_by};
 
-/// Where a step stands.
+/// The state of a step.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Standing {
     Pending,
@@ -25,12 +25,12 @@ pub enum Standing {
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Progress {
     pub standing: Standing,
-    /// The last try.
+    /// The number of the last attempt.
     pub attempt: u32,
-    /// Tries since the last order.
+    /// Attempts since the last retry command.
     pub tries: u32,
     pub begun: bool,
-    /// Another try may begin although none failed: it was ordered, or the daemon was restarted.
+    /// Another attempt may start without a failure, because of a retry command or a restart.
     pub ordered: bool,
 }
 
@@ -43,7 +43,7 @@ impl Progress {
         matches!(self.standing, Standing::Done { .. })
     }
 
-    /// Of a step that joins the run when it is due.
+    /// The state of an undo step, which is added to the run when it is due.
     pub fn new() -> Self {
         Self { standing: Standing::Pending, attempt: 0, tries: 0, begun: false, ordered: false }
     }
@@ -57,7 +57,7 @@ impl Progress {
             StepStatus::Stuck { attempt, .. } => (Standing::Stuck, *attempt),
             StepStatus::Skipped { .. } => (Standing::Skipped, 0),
         };
-        // Why a step waits is not in the entry.
+        // The entry does not record why a step waits.
         let ordered = matches!(entry.status, StepStatus::Waiting { .. });
         Self { standing, attempt, tries: attempt, begun: entry.began.is_some(), ordered }
     }
@@ -70,51 +70,51 @@ pub struct RunSoFar {
     pub accepted: LossBound,
     writeback_ms: u64,
     skew_max_ms: u64,
-    /// Where a witness that says Down ended the loss window, at the decision at the latest.
+    /// The end of the loss window according to a witness that reports Down; never later than the decision.
     pub served_until_ms: Option<i64>,
     pub steps: BTreeMap<Step, Progress>,
-    /// It was cancelled, and only undoes what it has changed.
+    /// The run was cancelled, and only undoes its changes.
     pub stopping: bool,
     pub ended: bool,
     pub fence: Option<FenceOutcome>,
     pub consent: Option<Consent>,
-    /// What was journaled since the last promote.
+    /// The fence proof journaled since the last promotion.
     pub proof: Option<FenceProof>,
     pub bound: Option<LossBound>,
     /// When the primary took the snapshots that the consistency point names.
     pub left: Left,
     /// Images whose promote was begun by a process of this run.
     pub seen_promoting: BTreeSet<String>,
-    /// The active site was not watched for a while since this run read it: nobody knows what it wrote meanwhile.
+    /// The active site was not monitored for a while after this run checked it, and may have taken writes.
     pub unwatched: bool,
     /// The old service was seen Up after its fence was confirmed.
     pub served_behind_fence: bool,
-    /// Another pair has begun to restore the rbd-mirror that both may share, since this run stopped it.
+    /// After this run stopped rbd-mirror, another pair that may share it has started to restore it.
     pub mirror_let_in: bool,
-    /// A sign of life that has not stopped the run yet.
+    /// A sign of life that has not cancelled the run yet.
     pub life: Option<String>,
-    /// The daemon was restarted before the second recheck, and has not read the active site again.
+    /// The daemon restarted before the second recheck, and has not checked the active site since.
     pub unread: bool,
-    /// An image of which only a part of the demotion had arrived when the run read it last.
+    /// An image whose demotion was only partly copied at the run's last reading.
     pub half_demoted: Option<ImageName>,
-    /// The seconds for which steps have announced to wait, by `STEP/KEY`.
+    /// The waiting times that steps have announced, in seconds, by `STEP/KEY`.
     pub waits: BTreeMap<String, u64>,
 }
 
-/// The seconds that a note announces, if its key, `STEP/KEY`, is that of a wait.
+/// The seconds that a note announces, if its key (`STEP/KEY`) marks a wait.
 pub fn wait_of(key: &str, value: &str) -> Option<(String, u64)> {
     let (_, own) = key.split_once('/')?;
     Some((key.to_owned(), value.parse().ok().filter(|_| own.starts_with(understudy_core::WAITS))?))
 }
 
 impl RunSoFar {
-    /// By how much the limit of `step` is longer for what it has announced: a day at most (L2).
+    /// How much the announced waits extend the time limit of `step`: one day at most (L2).
     pub fn waits_ms(&self, step: Step) -> u64 {
         let own = self.waits.iter().filter(|(key, _)| key.starts_with(&format!("{step}/")));
         own.map(|(_, seconds)| *seconds).fold(0, u64::saturating_add).min(24 * 3600) * 1000
     }
 
-    /// As a record or a snapshot tells it.
+    /// Creates the state from a record or a snapshot.
     pub fn of(run: &Run, epoch: u64, at: Now) -> Self {
         Self {
             id: run.id.clone(),
@@ -155,12 +155,12 @@ impl RunSoFar {
         self.steps.get(&step).is_none_or(Progress::is_over)
     }
 
-    /// The same for a step that may not be skipped.
+    /// Like `is_over`, for a step that must not be skipped.
     pub fn is_done(&self, step: Step) -> bool {
         self.steps.get(&step).is_none_or(Progress::is_done)
     }
 
-    /// Whether nobody has said yes to it.
+    /// Whether the run has no approval yet.
     pub fn is_preparing(&self) -> bool {
         self.authority == Authority::Nobody
     }
@@ -170,12 +170,12 @@ impl RunSoFar {
         self.steps.contains_key(&Step::Clone)
     }
 
-    /// Whether it leads the service back.
+    /// Whether it moves the service back.
     pub fn returns(&self) -> bool {
         self.steps.contains_key(&Step::Home) || self.only_leads_users() && !self.steps.contains_key(&Step::Recheck)
     }
 
-    /// The role that a return has come to: by its route, or by what `survey` has found.
+    /// The role that a return has reached, by switching the route or by the result of `survey`.
     pub fn role_in_return(&self) -> Option<Role> {
         let is_switched = self.steps.get(&Step::Route(0)).is_some_and(Progress::is_over);
         let is_found = self.steps.get(&Step::Survey).is_some_and(Progress::is_done);
@@ -186,12 +186,12 @@ impl RunSoFar {
         })
     }
 
-    /// Whether it leads users to this site, and moves nothing else: it rests on the other site being down.
+    /// Whether it only routes traffic to this site. Such a run requires the other site to be down.
     pub fn reroutes(&self) -> bool {
         self.only_leads_users() && self.steps.contains_key(&Step::Recheck)
     }
 
-    /// Whether it changes the route, and nothing that users are led to.
+    /// Whether it switches the route and changes nothing else.
     pub fn only_leads_users(&self) -> bool {
         let moves = |step: &Step| rule(*step).moves_pair || matches!(step, Step::HandOver | Step::CleanPromote);
         self.steps.contains_key(&Step::Route(0)) && !self.steps.keys().any(moves)
@@ -202,19 +202,19 @@ impl RunSoFar {
         self.steps.contains_key(&Step::LastPoint) || self.swaps_roles()
     }
 
-    /// Whether it demotes the images before it promotes their copies, which can be taken back until the route turns.
+    /// Whether it demotes the images before it promotes their copies. That can be undone until the route switch starts.
     pub fn swaps_roles(&self) -> bool {
         self.steps.contains_key(&Step::Demote)
     }
 
-    /// What was begun and is not taken back yet, and the step that does it.
+    /// A step that has started and is not undone yet, and its undo step.
     pub fn owed(&self) -> Option<(Step, Step)> {
         let begun = self.steps.iter().filter(|(_, progress)| progress.begun).map(|(step, _)| *step);
         let mut undone = begun.filter_map(|step| Some((step, undone_by(step, |step| self.steps.contains_key(&step))?)));
         undone.find(|(_, by)| !self.steps.get(by).is_some_and(Progress::is_over))
     }
 
-    /// Whether `step` takes back what this run has begun.
+    /// Whether `step` undoes a step that this run has started.
     pub fn undoes(&self, step: Step) -> bool {
         let begun = self.steps.iter().filter(|(_, progress)| progress.begun);
         begun
@@ -227,7 +227,7 @@ impl RunSoFar {
         self.reroutes() || self.swaps_roles() && !self.returns() || self.steps.keys().any(|step| rule(*step).moves_pair)
     }
 
-    /// Whether it has begun to: there is no way back.
+    /// Whether the run has passed its point of no return.
     pub fn is_moving(&self) -> bool {
         let by_route = self.returns() || self.reroutes() || self.swaps_roles();
         let no_return = |step: Step| rule(step).moves_pair || by_route && matches!(step, Step::Route(_));
@@ -241,12 +241,12 @@ impl RunSoFar {
         })
     }
 
-    /// The active site is not watched: the daemon doubts its own readings, or another daemon leads.
+    /// The active site is not monitored: the self-check fails, or another daemon holds the lease.
     pub fn lose_watch(&mut self) {
         self.unwatched |= !self.ended;
     }
 
-    /// No witness says any more when the active site ceased to serve.
+    /// No witness confirms any longer when the active site stopped serving.
     pub fn lose_witness(&mut self) {
         self.served_until_ms = None;
     }
@@ -265,9 +265,9 @@ impl RunSoFar {
         }
     }
 
-    /// The daemon was started again. Rechecks ended with the old process; the limits of steps that outlive it count from now.
+    /// The daemon has restarted. Rechecks ended with the old process, and the time limits of other steps start again.
     pub fn restart(&mut self, now: Now) {
-        // A sign of life that the old process did not act on is read anew.
+        // A sign of life that the old process did not act on has to be read again.
         self.life = None;
         self.lose_watch();
         self.lose_witness();
@@ -283,7 +283,8 @@ impl RunSoFar {
         }
     }
 
-    /// What this run has left of the images that it promoted: of all if its promote is done, else of those whose promote was seen.
+    /// The source times of the images that this run promoted: all of them if `promote` is done, otherwise those whose
+    /// promotion was seen to start.
     pub fn promoted(&self) -> Left {
         let left = self.left.iter().filter(|(image, _)| self.has_promoted(image));
         left.map(|(image, at)| (image.clone(), *at)).collect()
@@ -294,7 +295,7 @@ impl RunSoFar {
         done || self.seen_promoting.contains(image.as_str())
     }
 
-    /// What would be lost by all that is known now (S8).
+    /// The loss bound according to everything known now (S8).
     pub fn bound_now(&self, now: Now, clock_error_ms: Option<u64>) -> LossBound {
         let in_sync = skew_ms(&self.left).is_some_and(|skew| skew <= self.skew_max_ms);
         bound(oldest(&self.left).filter(|_| in_sync), self.loss_ends_ms(now), clock_error_ms, self.writeback_ms)
@@ -319,8 +320,8 @@ impl RunSoFar {
         }
     }
 
-    /// Whether nothing can follow from a new try of `step`, because a step that rests on it waits for an operator. What was shown
-    /// before another daemon led is proven anew at once.
+    /// Whether repeating `step` is useless, because a step that depends on it waits for an operator. A result from
+    /// before another daemon held the lease is always renewed at once.
     pub fn is_renewed_in_vain(&self, step: Step, epoch: u64) -> bool {
         let stuck = |step: &Step| self.standing(*step) == Some(Standing::Stuck);
         match step {

@@ -1,4 +1,5 @@
-//! Judges what becomes of a run: its tries and their results, orders of operators, its end (S1, S2, S4, S6–S11, L1, L2).
+//! Checks the progress of a run: attempts and their results, operator commands, and its end
+//! (S1, S2, S4, S6–S11, L1, L2).
 
 use understudy_core::{
     Authority, Consent, Domain, Ending, Failure, FenceOutcome, Finding, ImageName, Look, LossBound, MirrorFacts, Now,
@@ -16,7 +17,7 @@ use crate::pair::{Owed, Pair};
 use crate::run::{Progress, RunSoFar, Standing};
 use crate::steps::{Need, rule};
 
-/// How the core names itself when it orders another try.
+/// The prefix of `by` when the core itself repeats a step.
 const BY_ITSELF: &str = "understudy: ";
 
 impl Pair {
@@ -61,7 +62,7 @@ impl Pair {
     fn intend(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, attempt: u32, key: &str) -> Kept {
         let paused = self.permission.pause.is_some();
         let run = self.open(id)?;
-        // What takes a step back joins the run when it is due.
+        // An undo step is added to the run when it is due.
         let joins = (run.stopping && run.undoes(step)).then(Progress::new);
         let Some(progress) = run.steps.get(&step).copied().or(joins) else {
             return context.rule(Invariant::S10, false, || format!("run {id} has no step {step}"));
@@ -104,7 +105,7 @@ impl Pair {
             self.storage.quiesced.insert(format!("quiesce/{key}"), value.to_owned());
             self.storage.copies.note(id, key, value);
         }
-        // What it finds interrupted rbd-mirror goes on with at once.
+        // rbd-mirror immediately resumes any interrupted copy that this step finds.
         if step == Step::MirrorBack {
             self.storage.copies.note(id, key, value);
             self.storage.copies.resume();
@@ -127,7 +128,7 @@ impl Pair {
         again: bool,
     ) -> Kept {
         let progress = self.open(id)?.steps.get(&step).copied();
-        // A promote that was overdue may still say that it never began.
+        // An overdue promotion may still report that it never started.
         let unbegun = matches!(result, StepResult::Failed { failure: Failure::NotBegun | Failure::Refused, .. });
         let expected = |p: &Progress| {
             matches!(p.standing, Standing::Running { .. })
@@ -143,7 +144,7 @@ impl Pair {
             }
             StepResult::Failed { failure, .. } => {
                 check_failure(context, step, progress, *failure, again, self.open(id)?.stopping)?;
-                // Nothing has begun: the run can still be stopped, and the recheck is due again.
+                // Nothing has started: the run can still be cancelled, and the recheck is due again.
                 progress.begun &= !unbegun;
                 if !again {
                     self.owed = Some(Owed::Page(PageKind::Stuck, Invariant::L2));
@@ -155,7 +156,7 @@ impl Pair {
         Ok(())
     }
 
-    /// What the result of a step changes.
+    /// Applies the result of a step.
     fn learn(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, p: Progress, finding: &Finding) -> Kept {
         match (step, finding) {
             (Step::Fence, Finding::Fence(outcome)) => {
@@ -177,7 +178,7 @@ impl Pair {
                 run.left = left;
                 run.bound = Some(run.bound_now(context.at, error));
             }
-            // It holds a snapshot that an operator has named, and never serves.
+            // The clone is of a snapshot that an operator has named, and never serves users.
             (Step::Clone, _) if self.open(id)?.steps.contains_key(&Step::Hold) => {}
             (Step::Clone, _) => {
                 return context
@@ -208,8 +209,8 @@ impl Pair {
         Ok(())
     }
 
-    /// The possible loss has grown with time, and with what was learnt. A site that was not watched may have served until it was
-    /// read again (S8).
+    /// Updates the loss bound, which grows with time and with new facts. A site that was not monitored may have served
+    /// until this recheck (S8).
     fn learn_recheck(&mut self, context: &Context<'_>, id: &RunId) -> Kept {
         let error = self.storage.clock_error_ms();
         let run = self.open_mut(id)?;
@@ -223,7 +224,7 @@ impl Pair {
         Ok(())
     }
 
-    /// A recheck passes on gates and readings of its own time (S2).
+    /// A recheck passes only on current gates and readings (S2).
     fn check_recheck(
         &self,
         context: &mut Context<'_>,
@@ -243,7 +244,7 @@ impl Pair {
             )
         })?;
         if run.authority.is_forced() {
-            // The old site may serve until the fence has done its work.
+            // The old site may serve until the fence takes effect.
             let before_fence = step == Step::Recheck && !run.is_over(Step::Fence);
             return if before_fence { Ok(()) } else { check_forced_recheck(context, run, progress, finding) };
         }
@@ -279,7 +280,7 @@ impl Pair {
         Ok(())
     }
 
-    /// Another try is ordered: by an operator for a stuck step, by the core for a result that is too old (S10, S11).
+    /// Checks a retry: an operator may retry a stuck step, and the core a step whose result is too old (S10, S11).
     fn order_again(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, by: &str) -> Kept {
         let (epoch, run) = (self.epoch, self.open_mut(id)?);
         let standing = run.standing(step);
@@ -363,7 +364,7 @@ impl Pair {
         let (moves, returned) =
             (run.moves_pair() && !run.is_preparing(), run.returns() && *ending == Ending::Succeeded);
         let stayed = run.steps.contains_key(&Step::Flatten) && *ending == Ending::Succeeded;
-        // The standby has a copy of another image from now on.
+        // From now on, the standby site mirrors another image.
         if run.steps.contains_key(&Step::Copy) && *ending == Ending::Succeeded {
             self.storage.last_point = None;
         }
@@ -380,7 +381,7 @@ impl Pair {
                 (self.role, self.half_way, self.owed) = (Role::AtLocal, None, Some(Owed::Role));
                 self.storage.promoted.clear();
             }
-            // A pair that an earlier run has left half-way stays so when a later one stops.
+            // If an earlier run left the failover incomplete, cancelling a later run does not change that.
             Ending::Stopped { .. } => {
                 let back = self.half_way.clone().map_or(Role::AtRemote, |run| Role::Moving { run });
                 (self.role, self.owed) = (back, Some(Owed::Role));
@@ -397,8 +398,8 @@ impl Pair {
     }
 }
 
-/// A reading counts for a recheck that began `since` and ends `at` if it began later. With overlapping readings a timeout that had just
-/// ended counts too, once the site has had time to answer (S2).
+/// Whether a reading counts for a recheck that runs from `since` to `at`. It does if it started after `since`. With
+/// overlapping readings, a timeout that ended just before also counts, once the site has had time to answer (S2).
 fn is_current(look: &Look, rules: &PairPolicy, since: Now, at: Now) -> bool {
     const JITTER_MS: u64 = 500;
     const TIME_TO_ANSWER_MS: u64 = 500;
@@ -410,15 +411,15 @@ fn is_current(look: &Look, rules: &PairPolicy, since: Now, at: Now) -> bool {
     started_ms > since.boot_ms || look.reading.is_timeout() && just_ended && has_waited
 }
 
-/// A forced run, which skips the verdict, still reads after its fence: that the old site does not serve although it confirmed the
-/// fence, or that an API server is down that did not confirm it (S6).
+/// A forced run skips the verdict, but still probes after its fence. If the fence was confirmed, the old site must not
+/// serve. If it was not, the old site's API server must be down (S6).
 fn check_forced_recheck(context: &mut Context<'_>, run: &RunSoFar, progress: Progress, finding: &Finding) -> Kept {
     let (Some(fence), Some(rules)) = (&run.fence, context.rules) else { return Ok(()) };
     let domain = match fence {
         FenceOutcome::Confirmed { .. } => Domain::Service,
         FenceOutcome::Unconfirmed { .. } => Domain::ControlPlane,
     };
-    // Under a fence that leaves it read-only the old site serves on, and a clone takes nothing from it.
+    // A read-only fence lets the old site keep serving, and a clone overwrites none of its data.
     if run.is_on_clone() && run.is_fence_confirmed() {
         return Ok(());
     }
@@ -434,7 +435,7 @@ fn check_forced_recheck(context: &mut Context<'_>, run: &RunSoFar, progress: Pro
     Ok(())
 }
 
-/// Retries are counted, what will not help is not repeated, a promote never, and a fence always ends (S11, S10, L1).
+/// Retries are limited. Permanent failures and promotions are never retried, and a fence always ends (S11, S10, L1).
 fn check_failure(
     context: &mut Context<'_>,
     step: Step,
@@ -443,10 +444,10 @@ fn check_failure(
     again: bool,
     stopping: bool,
 ) -> Kept {
-    // Only our own lease and journal are worth another try of a fence.
+    // A fence is retried only if our own lease or journal caused the failure.
     let holds_up = step == Step::Fence && !(again && failure == Failure::Transient);
     context.rule(Invariant::L1, !holds_up, || "a fence that failed holds the run up".into())?;
-    // What was called off is not begun again, whatever its record says.
+    // A step of a cancelled run is not retried, whatever its record says.
     let again = again && !stopping;
     let not_begun = matches!(failure, Failure::NotBegun | Failure::Refused);
     let moves = rule(step).once;

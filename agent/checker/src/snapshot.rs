@@ -1,4 +1,4 @@
-//! Compares a snapshot with what the records before it say (X2).
+//! Compares a snapshot with the state derived from the records before it (X2).
 
 use understudy_core::{DurablePair, PairName};
 

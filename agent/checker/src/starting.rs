@@ -1,4 +1,4 @@
-//! Judges the start of a run: on whose authority, at which loss, how often (S1, S2, S8, S11, S12).
+//! Checks the start of a run: its authority, its possible loss, and rate limits (S1, S2, S8, S11, S12).
 
 use understudy_core::{
     Authority, Consent, Evidence, Gate, ImagePoint, LossBound, Mode, PairPolicy, Purpose, RequestId, Role, Run, Step,
@@ -18,7 +18,7 @@ use crate::steps;
 impl Pair {
     pub fn start(&mut self, context: &mut Context<'_>, run: &Run) -> Kept {
         let (id, epoch) = (&run.id, self.epoch);
-        // What was prepared goes on with the yes that it lacked.
+        // A prepared run continues now that it is approved.
         let prepared = self.open_run().is_some_and(|open| open.is_preparing() && !open.stopping && open.id == *id);
         let beside = !prepared && self.open_run().is_some();
         context.rule(Invariant::S11, !beside, || format!("run {id} was started beside one that is open"))?;
@@ -52,7 +52,7 @@ impl Pair {
         Ok(())
     }
 
-    /// Prepares on a suspicion, without authority: at the standby site, and only what no run is open for (X3).
+    /// Checks a preparation. It needs a suspected outage and no authority, at the standby site with no open run (X3).
     pub fn prepare(&mut self, context: &mut Context<'_>, run: &Run) -> Kept {
         let (id, epoch) = (&run.id, self.epoch);
         let free = self.open_run().is_none() && self.permission.pause.is_none() && self.role == Role::AtRemote;
@@ -68,15 +68,15 @@ impl Pair {
         Ok(())
     }
 
-    /// An operator, or the schedule, orders what takes nothing over: a drill or a new copy while the other site is active, a
-    /// return or a stay while the service is here.
+    /// Checks a run that an operator or the schedule started and that is no failover: a drill or a reprotect while the
+    /// other site is active, or a return or a stay while this site is.
     fn check_ordered(&self, context: &mut Context<'_>, run: &Run, named: bool) -> Kept {
         let id = &run.id;
         context.rule(Invariant::S2, named, || format!("run {id} names neither who ordered it nor why"))?;
-        // A site that is up is moved from only behind its last recovery point, which loses nothing.
+        // The service leaves a healthy site only after a last recovery point, so nothing is lost.
         let takes_over = steps::has(run, |step| step.moves_pair) && run.entry(Step::LastPoint).is_none();
         context.rule(Invariant::S2, !takes_over, || format!("run {id} takes over without anybody's yes"))?;
-        // These look at the claim first: the journal may be new, or end with a takeover that was abandoned.
+        // These steps check the claim themselves: the journal may be new, or may end with an abandoned takeover.
         if run.entry(Step::CopyBack).or(run.entry(Step::Flatten)).is_some() {
             return Ok(());
         }
@@ -87,7 +87,7 @@ impl Pair {
         context.rule(Invariant::S12, fits, || format!("run {id} was started from {is}"))
     }
 
-    /// A run that changes the service starts at the active site, knows what earlier runs left, and has authority.
+    /// A run that changes the service needs the right role, the notes of earlier runs, and authority.
     fn check_change(&mut self, context: &mut Context<'_>, run: &Run) -> Kept {
         let (id, role) = (&run.id, &self.role);
         let moves = RunSoFar::of(run, run.epoch, context.at).moves_pair();
@@ -176,7 +176,8 @@ impl Pair {
         })
     }
 
-    /// The witness stands elsewhere and has said Down throughout the hold-down, as nearly as the time of its record tells.
+    /// The witness is at a third site and reported Down throughout the hold-down, within the precision of its record's
+    /// time.
     fn check_witness(&self, context: &mut Context<'_>, rules: &PairPolicy, witness: &str) -> Kept {
         let is_ours = self.observed.witnesses.get(witness).is_some_and(|heard| heard.is_ours);
         context.rule(Invariant::S2, !is_ours, || {
@@ -193,10 +194,10 @@ impl Pair {
         })
     }
 
-    /// The loss at the decision is within the limit, or was accepted by name (S8).
+    /// The possible loss at the decision is within the limit, or was accepted explicitly (S8).
     fn check_loss(&self, context: &mut Context<'_>, run: &Run) -> Kept {
         let Some(rules) = context.rules else { return Ok(()) };
-        // What an operator accepted is judged with the answer; an order by force names who and why.
+        // An operator's acceptance is checked with the answer. A forced failover names the operator and the reason.
         if let Authority::Automatic { .. } = run.authority {
             check_accepted(context, run.accepted, None)?;
         }
@@ -229,9 +230,10 @@ impl Pair {
         context.rule(Invariant::S8, vouched, || {
             format!("run {} lets the loss end before now without a third-site witness that says Down", run.id)
         })?;
-        // With a witness that says Down the loss ends when the active site was last seen, which no record tells.
+        // With a witness that reports Down, the loss window ends when the active site was last seen. No record has that
+        // time.
         let error = self.storage.clock_error_ms();
-        // A recovery point was synced first, but for what the database had not told the file.
+        // A recovery point is synced first, so it lacks only what the database had not flushed.
         let writeback = if cloned { 1000 } else { ms(rules.writeback_window) };
         let least = bound(oldest(&left), context.at.wall_ms, error, writeback);
         let limit = LossBound::AtMost(ms(rules.rpo_max));
@@ -240,7 +242,7 @@ impl Pair {
     }
 }
 
-/// Whether `now` is what was approved, except for copies that are known to be younger than they seemed then.
+/// Whether `now` matches the approved evidence. Copies may have turned out to be newer than they seemed.
 fn rests_on(now: &Evidence, approved: &Evidence) -> bool {
     let no_older = |(now, then): (&ImagePoint, &ImagePoint)| now.source_time_ms >= then.source_time_ms;
     let timeless = |evidence: &Evidence| {

@@ -1,17 +1,17 @@
-//! The table of steps: what holds of each, in whichever run it is.
+//! The step table: the rules for each step, in any run.
 //!
-//! The checker knows no kind of run. It judges a run by its steps, and each step by its row here, so that another kind of run
-//! takes new rows and no new code. The table is written down apart from the core's plan: a mistake there must not excuse itself.
-//! Start reading at [`rule`].
+//! The checker does not know the kinds of runs. It checks each step of a run against its row here, so a new kind of run
+//! needs new rows and no new code. The table is deliberately separate from the core's plans, so that a bug in a plan
+//! cannot hide itself. Start reading at [`rule`].
 
 use std::time::Duration;
 
 use understudy_core::{PlanPolicy, Purpose, Run, Step};
 
-/// What must hold when a step begins, besides its order.
+/// A precondition of a step, apart from the order of steps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
-    /// The fence has ended, and something answers for it if the other site did not confirm it (S6).
+    /// The fence has ended. If the other site did not confirm it, a witness or an operator's consent is required (S6).
     Fence,
     /// The possible loss was read and is accepted (S8).
     Loss,
@@ -21,33 +21,33 @@ pub enum Need {
     PointOfNoReturn,
     /// The old site has confirmed its fence, or was checked just now (S2, X4).
     Recheck,
-    /// No copy is in doubt (X5).
+    /// No copy is suspect (X5).
     WholeCopies,
 }
 
 /// The row of a step.
 pub struct Rule {
-    /// Steps that must be done before it, as far as the run has them (S9).
+    /// Steps that must be done before it, if the run has them (S9).
     pub after: &'static [Step],
-    /// Steps that must be done or skipped before it, as far as the run has them (S9).
+    /// Steps that must be done or skipped before it, if the run has them (S9).
     pub after_or_without: &'static [Step],
-    /// Steps that a run must have if it has this one, as far as the pair's policy asks for them (S9).
+    /// Steps that a run with this step must also have, if the pair's policy requires them (S9).
     pub with: &'static [Step],
     /// What else must hold when it begins.
     pub needs: &'static [Need],
     /// It changes what the service runs on: such a run needs authority (S2).
     pub changes_service: bool,
-    /// It moves the pair: once it has begun the run can not be stopped (S7).
+    /// It moves the pair: once it has started, the run cannot be cancelled (S7).
     pub moves_pair: bool,
-    /// It is never repeated by itself (S10).
+    /// It is never retried automatically (S10).
     pub once: bool,
-    /// It touches nothing of production, and needs nobody's yes (X3).
+    /// It does not touch production, and needs no approval (X3).
     pub prepares: bool,
-    /// It only reads, and the core does it by itself.
+    /// It only reads, and the core performs it itself.
     pub rechecks: bool,
     /// The daemon may repeat it after it was done, when its result is too old.
     pub may_be_renewed: bool,
-    /// An operator may skip it: safety does not rest on it (S7).
+    /// An operator may skip it, because safety does not depend on it (S7).
     pub may_be_skipped: bool,
 }
 
@@ -173,7 +173,7 @@ pub fn rule(step: Step) -> Rule {
     }
 }
 
-/// The step that must take `step` back before a run ends that was stopped.
+/// The step that must undo `step` before a cancelled run ends.
 ///
 /// - `has`: whether the run has a step.
 pub fn undone_by(step: Step, has: impl Fn(Step) -> bool) -> Option<Step> {
@@ -182,7 +182,7 @@ pub fn undone_by(step: Step, has: impl Fn(Step) -> bool) -> Option<Step> {
         Step::Stop => Some(Step::RollBack),
         Step::Clone => Some(Step::Discard),
         Step::HandOver => Some(Step::Unfence),
-        // A run on a clone leaves nothing at the old site.
+        // A cancelled run on a clone leaves no change at the old site.
         Step::Fence if has(Step::Clone) => Some(Step::Unfence),
         Step::Survey if has(Step::CopyBack) => Some(Step::Refence),
         _ => None,
@@ -198,13 +198,13 @@ pub fn route_before(earlier: Step, step: Step) -> bool {
     }
 }
 
-/// A step that `run` lacks although its other steps, and the pair's policy, ask for it.
+/// A step that `run` lacks although its other steps and the pair's policy require it.
 pub fn lacking(run: &Run, plan: Option<&PlanPolicy>) -> Option<Step> {
-    // Who moves a service that is up rests on its confirmed fence alone.
+    // A switchover relies on its confirmed fence alone, and has no recheck.
     let planned = run.entry(Step::LastPoint).is_some();
     let missing = |step: &Step| run.entry(*step).is_none() && !(planned && *step == Step::Recheck);
     let with = run.steps.iter().flat_map(|entry| rule(entry.step).with).copied();
-    // Who only leads users checks both sites before, and the route afterwards.
+    // A run that only switches the route checks both sites before, and the route afterwards.
     let reroutes = plan.is_some_and(|plan| plan.purpose == Purpose::Route);
     let led: &[Step] = if reroutes { &[Step::Verify, Step::Route(0), Step::RouteCheck] } else { &[] };
     let with = with.chain(led.iter().copied());
@@ -223,19 +223,19 @@ fn is_asked_for(step: Step, plan: Option<&PlanPolicy>) -> bool {
     }
 }
 
-/// Whether `run` has a step of whose row `is` is true.
+/// Whether `is` holds for the row of any step of `run`.
 pub fn has(run: &Run, is: impl Fn(&Rule) -> bool) -> bool {
     run.steps.iter().any(|entry| is(&rule(entry.step)))
 }
 
-/// How long a try of `step` may take before somebody must be told (L2).
+/// How long an attempt of `step` may take before an operator must be notified (L2).
 pub fn limit(step: Step, plan: &PlanPolicy) -> Duration {
     match step {
         Step::Promote => plan.promote_overdue,
         Step::Deploy | Step::Start | Step::Release | Step::Home | Step::Stop => {
             plan.ready_within.saturating_add(plan.step_overdue)
         }
-        // As much as all that users have is copied within this.
+        // Long enough to copy all user data.
         Step::Carry
         | Step::HandOver
         | Step::Preserve

@@ -1,4 +1,4 @@
-//! What is known of the data at the standby site: times of snapshots, clocks, copies, and what runs have done to them.
+//! The state of the data at the standby site: snapshot times, clock error, copies, and the effects of runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,17 +11,17 @@ use crate::loss::{Left, Times, left_of};
 pub struct Storage {
     pub times: Times,
     clock_error_ms: Option<u64>,
-    /// Our own clock was set back over a reboot, and nobody has compared the clocks since.
+    /// Our clock was set back across a reboot, and the clocks have not been compared since.
     clock_lost: bool,
     /// Copies that were interrupted.
     pub copies: Copies,
-    /// What abandoned runs have promoted, and of which time it is.
+    /// The images that abandoned runs have promoted, with their source times.
     pub promoted: Left,
     /// Recovery points that were complete here, by the time at which they were taken.
     pub points: BTreeSet<i64>,
-    /// The one that came last; by its time it may be an older one, since a clock may have been set back.
+    /// The point that arrived last. Its time may not be the latest, because a clock may have been set back.
     pub last_point: Option<i64>,
-    /// What quiesces have noted and no mirror-back has undone.
+    /// The notes of quiesce steps that no mirror-back has undone.
     pub quiesced: BTreeMap<String, String>,
 }
 
@@ -44,7 +44,7 @@ impl Storage {
         storage
     }
 
-    /// A recovery point that was taken then is complete here.
+    /// The recovery point taken at `taken_ms` is complete at this site.
     pub fn learn_point(&mut self, taken_ms: i64) {
         self.points.insert(taken_ms);
         self.last_point = Some(taken_ms);
@@ -60,12 +60,12 @@ impl Storage {
         self.clock_error_ms
     }
 
-    /// Our own clock was set back while the machine was off, nobody knows by how much (S8).
+    /// Our clock was set back by an unknown amount while the machine was off (S8).
     pub fn lose_clock(&mut self) {
         self.clock_lost = true;
     }
 
-    /// The clocks were compared: times that were learnt under a greater error may be older by the difference.
+    /// The clocks were compared. Times that were read under a larger error may be older by the difference.
     pub fn compare_clocks(&mut self, error_ms: Option<u64>, now: Now) {
         match (self.clock_error_ms, error_ms) {
             (Some(was), Some(is)) => self.times.distrust(was.saturating_sub(is)),

@@ -1,4 +1,4 @@
-//! Judges what leads from signals to a verdict: self-checks, votes, signs of life, hold-down (S3, S4, S5), and the return of the old
+//! Checks outage detection: self-checks, votes, signs of life and the hold-down (S3, S4, S5), and the return of the old
 //! primary (S12).
 
 use understudy_core::{
@@ -12,7 +12,7 @@ use crate::observed::{Heard, Hold, grid_ms, needed, voters_of};
 use crate::pair::{Owed, Pair};
 use crate::run::RunSoFar;
 
-/// Fewest witnessed rounds of a hold-down, whatever the policy says.
+/// The minimum number of witnessed rounds in a hold-down, regardless of the policy.
 const MIN_ROUNDS: u32 = 3;
 
 impl Pair {
@@ -70,16 +70,17 @@ impl Pair {
         Ok(())
     }
 
-    /// An old primary that serves again is reported, and again after it was silent for as long as flapping is damped (S12).
+    /// An old primary that serves again must be reported. It is reported again if it was silent for the flap damping
+    /// time (S12).
     fn follow_return(&mut self, context: &Context<'_>, probe: &str, to: Reading) {
         let Some(rules) = context.rules else { return };
-        // The standing fence asks the site itself: one that is Up may be read-only.
+        // The standing fence queries the site directly: a site that is Up may be read-only.
         if rules.plan.standing_fence || !voters_of(rules, Domain::Service).any(|p| p.name == probe) {
             return;
         }
-        // Who has moved away from a site that is up expects it to be.
+        // After a switchover, the old site is expected to be up.
         let planned = self.run.as_ref().is_some_and(RunSoFar::is_switchover);
-        // Where only the route is switched there is no second writer: the report waits for the end of the run.
+        // If only the route is switched, there is no second writer, so the report waits for the end of the run.
         let reroutes = rules.plan.purpose == Purpose::Route && self.open_run().is_some();
         let moved = self.is_moved() && !planned && !reroutes;
         let observed = &mut self.observed;
@@ -147,7 +148,7 @@ impl Pair {
         Ok(())
     }
 
-    /// A quorum that can not be read for too long is reported, unless the self-check fails, which has a report of its own (L3).
+    /// A quorum that is unreadable for too long must be reported. A failing self-check has its own report (L3).
     pub fn check_readable(&mut self, context: &mut Context<'_>, rules: &PairPolicy, limit_ms: u64) -> Kept {
         if self.role == Role::AtLocal || self.observed.readable(rules, context.own.complete) >= needed(rules) {
             self.observed.unreadable = None;
@@ -161,7 +162,7 @@ impl Pair {
     }
 }
 
-/// Whether a witness is the daemon itself, or looks from the daemon's own site.
+/// Whether a witness is the daemon itself, or runs at the daemon's own site.
 fn is_ours(context: &Context<'_>, speaker: &Speaker) -> bool {
     let at_our_site = |policy: &Policy| !policy.site.is_empty() && policy.site == speaker.site;
     speaker.is_asker || speaker.is_beside_asker || context.own.policy().is_some_and(at_our_site)

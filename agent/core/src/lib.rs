@@ -1,20 +1,20 @@
-//! Decides when the standby site takes over, and in which order.
+//! Decides when the standby site takes over, and in which order the steps run.
 //!
-//! In: readings, step results, orders and time, as [`Event`]s. Out: [`Command`]s, among them the [`Record`]s that the
-//! journal keeps. This crate opens no socket, reads no clock and starts no task.
+//! Input: readings, step results, operator commands and time, as [`Event`]s. Output: [`Command`]s, including the
+//! [`Record`]s for the journal. This crate opens no socket, reads no clock and starts no task.
 //!
 //! ```text
-//! step      takes an event, gives commands                      view   the state as people read it
-//! pair      one pair: its parts, side by side
-//! decide    whether a run may start: gates, questions, orders; the open alerts
-//! run       moves any run forward, by its plan
-//! detect    from readings to a verdict
-//! model     the types that all of these share, the table of steps, the plans
+//! step      takes an event, returns commands                    view   the state for display
+//! pair      one pair: passes an event through the parts below
+//! decide    whether a run may start: gates, approval requests, operator commands; the open alerts
+//! run       advances any run according to its plan
+//! detect    turns readings into a verdict
+//! model     the shared types, the step table, the plans
 //! ```
 //!
-//! Calls run downwards only. Start reading at [`step()`].
+//! Each layer calls only those below it. Start reading at [`step()`].
 //!
-//! Comments name the safety rule that a line serves: S1 to S12, X1 to X8, L1 to L4. `docs/safety.md` explains each.
+//! Comments name the invariant that a line enforces: S1 to S12, X1 to X8, L1 to L4. `docs/safety.md` explains each.
 
 mod decide;
 mod detect;

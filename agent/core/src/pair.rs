@@ -1,14 +1,14 @@
-//! One pair: its parts, side by side, and the way of an event through them.
+//! The state of one pair, and how an event passes through its parts.
 
 use crate::decide::{DecisionState, block};
 use crate::detect::{PairContext, WatchState};
 use crate::model::{Command, DurablePair, Event, Mode, Now, PageKind, PairPolicy, Record, Step, millis};
 use crate::run::RunState;
 
-/// What is known of one pair. Each part belongs to the folder of its name. A recording may begin with it.
+/// The state of one pair. Each part belongs to the module named in its comment. A recording may start with it.
 #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct PairState {
-    /// What outlives a restart.
+    /// The state that survives a restart.
     pub durable: DurablePair,
     /// What was seen (`detect`).
     #[serde(flatten)]
@@ -16,10 +16,10 @@ pub(crate) struct PairState {
     /// What was decided (`decide`).
     #[serde(flatten)]
     pub decision: DecisionState,
-    /// What moving a run needs to remember (`run`).
+    /// The volatile state of the open run (`run`).
     #[serde(flatten)]
     pub run: RunState,
-    /// By how much our clocks parted in the records of an earlier life without a record of what follows from it.
+    /// Wall-clock jump before the last restart that is not yet added to the clock error.
     #[serde(default)]
     pub parted_ms: u64,
 }
@@ -34,13 +34,13 @@ impl PairState {
         Self { durable, watch: WatchState::new(rules, now), decision: DecisionState::default(), run, parted_ms: 0 }
     }
 
-    /// The same pair under other rules.
+    /// Applies a reload.
     pub fn under(self, before: &PairPolicy, rules: &PairPolicy, now: Now) -> Self {
         Self { watch: self.watch.under(before, rules, now), ..self }
     }
 }
 
-/// A pair while one event is taken: each part with what it may change.
+/// A pair while one event is handled: mutable access to each of its parts.
 pub(crate) struct Pair<'a> {
     pub context: PairContext<'a>,
     pub decision: &'a mut DecisionState,
@@ -65,7 +65,7 @@ impl Pair<'_> {
             }
             Event::Readiness { missing, .. } => context.watch.missing = Some(missing),
             Event::RouteRead { leads, .. } => match context.elsewhere(leads) {
-                // What is prepared here goes first.
+                // Remove the preparation first.
                 Some(_) if context.durable.open_run().is_some() => self.run.stop(context, "the service was moved"),
                 Some(role) => context.follow_route(role),
                 None => {}
@@ -82,8 +82,8 @@ impl Pair<'_> {
             Event::StepNoted { run, step, key, value, ticket, .. } => context.note(&run, step, key, value, ticket),
             Event::StepEnded { run, step, attempt, result, .. } => context.step_ended(&run, step, attempt, result),
             Event::Ordered { by, order, ticket, .. } => {
-                // The order is judged by the state as it is now, not as it was at the last event: a question may have
-                // expired.
+                // Update the state before handling the command: the approval request may have expired since the last
+                // event.
                 self.evaluate();
                 self.decision.tend_request(self.run, &mut self.context);
                 self.decision.obey(self.run, &mut self.context, by, order, ticket);
@@ -94,7 +94,7 @@ impl Pair<'_> {
         self.act();
     }
 
-    /// Time went by.
+    /// Handles the passing of time.
     pub fn settle(&mut self) {
         self.context.expire();
         end_pause(&mut self.context);
@@ -105,13 +105,13 @@ impl Pair<'_> {
         self.act();
     }
 
-    /// Signals, hold-down and verdict.
+    /// Updates the signals, the hold-down and the verdict.
     fn evaluate(&mut self) {
         let changes = self.context.evaluate();
         self.decision.follow(changes);
     }
 
-    /// Whatever the state asks for now.
+    /// Does whatever the current state requires.
     fn act(&mut self) {
         self.decision.tend_request(self.run, &mut self.context);
         self.context.tend_drill(self.run);
@@ -130,7 +130,8 @@ impl Pair<'_> {
         self.context.tend_alerts(self.run);
     }
 
-    /// After a start: what was under way goes on; a question that was open is void, since nobody watched meanwhile (S2).
+    /// After a start, resumes what was under way. An open approval request becomes void, because the site was not
+    /// monitored in the meantime (S2).
     pub fn resume(&mut self) {
         let context = &mut self.context;
         if context.rules.mode != Mode::Observe || context.durable.open_run().is_some() {
@@ -149,7 +150,7 @@ impl Pair<'_> {
     }
 }
 
-/// Another has led this pair since our last write: what we write from here on has an epoch of its own (S1).
+/// If another daemon has held the lease since our last write, our next writes get a new epoch (S1).
 fn follow_epoch(pair: &mut PairContext<'_>, epoch: Option<u64>) {
     if let Some(epoch) = epoch.filter(|epoch| *epoch > pair.durable.epoch) {
         pair.journal(Record::Led { pair: pair.name(), epoch });
@@ -159,7 +160,8 @@ fn follow_epoch(pair: &mut PairContext<'_>, epoch: Option<u64>) {
 fn end_pause(pair: &mut PairContext<'_>) {
     let Some(until) = pair.durable.pause.as_ref().and_then(|pause| pause.until_wall_ms) else { return };
     let now = pair.now;
-    // A wall clock that was set forward ends no pause: it must be over by both clocks. After a reboot there is but one.
+    // Setting the wall clock forward must not end a pause, so both clocks must agree. After a reboot only the wall
+    // clock counts.
     let within = pair.durable.paused_at.filter(|at| at.boot_id == now.boot_id).is_some_and(|at| {
         let lasts_ms = u64::try_from(until.saturating_sub(at.wall_ms)).unwrap_or(0);
         millis(now.since(at.boot_ms)) < lasts_ms
@@ -169,7 +171,8 @@ fn end_pause(pair: &mut PairContext<'_>) {
     }
 }
 
-/// A crash between the record of a stuck step and its page must not keep it from people: paged once too often (L2).
+/// Pages again for stuck steps after a restart, because a crash between the record and its page may have lost the page
+/// (L2).
 fn report_stuck_again(pair: &mut PairContext<'_>) {
     let Some(run) = pair.durable.open_run() else { return };
     let is_taken_back = |step: &Step| run.kind.swaps_roles() && run.is_cancelled_by(*step);

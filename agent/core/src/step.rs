@@ -1,4 +1,4 @@
-//! The one function: an event in, a new state and commands out.
+//! The core's entry point: takes an event, and returns the new state and commands.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -7,29 +7,29 @@ use crate::detect::{PARTED_MS, PairContext, SelfCheckState};
 use crate::model::{Command, DurablePair, Event, Now, PairId, PairName, PairPolicy, Policy, Record, Step, UNKNOWN_MS};
 use crate::pair::{Pair, PairState};
 
-/// Everything the core knows. It can be written down, so that a recording may begin anywhere.
+/// The complete state of the core. It is serializable, so a recording can start at any point.
 #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct State {
     #[serde(rename = "fitness")]
     pub(crate) own: SelfCheckState,
     pub(crate) pairs: Vec<PairState>,
-    /// Pairs that the journal knows and the policy does not: kept, so that nothing is forgotten.
+    /// Pairs that are in the journal but not in the policy. Their state is kept.
     pub(crate) retired: BTreeMap<PairName, DurablePair>,
     /// When automatic failovers of any pair were decided, in milliseconds since the Unix epoch.
     pub(crate) automatic_wall_ms: Vec<i64>,
-    /// The clocks at the last record of an earlier life, until it is taken up.
+    /// The clocks at the last record before the restart, until [`resume`] has used them.
     pub(crate) left_off: Option<Now>,
 }
 
 impl State {
-    /// A state with no past.
+    /// An empty state.
     #[must_use]
     pub fn new(policy: &Policy, now: Now) -> Self {
         Self::restore(policy, std::iter::empty::<(Now, Record)>(), now)
     }
 
-    /// The state that these records lead to, oldest first. Signals, hold-downs and self-checks begin anew (S5);
-    /// roles, runs, pauses, blocks and what was learnt of remote clocks and snapshots are as they were.
+    /// Rebuilds the state from records, oldest first. Signals, hold-downs and self-checks are reset (S5). Roles, runs,
+    /// pauses, blocks, the clock error and snapshot times are restored.
     #[must_use]
     pub fn restore<R: Borrow<Record>>(policy: &Policy, records: impl IntoIterator<Item = (Now, R)>, now: Now) -> Self {
         let mut durable: BTreeMap<PairName, DurablePair> = BTreeMap::new();
@@ -50,7 +50,7 @@ impl State {
                 (None, Record::Started { .. } | Record::Doubt { why: Some(_) }) => {
                     durable.values_mut().for_each(DurablePair::lose_sight);
                 }
-                // After a start no witness was heard yet, and under other rules it may be another one.
+                // After a start no witness has answered yet, and after a reload it may be a different one.
                 (None, Record::Ruled { .. }) => durable.values_mut().for_each(DurablePair::lose_witness),
                 (None, _) => {}
             }
@@ -67,9 +67,9 @@ impl State {
         Self { own: SelfCheckState::new(policy, now), pairs, retired: durable, automatic_wall_ms, left_off }
     }
 
-    /// The same state under a new policy. A pair whose probes are the same keeps its signals; a hold-down goes on only if
-    /// it does not become shorter by it (S5). What a request is bound to contains the configuration's digest, so that
-    /// open requests become void by themselves. A running plan is not touched.
+    /// Applies a new policy. A pair with unchanged probes keeps its signals, and a hold-down continues only if it does
+    /// not get shorter (S5). Open approval requests become void, because their evidence contains the configuration's
+    /// digest. A running plan is not changed.
     #[must_use]
     pub fn reload(self, old: &Policy, new: &Policy, now: Now) -> Self {
         let State { own, pairs, retired, automatic_wall_ms, left_off } = self;
@@ -92,7 +92,7 @@ impl State {
         self.retired.iter().filter(|(_, d)| d.open_run().is_some()).map(|(name, _)| name).collect()
     }
 
-    /// What must outlive a restart, of every pair: the first record of a new segment of the journal.
+    /// The durable state of every pair: the first record of a new journal segment.
     #[must_use]
     pub fn snapshot(&self, policy: &Policy) -> Record {
         let known =
@@ -102,7 +102,7 @@ impl State {
         Record::Snapshot { pairs }
     }
 
-    /// The same state without the alerts and what only they are derived from. It leads to the same decisions.
+    /// The same state without the alerts and their inputs. It produces the same decisions.
     #[must_use]
     pub fn without_alerts(&self) -> Self {
         let mut state = self.clone();
@@ -112,19 +112,19 @@ impl State {
         state
     }
 
-    /// What is durable of one pair.
+    /// The durable state of one pair.
     #[must_use]
     pub fn durable(&self, pair: PairId) -> Option<&DurablePair> {
         self.pairs.get(pair.at()).map(|state| &state.durable)
     }
 }
 
-/// How far wall and monotonic clock parted within the records, and how much of it each pair's clock error knows of: a
-/// crash may come between the first record by the new clock and the one that widens the error (S8).
+/// The wall-clock jumps found in the records, and how much of them each pair's clock error already includes. A crash
+/// may come between the first record after a jump and the record that widens the error (S8).
 #[derive(Default)]
 struct Partings {
     sum_ms: u64,
-    /// How often by nobody knows how much.
+    /// The number of jumps of unknown size.
     unknown: u32,
     told: BTreeMap<PairName, (u64, u32)>,
 }
@@ -148,15 +148,14 @@ impl Partings {
     }
 }
 
-/// Takes one event into the state.
+/// Applies one event to the state.
 ///
-/// Pure: the same policy, state, event and time always give the same result. Commands are in the order in which they
-/// are to be carried out.
+/// Pure: the same policy, state, event and time always give the same result. The commands must be executed in order.
 #[must_use]
 pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State, Vec<Command>) {
     let mut out = Vec::new();
-    // The first word after a start, or under other self-checks, may be that of a lease that opens the last gate:
-    // nobody has vouched for us by then (S3).
+    // The first event after a start or a change of the self-checks may be a lease that opens the last gate. No
+    // self-check has passed by then, so it must be evaluated first (S3).
     let unsettled = !state.own.has_begun() || state.own.doubt().is_some();
     let parted = state.own.watch_clocks(policy, now);
     let one = match event {
@@ -216,7 +215,7 @@ fn ids(policy: &Policy) -> impl Iterator<Item = PairId> {
     (0..u32::try_from(policy.pairs.len()).unwrap_or(u32::MAX)).map(PairId)
 }
 
-/// Gives `does` the pair, if there is one of that number, with all that it may rest on.
+/// Calls `does` with the pair and its context, if a pair with this id exists.
 fn visit(
     policy: &Policy,
     state: &mut State,
@@ -241,13 +240,13 @@ fn visit(
     automatic_wall_ms.extend_from_slice(&pair.durable.automatic_wall_ms[known..]);
 }
 
-/// Whether a pair begins to bring back the rbd-mirror that others may share.
+/// Whether a pair starts to restore the rbd-mirror that others may share.
 fn lets_mirror_in(record: &Record) -> bool {
     matches!(record, Record::Intent { step: Step::MirrorBack, .. })
 }
 
-/// The rules from here on, and the commands that were under way when the records end: leases, steps whose outcome is
-/// not known, requests that are void now.
+/// Journals the policy, and resumes what was under way at the end of the records: acquires leases, resolves steps with
+/// an unknown outcome, and voids open approval requests.
 #[must_use]
 pub fn resume(policy: &Policy, mut state: State, now: Now) -> (State, Vec<Command>) {
     let mut out = vec![Command::Journal(Record::Ruled { policy: Box::new(policy.clone()) })];
@@ -258,7 +257,7 @@ pub fn resume(policy: &Policy, mut state: State, now: Now) -> (State, Vec<Comman
         };
         visit(policy, &mut state, id, now, &mut out, |mut pair| {
             pair.context.durable.lose_witness();
-            // What was rechecked under other rules allows nothing under these (S2).
+            // A recheck made under another policy is invalid (S2).
             pair.context.durable.lose_sight();
             pair.context.widen_clock_error(parted.saturating_add(untold));
             pair.resume();

@@ -1,6 +1,6 @@
-//! What was seen over time, as lines of text: one for each signal, for the verdict and for the run.
+//! Draws a scenario as a text chart, with one line for each signal, for the verdict and for the run.
 //!
-//! In: views of the core. Out: a chart of 72 columns, in which each column is a part of the whole time.
+//! Input: views of the core. Output: a chart of 72 columns, each of which covers an equal share of the time.
 
 use std::fmt::Write as _;
 
@@ -10,7 +10,7 @@ use understudy_words::text;
 use crate::story::Story;
 
 const WIDTH: usize = 72;
-/// How much of the healthy time before 0s is shown, as a part of the whole.
+/// At most one part in this many of the duration is used for the healthy time before 0s.
 const BEFORE: i64 = 12;
 
 const LEGEND: &str = "  signals  + Up   - Down   ? Unknown             verdict  U Up  s Suspect  v ServiceDown  d StorageDown  D SiteDown  B Blind
@@ -27,7 +27,7 @@ pub struct Chart {
 #[derive(Debug, Clone)]
 struct Row {
     label: String,
-    /// From when on, which sign.
+    /// Each symbol with its start time.
     signs: Vec<(i64, char)>,
 }
 
@@ -68,7 +68,7 @@ impl Chart {
         }
     }
 
-    /// The chart with a mark below each time in `marks`, and what its signs mean.
+    /// The chart with its legend, and a mark below each time in `marks`.
     #[must_use]
     pub fn drawn(&self, marks: &[i64]) -> String {
         let label = self.rows.iter().map(|row| row.label.chars().count()).max().unwrap_or(0).max(7);
@@ -112,14 +112,14 @@ impl Chart {
     }
 }
 
-/// Within a column the sign that matters most is shown, so that nothing short is lost.
+/// Each column shows its most important symbol, so that short events stay visible.
 fn worst(row: &Row, from_ms: i64, to_ms: i64) -> char {
     let before = row.signs.iter().rev().find(|(at, _)| *at <= from_ms).map(|(_, sign)| *sign);
     let within = row.signs.iter().filter(|(at, _)| *at > from_ms && *at < to_ms).map(|(_, sign)| *sign);
     before.into_iter().chain(within).max_by_key(|sign| weight(*sign)).unwrap_or(' ')
 }
 
-/// How much a sign matters among the others of its line.
+/// The priority of a symbol within its line.
 fn weight(sign: char) -> usize {
     " .+Uq>*?sB<o-vdD!x".find(sign).unwrap_or(0)
 }

@@ -1,6 +1,6 @@
-//! What is expected at a moment, and whether it is so.
+//! Parses and checks the expectations of a scenario.
 //!
-//! In: [`Expect`] as it is written, then a [`Sight`] of what is so. Out: what was found instead, in words.
+//! Input: an [`Expect`] from the file, then the actual state as a [`Sight`]. Output: a description of each mismatch.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use understudy_words::text;
 use crate::file::Expect;
 use crate::words::{self, Unfit, at};
 
-/// How far a time may be off: the daemon's own grid, and rounding.
+/// The tolerance for times, which covers the daemon's probe schedule and rounding.
 const ABOUT: Duration = Duration::from_secs(1);
 
 /// One thing that is expected.
@@ -23,15 +23,15 @@ const ABOUT: Duration = Duration::from_secs(1);
 pub enum Check {
     /// The verdict.
     Verdict(Verdict),
-    /// When it became that.
+    /// When the verdict last changed.
     Since(Duration),
-    /// The open question; none = nothing is asked.
+    /// The open approval request; none = there is none.
     Asked(Option<Question>),
     /// The loss bound.
     Loss(Loss),
     /// A gate.
     Gate {
-        /// Which.
+        /// The gate.
         gate: Gate,
         /// Whether it is open.
         open: bool,
@@ -50,7 +50,7 @@ pub enum Check {
     Signal(String, &'static str),
     /// A page.
     Paged(PageKind),
-    /// What the journal or a notice has said so far.
+    /// A text in the journal or in a notice so far.
     Told(String),
     /// Whether anything was written so far.
     Writes(bool),
@@ -100,7 +100,7 @@ const PAGES: [(&str, PageKind); 10] = [
     ("warning", PageKind::Warning),
 ];
 
-/// Each thing that `written` expects of a pair with these `rules`.
+/// Parses each expectation in `written`, for a pair with these `rules`.
 ///
 /// # Errors
 /// The key that is wrong, and what to write instead.
@@ -165,7 +165,7 @@ fn loss(text: &str) -> Result<Loss, String> {
     }
 }
 
-/// What is so at one moment.
+/// The actual state at one moment.
 pub struct Sight<'a> {
     /// The pair, as `status` and `why` show it.
     pub pair: &'a PairView,
@@ -173,14 +173,14 @@ pub struct Sight<'a> {
     pub at_ms: i64,
     /// Kinds of pages so far.
     pub paged: &'a [PageKind],
-    /// What was said so far.
+    /// The messages so far.
     pub told: &'a [(i64, String)],
     /// Whether a step that writes was begun.
     pub wrote: bool,
 }
 
 impl Check {
-    /// What is so instead; none if it is as expected.
+    /// Describes the actual state; none if it is as expected.
     pub fn found(&self, seen: &Sight<'_>) -> Option<String> {
         let pair = seen.pair;
         match self {

@@ -43,7 +43,7 @@ pub struct File {
 pub struct Entry {
     /// When.
     pub at: Span,
-    /// The pair. If left out, changes apply to every pair, orders and expectations to the first.
+    /// The pair. If left out, changes apply to every pair, commands and expectations to the first.
     #[serde(default)]
     pub pair: Option<String>,
     /// What probes, self-checks and witnesses see from now on, by name. A site's name means all its probes, as do `a` for the site
@@ -53,7 +53,7 @@ pub struct Entry {
     /// The mirrored images from now on.
     #[serde(default)]
     pub mirror: Option<Mirror>,
-    /// How much the clocks of the two sites may differ from now on; `never` if they can not be compared.
+    /// How much the clocks of the two sites may differ from now on; `never` if they cannot be compared.
     #[serde(default)]
     pub clock_error: Option<String>,
     /// The wall clock jumps: `+30s`, `-2s`.
@@ -71,16 +71,16 @@ pub struct Entry {
     /// What the standby site lacks from now on; `[]` if it is ready.
     #[serde(default)]
     pub missing: Option<Vec<String>>,
-    /// Results of steps from now on, by name. A list has one result for each try, and the last one stays.
+    /// Results of steps from now on, by name. A list has one result for each attempt, and the last one repeats.
     #[serde(default)]
     pub steps: BTreeMap<String, Words>,
     /// A command of an operator, without `understudy`: `approve nexus-1 --accept-loss 20m`.
     #[serde(default)]
     pub order: Option<String>,
-    /// Who gives the order.
+    /// Who sends the command.
     #[serde(default)]
     pub by: Option<String>,
-    /// The order must be refused with a message that contains this.
+    /// The command must be refused with a message that contains this.
     #[serde(default)]
     pub refused: Option<String>,
     /// What must hold now.
@@ -96,7 +96,7 @@ pub struct Expect {
     pub verdict: Option<String>,
     /// When the verdict became what it is, to within a second.
     pub since: Option<Span>,
-    /// The open question: `failover`, `unfenced` or `nothing`.
+    /// The open approval request: `failover`, `unfenced` or `nothing`.
     pub asked: Option<String>,
     /// The possible loss: `unknown`, `under 5m`, `over 5m`.
     pub loss: Option<String>,
@@ -178,7 +178,7 @@ pub struct Rules {
     pub writeback_window: Option<Span>,
     /// How much the times of copies of several images may differ.
     pub skew_max: Option<Span>,
-    /// How long a question can be answered.
+    /// How long an approval request can be answered.
     pub approval_ttl: Option<Span>,
     /// No automatic failover for this long after one.
     pub recovery_block: Option<Span>,
@@ -186,7 +186,7 @@ pub struct Rules {
     pub images: Option<Vec<String>>,
     /// Names of the route's targets.
     pub routes: Option<Vec<String>>,
-    /// Tries of one step.
+    /// Attempts of one step.
     pub attempts: Option<u32>,
     /// A step that runs longer than this is stuck.
     pub step_overdue: Option<Span>,

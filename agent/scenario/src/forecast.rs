@@ -1,4 +1,4 @@
-//! How long it takes from the loss of a site to the question, played with the pair's own settings.
+//! Predicts the time from the loss of a site to the approval request, by simulating the pair's own settings.
 //!
 //! Start reading at [`forecast`].
 
@@ -10,9 +10,9 @@ use crate::player::play;
 use crate::story::{Change, Moment, Story};
 use crate::words::{Look, Testimony};
 
-/// The time from the loss of the active site of the pair at `place` to the verdict that it is down; none = it does not come.
+/// The time from the loss of the active site of the pair at index `place` to the verdict `SiteDown`; none = never.
 ///
-/// - Returns that of a site whose machines refuse every connection, and that of one where nothing answers.
+/// Returns two times: for a site that refuses every connection, and for one that does not answer at all.
 #[must_use]
 pub fn forecast(policy: &Policy, place: usize) -> [Option<Duration>; 2] {
     let mut policy = policy.clone();
@@ -23,7 +23,7 @@ pub fn forecast(policy: &Policy, place: usize) -> [Option<Duration>; 2] {
         .iter()
         .filter(|probe| probe.site == Site::Remote && probe.votes && rules.of.contains(&probe.domain));
     let period = quorum.map(|probe| probe.period).max().unwrap_or_default();
-    // Long enough for the slowest to be Down, flapping to be over and the hold-down to begin anew once.
+    // Long enough for the slowest probe to be Down, flapping to end, and the hold-down to restart once.
     let until = 2 * rules.hold_down + rules.flap.quiet + 20 * period + Duration::from_secs(60);
     [Reason::Refused, Reason::TimedOut].map(|reason| {
         let remote = rules.probes.iter().enumerate().filter(|(_, probe)| probe.site == Site::Remote);

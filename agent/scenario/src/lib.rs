@@ -1,7 +1,7 @@
-//! Scenarios: tests of a policy. A timeline of what is seen and done, and of what is expected of the daemon.
+//! Scenarios test a policy. Each is a timeline of readings and commands, with expectations about the daemon.
 //!
-//! In: `SCENARIO.yaml`. Out: whether the real core, with simulated time, decides as the file expects, and a chart of it. Only
-//! [`load`] opens files. `docs/scenarios.md` is the manual. Start reading at [`play`].
+//! Input: `SCENARIO.yaml`. Output: whether the real core, with simulated time, decides as the file expects, and a
+//! chart. Only [`load`] opens files. `docs/scenarios.md` is the manual. Start reading at [`play`].
 
 mod chart;
 pub mod expect;

@@ -1,4 +1,4 @@
-//! A scenario that was played, as text for a terminal: what was not as expected, a chart, and the messages.
+//! Renders the result of a scenario for a terminal: the failed expectations, a chart, and the messages.
 
 use std::fmt::Write as _;
 
@@ -7,10 +7,10 @@ use understudy_words::text;
 use crate::player::Played;
 use crate::story::Story;
 
-/// Nobody reads more lines.
+/// The maximum number of messages shown.
 const LINES: usize = 80;
 
-/// The whole scenario as text.
+/// The result of the scenario as text.
 #[must_use]
 pub fn picture(story: &Story, played: &Played) -> String {
     let mut out = String::new();
@@ -32,7 +32,7 @@ pub fn picture(story: &Story, played: &Played) -> String {
     out
 }
 
-/// Rounds and gates are many, and the chart shows what they lead to.
+/// Hides the many lines about rounds and gates. The chart shows their result.
 fn is_news(line: &str) -> bool {
     !line.contains("hold-down: round") && !line.contains("gates checked at")
 }

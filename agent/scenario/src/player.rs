@@ -1,7 +1,7 @@
 //! Plays a scenario with the real core and simulated time.
 //!
-//! In: a [`Story`]. Out: [`Played`]: what was not as expected, and a [`Chart`] of everything. The player does what the daemon
-//! does around the core (probes, lease, readiness, steps, restart from the journal) and decides nothing.
+//! Input: a [`Story`]. Output: [`Played`], with the failed expectations and a [`Chart`]. The player simulates the
+//! daemon around the core (probes, lease, readiness, steps, restart from the journal), and decides nothing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,21 +21,21 @@ use crate::world::World;
 
 const TICK_MS: u64 = 250;
 const READINESS_MS: u64 = 10_000;
-/// A lease is asked for four times in its life.
+/// The duration of a lease. It is renewed four times within this period.
 const LEASE_MS: u64 = 30_000;
 /// How long a recovery point takes.
 const POINT: Duration = Duration::from_secs(1);
-/// Readings that begin in the millisecond in which they are asked for do not count.
+/// The delay of requested readings. One that begins in the same millisecond as the request would not count.
 const ASKED_MS: u64 = 2;
 /// When the simulated machine was booted.
 const BOOTED_MS: u64 = 1_000_000;
 /// Noon of the first day of 2026, UTC.
 const NOON_MS: i64 = 1_767_268_800_000;
 
-/// Something that is not as it was expected.
+/// A failed expectation.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Failure {
-    /// Where it stands in the file.
+    /// Its line in the file.
     pub line: u64,
     /// When, in milliseconds from 0s.
     pub at_ms: i64,
@@ -45,23 +45,23 @@ pub struct Failure {
     pub found: String,
 }
 
-/// A verdict, as it came.
+/// A change of the verdict.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Judged {
     /// When, in milliseconds from 0s.
     pub at_ms: i64,
-    /// Of which pair.
+    /// The pair.
     pub pair: String,
-    /// What.
+    /// The new verdict.
     pub verdict: Verdict,
     /// Why.
     pub cause: String,
 }
 
-/// A scenario that was played.
+/// The result of playing a scenario.
 #[derive(Debug, Clone)]
 pub struct Played {
-    /// What was not as expected, in the order of time.
+    /// The failed expectations, in time order.
     pub failures: Vec<Failure>,
     /// Every change of a verdict from 0s on.
     pub verdicts: Vec<Judged>,
@@ -101,7 +101,7 @@ enum What {
 }
 
 impl What {
-    /// Of the same millisecond, the world changes first and is judged last.
+    /// Within one millisecond, changes are applied first and expectations are checked last.
     fn rank(&self) -> u8 {
         match self {
             What::Moment(_) => 0,
@@ -175,7 +175,7 @@ impl<'a> Player<'a> {
         self.post();
         for (n, moment) in self.story.moments.iter().enumerate() {
             let at = self.boot_of(moment.at);
-            // Entries of one moment come one after the other, each judged before the next.
+            // Entries with the same time are applied in order, and each is checked before the next.
             let follows = n.checked_sub(1).is_some_and(|before| self.story.moments[before].at == moment.at);
             self.push(at, if follows { What::Next(n) } else { What::Moment(n) });
             self.push(at, What::Judge(n));
@@ -210,7 +210,7 @@ impl<'a> Player<'a> {
         self.queue.insert((at_ms, what.rank(), self.queued), what);
     }
 
-    /// Starts all regular readings, each at its place in the grid.
+    /// Starts all periodic readings, each at its scheduled time.
     fn post(&mut self) {
         self.posting += 1;
         let mut turns: Vec<Turn> = (0..self.policy.self_checks.len()).map(Turn::Own).collect();
@@ -263,7 +263,7 @@ impl<'a> Player<'a> {
         self.state.is_some() && self.boot_ms >= self.stalled_until_ms
     }
 
-    /// The daemon starts: it reads its journal and goes on where it stopped.
+    /// The daemon starts: it reads its journal and resumes.
     fn start(&mut self) {
         self.resume(State::restore(&self.policy, self.journal.iter().map(|(at, record)| (*at, record)), self.now()));
     }
@@ -298,7 +298,7 @@ impl<'a> Player<'a> {
         }
     }
 
-    /// Readings and the lease begin anew, as in the daemon.
+    /// Readings and the lease are restarted, as in the daemon.
     fn reload(&mut self, policy: &Policy) {
         let now = self.now();
         self.world.under(&self.policy, policy, now);
@@ -330,7 +330,7 @@ impl<'a> Player<'a> {
         self.out.failures.push(Failure { line: said.line, at_ms, expected, found });
     }
 
-    /// One regular reading. There is none while the daemon does not run; one during a stall is late.
+    /// One periodic reading. There is none while the daemon is down, and one during a stall is late.
     fn turn(&mut self, turn: Turn, again: bool) {
         if again {
             let at = self.boot_ms + self.period_ms(turn);
@@ -476,7 +476,8 @@ impl<'a> Player<'a> {
         }
     }
 
-    /// Only a probe that times out gains from extra readings, and a list of answers is not used up by them.
+    /// Only a probe that times out benefits from extra readings. Skipping the others keeps their lists of answers
+    /// intact.
     fn overlap(&mut self, pair: usize) {
         for probe in self.world.timing_out(pair, &self.policy.pairs[pair]) {
             self.push(self.boot_ms, What::Turn { turn: Turn::Probe(pair, probe), again: false, posting: self.posting });
@@ -521,7 +522,7 @@ impl<'a> Player<'a> {
         }
     }
 
-    /// Adds to the chart what is so now, and checks what must never be.
+    /// Adds the current state to the chart, and checks the `never` expectations.
     fn look_around(&mut self) {
         let Some(state) = &self.state else { return };
         let view = state.view(&self.policy, self.now());
@@ -591,7 +592,7 @@ fn number(n: usize) -> u16 {
 
 const LATE: Reading = Reading::Unknown(Reason::Late);
 
-/// The reading of a round during which the daemon stood still.
+/// The reading of a round during which the daemon was stalled.
 fn late(turn: Turn, started_ms: u64) -> Option<Event> {
     let observation = Observation { reading: LATE, started_ms, latency_ms: 0, detail: None };
     match turn {
@@ -611,7 +612,7 @@ fn late(turn: Turn, started_ms: u64) -> Option<Event> {
     }
 }
 
-/// A reading that ended while the daemon stood still is late.
+/// A reading that ended while the daemon was stalled is late.
 fn late_news(mut event: Event) -> Event {
     if let Event::Read { observation, .. } | Event::SelfRead { observation, .. } = &mut event {
         observation.reading = LATE;

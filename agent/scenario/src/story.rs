@@ -18,13 +18,13 @@ const HEALTHY: Duration = Duration::from_secs(120);
 /// Longer scenarios are refused.
 const LONGEST: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// Reads an order as the command line does. One that names no pair is for each of those that are given.
+/// Parses an operator's command like the command line does. A command that names no pair applies to all given pairs.
 pub type ReadOrder = fn(&str, &[PairName]) -> Result<Vec<(PairName, Order)>, String>;
 
 /// A scenario that can be played.
 #[derive(Debug, Clone)]
 pub struct Story {
-    /// The file's name without its ending.
+    /// The file's name without its extension.
     pub name: String,
     /// The file.
     pub file: String,
@@ -34,7 +34,7 @@ pub struct Story {
     pub healthy_before: Duration,
     /// What happens and what is expected, in order.
     pub moments: Vec<Moment>,
-    /// What must hold at no moment.
+    /// What must never hold.
     pub never: Vec<Wanted>,
     /// When it is over.
     pub until: Duration,
@@ -47,35 +47,35 @@ pub struct Moment {
     pub at: Duration,
     /// What happens.
     pub changes: Vec<Change>,
-    /// What operators order then.
+    /// The operator commands at this time.
     pub said: Vec<Said>,
     /// What must hold after that.
     pub expect: Option<Wanted>,
 }
 
-/// Expectations that stand together in the file.
+/// A group of expectations in the file.
 #[derive(Debug, Clone)]
 pub struct Wanted {
-    /// Where they stand.
+    /// Their line.
     pub line: u64,
-    /// Of which pair.
+    /// The index of the pair.
     pub pair: usize,
-    /// Each of them.
+    /// The expectations.
     pub checks: Vec<Check>,
 }
 
-/// An order of an operator.
+/// An operator's command.
 #[derive(Debug, Clone)]
 pub struct Said {
-    /// Where it stands.
+    /// Its line.
     pub line: u64,
     /// For which pair.
     pub pair: PairId,
     /// By whom.
     pub by: String,
-    /// What.
+    /// The command.
     pub order: Order,
-    /// What the refusal must contain; none = it must be taken.
+    /// What the refusal must contain; none = the command must be accepted.
     pub refused: Option<String>,
 }
 
@@ -84,9 +84,9 @@ pub struct Said {
 pub enum Lease {
     /// This daemon, as soon as it asks.
     Ours,
-    /// Nobody, or it can not be read.
+    /// No holder, or the lease cannot be read.
     Lost,
-    /// Another.
+    /// Another daemon.
     Of(String),
 }
 
@@ -97,44 +97,44 @@ pub enum Change {
     Probe {
         /// The pair.
         pair: usize,
-        /// Its place in the rules.
+        /// Its index in the policy.
         probe: usize,
-        /// One for each reading, from the beginning again after the last.
+        /// One for each reading; the list repeats.
         looks: Vec<Look>,
     },
     /// What a self-check sees.
     SelfCheck {
-        /// Its place in the rules.
+        /// Its index in the policy.
         check: usize,
-        /// One for each reading, from the beginning again after the last.
+        /// One for each reading; the list repeats.
         looks: Vec<Look>,
     },
     /// What a witness says.
     Witness {
         /// The pair.
         pair: usize,
-        /// Its place in the rules.
+        /// Its index in the policy.
         witness: usize,
-        /// One for each answer, from the beginning again after the last.
+        /// One for each answer; the list repeats.
         says: Vec<Testimony>,
     },
     /// What arrives at the standby site.
     Mirror {
         /// The pair.
         pair: usize,
-        /// The image's place in the rules; none = each.
+        /// The image's index in the policy; none = every image.
         image: Option<usize>,
         /// How it changes.
         mirror: Mirror,
     },
-    /// What a comparison of the clocks gives, in milliseconds; none = nothing.
+    /// The result of comparing the clocks, in milliseconds; none = they cannot be compared.
     ClockError {
         /// The pair.
         pair: usize,
         /// The greatest difference.
         error_ms: Option<u64>,
     },
-    /// The wall clock jumps by so many milliseconds.
+    /// The wall clock jumps by this many milliseconds.
     WallClock(i64),
     /// Something happens to the daemon.
     Daemon(Fate),
@@ -154,19 +154,19 @@ pub enum Change {
         /// What it lacks.
         missing: Vec<String>,
     },
-    /// How a step goes.
+    /// The results of a step.
     Step {
         /// The pair.
         pair: usize,
-        /// Which.
+        /// The step.
         step: Step,
-        /// One for each try; the last one stays.
+        /// One for each attempt; the last one repeats.
         goings: Vec<Going>,
     },
 }
 
 impl Story {
-    /// Makes a story of what was read from `path`.
+    /// Builds a scenario from the contents of `path`.
     ///
     /// # Errors
     /// What is wrong, with its line and the fix.
@@ -236,7 +236,7 @@ fn healthy_before(policy: &Policy, written: Option<Duration>) -> Duration {
 struct Reader<'a> {
     read: &'a Document<File>,
     orders: ReadOrder,
-    /// The rules as they are at the moment that is read.
+    /// The policy in force at the entry that is being read.
     policy: Policy,
     moments: Vec<Moment>,
 }
@@ -255,7 +255,7 @@ impl Reader<'_> {
             self.policy.config_digest = format!("scenario, reloaded at {}", entry.at);
             changes.push(Change::Reload(Box::new(self.policy.clone())));
         }
-        // All of these change, and of the first something may be expected.
+        // Changes apply to all of these pairs, expectations to the first.
         let pairs = match &entry.pair {
             None => (0..self.policy.pairs.len()).collect(),
             Some(name) => vec![self.pair_named(&at.key("pair"), name)?],
@@ -287,7 +287,7 @@ impl Reader<'_> {
         self.place_of(at, "pair", name, self.policy.pairs.iter().map(|pair| pair.name.as_str()).collect())
     }
 
-    /// The place of `name` among the `known` names of a kind.
+    /// The index of `name` among the `known` names of a kind.
     fn place_of(&self, at: &Key, kind: &str, name: &str, known: Vec<&str>) -> Result<usize, Problem> {
         let none = || self.read.problem(at, format!("no {kind} is called {name:?}: write one of {}", known.join(", ")));
         known.iter().position(|known| *known == name).ok_or_else(none)

@@ -1,6 +1,6 @@
-//! The words of a timeline: `down(timed out)`, `up(2800ms)`, `down x3`, `hangs`.
+//! Parses the values in a timeline: `down(timed out)`, `up(2800ms)`, `down x3`, `hangs`.
 //!
-//! In: text. Out: its meaning, or what to write instead.
+//! Input: text. Output: its meaning, or what to write instead.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use understudy_core::{Domain, Failure, Reason};
 pub enum Look {
     /// It answers after this time.
     Up(Duration),
-    /// A mapped cause.
+    /// It is down, for a known cause.
     Down(Reason),
     /// The reading is inconclusive.
     Unknown(Reason),
@@ -20,7 +20,7 @@ pub enum Look {
     Silent,
 }
 
-/// What a witness says when it is asked.
+/// The answer of a witness.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Testimony {
     /// It sees these domains Up.
@@ -35,14 +35,14 @@ pub enum Testimony {
     Silent(String),
 }
 
-/// How a step goes when it is run.
+/// The simulated result of a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Going {
     /// It is done after this time.
     Done(Duration),
-    /// The fence, as its outcome.
+    /// The fence ends with this outcome.
     Fence {
-        /// Whether the active site itself confirmed that it can not write any more.
+        /// Whether the active site itself confirmed that it can no longer write.
         confirmed: bool,
     },
     /// It never ends.
@@ -64,7 +64,7 @@ pub enum Fate {
 pub const AT_ONCE: Duration = Duration::from_millis(5);
 /// How long an ordinary step takes.
 pub const STEP: Duration = Duration::from_secs(1);
-/// A word can be repeated so often.
+/// The maximum repeat count of a value.
 const MOST_TIMES: usize = 10_000;
 
 const DOWN: [Reason; 12] = [
@@ -98,7 +98,7 @@ const UNKNOWN: [Reason; 14] = [
     Reason::Unmapped,
 ];
 
-/// A key that can not be taken, and what to write instead.
+/// An invalid key, and what to write instead.
 pub type Unfit = (&'static str, String);
 
 /// Names the key that a message is about.
@@ -106,7 +106,7 @@ pub fn at(key: &'static str) -> impl Fn(String) -> Unfit {
     move |message| (key, message)
 }
 
-/// Reads `words` by `meaning`, each as often as it says.
+/// Parses each of `words` with `meaning`, and expands repeat counts.
 pub fn each<T: Clone>(words: &[String], meaning: impl Fn(&str) -> Result<T, String>) -> Result<Vec<T>, String> {
     if words.is_empty() {
         return Err("this list is empty: write at least one word".into());
@@ -129,7 +129,7 @@ fn times(text: &str) -> Result<(&str, usize), String> {
     Err(format!("{text:?} has a wrong number of repetitions: write one from 1 to {MOST_TIMES}"))
 }
 
-/// The name of a word, and what stands in its brackets.
+/// Splits a value into its name and the argument in brackets.
 fn word(text: &str) -> Result<(&str, Option<&str>), String> {
     let text = text.trim();
     match text.split_once('(') {

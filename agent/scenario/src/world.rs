@@ -20,7 +20,7 @@ const EVERY: Duration = Duration::from_secs(60);
 /// How much the clocks differ, if the scenario does not say, in milliseconds.
 const CLOCK_ERROR_MS: u64 = 500;
 
-/// Answers that are given one after the other, and then from the beginning again.
+/// A list of answers that repeats.
 #[derive(Debug, Clone)]
 struct Cycle<T> {
     words: Vec<T>,
@@ -43,7 +43,7 @@ impl<T: Clone> Cycle<T> {
     }
 }
 
-/// Both sites, and what is between them.
+/// Both sites, and the mirroring between them.
 #[derive(Debug, Clone)]
 pub struct World {
     own: Vec<Cycle<Look>>,
@@ -58,7 +58,7 @@ struct Pair {
     clock_error_ms: Option<u64>,
     lease: Lease,
     missing: Vec<String>,
-    /// How the next tries of each step go; the last one stays.
+    /// The results of the next attempts of each step; the last one repeats.
     steps: BTreeMap<Step, Vec<Going>>,
     /// The scenario itself says what the probes of the standby site see.
     b_is_told: bool,
@@ -66,7 +66,7 @@ struct Pair {
     is_fenced: bool,
 }
 
-/// An image, as its copy at the standby site looks.
+/// The state of an image's copy at the standby site.
 #[derive(Debug, Clone)]
 struct Image {
     name: ImageName,
@@ -93,7 +93,7 @@ impl World {
         }
     }
 
-    /// The same world under other rules: new probes see a healthy site.
+    /// Applies a reload. New probes see a healthy site.
     pub fn under(&mut self, before: &Policy, policy: &Policy, now: Now) {
         let fresh = World::healthy(policy, now);
         let old = std::mem::replace(self, fresh);
@@ -108,7 +108,7 @@ impl World {
         }
     }
 
-    /// Takes a change of the timeline.
+    /// Applies a change from the timeline.
     pub fn change(&mut self, policy: &Policy, change: &Change, now: Now) {
         match change {
             Change::SelfCheck { check, looks } => self.own[*check].replace(looks.clone()),
@@ -181,7 +181,7 @@ impl World {
 
     /// Takes a recovery point at the active site. Returns what was wrong.
     pub fn take_point(&mut self, pair: usize, rules: &PairPolicy, point: RecoveryPoint, now: Now) -> Option<String> {
-        // What was taken before has arrived by now, or not.
+        // First deliver the earlier points that have arrived by now.
         self.mirror(pair, rules, now);
         if !self.storage_lives(pair, rules) {
             return Some("the active site does not answer".into());

@@ -1,8 +1,8 @@
-//! What can be done about a run that was given up half-way.
+//! Advice for an operator whose run was abandoned after its point of no return.
 
 use crate::model::{DataEffect, PairPolicy, RunKind, Step};
 
-/// How it goes on from there.
+/// How to continue after such a run.
 pub(super) fn way_on(rules: &PairPolicy, kind: RunKind) -> &'static str {
     match kind.plan().data {
         DataEffect::Untouched => "see where the route leads; `understudy failover --force` tries again",
@@ -20,7 +20,7 @@ pub(super) fn way_on(rules: &PairPolicy, kind: RunKind) -> &'static str {
     }
 }
 
-/// What can not be taken back in a run of this kind.
+/// Names the point of no return in a run of this kind.
 pub(super) fn no_return(kind: RunKind) -> &'static str {
     match kind.plan().no_return {
         Some(Step::Route(_)) => "the route switch had started",

@@ -9,7 +9,7 @@ use crate::model::{Authority, Mode, Phase, Record, Role, RunKind, Verdict};
 use crate::run::RunState;
 
 impl PairContext<'_> {
-    /// Whether this daemon may write for the pair now, and nothing of it is under way.
+    /// Whether this daemon may write for the pair now, and the pair has no open run.
     pub(super) fn is_free(&self) -> bool {
         self.durable.open_run().is_none() && self.is_ours()
     }
@@ -22,8 +22,8 @@ impl PairContext<'_> {
 }
 
 impl DecisionState {
-    /// Has Nexus started here on a clone while an outage is suspected, and taken away again when there is no reason any more
-    /// (X3). A site that flaps does not have it started again and again: no hold-down begins there.
+    /// Starts Nexus on a clone while an outage is suspected, and removes it when the suspicion ends (X3). A flapping
+    /// site does not cause repeated starts, because it starts no hold-down.
     pub fn prepare(&mut self, memory: &mut RunState, pair: &mut PairContext<'_>) {
         let Some(run) = pair.durable.open_run() else {
             if self.is_suspected(pair) && pair.is_free() {
@@ -40,14 +40,14 @@ impl DecisionState {
         }
     }
 
-    /// Whether Nexus is to be started here before anybody has said yes.
+    /// Whether to start Nexus at this site before the failover is approved.
     fn is_suspected(&self, pair: &PairContext<'_>) -> bool {
         let wanted = pair.rules.plan.clone.as_ref().is_some_and(|clone| clone.prepare);
         let hold = pair.watch.hold.filter(|hold| !hold.alive && self.denied != Some(hold.since));
         wanted && hold.is_some() && pair.way().is_takeover()
     }
 
-    /// Why nobody needs what is prepared, if so. A hold-down that was broken may begin again at once.
+    /// Why the preparation is no longer needed, if so. It outlasts a broken hold-down, which may start again at once.
     fn is_moot(&mut self, pair: &PairContext<'_>) -> Option<&'static str> {
         let Some(hold) = pair.watch.hold else {
             let over = due(&mut self.unsuspected, pair.now, pair.rules.hold_down).is_some();

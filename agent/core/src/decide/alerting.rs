@@ -1,17 +1,17 @@
-//! Opens, renews and resolves alerts, and keeps silences. What is wrong is found in `alerts.rs` and `outage.rs`.
+//! Opens, updates and resolves alerts, and handles silences. `alerts.rs` and `outage.rs` detect the causes.
 
 use crate::detect::PairContext;
 use crate::model::{Alert, AlertKind, INTERMITTENT, Notice, PageKind, Pause, Record, Refusal, Site, signed};
 
 const WEEK_MS: i64 = 7 * 24 * 3_600_000;
 
-/// What is known now of the cause of an alert.
+/// The current state of an alert's cause.
 pub(super) enum Cause {
-    /// It holds.
+    /// The cause is present.
     Holds(Box<Alert>),
     /// Not enough is known, such as after a restart: an open alert stays open, and none opens.
     Undecided,
-    /// It does not hold.
+    /// The cause is absent.
     Absent,
 }
 
@@ -26,9 +26,9 @@ impl PairContext<'_> {
         self.durable.alerts.iter().find(|alert| alert.is_about(kind, subject))
     }
 
-    /// An alert about `site` that begins now.
+    /// A new alert about `site` that starts now.
     ///
-    /// - `verb`: the command of ours that comes next, such as `why`.
+    /// - `verb`: the subcommand that the operator should run next, such as `why`.
     pub(super) fn draft(&self, kind: AlertKind, site: Site, cause: impl Into<String>, verb: &str) -> Alert {
         let command = format!("understudy {verb} {}", self.rules.name);
         Alert { site: self.site(site).to_owned(), ..Alert::new(kind, self.now.wall_ms, cause, command) }
@@ -44,7 +44,7 @@ impl PairContext<'_> {
                 return None;
             }
         };
-        // Receivers know an alert by its severity, too.
+        // Receivers treat the severity as part of an alert's identity.
         if self.open_alert(kind, subject).is_some_and(|open| open.severity != alert.severity) {
             self.resolve_alert(kind, subject);
         }
@@ -80,7 +80,7 @@ impl PairContext<'_> {
         self.notify(Notice::Page { kind, message: alert.full_text() });
     }
 
-    /// A site that flaps is not, even at a moment in which all its probes are Down.
+    /// False for a flapping site, even while all its probes are Down.
     fn is_whole_site_down(&self, outage: &Alert) -> bool {
         let seen = self.watch.seen.assess(self.rules, Site::Remote, self.now);
         seen.quorum_down && !seen.flapping && outage.state != INTERMITTENT
@@ -93,7 +93,7 @@ impl PairContext<'_> {
             && (!kind.is_of_the_daemon() || others.all(|other| other.silence.is_some()))
     }
 
-    /// Ends a silence whose time is over, and reports what began in it and still lasts.
+    /// Ends an expired silence, and sends the alerts that began during it and are still open.
     pub(super) fn tend_silence(&mut self) {
         let until = self.durable.silence.as_ref().and_then(|silence| silence.until_wall_ms);
         if until.is_some_and(|until| until <= self.now.wall_ms) {
@@ -106,7 +106,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// An operator's order to keep planned work quiet.
+    /// Handles the `silence` command, which holds back alerts during planned work.
     pub(super) fn begin_silence(&mut self, by: &str, for_ms: u64, reason: String) -> Result<String, Refusal> {
         if for_ms == 0 {
             return Err(Refusal::new("a silence needs a length, such as `--for 2h`"));
@@ -121,7 +121,7 @@ impl PairContext<'_> {
         })
     }
 
-    /// An operator's order to end a silence early.
+    /// Handles the command that ends a silence early.
     pub(super) fn end_silence(&mut self, by: &str) -> Result<String, Refusal> {
         if self.durable.silence.is_none() {
             return Err(Refusal::new("not silenced"));

@@ -1,6 +1,6 @@
 //! Derives the open alerts from the state of a pair: one function for each kind (L4).
 //!
-//! Each says that the cause holds, that it is absent, or that too little is known. Start reading at
+//! Each function returns whether the cause is present, absent or undecided. Start reading at
 //! [`PairContext::tend_alerts`].
 
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::model::{
 };
 use crate::run::RunState;
 
-/// Between two reviews while nothing happens.
+/// The time between two reviews of the alerts while nothing happens.
 const REVIEW: Duration = Duration::from_secs(1);
 /// For how long an [`AlertKind::Attention`] stays open.
 const ATTENTION_MS: u64 = 3_600_000;
@@ -55,7 +55,7 @@ impl PairContext<'_> {
         self.conclude(kind, subject, cause)
     }
 
-    /// For a cause that is an alert only once it has held for `page_after`.
+    /// For a cause that becomes an alert only after it has lasted for `page_after`.
     fn lasting(&mut self, kind: AlertKind, holds: bool, describe: impl FnOnce(&Self) -> Alert) -> Cause {
         match self.watch.inputs.held_since(kind, holds, self.now) {
             None => Cause::Absent,
@@ -68,7 +68,7 @@ impl PairContext<'_> {
         self.now.since(since.boot_ms) >= self.policy.blind_page
     }
 
-    /// For a cause that takes a while to be noticed again after a start or a change of role.
+    /// For a cause that takes time to be detected again after a restart or a role change.
     fn absent_once_settled(&self) -> Cause {
         if self.now.since(self.watch.role_since_ms) < self.policy.blind_page { Cause::Undecided } else { Cause::Absent }
     }
@@ -77,7 +77,8 @@ impl PairContext<'_> {
         !self.is_only_watched() && self.durable.role == Role::AtRemote
     }
 
-    /// Whether an outage is open or suspected: its alert and its request say what a failover would meet.
+    /// Whether an outage is reported or suspected. Its alert and approval request then list the obstacles to a
+    /// failover.
     fn is_in_outage(&self) -> bool {
         self.watch.hold.is_some() || self.open_alert(AlertKind::Outage, "").is_some()
     }
@@ -91,7 +92,7 @@ impl PairContext<'_> {
     fn stuck_run(&self, memory: &RunState) -> Cause {
         let paged = self.watch.inputs.last_page(PageKind::Stuck);
         let alert = |run: &Run, state: String, cause: String| {
-            // The page has the advice for this very step.
+            // The page has the advice for this step.
             let cause = paged.filter(|text| text.starts_with(&format!("run {}", run.id))).map_or(cause, str::to_owned);
             let harmless = run.kind.is_isolated() && !self.is_in_outage();
             let severity = if harmless { AlertSeverity::Warning } else { AlertSeverity::Critical };
@@ -220,7 +221,7 @@ impl PairContext<'_> {
     }
 
     fn standby_lacks_something(&mut self) -> Cause {
-        // A daemon that holds the lease instead of this one would fail over.
+        // If another daemon holds the lease, that daemon would fail over.
         let unled = self.rules.mode != Mode::Observe && !self.is_led() && self.watch.lease_holder.is_none();
         let lacks = self.watch.missing.as_ref().is_none_or(|missing| !missing.is_empty());
         self.lasting(AlertKind::NotReady, self.stands_by() && (lacks || unled), |pair| {
@@ -236,7 +237,7 @@ impl PairContext<'_> {
             self.watch.inputs.held_since(AlertKind::StaleCopy, false, self.now);
             return Cause::Absent;
         }
-        // The bound is costly, and has to be exceeded for `page_after` anyway.
+        // The bound is expensive to compute, and must be exceeded for `page_after` anyway.
         if self.now.since(self.watch.inputs.copy_reviewed_ms) < self.policy.blind_page / 8 {
             return Cause::Undecided;
         }
@@ -276,12 +277,12 @@ impl PairContext<'_> {
         Alert { since_wall_ms: since.wall_ms, advice, ..alert }.into()
     }
 
-    /// Whether the other site could take over is for its own daemon to report. This one knows of a clone, and of a site
-    /// that is down.
+    /// The other site's daemon reports whether that site could take over. This daemon detects only two cases: the
+    /// service runs on a clone, or the other site is down.
     fn no_standby(&mut self) -> Cause {
         let (active, of_data) = (self.durable.role == Role::AtLocal, self.rules.plan.purpose.is_failover());
         let on_clone = active && of_data && self.durable.runs_on_a_clone();
-        // Nexus does not run at a standby with a copy of the data.
+        // If the data is mirrored, Nexus does not run at the standby site.
         let is_down = active
             && self.experiences(Site::Remote, |domain| (domain == Domain::Service) != of_data).any(|one| !one.healthy);
         self.lasting(AlertKind::NoStandby, on_clone || is_down, |pair| {
@@ -316,7 +317,7 @@ impl PairContext<'_> {
         let removed: Vec<_> = open.filter(|name| is_removed(name)).map(|name| (name.clone(), None)).collect();
         for (probe, warning) in std::mem::take(&mut self.watch.inputs.warned).into_iter().chain(removed) {
             let cause = warning.map_or(Cause::Absent, |warning| {
-                // A day less is no news.
+                // Ignore digits, so that a daily countdown does not notify again.
                 let state = warning.replace(|c: char| c.is_ascii_digit(), "");
                 Alert { state, ..self.draft(kind, self.serving_site(), warning, "status") }.into()
             });
@@ -334,7 +335,7 @@ impl PairContext<'_> {
         }
         for (page, text) in std::mem::take(&mut self.watch.inputs.remarks) {
             let subject = if page == PageKind::Stopped { "cancelled" } else { "" };
-            // Each one has its own hour.
+            // Restart the hour for each new event.
             self.conclude(kind, subject, Cause::Absent);
             self.conclude(kind, subject, self.draft(kind, Site::Local, text, "status").into());
         }

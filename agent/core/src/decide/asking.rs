@@ -1,4 +1,4 @@
-//! Questions to operators: asked with their price, asked again louder, void when what they rest on has changed (S2).
+//! Creates approval requests with their possible loss, escalates them, and voids them when their evidence changes (S2).
 
 use super::state::DecisionState;
 use crate::detect::PairContext;
@@ -7,7 +7,7 @@ use crate::run::RunState;
 
 impl PairContext<'_> {
     pub(super) fn put_question(&mut self, request: Request) {
-        // Who is asked knows by that; a gate that closes afterwards is news again (L3).
+        // The request informs the operator. A gate that closes afterwards must be reported again (L3).
         self.watch.alarms.forget_gates();
         self.journal(Record::Requested { request: Box::new(request.clone()) });
         self.notify(Notice::Request { request: Box::new(request), escalated: false });
@@ -38,7 +38,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// The most that may be lost without a further word: the policy's limit, or what was accepted for the open run (S8).
+    /// The largest loss that needs no further consent: the policy's limit, or the bound accepted for the open run (S8).
     pub(super) fn loss_limit(&self) -> LossBound {
         let limit = LossBound::AtMost(millis(self.rules.rpo_max));
         let accepted = self.durable.moving_run().map(|run| run.accepted);
@@ -53,7 +53,7 @@ impl PairContext<'_> {
 }
 
 impl DecisionState {
-    /// A question stands only while what it is bound to stands.
+    /// Voids a request that has expired or whose evidence has changed, and escalates one that is still unanswered.
     pub fn tend_request(&mut self, run: &mut RunState, pair: &mut PairContext<'_>) {
         let Some(request) = &pair.durable.request else { return };
         let now = pair.now;
@@ -76,8 +76,8 @@ impl DecisionState {
         }
     }
 
-    /// A fence that is not confirmed, without a witness, needs somebody's word (S6). The question is moot when the
-    /// run stops or the fence is proven after all.
+    /// Without a witness, an unconfirmed fence needs an operator's consent (S6). The request becomes void when the run
+    /// is cancelled or the fence is proven after all.
     pub fn tend_unfenced(&mut self, pair: &mut PairContext<'_>) {
         let asked = pair.durable.request.as_ref().is_some_and(|request| request.question == Question::Unfenced);
         let needed = pair.needs_consent_to_unfenced();

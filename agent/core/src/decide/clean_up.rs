@@ -1,7 +1,7 @@
-//! An outage comes before the rest of a run: no clean-up and no undo step keeps a failover from being asked for (L4).
+//! An outage takes priority over the rest of a run: no cleanup or undo step may block an approval request (L4).
 //!
-//! A clone that stays behind is removed by the next run that needs its names: see [`LEFTOVER`](crate::model::LEFTOVER). Start reading
-//! at [`PairContext::yield_to_outage`].
+//! A leftover clone is removed by the next run that needs its names: see [`LEFTOVER`](crate::model::LEFTOVER). Start
+//! reading at [`PairContext::yield_to_outage`].
 
 use crate::detect::PairContext;
 use crate::model::{BY_OUTAGE, Ending, PageKind, Phase, Record, Role, Run, Site, Step, StepStatus, Verdict};
@@ -56,7 +56,7 @@ fn is_held_up(run: &Run) -> bool {
     run.is_beyond_return() && run.steps.iter().any(|entry| !entry.status.is_over() && !goes_on(entry.step))
 }
 
-/// A step at this site gets all its attempts. One that needs the site that is down gets one.
+/// Whether to give up on `step`. A step at this site gets all its attempts; one that needs the failed site gets one.
 fn is_hopeless(run: &Run, step: Step) -> bool {
     match run.entry(step).map(|entry| &entry.status) {
         Some(StepStatus::Stuck { .. }) => true,

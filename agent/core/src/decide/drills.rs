@@ -1,6 +1,7 @@
-//! Drills: when one begins by itself, how it makes way for an outage, and what the last ones prove.
+//! Drills: when one starts automatically, how it yields to an outage, and what the recent ones prove.
 //!
-//! No gate of a failover depends on a drill. Start reading at [`PairContext::tend_drill`] and [`PairContext::drill_status`].
+//! No gate of a failover depends on a drill. Start reading at [`PairContext::tend_drill`] and
+//! [`PairContext::drill_status`].
 
 use std::time::Duration;
 
@@ -46,7 +47,7 @@ pub struct DrillStatus {
     /// What to do; none = nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
-    /// When the next drill begins by itself if all is well, in milliseconds since the Unix epoch.
+    /// When the next drill starts automatically if the pair is healthy, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub due_wall_ms: Option<i64>,
     /// The warnings of the last drill that succeeded.
@@ -103,7 +104,7 @@ impl PairContext<'_> {
         if !run.kind.is_isolated() {
             return;
         }
-        // An operator may order a drill while Nexus is down, to see whether a forced failover would work.
+        // An operator may start a drill while Nexus is down, to see whether a forced failover would work.
         let is_down = matches!(self.watch.verdict, Verdict::ServiceDown | Verdict::StorageDown);
         if run.phase == Phase::Forward && (self.watch.hold.is_some() || is_down && run.is_scheduled()) {
             memory.stop(self, "an outage is suspected");
@@ -112,7 +113,7 @@ impl PairContext<'_> {
         self.report_outage();
     }
 
-    /// Records the version of the exported objects that a failover would use, if it is another one.
+    /// Records the version of the exported objects that a failover would use, if it has changed.
     pub(crate) fn take_exports(&mut self, version: String) {
         if self.durable.drills.exports.as_ref() != Some(&version) {
             self.journal(Record::Exported { pair: self.name(), version });
@@ -153,7 +154,7 @@ impl PairContext<'_> {
         all.into_iter().filter_map(|(due, setting)| Some((due?, setting))).min_by_key(|(due, _)| *due)
     }
 
-    /// `span` after `at`. A time far ahead was read from a wrong clock, and nothing waits for it.
+    /// The time `span` after `at`. If `at` is far in the future, it came from a wrong clock, and the result is now.
     fn after(&self, at: i64, span: Duration) -> i64 {
         if at > self.ahead(DAY) { self.now.wall_ms } else { at.saturating_add(signed(millis(span))) }
     }
@@ -162,8 +163,8 @@ impl PairContext<'_> {
         self.now.wall_ms.saturating_add(signed(millis(span)))
     }
 
-    /// A drill whose `discard` is stuck stays open, and no other drill starts beside it. So it is tried again without
-    /// an operator, and at once when an outage is suspected: what is left has the names that a failover needs (X3).
+    /// A drill whose `discard` is stuck stays open and blocks other drills. So the step is retried automatically, and
+    /// at once when an outage is suspected, because the leftovers use the names that a failover needs (X3).
     fn tend_cleanup(&mut self) {
         let Some(run) = self.durable.open_run().filter(|_| self.durable.pause.is_none() && self.is_led()) else {
             return;
@@ -180,7 +181,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// The approval request has to wait until the drill is gone. The page does not.
+    /// Pages about an outage at once. The approval request has to wait until the drill is removed.
     fn report_outage(&mut self) {
         let is_removing = |run: &&Run| !run.is_over(Step::Discard) && self.watch.verdict == Verdict::SiteDown;
         let Some(run) = self.durable.open_run().filter(is_removing) else { return };

@@ -1,10 +1,10 @@
-//! What a decision rests on. An approval is bound to it: it is void when this changes (S2).
+//! The evidence for a decision. An approval is bound to it, and becomes void when it changes (S2).
 
 use crate::detect::PairContext;
 use crate::model::{Evidence, Now, SignalEvidence, Verdict};
 
 impl PairContext<'_> {
-    /// What a decision would rest on now; none while the verdict is not `SiteDown`.
+    /// The current evidence; none unless the verdict is `SiteDown`.
     pub(super) fn evidence(&self) -> Option<Evidence> {
         let hold = self.watch.hold.filter(|_| self.watch.verdict == Verdict::SiteDown)?;
         Some(self.evidence_since(hold.since))
@@ -25,7 +25,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// Whether what a decision would rest on now is still this. Asked at every event while a question is open.
+    /// Whether `evidence` is still current. Called for every event while an approval request is open.
     pub(super) fn stands(&self, evidence: &Evidence) -> bool {
         let same_hold = self.watch.hold.is_some_and(|hold| hold.since.wall_ms == evidence.down_since_wall_ms);
         let quorum = || self.watch.seen.quorum(self.rules);

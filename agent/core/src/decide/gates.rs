@@ -1,4 +1,4 @@
-//! The gates between now and a run. Each says whether it is open, and if not what would open it.
+//! The gates that must be open before a run starts. Each reports whether it is open, and if not, what would open it.
 
 use super::advice::way_on;
 use crate::detect::PairContext;
@@ -6,25 +6,25 @@ use crate::model::{
     ANY_LOSS, Gate, GateAnswer, GateState, LossBound, Refusal, Role, RunKind, Verdict, closed, millis, signed,
 };
 
-/// On what a run is asked for, as far as gates differ by it.
+/// Who wants to start a run. The gates differ by this.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Asking {
-    /// By the policy.
+    /// The policy.
     Automatic,
-    /// By an operator, on the verdict.
+    /// An operator, based on the verdict.
     Human {
-        /// The loss that was accepted by name, in milliseconds.
+        /// The explicitly accepted loss, in milliseconds.
         accept_loss_ms: Option<u64>,
     },
-    /// By an operator, without the verdict.
+    /// An operator, regardless of the verdict.
     Force {
-        /// The loss that was accepted by name, in milliseconds.
+        /// The explicitly accepted loss, in milliseconds.
         accept_loss_ms: Option<u64>,
     },
 }
 
 impl PairContext<'_> {
-    /// Every gate between now and a run.
+    /// Evaluates every gate that applies.
     pub(crate) fn gates<T: GateAnswer>(&self, asking: Asking) -> Vec<T> {
         let (automatic, forced) = (asking == Asking::Automatic, matches!(asking, Asking::Force { .. }));
         let mut gates = vec![
@@ -47,7 +47,7 @@ impl PairContext<'_> {
         gates
     }
 
-    /// One of them, and what it says.
+    /// The name and the value of one gate, as text.
     pub(super) fn gate_in_words(&self, asking: Asking, gate: Gate) -> String {
         let gates: Vec<GateState> = self.gates(asking);
         let said = gates.iter().find(|one| one.gate == gate);
@@ -60,7 +60,7 @@ impl PairContext<'_> {
         T::of(Gate::Verdict, forced || verdict == Verdict::SiteDown, || format!("{verdict}, {hint}"))
     }
 
-    /// What is known to stop a run in its middle is not begun without an operator.
+    /// A run that is known to fail midway does not start without an operator.
     fn trial_gate<T: GateAnswer>(&self) -> T {
         if self.watch.broken.is_empty() {
             return self.readiness_gate(false);
@@ -72,7 +72,7 @@ impl PairContext<'_> {
         match (&self.durable.role, self.durable.open_run()) {
             (_, Some(run)) if !run.is_preparing() => T::of(Gate::Role, false, || format!("run {} is open", run.id)),
             (Role::AtRemote, _) => {
-                // A site without a name is "the active site", which needs no saying.
+                // An unnamed site is called "the active site", and "the active site is active" would be useless.
                 let named = self.rules.sites.remote.as_ref();
                 T::of(Gate::Role, true, || named.map_or("no run is open".into(), |site| format!("{site} is active")))
             }
@@ -104,7 +104,7 @@ impl PairContext<'_> {
 
     fn block_gate<T: GateAnswer>(&self) -> T {
         let value = match self.durable.blocked_until_wall_ms {
-            // His word binds the policy until the site has recovered, not only in this hold-down (S2).
+            // A denial blocks automatic failover until the site has recovered, not only during this hold-down (S2).
             None if self.durable.denied => {
                 "failover was declined: approval is required until the active site recovers; `understudy unblock` lifts this"
             }
@@ -122,7 +122,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// A promote in a clone's place has another price, so that the policy does not choose it by itself (X4).
+    /// A promotion costs more than a takeover on a clone, so the policy never falls back to it automatically (X4).
     fn way_gate<T: GateAnswer>(&self) -> T {
         let cloned = self.way().is_takeover();
         T::of(Gate::Approval, cloned, || match cloned {
@@ -136,7 +136,8 @@ impl PairContext<'_> {
         let now = self.now.wall_ms;
         let window = signed(millis(self.policy.automatic_window));
         let together = signed(millis(2 * self.rules.hold_down));
-        // One that seems to lie far ahead was made before the clock was set back: nobody knows how long ago.
+        // A failover that seems far in the future happened before the clock was set back. Its age is unknown, so it
+        // counts.
         let ages = self.automatic_wall_ms.iter().map(|at| now.saturating_sub(*at));
         let earlier = ages.filter(|age| *age < window && age.saturating_abs() > together).count();
         let max = self.policy.automatic_max;

@@ -1,4 +1,4 @@
-//! Whether a run may start: gates, questions to operators, and their orders. And which alerts are open.
+//! Decides whether a run may start (gates, approval requests, operator commands), and which alerts are open.
 //!
 //! Start reading at [`DecisionState::decide`].
 

@@ -1,4 +1,4 @@
-//! What operators order, and what is refused.
+//! Executes or refuses operator commands.
 
 use super::advice::{no_return, way_on};
 use super::gates::{Asking, refuse_if_closed};
@@ -15,13 +15,13 @@ use crate::run::RunState;
 
 type Outcome = Result<String, Refusal>;
 
-/// What a yes accepts beyond the ordinary.
+/// The extra risks that an approval accepts.
 struct Accepts {
     /// Why an unconfirmed fence is accepted.
     unfenced: Option<String>,
     /// The loss, in milliseconds.
     loss_ms: Option<u64>,
-    /// Why a loss is accepted that nobody can tell.
+    /// Why an unknown loss is accepted.
     reason: Option<String>,
 }
 
@@ -34,7 +34,7 @@ impl Accepts {
         self.reason.as_ref().is_some_and(|reason| !reason.trim().is_empty())
     }
 
-    /// The loss that goes with this yes.
+    /// The loss bound that this approval accepts.
     fn bound(&self, asked: LossBound, rules: &PairPolicy) -> LossBound {
         let limit = millis(rules.rpo_max);
         match (self.loss_ms, asked) {
@@ -54,7 +54,7 @@ impl Accepts {
 }
 
 impl DecisionState {
-    /// Carries an order out or refuses it; both are journaled and answered.
+    /// Executes or refuses a command. Either result is journaled and answered.
     pub fn obey(&mut self, run: &mut RunState, pair: &mut PairContext<'_>, by: String, order: Order, ticket: Ticket) {
         let named = name_of(&order);
         let answer = self.judge(run, pair, &by, order);
@@ -262,7 +262,7 @@ fn failover(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts)
     let authority = if force {
         Authority::Forced { by: by.into(), reason: accepts.reason.unwrap_or_default() }
     } else {
-        // An order given while the verdict stands is an approval of the evidence as it is now.
+        // A `failover` command while the verdict is `SiteDown` counts as an approval of the current evidence.
         let evidence = pair.evidence().ok_or_else(|| Refusal::new("the verdict is not SiteDown"))?;
         let request = pair.request(Question::Failover, evidence);
         pair.journal(Record::Requested { request: Box::new(request.clone()) });
@@ -273,7 +273,7 @@ fn failover(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts)
     Ok(format!("run {} begins", last_run(pair)))
 }
 
-/// What was prepared goes on with a yes. A drill, and what is being taken away, must have ended first.
+/// An approval continues a prepared run. A drill or a rollback must end first.
 fn refuse_beside_a_run(pair: &PairContext<'_>) -> Result<(), Refusal> {
     let goes_on = |run: &Run| run.is_preparing() && run.phase == Phase::Forward && run.kind == pair.way();
     match pair.durable.open_run().filter(|run| !goes_on(run)) {

@@ -1,7 +1,8 @@
-//! The alert that users are not served: why, and what keeps a failover from being requested (L4).
+//! The outage alert: why users are not served, and what prevents an approval request (L4).
 //!
-//! It follows from the probes of the site that users are routed to. A run changes its advice, and a planned move delays it by
-//! `page_after` at most; nothing suppresses it but a failed self-check. Start reading at [`PairContext::tend_outage`].
+//! It is derived from the probes of the site that receives the traffic. A run changes its advice, and a planned move
+//! delays it by at most `page_after`. Only a failed self-check suppresses it. Start reading at
+//! [`PairContext::tend_outage`].
 
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ impl PairContext<'_> {
         match &cause {
             Cause::Holds(alert) if !self.watch.inputs.outage_reported && !self.is_told_otherwise(alert) => {
                 self.announce(alert);
-                // A verdict that follows is no second outage.
+                // A later verdict must not be reported as a second outage.
                 self.watch.alarms.down_since = self.is_only_watched().then_some(self.now);
             }
             Cause::Absent => self.report_end_of_outage(),
@@ -36,7 +37,8 @@ impl PairContext<'_> {
         self.conclude(AlertKind::Outage, "", cause);
     }
 
-    /// Whether a verdict is about to tell webhooks, or the events of a run do. A planned move may be open for hours.
+    /// Whether webhooks learn of the outage from an imminent verdict or from the events of a run. A planned move counts
+    /// only briefly, because it may be open for hours.
     fn is_told_otherwise(&self, outage: &Alert) -> bool {
         let lasted = Duration::from_millis(self.now.wall_ms.abs_diff(outage.since_wall_ms));
         let is_recent = lasted < self.policy.blind_page;
@@ -52,7 +54,7 @@ impl PairContext<'_> {
         let mut probes = self.experiences(site, matters);
         let is_planned = |run: &Run| is_planned_move(run) && run.stuck().next().is_none();
         let planned = self.durable.open_run().is_some_and(is_planned);
-        // Right after a move the verdict still rests on readings from before it.
+        // Right after a move, the verdict is still based on earlier readings.
         let has_failed = probes.clone().any(|one| one.fault.is_some());
         let by_verdict = site == self.durable.role.active_site()
             && match self.watch.verdict {
@@ -62,7 +64,7 @@ impl PairContext<'_> {
             };
         let since = probes.clone().filter_map(|one| one.since).min_by_key(|since| since.boot_ms).unwrap_or(self.now);
         let is_expected = planned && self.now.since(since.boot_ms) < self.policy.blind_page;
-        // A cancelled move has started the service again, and its probes are about to agree.
+        // A cancelled move has restarted the service, and its probes are about to recover.
         let is_back = self.durable.run.as_ref().is_some_and(|run| run.has_ended() && is_planned_move(run))
             && probes.clone().any(|one| one.failing)
             && probes.clone().all(|one| one.worked.0 > 0);
@@ -162,7 +164,7 @@ fn is_planned_move(run: &Run) -> bool {
     run.plan().planned
 }
 
-/// What to change if the service works and the probe is set up wrongly.
+/// A hint for the case that the service works and the probe is misconfigured.
 fn hint_on_settings(faults: &[ProbeFault]) -> &'static str {
     match faults.first().map(|fault| fault.reason) {
         Some(Reason::Unauthorized | Reason::Forbidden) => {

@@ -1,4 +1,4 @@
-//! Runs that take nothing over by themselves: ordered now, or planned for later.
+//! Planned runs, such as a drill or a switchover: started by a command, now or at a scheduled time.
 //!
 //! Start reading at [`order`].
 
@@ -12,23 +12,23 @@ use crate::model::{
     Site, Step, Verdict, WAITS, millis, signed,
 };
 
-/// What stands against a planned switchover may pass within this.
+/// How long a scheduled switchover waits for an obstacle to clear.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// It may begin so late: the daemon may have been restarted, or another run was under way.
+/// How late a scheduled switchover may start, for example after a restart or another run.
 const LATE: Duration = Duration::from_secs(600);
 
-/// No step may wait longer.
+/// The longest time that any step may wait.
 const LONGEST_INSPECTION: Duration = Duration::from_secs(24 * 3600);
 
 const CAN_NOT_DEMOTE: &str = "a planned move by promote needs RBD images, restore, deploy, clusters.primary, and the Ceph of the other \
                               site (`ceph` under sites, or fence.demote). Without them `failover --force` moves the service, and loses \
                               the last uploads";
 
-/// A drill, a switchover or a reprotect while the other site is active; a return or a stay after the service was moved
-/// here.
+/// Starts a drill, a switchover or a reprotect while the other site is active, or a return or a stay after the service
+/// has moved here.
 ///
-/// - `notes`: what the operator has named, for its steps.
+/// - `notes`: the operator's arguments, for the steps of the run.
 pub(super) fn order(
     pair: &mut PairContext<'_>,
     kind: RunKind,
@@ -114,7 +114,7 @@ pub(super) fn inspect(
     order(pair, RunKind::Inspect, by, reason, vec![(SNAPSHOT.into(), snapshot.into()), waits])
 }
 
-/// A pair without clones moves by promote, and returns the way that it came.
+/// The kind of run to use. A pair without clones moves by promotion, and a return uses the method of the last move.
 fn way(pair: &PairContext<'_>, ordered: RunKind) -> RunKind {
     let swapped = pair.durable.run.as_ref().is_some_and(|run| run.kind.swaps_roles());
     match ordered {
@@ -124,7 +124,7 @@ fn way(pair: &PairContext<'_>, ordered: RunKind) -> RunKind {
     }
 }
 
-/// Has a switchover begin at a later time.
+/// Schedules a switchover.
 pub(super) fn plan(pair: &mut PairContext<'_>, plan: PlannedSwitchover, why: String) -> Result<String, Refusal> {
     let at_wall_ms = plan.at_wall_ms;
     if at_wall_ms <= pair.now.wall_ms {
@@ -137,7 +137,7 @@ pub(super) fn plan(pair: &mut PairContext<'_>, plan: PlannedSwitchover, why: Str
     Ok(format!("planned: it begins in {} h {} min, if both sites are well then", minutes / 60, minutes % 60))
 }
 
-/// Drops the switchover that is planned.
+/// Cancels the scheduled switchover.
 pub(super) fn cancel(pair: &mut PairContext<'_>, why: String) -> Result<String, Refusal> {
     if pair.durable.planned.is_none() {
         return Err(Refusal::new("no switchover is planned"));
@@ -146,7 +146,7 @@ pub(super) fn cancel(pair: &mut PairContext<'_>, why: String) -> Result<String, 
     Ok("cancelled: no switchover is planned any more".into())
 }
 
-/// What stands against a switchover at any time.
+/// Refuses a switchover for reasons that do not depend on its time.
 fn refuse_switchover(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusal> {
     if pair.durable.role != Role::AtRemote {
         return Err(Refusal::new(format!("{} is active already", pair.site(Site::Local))));
@@ -157,7 +157,7 @@ fn refuse_switchover(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusa
     if !pair.rules.plan.demotes {
         return Err(Refusal::new(CAN_NOT_DEMOTE));
     }
-    // Later snapshots do not bring an object that an interrupted copy has left out (X5).
+    // Later snapshots do not restore an object that an interrupted copy has skipped (X5).
     match pair.durable.interrupted.marks().next() {
         Some((image, _)) => Err(Refusal::new(format!(
             "the copy of {image} was interrupted and may lack an object: see docs/on-call.md, \"A copy in doubt\""
@@ -167,7 +167,7 @@ fn refuse_switchover(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusa
 }
 
 impl PairContext<'_> {
-    /// Begins the switchover whose time has come, or says why not. Called as time goes by.
+    /// Starts a scheduled switchover that is due, or reports why it cannot start. Called on every tick.
     pub(crate) fn begin_planned(&mut self) {
         let Some(planned) = self.durable.planned.clone().filter(|plan| plan.at_wall_ms <= self.now.wall_ms) else {
             return;
@@ -177,12 +177,12 @@ impl PairContext<'_> {
         if !late && self.durable.open_run().is_some_and(|run| !run.is_preparing()) {
             return;
         }
-        // A run that begins ends the plan by itself, so that a crash in between loses neither.
+        // The start of the run also clears the schedule, so a crash cannot lose one of the two.
         let begun = match late {
             true => Err(Refusal::new("its time was more than 10 minutes ago")),
             false => order(self, switchover(planned.promote), &planned.by, "as planned".into(), Vec::new()),
         };
-        // A daemon that has just been started does not know yet how both sites are.
+        // Right after a restart, the daemon does not know the state of the sites yet.
         if let Err(refusal) = begun
             && waited_ms >= signed(millis(PATIENCE))
         {

@@ -1,4 +1,4 @@
-//! Orders recovery points: whenever one is due and can be taken, whatever the verdict (X8).
+//! Requests a recovery point whenever one is due and can be taken, regardless of the verdict (X8).
 //!
 //! Start reading at [`PairContext::take_points`].
 
@@ -6,7 +6,7 @@ use crate::detect::PairContext;
 use crate::model::{ClonePolicy, Command, Domain, Record, RecoveryPoint, Run, Verdict};
 
 impl PairContext<'_> {
-    /// Called as time goes by.
+    /// Called on every tick.
     pub(crate) fn take_points(&mut self) {
         let Some(ClonePolicy { every, .. }) = &self.rules.plan.clone else { return };
         let points = &mut self.watch.points;
@@ -34,7 +34,7 @@ impl PairContext<'_> {
         (points.under_way, points.problem) = (false, problem);
     }
 
-    /// Without a probe of the storage, any sign that the site is up will do.
+    /// Without a storage probe, any sign that the site is up is enough.
     fn is_storage_up(&self) -> bool {
         let seen = &self.watch.seen;
         let mut storage = seen.remote(self.rules, Domain::Storage).peekable();
@@ -44,8 +44,8 @@ impl PairContext<'_> {
         seen.quorum(self.rules).any(|(_, signal)| signal.state.is_up())
     }
 
-    /// The newest complete point, the one that a clone was made of, and the last one of a healthy Nexus: those of a Nexus that has a
-    /// full disk or a damaged database must not replace it.
+    /// The points that must not expire: the newest complete one, the one that was cloned, and the last one of a healthy
+    /// Nexus. Points of a Nexus with a full disk or a damaged database must not replace that last one.
     fn protected_points(&self) -> Vec<RecoveryPoint> {
         let cloned = self.durable.open_run().into_iter().flat_map(|run| &run.points);
         let cloned = cloned.filter_map(|point| Some(RecoveryPoint { taken_ms: point.source_time_ms? }));

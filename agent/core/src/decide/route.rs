@@ -1,4 +1,4 @@
-//! Which site is active, as the route says: whoever moved the service, the role follows, and nothing is written anywhere.
+//! Follows the route: if something else has moved the service, the role changes, and nothing is written to a site.
 //!
 //! Start reading at [`PairContext::elsewhere`].
 
@@ -7,13 +7,13 @@ use std::time::Duration;
 use crate::detect::{PairContext, due};
 use crate::model::{PageKind, Record, Role, Site};
 
-/// The route must lead elsewhere for so long: during a maintenance it may do so for a moment.
+/// How long the route must point to the other site. During maintenance it may do so briefly.
 const SETTLED: Duration = Duration::from_secs(60);
 
 impl PairContext<'_> {
-    /// The role that the route shows, if that is another one than ours for long enough.
+    /// The role that the route implies, if it has differed from ours for long enough.
     ///
-    /// - `leads`: where it leads; none = to neither site, or nobody can tell.
+    /// - `leads`: the site that the route points to; none = neither site, or unknown.
     pub(crate) fn elsewhere(&mut self, leads: Option<Site>) -> Option<Role> {
         let seen = match leads {
             Some(Site::Remote) => Role::AtRemote,
@@ -29,7 +29,7 @@ impl PairContext<'_> {
             self.watch.alarms.elsewhere = None;
             return None;
         }
-        // A daemon that has just been installed knows nothing else.
+        // A newly installed daemon has no other information, and follows the route at once.
         let settled = if self.durable.seen_alive { SETTLED } else { Duration::ZERO };
         due(&mut self.watch.alarms.elsewhere, self.now, settled)?;
         if let Some(message) = self.proves_nothing(active) {
@@ -37,16 +37,16 @@ impl PairContext<'_> {
             self.page_beside_alert(PageKind::Warning, message);
             return None;
         }
-        // While something that was prepared here is taken away, each reading asks again.
+        // While a preparation is being removed, check again at each reading.
         let since = self.watch.alarms.elsewhere.take().filter(|_| self.durable.open_run().is_some());
         self.watch.alarms.elsewhere = since.map(|(since, _told)| (since, false));
         Some(seen)
     }
 
-    /// Why the active site remains although the route leads to the other one.
+    /// Why the active site does not change although the route points to the other one.
     fn proves_nothing(&self, active: Site) -> Option<String> {
         if self.rules.plan.purpose.is_failover() && self.durable.runs_on_a_clone() {
-            // What users have uploaded here would be forgotten.
+            // Following the route would lose what users have uploaded here.
             let (remote, local, pair) = (self.site(Site::Remote), self.this_site(), &self.rules.name);
             return Some(format!(
                 "The route leads to {remote}, and Nexus at {local} runs on a clone with what was uploaded there: `understudy return {pair}` \
@@ -63,7 +63,7 @@ impl PairContext<'_> {
         })
     }
 
-    /// Takes over what the route shows.
+    /// Adopts the role that the route implies.
     pub(crate) fn follow_route(&mut self, role: Role) {
         let moved = self.durable.seen_alive;
         self.void_request("the service was moved");

@@ -1,7 +1,7 @@
-//! Keeps the site that the service has left fenced, until an operator moves the service back (X7).
+//! Keeps the old site fenced until an operator moves the service back (X7).
 //!
-//! That site is asked all the time whether it takes writes. If it does, the fence is applied again, with the authority of the run that
-//! moved the service. Start reading at [`PairContext::keep_fenced`].
+//! The daemon keeps checking whether that site accepts writes. If it does, the fence is applied again, with the
+//! authority of the run that moved the service. Start reading at [`PairContext::keep_fenced`].
 
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// Reports that the attempts have had their effect, by what was read since.
+    /// Reports that the fence has taken effect, according to a reading made after the last attempt.
     fn report_fenced(&mut self, writes: Writes) {
         self.watch.fence.problem = None;
         if std::mem::take(&mut self.watch.fence.attempts) == 0 || writes == Writes::Accepted {
@@ -58,7 +58,7 @@ impl PairContext<'_> {
         self.page(PageKind::Warning, message);
     }
 
-    /// Half the period of the fastest probe of the service: reading and fence together take less than two periods.
+    /// Half the period of the fastest service probe, so that reading and fencing together take less than two periods.
     fn between_readings(&self) -> Duration {
         let periods = self.watch.seen.remote(self.rules, Domain::Service).map(|(probe, _)| probe.period);
         periods.min().unwrap_or(Duration::from_secs(5)) / 2
@@ -74,7 +74,7 @@ impl PairContext<'_> {
         self.out.push(Command::Refence { pair: self.id, order: Box::new(order) });
     }
 
-    /// An attempt has ended. Whether the fence holds is for the next reading to say, which is ordered at once.
+    /// An attempt has ended. The next reading starts at once, and shows whether the fence holds.
     pub(crate) fn refenced(&mut self, outcome: FenceOutcome) {
         if !std::mem::take(&mut self.watch.fence.under_way) {
             return;
@@ -104,8 +104,8 @@ impl PairContext<'_> {
             let is_committed = run.plan().no_return.is_some_and(|step| run.is_done(step));
             return (!is_committed).then(|| format!("run {} has not made this site writable yet", run.id));
         }
-        // The daemon at the other site may have moved the service back, and this one must not fence the active site then. No copy of
-        // a clone exists from which it could.
+        // The other site's daemon may have moved the service back, and this daemon must not fence the active site. That
+        // is impossible while the service runs on a clone, because the other site has no copy of it.
         let is_only_copy = self.durable.runs_on_a_clone();
         let is_half_way = matches!(self.durable.role, Role::Moving { .. });
         match writers.route {

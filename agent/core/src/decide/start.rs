@@ -1,4 +1,4 @@
-//! From a verdict to a run: by the policy itself, or by a question to an operator.
+//! Turns a verdict into an automatic run or an approval request.
 
 use super::gates::Asking;
 use super::state::DecisionState;
@@ -9,16 +9,16 @@ use crate::model::{
 };
 
 impl DecisionState {
-    /// Nothing is under way: is there something to start, or to ask?
+    /// With no move under way, starts a failover or requests approval if the verdict calls for it.
     pub fn decide(&mut self, pair: &mut PairContext<'_>) {
         if pair.watch.verdict != Verdict::SiteDown || pair.durable.role != Role::AtRemote || pair.is_only_watched() {
             return;
         }
-        // What was prepared is being taken away: the next question needs that to be over.
+        // A preparation is being removed. The next approval request waits until that is done.
         if pair.durable.open_run().is_some_and(|run| run.phase != Phase::Forward) {
             return;
         }
-        // Who said no is not overruled by the policy, whichever gate opens afterwards (S2).
+        // The policy never overrides a denial, even if a gate opens afterwards (S2).
         if pair.watch.hold.is_some_and(|hold| self.denied == Some(hold.since)) {
             return;
         }
@@ -37,10 +37,10 @@ impl DecisionState {
         ask(pair);
     }
 
-    /// Records what `auto` would have done, whatever the mode: the first gate that is closed by more than the mode.
-    /// Recorded again when another gate decides, until it would have acted.
+    /// Records what `auto` would have done, in every mode: the first gate that is closed for another reason than the
+    /// mode. It is recorded again whenever that gate changes, until `auto` would have acted.
     fn shadow(&mut self, pair: &mut PairContext<'_>, automatic: &[(Gate, bool)]) {
-        // In observe nobody holds the lease, which `auto` would.
+        // In `observe` the daemon does not hold the lease, but in `auto` it would.
         let by_mode = |gate| gate == Gate::Mode || gate == Gate::Lease && pair.rules.mode == Mode::Observe;
         let closed = automatic.iter().find(|(gate, open)| !open && !by_mode(*gate)).map(|(gate, _)| *gate);
         // The last gate may open between two rounds of the hold-down: that is recorded at once.
@@ -65,7 +65,7 @@ fn start_automatic(pair: &mut PairContext<'_>) {
     start(pair, Authority::Automatic { witness }, gates, accepted, None);
 }
 
-/// Asks an operator, once in an episode and again when the answer became void.
+/// Requests approval: once for each outage, and again if the request became void.
 fn ask(pair: &mut PairContext<'_>) {
     if pair.durable.request.is_some() {
         return;
@@ -91,7 +91,7 @@ pub(crate) fn block(pair: &mut PairContext<'_>) {
     pair.journal(Record::Blocked { pair: pair.name(), until_wall_ms });
 }
 
-/// Starts a run. The gates were asked by the caller, just now.
+/// Starts a run. The caller has just evaluated the gates.
 pub(super) fn start(
     pair: &mut PairContext<'_>,
     authority: Authority,
@@ -102,7 +102,7 @@ pub(super) fn start(
     let begun = new_run(pair, pair.way(), authority);
     let prepared = pair.durable.open_run().filter(|run| run.is_preparing() && run.kind == begun.kind).cloned();
     let run = match prepared {
-        // What was prepared goes on, with the yes that it lacked.
+        // A prepared run continues now that it is approved.
         Some(Run { id, epoch, steps, points, bound, notes, .. }) => {
             Run { id, epoch, steps, points, bound, notes, accepted, unfenced, ..begun }
         }
@@ -117,9 +117,9 @@ pub(super) fn start(
     pair.out.push(Command::HoldLease { pair: pair.id });
 }
 
-/// Starts a run that an operator or the schedule has ordered. Whether that may be was asked by the caller.
+/// Starts a run for an operator or the schedule. The caller has checked that it is allowed.
 ///
-/// - `notes`: what the operator has named, for its steps.
+/// - `notes`: the operator's arguments, for the steps of the run.
 pub(super) fn begin(pair: &mut PairContext<'_>, kind: RunKind, authority: Authority, notes: Vec<(String, String)>) {
     let mut run = new_run(pair, kind, authority);
     run.notes.extend(notes);
@@ -132,7 +132,7 @@ pub(super) fn begin(pair: &mut PairContext<'_>, kind: RunKind, authority: Author
     }
 }
 
-/// A run that was not begun, as of now.
+/// Creates a run that has not started yet.
 pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authority) -> Run {
     let (now, rules) = (pair.now, pair.rules);
     let since = pair.watch.hold.map_or(now, |hold| hold.since);
@@ -171,7 +171,7 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
     }
 }
 
-/// The name of the run that was begun last.
+/// The name of the most recent run.
 pub(super) fn last_run<'p>(pair: &'p PairContext<'_>) -> &'p str {
     pair.durable.run.as_ref().map_or("", |run| run.id.as_str())
 }

@@ -1,21 +1,21 @@
-//! What was decided in this episode.
+//! The decisions made during the current outage.
 
 use serde::{Deserialize, Serialize};
 
 use crate::detect::{Changes, Lasting};
 use crate::model::{Gate, Now};
 
-/// What deciding needs to remember until the next restart.
+/// The decision state. A restart resets it.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct DecisionState {
-    /// The hold-down for which an operator said no.
+    /// The start of the hold-down in which an operator denied the failover.
     pub(super) denied: Option<Now>,
-    /// Whether it is recorded what `auto` would have done on this verdict.
+    /// Whether the result of `auto` is already recorded for this verdict.
     pub(super) shadowed: bool,
-    /// The gate that kept `auto` from acting when that was asked last; none = it would have acted, or was not asked.
+    /// The gate that last kept `auto` from acting; none = it would have acted, or was not evaluated.
     #[serde(default)]
     pub(super) shadow_gate: Option<Gate>,
-    /// Since when nothing points to an outage although Nexus was started here for one.
+    /// Since when no outage has been suspected although a clone is prepared.
     #[serde(default)]
     pub(super) unsuspected: Lasting,
     /// When extra readings were started last, in milliseconds of `Now::boot_ms`.
@@ -24,9 +24,9 @@ pub(crate) struct DecisionState {
 }
 
 impl DecisionState {
-    /// Takes note of what the signals have changed.
+    /// Updates the state after the signals were evaluated.
     pub fn follow(&mut self, changes: Changes) {
-        // A gate may have opened since the last round: a witness that came late, a copy that was made.
+        // A gate may have opened since the last round, for example through a late witness or a new copy.
         self.shadowed &= !changes.round || self.shadow_gate.is_none();
         if changes.verdict {
             (self.shadowed, self.shadow_gate) = (false, None);

@@ -1,25 +1,25 @@
-//! One pair at one moment, with all that a judgement of it may rest on.
+//! The context in which one event is handled for one pair.
 
 use super::self_check::SelfCheckState;
 use super::watch::WatchState;
 use crate::model::{Command, DurablePair, Notice, Now, PageKind, PairId, PairName, PairPolicy, Policy, Record, Site};
 
-/// One pair while one event is taken.
+/// One pair while one event is handled.
 pub(crate) struct PairContext<'a> {
     pub id: PairId,
     pub rules: &'a PairPolicy,
     pub policy: &'a Policy,
-    /// Whether we are fit to judge.
+    /// The daemon's self-check.
     pub own: &'a SelfCheckState,
     /// When automatic failovers of any pair were decided, in milliseconds since the Unix epoch.
     pub automatic_wall_ms: &'a [i64],
-    /// The other pairs, by their place in the policy.
+    /// The other pairs, by their index in the policy.
     pub others: &'a dyn Fn(usize) -> Option<&'a DurablePair>,
     pub now: Now,
-    /// What outlives a restart. Only [`PairContext::journal`] changes it.
+    /// The state that survives a restart. Only [`PairContext::journal`] changes it.
     pub durable: &'a mut DurablePair,
     pub watch: &'a mut WatchState,
-    /// What is to be done, in order.
+    /// The commands for the shell, in order.
     pub out: &'a mut Vec<Command>,
 }
 
@@ -33,7 +33,7 @@ impl PairContext<'_> {
         self.rules.sites.name(site, self.durable.role.active_site())
     }
 
-    /// What this site is called in a sentence that says that it is active.
+    /// The name of this site, for a sentence that says that it is active.
     pub fn this_site(&self) -> &str {
         self.rules.sites.local.as_deref().unwrap_or("this site")
     }
@@ -47,7 +47,7 @@ impl PairContext<'_> {
         self.own.doubt().is_some()
     }
 
-    /// Journals a record and takes it into what is durable.
+    /// Journals a record and applies it to the durable state.
     pub fn journal(&mut self, record: Record) {
         self.durable.apply(&record, self.now);
         if matches!(record, Record::RoleChanged { .. }) {
@@ -73,8 +73,8 @@ impl PairContext<'_> {
         }
     }
 
-    /// Sends a `page` event. A cancelled run and a warning have no state that an alert could follow from, so they become
-    /// an alert of their own.
+    /// Sends a `page` event. A cancelled run and a warning leave no state to derive an alert from, so each also becomes
+    /// an alert of its own.
     pub fn page(&mut self, kind: PageKind, message: impl Into<String>) {
         let (message, inputs) = (message.into(), &mut self.watch.inputs);
         if matches!(kind, PageKind::Stopped | PageKind::Warning) {
@@ -86,13 +86,13 @@ impl PairContext<'_> {
         self.page_beside_alert(kind, message);
     }
 
-    /// Sends a `page` event about something that has its alert.
+    /// Sends a `page` event about something that already has an alert.
     pub fn page_beside_alert(&mut self, kind: PageKind, message: String) {
         self.out.push(Command::Journal(Record::Paged { pair: Some(self.name()), kind }));
         self.notify(Notice::Page { kind, message });
     }
 
-    /// Pages once in an episode.
+    /// Pages once for each outage.
     pub fn page_once(&mut self, kind: PageKind, message: impl Into<String>) {
         if self.watch.alarms.is_new(kind) {
             self.page(kind, message);

@@ -1,8 +1,8 @@
-//! Which readings are new enough for a recheck (S2).
+//! Decides which readings are recent enough for a recheck (S2).
 //!
-//! A recheck starts every probe at once. A site that is up answers one of them within moments, which cancels the run. A site that is
-//! frozen or cut off answers none, and to wait for the timeouts would add nothing to what overlapping readings have just shown. Start
-//! reading at [`Observations::is_current`].
+//! A recheck starts every probe at once. A site that is up answers one of them quickly, which cancels the run. A frozen
+//! or unreachable site answers none. Waiting for those timeouts would only repeat what the overlapping readings have
+//! just shown. Start reading at [`Observations::is_current`].
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use super::observations::Observations;
 use super::signal::Signal;
 use crate::model::{Now, PairPolicy, millis};
 
-/// The least time that a site gets to answer the probes of a recheck.
+/// The minimum time that a site gets to answer the probes of a recheck.
 const TIME_TO_ANSWER: Duration = Duration::from_millis(500);
 
-/// A distant or slow site gets so many times what its fastest probe took while it was up.
+/// A distant or slow site gets this multiple of the latency that its fastest probe had while it was up.
 const LATENCIES: u64 = 3;
 
 /// Extra readings begin on a tick, and end a little after their timeout.

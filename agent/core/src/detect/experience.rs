@@ -1,7 +1,7 @@
-//! What users experience at one probe, and what else alerts are derived from.
+//! Tracks the failures that users would see at each probe, and the other inputs of alerts.
 //!
-//! A signal decides about a failover, so it needs consecutive, conclusive readings. For people any failure counts, and so
-//! does a service that works only now and then. Start reading at [`Experience::count_failure`].
+//! A signal decides about a failover, so it needs consecutive, conclusive readings. For an alert every failure counts,
+//! including a service that works only intermittently. Start reading at [`Experience::count_failure`].
 
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ use crate::model::{AlertKind, Now, PageKind, ProbeFault, ProbePolicy, Site, mill
 /// The recent failures of one probe.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct Experience {
-    /// Time that failed, less half the time that worked: it grows while more than a third of the readings fail.
+    /// The failed time minus half the successful time. It grows while more than a third of the readings fail.
     failed_ms: u64,
     /// For how long `failed_ms` has not been 0.
     troubled_ms: u64,
-    /// Separate runs of failures since `failed_ms` was 0.
+    /// Separate series of failures since `failed_ms` was last 0.
     spells: u32,
-    /// Consecutive readings that worked, and for how long.
+    /// The number of consecutive successful readings, and their time span.
     pub worked: (u32, u64),
     /// When the last reading that counted began, in milliseconds of `Now::boot_ms`.
     counted_ms: Option<u64>,
@@ -26,22 +26,22 @@ pub(crate) struct Experience {
     pub since: Option<Now>,
     /// The last failure since then.
     pub fault: Option<ProbeFault>,
-    /// It has failed for long enough to tell people.
+    /// It has failed for long enough to open an alert.
     pub failing: bool,
     /// It has worked for long enough to end an alert.
     pub healthy: bool,
 }
 
 impl Experience {
-    /// The time that a reading stands for; none if a later one was counted already.
+    /// The time span that a reading covers; none if a later reading was already counted.
     pub fn time_covered(&mut self, probe: &ProbePolicy, started_ms: u64) -> Option<u64> {
         let gap = self.counted_ms.map_or(Some(millis(probe.period)), |last| started_ms.checked_sub(last))?;
         self.counted_ms = Some(started_ms);
         Some(gap.min(millis(probe.period)))
     }
 
-    /// - `patience`: for how long it must fail.
-    /// - `at_most`: for how long it may fail by turns, however slowly that adds up.
+    /// - `patience`: how long the probe must fail before it counts as failing.
+    /// - `at_most`: how long it may fail intermittently, however slowly the failures add up.
     pub fn count_failure(&mut self, fault: ProbeFault, ms: u64, [patience, at_most]: [Duration; 2], now: Now) {
         if self.worked.0 > 0 || self.spells == 0 {
             self.spells = self.spells.saturating_add(1);
@@ -53,7 +53,7 @@ impl Experience {
         self.failing |= self.failed_ms == millis(patience) || self.troubled_ms >= millis(at_most.max(patience));
     }
 
-    /// One outage ends with `rise` readings. What failed repeatedly must work for as long as `patience`.
+    /// A single outage ends after `rise` readings. After repeated failures, the probe must work for `patience`.
     pub fn count_success(&mut self, rise: u32, ms: u64, patience: Duration) {
         let (readings, worked_ms) = (self.worked.0.saturating_add(1).min(rise), self.worked.1 + ms);
         self.worked = (readings, worked_ms.min(millis(patience)));
@@ -64,35 +64,35 @@ impl Experience {
         }
         if readings >= rise && (self.spells <= 1 || worked_ms >= millis(patience)) {
             if self.failing {
-                // One more failed reading is no new outage.
+                // A single further failure must not open a new alert.
                 (self.failed_ms, self.troubled_ms) = (self.failed_ms / 2, 0);
             }
             (self.failing, self.healthy, self.since, self.fault) = (false, true, None, None);
         }
     }
 
-    /// Whether it fails and works by turns. An outage may well begin with one stutter.
+    /// Whether failures and successes alternate. One brief recovery at the start of an outage does not count.
     pub fn is_intermittent(&self) -> bool {
         self.spells > 2
     }
 }
 
-/// What alerts are derived from, beside signals and durable state. No decision about a run reads it.
+/// The inputs of alerts, apart from signals and durable state. No decision about a run depends on them.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct AlertInputs {
-    /// By the probe's place in the policy.
+    /// Indexed like the probes in the policy.
     pub probes: Vec<Experience>,
-    /// The site that users were routed to while those were counted.
+    /// The site that received the traffic while `probes` were counted.
     pub serving: Option<Site>,
-    /// Since when the cause of an alert holds that has to last before it is one.
+    /// When the cause began, for each alert that opens only after a delay.
     pub pending: Vec<(AlertKind, Now)>,
-    /// What probes have warned of last, by their names; none = nothing.
+    /// The last warning of each probe, by name; none = no warning.
     pub warned: Vec<(String, Option<String>)>,
-    /// Whether a trial of the failover has ended since the start.
+    /// Whether a preflight has finished since the daemon started.
     pub tried: bool,
     /// The text of the last page of each kind.
     pub pages: Vec<(PageKind, String)>,
-    /// Pages about something that happened once, until they are alerts.
+    /// Pages about one-time events that have not become alerts yet.
     pub remarks: Vec<(PageKind, String)>,
     /// Why the route does not decide which site is active.
     pub route: Option<String>,

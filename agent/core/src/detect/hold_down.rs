@@ -5,7 +5,7 @@ use super::quorum::{Assessment, round_ms};
 use super::watch::Hold;
 use crate::model::{PageKind, Record, Role, Site, Verdict, millis};
 
-/// Fewest rounds of the slowest quorum probe in a hold-down, whatever the file says (S5).
+/// The minimum number of rounds of the slowest quorum probe in a hold-down, regardless of the configuration (S5).
 pub const MIN_ROUNDS: u32 = 3;
 
 impl PairContext<'_> {
@@ -17,7 +17,7 @@ impl PairContext<'_> {
         };
         if let Some(cause) = self.breaks_hold(hold, seen) {
             if hold.alive {
-                // The next outage is another one, however well the site became meanwhile (L3).
+                // The next outage is a separate one, even if the site did not fully recover in between (L3).
                 self.watch.alarms.forget_pages(|kind| kind == PageKind::SiteDown);
                 self.watch.alarms.forget_gates();
             }
@@ -31,7 +31,7 @@ impl PairContext<'_> {
         hold.rounds = hold.rounds.saturating_add(1);
         hold.next_round_ms = self.now.boot_ms + round_ms(self.rules);
         self.watch.hold = Some(hold);
-        // Once the verdict stands, further rounds are no news.
+        // Further rounds are not journaled once the verdict is `SiteDown`.
         if self.watch.verdict != Verdict::SiteDown {
             let held_ms = millis(self.now.since(hold.since.boot_ms));
             self.journal(Record::Round { pair: self.name(), number: hold.rounds, held_ms });
@@ -48,7 +48,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// Why the hold-down does not go on, if so: whatever breaks the quorum ends it.
+    /// Why the hold-down ends, if it does. Anything that breaks the quorum ends it.
     fn breaks_hold(&self, hold: Hold, seen: &Assessment) -> Option<String> {
         if let Some(doubt) = self.doubt() {
             Some(format!("self-check failed: {doubt}"))

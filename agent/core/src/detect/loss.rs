@@ -1,6 +1,6 @@
-//! What a failover would lose now, and why nobody can tell where it is unknown (S8).
+//! Computes what a failover would lose now, or why that is unknown (S8).
 //!
-//! An operator may accept an unknown loss by `--accept-loss unknown`. Start reading at [`PairContext::bound`].
+//! An operator may accept an unknown loss with `--accept-loss unknown`. Start reading at [`PairContext::bound`].
 
 use super::context::PairContext;
 use crate::model::{
@@ -13,14 +13,14 @@ impl PairContext<'_> {
         if self.way().is_takeover() { self.cloned_points() } else { self.promoted_points() }
     }
 
-    /// The loss bound now. With a third-site witness that says Down, the active site can not have acknowledged anything
-    /// after the last instant at which anybody saw it up, plus one grid period.
+    /// The current loss bound. If a third-site witness reports Down, the active site cannot have acknowledged anything
+    /// later than one probe period after it was last seen up.
     pub fn bound(&self) -> LossBound {
         if !self.rules.plan.purpose.is_failover() {
             return LossBound::AtMost(0);
         }
         match self.way().is_takeover() {
-            // A recovery point was synced first, or is dated back.
+            // A recovery point was either synced first or backdated.
             true => self.bound_of(&self.cloned_points(), UNTOLD_MS),
             false => self.bound_of(&self.promoted_points(), millis(self.rules.writeback_window)),
         }
@@ -41,7 +41,7 @@ impl PairContext<'_> {
         loss_bound(points, LossTerms { end_wall_ms, now_wall_ms, clock_error_ms, writeback_ms })
     }
 
-    /// The same at the end of a question that is asked now.
+    /// The loss bound at the expiry of an approval request that is made now.
     pub fn bound_at_expiry(&self) -> LossBound {
         match self.rules.plan.purpose.is_failover() {
             true => bound_after(self.bound(), self.rules.approval_ttl),
@@ -49,13 +49,13 @@ impl PairContext<'_> {
         }
     }
 
-    /// With a third-site witness that says Down: the last instant at which anybody saw the remote site up plus one
-    /// grid period, or when this witness began to say so without a gap, whichever is later. Nobody can tell what
-    /// happened before.
+    /// The end of the loss window, if a third-site witness reports Down. It is the later of two times: one probe period
+    /// after the remote site was last seen up, and the start of the witness's unbroken Down reports. What happened
+    /// before those reports is unknown.
     pub fn served_until(&self) -> Option<i64> {
         let (rules, now) = (self.rules, self.now);
         let down_since_ms = self.watch.seen.third_site_down_since(rules)?;
-        // A site that we see up takes writes, whatever the witness can see.
+        // A site that our probes find up accepts writes, whatever the witness reports.
         if !self.is_remote_down() {
             return None;
         }
@@ -102,7 +102,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// What of one image is to blame.
+    /// Why this image makes the loss unknown, if it does.
     fn why_of(&self, image: &ImageFacts) -> Option<String> {
         let name = &image.image;
         if image.orphan {

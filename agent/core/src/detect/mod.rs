@@ -1,6 +1,6 @@
-//! From readings to a verdict: what is known of both sites, and of ourselves.
+//! Turns readings into a verdict: the state of both sites, and of the daemon itself.
 //!
-//! Start reading at [`PairContext::evaluate`]; what was read comes in by `readings.rs`.
+//! Start reading at [`PairContext::evaluate`]. Readings enter through `readings.rs`.
 
 mod alarms;
 mod context;

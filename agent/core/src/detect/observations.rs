@@ -1,4 +1,4 @@
-//! What was seen of both sites: the signals of all probes, the witnesses, the mirrored images.
+//! The latest observations of both sites: the signals of all probes, the witnesses, and the mirrored images.
 
 use std::fmt;
 
@@ -8,14 +8,14 @@ use super::signal::Signal;
 use super::witness::WitnessState;
 use crate::model::{Domain, MirrorFacts, Now, PairPolicy, ProbePolicy, Site, WitnessKind};
 
-/// What was seen of a pair.
+/// The latest observations of a pair.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Observations {
-    /// One signal a probe.
+    /// One signal for each probe.
     pub signals: Vec<Signal>,
-    /// One entry a witness.
+    /// One entry for each witness.
     pub witnesses: Vec<WitnessState>,
-    /// The mirrored images as last seen, and when the look began.
+    /// The last reading of the mirrored images, and when it began.
     pub mirror: Option<(u64, MirrorFacts)>,
     /// When a new mirror snapshot of the primary was last seen.
     pub advance_ms: Option<u64>,
@@ -75,7 +75,7 @@ impl Observations {
         policy.probes.iter().zip(&self.signals).filter(move |(probe, _)| probe.site == site && probe.votes)
     }
 
-    /// Those of the remote site in one domain.
+    /// The voters of the remote site in one domain.
     pub fn remote<'a>(
         &'a self,
         policy: &'a PairPolicy,
@@ -84,18 +84,18 @@ impl Observations {
         self.voters(policy, Site::Remote).filter(move |(probe, _)| probe.domain == domain)
     }
 
-    /// Those of the remote site whose domain is part of the quorum.
+    /// The voters of the remote site whose domain is part of the quorum.
     pub fn quorum<'a>(&'a self, policy: &'a PairPolicy) -> impl Iterator<Item = (&'a ProbePolicy, &'a Signal)> {
         self.voters(policy, Site::Remote).filter(|(probe, _)| policy.of.contains(&probe.domain))
     }
 
-    /// The name of a third-site witness that is heard now and has said Down for at least `for_ms`.
+    /// The name of a third-site witness that answers now and has reported Down for at least `for_ms`.
     pub fn third_site_down<'a>(&self, policy: &'a PairPolicy, for_ms: u64, now: Now) -> Option<&'a str> {
         let long_enough = |since: u64| now.boot_ms.saturating_sub(since) >= for_ms;
         self.third_site_says_down(policy).find(|(_, since)| long_enough(*since)).map(|(name, _)| name)
     }
 
-    /// Since when, without a gap, the first of them has said so.
+    /// The earliest time since which a third-site witness has reported Down without a gap.
     pub fn third_site_down_since(&self, policy: &PairPolicy) -> Option<u64> {
         self.third_site_says_down(policy).map(|(_, since)| since).min()
     }
@@ -107,7 +107,7 @@ impl Observations {
     }
 }
 
-/// Who, or what, has shown that the remote site is up.
+/// The source of a sign of life of the remote site.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum LifeSource<'a> {
     /// A probe, by name.

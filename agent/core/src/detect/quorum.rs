@@ -9,19 +9,19 @@ use crate::model::{Domain, Now, PairPolicy, Purpose, Reading, Site, millis};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DomainState {
-    /// Nobody can vote on it.
+    /// No probe can vote on it.
     NoVoter,
     /// Every voter is Up.
     Up,
     /// Every voter is Down.
     Down,
-    /// The voters disagree, at least one is Down: shown, and never a vote for the death of the site (S4).
+    /// The voters disagree, and at least one is Down. This is shown, but never counts towards a site outage (S4).
     Partly,
-    /// At least one voter can not tell, none is Down.
+    /// At least one voter is Unknown, and none is Down.
     Unknown,
 }
 
-/// What the signals say together, at one moment.
+/// The combined state of the signals at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Assessment {
     pub domains: [DomainState; 3],
@@ -29,18 +29,17 @@ pub(crate) struct Assessment {
     pub flapping: bool,
     /// When the remote site last showed a sign of life.
     pub life_ms: Option<u64>,
-    /// The service is not well, and the control plane or the storage was read Up *since*: domains of a dying site
-    /// fall one after the other, and the first of them must not be taken for the only one.
+    /// The service is down, and the control plane or the storage was read Up *afterwards*. The domains of a failing
+    /// site go down one by one, and the first must not be mistaken for the only one.
     pub service_alone: bool,
-    /// The same for the storage beside the control plane.
+    /// The storage is down, and the control plane was read Up afterwards.
     pub storage_alone: bool,
-    /// There are enough domains of the place that was looked at whose every voter can tell: one that can not keeps
-    /// its domain from ever being Down.
+    /// Enough domains of the site have only conclusive voters. One Unknown voter keeps its domain from ever being Down.
     pub may_reach_quorum: bool,
 }
 
 impl Observations {
-    /// What the signals of `site` say together.
+    /// Combines the signals of `site`.
     pub fn assess(&self, policy: &PairPolicy, site: Site, now: Now) -> Assessment {
         let mut votes = [Votes::default(); Domain::ALL.len()];
         let mut flapping = false;
@@ -55,9 +54,9 @@ impl Observations {
             in_sight += u8::from(votes[domain as usize].all_can_tell());
         }
         let needed = policy.at_least.max(1);
-        // Asked at every event: who fell alone is looked for only where somebody fell and somebody else stands.
+        // This runs for every event, so call `fell_alone` only if one domain is down and another is up.
         let [service, control_plane, storage] = votes;
-        // Where no data is moved, one probe of the service that is Up shows as well that only a part of it is down.
+        // If no data is moved, another service probe that is Up also shows that the outage is partial.
         let others: &[Domain] = match policy.plan.purpose {
             Purpose::Watch | Purpose::Route => &Domain::ALL,
             Purpose::Failover => &[Domain::ControlPlane, Domain::Storage],
@@ -77,8 +76,9 @@ impl Observations {
         }
     }
 
-    /// Whether one of `others` was read Up after the last voter of `domain` that is Down fell, and those voters were read
-    /// Down after that one had become Up: of a site that returns, one domain rises before the other.
+    /// Whether only `domain` is down. One of `others` must have been read Up after the last voter of `domain` went
+    /// Down. Those voters must also have been read Down after it became Up, because the domains of a recovering site
+    /// come up one by one.
     fn fell_alone(&self, policy: &PairPolicy, site: Site, domain: Domain, others: &[Domain]) -> bool {
         let down = || self.voters(policy, site).filter(|(p, s)| p.domain == domain && s.state.is_down());
         let Some(fell_ms) = down().map(|(_, s)| s.since.boot_ms).max() else { return false };
@@ -122,24 +122,24 @@ fn domains_of(policy: &PairPolicy) -> impl Iterator<Item = Domain> + '_ {
     Domain::ALL.into_iter().filter(|d| policy.of.contains(d))
 }
 
-/// The grid period of the slowest probe that the quorum rests on.
+/// The period of the slowest quorum probe.
 pub(crate) fn round_ms(policy: &PairPolicy) -> u64 {
     let quorum = policy.probes.iter().filter(|p| p.site == Site::Remote && p.votes && policy.of.contains(&p.domain));
     quorum.map(|p| millis(p.period)).max().unwrap_or(1000).max(1)
 }
 
-/// Whether every quorum signal was read anew and says Down since `since_ms`.
+/// Whether the quorum is Down according to new readings.
 pub(crate) enum Fresh {
-    /// Not every one was read yet, or one could not tell.
+    /// Some probe was not read again yet, or was inconclusive.
     NotYet,
-    /// At least the quorum says Down, all of it fresh.
+    /// Enough domains are Down in new readings.
     Down,
     /// The quorum is broken.
     Broken(String),
 }
 
-/// Judges the readings that are current for a recheck that began at `since_ms` (S2). A recheck may be held up by a pause or a lost
-/// lease: the last reading of a probe counts only while the next one is not due.
+/// Evaluates the readings that count for a recheck that began at `since_ms` (S2). A pause or a lost lease may delay a
+/// recheck, so a probe's last reading counts only until the next one is due.
 pub(crate) fn fresh_quorum(seen: &Observations, policy: &PairPolicy, since_ms: u64, now: Now) -> Fresh {
     let mut down = 0;
     let mut waiting = false;

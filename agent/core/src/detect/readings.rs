@@ -1,4 +1,4 @@
-//! Takes what was read: of the probes, the mirrored images, the clocks and the witnesses.
+//! Applies readings of the probes, the mirrored images, the clocks and the witnesses.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use crate::model::{
     WitnessReport, WitnessSays, millis, signed,
 };
 
-/// Wall and monotonic clock that part by less than this were not set: they are not read at the same moment.
+/// A smaller difference between the wall clock and the monotonic clock is no jump: they are not read at the same
+/// instant.
 pub(crate) const PARTED_MS: u64 = 100;
 
 impl PairContext<'_> {
@@ -28,7 +29,8 @@ impl PairContext<'_> {
         }
     }
 
-    /// A new snapshot of the remote site is a sign of life. None is nothing at all, and never a vote for Down (S4).
+    /// A new snapshot of the remote site is a sign of life. A missing snapshot means nothing, and never counts as Down
+    /// (S4).
     pub fn read_mirror(&mut self, probe: usize, started_ms: u64, facts: MirrorFacts) {
         self.learn_times(&facts);
         // Readings overlap, and an older one must not bring back a point that is gone.
@@ -52,10 +54,10 @@ impl PairContext<'_> {
         self.watch.seen.witnesses[witness].meet(started_ms, &report, speaker);
         let not_third = self.watch.seen.not_a_third_site(self.policy, self.rules, witness);
         if not_third == Some(NotThird::Ourselves) {
-            // What we say is known from our own probes.
+            // Our own view is already known from our probes.
             report = WitnessReport::Absent { why: "this daemon answered itself".into() };
         }
-        // It reports what it has concluded, and not what it has just seen.
+        // A witness reports its conclusion, which may be older than its last reading.
         let serves = sees_up(&report, Domain::Service).then_some(self.rules.hold_down);
         let counts = not_third.is_none();
         let state = &mut self.watch.seen.witnesses[witness];
@@ -98,10 +100,9 @@ impl PairContext<'_> {
         self.journal(Record::Signal { pair: self.name(), probe: self.rules.probes[probe].name.clone(), from, to });
     }
 
-    /// A sign of life is worth a record where it must have an effect: while a hold-down runs, or a run that it stops
-    /// (S4).
+    /// Journals a sign of life if it has an effect: during a hold-down, or during a run that it cancels (S4).
     ///
-    /// - `serves`: of the remote Nexus itself, how old the word may be.
+    /// - `serves`: set if the sign comes from the remote Nexus itself; the maximum age of that information.
     fn record_life(&mut self, at_ms: u64, serves: Option<Duration>, what: impl FnOnce() -> String) {
         let now = self.now;
         let breaks = self.watch.hold.is_some_and(|hold| at_ms >= hold.since.boot_ms);
@@ -113,9 +114,9 @@ impl PairContext<'_> {
             run.phase == Phase::Forward && !run.served_behind_fence && run.fence_confirmed().is_some_and(after)
         });
         let has_effect = |run: &Run| {
-            // Who moves a service that is up expects it to live.
+            // A switchover expects the service to be up.
             let stops = !run.authority.is_forced() && !run.is_beyond_return() && !run.kind.is_switchover();
-            // What is promoted from now on, by force or by a retry, loses what the remote site takes meanwhile (S8).
+            // A later promotion, forced or retried, loses whatever the remote site accepts until then (S8).
             let grows = run.served_until_wall_ms.is_some() && !run.out_of_sight;
             run.phase == Phase::Forward && at_ms > run.life_since_ms && (stops || grows)
         };
@@ -127,8 +128,8 @@ impl PairContext<'_> {
         }
     }
 
-    /// Records when the remote site took the snapshots that are here. It goes on taking them while it is fenced, so
-    /// that a run learns too, until the local images are about to be primaries themselves (S8).
+    /// Records when the remote site took the snapshots that have arrived. A fenced site keeps taking snapshots, so this
+    /// continues during a run, until the local images are about to be promoted (S8).
     pub fn learn_times(&mut self, facts: &MirrorFacts) {
         let copies = |run: &Run| !run.is_beyond_return();
         if self.durable.role != Role::AtRemote && !self.durable.open_run().is_some_and(copies) {
@@ -149,14 +150,14 @@ impl PairContext<'_> {
         }
     }
 
-    /// A snapshot that was taken later than now, by more than the clocks were last seen apart: the remote clock was set
-    /// since, and nobody can tell when this was taken (S8). That its time is past a while later makes it no truer.
+    /// Whether a snapshot's time is ahead of ours by more than the last measured clock error. Then the remote clock was
+    /// changed, and the real time is unknown (S8). It stays unknown after that time has passed.
     pub(super) fn is_of_the_future(&self, time_ms: i64) -> bool {
         self.durable.clock_error_ms.is_some_and(|error| time_ms > self.now.wall_ms.saturating_add(signed(error)))
     }
 
-    /// The clock error is what was measured last while the remote site was up; small changes are not worth a record.
-    /// A pair that was left half-way learns it too, or no later run could ever tell its loss.
+    /// Records the clock error that was measured while the remote site was up, ignoring small decreases. A pair with an
+    /// incomplete failover records it too, because a later run needs it to compute its loss.
     pub fn compare_clock(&mut self, error_ms: u64) {
         const WORTH_MS: u64 = 1000;
         let known = self.durable.clock_error_ms;
@@ -167,8 +168,8 @@ impl PairContext<'_> {
         }
     }
 
-    /// Our own clock was set by `parted_ms`: what was measured of the remote one is wrong by as much, until it is
-    /// measured anew. Else a clock that was set back would make the loss look smaller than it is (S8).
+    /// Our clock jumped by `parted_ms`, so the clock error grows by as much until it is measured again. Otherwise a
+    /// clock that was set back would make the loss look too small (S8).
     pub fn widen_clock_error(&mut self, parted_ms: u64) {
         let Some(known) = self.durable.clock_error_ms else { return };
         if parted_ms > PARTED_MS && self.durable.role != Role::AtLocal {

@@ -1,4 +1,4 @@
-//! Recovery points, and how this site would take over now: on a clone of one, or by a promote.
+//! Tracks recovery points, and chooses how this site would take over: on a clone, or by a promotion.
 //!
 //! Start reading at [`PairContext::way`].
 
@@ -11,8 +11,8 @@ use crate::model::{
 };
 
 impl PairContext<'_> {
-    /// How a yes would take the service over now. Where a clone was tried in this outage and came to nothing, a promote is
-    /// another question, with its own price (X4).
+    /// The kind of run that an approval would start now. If a clone has failed during this outage, a promotion needs a
+    /// new approval request with its own loss bound (X4).
     pub fn way(&self) -> RunKind {
         if self.rules.plan.purpose == Purpose::Route {
             return RunKind::Reroute;
@@ -27,11 +27,12 @@ impl PairContext<'_> {
         self.rules.plan.clone.is_some() && self.durable.point.is_some() && !self.is_clone_spoilt()
     }
 
-    /// Whether the mirrored image is much newer than the recovery point. A promotion is slower and harder to take back, so it must
-    /// save more than the points normally differ by. In `auto` it also needs an operator: it is chosen only if the clone would, too.
+    /// Whether the mirrored image is much newer than the recovery point. A promotion is slower and harder to undo, so
+    /// it must save more than the usual difference between the two. In `auto` a promotion needs approval, so it is
+    /// chosen only if the clone would need approval too.
     pub(super) fn does_promotion_lose_less(&self) -> bool {
         let (Some(clone), Some((_, facts))) = (&self.rules.plan.clone, &self.watch.seen.mirror) else { return false };
-        // Beside recovery points, Ceph 16 crashes on a forced promotion in the middle of a copy.
+        // If the image has recovery points, Ceph 16 crashes on a forced promotion in the middle of a copy.
         if facts.images.iter().any(|image| image.syncing.is_some()) || self.tried(RunKind::Failover).is_some() {
             return false;
         }
@@ -53,24 +54,24 @@ impl PairContext<'_> {
         self.watch.seen.mirror.as_ref().map(|(_, facts)| point(facts)).unwrap_or_default()
     }
 
-    /// Whether a clone was tried in this outage and came to nothing, and an older one would fare no better.
+    /// Whether a clone has failed during this outage, and an older recovery point would not help.
     fn is_clone_spoilt(&self) -> bool {
         self.tried(RunKind::Takeover).is_some() && self.damaged_point().is_none()
     }
 
-    /// The last run, if it is of this outage and kind, and has ended in vain.
+    /// The last run, if it has this kind, belongs to this outage, and has ended without success.
     fn tried(&self, kind: RunKind) -> Option<&Run> {
         let since = self.watch.hold?.since.wall_ms;
         let run = self.durable.run.as_ref().filter(|run| run.kind == kind && run.has_ended());
         run.filter(|run| run.evidence.down_since_wall_ms == since)
     }
 
-    /// The recovery point that it found damaged: the next one has to be older.
+    /// The recovery point that the last takeover found damaged. The next clone must use an older one.
     pub(crate) fn damaged_point(&self) -> Option<&String> {
         self.tried(RunKind::Takeover)?.notes.get(DAMAGED_POINT)
     }
 
-    /// What the clone that is prepared holds, or one that would be made now.
+    /// The contents of the prepared clone, or of a clone that would be made now.
     pub(super) fn cloned_points(&self) -> Vec<ImagePoint> {
         let prepared = self.durable.open_run().filter(|run| run.is_preparing() && !run.points.is_empty());
         if let Some(run) = prepared {
@@ -80,8 +81,8 @@ impl PairContext<'_> {
         self.durable.point.into_iter().flat_map(point).collect()
     }
 
-    /// Records a new recovery point once every volume has it. Which one is new is told by the order of the snapshots, and
-    /// not by their times: a clock may have been set back.
+    /// Records a new recovery point once every volume has it. The order of the snapshots decides which one is the
+    /// newest, not their times, because a clock may have been set back.
     pub(super) fn learn_point(&mut self, facts: &MirrorFacts) {
         let Some(newest) = facts.images.iter().map(|image| image.recovery).min() else { return };
         let is_cloned = self.durable.open_run().is_some_and(|run| run.was_begun(Step::Clone));
@@ -94,7 +95,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// The same of a point that was cloned before any probe had read of it.
+    /// Records a point that was cloned before any probe had seen it.
     pub(crate) fn learn_cloned(&mut self, points: &[ImagePoint]) {
         if self.durable.open_run().is_some_and(|run| run.notes.contains_key(OLDER_THAN)) {
             return;

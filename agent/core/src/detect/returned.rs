@@ -1,17 +1,16 @@
-//! Notices that the site which the service has left takes writes again, and reports it. `decide/standing_fence.rs` fences it. No write
-//! ever makes it the active site by itself (S12).
+//! Detects and reports that the old site accepts writes again. `decide/standing_fence.rs` fences it. Writes there never
+//! make it the active site automatically (S12).
 
 use super::context::PairContext;
 use super::observations::Observations;
 use super::signal::Signal;
 use crate::model::{Domain, PageKind, PairPolicy, Purpose, Record, Role, Run, Site, Step, Writers, Writes, signed};
 
-/// What is known of a mirror daemon that has died counts as news for half a minute; a reading is believed well after
-/// that.
+/// Ceph keeps reporting the status of a dead mirror daemon for 30 s, so a reading is trusted only well after that.
 const OLD_NEWS_MS: u64 = 60_000;
 
 impl PairContext<'_> {
-    /// The local images may be primaries: a remote Nexus that serves beside them is a second writer.
+    /// The local images may be primary, so a remote Nexus that serves is a second writer.
     pub(super) fn watch_for_return(&mut self) {
         let Some(since_ms) = self.moved_since() else { return };
         let told = self.watch.alarms.returned;
@@ -52,7 +51,7 @@ impl PairContext<'_> {
         );
     }
 
-    /// Takes a reading of who takes writes.
+    /// Applies a reading of which sites accept writes.
     pub(crate) fn read_writers(&mut self, started_ms: u64, writers: Writers) {
         let Some(since_ms) = self.moved_since() else { return };
         let before_ms = self.watch.fence.reading.map_or(since_ms, |(at_ms, _)| at_ms);
@@ -69,12 +68,12 @@ impl PairContext<'_> {
         }
     }
 
-    /// The newest reading of who takes writes, if it began since then.
+    /// The newest reading of which sites accept writes, if it began at or after `since_ms`.
     fn writers(&self, since_ms: u64) -> Option<Writers> {
         self.watch.fence.reading.filter(|(at_ms, _)| *at_ms >= since_ms).map(|(_, writers)| writers)
     }
 
-    /// What shows that the old site takes writes that it should not, in words.
+    /// Describes the evidence that the old site accepts writes although it must not.
     pub(crate) fn second_writer(&self, since_ms: u64) -> Option<String> {
         let (remote, last) = (self.site(Site::Remote), self.durable.run.as_ref());
         // After a planned move the old site answers because it is read-only, or because its own daemon has moved the service back.
@@ -96,7 +95,7 @@ impl PairContext<'_> {
                 (!is_handed_over).then(|| format!("Nexus at {remote} takes writes again"))
             }
             Writes::Refused => None,
-            // A probe that is answered all the while reaches it by another way.
+            // A probe that keeps getting answers reaches the site by another network path.
             Writes::NoAnswer => {
                 let silent_since_ms = Some(self.watch.fence.unchanged_since_ms);
                 let is_answered =
@@ -108,9 +107,9 @@ impl PairContext<'_> {
         }
     }
 
-    /// Since when writes may be taken here, as far as this process knows, in milliseconds of `Now::boot_ms`.
+    /// Since when this site may accept writes, as far as this process knows, in milliseconds of `Now::boot_ms`.
     pub(crate) fn moved_since(&self) -> Option<u64> {
-        // These runs start and stop Nexus at both sites by themselves.
+        // These runs start and stop Nexus at both sites themselves.
         let is_moved_back =
             |run: &Run| run.kind.swaps_roles() || run.entry(Step::CopyBack).is_some() && run.was_begun(Step::Carry);
         if self.durable.open_run().is_some_and(is_moved_back) {
@@ -121,7 +120,7 @@ impl PairContext<'_> {
         let role_since_ms = self.watch.role_since_ms;
         match (&self.durable.role, began) {
             (Role::AtRemote, _) => None,
-            // While the service moves away from here, Nexus serves there before the route leads there.
+            // While the service moves away from this site, Nexus serves at the other site before the route is switched.
             (Role::AtLocal, _) if self.durable.at_home => None,
             (Role::AtLocal, _) => Some(role_since_ms),
             (Role::Moving { .. }, Some(at)) if at.boot_id == self.now.boot_id => Some(at.boot_ms.max(role_since_ms)),
@@ -131,7 +130,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// Whether the remote Nexus has ceased to serve for good: what goes up and down all the time is one return.
+    /// Whether the remote Nexus is steadily down. A flapping Nexus counts as a single return.
     fn is_silent(&self) -> bool {
         let mut service = self.watch.seen.remote(self.rules, Domain::Service);
         service.all(|(_, signal)| signal.state.is_down() && !signal.is_flapping(&self.rules.flap, self.now))
@@ -155,7 +154,7 @@ impl PairContext<'_> {
     }
 }
 
-/// The probe that finds the remote Nexus Up, by a reading or a change of state since then.
+/// A probe that finds the remote Nexus Up, by a reading or a state change since `since_ms`.
 fn serving(seen: &Observations, rules: &PairPolicy, since_ms: u64) -> Option<String> {
     let new = |signal: &Signal| signal.read_since(since_ms) || signal.since.boot_ms >= since_ms;
     let up = |signal: &Signal| signal.state.is_up() && signal.last.is_up() && new(signal);

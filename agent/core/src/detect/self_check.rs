@@ -1,4 +1,4 @@
-//! Whether this daemon is fit to judge. While a self-check fails, no failover starts (S3).
+//! The daemon's self-check. While it fails, no failover starts (S3).
 
 use serde::{Deserialize, Serialize};
 
@@ -10,27 +10,27 @@ use crate::model::{
 /// Why a self-check fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Doubt {
-    /// We were not running for a while.
+    /// The daemon was not running for a while.
     Stall,
-    /// Wall and monotonic clock parted.
+    /// The wall clock jumped relative to the monotonic clock.
     ClockJump,
     /// A self-check, or every check of a group, is not Up.
     SelfCheck(usize),
 }
 
-/// Our own fitness.
+/// The state of the daemon's self-check.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SelfCheckState {
     /// The self-checks' signals.
     pub signals: Vec<Signal>,
-    /// The clocks at the last event, or when this began.
+    /// The clocks at the last event, or when this state was created.
     last: Now,
-    /// Whether there was an event: until then nobody stood still.
+    /// Whether an event was handled yet. No stall can be detected before the first one.
     begun: bool,
     reason: Option<Doubt>,
     until_ms: u64,
     since: Option<Now>,
-    /// Something spoke against us; not only that a self-check was not read yet since we started.
+    /// A real failure was seen, as opposed to a self-check that was not read yet after the start.
     observed: bool,
     paged: bool,
 }
@@ -51,8 +51,8 @@ impl SelfCheckState {
         }
     }
 
-    /// The same with other self-checks, none of which was read yet. The clocks are watched without a gap, and a doubt
-    /// that lasts goes on, told or not, until these vouch for us (S8, L3).
+    /// Switches to a new set of self-checks, none of which was read yet. Clock monitoring continues without a gap. A
+    /// current failure, reported or not, lasts until the new checks pass (S8, L3).
     #[must_use]
     pub fn under(self, policy: &Policy, now: Now) -> Self {
         let reason = self.reason.filter(|reason| !matches!(reason, Doubt::SelfCheck(_)));
@@ -60,24 +60,25 @@ impl SelfCheckState {
         Self { signals, begun: false, reason, ..self }
     }
 
-    /// Why we are not fit, if we are not.
+    /// Why the self-check fails, if it does.
     #[must_use]
     pub fn doubt(&self) -> Option<Doubt> {
         self.reason
     }
 
-    /// Whether there was an event since the self-checks began anew.
+    /// Whether an event was handled since the self-checks were last reset.
     pub fn has_begun(&self) -> bool {
         self.begun
     }
 
-    /// Whether something spoke against us. Right after a start the self-check fails too, until each part of it was read.
+    /// Whether a real failure was seen. Right after a start the self-check also fails, but only until each check was
+    /// read.
     #[must_use]
     pub fn is_observed(&self) -> bool {
         self.reason.is_some() && self.observed
     }
 
-    /// Compares the clocks with those of the event before. Returns by how much they parted since.
+    /// Compares the clocks with those of the previous event. Returns by how much the wall clock has jumped.
     pub fn watch_clocks(&mut self, policy: &Policy, now: Now) -> u64 {
         let last = std::mem::replace(&mut self.last, now);
         let begun = std::mem::replace(&mut self.begun, true);
@@ -93,14 +94,15 @@ impl SelfCheckState {
         parted
     }
 
-    /// Takes a self-check's reading. One bad look is enough to doubt, one good one to trust again after the doubt's time.
+    /// Applies a self-check's reading. One bad reading fails the check. After one good reading it passes again, once
+    /// the recovery delay is over.
     pub fn read(&mut self, policy: &Policy, check: usize, seen: Observation, now: Now, out: &mut Vec<Command>) {
         let (Some(signal), Some(check)) = (self.signals.get_mut(check), policy.self_checks.get(check)) else { return };
         let change = signal.take(1, 1, seen, now);
         tell(out, check, change);
     }
 
-    /// Brings the doubt up to date.
+    /// Updates whether the self-check fails, and reports changes.
     pub fn settle(&mut self, policy: &Policy, now: Now, out: &mut Vec<Command>) {
         for (signal, check) in self.signals.iter_mut().zip(&policy.self_checks) {
             let change = signal.expire(millis(2 * check.period + check.timeout), now);
@@ -136,7 +138,7 @@ impl SelfCheckState {
         }
     }
 
-    /// The doubt in words.
+    /// The cause of the failure, as text.
     #[must_use]
     pub fn why(&self, policy: &Policy) -> String {
         match self.reason {
@@ -156,7 +158,7 @@ impl SelfCheckState {
         self.since
     }
 
-    /// The doubt as a sentence for an alert.
+    /// The cause of the failure, as a sentence for an alert.
     pub fn why_in_full(&self, policy: &Policy) -> String {
         let fault = self.failing(policy).and_then(|n| match self.signals[n].shown_state() {
             Reading::Down(reason) | Reading::Unknown(reason) => Some(ProbeFault {
@@ -192,7 +194,7 @@ impl SelfCheckState {
             Doubt::Stall | Doubt::ClockJump => true,
             Doubt::SelfCheck(n) => self.signals[n].last_started_ms.is_some(),
         };
-        // Self-checks that grew stale in a stall are its consequence: the cause is what is told.
+        // Self-checks go stale as a result of a stall. Report the stall, which is the cause.
         let is_consequence =
             matches!(doubt, Doubt::SelfCheck(_)) && self.reason.is_some() && now.boot_ms < self.until_ms;
         if !is_consequence {

@@ -1,10 +1,10 @@
-//! One probe's readings, counted: fall and rise, age, flapping.
+//! Turns the readings of one probe into a signal: fall and rise counting, staleness and flapping.
 
 use serde::{Deserialize, Serialize};
 
 use crate::model::{Flap, NOT_YET, Now, Observation, ProbePolicy, Reading, Reason, millis};
 
-/// How many changes are remembered; `flap.changes` can not be larger.
+/// How many changes are remembered; `flap.changes` cannot be larger.
 pub const CHANGES_KEPT: usize = 16;
 
 /// A probe after fall/rise counting.
@@ -25,7 +25,7 @@ pub struct Signal {
     /// How long the last Up reading took.
     #[serde(default)]
     pub up_latency_ms: Option<u32>,
-    /// What the last reading had to say.
+    /// The detail text of the last reading.
     pub detail: Option<Box<str>>,
     ups: u32,
     downs: u32,
@@ -61,7 +61,7 @@ impl Signal {
             self.last_up_ms = self.last_up_ms.max(Some(seen.started_ms));
             self.up_latency_ms = Some(seen.latency_ms);
         }
-        // Else a look that began before the last one says nothing new.
+        // Apart from that, a reading that began before the last one is ignored.
         if self.last_started_ms.is_some_and(|last| seen.started_ms < last) {
             return None;
         }
@@ -99,32 +99,34 @@ impl Signal {
         self.become_(Reading::Unknown(Reason::Stale), now)
     }
 
-    /// Its state for people. One that stays Unknown keeps the reason of its transition, such as that it was not read yet.
+    /// The state to display. A signal that stays Unknown keeps the reason of its transition, such as "not read yet", so
+    /// the last reading's reason is shown instead.
     #[must_use]
     pub fn shown_state(&self) -> Reading {
         let is_current = self.state != Reading::Unknown(Reason::Stale);
         if self.state.is_unknown() && self.last.is_unknown() && is_current { self.last } else { self.state }
     }
 
-    /// Whether there is a reading that began after `since_ms`. One of the same millisecond may have begun before.
+    /// Whether a reading began after `since_ms`. One from the same millisecond may have begun before, and does not
+    /// count.
     #[must_use]
     pub fn read_since(&self, since_ms: u64) -> bool {
         self.last_started_ms.is_some_and(|at| at > since_ms)
     }
 
-    /// Whether the signal changes its mind too often to be acted on.
+    /// Whether the signal changes too often to be acted on.
     #[must_use]
     pub fn is_flapping(&self, flap: &Flap, now: Now) -> bool {
         let kept = &self.changes[..self.changed.min(CHANGES_KEPT)];
         let enough = usize::try_from(flap.changes).unwrap_or(usize::MAX);
         let window = millis(flap.window);
-        // Asked at every event: most signals have never changed that often.
+        // This runs for every event, so test the cheap condition first.
         kept.len() >= enough
             && kept.iter().filter(|at| now.boot_ms.saturating_sub(**at) <= window).count() >= enough
             && now.since(kept.iter().max().copied().unwrap_or(0)) < flap.quiet
     }
 
-    /// Changes between Up and Down within the window, for people.
+    /// The number of changes between Up and Down within the window, for display.
     #[must_use]
     pub fn changes_within(&self, flap: &Flap, now: Now) -> usize {
         let kept = self.changed.min(CHANGES_KEPT);
@@ -136,7 +138,7 @@ impl Signal {
             return None;
         }
         let from = self.state;
-        // The first state after the start is no change of mind, and not being able to tell is none either.
+        // Neither the first state after the start nor a change to Unknown counts as flapping.
         if from != NOT_YET && !matches!(to, Reading::Unknown(_)) {
             self.changes[self.changed % CHANGES_KEPT] = now.boot_ms;
             self.changed += 1;

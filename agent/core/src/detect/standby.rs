@@ -1,11 +1,11 @@
-//! Whether anything may be written at all: mode, pause, readiness of the standby site, lease. These gates are asked
-//! before a run and again during it.
+//! The gates for any write: mode, pause, readiness of the standby site, and lease. They are evaluated before a run and
+//! again during it.
 
 use super::context::PairContext;
 use crate::model::{Gate, GateAnswer, Mode, Site, millis};
 
 impl PairContext<'_> {
-    /// - `automatic`: whether no operator has said yes.
+    /// - `automatic`: whether the run has no operator's approval.
     pub fn mode_gate<T: GateAnswer>(&self, automatic: bool) -> T {
         let mode = self.rules.mode;
         let open = if automatic { mode == Mode::Auto } else { mode != Mode::Observe };
@@ -61,7 +61,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// Whether the lease is ours for long enough to write anything.
+    /// Whether we hold the lease, with enough time left for a write.
     pub fn is_led(&self) -> bool {
         let margin_ms = millis(self.rules.plan.lease_margin);
         self.watch.lease_until_ms.is_some_and(|until| self.now.boot_ms + margin_ms < until)

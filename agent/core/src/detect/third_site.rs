@@ -1,4 +1,4 @@
-//! Whether a witness looks from a site of its own. Only then its word that the active site is down counts (S2).
+//! Decides whether a witness really runs at a third site. Only then does its Down report count (S2).
 
 use std::fmt;
 
@@ -9,17 +9,17 @@ use crate::model::{PairPolicy, Policy, Speaker, WitnessKind, WitnessPolicy};
 /// Why a witness does not count as a third site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NotThird<'a> {
-    /// It is this daemon itself: nothing that it says counts.
+    /// It is this daemon itself, so none of its reports count.
     Ourselves,
     /// It runs on this daemon's machine.
     OurMachine,
-    /// It stands at this daemon's site, which has this name.
+    /// It runs at this daemon's site, which has this name.
     OurSite(&'a str),
-    /// It also stands in the file by this name, as a witness at the primary site.
+    /// It is also configured under this name, as a witness at the primary site.
     AlsoAtPrimary(&'a str),
 }
 
-/// Completes the sentence that begins with the witness' name.
+/// Completes a sentence that begins with the name of the witness.
 impl fmt::Display for NotThird<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -45,8 +45,8 @@ impl fmt::Display for NotThird<'_> {
 }
 
 impl Observations {
-    /// Why the witness at this place of the policy does not count as a third site, as far as it can be known. One
-    /// that does not say who it is counts.
+    /// Why the witness at this index in the policy does not count as a third site, as far as is known. A witness that
+    /// does not identify itself counts.
     pub fn not_a_third_site<'a>(
         &self,
         policy: &'a Policy,
@@ -71,7 +71,7 @@ impl Observations {
             .map(|(_, other)| NotThird::AlsoAtPrimary(&other.name))
     }
 
-    /// Why no witness opens `auto`, with those that never will.
+    /// Why the witness gate is closed, including the witnesses that can never open it.
     pub fn why_no_third_site(&self, policy: &Policy, rules: &PairPolicy) -> String {
         let mut why = "no third-site witness has said Down in two domains throughout the hold-down".to_owned();
         for (n, witness) in rules.witnesses.iter().enumerate() {
@@ -82,7 +82,7 @@ impl Observations {
         why
     }
 
-    /// What there is to say of who the witness is, in a sentence with what to do.
+    /// A warning about the identity of the witness, with the fix.
     pub fn remark(&self, policy: &Policy, rules: &PairPolicy, witness: usize) -> Option<String> {
         let entry = rules.witnesses.get(witness)?;
         if let Some(why) = self.not_a_third_site(policy, rules, witness) {
@@ -90,13 +90,13 @@ impl Observations {
         }
         let speaker = self.witnesses.get(witness)?.speaker.as_ref()?;
         let (first, other) = self.entries_of(rules, speaker).find(|(_, other)| other.kind == entry.kind)?;
-        // No decision counts witnesses, so that it is no second voice anyway.
+        // No decision depends on the number of witnesses, so a duplicate does no harm.
         (first < witness).then(|| {
             format!("witness {} is the same witness as {}, so the two count as one; remove one", entry.name, other.name)
         })
     }
 
-    /// Every entry of the policy behind which `speaker` answered.
+    /// Every witness in the policy whose answers came from `speaker`.
     fn entries_of<'a>(
         &self,
         rules: &'a PairPolicy,

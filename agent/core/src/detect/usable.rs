@@ -1,5 +1,5 @@
-//! Whether users can use the service. This alerts people, and never starts a failover: here an inconclusive reading is a
-//! failure, unless the fault is ours (L4).
+//! Decides whether users can use the service. The result opens alerts and never starts a failover, so an inconclusive
+//! reading counts as a failure unless the fault is on our side (L4).
 //!
 //! Start reading at [`PairContext::count_for_users`].
 
@@ -26,7 +26,8 @@ impl PairContext<'_> {
         }
     }
 
-    /// Starts counting anew when users are routed to another site: that a standby did not serve says nothing any more.
+    /// Resets the counts when traffic is routed to another site. Failures of a site while it was the standby are
+    /// irrelevant.
     pub fn follow_users(&mut self) {
         let (serving, inputs) = (Some(self.serving_site()), &mut self.watch.inputs);
         if std::mem::replace(&mut inputs.serving, serving) != serving {
@@ -54,7 +55,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// Why a user would have failed, if so; none = the reading says nothing about that.
+    /// Why a user's request would have failed, if it would. The outer none means that the reading does not show it.
     fn failure_for_users(&self, probe: &ProbePolicy, reading: Reading) -> Option<Option<Reason>> {
         let reason = match reading {
             // These two are successful answers that could not be examined.
@@ -66,7 +67,7 @@ impl PairContext<'_> {
         let watched = self.rules.plan.purpose == Purpose::Watch;
         let is_ours =
             matches!(reason, Reason::LocalFault | Reason::ToolMissing) || !watched && probe.domain != Domain::Service;
-        // Beside a probe that is Up, this is a fault in the settings of the other one, which is reported as `blind`.
+        // If another probe is Up, this probe is misconfigured. That is reported as `blind`.
         let may_be_ours = is_ours || !watched || matches!(reason, Reason::Unauthorized | Reason::Forbidden);
         let mut others = self.watch.seen.voters(self.rules, probe.site).filter(|(other, _)| other.name != probe.name);
         if may_be_ours && others.any(|(other, signal)| other.domain == Domain::Service && signal.last.is_up()) {
@@ -104,7 +105,7 @@ impl PairContext<'_> {
         Some(format!("{} would not serve: {fault}", self.site(Site::Local)))
     }
 
-    /// What a failover is known to stop at.
+    /// The known problems at which a failover would stop.
     pub fn known_obstacles(&self) -> Vec<String> {
         if self.durable.role != Role::AtRemote {
             return Vec::new();

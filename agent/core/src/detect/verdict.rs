@@ -1,13 +1,13 @@
-//! From signals and the hold-down to the verdict, and who hears of it.
+//! Derives the verdict from the signals and the hold-down, and reports its changes.
 
 use super::context::PairContext;
 use super::quorum::{Assessment, DomainState};
 use crate::model::{Domain, Notice, PageKind, Record, Role, Run, Site, Step, Verdict};
 
-/// What has changed while the signals were judged.
+/// What an evaluation of the signals has changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Changes {
-    /// The verdict is another one.
+    /// The verdict has changed.
     pub verdict: bool,
     /// A round of the hold-down was closed: gates may have opened since the last one.
     pub round: bool,
@@ -50,13 +50,14 @@ impl PairContext<'_> {
         is_planned(run) && !copies && !is_back
     }
 
-    /// Whether the last run has led back to the active site, after it or the one before had stopped Nexus there.
+    /// Whether the last run left the service at the active site, after that run or the previous one had stopped Nexus
+    /// there.
     fn is_back_by_plan(&self) -> bool {
         self.durable.run.as_ref().is_some_and(|run| is_planned(run) && (run.has_ended() || run.kind.is_return()))
     }
 
-    /// When a site becomes the active one its Nexus has just started: what was Down before that counts once it is read
-    /// so again.
+    /// Whether the service was read Down since `site` became active. Its Nexus has just started then, so earlier
+    /// readings do not count.
     fn is_read_down(&self, site: Site) -> bool {
         let voters = self.watch.seen.voters(self.rules, site);
         let mut service = voters.filter(|(probe, _)| probe.domain == Domain::Service);
@@ -118,7 +119,7 @@ impl PairContext<'_> {
         if named.is_empty() { "every probe is Up".into() } else { named.join(", ") }
     }
 
-    /// What has recovered may fail anew, and is then reported anew, whatever else keeps the verdict from being Up.
+    /// A domain that has recovered is reported again if it fails again, even if the verdict was never Up in between.
     fn forget_what_is_over(&mut self, seen: &Assessment) {
         let is_up = |domain: Domain| seen.domains[domain as usize] == DomainState::Up;
         self.watch.alarms.forget_pages(|kind| match kind {
@@ -129,7 +130,7 @@ impl PairContext<'_> {
     }
 }
 
-/// What an operator moves is read-only for a while, and stops where it has moved away from.
+/// A planned move makes Nexus read-only for a while, and stops it at the old site.
 fn is_planned(run: &Run) -> bool {
     run.plan().planned
 }
@@ -150,10 +151,10 @@ fn verdict_there(seen: &Assessment, complete: bool) -> Verdict {
     }
 }
 
-/// The verdict on this site while it is the active one: this daemon moves the service only towards its own site, so that
-/// only the service counts.
+/// The verdict on this site while it is active. This daemon fails over only towards its own site, so only the service
+/// domain counts.
 ///
-/// - `read_down`: whether it was read Down since the site is active.
+/// - `read_down`: whether the service was read Down since the site became active.
 fn verdict_here(seen: &Assessment, read_down: bool) -> Verdict {
     match seen.domains[Domain::Service as usize] {
         DomainState::Down | DomainState::Partly if read_down && !seen.flapping => Verdict::ServiceDown,

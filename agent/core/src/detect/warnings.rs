@@ -1,4 +1,4 @@
-//! What would keep a failover from working or from being noticed, reported while there is time (L3).
+//! Warns early about anything that would make a failover fail or an outage go undetected (L3).
 
 use std::time::Duration;
 
@@ -7,13 +7,13 @@ use super::context::PairContext;
 use super::quorum::Assessment;
 use crate::model::{ImageName, LossBound, PageKind, Phase, Record, Role, Run, Site, millis};
 
-/// A warning that nobody has acted on is paged again after this time.
+/// An unresolved warning is paged again after this time.
 const WARN_AGAIN: Duration = Duration::from_secs(7 * 24 * 3600);
-/// A trial that began during a run may end so long after it.
+/// A preflight that began during a run may end this long after the run.
 const SETTLES_WITHIN: Duration = Duration::from_secs(120);
 
 impl PairContext<'_> {
-    /// A probe found something that will fail soon: paged once, and again while nobody acts.
+    /// A probe found something that will fail soon. This is paged once, and repeated while it is not fixed.
     pub fn take_warning(&mut self, probe: usize, warning: Option<String>) {
         let Some(name) = self.rules.probes.get(probe).map(|probe| probe.name.clone()) else { return };
         self.watch.inputs.warned.retain(|(other, _)| *other != name);
@@ -32,14 +32,13 @@ impl PairContext<'_> {
         self.page_beside_alert(PageKind::Warning, format!("probe {name}: {warning}"));
     }
 
-    /// What a failover needs was tried. What it would stop at is paged once, and again while nobody acts.
+    /// Applies the result of a preflight. Its failures are paged once, and repeated while they are not fixed.
     pub fn take_trials(&mut self, broken: Vec<String>) {
         let busy = |run: &Run| match &run.phase {
             Phase::Ended { at, .. } => self.now.since(at.boot_ms) < SETTLES_WITHIN,
             _ => true,
         };
-        // What a run makes or has made is in the way of the next one until it is gone, and where the service runs already nothing is to
-        // be made.
+        // Ignore the result while the objects of a run may still be in the way, or if the service already runs here.
         if self.durable.role != Role::AtRemote || self.durable.run.as_ref().is_some_and(busy) {
             return;
         }
@@ -64,13 +63,13 @@ impl PairContext<'_> {
         self.watch.broken = broken;
     }
 
-    /// How long a watchdog may be without eyes before somebody is paged. A failed self-check is reported by itself.
+    /// How long monitoring may be impaired before an operator is paged. A failed self-check has its own page.
     fn patience(&self) -> Duration {
         if self.doubts() { Duration::MAX } else { self.policy.blind_page }
     }
 
-    /// A site that is Down from here and up for somebody else is no outage but a cut line: nothing is started, and
-    /// somebody must look at it.
+    /// A site that is Down from here but up for another source is a network partition, not an outage. No failover
+    /// starts, and an operator is paged.
     pub(super) fn warn_of_cut_line(&mut self, seen: &Assessment) {
         let vetoed = seen.quorum_down && seen.life_ms.is_some_and(|at| self.now.since(at) < self.rules.veto_within);
         if self.durable.role.active_site() != Site::Remote || !vetoed {
@@ -89,7 +88,7 @@ impl PairContext<'_> {
         self.page(PageKind::Blind, message);
     }
 
-    /// Voters that can not tell, for a long time, are a watchdog that would miss an outage.
+    /// Pages if voters have been inconclusive for so long that an outage could go undetected.
     pub(super) fn warn_of_blindness(&mut self, seen: &Assessment) {
         if self.durable.role.active_site() != Site::Remote || seen.may_reach_quorum {
             self.watch.alarms.sightless = None;
@@ -106,17 +105,17 @@ impl PairContext<'_> {
         self.page(PageKind::Blind, message);
     }
 
-    /// While all is well nobody looks at the age of the copy, until the hour in which it is all there is.
+    /// Pages if the copy is too old. Otherwise that would be noticed only during an outage.
     pub fn warn_of_old_copy(&mut self) {
         self.clear_copied_anew();
-        // Nobody is paged sooner than `blind_page`, so that a look now and then does.
+        // No page is sent sooner than `blind_page`, so an occasional check is enough.
         if self.now.since(self.watch.alarms.judged_copy_ms) < self.policy.blind_page / 8 {
             return;
         }
         self.watch.alarms.judged_copy_ms = self.now.boot_ms;
         let tells_age = self.rules.plan.mirrored || self.rules.plan.aged;
         if self.watch.hold.is_some() || self.doubts() || self.durable.role != Role::AtRemote || !tells_age {
-            // Once reported, it is reported again only after the copy was young.
+            // After a report, the copy must be recent once before it is reported again.
             self.watch.alarms.stale = self.watch.alarms.stale.filter(|(_, told)| *told);
             return;
         }
@@ -138,7 +137,7 @@ impl PairContext<'_> {
         self.page(PageKind::StaleCopy, message);
     }
 
-    /// A resync makes a new image: what an interruption left out of the old one is gone with it (X5).
+    /// A resync creates a new image, which no longer lacks what an interruption had skipped (X5).
     fn clear_copied_anew(&mut self) {
         if self.durable.interrupted.is_empty() {
             return;

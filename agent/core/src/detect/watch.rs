@@ -1,4 +1,4 @@
-//! What is known of a pair by watching it. A restart begins it anew (S5).
+//! The monitoring state of a pair. A restart resets it (S5).
 
 use serde::{Deserialize, Serialize};
 
@@ -21,10 +21,10 @@ pub(crate) struct Hold {
     pub alive: bool,
 }
 
-/// What is known of recovery points that this daemon has taken.
+/// The state of the recovery points that this daemon takes.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct Points {
-    /// When the last one was ordered, in milliseconds of `Now::boot_ms`.
+    /// When the last one was requested, in milliseconds of `Now::boot_ms`.
     pub ordered_ms: Option<u64>,
     /// It is being taken.
     pub under_way: bool,
@@ -41,11 +41,11 @@ pub(crate) struct Points {
 /// What the standing fence remembers until the next restart (X7). Times are in milliseconds of `Now::boot_ms`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct StandingFence {
-    /// When the last reading was ordered.
+    /// When the last reading was requested.
     pub ordered_ms: Option<u64>,
     /// The newest reading, and when it began.
     pub reading: Option<(u64, Writers)>,
-    /// When the first reading began that found the old site as the newest one does.
+    /// The start of the first reading that found the old site in its current state.
     pub unchanged_since_ms: u64,
     /// An attempt to fence is under way.
     pub under_way: bool,
@@ -59,21 +59,21 @@ pub(crate) struct StandingFence {
     pub problem: Option<String>,
 }
 
-/// What was seen of a pair, and what follows from it.
+/// The observations of a pair, and what follows from them.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct WatchState {
     /// Probes, witnesses and the mirror.
     #[serde(rename = "signs")]
     pub seen: Observations,
-    /// What we believe of the active site.
+    /// The verdict on the active site.
     pub verdict: Verdict,
-    /// Since when.
+    /// When the verdict last changed.
     pub verdict_since: Now,
     /// The hold-down that is running, or complete.
     pub hold: Option<Hold>,
     /// What the standby site lacks to take over; none = not checked yet.
     pub missing: Option<Vec<String>>,
-    /// What a failover would stop at, as it was tried last.
+    /// The failures of the last preflight.
     #[serde(default)]
     pub broken: Vec<String>,
     /// The TTL of the route in seconds, as it was read last.
@@ -81,9 +81,9 @@ pub(crate) struct WatchState {
     pub route_ttl_s: Option<u64>,
     /// Until when the lease is ours, in milliseconds of `Now::boot_ms`.
     pub lease_until_ms: Option<u64>,
-    /// Who holds the lease, if not we.
+    /// The holder of the lease, if it is another daemon.
     pub lease_holder: Option<String>,
-    /// When the role changed last in the life of this process, in milliseconds of `Now::boot_ms`.
+    /// When the role last changed since this process started, in milliseconds of `Now::boot_ms`.
     pub role_since_ms: u64,
     /// Recovery points that this daemon has taken.
     #[serde(default)]
@@ -120,8 +120,8 @@ impl WatchState {
         }
     }
 
-    /// The same under other rules. Signals stay if the probes do; a hold-down goes on only if it does not become shorter
-    /// by it (S5).
+    /// Applies a reload. Signals are kept if the probes are unchanged. A hold-down continues only if the new policy
+    /// does not shorten it (S5).
     pub fn under(mut self, before: &PairPolicy, rules: &PairPolicy, now: Now) -> Self {
         if (&before.probes, &before.witnesses, &before.aims) != (&rules.probes, &rules.witnesses, &rules.aims) {
             self.seen = Observations::new(rules, now);

@@ -1,4 +1,4 @@
-//! A service that is only watched: its verdict is a `page` event. The end is reported with that of the alert.
+//! Reports the verdict on a watch-only service as a `page` event. Its recovery is reported when the alert ends.
 //!
 //! Start reading at [`PairContext::report_watched`].
 
@@ -6,7 +6,7 @@ use super::context::PairContext;
 use crate::model::{PageKind, Purpose, Site, Verdict};
 
 impl PairContext<'_> {
-    /// Whether there is nothing that could be moved.
+    /// Whether the pair is only monitored, and has nothing to move.
     pub fn is_only_watched(&self) -> bool {
         self.rules.plan.purpose == Purpose::Watch
     }

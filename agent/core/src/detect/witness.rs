@@ -1,22 +1,22 @@
-//! A witness as last heard.
+//! The last report of a witness.
 
 use serde::{Deserialize, Serialize};
 
 use crate::model::{Domain, Now, Speaker, WitnessReport, WitnessSays};
 
-/// A witness as last heard.
+/// The last report of a witness, and what follows from it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct WitnessState {
-    /// When the last look began.
+    /// When the last query began.
     pub last_started_ms: Option<u64>,
-    /// What it said.
+    /// Its last report.
     pub report: WitnessReport,
-    /// Since when it has said Down in two domains without a break; none = it does not, or does not count as what the
-    /// file says that it is ([`Observations::not_a_third_site`](super::observations::Observations)).
+    /// Since when it has reported Down in two domains without a break. None if it does not, or if it does not count as
+    /// the third site that it is configured as ([`Observations::not_a_third_site`](super::observations::Observations)).
     pub down_since_ms: Option<u64>,
     /// When it last saw the remote site up.
     pub saw_life_ms: Option<u64>,
-    /// Who it is, as its last answer said; none = it did not say.
+    /// The identity in its last answer; none if the answer had none.
     #[serde(default)]
     pub speaker: Option<Speaker>,
 }
@@ -32,7 +32,7 @@ impl WitnessState {
         }
     }
 
-    /// Notes who has given `report`. Silence is nobody's, and a late answer is no news.
+    /// Records who sent `report`. A missing or late answer changes nothing.
     pub fn meet(&mut self, started_ms: u64, report: &WitnessReport, speaker: Option<Speaker>) {
         let is_silence = matches!(report, WitnessReport::Absent { .. }) && speaker.is_none();
         let is_late = self.last_started_ms.is_some_and(|last| started_ms < last);
@@ -42,7 +42,7 @@ impl WitnessState {
     }
 
     pub fn take(&mut self, started_ms: u64, report: WitnessReport) {
-        // However late it is heard (S4).
+        // A sign of life counts however late it arrives (S4).
         if says_life(&report) {
             self.saw_life_ms = self.saw_life_ms.max(Some(started_ms));
         }
@@ -54,7 +54,7 @@ impl WitnessState {
         self.report = report;
     }
 
-    /// What it says, as far as decisions differ by it.
+    /// Its report, reduced to what decisions depend on.
     pub fn says(&self) -> WitnessSays {
         match &self.report {
             WitnessReport::Absent { .. } => WitnessSays::Absent,

@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 use super::notice::PageKind;
 use super::reading::Reason;
 
-/// How soon somebody must act.
+/// How soon an operator must act.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AlertSeverity {
-    /// Never: progress. No alert has it.
+    /// No action is needed. Used for progress events, never for an alert.
     Info,
     /// During working hours.
     Warning,
@@ -52,7 +52,7 @@ macro_rules! kinds {
                 }
             }
 
-            /// The kind of the `page` event by which a webhook hears of it.
+            /// The kind of the `page` event that reports it to a webhook.
             #[must_use]
             pub fn as_page(self) -> PageKind {
                 match self {
@@ -76,7 +76,7 @@ kinds! {
     Outage = "outage", Critical, SiteDown;
     /// An approval request waits for an answer.
     Approval = "approval", Critical, SiteDown;
-    /// A run needs an operator, or was abandoned half-way.
+    /// A run needs an operator, or was abandoned after its point of no return.
     Stuck = "stuck", Critical, Stuck;
     /// The site that the service has left serves again.
     OldPrimaryReturned = "old_primary_returned", Critical, OldPrimaryReturned;
@@ -92,7 +92,7 @@ kinds! {
     StaleCopy = "stale_copy", Warning, StaleCopy;
     /// This site is active, and no other one can take over.
     NoStandby = "no_standby", Warning, Warning;
-    /// The route leads to another site than the active one.
+    /// The route points to a site that is not the active one.
     RouteMismatch = "route_mismatch", Warning, Warning;
     /// A probe found something that will fail soon, such as a certificate.
     ProbeWarning = "probe_warning", Warning, Warning;
@@ -107,7 +107,7 @@ impl AlertKind {
         matches!(self, AlertKind::SelfCheck | AlertKind::Halted)
     }
 
-    /// Whether a silence covers it. Planned work explains neither a decision that waits nor a risk to the data.
+    /// Whether a silence covers it. Planned work does not explain a pending decision or a risk to the data.
     #[must_use]
     pub fn can_be_silenced(self) -> bool {
         !matches!(self, AlertKind::Approval | AlertKind::Stuck | AlertKind::OldPrimaryReturned | AlertKind::Halted)
@@ -119,7 +119,7 @@ impl AlertKind {
 pub struct Alert {
     /// What it is about.
     pub kind: AlertKind,
-    /// Tells alerts of one kind apart, such as by a probe's name; often empty.
+    /// Distinguishes alerts of one kind, for example by a probe's name; often empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub subject: String,
     /// It never changes while the alert is open.
@@ -139,10 +139,10 @@ pub struct Alert {
     pub advice: String,
     /// The next command.
     pub command: String,
-    /// The situation in short. The texts are renewed only when it changes, so that varying details notify nobody.
+    /// The situation in short. The texts are updated only when it changes, so varying details send no notification.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub state: String,
-    /// Whole weeks that it has been open: each one is a reminder.
+    /// Full weeks since it opened. A reminder is sent each week.
     #[serde(default)]
     pub weeks: u32,
     /// It began during a silence that still lasts: no receiver knows of it.

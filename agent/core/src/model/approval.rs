@@ -1,4 +1,4 @@
-//! What an operator is asked, and what he answers.
+//! Approval requests and their answers.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,28 +8,28 @@ use super::loss::LossBound;
 use super::names::{PairName, RequestId};
 use super::time::Now;
 
-/// What an operator is asked.
+/// What an approval request asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Question {
     /// May the failover start?
     Failover,
-    /// The fence of the running plan was not confirmed: go on nevertheless?
+    /// Fencing is not confirmed. May the run continue anyway?
     Unfenced,
 }
 
-/// A question to a human, with its price.
+/// An approval request, with its possible loss.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Request {
     /// Its name.
     pub id: RequestId,
     /// The pair.
     pub pair: PairName,
-    /// What is asked.
+    /// What needs approval.
     pub question: Question,
-    /// What it is bound to.
+    /// The evidence that it is bound to.
     pub evidence: Evidence,
-    /// When it was asked.
+    /// When it was made.
     pub asked: Now,
     /// When it expires, in milliseconds of `Now::boot_ms`.
     pub expires_ms: u64,
@@ -39,14 +39,14 @@ pub struct Request {
     pub bound: LossBound,
     /// The loss bound when it expires: what an approver accepts.
     pub bound_at_expiry: LossBound,
-    /// Whether the bound is over the limit, so that the answer must accept it by name.
+    /// Whether the bound is over the limit, so that the answer must accept it explicitly.
     pub needs_loss_consent: bool,
-    /// Whether it was asked a second time, louder.
+    /// Whether it was escalated because it had no answer.
     pub escalated: bool,
     /// Why the loss is unknown, where it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why_unknown: Option<String>,
-    /// What a yes starts: by a promote, or on a clone.
+    /// The kind of run that an approval starts.
     #[serde(default, skip_serializing_if = "RunKind::is_failover")]
     pub kind: RunKind,
     /// What a takeover on a clone would lose, if a promotion is requested because it loses less.
@@ -58,7 +58,7 @@ pub struct Request {
     /// How long resolvers may keep the old address after the switch, in seconds, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub route_ttl_s: Option<u64>,
-    /// What the failover is known to stop at, such as a standby that does not serve.
+    /// Known problems at which the failover would stop, such as a standby that does not serve.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub obstacles: Vec<String>,
 }
@@ -67,24 +67,24 @@ pub struct Request {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case", tag = "answer")]
 pub enum Answer {
-    /// Go.
+    /// The request is approved.
     Approved {
-        /// Goes on even if the fence is not confirmed, for this reason.
+        /// The reason to continue even if the fence is not confirmed.
         accept_unfenced: Option<String>,
         /// The loss accepted, in milliseconds, where it is over the limit.
         accept_loss_ms: Option<u64>,
-        /// Why, where an unknown loss is accepted.
+        /// The reason for accepting an unknown loss.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         reason: Option<String>,
     },
-    /// Do not.
+    /// The request is denied.
     Denied {
         /// Why.
         reason: String,
     },
 }
 
-/// Somebody's word that an unconfirmed fence is accepted.
+/// An operator's acceptance of an unconfirmed fence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Consent {
     /// Who.

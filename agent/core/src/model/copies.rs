@@ -1,7 +1,7 @@
-//! Copies of a mirror that were interrupted (X5).
+//! Tracks mirror copies that were interrupted (X5).
 //!
-//! rbd-mirror resumes an interrupted copy one object too late and then calls it complete. So whoever interrupts a copy
-//! notes it first, and the note stays with the image until the image is promoted, copied anew, or compared with the
+//! rbd-mirror resumes an interrupted copy one object too late, and then reports it as complete. So a step journals a
+//! note before it interrupts a copy. The image stays marked until it is promoted, copied again, or compared with the
 //! other site.
 //!
 //! # Source
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::mirror::ImageFacts;
 use super::names::{ImageName, RunId};
 
-/// What the step `quiesce` notes of an image whose copy it may interrupt, by [`CopyNote::key`].
+/// The note that `quiesce` makes for an image whose copy it may interrupt, under [`CopyNote::key`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CopyNote {
     /// The copy was complete after all when rbd-mirror was stopped.
@@ -28,13 +28,13 @@ pub enum CopyNote {
 /// A copy that was interrupted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InterruptedCopy {
-    /// The image's own id: a resync makes a new image with another one. Empty where Ceph did not name it.
+    /// The image's id, which changes with a resync. Empty if Ceph did not report it.
     pub image_id: String,
     /// The snapshot that was being copied, by the primary's id.
     pub snapshot: u64,
     /// The number of the first object that may be old.
     pub object: u64,
-    /// rbd-mirror may have gone on with it since: the copy is in doubt from then on, whatever Ceph calls it.
+    /// rbd-mirror may have resumed it since. From then on the copy is suspect, whatever Ceph reports.
     pub resumed: bool,
 }
 
@@ -48,7 +48,7 @@ impl CopyNote {
         format!("{}{image}", Self::PREFIX)
     }
 
-    /// The image that a note with `key` speaks of; none = it is another kind of note.
+    /// The image that a note with `key` is about; none = it is another kind of note.
     #[must_use]
     pub fn image(key: &str) -> Option<ImageName> {
         key.strip_prefix(Self::PREFIX).map(ImageName::from)
@@ -94,11 +94,11 @@ impl FromStr for CopyNote {
     }
 }
 
-/// The copies of a pair that were interrupted and neither promoted, copied anew nor compared since.
+/// The interrupted copies of a pair that were not promoted, copied again or compared since.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Interrupted(BTreeMap<ImageName, Mark>);
 
-/// What stays with an image whose copy was interrupted.
+/// The mark on an image whose copy was interrupted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
     /// The run that interrupted it first.
@@ -108,7 +108,7 @@ pub struct Mark {
 }
 
 impl Mark {
-    /// Whether rbd-mirror is seen to have gone on with the copy.
+    /// Whether `facts` show that rbd-mirror has resumed the copy.
     fn is_behind(&self, facts: &ImageFacts) -> bool {
         let InterruptedCopy { snapshot, object, .. } = self.copy;
         let position = facts.syncing.map(|syncing| (syncing, facts.progress.map_or(0, |(copied, _)| copied)));
@@ -134,7 +134,7 @@ impl Interrupted {
         self.0.contains_key(image)
     }
 
-    /// Takes a note that the step `quiesce` of `run` has made.
+    /// Applies a note from the step `quiesce` of `run`.
     pub(crate) fn take(&mut self, run: &RunId, key: &str, note: &str) {
         let Some(image) = CopyNote::image(key) else { return };
         match (note.parse(), self.0.get_mut(&image)) {
@@ -144,7 +144,7 @@ impl Interrupted {
             (Ok(CopyNote::Interrupted(copy)), Some(mark)) if mark.run == *run => {
                 mark.copy = InterruptedCopy { resumed: copy.resumed || mark.copy.resumed, ..copy };
             }
-            // What an earlier run has interrupted went on meanwhile.
+            // A copy that an earlier run interrupted has resumed if its position has changed.
             (Ok(CopyNote::Interrupted(copy)), Some(mark)) => {
                 mark.copy.resumed |= (copy.snapshot, copy.object) != (mark.copy.snapshot, mark.copy.object);
             }
@@ -154,30 +154,30 @@ impl Interrupted {
         }
     }
 
-    /// rbd-mirror may go on from here.
+    /// rbd-mirror may now resume every copy.
     pub(crate) fn resume(&mut self) {
         self.0.values_mut().for_each(|mark| mark.copy.resumed = true);
     }
 
-    /// The image was promoted, copied anew or compared.
+    /// The image was promoted, copied again or compared.
     pub(crate) fn forget(&mut self, image: &ImageName) {
         self.0.remove(image);
     }
 
-    /// Every image was.
+    /// Clears the marks of all images.
     pub(crate) fn forget_all(&mut self) {
         self.0.clear();
     }
 
-    /// The mark of an image whose copy may lack an object, whatever Ceph calls it.
+    /// The mark of an image whose copy may lack an object, whatever Ceph reports.
     ///
-    /// - `open`: the run under way, which knows what it did itself.
+    /// - `open`: the open run. Its own marks count only once they are noted as resumed.
     #[must_use]
     pub fn doubt(&self, facts: &ImageFacts, open: Option<&RunId>) -> Option<&Mark> {
         self.0.get(&facts.image).filter(|mark| mark.copy.resumed || open != Some(&mark.run) && mark.is_behind(facts))
     }
 
-    /// Whether the image was copied anew since: it has another id then.
+    /// Whether the image was copied again since, which gives it a new id.
     #[must_use]
     pub fn is_copied_anew(&self, facts: &ImageFacts) -> bool {
         let id = self.0.get(&facts.image).map(|mark| &mark.copy.image_id).filter(|id| !id.is_empty());

@@ -1,6 +1,6 @@
-//! What is remembered of drills beside the last success.
+//! The history of drills, apart from the last success.
 //!
-//! All of it follows from the journal, so that schedules outlive a restart. Start reading at [`Drills`].
+//! It is derived from the journal, so schedules survive a restart. Start reading at [`Drills`].
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::names::RunId;
 use super::run::{Run, StepStatus};
 
-/// When drills begin by themselves, beside `drill_every`.
+/// When drills start automatically, in addition to `drill_every`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DrillPolicy {

@@ -1,4 +1,4 @@
-//! What must outlive a restart, of one pair.
+//! The state of a pair that must survive a restart.
 
 use std::collections::BTreeMap;
 
@@ -16,24 +16,25 @@ use super::role::{Pause, Role};
 use super::run::Run;
 use super::time::Now;
 
-/// What must outlive a restart, of one pair.
+/// The state of a pair that must survive a restart.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct DurablePair {
-    /// Which place is active.
+    /// Which site is active.
     pub role: Role,
-    /// Raised on every change of role, with every run, and when we lead after another did.
+    /// Raised on every role change, with every run, and when we acquire the lease after another daemon.
     pub epoch: u64,
     /// The run under way, or the last one.
     pub run: Option<Run>,
-    /// The run that was given up after its promote was begun: the pair is half-way until another run succeeds.
+    /// The run that was abandoned after its promotion had started. The failover is incomplete until another run
+    /// succeeds.
     #[serde(default)]
     pub half_way: Option<RunId>,
-    /// What such runs have promoted: what was lost with it is lost, and a later run loses no more of these images (S8).
+    /// The images that such runs have promoted. Their loss is final, and a later run adds nothing to it (S8).
     #[serde(default)]
     pub promoted: Promoted,
     /// A pause in force.
     pub pause: Option<Pause>,
-    /// When it was ordered.
+    /// When the pause began.
     #[serde(default)]
     pub paused_at: Option<Now>,
     /// Automatic failover is blocked until an operator lifts it; the time is only shown.
@@ -44,18 +45,19 @@ pub struct DurablePair {
     pub request: Option<Request>,
     /// Source times of the primary's snapshots.
     pub times: SourceTimes,
-    /// The newest snapshot of each image whose time was learnt, or claimed, by a remote clock that was found to be
-    /// wrong: what is said of it again makes it no younger.
+    /// For each image, the newest snapshot whose time came from a remote clock that turned out to be wrong. Later
+    /// reports of its time are ignored.
     #[serde(default)]
     pub distrusted: BTreeMap<ImageName, u64>,
-    /// How far the remote clock and ours may differ; none = never measured, or not since our own was set over a reboot.
+    /// How far the remote clock and ours may differ; none = never measured, or not since ours was changed across a
+    /// reboot.
     pub clock_error_ms: Option<u64>,
     /// Whether every probe was ever Up at once.
     pub seen_alive: bool,
-    /// This site was the active one when the daemon was installed: nobody has moved the service here.
+    /// This site was already active when the daemon was installed: the service was not moved here.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_home: bool,
-    /// An operator has skipped a switch of the route: users may be led by something else, which nobody reads.
+    /// An operator has skipped a route switch. Traffic may be routed by something that the daemon cannot read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub route_skipped: bool,
     /// An operator declined a failover since the active site was last healthy: the next one needs approval too (S2).
@@ -63,14 +65,14 @@ pub struct DurablePair {
     pub denied: bool,
     /// When automatic failovers were decided, in milliseconds since the Unix epoch.
     pub automatic_wall_ms: Vec<i64>,
-    /// A run has changed the role and the record that says so is missing: a crash came between the two.
+    /// A run has changed the role, and `RoleChanged` is not journaled yet, for example because of a crash.
     pub role_untold: bool,
-    /// What fences have noted since everything at the remote site was Up the last time, by `STEP/KEY`: a later run
-    /// must know it too. A pod that an earlier one deleted by force proves nothing by its absence (S6).
+    /// The notes of fence steps since the remote site was last fully Up, by `STEP/KEY`. Later runs need them: the
+    /// absence of a pod proves nothing if an earlier run deleted it by force (S6).
     #[serde(default)]
     pub fence_notes: BTreeMap<String, String>,
-    /// What quiesces have noted since rbd-mirror was brought back the last time, by `STEP/KEY`: a run that was given
-    /// up half-way leaves it to a later one to undo (S6).
+    /// The notes of quiesce steps since rbd-mirror was last restored, by `STEP/KEY`. A later run needs them to undo the
+    /// quiesce of an abandoned run (S6).
     #[serde(default)]
     pub quiesce_notes: BTreeMap<String, String>,
     /// Copies that a quiesce has interrupted (X5).
@@ -97,24 +99,24 @@ pub struct DurablePair {
     /// The open alerts, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alerts: Vec<Alert>,
-    /// Who holds new alerts back, why, and until when.
+    /// The current silence: who set it, why, and until when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silence: Option<Pause>,
 }
 
-/// When a switchover is to begin, and on whose word.
+/// A scheduled switchover.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct PlannedSwitchover {
     /// When, in milliseconds since the Unix epoch.
     pub at_wall_ms: i64,
-    /// Who has ordered it.
+    /// Who scheduled it.
     pub by: String,
-    /// By promote, although the pair takes over on a clone.
+    /// Use a promotion, although the pair takes over on a clone.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub promote: bool,
 }
 
-/// What a drill has shown.
+/// The result of a successful drill.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Drill {
     /// When it ended, in milliseconds since the Unix epoch.

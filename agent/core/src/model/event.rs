@@ -1,4 +1,4 @@
-//! What happens, and what is to be done about it.
+//! The core's input (events) and output (commands for the shell).
 
 use serde::{Deserialize, Serialize};
 
@@ -18,40 +18,40 @@ use super::witness::{Speaker, WitnessReport};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "event")]
 pub enum Event {
-    /// Time went by; sent several times a second.
+    /// Time has passed; sent several times a second.
     Tick,
     /// A self-check was read.
     SelfRead {
-        /// Its place in the policy.
+        /// Its index in the policy.
         check: u16,
-        /// What it said.
+        /// The result.
         observation: Observation,
     },
     /// A probe was read.
     Read {
         /// The pair.
         pair: PairId,
-        /// The probe's place in the pair's policy.
+        /// The probe's index in the pair's policy.
         probe: u16,
-        /// What it said.
+        /// The result.
         observation: Observation,
     },
-    /// A probe found something that works now and will fail soon, or finds it no more.
+    /// A probe found something that works now and will fail soon, or no longer finds it.
     Warned {
         /// The pair.
         pair: PairId,
-        /// The probe's place in the pair's policy.
+        /// The probe's index in the pair's policy.
         probe: u16,
-        /// What, and what to do; none = nothing.
+        /// The problem and its fix; none = no warning.
         warning: Option<String>,
     },
-    /// The mirrored images were looked at.
+    /// The state of the mirrored images was read.
     MirrorRead {
         /// The pair.
         pair: PairId,
-        /// The `rbd_mirror` probe's place in the pair's policy.
+        /// The index of the `rbd_mirror` probe in the pair's policy.
         probe: u16,
-        /// When the look began, in milliseconds of `Now::boot_ms`.
+        /// When the reading began, in milliseconds of `Now::boot_ms`.
         started_ms: u64,
         /// What was seen.
         facts: MirrorFacts,
@@ -67,17 +67,17 @@ pub enum Event {
     WitnessRead {
         /// The pair.
         pair: PairId,
-        /// The witness' place in the pair's policy.
+        /// The index of the witness in the pair's policy.
         witness: u16,
-        /// When the look began, in milliseconds of `Now::boot_ms`.
+        /// When the query began, in milliseconds of `Now::boot_ms`.
         started_ms: u64,
-        /// What it said; a wrong signature, silence or garbage is [`WitnessReport::Absent`].
+        /// Its report. A wrong signature, no answer or an invalid one is [`WitnessReport::Absent`].
         report: WitnessReport,
-        /// Who said it; none = nobody, or a witness of an older version, which does not tell.
+        /// Who answered; none = no answer, or a witness of an older version that does not identify itself.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         speaker: Option<Speaker>,
     },
-    /// It was checked whether this site can take over.
+    /// The readiness of this site to take over was checked.
     Readiness {
         /// The pair.
         pair: PairId,
@@ -88,17 +88,17 @@ pub enum Event {
     RouteRead {
         /// The pair.
         pair: PairId,
-        /// The site to which it leads; none = to neither, or not each target to the same.
+        /// The site that it points to; none = neither site, or the targets disagree.
         leads: Option<Site>,
         /// The longest TTL of its DNS records, in seconds, if a target reports one.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         ttl_s: Option<u64>,
     },
-    /// What a failover needs was tried.
+    /// A preflight has finished.
     Tried {
         /// The pair.
         pair: PairId,
-        /// What a failover would stop at, each with its remedy.
+        /// The problems at which a failover would stop, each with its fix.
         broken: Vec<String>,
     },
     /// The exported objects were read.
@@ -114,12 +114,13 @@ pub enum Event {
         pair: PairId,
         /// Held until then, in milliseconds of `Now::boot_ms`; none = not held.
         until_ms: Option<u64>,
-        /// Who holds it, if not we.
+        /// The holder, if it is another daemon.
         holder: Option<String>,
-        /// The epoch that the lease itself carries while it is ours: higher than ours if another has held it meanwhile.
+        /// The epoch stored in the lease while we hold it. It is higher than ours if another daemon has held the lease
+        /// since.
         epoch: Option<u64>,
     },
-    /// A step asks to remember something before it goes on.
+    /// A step wants a note journaled before it continues.
     StepNoted {
         /// The pair.
         pair: PairId,
@@ -127,14 +128,14 @@ pub enum Event {
         run: RunId,
         /// The step.
         step: Step,
-        /// What it is called.
+        /// The key of the note.
         key: String,
-        /// What it is.
+        /// The value of the note.
         value: String,
         /// Who waits for the [`Command::Ack`].
         ticket: Ticket,
     },
-    /// A try of a step ended.
+    /// An attempt of a step has ended.
     StepEnded {
         /// The pair.
         pair: PairId,
@@ -142,9 +143,9 @@ pub enum Event {
         run: RunId,
         /// The step.
         step: Step,
-        /// Which try.
+        /// The number of the attempt.
         attempt: u32,
-        /// How.
+        /// The result.
         result: StepResult,
     },
     /// A recovery point was taken, or could not be.
@@ -154,7 +155,7 @@ pub enum Event {
         /// Why there is no new point, or one without a sync, and what to do; none = nothing is wrong.
         problem: Option<String>,
     },
-    /// It was read which sites take writes.
+    /// The daemon has read which sites accept writes.
     WritersRead {
         /// The pair.
         pair: PairId,
@@ -167,64 +168,64 @@ pub enum Event {
     Refenced {
         /// The pair.
         pair: PairId,
-        /// How.
+        /// The result.
         outcome: FenceOutcome,
     },
-    /// An operator gave an order.
+    /// An operator sent a command.
     Ordered {
         /// The pair.
         pair: PairId,
         /// Who: the peer's uid or the token's subject.
         by: String,
-        /// What.
+        /// The command.
         order: Order,
         /// Who waits for the [`Command::Answer`].
         ticket: Ticket,
     },
 }
 
-/// An operator's order.
+/// An operator's command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case", tag = "order", deny_unknown_fields)]
 pub enum Order {
-    /// Yes to a request.
+    /// Approve a request.
     Approve {
-        /// Which.
+        /// The request.
         request: RequestId,
-        /// Go on even if the fence is not confirmed, for this reason.
+        /// The reason to continue even if the fence is not confirmed.
         accept_unfenced: Option<String>,
         /// The loss accepted, in milliseconds, where the bound is over the limit.
         accept_loss_ms: Option<u64>,
-        /// Why, where an unknown loss is accepted.
+        /// The reason for accepting an unknown loss.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         reason: Option<String>,
     },
-    /// No to a request.
+    /// Deny a request.
     Deny {
-        /// Which.
+        /// The request.
         request: RequestId,
         /// Why.
         reason: String,
     },
     /// Start a failover without waiting for a request.
     Failover {
-        /// Skip the verdict, not the fence, the RPO gate or the order.
+        /// Skip the verdict. The fence, the RPO gate and the order of steps still apply.
         force: bool,
         /// Why.
         reason: String,
-        /// Go on even if the fence is not confirmed, for this reason.
+        /// The reason to continue even if the fence is not confirmed.
         accept_unfenced: Option<String>,
         /// The loss accepted, in milliseconds, where the bound is over the limit.
         accept_loss_ms: Option<u64>,
     },
-    /// Try a stuck step again.
+    /// Retry a stuck step.
     Retry {
         /// The run.
         run: RunId,
         /// The step; none = every stuck one.
         step: Option<Step>,
     },
-    /// Leave a stuck step out.
+    /// Skip a stuck step.
     Skip {
         /// The run.
         run: RunId,
@@ -233,14 +234,14 @@ pub enum Order {
         /// Why.
         reason: String,
     },
-    /// Give a run up.
+    /// Abandon a run.
     Abandon {
         /// The run.
         run: RunId,
         /// Why.
         reason: String,
     },
-    /// Record no new intent.
+    /// Start no new step.
     Pause {
         /// For how long; none = until `resume`.
         for_ms: Option<u64>,
@@ -260,14 +261,14 @@ pub enum Order {
     EndSilence,
     /// Lift the recovery block.
     Unblock,
-    /// A copy that was interrupted was compared with the other site, or copied anew, and is whole.
+    /// Declare an interrupted copy intact, after it was compared with the other site or copied again.
     TrustCopy {
         /// The image.
         image: ImageName,
-        /// On what evidence.
+        /// The evidence.
         reason: String,
     },
-    /// Start Nexus on a clone, check it, and take it all away again.
+    /// Start Nexus on a clone, check it, and remove it again.
     Drill {
         /// Why.
         reason: String,
@@ -284,7 +285,7 @@ pub enum Order {
         /// When, in milliseconds since the Unix epoch; none = now.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         at_wall_ms: Option<i64>,
-        /// By promote, although the pair takes over on a clone.
+        /// Use a promotion, although the pair takes over on a clone.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         promote: bool,
     },
@@ -297,7 +298,7 @@ pub enum Order {
         /// For how long, in milliseconds.
         for_ms: u64,
     },
-    /// Do not begin the switchover that is planned.
+    /// Cancel the scheduled switchover.
     CancelSwitchover {
         /// Why.
         reason: String,
@@ -307,7 +308,7 @@ pub enum Order {
         /// Why.
         reason: String,
     },
-    /// Make this site a standby again: what it has is set aside, and it gets a copy of what the active site has.
+    /// Make this site a standby again: its image is set aside, and it gets a new copy from the active site.
     Reprotect {
         /// Why.
         reason: String,
@@ -317,18 +318,17 @@ pub enum Order {
     },
 }
 
-/// What is to be done. Commands are carried out in order; a [`Command::Journal`] is on disk before anything behind it
-/// is begun.
+/// An action for the shell. Commands run in order, and a [`Command::Journal`] is on disk before a later one starts.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Command {
-    /// Write down, and sync if anything with an effect follows.
+    /// Append a record, and sync it if a command with an effect follows.
     Journal(Record),
-    /// Look now, apart from the grid: every probe, self-check and witness that the pair's decision rests on.
+    /// Read now, outside the schedule: every probe, self-check and witness that the pair's decision depends on.
     ProbeNow {
         /// The pair.
         pair: PairId,
     },
-    /// Start one more reading of each probe of the quorum, beside those under way. It may be left out under load.
+    /// Start an extra reading of each quorum probe, in parallel with those under way. It may be dropped under load.
     OverlapProbes {
         /// The pair.
         pair: PairId,
@@ -356,7 +356,7 @@ pub enum Command {
     TakePoint {
         /// The pair.
         pair: PairId,
-        /// Which.
+        /// The recovery point.
         point: RecoveryPoint,
         /// The points that must not expire (X8).
         protected: Vec<RecoveryPoint>,
@@ -367,10 +367,10 @@ pub enum Command {
     RunStep {
         /// The pair.
         pair: PairId,
-        /// What it is told.
+        /// The step's input.
         order: Box<StepOrder>,
     },
-    /// Begin nothing more of this step's try, if that can still be: it ends by itself and says what it has begun.
+    /// Start nothing more in this attempt, if that is still possible. The attempt ends and reports what it has started.
     Withdraw {
         /// The pair.
         pair: PairId,
@@ -381,26 +381,26 @@ pub enum Command {
     Notify {
         /// The pair; none = the daemon itself.
         pair: Option<PairName>,
-        /// What.
+        /// The event.
         notice: Notice,
     },
-    /// Tell whoever waits that what he asked to remember is on disk.
+    /// Tell a waiting step that its note is on disk.
     Ack {
-        /// Who.
+        /// The waiting step.
         ticket: Ticket,
-        /// Whether the step may go on.
+        /// Whether the step may continue.
         go_on: bool,
     },
-    /// Tell whoever gave an order what became of it.
+    /// Answer an operator's command.
     Answer {
-        /// Who.
+        /// The waiting caller.
         ticket: Ticket,
-        /// What became of it.
+        /// The result of the command.
         answer: Result<String, Refusal>,
     },
 }
 
-/// Why an order was refused.
+/// Why an operator's command was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[error("{why}")]
 pub struct Refusal {

@@ -1,4 +1,4 @@
-//! What a decision rests on.
+//! The evidence for a decision.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,7 +6,7 @@ use super::mirror::ImagePoint;
 use super::reading::Reading;
 use super::verdict::Verdict;
 
-/// A signal as it stood, without what changes while nothing changes.
+/// The state of a signal, without the details that change with every reading.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct SignalEvidence {
     /// The probe's name.
@@ -17,7 +17,7 @@ pub struct SignalEvidence {
     pub since_wall_ms: i64,
 }
 
-/// What a decision rests on; the same while nothing changes, so that an approval can be bound to it (S2).
+/// The evidence for a decision. It is stable while the situation is, so that an approval can be bound to it (S2).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Evidence {
     /// The verdict.

@@ -1,4 +1,4 @@
-//! Who takes writes after the service has moved here: what the standing fence reads and remembers (X7).
+//! What the standing fence reads and stores: which sites accept writes after the service has moved here (X7).
 
 use serde::{Deserialize, Serialize};
 
@@ -12,12 +12,12 @@ pub enum Writes {
     Refused,
     /// It does not answer: it is stopped, down or cut off.
     NoAnswer,
-    /// It was not asked, or its answer does not tell. The probes decide.
+    /// It was not queried, or its answer is inconclusive. The probes decide.
     #[default]
     Unknown,
 }
 
-/// Where the route leads, by the targets that answer.
+/// Where the route points, according to the targets that answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Routed {
@@ -43,7 +43,7 @@ pub struct Writers {
     pub route: Routed,
 }
 
-/// What is known of the site that the service has left, since it did.
+/// What is known of the old site since the service left it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct OldSite {
     /// What its Nexus answered last.
@@ -63,8 +63,8 @@ impl OldSite {
         *self == Self::default()
     }
 
-    /// For how long at most both sites could take writes until `wall_ms`, in milliseconds. The time in which the old site did
-    /// not answer is not in it.
+    /// The longest time for which both sites may have accepted writes until `wall_ms`, in milliseconds. It excludes the
+    /// time in which the old site did not answer.
     #[must_use]
     pub fn overlap_ms(&self, wall_ms: i64) -> u64 {
         let open = self.writable_since_wall_ms.and_then(|since| u64::try_from(wall_ms.saturating_sub(since)).ok());

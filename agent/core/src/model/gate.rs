@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Something that must be open.
+/// A condition for starting a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Gate {
@@ -20,15 +20,15 @@ pub enum Gate {
     Witness,
     /// Not too many pairs at once (automatic failover only).
     BlastRadius,
-    /// The loss bound is within the limit, or was accepted by name.
+    /// The loss bound is within the limit, or was accepted explicitly.
     Rpo,
     /// The standby site can take over.
     Readiness,
-    /// The pair's lease is ours and long enough.
+    /// We hold the pair's lease, with enough time left.
     Lease,
     /// No other run is open, and the other site is the active one.
     Role,
-    /// An operator said yes, or the policy does.
+    /// An operator or the policy has approved.
     Approval,
 }
 
@@ -50,10 +50,10 @@ impl fmt::Display for Gate {
     }
 }
 
-/// A gate with its answer.
+/// The state of a gate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct GateState {
-    /// Which.
+    /// The gate.
     pub gate: Gate,
     /// Whether it is open.
     pub open: bool,
@@ -61,7 +61,7 @@ pub struct GateState {
     pub value: String,
 }
 
-/// A gate's answer, as whoever asks needs it. The words cost more than the answer, and gates are asked at every event.
+/// The result of a gate, with or without its text. Gates are evaluated for every event, and the text is expensive.
 pub(crate) trait GateAnswer {
     /// - `value`: the gate's value, and if closed what would open it.
     fn of(gate: Gate, open: bool, value: impl FnOnce() -> String) -> Self;
@@ -73,7 +73,7 @@ impl GateAnswer for GateState {
     }
 }
 
-/// Whether it is open, and nothing more.
+/// Only whether the gate is open.
 impl GateAnswer for (Gate, bool) {
     fn of(gate: Gate, open: bool, _: impl FnOnce() -> String) -> Self {
         (gate, open)

@@ -1,4 +1,4 @@
-//! What runs are for.
+//! The kinds of runs.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,9 +9,9 @@ pub enum RunKind {
     /// Another site takes over from one that is down, by promoting the copy of its volumes.
     #[default]
     Failover,
-    /// Another site takes over on a clone of the newest recovery point. It is prepared before anybody has said yes.
+    /// Another site takes over on a clone of the newest recovery point. The clone is prepared before the approval.
     Takeover,
-    /// A takeover that ends before anything of production is touched.
+    /// A takeover that ends before it touches production.
     Drill,
     /// The service goes back to the site that it was taken over from.
     Return,
@@ -19,13 +19,13 @@ pub enum RunKind {
     Switchover,
     /// The service stays where it was taken over: its clone no longer needs the copy that it was made from.
     Stay,
-    /// This site stands by again, after its service has moved away for good: it gets a new copy.
+    /// This site becomes a standby again after the service has moved away permanently. It gets a new copy.
     Reprotect,
-    /// Users are led to this site, which runs the same service already. Nothing else is moved.
+    /// Traffic is routed to this site, which already runs the same service. Nothing else is moved.
     Reroute,
     /// The service is moved here from a site that is up: the images of both sites swap their roles. Nothing is lost.
     SwitchoverByPromote,
-    /// The same in the other direction, afterwards.
+    /// Reverses a switchover by promotion.
     ReturnByPromote,
     /// An isolated Nexus runs on a clone of a snapshot that a return has kept.
     Inspect,

@@ -13,7 +13,7 @@ use super::time::{millis, signed};
 pub enum LossBound {
     /// At most this much, in milliseconds.
     AtMost(u64),
-    /// Nobody can tell: closed gate.
+    /// The loss is unknown, which closes the RPO gate.
     Infinite,
 }
 
@@ -44,7 +44,7 @@ impl std::fmt::Display for LossBound {
     }
 }
 
-/// `--accept-loss unknown`, or `unlimited`: whatever is lost. Where snapshots could tell the loss it takes a reason.
+/// `--accept-loss unknown` or `unlimited`: accepts any loss. With mirrored images it requires a reason.
 pub const ANY_LOSS: u64 = u64::MAX;
 
 /// What the loss bound is made of.
@@ -70,7 +70,7 @@ pub fn loss_bound(points: &[ImagePoint], terms: LossTerms) -> LossBound {
     let mut oldest = i64::MAX;
     for point in points {
         let Some(at) = point.source_time_ms else { return LossBound::Infinite };
-        // Somebody's clock was set since: nobody can tell when this was taken.
+        // A clock was changed since, so the time of the snapshot is unknown.
         if at > terms.now_wall_ms.saturating_add(signed(clock_error)) {
             return LossBound::Infinite;
         }
@@ -93,7 +93,7 @@ pub fn skew_ms(points: &[ImagePoint]) -> Option<u64> {
     Some(u64::try_from(newest.saturating_sub(oldest)).unwrap_or(0))
 }
 
-/// The bound that will hold when `ttl` has gone by, if nothing is learnt meanwhile: what an approver accepts.
+/// The bound after `ttl` has passed without new information. This is what an approver accepts.
 #[must_use]
 pub fn bound_after(bound: LossBound, ttl: Duration) -> LossBound {
     match bound {

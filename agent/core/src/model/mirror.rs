@@ -9,13 +9,13 @@ use super::names::ImageName;
 use super::recovery::{KeptSnapshot, RecoveryPoint};
 use super::time::signed;
 
-/// What storage by hooks, which has no images that we know of, is called among them: one copy, as of a time.
+/// The image name used for storage by hooks, which has no known images: a single copy with one timestamp.
 pub const COPY: &str = "copy";
 
 /// The images of a pair as seen at this site in one reading.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct MirrorFacts {
-    /// One entry an image.
+    /// One entry for each image.
     pub images: Vec<ImageFacts>,
 }
 
@@ -24,27 +24,28 @@ pub struct MirrorFacts {
 pub struct ImageFacts {
     /// Which image.
     pub image: ImageName,
-    /// `mirroring.primary` of `rbd info`: the only firm test of the role.
+    /// `mirroring.primary` of `rbd info`: the only reliable test of the role.
     pub primary: bool,
     /// `primary_snap_id` of the newest complete copy of a snapshot of the primary; none before the first full sync.
     pub newest_complete: Option<u64>,
     /// `primary_snap_id` of a copy that is under way.
     pub syncing: Option<u64>,
-    /// Objects copied and objects in all, of the sync under way, where known.
+    /// The objects copied so far and the total, for the sync under way, if known.
     pub progress: Option<(u64, u64)>,
-    /// The primary's own time of the snapshot `newest_complete`, in milliseconds since the Unix epoch, where this
-    /// look could tell.
+    /// When the primary took `newest_complete`, by its own clock, in milliseconds since the Unix epoch, if this reading
+    /// shows it.
     pub source_time_ms: Option<i64>,
-    /// An unfinished forced promote left its mark on top of the snapshots: not clean, nobody may promote blindly.
+    /// An unfinished forced promotion left its marker as the newest snapshot. The image must be examined before a
+    /// promotion.
     pub orphan: bool,
     /// The mirror daemon of the other site runs and reports that its image is primary. It may be half a minute old.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub peer_primary: bool,
-    /// The copy under way is that of a demotion: until it is complete a promote would leave a mixture of two
-    /// generations, with force and without (X5).
+    /// A demotion is being copied. Until that is complete, a promotion with or without force would leave a mixture of
+    /// old and new data (X5).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub half_demoted: bool,
-    /// The image's own id, where Ceph names it: another one after a resync.
+    /// The image's id, if Ceph reports it. It changes with a resync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
     /// The newest recovery point that is complete here.
@@ -55,9 +56,9 @@ pub struct ImageFacts {
     pub kept: Vec<KeptSnapshot>,
 }
 
-/// When the remote site took its snapshots, recorded while it is up: afterwards nobody can tell.
+/// When the remote site took its snapshots. This can be read only while that site is up, so it is recorded.
 ///
-/// Written as lists of pairs: serde reads a map with numbers as keys back only where no tagged enum is around it.
+/// Stored as lists of pairs: serde cannot read a map with numeric keys inside a tagged enum.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(from = "BTreeMap<ImageName, Vec<(u64, i64)>>", into = "BTreeMap<ImageName, Vec<(u64, i64)>>")]
 pub struct SourceTimes(pub BTreeMap<ImageName, BTreeMap<u64, i64>>);
@@ -78,14 +79,14 @@ impl From<SourceTimes> for BTreeMap<ImageName, Vec<(u64, i64)>> {
 }
 
 impl SourceTimes {
-    /// Whether `time_ms` would be news for this snapshot.
+    /// Whether `time_ms` is later than the known time of this snapshot, if any.
     #[must_use]
     pub fn is_news(&self, image: &ImageName, snapshot: u64, time_ms: i64) -> bool {
         self.get(image, snapshot).is_none_or(|known| time_ms > known)
     }
 
-    /// Writes down when the primary took `snapshot`. The latest of several claims counts: a claim comes from a status
-    /// that was read before the snapshots were listed, so that it is never later than the truth.
+    /// Records when the primary took `snapshot`. The latest of several reported times counts. Each comes from a status
+    /// that was read before the snapshots were listed, so it is never later than the real time.
     pub fn learn(&mut self, image: &ImageName, snapshot: u64, time_ms: i64) {
         if !self.is_news(image, snapshot, time_ms) {
             return;
@@ -97,17 +98,16 @@ impl SourceTimes {
         }
     }
 
-    /// The remote clock is found to be nearer to ours by `ms` than it was: what was learnt so far was said by the
-    /// clock of then, and may be older by as much than it seems. Returns the newest snapshot of each image of which
-    /// that holds.
+    /// The clock error has shrunk by `ms`. The known times came from the earlier clock, so each snapshot may be that
+    /// much older than it seems. Returns the newest affected snapshot of each image.
     pub fn distrust(&mut self, ms: u64) -> BTreeMap<ImageName, u64> {
         let by = signed(ms);
         self.0.values_mut().flat_map(BTreeMap::values_mut).for_each(|at| *at = at.saturating_sub(by));
         self.0.iter().filter_map(|(image, times)| Some((image.clone(), *times.keys().next_back()?))).collect()
     }
 
-    /// Forgets what a clock has said by which a snapshot was taken after `latest_ms`, which lies ahead of ours.
-    /// Returns the newest such snapshot of each image.
+    /// Forgets the times of every image that has a snapshot after `latest_ms`, because they came from a clock that runs
+    /// ahead. Returns the newest such snapshot of each image.
     pub fn forget_after(&mut self, latest_ms: i64) -> BTreeMap<ImageName, u64> {
         let mut forgotten = BTreeMap::new();
         for (image, times) in &mut self.0 {
@@ -131,25 +131,25 @@ impl SourceTimes {
     }
 }
 
-/// As of when a copy is whose age is told in whole seconds, by a hook that takes its time: without what rounding
-/// makes of it, since each advance of it is a sign of life (S4).
+/// The timestamp of a copy whose age a slow hook reports in whole seconds. It filters out rounding noise, because each
+/// advance of the timestamp counts as a sign of life (S4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct CopyTime {
     told_ms: Option<i64>,
-    /// When the copy was looked at a while ago, and as of when it was then.
+    /// The time of an earlier reading, and the copy's timestamp in it.
     earlier: Option<(u64, i64)>,
-    /// It has gone on since the look before that.
+    /// The copy advanced between the last two compared readings.
     goes_on: bool,
 }
 
 impl CopyTime {
-    /// Only what went on by more than this is an advance, and looks that lie this far apart are compared.
+    /// The smallest change that counts as an advance, and the time between two readings that are compared.
     const ADVANCE_MS: i64 = 5_000;
-    /// A copy that stands still is told by as much apart.
+    /// The reported timestamp of an unchanged copy varies by up to this much.
     const ROUNDING_MS: i64 = 2_000;
 
-    /// Takes a look of `at_ms` (`Now::boot_ms`), by which the copy is as of `as_of_ms`, and says as of when it
-    /// counts. What is older than before is believed at once; what is younger only of a copy that goes on.
+    /// Applies a reading made at `at_ms` (`Now::boot_ms`) with the timestamp `as_of_ms`, and returns the timestamp to
+    /// use. An older timestamp is accepted at once, a newer one only if the copy is advancing.
     pub fn read(&mut self, at_ms: u64, as_of_ms: i64) -> i64 {
         let (since_ms, then_ms) = *self.earlier.get_or_insert((at_ms, as_of_ms));
         if signed(at_ms.saturating_sub(since_ms)) >= Self::ADVANCE_MS {
@@ -174,7 +174,7 @@ pub struct ImagePoint {
     pub newest_complete: Option<u64>,
     /// Whether a sync is under way, so that the snapshot *before* the newest complete one counts.
     pub mid_sync: bool,
-    /// The snapshot that counts, by the primary's id: a promote leaves it, or a newer one of which nobody knows the time.
+    /// The snapshot that counts, by the primary's id. A promotion leaves it, or a newer one whose time is unknown.
     pub snapshot: Option<u64>,
     /// When the primary took it, in milliseconds since the Unix epoch, by the primary's clock; none = the loss has no
     /// bound.
@@ -189,8 +189,8 @@ impl ImagePoint {
         Self { image, newest_complete: None, mid_sync: false, snapshot: None, source_time_ms }
     }
 
-    /// Whether a promote would leave what `named` says, or the same as of later. The time of a snapshot is known
-    /// better after a while, and only ever as later than it seemed.
+    /// Whether a promotion would leave the data of `named`, with the same or a later time. The known time of a snapshot
+    /// can improve, and then only moves forward.
     pub(crate) fn is_as_good_as(&self, named: &ImagePoint) -> bool {
         let same = self.image == named.image
             && self.newest_complete == named.newest_complete
@@ -199,21 +199,22 @@ impl ImagePoint {
     }
 }
 
-/// What was promoted by runs that were given up half-way, each image with what its promote left.
+/// The images that abandoned runs have promoted, each with the point that its promotion left.
 pub type Promoted = BTreeMap<ImageName, ImagePoint>;
 
-/// The consistency point of each image: in step the newest complete snapshot, in the middle of a sync the one before
-/// it (measured on Ceph 16.2.15: the standby's newest snapshot holds the content of the sync before it; only the head
-/// is newer, and a forced promote in the middle of a sync rolls the head back). An image that a run of ours has made
-/// primary already has lost what that promote lost: a second one loses no more. Of one that somebody else promoted
-/// nobody can tell.
+/// The consistency point of each image: the newest complete snapshot, or the one before it during a sync. (Measured on
+/// Ceph 16.2.15: the standby's newest snapshot holds the content of the previous sync. Only the head is newer, and a
+/// forced promotion during a sync rolls the head back.)
 ///
-/// A demotion at the other site leaves one last snapshot whose time no status ever tells. It is no older than the one
-/// before it, so that one counts.
+/// An image that one of our runs has already promoted keeps the point of that promotion, and loses nothing more. The
+/// point of an image that something else promoted is unknown.
 ///
-/// Of half a demotion, and of a copy in doubt, nobody can tell what a promote would leave (X5).
+/// A demotion at the other site leaves one last snapshot whose time no status reports. It is no older than the previous
+/// snapshot, so the previous one counts.
 ///
-/// - `in_doubt`: whether a copy may lack an object, whatever Ceph calls it.
+/// The point is unknown for a partly copied demotion and for a suspect copy (X5).
+///
+/// - `in_doubt`: whether a copy may lack an object, whatever Ceph reports.
 #[must_use]
 pub fn consistency_point(
     facts: &MirrorFacts,
@@ -233,7 +234,7 @@ fn point_of(facts: &ImageFacts, times: &SourceTimes, whole: bool) -> ImagePoint 
         Some(newest) if mid_sync => times.latest(&facts.image, ..newest),
         Some(newest) => times.latest(&facts.image, ..=newest),
     };
-    // With an orphan on top, or of a primary, nobody knows what the head holds.
+    // The content of the head is unknown if the image is primary or has an orphan snapshot.
     let counted = counted.filter(|_| whole && !facts.orphan && !facts.primary);
     ImagePoint {
         image: facts.image.clone(),

@@ -1,6 +1,6 @@
-//! The types that every part of the core shares: what is seen, decided, stored and ordered.
+//! The types that all parts of the core share: readings, decisions, records and commands.
 //!
-//! They judge nothing. Only [`DurablePair::apply`] has rules: it is how stored records become state again.
+//! They make no decisions. Only [`DurablePair::apply`] has rules: it turns stored records into state.
 
 mod alert;
 mod approval;

@@ -1,5 +1,5 @@
-//! Names and positions. A position is valid within one [`Policy`](crate::Policy); what is journaled carries names,
-//! whose text is shared.
+//! Names and indexes. An index is valid within one [`Policy`](crate::Policy), so the journal stores names. Names are
+//! cheap to clone.
 
 use std::fmt;
 use std::sync::Arc;
@@ -95,7 +95,7 @@ impl PairId {
     }
 }
 
-/// A number given by the shell to whoever waits for an [`Answer`](crate::Command::Answer) or an
+/// A number that the shell gives to each caller that waits for an [`Answer`](crate::Command::Answer) or an
 /// [`Ack`](crate::Command::Ack).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]

@@ -1,4 +1,4 @@
-//! Events that receivers are notified of. What is wrong and lasts is an [`Alert`](super::Alert) as well.
+//! Events that receivers are notified of. A lasting problem is also an [`Alert`](super::Alert).
 
 use serde::{Deserialize, Serialize};
 
@@ -11,21 +11,21 @@ use super::verdict::Verdict;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "notice")]
 pub enum Notice {
-    /// A question.
+    /// An approval request.
     Request {
-        /// What is asked.
+        /// The request.
         request: Box<Request>,
-        /// Whether this is the second, louder time.
+        /// Whether this is the escalation of an unanswered request.
         escalated: bool,
     },
-    /// The question is moot.
+    /// An approval request became void.
     RequestVoid {
-        /// Which.
+        /// The request.
         request: RequestId,
         /// Why.
         why: String,
     },
-    /// Somebody must act now.
+    /// An operator must act now.
     Page {
         /// What kind, one word of a stable list.
         kind: PageKind,
@@ -48,14 +48,14 @@ pub enum Notice {
     },
     /// A run began.
     RunStarted {
-        /// Which.
+        /// The run.
         run: RunId,
         /// The bound that was accepted.
         accepted: LossBound,
     },
     /// A run ended.
     RunEnded {
-        /// Which.
+        /// The run.
         run: RunId,
         /// How, in a sentence.
         how: String,
@@ -72,19 +72,19 @@ pub enum PageKind {
     ServiceDown,
     /// Ceph at the active site is down, its API server is up.
     StorageDown,
-    /// The whole primary site is down; says which gate is closed.
+    /// The entire active site is down; says which gate is closed.
     SiteDown,
-    /// Our self-check has failed for too long, or too many probes could not tell for as long.
+    /// The self-check has failed for too long, or too many probes were inconclusive for too long.
     Blind,
     /// An operator must act on a step.
     Stuck,
-    /// A run stopped before the promote.
+    /// A run was cancelled before its point of no return.
     Stopped,
     /// The site that the service has left serves again.
     OldPrimaryReturned,
     /// Nexus at this site is down while it is the active one.
     StandbyDown,
-    /// All is well, but a failover would lose more than the limit for too long.
+    /// The pair is healthy, but the possible loss has exceeded the limit for too long.
     StaleCopy,
     /// A probe found something that works now and will fail soon.
     Warning,

@@ -1,7 +1,7 @@
-//! What one receiver still has to be told, and in which order (L4).
+//! The queue of deliveries for one receiver (L4).
 //!
-//! In: the open alerts, events, and the outcome of each delivery. Out: the next [`Letter`]. The shell stores it, so that a
-//! restart neither repeats an alert nor forgets to resolve one. Start reading at [`Outbox::bring_up_to`].
+//! Input: the open alerts, events, and the outcome of each delivery. Output: the next [`Letter`]. The shell stores the
+//! outbox, so a restart neither repeats an alert nor fails to resolve one. Start reading at [`Outbox::bring_up_to`].
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,9 +13,10 @@ use super::alert::Alert;
 const EVENT_KEPT_MS: i64 = 3_600_000;
 /// An incident that is never resolved hides the next one, so this is tried for a week.
 const RESOLVED_KEPT_MS: i64 = 7 * 24 * 3_600_000;
-/// Beyond so many letters, the oldest that no open alert needs is dropped. It allows three for each of 3,000 pairs.
+/// Above this many deliveries, the oldest one that no open alert needs is dropped. Enough for three for each of 3,000
+/// pairs.
 const MOST_LETTERS: usize = 10_000;
-/// A letter whose content was rejected so often no longer holds up those about something else.
+/// After this many rejections, a delivery no longer blocks those about other subjects.
 const OVERTAKEN_AFTER: u32 = 3;
 
 /// The state of one receiver. `E` is an event as the shell sends it. A scope is a pair's name, or empty for the daemon.
@@ -27,7 +28,7 @@ pub struct Outbox<E> {
     numbered: u64,
 }
 
-/// One delivery that is owed.
+/// One pending delivery.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Letter<E> {
     /// Identifies it within its outbox.
@@ -38,21 +39,21 @@ pub struct Letter<E> {
     pub wall_ms: i64,
     /// How often the receiver has rejected its content.
     pub rejections: u32,
-    /// What it says.
+    /// Its content.
     pub news: News<E>,
 }
 
-/// What a letter says.
+/// The content of a delivery.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum News<E> {
     /// An alert is open.
     Firing(Alert),
-    /// An alert that the receiver has is still open, with other texts.
+    /// An alert that the receiver already has is still open, and its text has changed.
     Changed(Alert),
     /// An alert is over.
     Resolved(Alert),
-    /// Something happened that somebody must act on.
+    /// Something happened that an operator must act on.
     Urgent(E),
     /// Anything else happened.
     Progress(E),
@@ -84,7 +85,7 @@ impl<E> Default for Outbox<E> {
 }
 
 impl<E> Outbox<E> {
-    /// Queues what brings the receiver from the alerts that it has of `scope` to `open`. Returns whether that is anything.
+    /// Queues the deliveries that change the receiver's alerts for `scope` to `open`. Returns whether any was queued.
     pub fn bring_up_to<'a>(&mut self, scope: &str, open: impl IntoIterator<Item = &'a Alert>, wall_ms: i64) -> bool {
         let open: Vec<Alert> = open.into_iter().filter(|alert| !alert.silenced).cloned().collect();
         let (before, numbered) = (self.announced.remove(scope).unwrap_or_default(), self.numbered);
@@ -93,7 +94,8 @@ impl<E> Outbox<E> {
                 && (one.since_wall_ms, one.severity) == (other.since_wall_ms, other.severity)
         };
         for over in before.iter().filter(|known| !open.iter().any(|alert| same(alert, known))) {
-            // Nobody is woken for what is over. The resolution is still sent: a delivery that timed out may have arrived.
+            // Do not page for an alert that is over. Still send the resolution: a delivery that timed out may have
+            // arrived.
             self.queue.retain(|letter| !(letter.fires() && letter.concerns(scope, over)));
             self.enqueue(scope, News::Resolved(over.clone()), wall_ms);
         }
@@ -122,7 +124,7 @@ impl<E> Outbox<E> {
         self.queue.push_back(Letter { number: self.numbered, scope: scope.to_owned(), wall_ms, rejections: 0, news });
     }
 
-    /// Drops what is no longer worth delivering, and returns how many letters those were.
+    /// Drops outdated deliveries, and returns their number.
     ///
     /// - `has_alerts`: whether any alert of a scope is open.
     pub fn drop_outdated(&mut self, wall_ms: i64, has_alerts: impl Fn(&str) -> bool) -> usize {
@@ -139,7 +141,7 @@ impl<E> Outbox<E> {
         before - self.queue.len()
     }
 
-    /// The letter to deliver now: the oldest, unless its content is rejected again and again.
+    /// The next delivery: the oldest, unless its content was rejected repeatedly.
     #[must_use]
     pub fn next_letter(&self) -> Option<&Letter<E>> {
         let waits = |n: usize, letter: &Letter<E>| {
@@ -151,17 +153,17 @@ impl<E> Outbox<E> {
         fresh.or_else(|| free().min_by_key(|letter| letter.rejections))
     }
 
-    /// The receiver has taken this letter.
+    /// The receiver has accepted this delivery.
     pub fn mark_delivered(&mut self, number: u64) {
         self.queue.retain(|letter| letter.number != number);
     }
 
-    /// The receiver works, and does not take the content of this letter.
+    /// The receiver works, but rejects the content of this delivery.
     pub fn mark_rejected(&mut self, number: u64) {
         self.queue.iter_mut().filter(|letter| letter.number == number).for_each(|letter| letter.rejections += 1);
     }
 
-    /// Every letter that is owed, oldest first.
+    /// All pending deliveries, oldest first.
     pub fn waiting_letters(&self) -> impl Iterator<Item = &Letter<E>> {
         self.queue.iter()
     }

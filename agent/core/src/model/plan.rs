@@ -31,7 +31,7 @@ pub struct Plan {
     pub data: DataEffect,
     /// How its step `fence` stops writes.
     pub fence: FenceMethod,
-    /// The step that cannot be undone: once it has begun, the run goes on to its end.
+    /// The step that cannot be undone. Once it has started, the run cannot be cancelled.
     pub no_return: Option<Step>,
 }
 
@@ -71,16 +71,16 @@ pub enum FenceMethod {
     Lossless,
 }
 
-/// Where a step stands in a run.
+/// The stage of a run to which a step belongs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
-    /// Touches nothing of production and can be thrown away at any time.
+    /// Does not touch production, and can be discarded at any time.
     Prepare,
     /// Needs authority, and readings that were made for this run.
     Commit,
     /// Comes afterwards: users are served already.
     Settle,
-    /// Only takes back what other steps have done, when the run stops.
+    /// Only undoes other steps, when the run is cancelled.
     Undo,
 }
 
@@ -89,13 +89,13 @@ pub enum Part {
 pub enum Guard {
     /// Nothing.
     Free,
-    /// Nothing of the other site can write, or somebody accepted that it may (S6).
+    /// The other site cannot write, or an operator has accepted that it might (S6).
     Fenced,
-    /// The same, and what the run rests on was checked just now (S2).
+    /// Like `Fenced`, and the recheck is recent (S2).
     Rechecked,
     /// Nexus was verified a short while ago (S9).
     Verified,
-    /// The same, and the other site was checked just now (S2).
+    /// Like `Verified`, and the recheck is recent (S2).
     Seen,
 }
 
@@ -108,13 +108,13 @@ pub struct Row {
     has: fn(&PlanPolicy) -> bool,
     /// Which steps must be over before it begins. Those that the plan of the pair lacks are not waited for.
     pub needs: &'static [Step],
-    /// Where it stands in the run.
+    /// The stage that it belongs to.
     pub part: Part,
-    /// What must be proven besides.
+    /// Its additional precondition.
     pub guard: Guard,
-    /// Whether an operator may leave it out: not what safety rests on.
+    /// Whether an operator may skip it. Steps that safety depends on cannot be skipped.
     pub skippable: bool,
-    /// The step that takes it back when the run stops before its point of no return.
+    /// The step that undoes it if the run is cancelled before its point of no return.
     pub undone_by: Option<Step>,
 }
 
@@ -140,7 +140,7 @@ const FAILOVER: Plan = Plan {
     row(ConsistencyPoint, |p| p.mirrored || p.aged, &[Fence],                              (Commit, Fenced),     false, None),
     row(Restore,          |p| p.kubernetes, &[Recheck],                                    (Commit, Free),       true,  None),
     row(Bound,            |p| p.kubernetes, &[Restore],                                    (Commit, Free),       false, None),
-    // It may interrupt a copy, so that the promote must follow at once (X5). The fence may be asked for again.
+    // It may interrupt a copy, so the promotion must follow at once (X5). The fence may have to be repeated first.
     row(Quiesce,          |p| p.mirrored,   &[ConsistencyPoint, Fence, Bound],             (Commit, Fenced),     false, Some(MirrorBack)),
     row(PromoteRecheck,   |_| true,         &[Fence, ConsistencyPoint, Quiesce, Bound],    (Commit, Fenced),     false, None),
     row(Promote,          |_| true,         &[PromoteRecheck, Fence, Quiesce],             (Commit, Fenced),     false, None),
@@ -153,7 +153,8 @@ const FAILOVER: Plan = Plan {
     row(Report,           |_| true,         &[Verify, Route(0), RouteCheck, MirrorBack],   (Settle, Free),       true,  None),
 ]};
 
-/// Takes over on a clone. What is prepared needs nobody's yes; the fence begins only when something here is ready to serve.
+/// Takes over on a clone. The preparation needs no approval, and the fence starts only when the clone is ready to
+/// serve.
 #[rustfmt::skip]
 const TAKEOVER: Plan = Plan {
     destination: Some(Site::Local), planned: false, data: DataEffect::Clone, fence: FenceMethod::Mildest, no_return: Some(Release),
@@ -172,7 +173,7 @@ const TAKEOVER: Plan = Plan {
     row(Discard,          cloned,           &[],                                           (Undo, Free),         true,  None),
 ]};
 
-/// The same without any of production.
+/// The preparation of a takeover, without touching production.
 #[rustfmt::skip]
 const DRILL: Plan = Plan {
     destination: None, planned: false, data: DataEffect::TrialClone, fence: FenceMethod::NotFenced, no_return: None,
@@ -217,7 +218,7 @@ const RETURN: Plan = Plan {
     row(Unfence,          |_| true,         &[],                                           (Undo, Free),         true,  None),
 ]};
 
-/// Moves a service that is up. Users download all the time, and can not upload from `fence` to `route-0`.
+/// Moves a service that is up. Downloads always work; uploads fail from `fence` to `route-0`.
 #[rustfmt::skip]
 const SWITCHOVER: Plan = Plan {
     destination: Some(Site::Local), planned: true, data: DataEffect::Clone, fence: FenceMethod::Lossless, no_return: Some(Release),
@@ -255,7 +256,7 @@ const SWITCHOVER_BY_PROMOTE: Plan = Plan {
     row(RollBack,         |p| p.demotes,    &[],                                           (Undo, Free),         true,  None),
 ]};
 
-/// The same in the other direction: the volumes and claims of that site are still there.
+/// The reverse of a switchover by promotion. The volumes and claims of the other site still exist.
 #[rustfmt::skip]
 const RETURN_BY_PROMOTE: Plan = Plan {
     destination: Some(Site::Remote), planned: true, data: DataEffect::SwapRoles, fence: FenceMethod::NotFenced, no_return: Some(Route(0)),
@@ -293,7 +294,7 @@ const REPROTECT: Plan = Plan {
     row(Report,           |_| true,         &[Copy],                                       (Settle, Free),       true,  None),
 ]};
 
-/// Leads users to this site. What can not be taken back is the first target of the route.
+/// Routes traffic to this site. The point of no return is the first target of the route.
 #[rustfmt::skip]
 const REROUTE: Plan = Plan {
     destination: Some(Site::Local), planned: false, data: DataEffect::Untouched, fence: FenceMethod::NotFenced, no_return: Some(Route(0)),
@@ -350,7 +351,7 @@ impl RunKind {
     }
 }
 
-/// Questions that code asks of a plan.
+/// Properties derived from the plan.
 impl RunKind {
     /// Whether it takes over by a forced promotion.
     #[must_use]
@@ -400,7 +401,7 @@ impl RunKind {
         self.plan().data == DataEffect::TrialClone
     }
 
-    /// Whether it starts an isolated Nexus beside the active one, and removes it again.
+    /// Whether it starts an isolated Nexus in addition to the active one, and removes it again.
     #[must_use]
     pub fn is_isolated(self) -> bool {
         matches!(self.plan().data, DataEffect::TrialClone | DataEffect::InspectedClone)
@@ -418,7 +419,7 @@ impl RunKind {
         self.plan().data == DataEffect::SwapRoles
     }
 
-    /// How it ended if it was stopped before its point of no return.
+    /// The words for a run of this kind that was cancelled before its point of no return.
     #[must_use]
     pub fn cancelled(self) -> &'static str {
         if self.is_failover() { "cancelled before the promotion" } else { "cancelled" }

@@ -1,6 +1,6 @@
-//! The settings that decisions depend on. `config` makes them from the file; nothing here is read by the core from
-//! elsewhere. They hold no secret and no address, so that they can be journaled: a journal is judged by the rules it
-//! was written under.
+//! The settings that decisions depend on. The crate `config` builds them from the file, and the core reads no other
+//! settings. They hold no secret and no address, so they can be journaled: a journal is checked against the policy that
+//! it was written under.
 
 use std::time::Duration;
 
@@ -11,24 +11,24 @@ use super::names::{ImageName, PairName};
 use super::purpose::Purpose;
 use super::reading::{Domain, Site};
 
-/// What the daemon guards and how it judges.
+/// What the daemon protects, and how it decides.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     /// Digest of the configuration, part of all evidence.
     pub config_digest: String,
-    /// The name of our own site; empty = not told. A witness there sees what we see (S2).
+    /// The name of our own site; empty = not configured. A witness at this site is not independent (S2).
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub site: String,
-    /// Things that must work if we are fit to judge.
+    /// The checks that must pass before the daemon trusts its readings.
     pub self_checks: Vec<SelfCheck>,
-    /// A gap between two events longer than this is a stall of ours. [`Event::Tick`](crate::Event::Tick) comes far
+    /// A longer gap between two events counts as a stall of the daemon. [`Event::Tick`](crate::Event::Tick) comes far
     /// more often.
     pub stall: Duration,
     /// Wall and monotonic clock may drift apart by this much between two events.
     pub clock_jump: Duration,
-    /// How long one bad self-check, stall or clock jump keeps us Blind after it ended.
+    /// How long failover stays suspended after a failed self-check, a stall or a clock jump has ended.
     pub doubt: Duration,
-    /// Blind, without enough voters that can tell, or with a copy older than the limit, for longer than this is paged
+    /// The delay before paging about a failed self-check, too many inconclusive voters, or a copy older than the limit
     /// (L3).
     pub blind_page: Duration,
     /// Automatic decisions over all pairs: at most this many ...
@@ -39,28 +39,28 @@ pub struct Policy {
     pub pairs: Vec<PairPolicy>,
 }
 
-/// One self-check. Checks with the same group stand in for each other; a check without one must itself be Up.
+/// One self-check. In a group, one check that is Up is enough. A check without a group must be Up itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SelfCheck {
     /// Its name in the file.
     pub name: String,
     /// The group it belongs to.
     pub group: Option<String>,
-    /// Start-to-start time of its grid.
+    /// The time between the starts of two readings.
     pub period: Duration,
-    /// Total time-out of one look.
+    /// The timeout of one reading.
     pub timeout: Duration,
 }
 
-/// What the daemon may do by itself.
+/// What the daemon may do automatically.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
     /// Never writes.
     Observe,
-    /// Asks an operator.
+    /// Requests approval.
     Confirm,
-    /// Acts by itself, where a third-site witness agrees.
+    /// Fails over automatically if a third-site witness agrees.
     Auto,
 }
 
@@ -74,17 +74,17 @@ impl std::fmt::Display for Mode {
     }
 }
 
-/// What the settings call the two sites of a pair; none = they do not say.
+/// The configured names of the two sites of a pair; none = not named.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct SiteNames {
     /// The other site.
     pub remote: Option<String>,
-    /// The site that this daemon answers for.
+    /// The site that this daemon is responsible for.
     pub local: Option<String>,
 }
 
 impl SiteNames {
-    /// The name of `site`, or what it is while `active` is the active site.
+    /// The name of `site`, or its role if it has no name.
     #[must_use]
     pub fn name(&self, site: Site, active: Site) -> &str {
         let own = match site {
@@ -95,7 +95,7 @@ impl SiteNames {
     }
 }
 
-/// How one pair is judged and moved.
+/// How one pair is monitored and moved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PairPolicy {
     /// Its name.
@@ -109,7 +109,7 @@ pub struct PairPolicy {
     pub probes: Vec<ProbePolicy>,
     /// Other observers.
     pub witnesses: Vec<WitnessPolicy>,
-    /// Where all of these look, as a digest: what was seen elsewhere counts no more (S5).
+    /// A digest of the targets of all probes and witnesses. When it changes, earlier readings no longer count (S5).
     #[serde(default)]
     pub aims: String,
     /// How many domains must be Down ...
@@ -131,7 +131,7 @@ pub struct PairPolicy {
     pub writeback_window: Duration,
     /// Several images: their consistency points may lie this far apart.
     pub skew_max: Duration,
-    /// How long a request for approval stands.
+    /// How long an approval request is valid.
     pub approval_ttl: Duration,
     /// After a failover no automatic one for this long, and then only after an operator's `unblock`.
     pub recovery_block: Duration,
@@ -146,15 +146,15 @@ pub struct PairPolicy {
 pub struct ProbePolicy {
     /// Its name in the file.
     pub name: String,
-    /// Which place it looks at.
+    /// The site that it probes.
     pub site: Site,
-    /// What it can speak about.
+    /// The domain that it covers.
     pub domain: Domain,
-    /// Whether it is able to say Down. `rbd_mirror` never is.
+    /// Whether it can report Down. `rbd_mirror` never does.
     pub votes: bool,
-    /// Start-to-start time of its grid.
+    /// The time between the starts of two readings.
     pub period: Duration,
-    /// Total time-out of one look.
+    /// The timeout of one reading.
     pub timeout: Duration,
     /// Consecutive Down readings that make the signal Down.
     pub fall: u32,
@@ -181,11 +181,11 @@ impl ProbePolicy {
 pub struct WitnessPolicy {
     /// Its name in the file.
     pub name: String,
-    /// Where it stands.
+    /// Where it runs.
     pub kind: WitnessKind,
-    /// Start-to-start time of its grid.
+    /// The time between the starts of two readings.
     pub period: Duration,
-    /// Total time-out of one look.
+    /// The timeout of one reading.
     pub timeout: Duration,
 }
 
@@ -213,13 +213,13 @@ pub struct Flap {
 /// What the plan of a pair consists of, and its limits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlanPolicy {
-    /// What the pair is there for.
+    /// The purpose of the pair.
     #[serde(default, skip_serializing_if = "Purpose::is_failover")]
     pub purpose: Purpose,
     /// Whether the storage driver has images, a mirror to quiesce and a consistency point to read (`rbd`), or is a
     /// pair of hooks.
     pub mirrored: bool,
-    /// Whether storage by hooks tells how old its copy is: then there is a consistency point, though nothing to quiesce.
+    /// Whether storage by hooks reports the age of its copy. Then there is a consistency point, but nothing to quiesce.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub aged: bool,
     /// Whether there are Kubernetes objects to restore and deploy; without, those steps are left out.
@@ -233,9 +233,9 @@ pub struct PlanPolicy {
     pub routes: Vec<String>,
     /// Whether the switch is proven from outside.
     pub route_check: bool,
-    /// Tries of one step before it is Stuck.
+    /// Attempts of one step before it is Stuck.
     pub attempts: u32,
-    /// Time before the second try; doubled for each further one.
+    /// The delay before the second attempt; doubled for each further one.
     pub retry_after: Duration,
     /// A step that runs longer than this is Stuck and paged. `promote` has its own limit.
     pub step_overdue: Duration,
@@ -263,12 +263,12 @@ pub struct PlanPolicy {
 pub struct ClonePolicy {
     /// Time between two recovery points.
     pub every: Duration,
-    /// Whether Nexus is started on a clone at the first suspicion of an outage, before anybody has said yes.
+    /// Whether Nexus is started on a clone as soon as an outage is suspected, before any approval.
     pub prepare: bool,
-    /// Time between two drills that begin by themselves; none = only an operator orders one.
+    /// The time between two automatic drills; none = only an operator starts drills.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill_every: Option<Duration>,
-    /// When else drills begin by themselves.
+    /// Other triggers of automatic drills.
     #[serde(default, skip_serializing_if = "DrillPolicy::is_default")]
     pub drills: DrillPolicy,
 }

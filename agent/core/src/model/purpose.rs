@@ -1,14 +1,14 @@
-//! What a pair is there for: nothing is demanded, judged or shown that its purpose does not need.
+//! The purpose of a pair. Only what that purpose needs is required, evaluated and shown.
 
 use serde::{Deserialize, Serialize};
 
-/// What a pair is there for.
+/// The purpose of a pair.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Purpose {
-    /// Operators are paged when a service is down and told when it is up again. Nothing is ever moved.
+    /// Operators are notified when a service goes down and when it recovers. Nothing is ever moved.
     Watch,
-    /// Users are led to another site that runs the same service. Its data is nobody's affair here.
+    /// Traffic is routed to another site that runs the same service. The daemon does not manage its data.
     Route,
     /// The standby site takes over, with a copy of the data.
     #[default]

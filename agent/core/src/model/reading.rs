@@ -1,10 +1,10 @@
-//! What one look at a site can say.
+//! The result of probing a site once.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// What a probe can speak about.
+/// The part of a site that a probe covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Domain {
@@ -38,7 +38,7 @@ pub enum Site {
     /// The other one, from which a failover takes over.
     #[serde(rename = "a")]
     Remote,
-    /// The one that this daemon answers for.
+    /// The one that this daemon is responsible for.
     #[serde(rename = "b")]
     Local,
 }
@@ -54,15 +54,15 @@ impl Site {
     }
 }
 
-/// The result of one look.
+/// The result of one probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case", tag = "state", content = "reason")]
 pub enum Reading {
-    /// It answered as only a living one does.
+    /// The answer proves that it is up.
     Up,
-    /// A mapped cause says that it does not work.
+    /// A known cause shows that it does not work.
     Down(Reason),
-    /// We could not tell.
+    /// The result is inconclusive.
     Unknown(Reason),
 }
 
@@ -79,7 +79,7 @@ impl Reading {
         matches!(self, Reading::Down(_))
     }
 
-    /// Whether the probe has waited for its whole timeout.
+    /// Whether the probe has waited for its full timeout.
     #[must_use]
     pub fn is_timeout(self) -> bool {
         matches!(self, Reading::Down(Reason::TimedOut | Reason::StorageSilent))
@@ -91,7 +91,7 @@ impl Reading {
         self.is_timeout() || matches!(self, Reading::Down(Reason::Refused | Reason::Reset))
     }
 
-    /// Whether it says neither.
+    /// Whether this is [`Reading::Unknown`].
     #[must_use]
     pub fn is_unknown(self) -> bool {
         matches!(self, Reading::Unknown(_))
@@ -117,13 +117,13 @@ pub enum Reason {
     Refused,
     /// The connection was reset or closed before an answer.
     Reset,
-    /// No answer within the probe's time-out.
+    /// No answer within the probe's timeout.
     TimedOut,
     /// An answer of the 5xx kind that only the service itself gives.
     ServerError,
     /// Something answers, but it is not ours.
     WrongIdentity,
-    /// It answers and says that it can not be written to.
+    /// It answers, and reports that it is not writable.
     NotWritable,
     /// One of the named system checks is unhealthy.
     CheckFailed,
@@ -133,7 +133,7 @@ pub enum Reason {
     CanaryDamaged,
     /// The storage cluster did not serve a bounded read.
     StorageSilent,
-    /// A program of the user's says down.
+    /// The user's check program reports Down.
     ProgramSaysDown,
     /// A name has no address, or not the expected one.
     WrongAnswer,
@@ -143,11 +143,11 @@ pub enum Reason {
     NotYet,
     /// The last reading is too old.
     Stale,
-    /// The round began or ended later than its place in the grid allows: our own stall.
+    /// The reading began or ended later than its schedule allows, because the daemon stalled.
     Late,
     /// 401: our credentials are not accepted.
     Unauthorized,
-    /// 403, or exit 13: we have no right to look.
+    /// 403, or exit code 13: we lack permission.
     Forbidden,
     /// The TLS handshake failed.
     Tls,
@@ -159,15 +159,15 @@ pub enum Reason {
     Unparsable,
     /// The answer was larger than allowed.
     TooLarge,
-    /// No new mirror snapshot of the primary since the last look.
+    /// No new mirror snapshot of the primary since the last reading.
     NoAdvance,
-    /// The program to look with is missing or too old.
+    /// The program that the probe needs is missing or too old.
     ToolMissing,
     /// A fault on our own side: no file descriptor, no process, no memory.
     LocalFault,
     /// The witness' signature or nonce is wrong.
     BadSignature,
-    /// The witness doubts itself.
+    /// The self-check of the witness fails.
     WitnessBlind,
     /// The target says that it is starting.
     Starting,
@@ -214,12 +214,12 @@ impl fmt::Display for Reason {
     }
 }
 
-/// A reading with what is only shown.
+/// A reading with its timing and details.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
-    /// What the look said.
+    /// The result.
     pub reading: Reading,
-    /// When the look began, in milliseconds of [`Now::boot_ms`](crate::Now::boot_ms).
+    /// When the reading began, in milliseconds of [`Now::boot_ms`](crate::Now::boot_ms).
     pub started_ms: u64,
     /// How long it took, in milliseconds.
     pub latency_ms: u32,

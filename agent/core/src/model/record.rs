@@ -33,7 +33,7 @@ pub enum Record {
         /// Digest of the configuration.
         config_digest: String,
     },
-    /// The rules by which it judges from here on: at every start and every change of the configuration.
+    /// The policy that applies from here on. Written at every start and every reload.
     Ruled {
         /// Without secrets and addresses.
         policy: Box<Policy>,
@@ -45,16 +45,16 @@ pub enum Record {
     },
     /// A self-check changed its state.
     SelfCheck {
-        /// Which.
+        /// The name of the check.
         check: String,
         /// From.
         from: Reading,
         /// To.
         to: Reading,
     },
-    /// Our self-check began or ceased to fail.
+    /// The daemon's self-check began to fail, or has recovered.
     Doubt {
-        /// Why; none = no more.
+        /// Why it fails; none = it has recovered.
         why: Option<String>,
     },
     /// A signal changed its state.
@@ -68,25 +68,25 @@ pub enum Record {
         /// To.
         to: Reading,
     },
-    /// A witness says something else than before.
+    /// The report of a witness has changed.
     Witness {
         /// The pair.
         pair: PairName,
-        /// Which.
+        /// The name of the witness.
         witness: String,
-        /// What it says now.
+        /// Its new report.
         says: WitnessSays,
-        /// Who said it last; none = it does not tell.
+        /// Who answered last; none if the witness does not identify itself.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         speaker: Option<Speaker>,
     },
-    /// A sign of life of the remote site while a hold-down runs, or a run that it must stop (S4).
+    /// The remote site showed a sign of life during a hold-down, or during a run that must then be cancelled (S4).
     Life {
         /// The pair.
         pair: PairName,
         /// What showed it.
         what: String,
-        /// Of its Nexus, behind a confirmed fence: what it takes from now on is lost with a promote (S8).
+        /// Its Nexus serves despite a confirmed fence. A promotion loses what it accepts from now on (S8).
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         behind_fence: bool,
     },
@@ -131,54 +131,54 @@ pub enum Record {
         /// The first gate that was closed.
         decided_by: Option<String>,
     },
-    /// The gates were asked.
+    /// The gates were evaluated.
     Gates {
         /// The pair.
         pair: PairName,
-        /// At which point.
+        /// The step for which they were evaluated.
         at: Step,
-        /// Each with its answer.
+        /// The state of each gate.
         gates: Vec<GateState>,
     },
-    /// An operator was asked.
+    /// Approval was requested.
     Requested {
-        /// What.
+        /// The request.
         request: Box<Request>,
     },
-    /// The request was asked again, louder.
+    /// An unanswered request was escalated.
     Escalated {
         /// The pair.
         pair: PairName,
-        /// Which.
+        /// The request.
         request: RequestId,
     },
-    /// An operator answered; the question is closed.
+    /// An operator answered, which closes the request.
     Answered {
         /// The pair.
         pair: PairName,
-        /// Which.
+        /// The request.
         request: RequestId,
         /// Who.
         by: String,
-        /// What.
+        /// The answer.
         answer: Answer,
     },
     /// A request became void.
     Voided {
         /// The pair.
         pair: PairName,
-        /// Which.
+        /// The request.
         request: RequestId,
         /// Why.
         why: String,
     },
-    /// An order or answer was refused.
+    /// An operator's command was refused.
     Refused {
         /// The pair.
         pair: PairName,
-        /// Who gave it.
+        /// Who sent it.
         by: String,
-        /// What it was.
+        /// The command.
         order: String,
         /// Why it was refused.
         why: String,
@@ -190,8 +190,8 @@ pub enum Record {
         /// The run.
         run: Box<Run>,
     },
-    /// A run prepares, by nobody's authority: it touches nothing of production (X3). [`Record::RunStarted`] of the same run
-    /// follows if somebody says yes.
+    /// A preparation has started without approval. It does not touch production (X3). If it is approved,
+    /// [`Record::RunStarted`] follows for the same run.
     PreparationBegan {
         /// The pair.
         pair: PairName,
@@ -202,7 +202,7 @@ pub enum Record {
     PointBegun {
         /// The pair.
         pair: PairName,
-        /// Which.
+        /// The recovery point.
         point: RecoveryPoint,
         /// The points that must not expire (X8); none = an earlier release expired them by count.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -217,7 +217,7 @@ pub enum Record {
     PointArrived {
         /// The pair.
         pair: PairName,
-        /// Which.
+        /// The recovery point.
         point: RecoveryPoint,
     },
     /// A step is about to act.
@@ -228,7 +228,7 @@ pub enum Record {
         run: RunId,
         /// The step.
         step: Step,
-        /// Which try, from 1.
+        /// The number of the attempt, from 1.
         attempt: u32,
         /// Idempotency key.
         key: String,
@@ -237,7 +237,7 @@ pub enum Record {
         /// Until when the lease was ours, in milliseconds of `Now::boot_ms` (S1).
         lease_until_ms: Option<u64>,
     },
-    /// A step asked to remember something before it goes on.
+    /// A step journaled a note before it continued.
     Noted {
         /// The pair.
         pair: PairName,
@@ -245,12 +245,12 @@ pub enum Record {
         run: RunId,
         /// The step.
         step: Step,
-        /// What it is called.
+        /// The key of the note.
         key: String,
-        /// What it is.
+        /// The value of the note.
         value: String,
     },
-    /// A try of a step ended.
+    /// An attempt of a step has ended.
     Outcome {
         /// The pair.
         pair: PairName,
@@ -258,9 +258,9 @@ pub enum Record {
         run: RunId,
         /// The step.
         step: Step,
-        /// Which try.
+        /// The number of the attempt.
         attempt: u32,
-        /// How.
+        /// The result.
         result: StepResult,
         /// If it will be tried again: when, in milliseconds of `Now::boot_ms`.
         again_ms: Option<u64>,
@@ -276,7 +276,7 @@ pub enum Record {
         /// Why.
         message: String,
     },
-    /// An operator ordered another try.
+    /// A step is retried.
     Retried {
         /// The pair.
         pair: PairName,
@@ -287,7 +287,7 @@ pub enum Record {
         /// Who.
         by: String,
     },
-    /// An operator left a step out.
+    /// A step was skipped.
     Skipped {
         /// The pair.
         pair: PairName,
@@ -308,10 +308,10 @@ pub enum Record {
         run: RunId,
         /// Who and why.
         consent: Consent,
-        /// The loss that goes with it.
+        /// The loss that was accepted with it.
         accepted: LossBound,
     },
-    /// A run stops before the promote; what was quiesced is brought back.
+    /// A run is cancelled before its point of no return, and its changes will be undone.
     RunStopping {
         /// The pair.
         pair: PairName,
@@ -329,30 +329,30 @@ pub enum Record {
         /// How.
         ending: Ending,
     },
-    /// Another place is the active one.
+    /// The role of the pair has changed.
     RoleChanged {
         /// The pair.
         pair: PairName,
-        /// Now.
+        /// The new role.
         role: Role,
         /// The epoch from here on.
         epoch: u64,
     },
-    /// The route leads to the other site, and no run of ours has led it there: that site counts as the active one.
-    /// [`Record::RoleChanged`] follows.
+    /// Something else has switched the route to the other site, which now counts as active. [`Record::RoleChanged`]
+    /// follows.
     RouteFollowed {
         /// The pair.
         pair: PairName,
-        /// Now.
+        /// The new role.
         role: Role,
-        /// Whether somebody has moved the service; else this daemon has learnt where it always was.
+        /// Whether the service was moved. If not, this daemon has only learned where it always ran.
         moved: bool,
     },
-    /// We lead the pair after another did: the lease that we took carries a higher epoch than ours (S1).
+    /// We acquired the lease after another daemon held it: the lease carries a higher epoch than ours (S1).
     Led {
         /// The pair.
         pair: PairName,
-        /// The epoch from here on, of an open run too.
+        /// The epoch from here on, also for an open run.
         epoch: u64,
     },
     /// What allows the promotion or the release that follows (S6).
@@ -361,7 +361,7 @@ pub enum Record {
         pair: PairName,
         /// The run.
         run: RunId,
-        /// What.
+        /// The proof.
         proof: FenceProof,
     },
     /// No new intent from here on.
@@ -375,7 +375,7 @@ pub enum Record {
     Resumed {
         /// The pair.
         pair: PairName,
-        /// Who; none = by itself.
+        /// Who ended it; none = it expired.
         by: Option<String>,
     },
     /// No automatic failover until an operator lifts it.
@@ -385,13 +385,13 @@ pub enum Record {
         /// When the block period is over, in milliseconds since the Unix epoch.
         until_wall_ms: i64,
     },
-    /// An operator has planned a switchover, or it is planned no more.
+    /// A switchover was scheduled, or its schedule was cancelled.
     SwitchoverPlanned {
         /// The pair.
         pair: PairName,
-        /// When it is to begin, and on whose word; none = not any more.
+        /// The schedule; none = it was cancelled.
         plan: Option<PlannedSwitchover>,
-        /// Why it was planned, or is not any more.
+        /// Why it was scheduled or cancelled.
         why: String,
     },
     /// A failover uses another version of the exported objects from here on.
@@ -419,8 +419,8 @@ pub enum Record {
         /// In milliseconds since the Unix epoch, by the primary's clock.
         time_ms: i64,
     },
-    /// The time that is claimed for a snapshot lies ahead of our clock by more than the two were seen apart: the
-    /// remote clock was set since. Nothing that is claimed for it, or for one before it, is believed later on (S8).
+    /// The reported time of a snapshot is ahead of our clock by more than the clock error, so the remote clock was
+    /// changed. Later reports for this snapshot and earlier ones are ignored (S8).
     SourceTimeRefused {
         /// The pair.
         pair: PairName,
@@ -431,22 +431,22 @@ pub enum Record {
         /// What was claimed, in milliseconds since the Unix epoch, by the primary's clock.
         time_ms: i64,
     },
-    /// A copy that was interrupted counts as whole again (X5).
+    /// An interrupted copy counts as intact again (X5).
     CopyTrusted {
         /// The pair.
         pair: PairName,
         /// The image.
         image: ImageName,
-        /// Who said so; none = it was copied anew, as its new id shows.
+        /// Who declared it; none = the image was copied again, as its new id shows.
         by: Option<String>,
-        /// On what evidence.
+        /// The evidence.
         reason: String,
     },
     /// How far the remote clock and ours may differ, measured while that site is up.
     ClockError {
         /// The pair.
         pair: PairName,
-        /// In milliseconds; none = our own clock was set by nobody knows how much, until the remote one is measured anew.
+        /// In milliseconds; none = our clock was changed by an unknown amount, and the error must be measured again.
         error_ms: Option<u64>,
     },
     /// Every probe of the pair was Up for the first time.
@@ -461,7 +461,7 @@ pub enum Record {
         /// What was seen.
         seen: String,
     },
-    /// The site that the service has left answers otherwise than before whether it takes writes (X7).
+    /// The old site has changed its answer to whether it accepts writes (X7).
     OldSiteRead {
         /// The pair.
         pair: PairName,
@@ -485,17 +485,17 @@ pub enum Record {
     RefenceEnded {
         /// The pair.
         pair: PairName,
-        /// How.
+        /// The result.
         outcome: FenceOutcome,
     },
-    /// Somebody was paged.
+    /// An operator was paged.
     Paged {
         /// The pair; none = the daemon itself.
         pair: Option<PairName>,
         /// What for.
         kind: PageKind,
     },
-    /// An alert opened, or has other texts from here on.
+    /// An alert opened, or its text changed.
     Alerted {
         /// The pair.
         pair: PairName,
@@ -523,10 +523,10 @@ pub enum Record {
     SilenceEnded {
         /// The pair.
         pair: PairName,
-        /// Who ended it; none = its time is over.
+        /// Who ended it; none = it expired.
         by: Option<String>,
     },
-    /// Readings are recorded apart; this is the digest of a finished segment.
+    /// The digest of a finished segment of the recording, in which readings are stored separately.
     Recording {
         /// The segment's file name.
         segment: String,
@@ -536,7 +536,7 @@ pub enum Record {
 }
 
 impl Record {
-    /// The pair it speaks of.
+    /// The pair that the record is about.
     #[must_use]
     pub fn pair(&self) -> Option<&PairName> {
         match self {

@@ -1,17 +1,17 @@
-//! Recovery points: snapshots of Nexus' file system that were synced first, so that a clone of one is a whole Nexus. And the
-//! snapshots that a return keeps.
+//! Recovery points, and the snapshots that a return keeps. A recovery point is a snapshot of Nexus' file system taken
+//! after a sync, so a clone of it is intact.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Nexus acknowledges an upload before its database has told the file: up to 0.6 s, measured on 3.71.
+/// Nexus acknowledges an upload before its database has flushed it to the file: up to 0.6 s, measured on 3.71.
 pub const UNTOLD_MS: u64 = 1000;
 
-/// A recovery point, by the time at which its sync began: all that was acknowledged a second before is in it. One that was taken
-/// without a sync is dated back by the write-back window, so that the same holds.
+/// A recovery point, identified by the start of its sync. It holds everything that was acknowledged up to a second
+/// earlier. A point that was taken without a sync is backdated by the write-back window, so that this still holds.
 ///
-/// Its snapshot bears that time in its name, so that either site can tell it, whoever has taken it.
+/// The name of its snapshot contains that time, so both sites can read it, whichever daemon took the point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(transparent)]
 pub struct RecoveryPoint {
@@ -22,7 +22,7 @@ pub struct RecoveryPoint {
 impl RecoveryPoint {
     const PREFIX: &str = "understudy-point-";
 
-    /// The point whose snapshot has this name; none = the snapshot is somebody else's.
+    /// The point whose snapshot has this name; none = the snapshot is not a recovery point.
     #[must_use]
     pub fn named(snapshot: &str) -> Option<Self> {
         let digits = snapshot.strip_prefix(Self::PREFIX)?;
@@ -52,7 +52,7 @@ pub struct KeptSnapshot {
 impl KeptSnapshot {
     const PREFIX: &str = "understudy-kept-";
 
-    /// The one that has this name; none = the snapshot is another one.
+    /// Parses the name of a kept snapshot; none = it is another kind of snapshot.
     #[must_use]
     pub fn named(snapshot: &str) -> Option<Self> {
         let (taken, size) = snapshot.strip_prefix(Self::PREFIX)?.strip_suffix("MiB")?.split_once('-')?;

@@ -1,7 +1,6 @@
-//! The one way in which durable state changes: [`DurablePair::apply`] takes a record into it.
+//! [`DurablePair::apply`] applies a record to the durable state, and is the only way to change it.
 //!
-//! The core applies the very record that it journals, so that reading the journal back gives the same state by
-//! construction.
+//! The core applies exactly the record that it journals, so replaying the journal always gives the same state.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +24,7 @@ use super::verdict::Verdict;
 use super::witness::WitnessSays;
 
 impl DurablePair {
-    /// Takes one record into the state. `at` is the record's own time.
+    /// Applies one record. `at` is the record's own time.
     pub fn apply(&mut self, record: &Record, at: Now) {
         self.drills.take(record, self.run.as_ref(), at);
         match record {
@@ -48,7 +47,8 @@ impl DurablePair {
                     self.automatic_wall_ms.push(at.wall_ms);
                 }
                 if run.is_moving() {
-                    // The run alone makes the pair Moving: a crash before the next record must not leave it half begun.
+                    // This record alone makes the pair Moving, so a crash before the next record leaves a consistent
+                    // state.
                     self.role = Role::Moving { run: run.id.clone() };
                     (self.role_untold, self.route_skipped, self.old_site) = (true, false, OldSite::default());
                 }
@@ -88,13 +88,14 @@ impl DurablePair {
             Record::RouteFollowed { role, moved, .. } => {
                 self.at_home = *role == Role::AtLocal && !moved;
                 (self.role, self.role_untold) = (role.clone(), true);
-                // Who stands by for another site than before knows neither its health nor any copy of it.
+                // After this change, neither the health of the active site nor any copy of it is known.
                 (self.seen_alive, self.point) = (false, None);
             }
             Record::Led { epoch, .. } => {
                 self.epoch = *epoch;
                 if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
-                    // Who knows what he did: neither recheck nor `verify` of before allows anything (S2, S9).
+                    // The other daemon may have changed anything, so earlier results of the recheck and `verify` are
+                    // invalid (S2, S9).
                     (run.epoch, run.out_of_sight, run.led_since_verify) = (*epoch, true, true);
                 }
             }
@@ -122,7 +123,7 @@ impl DurablePair {
                         let doubtful = self.times.distrust(was - is);
                         self.distrust(doubtful);
                     }
-                    // What was claimed while nobody knew the clocks is judged now.
+                    // Times that were reported while the clock error was unknown are checked now.
                     (None, Some(is)) => {
                         let forgotten = self.times.forget_after(at.wall_ms.saturating_add(signed(is)));
                         self.distrust(forgotten);
@@ -157,7 +158,7 @@ impl DurablePair {
                 self.interrupted.resume();
                 self.apply_to_run(record, at);
             }
-            // On the way back rbd-mirror goes on with what was interrupted.
+            // Once restored, rbd-mirror resumes the interrupted copies.
             Record::Intent { step: Step::MirrorBack, .. } => {
                 self.interrupted.resume();
                 self.apply_to_run(record, at);
@@ -178,7 +179,7 @@ impl DurablePair {
                 self.leftover.clear();
                 self.apply_to_run(record, at);
             }
-            // What the quiesce has noted stays for the next run.
+            // Keep the notes of the quiesce for the next run.
             Record::Skipped { step: Step::MirrorBack, by, .. } if by == BY_OUTAGE => self.apply_to_run(record, at),
             Record::CopyTrusted { image, .. } => self.interrupted.forget(image),
             Record::Outcome { step: Step::MirrorBack, result: StepResult::Done { .. }, .. }
@@ -227,7 +228,7 @@ impl DurablePair {
         self.role_untold = !matches!(ending, Ending::Abandoned { .. });
     }
 
-    /// A run that takes nothing over has succeeded.
+    /// Applies the success of a run that is not a takeover.
     fn end_planned(&mut self, at: Now) {
         let Some(run) = &self.run else { return };
         match run.plan().data {
@@ -236,16 +237,15 @@ impl DurablePair {
                 let ready_after_ms = run.ready_at().map_or(0, |ready| millis(ready.since(run.started.boot_ms)));
                 self.drill = Some(Drill { at_wall_ms: at.wall_ms, ready_after_ms });
             }
-            // What was known of another image says nothing of this one.
+            // The recovery point belonged to the previous image.
             DataEffect::NewMirror => self.point = None,
-            // It has found the service on a clone here.
+            // The run has found the service on a clone at this site.
             DataEffect::Flatten if self.role != Role::AtLocal => (self.role, self.role_untold) = (Role::AtLocal, true),
             _ => {}
         }
     }
 
-    /// Nothing that is said of these snapshots, or of earlier ones, is believed again: what was refused once stays
-    /// refused.
+    /// Ignores all future times for these snapshots and earlier ones.
     fn distrust(&mut self, newest: BTreeMap<ImageName, u64>) {
         for (image, snapshot) in newest {
             let last = self.distrusted.entry(image).or_default();
@@ -253,9 +253,9 @@ impl DurablePair {
         }
     }
 
-    /// What a run that begins now has to know of earlier ones.
+    /// The notes that a new run inherits from earlier runs.
     pub(crate) fn inherited_notes(&self, kind: RunKind) -> BTreeMap<String, String> {
-        // Where the service runs on a clone, the run that has made it says what is to be taken back, or kept.
+        // If the service runs on a clone, the notes of the run that made it say what to undo or keep.
         if let Some(run) = self.run.as_ref().filter(|_| kind.continues_on_clone()) {
             let of_either = |key: &str| ["clone/", "fence/", "hand-over/frozen"].iter().any(|one| key.starts_with(one));
             let notes = run.notes.iter().filter(|(key, _)| of_either(key));
@@ -266,23 +266,23 @@ impl DurablePair {
         notes.map(|(key, value)| (key.clone(), value.clone())).chain(left).collect()
     }
 
-    /// What ended the loss window of an open run holds no more: nobody watched the remote site, since the daemon was
-    /// away or failed its self-check, or it was seen alive.
+    /// Invalidates the open run's recheck and the end of its loss window. Either the remote site showed a sign of life,
+    /// or it was not monitored because the daemon was down or its self-check failed.
     pub fn lose_sight(&mut self) {
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
             run.out_of_sight = true;
         }
     }
 
-    /// Nobody says any more that the remote site has ceased to serve. A witness that stays silent says so once only,
-    /// so that from here on the loss counts up to each recheck, whatever is heard later.
+    /// No witness confirms any longer that the remote site has stopped serving. A silent witness is journaled only
+    /// once, so from now on the loss window extends to each recheck, whatever is reported later.
     pub fn lose_witness(&mut self) {
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
             run.served_until_wall_ms = None;
         }
     }
 
-    /// Another pair begins to bring back the rbd-mirror that both may share.
+    /// Another pair starts to restore the rbd-mirror that both may share.
     pub fn let_mirror_in(&mut self) {
         self.interrupted.resume();
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
@@ -307,7 +307,7 @@ impl DurablePair {
                     run.recheck_since_ms = Some(at.boot_ms);
                 }
                 run.mirror_let_in &= *step != Step::Quiesce;
-                // What takes a step back joins the run when it is due.
+                // An undo step is added to the run when it is due.
                 if run.entry(*step).is_none() {
                     run.steps.push(StepEntry::new(*step));
                 }
@@ -330,7 +330,7 @@ impl DurablePair {
                     let attempt = entry.status.attempt();
                     match entry.status {
                         StepStatus::Running { .. } => entry.unended = true,
-                        // It is told that the overdue try has ended.
+                        // A second record reports that the overdue attempt has ended.
                         StepStatus::Stuck { .. } => entry.unended = false,
                         _ => {}
                     }
@@ -364,15 +364,15 @@ impl DurablePair {
             run.points.clone_from(points);
             run.bound = Some(run.bound_at(at, clock_error));
         }
-        // The bound is derived, never journaled apart from what it rests on.
-        // Behind the quiesce nothing changes the copies any more, so that its own look counts.
+        // The bound is always derived from the facts, never journaled separately. Nothing changes the copies after the
+        // quiesce, so its own reading counts.
         if let Record::Outcome {
             step: Step::ConsistencyPoint | Step::Quiesce,
             result: StepResult::Done { finding: Finding::Mirror(facts), .. },
             ..
         } = record
         {
-            // One that is a copy again was promoted in vain, whoever makes it primary next.
+            // An image that is no longer primary loses its entry, whoever promotes it next.
             let primary = |name: &ImageName| facts.images.iter().any(|image| image.primary && image.image == *name);
             self.promoted.retain(|name, _| primary(name));
             let in_doubt = |image: &ImageFacts| interrupted.doubt(image, Some(&run.id)).is_some();
@@ -381,7 +381,7 @@ impl DurablePair {
         }
     }
 
-    /// The role that a run which stops before its promote goes back to.
+    /// The role that the pair returns to if a run is cancelled before its promotion.
     #[must_use]
     pub fn role_before(&self) -> Role {
         self.half_way.clone().map_or(Role::AtRemote, |run| Role::Moving { run })
@@ -393,18 +393,18 @@ impl DurablePair {
         self.interrupted.doubt(image, self.open_run().map(|run| &run.id))
     }
 
-    /// The run that is not over.
+    /// The run that has not ended yet, if any.
     #[must_use]
     pub fn open_run(&self) -> Option<&Run> {
         self.run.as_ref().filter(|run| !run.has_ended())
     }
 
-    /// Whether users are served on a clone at this site, which may still be taken back.
+    /// Whether users are served from a clone at this site, so that a return is still possible.
     #[must_use]
     pub fn runs_on_a_clone(&self) -> bool {
         let succeeded = |run: &Run| matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. });
         let on_clone = |run: &Run| match run.plan().data {
-            // After one that was cancelled, somebody else has moved the service here.
+            // If that run was cancelled, something else has moved the service here.
             DataEffect::Clone => succeeded(run),
             DataEffect::CopyBack => !(succeeded(run) && run.is_done(Step::Discard)),
             // Once it has succeeded the clone is a volume like any other.
@@ -414,7 +414,7 @@ impl DurablePair {
         self.role == Role::AtLocal && self.run.as_ref().is_some_and(on_clone)
     }
 
-    /// Whether it may be so, as far as the journal tells: the step that needs the clone looks at the claim.
+    /// Whether the journal allows that the service runs on a clone. The step that needs the clone checks the claim.
     #[must_use]
     pub fn may_run_on_a_clone(&self) -> bool {
         let Some(run) = &self.run else { return true };
@@ -435,7 +435,7 @@ impl DurablePair {
 }
 
 impl Drills {
-    /// Takes a record into the history.
+    /// Applies a record to the history.
     ///
     /// - `run`: the pair's last run before this record.
     fn take(&mut self, record: &Record, run: Option<&Run>, at: Now) {
@@ -474,7 +474,7 @@ impl Drills {
 }
 
 impl Run {
-    /// Whether this run has made `image` primary, by the promote's own word or by the process that was seen at it.
+    /// Whether this run has made `image` primary: the step is done, or its process was seen to start on the image.
     fn has_promoted(&self, image: &ImageName) -> bool {
         let done = self.was_begun(Step::Promote) && self.is_over(Step::Promote);
         done || self.notes.contains_key(&format!("{}/{image}", Step::Promote))
@@ -489,7 +489,7 @@ impl Run {
             },
             StepResult::Failed { .. } => {}
         }
-        // Whatever it finds: one that looks over HTTP alone leaves no nonce.
+        // This applies to any finding: a `verify` that only uses HTTP returns no nonce.
         self.led_since_verify &= step != Step::Verify || !matches!(result, StepResult::Done { .. });
         let Some(entry) = self.entry_mut(step) else { return };
         entry.unended = false;
@@ -512,8 +512,8 @@ impl Run {
         };
     }
 
-    /// What was true of the loss when the copies were read may have grown since: by the time that went by, by a fence
-    /// that was confirmed anew, by a clock that was set. A site that nobody watched may have served until now (S8).
+    /// Updates the loss bound at a recheck. It may have grown since the copies were read, because time has passed, the
+    /// fence was confirmed again, or a clock was changed. A site that was not monitored may have served until now (S8).
     fn look_again(&mut self, at: Now, clock_error_ms: Option<u64>) {
         if std::mem::take(&mut self.out_of_sight) {
             self.served_until_wall_ms = self.served_until_wall_ms.map(|until| until.max(at.wall_ms));
@@ -530,7 +530,7 @@ impl Run {
         run.bound
     }
 
-    /// Of images whose copies lie too far apart nobody knows what they are together (S8).
+    /// The loss is unknown if the copies of the images are too far apart in time (S8).
     fn bound_at(&self, at: Now, clock_error_ms: Option<u64>) -> LossBound {
         match skew_ms(&self.points) {
             Some(skew) if skew <= self.skew_max_ms => loss_bound(&self.points, self.loss_terms(at, clock_error_ms)),
@@ -538,8 +538,8 @@ impl Run {
         }
     }
 
-    /// Ends the loss window at the confirmed fence, unless the remote site has served behind it, else where the
-    /// decision ended it, else now (S8).
+    /// The loss window ends at the confirmed fence, unless the remote site has served since. Otherwise it ends at the
+    /// time fixed by the decision, or else now (S8).
     fn loss_terms(&self, now: Now, clock_error_ms: Option<u64>) -> LossTerms {
         let end_wall_ms = match &self.fence {
             Some(FenceOutcome::Confirmed { at_wall_ms, .. }) if !self.served_behind_fence => *at_wall_ms,

@@ -6,71 +6,71 @@ use super::approval::Consent;
 use super::mirror::{ImagePoint, MirrorFacts};
 use super::reading::Reading;
 
-/// How a try of a step ended.
+/// How an attempt of a step ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StepResult {
-    /// Read back from the world.
+    /// It succeeded, and the effect was read back.
     Done {
         /// For the report.
         detail: String,
         /// For other steps.
         finding: Finding,
     },
-    /// It did not come about.
+    /// It failed.
     Failed {
-        /// What may be done about it.
+        /// The class of the failure.
         failure: Failure,
-        /// For people.
+        /// The message for operators.
         message: String,
     },
 }
 
-/// Why a failed try failed, as far as the next move depends on it.
+/// The class of a failure, which decides what happens next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Failure {
     /// Nothing happened; trying again is safe.
     Transient,
-    /// We do not know whether it happened: the next try begins by reading the world.
+    /// It is unknown whether it took effect. The next attempt starts by reading the actual state.
     Unknown,
-    /// Trying again will not help; an operator must look.
+    /// A retry will not help; an operator must act.
     Permanent,
-    /// Of a promote: no try of this run has ever begun one, and what it was to rest on did not hold until it could: the
-    /// recheck, the lease, a look. The recheck comes first.
+    /// For a promotion: no attempt of this run has started one, because a precondition expired first (the recheck, the
+    /// lease or a reading). The recheck is repeated before the next attempt.
     NotBegun,
-    /// Of a promote: no try of this run has ever begun one, and something stands against it that an operator must
-    /// see. The way back is open still.
+    /// For a promotion: no attempt of this run has started one, and an operator must examine an obstacle. The run can
+    /// still be cancelled.
     Refused,
 }
 
-/// What a step found out, as far as others need it.
+/// The output of a step that other steps need.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Finding {
     /// Nothing that others need.
     #[default]
     Nothing,
-    /// Of [`crate::model::Step::Fence`].
+    /// From [`crate::model::Step::Fence`].
     Fence(FenceOutcome),
-    /// Of [`crate::model::Step::ConsistencyPoint`].
+    /// From [`crate::model::Step::ConsistencyPoint`].
     Mirror(MirrorFacts),
-    /// Of [`crate::model::Step::Verify`]: the path of the nonce artifact that proves which site answers.
+    /// From [`crate::model::Step::Verify`]: the path of the nonce artifact that proves which site answers.
     Nonce(String),
-    /// Of a recheck: the readings it rests on, one a probe of the quorum.
+    /// From a recheck: its readings, one for each quorum probe.
     Rechecked(Vec<Look>),
-    /// Of [`crate::model::Step::Clone`]: what it holds, one entry an image.
+    /// From [`crate::model::Step::Clone`]: the contents of the clone, one entry for each image.
     Cloned(Vec<ImagePoint>),
 }
 
-/// A reading that a recheck rests on.
+/// A reading that a recheck is based on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Look {
     /// The probe.
     pub probe: String,
-    /// What it said.
+    /// The result.
     pub reading: Reading,
-    /// When the look began, in milliseconds of `Now::boot_ms`; none = never.
+    /// When the reading began, in milliseconds of `Now::boot_ms`; none = never.
     pub started_ms: Option<u64>,
     /// How long it took, in milliseconds.
     #[serde(default)]
@@ -81,7 +81,7 @@ pub struct Look {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FenceOutcome {
-    /// Nothing at the remote site can write any more, and that site itself said so.
+    /// The remote site itself confirmed that nothing there can write.
     Confirmed {
         /// What was read.
         how: String,
@@ -106,6 +106,6 @@ pub enum FenceProof {
         /// Its name.
         witness: String,
     },
-    /// Somebody accepted it by name.
+    /// An operator explicitly accepted the unconfirmed fence.
     Accepted(Consent),
 }

@@ -5,7 +5,7 @@
 
 use super::recovery::RecoveryPoint;
 
-/// How far a recovery point of the active site has come.
+/// The replication state of a recovery point of the active site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PointState {
     /// It is complete at the standby site.

@@ -1,4 +1,4 @@
-//! Which site is active, and what holds a pair where it is.
+//! Which site is active, and the pause that keeps a pair from moving.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ pub enum Role {
     #[default]
     #[serde(rename = "at_a")]
     AtRemote,
-    /// A run is under way, or was given up half-way.
+    /// A run is under way, or was abandoned after its point of no return.
     Moving {
         /// Which run.
         run: RunId,
@@ -24,7 +24,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// The site that counts as the active one: the one that has to live.
+    /// The site that counts as active, and whose health is monitored.
     #[must_use]
     pub fn active_site(&self) -> Site {
         match self {
@@ -34,13 +34,13 @@ impl Role {
     }
 }
 
-/// A pause: no new intent until it ends.
+/// A pause: no new step starts until it ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Pause {
     /// Who.
     pub by: String,
     /// Why.
     pub reason: String,
-    /// When it ends by itself, in milliseconds since the Unix epoch; none = by `resume` only.
+    /// When it expires, in milliseconds since the Unix epoch; none = only `resume` ends it.
     pub until_wall_ms: Option<i64>,
 }

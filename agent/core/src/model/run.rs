@@ -1,4 +1,4 @@
-//! A run: the durable account of one move of a pair.
+//! The durable state of a run.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,29 +17,29 @@ use super::result::FenceOutcome;
 use super::step::Step;
 use super::time::Now;
 
-/// The note of a run with the image of this site that an operator allows it to take out of use.
+/// The note that names the local image that an operator allows the run to take out of use.
 pub const SET_ASIDE: &str = "survey/set-aside";
 
-/// The note of a run whose recovery point can not be used: its database is damaged.
+/// The note that marks the run's recovery point as unusable, because its database is damaged.
 pub const DAMAGED_POINT: &str = "start/damaged";
 
-/// The note of a run that must clone an older recovery point than this one.
+/// The note that makes the run clone a recovery point older than the named one.
 pub const OLDER_THAN: &str = "clone/older-than";
 
-/// The note of a run with the snapshot that it clones instead of a recovery point.
+/// The note that names the snapshot to clone instead of a recovery point.
 pub const SNAPSHOT: &str = "clone/snapshot";
 
-/// Notes whose keys begin with this are those of an earlier run, whose clone is still there. It has the names that this run needs, so
-/// the first step that makes anything removes it.
+/// The prefix of notes from an earlier run whose clone still exists. That clone uses the names that this run needs, so
+/// the first step that creates anything removes it.
 pub const LEFTOVER: &str = "leftover/";
 
-/// Among those: the name of that run.
+/// A leftover note: the name of the earlier run.
 pub const LEFT_BY: &str = "run";
 
-/// Among those: its image may hold the only copy of something, and stays (X8).
+/// A leftover note: the clone's image may hold the only copy of some data, and must be kept (X8).
 pub const KEEP_IMAGE: &str = "keep-image";
 
-/// Who skips a step, or ends a run, that is in the way of a failover.
+/// The value of `by` when the daemon skips a step or ends a run that blocks a failover.
 pub const BY_OUTAGE: &str = "understudy";
 
 /// A note whose key begins with this holds a number of seconds for which its step may wait, such as the grace period of
@@ -52,7 +52,7 @@ pub const WARNING: &str = "warning";
 /// The note of `verify` with the milliseconds for which it waited until the cluster had published Nexus.
 pub const PUBLISHED_AFTER: &str = "published-after-ms";
 
-/// Who orders the drills that no operator has ordered.
+/// The value of `by` for drills that start automatically.
 pub const SCHEDULE: &str = "the schedule";
 
 /// A durable run of a plan.
@@ -68,14 +68,14 @@ pub struct Run {
     pub destination: Option<String>,
     /// The epoch that each of its writes carries.
     pub epoch: u64,
-    /// On whose word.
+    /// Who authorized it.
     pub authority: Authority,
-    /// What was seen when it was started.
+    /// The evidence at its start.
     pub evidence: Evidence,
-    /// When.
+    /// When it started.
     pub started: Now,
-    /// A sign of life of the remote site later than this (in milliseconds of `Now::boot_ms`) stops the run before the
-    /// promote: when the hold-down began.
+    /// The start of the hold-down, in milliseconds of `Now::boot_ms`. A later sign of life of the remote site cancels
+    /// the run before the promotion.
     pub life_since_ms: u64,
     /// The loss bound that was accepted at the start.
     pub accepted: LossBound,
@@ -84,28 +84,28 @@ pub struct Run {
     /// How far the consistency points of several images may lie apart, in milliseconds, as the policy said at the start.
     #[serde(default = "any_skew")]
     pub skew_max_ms: u64,
-    /// The last instant at which the remote site may have acknowledged a write, as it was known at the decision, in
-    /// milliseconds since the Unix epoch: known only with a third-site witness that says Down, and as long as it
-    /// does. A sign of life after that stops the run.
+    /// The last instant at which the remote site may have acknowledged a write, as known at the decision, in
+    /// milliseconds since the Unix epoch. It is known only while a third-site witness reports Down. A later sign of
+    /// life cancels the run.
     #[serde(default)]
     pub served_until_wall_ms: Option<i64>,
-    /// The remote site may have served since it was checked for this run: nobody watched it, since the daemon was
-    /// away or failed its self-check, or it was seen alive. Other rules may look elsewhere. The recheck of before
-    /// allows no promote, and the loss goes on growing.
+    /// The remote site may have served since this run's recheck: it showed a sign of life, or it was not monitored
+    /// because of a restart, a failed self-check or a reload. The earlier recheck allows no promotion, and the possible
+    /// loss keeps growing.
     #[serde(default)]
     pub out_of_sight: bool,
-    /// The remote Nexus was seen to serve behind the confirmed fence, which ends the loss no more.
+    /// The remote Nexus served despite the confirmed fence, so the fence no longer ends the loss window.
     #[serde(default)]
     pub served_behind_fence: bool,
-    /// Another pair has begun to bring back the rbd-mirror that both may share, since this run stopped it.
+    /// After this run stopped rbd-mirror, another pair that may share it has started to restore it.
     #[serde(default)]
     pub mirror_let_in: bool,
-    /// Another has led since `verify` was done: who knows what he did (S9).
+    /// Another daemon has held the lease since `verify` was done, and may have changed anything (S9).
     #[serde(default)]
     pub led_since_verify: bool,
     /// Its steps.
     pub steps: Vec<StepEntry>,
-    /// Where it stands.
+    /// Its phase.
     pub phase: Phase,
     /// How the fence ended.
     pub fence: Option<FenceOutcome>,
@@ -113,17 +113,17 @@ pub struct Run {
     pub unfenced: Option<Consent>,
     /// What a promote would leave, read before the quiesce.
     pub points: Vec<ImagePoint>,
-    /// The loss bound, as the consistency point and each recheck since made it.
+    /// The loss bound, from the consistency point and updated by each recheck.
     pub bound: Option<LossBound>,
     /// Path of the nonce artifact that `verify` uploaded.
     pub nonce: Option<String>,
-    /// What steps asked to be remembered, by `STEP/KEY`.
+    /// The notes of its steps, by `STEP/KEY`.
     pub notes: BTreeMap<String, String>,
     /// When the recheck under way began, in milliseconds of `Now::boot_ms`.
     pub recheck_since_ms: Option<u64>,
 }
 
-/// Of a run that was written down before runs knew of it: its consistency points were held to the policy alone.
+/// The default for runs journaled before this field existed. Only the policy limited their skew.
 fn any_skew() -> u64 {
     u64::MAX
 }
@@ -157,7 +157,7 @@ impl Run {
         self.entry(step).is_some_and(|entry| entry.began.is_some())
     }
 
-    /// Whether a try of `step` is to come, and its time has.
+    /// Whether an attempt of `step` is pending and due.
     #[must_use]
     pub fn is_due(&self, step: Step, now: Now) -> bool {
         match self.entry(step).map(|entry| &entry.status) {
@@ -167,12 +167,12 @@ impl Run {
         }
     }
 
-    /// Whether `step` was tried before, and its next try is due.
+    /// Whether `step` was attempted before, and its next attempt is due.
     pub(crate) fn waits_again(&self, step: Step, now: Now) -> bool {
         self.was_begun(step) && self.is_due(step, now)
     }
 
-    /// Whether a step was begun that can not be taken back: the run is not stopped any more.
+    /// Whether an irreversible step has started, so that the run can no longer be cancelled.
     #[must_use]
     pub fn is_beyond_return(&self) -> bool {
         self.steps.iter().any(|entry| self.kind.has_no_return(entry.step) && entry.began.is_some())
@@ -183,7 +183,7 @@ impl Run {
         self.steps.iter().rfind(|entry| entry.step.is_recheck())
     }
 
-    /// When the fence ended, however it did.
+    /// When the fence ended, with any outcome.
     #[must_use]
     pub fn fence_ended(&self) -> Option<Now> {
         match self.entry(Step::Fence).map(|entry| &entry.status) {
@@ -207,31 +207,31 @@ impl Run {
         }
     }
 
-    /// Whether `step` is done, and not left out.
+    /// Whether `step` is done, as opposed to skipped.
     #[must_use]
     pub fn is_done(&self, step: Step) -> bool {
         matches!(self.entry(step).map(|entry| &entry.status), Some(StepStatus::Done { .. }))
     }
 
-    /// Whether an earlier release began it as a return that copies files, which cannot see everything.
+    /// Whether an earlier release started it as a file-based return, which can miss data.
     #[must_use]
     pub fn returns_by_files(&self) -> bool {
         self.entry(Step::HandOver).is_some() && self.entry(Step::CopyBack).is_none()
     }
 
-    /// Whether nobody has said yes yet: it touches nothing of production, and can be thrown away at any time (X3).
+    /// Whether it has no approval yet. It then does not touch production, and can be discarded at any time (X3).
     #[must_use]
     pub fn is_preparing(&self) -> bool {
         self.authority == Authority::Nobody
     }
 
-    /// Whether it takes the service over, by somebody's authority.
+    /// Whether it takes the service over, and is authorized to.
     #[must_use]
     pub fn is_moving(&self) -> bool {
         self.kind.takes_over() && !self.is_preparing()
     }
 
-    /// Whether the daemon has ordered it by itself.
+    /// Whether the daemon started it on its own schedule.
     #[must_use]
     pub fn is_scheduled(&self) -> bool {
         matches!(&self.authority, Authority::Ordered { by, .. } if by == SCHEDULE)
@@ -259,7 +259,8 @@ impl Run {
         matches!(self.phase, Phase::Ended { .. })
     }
 
-    /// Makes times of an earlier boot or process harmless: waits are over, limits count from now, rechecks begin anew.
+    /// Resets the times from an earlier boot or process: waits end, time limits count from now, and rechecks start
+    /// again.
     pub(crate) fn rebase(&mut self, now: Now) {
         for entry in &mut self.steps {
             match &mut entry.status {
@@ -288,14 +289,14 @@ impl Run {
         })
     }
 
-    /// Whether a promote may be at work: it runs, or was overdue, and nobody has seen it end.
+    /// Whether a promotion may be in progress: it is running, or it was overdue and was not seen to end.
     #[must_use]
     pub fn may_be_promoting(&self) -> bool {
         let at_work = |entry: &StepEntry| entry.unended || matches!(entry.status, StepStatus::Running { .. });
         self.entry(Step::Promote).is_some_and(at_work)
     }
 
-    /// The promote, and its try, that an operator has because it was overdue, and that nobody has seen end.
+    /// The step and attempt of a promotion that is stuck because it was overdue, and was not seen to end.
     pub(crate) fn overdue_promote(&self) -> Option<(Step, u32)> {
         let entry = self.entry(Step::Promote).filter(|entry| entry.unended)?;
         matches!(entry.status, StepStatus::Stuck { .. }).then(|| (Step::Promote, entry.status.attempt()))
@@ -306,7 +307,7 @@ impl Run {
         self.steps.iter().filter(|e| matches!(e.status, StepStatus::Stuck { .. })).map(|e| e.step)
     }
 
-    /// The idempotency key of `step`: the same over every try and every restart.
+    /// The idempotency key of `step`: the same for every attempt and across restarts.
     #[must_use]
     pub fn key(&self, step: Step) -> String {
         format!("{}/{step}", self.id)
@@ -322,51 +323,52 @@ pub enum Authority {
         /// The witness' name.
         witness: String,
     },
-    /// An operator, by his answer to a question.
+    /// An operator, by approving a request.
     Approved {
-        /// The request that was spent.
+        /// The request that was used.
         request: RequestId,
         /// Who answered.
         by: String,
     },
-    /// An operator, by an order that skips the verdict, but neither fence, nor RPO gate, nor order (S6–S9).
+    /// An operator, by a forced failover. It skips the verdict, but not the fence, the RPO gate or the order of steps
+    /// (S6–S9).
     Forced {
-        /// Who ordered it.
+        /// Who sent the command.
         by: String,
         /// Why.
         reason: String,
     },
-    /// An operator, by an order for a drill, a return or a stay; or the policy, for a drill that is due.
+    /// An operator, by a command such as `drill`, `return` or `stay`; or the schedule, for a drill that is due.
     Ordered {
-        /// Who ordered it.
+        /// Who sent the command.
         by: String,
         /// Why.
         reason: String,
     },
-    /// Nobody yet: the run prepares.
+    /// No authority yet: the run is only being prepared.
     Nobody,
 }
 
 impl Authority {
-    /// Whether the verdict does not bind this run.
+    /// Whether this run ignores the verdict.
     #[must_use]
     pub fn is_forced(&self) -> bool {
         matches!(self, Authority::Forced { .. })
     }
 }
 
-/// Where a run stands as a whole.
+/// The phase of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case", tag = "phase")]
 pub enum Phase {
-    /// Going on.
+    /// It is running.
     Forward,
-    /// Stopped before the promote; the mirror is brought back before the run ends.
+    /// It was cancelled before its point of no return, and undoes its changes before it ends.
     BringingBack {
-        /// Why it stopped.
+        /// Why it was cancelled.
         why: String,
     },
-    /// Over.
+    /// It has ended.
     Ended {
         /// When.
         at: Now,
@@ -386,7 +388,7 @@ pub enum Ending {
         /// Why.
         why: String,
     },
-    /// Given up by an operator after the promotion: the pair stays `Moving`.
+    /// Abandoned by an operator after the promotion: the pair stays `Moving`.
     Abandoned {
         /// Who.
         by: String,
@@ -398,17 +400,17 @@ pub enum Ending {
 /// A step of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct StepEntry {
-    /// Which one.
+    /// The step.
     pub step: Step,
-    /// When its first try began.
+    /// When its first attempt began.
     pub began: Option<Now>,
-    /// When a try ended last of which nobody knows all that it has sent.
+    /// The end of the last attempt whose effects are not fully known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsure: Option<Now>,
-    /// A try was overdue, and nobody has seen it end yet: it may still be at work.
+    /// An attempt was overdue and was not seen to end, so it may still be running.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unended: bool,
-    /// Where it stands.
+    /// Its state.
     pub status: StepStatus,
 }
 
@@ -419,7 +421,7 @@ impl StepEntry {
     }
 }
 
-/// Where a step stands.
+/// The state of a step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case", tag = "state")]
 pub enum StepStatus {
@@ -427,14 +429,14 @@ pub enum StepStatus {
     Pending,
     /// Under way.
     Running {
-        /// Which try, from 1.
+        /// The number of the attempt, from 1.
         attempt: u32,
         /// Since when.
         since: Now,
     },
     /// Failed, to be tried again.
     Waiting {
-        /// Which try comes next.
+        /// The number of the next attempt.
         attempt: u32,
         /// When, in milliseconds of `Now::boot_ms`.
         until_ms: u64,
@@ -452,12 +454,12 @@ pub enum StepStatus {
     Stuck {
         /// Since when.
         since: Now,
-        /// Which try it was.
+        /// The number of the attempt.
         attempt: u32,
         /// Why.
         message: String,
     },
-    /// Left out by an operator.
+    /// Skipped by an operator.
     Skipped {
         /// Who.
         by: String,
@@ -467,7 +469,7 @@ pub enum StepStatus {
 }
 
 impl StepStatus {
-    /// The try that the state speaks of.
+    /// The number of the attempt that this state refers to.
     #[must_use]
     pub fn attempt(&self) -> u32 {
         match self {
@@ -484,7 +486,7 @@ impl StepStatus {
     }
 }
 
-/// What a step is told when it is run.
+/// The input of a step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepOrder {
     /// The run.
@@ -494,32 +496,32 @@ pub struct StepOrder {
     pub kind: RunKind,
     /// The step.
     pub step: Step,
-    /// Which try, from 1.
+    /// The number of the attempt, from 1.
     pub attempt: u32,
     /// The epoch that each write carries.
     pub epoch: u64,
-    /// The same over every try and every restart.
+    /// The same for every attempt and across restarts.
     pub key: String,
-    /// An earlier try may have had its effect: read the world before anything is sent.
+    /// An earlier attempt may have taken effect, so read the actual state before sending anything.
     pub resumed: bool,
     /// The pair's images.
     pub images: Vec<ImageName>,
-    /// What the consistency point said.
+    /// The consistency point of each image.
     pub points: Vec<ImagePoint>,
     /// Path of the nonce artifact, once `verify` uploaded it.
     pub nonce: Option<String>,
-    /// What earlier tries and steps asked to be remembered, by `STEP/KEY`.
+    /// The notes of earlier attempts and steps, by `STEP/KEY`.
     pub notes: BTreeMap<String, String>,
     /// The loss bound that was named, for the report and the age of the surviving canary.
     pub bound: Option<LossBound>,
-    /// Of a promote: nothing is started after that, in milliseconds of `Now::boot_ms`; what runs is waited for. Of a
-    /// target of the route, and of a release: nothing is written after that.
+    /// A deadline, in milliseconds of `Now::boot_ms`. A promotion starts nothing after it, but waits for what is
+    /// running. A route target or a release writes nothing after it.
     pub start_before_ms: Option<u64>,
-    /// The storage of the other site answers, so that a copy under way can still become complete and is waited for (X5).
+    /// The other site's storage answers, so a copy under way can still complete, and the step waits for it (X5).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub other_storage_up: bool,
-    /// Of a fence that may stay unconfirmed: the domains of the other site that no probe gets an answer from. These are not waited
-    /// for; the standing fence takes over when they answer (X7).
+    /// For a fence that may stay unconfirmed: the domains of the other site that answer no probe. The fence does not
+    /// wait for them; the standing fence takes over when they answer (X7).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub silent: Vec<Domain>,
 }

@@ -30,9 +30,9 @@ pub struct StepSpec {
 /// What a step may touch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StepEffect {
-    /// Nothing: the core does it by itself, from new readings.
+    /// Nothing: the core performs it itself, from new readings.
     Recheck,
-    /// Nothing of production, so that it can be cancelled at any moment.
+    /// Nothing in production, so it can be cancelled at any moment.
     Preparation,
     /// Anything.
     Write,
@@ -47,7 +47,7 @@ pub enum StepLimit {
     NexusStart,
     /// `limits.promote_overdue`.
     Promote,
-    /// A day. Such a step copies data, and fails by itself when it makes no progress.
+    /// A day. Such a step copies data, and fails on its own when it makes no progress.
     Long,
 }
 
@@ -57,9 +57,9 @@ pub enum StepLimit {
 /// `docs/performance.md`, rounded up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TypicalTime {
-    /// So many seconds.
+    /// This many seconds.
     Seconds(u64),
-    /// So many seconds more than Nexus needs to start.
+    /// This many seconds more than Nexus needs to start.
     AfterStart(u64),
     /// It depends on the amount of data, or on an operator.
     Unknown,
@@ -241,13 +241,13 @@ const ROUTE: StepSpec = StepSpec {
 };
 
 impl Step {
-    /// Whether it touches nothing of production, so that it can be cancelled at any moment.
+    /// Whether it does not touch production, so that it can be cancelled at any moment.
     #[must_use]
     pub fn is_preparation(self) -> bool {
         self.spec().effect == StepEffect::Preparation
     }
 
-    /// Whether the core does it by itself, from new readings.
+    /// Whether the core performs it itself, from new readings.
     #[must_use]
     pub fn is_recheck(self) -> bool {
         self.spec().effect == StepEffect::Recheck
@@ -299,17 +299,17 @@ impl<'de> Deserialize<'de> for Step {
     }
 }
 
-/// The note of a route's step whose switch nothing reads back, and what it says.
+/// The note of a route step whose switch cannot be read back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SentUnread {
-    /// It was sent, or was about to be: nobody knows what it did.
+    /// The switch was sent, or was about to be. Its effect is unknown.
     UnderWay,
     /// It switched nothing.
     Refused,
-    /// Nobody knows what it did, and an operator was told so when this try ended. Only a later try is one that he
-    /// ordered.
+    /// Its effect is unknown, and an operator was notified when this attempt ended. Only a later attempt is a retry by
+    /// the operator.
     Told {
-        /// The try.
+        /// The attempt.
         attempt: u32,
     },
 }
@@ -321,7 +321,7 @@ impl SentUnread {
     const REFUSED: &str = "refused";
     const TOLD: &str = "a human was told in try ";
 
-    /// Whether a step with this `note` sends nothing in its try `attempt`, but has an operator look first (S10).
+    /// Whether a step with this `note` must send nothing in `attempt`, because an operator has to check first (S10).
     #[must_use]
     pub fn needs_a_human(note: &str, attempt: u32) -> bool {
         let told = note.strip_prefix(Self::TOLD).and_then(|told_in| told_in.parse().ok());

@@ -11,23 +11,23 @@ pub struct Now {
     pub boot_ms: u64,
     /// Milliseconds since the Unix epoch. Shown and compared with other machines' times, never used to measure a wait.
     pub wall_ms: i64,
-    /// Which boot `boot_ms` counts from; values of two boots can not be compared.
+    /// The boot that `boot_ms` counts from. Values of two boots cannot be compared.
     pub boot_id: u64,
 }
 
-/// A time between two readings that nobody can tell.
+/// An unknown amount of time.
 pub const UNKNOWN_MS: u64 = u64::MAX;
 
 impl Now {
-    /// The time that went by since `boot_ms`; zero if that lies ahead.
+    /// The time since `boot_ms`; zero if that is in the future.
     #[must_use]
     pub fn since(self, boot_ms: u64) -> Duration {
         Duration::from_millis(self.boot_ms.saturating_sub(boot_ms))
     }
 
-    /// By how many milliseconds wall and monotonic clock parted since `earlier`: somebody set the wall clock. Over a
-    /// reboot nobody can tell: a boot that seems to have begun before `earlier` shows that the clock was set back, by
-    /// [`UNKNOWN_MS`]; one that begins later is taken for time that went by.
+    /// By how many milliseconds the wall clock has jumped relative to the monotonic clock since `earlier`. This cannot
+    /// be measured across a reboot. If the boot seems to have begun before `earlier`, the clock was set back, and the
+    /// result is [`UNKNOWN_MS`]. Otherwise the difference counts as elapsed time.
     #[must_use]
     pub fn parted_since(self, earlier: Now) -> u64 {
         if self.boot_id != earlier.boot_id {
@@ -61,7 +61,7 @@ pub fn signed(ms: u64) -> i64 {
     i64::try_from(ms).unwrap_or(i64::MAX)
 }
 
-/// Doubles `first` for each try after the first, up to 64 times it.
+/// Doubles `first` for each attempt after the first, up to 64 times it.
 #[must_use]
 pub fn backoff(first: Duration, attempt: u32) -> Duration {
     first * 2u32.pow(attempt.saturating_sub(1).min(6))

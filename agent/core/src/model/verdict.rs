@@ -1,21 +1,21 @@
-//! From signals to what we believe of the active site.
+//! The verdict on the active site.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// What we believe of a pair's active site.
+/// The verdict on a pair's active site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub enum Verdict {
     /// Everything that votes is Up.
     Up,
     /// Something is wrong, or not yet known.
     Suspect,
-    /// Nexus is down, its site alive.
+    /// Nexus is down, and its site is up.
     ServiceDown,
-    /// The site's Ceph is down, its API server alive.
+    /// The site's Ceph is down, and its API server is up.
     StorageDown,
-    /// The whole site is down: quorum, no sign of life, hold-down complete.
+    /// The entire site is down: quorum, no sign of life, hold-down complete.
     SiteDown,
     /// Our self-check fails: failover is suspended.
     Blind,

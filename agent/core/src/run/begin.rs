@@ -1,4 +1,4 @@
-//! Begins a step: intent first, then the order to the shell (S10).
+//! Starts a step: journals the intent, then sends the command to the shell (S10).
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use super::fresh::Rechecked;
 use crate::detect::PairContext;
 use crate::model::{Authority, Command, Domain, Record, Run, RunId, Step, StepOrder, StepStatus, Ticket, millis};
 
-/// A release that nobody but a witness or an operator vouches for takes effect within this, or asks for the fence again.
+/// Without a confirmed fence, a release must take effect within this time, or else the fence is repeated.
 const PROMPTLY: Duration = Duration::from_secs(4);
 
 impl PairContext<'_> {
@@ -20,7 +20,7 @@ impl PairContext<'_> {
         let attempt = before + 1;
         let start_before_ms = match step {
             Step::Promote => Some(self.promote_before_ms(run)),
-            // Who hangs longer does not know whether the site that he could not fence is back (S6).
+            // After a longer delay, the unfenced site may be back (S6).
             Step::Release if run.fence_confirmed().is_none() => Some((self.now + PROMPTLY).boot_ms),
             _ => None,
         };
@@ -43,7 +43,7 @@ impl PairContext<'_> {
         let rests_on = match run.was_begun(Step::Promote) {
             false => self.recheck_holds_until_ms(run),
             true if self.may_try_again(run) == Rechecked::Good => (self.now + self.slowest_period()).boot_ms,
-            // What runs is waited for, and what is done is read, whatever speaks against a new one.
+            // Start nothing new, but still wait for a running promotion and read the result of a finished one.
             true => return 0,
         };
         // The readings before it may take two calls.
@@ -54,7 +54,7 @@ impl PairContext<'_> {
         let Some(run) = self.durable.open_run() else { return };
         let order = StepOrder {
             resumed,
-            // The daemon may hang between this order and the write (S9).
+            // The daemon may hang between this command and the write (S9).
             start_before_ms: match step {
                 Step::Route(_) => self.verified_until_ms(run),
                 _ => start_before_ms,
@@ -65,9 +65,9 @@ impl PairContext<'_> {
         self.out.push(Command::RunStep { pair: self.id, order: Box::new(order) });
     }
 
-    /// The order for an attempt that no earlier one has preceded.
+    /// The input for an attempt that resumes no earlier one.
     pub(crate) fn order_for(&self, run: &Run, step: Step, attempt: u32) -> StepOrder {
-        // The daemon of the other site numbers its runs alike.
+        // The other site's daemon numbers its runs in the same way, so the key includes the destination.
         let to: String = run.destination.iter().map(|site| format!("/{site}")).collect();
         StepOrder {
             run: run.id.clone(),
@@ -88,8 +88,8 @@ impl PairContext<'_> {
         }
     }
 
-    /// Whether a copy under way may still become complete. Without a probe that reads the storage only a planned move
-    /// of a site that is up says so.
+    /// Whether a copy under way may still complete. Without a storage probe, this is assumed only for a forced run
+    /// while the remote API server is up.
     fn remote_storage_is_up(&self, authority: &Authority) -> bool {
         let mut probes = self.watch.seen.remote(self.rules, Domain::Storage).peekable();
         if probes.peek().is_none() {
@@ -98,8 +98,8 @@ impl PairContext<'_> {
         probes.any(|(_, signal)| signal.state.is_up())
     }
 
-    /// A step asks to remember something: only while the run may go on writing. What is said of a promote has begun
-    /// already.
+    /// Journals a step's note, if the run may still write. A note from `promote` is accepted even during a pause,
+    /// because it describes something that has already started.
     pub(crate) fn note(&mut self, run: &RunId, step: Step, key: String, value: String, ticket: Ticket) {
         let open = self.durable.open_run().filter(|open| open.id == *run);
         let running = open.is_some_and(|open| open.running().any(|(s, ..)| s == step));

@@ -1,17 +1,18 @@
-//! Whether the other site can still write, and what allows a run to go on if nobody knows (S6).
+//! Whether the other site can still write, and what allows a run to continue if that is unknown (S6).
 
 use crate::detect::PairContext;
 use crate::model::{Domain, FenceOutcome, FenceProof, Finding, Phase, Run, Site, StepResult};
 
 impl PairContext<'_> {
-    /// The proof that everything behind the fence needs.
+    /// The proof that every step after the fence needs.
     pub(crate) fn fenced(&self, run: &Run) -> Option<FenceProof> {
         let FenceOutcome::Unconfirmed { .. } = run.fence.as_ref()? else { return Some(FenceProof::Confirmed) };
-        // A forced run exists because the remote API server is up: then that must confirm, and nobody's word replaces it.
+        // In a forced run, a remote API server that is up must confirm the fence. No witness or consent can replace
+        // that.
         if run.authority.is_forced() && self.remote_api_is_up() {
             return None;
         }
-        // No verdict binds a forced run: a witness that lost sight of a site which we see up proves nothing.
+        // A forced run has no verdict. A witness's Down proves nothing if our own probes find the site up.
         let down = !run.authority.is_forced() || self.is_remote_down();
         match self.watch.seen.third_site_down(self.rules, 0, self.now).filter(|_| down) {
             Some(witness) => Some(FenceProof::Witnessed { witness: witness.to_owned() }),
@@ -19,8 +20,8 @@ impl PairContext<'_> {
         }
     }
 
-    /// The domains that the fence need not wait for: no probe gets an answer there, the run may go on without a confirmation, and the
-    /// standing fence follows (X7).
+    /// The domains that the fence need not wait for. They answer no probe, the run may continue without a confirmation,
+    /// and the standing fence follows (X7).
     pub(super) fn not_waited_for(&self, run: &Run) -> Vec<Domain> {
         let (rules, seen) = (self.rules, &self.watch.seen);
         let is_accepted = run.unfenced.is_some() || seen.third_site_down(rules, 0, self.now).is_some();
@@ -34,7 +35,7 @@ impl PairContext<'_> {
         Domain::ALL.into_iter().filter(is_silent).collect()
     }
 
-    /// Whether the run waits for somebody to accept a fence that is not confirmed.
+    /// Whether the run waits for an operator to accept an unconfirmed fence.
     pub(crate) fn needs_consent_to_unfenced(&self) -> bool {
         self.durable.open_run().is_some_and(|run| {
             run.fence.is_some() && run.phase == Phase::Forward && !run.is_beyond_return() && self.fenced(run).is_none()
@@ -46,12 +47,11 @@ impl PairContext<'_> {
         self.watch.seen.remote(self.rules, Domain::ControlPlane).any(|(_, s)| s.state.is_up() || s.last.is_up())
     }
 
-    /// What of the remote site is up that must not be, for this run, in words. A forced one skips the verdict and
-    /// rests on a fence instead: a Nexus that serves behind a confirmed one takes writes that a promote would lose
-    /// (S4, S6).
+    /// Describes a sign of life of the remote site that forbids this run. A forced run relies on its fence instead of
+    /// the verdict: a Nexus that serves despite a confirmed fence accepts writes that a promotion would lose (S4, S6).
     pub(super) fn alive_against(&self, run: &Run) -> Option<String> {
         let remote = self.site(Site::Remote);
-        // Nothing of the old site is overwritten by a clone: one that is fenced stays so, and the takeover goes on (X4).
+        // A clone overwrites nothing at the old site. A fenced site stays fenced, and the takeover continues (X4).
         if !run.is_moving() || run.kind.is_takeover() && run.fence_confirmed().is_some() {
             return None;
         }
@@ -74,8 +74,8 @@ impl PairContext<'_> {
     }
 }
 
-/// A fence that could not be carried out is an unconfirmed one: nothing required waits for the remote site (L1). Only
-/// what kept us ourselves from trying, our lease or our journal, is worth another try.
+/// Turns a failed fence into an unconfirmed one, because no required step may wait for the remote site (L1). Only a
+/// failure of our own lease or journal is retried.
 pub(super) fn fence_always_ends(result: StepResult, again_ms: Option<u64>) -> StepResult {
     match result {
         failed @ StepResult::Failed { .. } if again_ms.is_some() => failed,

@@ -1,4 +1,4 @@
-//! Moves a run forward: which of its steps may begin now.
+//! Advances a run: decides which of its steps may start now.
 
 use super::fresh::Rechecked;
 use super::state::RunState;
@@ -6,7 +6,7 @@ use crate::detect::PairContext;
 use crate::model::{Ending, Guard, Part, Phase, Step};
 
 impl RunState {
-    /// Does whatever the open run asks for now. Called after every event.
+    /// Does whatever the open run requires now. Called after every event.
     pub(crate) fn drive(&mut self, pair: &mut PairContext<'_>) {
         self.stop_return_by_files(pair);
         pair.follow_return();
@@ -23,14 +23,14 @@ impl RunState {
     }
 
     fn go_forward(&mut self, pair: &mut PairContext<'_>) {
-        // What was found out is judged here and not when it arrives, so that a crash in between changes nothing.
+        // Findings are evaluated here and not when they arrive, so a crash in between changes nothing.
         self.stop_if_refuted(pair);
         self.hold_retried_promote(pair);
         self.hold_retried_release(pair);
         if !matches!(pair.durable.open_run().map(|run| &run.phase), Some(Phase::Forward)) {
             return;
         }
-        // By number, since what begins changes the run by which the next step is judged.
+        // Iterate by index, because starting a step changes the run.
         for n in 0.. {
             let entry = pair.durable.open_run().and_then(|run| run.steps.get(n));
             let Some(step) = entry.map(|entry| entry.step) else { break };
@@ -49,7 +49,7 @@ impl RunState {
         let Some(row) = run.row(step) else { return false };
         run.is_due(step, pair.now)
             && run.is_ready(step)
-            // Without anybody's yes nothing of production is touched (X3).
+            // Production is not touched without approval (X3).
             && (row.part == Part::Prepare || !run.is_preparing())
             // Everything but the preparation waits until the remote site was checked for this run.
             && (row.part == Part::Prepare || step == Step::Recheck || run.is_over(Step::Recheck))

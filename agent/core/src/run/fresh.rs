@@ -1,4 +1,4 @@
-//! Whether what a run rests on is still true: by readings that were made for it (S2, S9).
+//! Checks with new readings that the preconditions of a run still hold (S2, S9).
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::model::{
     WitnessKind, closed,
 };
 
-/// What may be made of the readings so far.
+/// The result of a recheck so far.
 #[derive(PartialEq)]
 pub(super) enum Rechecked {
     NotYet,
@@ -17,11 +17,11 @@ pub(super) enum Rechecked {
 }
 
 impl PairContext<'_> {
-    /// What gates and readings say since `asked_ms`, when `step` was begun.
+    /// Evaluates the gates and the readings since `asked_ms`, when `step` started.
     pub(super) fn rechecked(&self, run: &Run, step: Step, asked_ms: u64) -> Rechecked {
-        // Pause and lease hold the run where it is; mode and readiness end it.
+        // A pause or a missing lease suspends the run. The mode and readiness gates cancel it.
         let gates = self.gates_in_run(run);
-        // After a restart the standby is checked anew; not having been checked yet is no answer.
+        // After a restart, wait until the readiness of the standby site was checked again.
         if self.watch.missing.is_none() && !self.waited_too_long(asked_ms) {
             return Rechecked::NotYet;
         }
@@ -37,13 +37,13 @@ impl PairContext<'_> {
         self.read_again(run, step, asked_ms)
     }
 
-    /// What the readings say that were made since `asked_ms`.
+    /// Evaluates the readings made since `asked_ms`.
     fn read_again(&self, run: &Run, step: Step, asked_ms: u64) -> Rechecked {
         if run.authority.is_forced() {
             return self.read_again_by_force(run, step, asked_ms);
         }
-        // At the point of no return a failed self-check stops the run at once (S2); a daemon that was just started is
-        // given time to look.
+        // At the point of no return, a failed self-check cancels the run at once (S2). A daemon that has just started
+        // gets time for its first readings.
         let point_of_no_return = step == Step::PromoteRecheck && self.own.is_observed();
         if let Some(doubt) = self.doubt()
             && (point_of_no_return || self.waited_too_long(asked_ms))
@@ -62,7 +62,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// A forced run skips the verdict. After the fence it still checks by itself that the remote site does not answer
+    /// A forced run skips the verdict. After the fence it still checks that the remote site does not answer
     /// (S6).
     fn read_again_by_force(&self, run: &Run, step: Step, asked_ms: u64) -> Rechecked {
         if step == Step::PromoteRecheck && !run.is_over(Step::Fence) {
@@ -72,7 +72,7 @@ impl PairContext<'_> {
         let fenced = run.fence_confirmed().filter(|fenced| fenced.boot_id == self.now.boot_id);
         let since_ms = fenced.map_or(asked_ms, |fenced| fenced.boot_ms.max(asked_ms));
         let is_current = |signal: &Signal, since_ms| self.watch.seen.is_current(signal, self.rules, since_ms, self.now);
-        // One that was not read yet may be up, and is then asked for its fence again.
+        // An API server that was not read yet may be up, and the fence is then repeated.
         let mut api = self.watch.seen.remote(self.rules, Domain::ControlPlane);
         let api_was_read = api.all(|(_, signal)| is_current(signal, asked_ms));
         match () {
@@ -85,15 +85,14 @@ impl PairContext<'_> {
         }
     }
 
-    /// Where a run by force looks for itself: whether the remote Nexus serves behind the fence that was confirmed,
-    /// else whether the API server is up that did not confirm it. None before the fence, nor before one that is
-    /// repeated.
+    /// The probes that a forced run checks: the remote Nexus after a confirmed fence, the remote API server after an
+    /// unconfirmed one. None before the fence, or while it is repeated.
     pub(super) fn probes_of_force<'s>(
         &'s self,
         run: &Run,
     ) -> Option<impl Iterator<Item = (&'s ProbePolicy, &'s Signal)>> {
         let domain = match run.fence.as_ref().filter(|_| run.is_over(Step::Fence))? {
-            // It serves on, read-only.
+            // The old Nexus keeps serving, read-only.
             FenceOutcome::Confirmed { .. } if !run.kind.is_failover() => return None,
             FenceOutcome::Confirmed { .. } => Domain::Service,
             FenceOutcome::Unconfirmed { .. } => Domain::ControlPlane,
@@ -101,7 +100,7 @@ impl PairContext<'_> {
         Some(self.watch.seen.remote(self.rules, domain))
     }
 
-    /// An automatic run needs the third-site witness again, heard since the recheck was asked for (S2).
+    /// An automatic run needs a new Down report from the third-site witness, since the recheck began (S2).
     fn is_witnessed(&self, run: &Run, asked_ms: u64) -> bool {
         if !matches!(run.authority, Authority::Automatic { .. }) {
             return true;
@@ -118,16 +117,16 @@ impl PairContext<'_> {
         self.now.since(asked_ms) > limit
     }
 
-    /// The gates that hold during a run: what was asked at its start, less what the run itself is.
+    /// The gates that apply during a run: those of its start, without the ones that the run itself closes.
     pub(super) fn gates_in_run(&self, run: &Run) -> Vec<GateState> {
-        // What was begun without an operator goes on without one only while the policy still says so.
+        // An automatic run continues only while the policy still allows automatic failover.
         let automatic = matches!(run.authority, Authority::Automatic { .. });
         vec![self.mode_gate(automatic), self.pause_gate(), self.readiness_gate(!automatic), self.lease_gate()]
     }
 
-    /// Whether what can not be taken back rests on readings younger than one period, made under the rules of now, and
-    /// without a failed self-check, a restart or a sign of life since (S2, S3). What is retried was begun on such, and is
-    /// beyond return. An old site that confirmed its fence may come back: a clone overwrites nothing of it (X4).
+    /// Whether the recheck allows an irreversible step. It must be younger than one probe period, with no reload,
+    /// failed self-check, restart or sign of life since (S2, S3). A retry needs none, because the run is past its point
+    /// of no return. Neither does a clone after a confirmed fence, because it overwrites nothing at the old site (X4).
     pub(super) fn is_rechecked_freshly(&self, run: &Run) -> bool {
         let done = run.last_recheck().map(|entry| &entry.status);
         let behind = |at: &Now, fence: Now| fence.boot_id != at.boot_id || fence.boot_ms <= at.boot_ms;
@@ -140,8 +139,8 @@ impl PairContext<'_> {
                 && behind_the_fence(at) && self.now.since(at.boot_ms) < self.slowest_period())
     }
 
-    /// Until when a promote may be started: its recheck holds for one period. After that it is checked again, however the
-    /// time went by: a crash, a pause, a lost lease (S2).
+    /// The deadline for starting a promotion: one probe period after its recheck. After that the recheck is repeated,
+    /// whether a crash, a pause or a lost lease caused the delay (S2).
     pub(super) fn recheck_holds_until_ms(&self, run: &Run) -> u64 {
         match run.entry(Step::PromoteRecheck).map(|entry| &entry.status) {
             Some(StepStatus::Done { at, .. }) if at.boot_id == self.now.boot_id => {
@@ -151,8 +150,8 @@ impl PairContext<'_> {
         }
     }
 
-    /// Whether a promote that an operator tries again may begin anything new: by readings made since he ordered it,
-    /// and while no more than what was accepted would be lost (S2, S8).
+    /// Whether a promotion that an operator retries may start anything new. It needs readings made since the retry
+    /// command, and a loss within the accepted bound (S2, S8).
     pub(super) fn may_try_again(&self, run: &Run) -> Rechecked {
         let Some(StepStatus::Waiting { until_ms, .. }) = run.entry(Step::Promote).map(|entry| &entry.status) else {
             return Rechecked::NotYet;
@@ -167,8 +166,8 @@ impl PairContext<'_> {
         self.watch.seen.quorum(self.rules).map(|(probe, _)| probe.period).max().unwrap_or_default()
     }
 
-    /// Until when `verify` is young, in milliseconds of `Now::boot_ms`; none = it is not done, or who knows what came
-    /// since.
+    /// Until when `verify` is valid, in milliseconds of `Now::boot_ms`; none = it is not done, or a reboot or another
+    /// lease holder has invalidated it.
     pub(super) fn verified_until_ms(&self, run: &Run) -> Option<u64> {
         match run.entry(Step::Verify)?.status {
             StepStatus::Done { at, .. } if at.boot_id == self.now.boot_id && !run.led_since_verify => {

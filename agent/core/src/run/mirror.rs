@@ -1,4 +1,4 @@
-//! When the rbd-mirror of this site may be stopped or brought back: several pairs may share it (S6, S9).
+//! Decides when this site's rbd-mirror may be stopped or restored, since several pairs may share it (S6, S9).
 
 use super::state::RunState;
 use crate::detect::PairContext;
@@ -9,17 +9,17 @@ use crate::model::{DurablePair, Now, PairName, Phase, Run, Step};
 enum Mirroring {
     /// Nothing.
     Untouched,
-    /// Keeps it away from its images, until they are promoted.
+    /// Keeps it away from the pair's images until they are promoted.
     HeldOff,
-    /// Brings it back.
+    /// Restores it.
     ComingBack,
 }
 
 impl Mirroring {
     fn of(pair: &DurablePair) -> Self {
         let Some(run) = pair.open_run() else { return Mirroring::Untouched };
-        // A run that waits for an operator holds nobody up: what comes meanwhile is seen right before its promote. But a
-        // promote that may still be at work hangs for ever if the daemon comes back beside it.
+        // A run that waits for an operator blocks no other pair, because changes are detected right before its
+        // promotion. But a promotion that may still be running hangs forever if rbd-mirror is restored.
         let goes_on = run.phase == Phase::Forward && run.stuck().next().is_none();
         let held_off = run.may_be_promoting() || goes_on && run.was_begun(Step::Quiesce) && !run.is_over(Step::Promote);
         match () {
@@ -31,8 +31,8 @@ impl Mirroring {
 }
 
 impl<'a> PairContext<'a> {
-    /// The pair in whose way `step` would be: it holds the mirror daemon away from its images, which bringing it back
-    /// would let in, or brings it back just now.
+    /// The other pair that `step` would conflict with. That pair either needs rbd-mirror to stay away from its images,
+    /// or is restoring it right now.
     pub(super) fn in_the_way_of(&self, step: Step) -> Option<&'a PairName> {
         let in_the_way = match step {
             Step::Quiesce => Mirroring::ComingBack,
@@ -46,12 +46,11 @@ impl<'a> PairContext<'a> {
 }
 
 impl RunState {
-    /// Whether all that a quiesce may have sent has arrived by now, that of an earlier life of ours included: one
-    /// call lasts no longer than the lease's margin. Arriving later, it would stop the rbd-mirror that was brought
-    /// back just then, and nobody would know.
+    /// Whether every call that a quiesce may have sent, even before a restart, has arrived. A call lasts no longer than
+    /// the lease margin. A late call would silently stop the rbd-mirror that was just restored.
     pub(super) fn has_landed(&self, pair: &PairContext<'_>, run: &Run) -> bool {
         let (now, margin) = (pair.now, pair.rules.plan.lease_margin);
-        // Of a clone each step makes something, not only the first.
+        // In a run on a clone, every step creates something, not only the first.
         let undone = |step| !run.kind.is_failover() || run.row(step).is_some_and(|row| row.undone_by.is_some());
         let mut unsure = run.steps.iter().filter(|entry| undone(entry.step)).filter_map(|entry| entry.unsure);
         let gone = |at: Now| at.boot_id != now.boot_id || now.since(at.boot_ms) > margin;

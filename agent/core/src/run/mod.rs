@@ -1,6 +1,6 @@
-//! Moves a run forward, by its plan in `model/plan.rs`.
+//! Advances a run according to its plan in `model/plan.rs`.
 //!
-//! This code does not ask for the kind of a run: it reads the plan. Start reading at [`RunState::drive`].
+//! This code reads the plan instead of branching on the kind of run. Start reading at [`RunState::drive`].
 
 mod begin;
 mod fence;

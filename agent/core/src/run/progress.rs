@@ -1,4 +1,4 @@
-//! Where a run stands in its plan: which steps may begin, and which must be undone.
+//! The progress of a run through its plan: which steps may start, and which must be undone.
 
 use crate::model::{Row, Run, Step, StepStatus};
 
@@ -25,33 +25,33 @@ impl Run {
         self.steps.iter().any(|entry| !entry.status.is_over() && entry.step != Step::Report)
     }
 
-    /// Whether an operator may leave `step` out.
+    /// Whether an operator may skip `step`.
     #[must_use]
     pub fn may_be_skipped(&self, step: Step) -> bool {
         self.row(step).is_some_and(|row| row.skippable)
     }
 
-    /// The steps that were begun and are taken back when the run stops, each with the one that does it.
+    /// The started steps that must be undone if the run is cancelled, each with its undo step.
     pub(crate) fn owed(&self) -> impl Iterator<Item = (Step, Step)> + '_ {
         let begun = self.steps.iter().filter(|entry| entry.began.is_some());
         let undone = begun.filter_map(|entry| Some((entry.step, self.row(entry.step)?.undone_by?)));
         undone.filter(|(_, by)| !self.entry(*by).is_some_and(|entry| entry.status.is_over()))
     }
 
-    /// Whether `step` takes back another one.
+    /// Whether `step` undoes another step.
     pub(crate) fn undoes(&self, step: Step) -> bool {
         self.plan().rows.iter().any(|row| row.undone_by == Some(step))
     }
 
-    /// Whether the run is cancelled by itself when `step` fails for good. Nothing can follow a failed preparation; and in a planned
-    /// move users would wait for an operator, although the old site can serve them.
+    /// Whether a permanent failure of `step` cancels the run automatically. Nothing can follow a failed preparation. In
+    /// a planned move, users should not wait for an operator while the old site can serve them.
     #[must_use]
     pub fn is_cancelled_by(&self, step: Step) -> bool {
         let planned = self.kind.is_switchover() || self.kind.swaps_roles() || self.was_begun(Step::HandOver);
         step.is_preparation() || planned && !self.is_beyond_return() && !self.undoes(step)
     }
 
-    /// Why the run can not go on, if such a step has failed.
+    /// Why the run cannot continue, if such a step has failed.
     pub(crate) fn spoilt(&self) -> Option<String> {
         self.steps.iter().find_map(|entry| match &entry.status {
             StepStatus::Stuck { .. } if entry.step.is_preparation() && !self.kind.is_return() => {

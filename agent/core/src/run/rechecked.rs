@@ -1,5 +1,5 @@
-//! The steps that the core does by itself: the remote site, the standby, the witness and ourselves are checked anew
-//! before anything is written (S2).
+//! Runs the recheck steps. The core checks the remote site, the standby, the witness and itself again before anything
+//! is written (S2).
 
 use super::fresh::Rechecked;
 use super::state::RunState;
@@ -7,7 +7,7 @@ use crate::detect::{PairContext, Signal};
 use crate::model::{Finding, Look, ProbePolicy, Record, Site, StepResult};
 
 impl RunState {
-    /// Judges the recheck that is under way.
+    /// Evaluates the running recheck.
     pub(super) fn tend_recheck(&mut self, pair: &mut PairContext<'_>) {
         let Some(run) = pair.durable.open_run() else { return };
         let Some((step, attempt, since)) = run.running().find(|(step, ..)| step.is_recheck()) else { return };

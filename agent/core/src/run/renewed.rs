@@ -1,4 +1,4 @@
-//! What a run has shown and is too old by now, or was shown before something that may have undone it: it is done again.
+//! Repeats steps whose results are too old or may have been invalidated.
 //!
 //! Start reading at [`PairContext::renew`].
 
@@ -19,8 +19,8 @@ impl PairContext<'_> {
         self.durable.open_run().filter(|run| run.phase == Phase::Forward)
     }
 
-    /// A route whose `verify` has grown too old is verified again, once nothing else is in its way: not while an
-    /// operator is waited for (S11).
+    /// Repeats a `verify` that is too old for the route, once nothing else blocks the route. It is not repeated while
+    /// the run waits for an operator (S11).
     fn renew_verify(&mut self) {
         let Some(run) = self.durable.open_run() else { return };
         let waiting = |e: &StepEntry| {
@@ -33,11 +33,11 @@ impl PairContext<'_> {
         }
     }
 
-    /// A fence that was confirmed a while ago is asked for again before the promote, where the site can still be
-    /// asked: what it stopped may have been started since (S6).
+    /// Repeats an old confirmed fence before the promotion, if the site still answers. What it stopped may have been
+    /// started again (S6).
     fn renew_fence(&mut self) {
         let Some(run) = self.forward_run() else { return };
-        // While an operator is waited for the promote is not near: his retry renews it.
+        // While the run waits for an operator, the promotion is not imminent. The operator's retry renews the fence.
         let near = !run.is_beyond_return() && run.stuck().next().is_none();
         let Some(at) = run.fence_confirmed().filter(|_| near) else { return };
         let young = at.boot_id == self.now.boot_id && self.now.since(at.boot_ms) < self.rules.plan.verify_valid;
@@ -46,8 +46,8 @@ impl PairContext<'_> {
         }
     }
 
-    /// Before a release is tried again, a site that did not confirm its fence is asked for it once more: it may have come
-    /// back since the first try, and take uploads (S6, X4).
+    /// Repeats an unconfirmed fence before a release is retried. The site may have come back since the first attempt,
+    /// and may accept uploads (S6, X4).
     fn ask_again_for_fence(&mut self) {
         let Some(run) = self.forward_run().filter(|run| run.waits_again(Step::Release, self.now)) else { return };
         let unconfirmed = matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })) && run.is_over(Step::Fence);
@@ -57,8 +57,8 @@ impl PairContext<'_> {
         }
     }
 
-    /// While this run waited for an operator another pair has brought back the rbd-mirror that both may share: a
-    /// promote beside it hangs for ever (S9).
+    /// Repeats the quiesce if another pair restored the shared rbd-mirror while this run waited for an operator. A
+    /// promotion hangs forever while rbd-mirror runs (S9).
     fn renew_quiesce(&mut self) {
         let Some(run) = self.forward_run().filter(|run| run.mirror_let_in) else { return };
         let near = !run.is_over(Step::Promote) && !run.may_be_promoting() && run.stuck().next().is_none();
@@ -67,8 +67,8 @@ impl PairContext<'_> {
         }
     }
 
-    /// A promote that was held up after its recheck, by a pause, a lost lease or a restart, is rechecked first; one
-    /// that an operator has, when he retries it. So is a clone that waits for a word on its fence, once that is given.
+    /// Repeats the recheck if a pause, a lost lease or a restart has delayed the promotion. A stuck promotion is
+    /// rechecked when an operator retries it, and a release when its unconfirmed fence is accepted.
     fn renew_recheck(&mut self) {
         let Some(run) = self.forward_run() else { return };
         let Some(recheck) = run.last_recheck().filter(|entry| matches!(entry.status, StepStatus::Done { .. })) else {
@@ -88,7 +88,7 @@ impl PairContext<'_> {
     }
 }
 
-/// Whether the fence ended after the release that waits became due.
+/// Whether the fence ended after the waiting release became due.
 fn is_fence_of_this_try(run: &Run, now: Now) -> bool {
     let (Some(fence), Some(release)) = (run.fence_ended(), run.entry(Step::Release)) else { return false };
     let of_this_boot = fence.boot_id == now.boot_id;

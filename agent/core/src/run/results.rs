@@ -1,4 +1,4 @@
-//! What the end of a try means: the next one, an operator, or the end of the run.
+//! Handles the end of an attempt: retries the step, pages an operator, or ends the run.
 
 use super::fence::fence_always_ends;
 use crate::detect::PairContext;
@@ -8,13 +8,14 @@ use crate::model::{
 };
 
 impl PairContext<'_> {
-    /// A try of a step ended. Late news of a step that is no longer under way changes nothing.
+    /// An attempt of a step has ended. A late result for a step that is no longer running changes nothing.
     pub(crate) fn step_ended(&mut self, run: &RunId, step: Step, attempt: u32, result: StepResult) {
         let Some(open) = self.durable.open_run().filter(|open| open.id == *run) else { return };
         match open.entry(step).map(|entry| entry.status.clone()) {
             Some(StepStatus::Running { attempt: running, .. }) if running == attempt => {
                 let (result, again) = self.judge_result(step, attempt, result);
-                // Its reading is newer than any probe's: a snapshot that came since would have no time, and no bound.
+                // The step's reading is newer than any probe's. Without this, a new snapshot would have no time, and
+                // the loss no bound.
                 match &result {
                     StepResult::Done { finding: Finding::Mirror(facts), .. } => self.learn_times(facts),
                     StepResult::Done { finding: Finding::Cloned(points), .. } => self.learn_cloned(points),
@@ -23,7 +24,7 @@ impl PairContext<'_> {
                 self.end_step(step, attempt, result, again);
             }
             Some(StepStatus::Stuck { attempt: stuck, .. }) if stuck == attempt => {
-                // It was overdue before it had begun anything: the way back is open again.
+                // It became overdue before it had started anything, so the run can be cancelled again.
                 if let StepResult::Failed { failure: Failure::NotBegun | Failure::Refused, .. } = result {
                     return self.end_step(step, attempt, result, None);
                 }
@@ -41,8 +42,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// What `result` counts as, and when the step is tried again, in milliseconds of `Now::boot_ms`; none = not
-    /// without an operator.
+    /// The effective result, and the time of the retry in milliseconds of `Now::boot_ms`; none = no automatic retry.
     pub(super) fn judge_result(&self, step: Step, attempt: u32, result: StepResult) -> (StepResult, Option<u64>) {
         let again = match &result {
             StepResult::Done { .. } => None,
@@ -52,11 +52,11 @@ impl PairContext<'_> {
     }
 
     fn again(&self, step: Step, attempt: u32, failure: Failure) -> Option<u64> {
-        // A promote is never repeated by itself: what a second force leaves behind nobody knows (S10).
+        // A promotion is never retried automatically: the result of forcing it twice is unknown (S10).
         if (step == Step::Promote && failure != Failure::NotBegun) || attempt >= self.rules.plan.attempts {
             return None;
         }
-        // What the remote site itself does to its fence is an outcome, not a reason to wait for it (L1).
+        // A failure at the remote site is an outcome of the fence, not a reason to wait for that site (L1).
         if step == Step::Fence && failure != Failure::Transient {
             return None;
         }
@@ -93,7 +93,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// What to do about a promote that is not to be tried again.
+    /// Advice for a promotion that must not be retried.
     pub(super) fn advice_on_promote(&self, run: &RunId) -> String {
         format!(
             "compare `rbd info` at both sites; `understudy abandon {run}`, then `understudy failover {} --force` fences {} first and \
@@ -108,13 +108,13 @@ impl PairContext<'_> {
         self.journal(Record::Stuck { pair: self.name(), run, step, message });
     }
 
-    /// Has a step that is done tried again.
+    /// Repeats a step that is already done.
     pub(super) fn repeat(&mut self, step: Step, why: &str) {
         let Some(run) = self.durable.open_run().map(|run| run.id.clone()) else { return };
         self.journal(Record::Retried { pair: self.name(), run, step, by: format!("understudy: {why}") });
     }
 
-    /// Ends what is prepared at once: nothing rests on it, and the shell has nobody wait for it.
+    /// Ends the running preparation steps at once. Nothing depends on them, and the shell does not wait for them.
     pub(super) fn call_off_preparation(&mut self) {
         let running = self.durable.open_run().into_iter().flat_map(Run::running);
         let called_off: Vec<_> = running.filter(|(step, ..)| step.is_preparation()).collect();
@@ -143,7 +143,7 @@ impl PairContext<'_> {
         }
     }
 
-    /// Reports what a run has made of the role, and how it ended. Its own records have changed both already.
+    /// Reports the new role, and how the run ended. The run's own records have already changed both.
     pub(crate) fn report_role(&mut self) {
         let (role, epoch) = (self.durable.role.clone(), self.durable.epoch);
         self.journal(Record::RoleChanged { pair: self.name(), role, epoch });

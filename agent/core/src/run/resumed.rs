@@ -1,15 +1,15 @@
-//! What was under way when the daemon ended: how it is taken up again, or left.
+//! Resumes or ends the steps that were running when the daemon stopped.
 //!
-//! Each step that the records call running is sent again, once the remote site was checked and nothing stands against
-//! it, or ends as unknown. Start reading at [`RunState::send_again`].
+//! Each such step is sent again once the remote site was checked and nothing forbids it. Otherwise it ends with an
+//! unknown result. Start reading at [`RunState::send_again`].
 
 use super::state::RunState;
 use crate::detect::PairContext;
 use crate::model::{Failure, Phase, Record, Run, SentUnread, Site, Step, StepResult, StepStatus};
 
 impl RunState {
-    /// After a restart: what was under way is run again, and reads the world first. It waits for the lease, for the
-    /// end of a pause and for a check of the remote site, like every step.
+    /// After a restart, sends the interrupted steps again; each reads the actual state first. Like every step, they
+    /// wait for the lease, the end of a pause and a check of the remote site.
     pub(super) fn send_again(&mut self, pair: &mut PairContext<'_>) {
         self.read_promote(pair);
         let free = pair.durable.pause.is_none() && pair.is_led() && !pair.is_held_by_mode();
@@ -23,10 +23,10 @@ impl RunState {
         }
     }
 
-    /// A promote that runs is waited for, and one that is done is read; what nobody has started is not started on the
-    /// recheck of before, since whatever was seen after that is lost (S2). That changes nothing, so that neither a
-    /// pause nor an operator who has the step by now is waited for: until it was read nobody knows whether the way
-    /// back is open still. The lease shows that this site can be read.
+    /// Finds out what became of an interrupted promotion: waits for one that is running, and reads the result of one
+    /// that is done. None is started on the old recheck, because the readings since then are lost (S2). This only
+    /// reads, so it does not wait for a pause to end or for an operator. Until it is done, it is unknown whether the
+    /// run can still be cancelled. Holding the lease shows that this site can be read.
     fn read_promote(&mut self, pair: &mut PairContext<'_>) {
         let Some(n) = self.unsent.iter().position(|(step, _)| *step == Step::Promote) else { return };
         if !pair.is_led() {
@@ -39,8 +39,8 @@ impl RunState {
         }
     }
 
-    /// After a restart the remote site is checked before anything is done to it: a daemon that was down for an hour knows
-    /// nothing of that hour, and a fence that goes on by itself would strike a site that is up again (S2, S4).
+    /// After a restart, checks the remote site before acting on it. The daemon knows nothing about its own downtime,
+    /// and resuming a fence could hit a site that has recovered (S2, S4).
     pub(crate) fn check_before_going_on(&mut self, pair: &mut PairContext<'_>) {
         let seen = pair.watch.seen.quorum(pair.rules).any(|(_, signal)| signal.last_started_ms.is_some());
         let Some(run) = pair.durable.open_run().filter(|_| !seen) else { return };
@@ -55,7 +55,7 @@ impl RunState {
         }
     }
 
-    /// A run that stops takes nothing up again that was under way when the daemon ended, but the way back itself.
+    /// A cancelled run resumes only its undo steps. Other interrupted steps end with an unknown result.
     pub(super) fn leave_unsent(&mut self, pair: &mut PairContext<'_>) {
         let unsent = self.still_unsent(pair).into_iter();
         let undoes = |step| pair.durable.open_run().is_some_and(|run| run.undoes(step));
@@ -67,8 +67,8 @@ impl RunState {
         }
     }
 
-    /// What was under way when the daemon ended, and is still. One that was overdue while it waited is an operator's
-    /// by now.
+    /// The interrupted steps that still count as running. One that became overdue in the meantime waits for an
+    /// operator.
     fn still_unsent(&mut self, pair: &PairContext<'_>) -> Vec<(Step, u32)> {
         let unsent = std::mem::take(&mut self.unsent);
         let Some(run) = pair.durable.open_run() else { return vec![] };
@@ -77,8 +77,8 @@ impl RunState {
     }
 }
 
-/// The world may have gone on while nobody watched: a switch of the route goes on only from a `verify` that is young (S9),
-/// and a release only behind a fence (S6).
+/// Things may have changed while the daemon was down. A route switch resumes only after a recent `verify` (S9), and a
+/// release only after a confirmed fence (S6).
 fn send_once_more(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
     let Some(run) = pair.durable.open_run() else { return };
     if matches!(step, Step::Route(_) | Step::RouteCheck) && !pair.is_verified_freshly(run) {
@@ -96,8 +96,8 @@ fn send_once_more(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
     pair.send(step, attempt, true, None);
 }
 
-/// Only an operator can tell what a switch did that nothing reads back. That he was told is noted first, so that the
-/// retry which he orders is the one that sends it (S10).
+/// Only an operator can find out the effect of a switch that cannot be read back. The notification is noted first, so
+/// that the operator's retry is the attempt that sends the switch (S10).
 fn hand_over_unread(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
     let Some(run) = pair.durable.open_run().map(|run| run.id.clone()) else { return };
     let (key, value) = (SentUnread::KEY.into(), SentUnread::Told { attempt }.to_string());

@@ -1,11 +1,12 @@
-//! The role of the pair during a return. It does not wait for the end of the run: a site that serves users is watched (L4).
+//! Updates the role during a return, before the run ends, so that the site that serves users is always monitored (L4).
 
 use crate::detect::PairContext;
 use crate::model::{Record, Role, Step};
 
 impl PairContext<'_> {
-    /// The other site is active once the first target of the route is switched. This one is, once `survey` has found the service on a
-    /// clone here: after a takeover that was abandoned, or with a new state directory, the role did not say so.
+    /// The other site becomes active once the first route target is switched. This site becomes active once `survey`
+    /// has found the service on a clone here, which corrects the role after an abandoned takeover or with a new state
+    /// directory.
     pub(super) fn follow_return(&mut self) {
         let moves_data = self.rules.plan.purpose.is_failover();
         let Some(run) = self.durable.open_run().filter(|run| run.kind.is_return() && moves_data) else { return };

@@ -1,19 +1,19 @@
-//! What is remembered of an open run beside its durable account.
+//! The volatile state of an open run.
 
 use serde::{Deserialize, Serialize};
 
 use crate::detect::Lasting;
 use crate::model::{DurablePair, Now, RunId, Step};
 
-/// What moving a run needs to remember until the next restart.
+/// The state of a run that a restart resets.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RunState {
-    /// When this process began to guard the pair, in milliseconds of `Now::boot_ms`.
+    /// When this process began to monitor the pair, in milliseconds of `Now::boot_ms`.
     #[serde(default)]
     pub(super) alive_since_ms: u64,
     /// Steps that were under way before a restart and are not sent again yet.
     pub(super) unsent: Vec<(Step, u32)>,
-    /// The try of the promote that was called off.
+    /// The attempt of `promote` that was withdrawn.
     #[serde(default)]
     pub(super) withdrawn: Option<(RunId, u32)>,
     /// Since when the run has no lease.
@@ -22,7 +22,7 @@ pub(crate) struct RunState {
     /// Since when it waits for another pair's run.
     #[serde(default)]
     pub(super) held_up: Lasting,
-    /// Since when the mode `observe` keeps it from going on.
+    /// Since when the mode `observe` has suspended it.
     #[serde(default)]
     pub(super) held_by_mode: Lasting,
 }

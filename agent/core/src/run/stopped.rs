@@ -1,5 +1,5 @@
-//! What stands against a run, and what becomes of it then: before its point of no return it is cancelled and what it
-//! did is taken back, afterwards an operator must act.
+//! Handles conditions that forbid a run. Before the point of no return, the run is cancelled and undone. Afterwards, an
+//! operator must act.
 
 use super::fresh::too_much;
 use super::state::RunState;
@@ -7,8 +7,8 @@ use crate::detect::PairContext;
 use crate::model::{Command, Ending, Mode, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepStatus};
 
 impl RunState {
-    /// A sign of life before the point of no return ends the run, whichever step it has come to (S4, S2). So does a
-    /// possible loss that is more than what was accepted (S8), and the mode `observe`.
+    /// Cancels the run at any step before the point of no return: on a sign of life (S4, S2), on a possible loss above
+    /// the accepted bound (S8), or in the mode `observe`.
     pub(super) fn stop_if_refuted(&mut self, pair: &mut PairContext<'_>) {
         let forward = |run: &&Run| run.phase == Phase::Forward && !run.is_beyond_return();
         let Some(run) = pair.durable.open_run().filter(forward) else { return };
@@ -20,14 +20,15 @@ impl RunState {
         }
     }
 
-    /// The steps of such a return have other meanings today. Once its route is begun only steps are left that have not changed.
+    /// Cancels a file-based return of an earlier release, whose steps mean something else today. Once its route switch
+    /// has started, only unchanged steps remain, and it continues.
     pub(super) fn stop_return_by_files(&mut self, pair: &mut PairContext<'_>) {
         if pair.durable.open_run().is_some_and(|run| run.returns_by_files() && !run.is_beyond_return()) {
             self.stop(pair, "an earlier release began it, whose copy could miss data. Run `understudy return` again");
         }
     }
 
-    /// Ends the run before its point of no return; what it did is taken back first (S6).
+    /// Cancels the run before its point of no return. Its changes are undone before it ends (S6).
     pub(crate) fn stop(&mut self, pair: &mut PairContext<'_>, why: &str) {
         let Some(run) = pair.durable.open_run() else { return };
         if matches!(run.phase, Phase::BringingBack { .. }) {
@@ -65,7 +66,7 @@ impl RunState {
         let asks_on = !run.is_moving() || run.spoilt().is_some();
         pair.end_run(ending);
         if !asks_on {
-            // The episode is over for people too: a new hold-down asks anew.
+            // Operators were notified of the end, so a new approval request needs a new hold-down.
             pair.watch.hold = None;
         }
     }
@@ -78,9 +79,9 @@ impl RunState {
             && self.has_landed(pair, run)
     }
 
-    /// A promote that the shell has not begun yet is called off once the remote site is up or our self-check fails.
-    /// What it has begun is beyond return, and says so when it ends (S2, S3, S4). Against one that an operator tries
-    /// again counts what counted when it was begun: the site may have been up and down since the run began.
+    /// Withdraws a promotion that the shell has not started yet, if the remote site is up or the self-check fails. One
+    /// that has started cannot be undone, and reports that when it ends (S2, S3, S4). For a retried promotion only a
+    /// recent sign of life counts, as at its start: the site may have been up and down since the run began.
     pub(super) fn withdraw_promote(&mut self, pair: &mut PairContext<'_>) {
         let Some(run) = pair.durable.open_run().filter(|run| run.phase == Phase::Forward) else { return };
         let Some((step, attempt, since)) = run.running().find(|(step, ..)| *step == Step::Promote) else { return };
@@ -94,8 +95,8 @@ impl RunState {
         }
     }
 
-    /// A release that is tried again rests on what is known now, like a promote: behind a confirmed fence the takeover goes
-    /// on; else an old site that is up again waits for an operator (S6, X4, L2).
+    /// Like a promotion, a retried release depends on the current state. After a confirmed fence the takeover
+    /// continues. Otherwise, if the old site is up again, the run waits for an operator (S6, X4, L2).
     pub(super) fn hold_retried_release(&mut self, pair: &mut PairContext<'_>) {
         let waits = |run: &&Run| run.waits_again(Step::Release, pair.now) && run.is_over(Step::Fence);
         let Some(run) = pair.durable.open_run().filter(waits) else { return };
@@ -117,8 +118,8 @@ impl RunState {
         pair.page(PageKind::Stuck, message);
     }
 
-    /// A promote that is tried again rests on what is known now: with the remote site up again, or without a proof
-    /// any more, an operator must act instead. Nothing is undone, and nothing waits in silence (S2, S6, L2).
+    /// A retried promotion depends on the current state. If the remote site is up again or the fence proof is gone, an
+    /// operator is paged and must act. Nothing is undone (S2, S6, L2).
     pub(super) fn hold_retried_promote(&mut self, pair: &mut PairContext<'_>) {
         let Some(run) = pair.durable.open_run() else { return };
         let waits = matches!(run.entry(Step::Promote).map(|e| &e.status), Some(StepStatus::Waiting { .. }));
@@ -135,7 +136,7 @@ impl RunState {
         };
         let id = run.id.clone();
         pair.mark_stuck(Step::Promote, format!("not tried again: {why}"));
-        // What became of the try before may have been said while this one waited, to nobody: it is read once more.
+        // The result of the previous attempt may have been dropped while this one waited, so it is read again.
         let unseen = pair.durable.open_run().and_then(Run::overdue_promote);
         self.unsent.extend(unseen.filter(|one| !self.unsent.contains(one)));
         let advice = pair.advice_on_promote(&id);
@@ -143,7 +144,7 @@ impl RunState {
     }
 }
 
-/// A failover was cancelled: what is active now, and what may have suffered.
+/// Pages that a failover was cancelled: which site is active now, and which copies may be damaged.
 fn page_of_stop(pair: &mut PairContext<'_>, id: &RunId, why: &str) {
     let then = match pair.durable.role_before() {
         Role::Moving { run } => format!("The pair stays half-way, as run {run} left it"),

@@ -1,4 +1,4 @@
-//! What takes or waits too long in a run, so that an operator must look: nothing waits in silence (L2).
+//! Pages an operator when a step takes too long or a run waits too long (L2).
 //!
 //! Nothing is killed. Start reading at [`RunState::report_waits`].
 
@@ -8,11 +8,11 @@ use super::state::RunState;
 use crate::detect::{PairContext, due};
 use crate::model::{GateState, Mode, PageKind, PairName, Phase, Run, Site, Step, StepLimit, StepStatus};
 
-/// As much as all that users have uploaded is copied within this.
+/// Long enough to copy all user data.
 const LONG_WORK: Duration = Duration::from_secs(24 * 3600);
 
 impl PairContext<'_> {
-    /// Whether the mode `observe` keeps the open run from going on. Before its point of no return it is cancelled instead.
+    /// Whether the mode `observe` suspends the open run. Before its point of no return, it is cancelled instead.
     pub(super) fn is_held_by_mode(&self) -> bool {
         let goes_on = |run: &Run| run.phase == Phase::Forward && run.has_writes_left();
         self.rules.mode == Mode::Observe && self.durable.open_run().is_some_and(goes_on)
@@ -33,7 +33,7 @@ impl RunState {
         [self.unled, self.held_up, self.held_by_mode].into_iter().flatten().map(|(_, reported)| reported).max()
     }
 
-    /// A run that waits for its lease longer than any step may take.
+    /// Pages if a run has waited for its lease for longer than a step may take.
     fn report_unled(&mut self, pair: &mut PairContext<'_>) {
         let led = pair.is_led();
         let Some(run) = pair.durable.open_run().filter(|run| !led && !run.is_preparing()) else {
@@ -65,7 +65,8 @@ impl RunState {
         }
     }
 
-    /// A run that waits for another pair's longer than any step may take: that one may be paused for days.
+    /// Pages if a run has waited for another pair's run for longer than a step may take. That run may be paused for
+    /// days.
     fn report_held_up(&mut self, pair: &mut PairContext<'_>) {
         let waits = pair.durable.open_run().filter(|_| pair.durable.pause.is_none());
         let Some((run, (step, other))) = waits.and_then(|run| Some((run, held_up_by(pair, run)?))) else {
@@ -93,7 +94,7 @@ fn report_overdue(pair: &mut PairContext<'_>) {
         StepLimit::Promote => plan.promote_overdue,
         StepLimit::Long => LONG_WORK,
     };
-    // Only the step knows the pod that it waits for.
+    // Only the step knows how long its pod may take, so its announced waits extend the limit.
     let waits = |step: Step| run.waits(step).min(LONG_WORK);
     let is_late = |step: Step, since: u64| !step.is_recheck() && now.since(since) > limit(step) + waits(step);
     let Some((step, _, since)) = run.running().find(|(step, _, since)| is_late(*step, since.boot_ms)) else { return };
