@@ -1,11 +1,11 @@
-//! Watching, asking and starting: each rule is shown by a sound story in which one thing is changed (S1–S5, S8, S11, S12).
+//! Detection, approval and the start of a run. Each test changes one thing in a valid journal (S1–S5, S8, S11, S12).
 
 use crate::story::*;
 use understudy_checker::Invariant::{L3, S1, S2, S3, S4, S5, S8, S9, S11, S12, X2};
 use understudy_core::*;
 
 #[test]
-fn a_run_without_an_approval_or_with_somebody_elses_breaks_s2() {
+fn a_run_without_an_approval_or_with_another_operators_breaks_s2() {
     breaks(&without(&approved(), is_answered), S2, "was not approved or is spent");
 
     let other = changed(&approved(), |record| {
@@ -39,7 +39,7 @@ fn an_approval_that_starts_a_second_run_breaks_s2() {
 }
 
 #[test]
-fn an_answer_to_a_question_that_is_void_expired_or_older_than_a_restart_breaks_s2() {
+fn an_answer_to_a_request_that_is_void_expired_or_older_than_a_restart_breaks_s2() {
     let story = approved();
     let Record::Requested { request } = find(&story, is_asked) else { panic!("nothing was asked") };
     let void = Record::Voided { pair: name(), request: request.id.clone(), why: "A lives".into() };
@@ -56,7 +56,7 @@ fn an_answer_to_a_question_that_is_void_expired_or_older_than_a_restart_breaks_s
 }
 
 #[test]
-fn a_second_answer_and_a_second_question_break_s2() {
+fn a_second_answer_or_a_second_open_request_breaks_s2() {
     let story = approved();
     breaks(&after(&story, is_answered, vec![find(&story, is_answered)]), S2, "was not asked, was answered");
 
@@ -120,7 +120,7 @@ fn a_run_in_a_pause_or_in_observe_breaks_s2() {
 }
 
 #[test]
-fn a_pause_that_ends_by_itself_before_its_time_breaks_s2() {
+fn a_pause_that_expires_early_breaks_s2() {
     let pause = Pause { by: "anna".into(), reason: "so".into(), until_wall_ms: None };
     let story = after(
         &approved(),
@@ -147,21 +147,21 @@ fn a_pause_that_ends_by_itself_before_its_time_breaks_s2() {
 }
 
 #[test]
-fn a_force_that_names_nobody_breaks_s2() {
+fn a_forced_run_without_an_operator_name_breaks_s2() {
     let story = with_run(&forced(), |run| run.authority = Authority::Forced { by: "anna".into(), reason: "".into() });
 
     breaks(&story, S2, "names neither who nor why");
 }
 
 #[test]
-fn a_pair_that_was_never_seen_alive_breaks_s2() {
+fn failing_over_a_pair_that_was_never_seen_healthy_breaks_s2() {
     let story = without(&approved(), |r| matches!(r, Record::SeenAlive { .. }));
 
     breaks(&story, S2, "never seen alive");
 }
 
 #[test]
-fn an_automatic_run_without_a_witness_that_spoke_throughout_breaks_s2() {
+fn an_automatic_run_without_a_continuous_witness_report_breaks_s2() {
     let story = automatic();
     let silent = without(&story, |r| matches!(r, Record::Witness { .. }));
     breaks(&silent, S2, "no third-site witness has said Down throughout");
@@ -188,7 +188,7 @@ fn an_automatic_run_within_the_block_or_beyond_the_limit_breaks_s11() {
 }
 
 #[test]
-fn a_second_run_beside_an_open_one_breaks_s11() {
+fn a_second_run_while_one_is_open_breaks_s11() {
     let story = approved();
     let second = Run { id: "nexus-9".into(), epoch: 9, ..run_of(&story) };
     let begins = vec![Record::RunStarted { pair: name(), run: Box::new(second) }];
@@ -197,7 +197,7 @@ fn a_second_run_beside_an_open_one_breaks_s11() {
 }
 
 #[test]
-fn a_block_that_nobody_lifted_breaks_s11() {
+fn a_block_lifted_without_an_operator_breaks_s11() {
     let lifted = Record::Unblocked { pair: name(), by: "".into() };
     let story = after(&approved(), |r| matches!(r, Record::Blocked { .. }), vec![lifted]);
 
@@ -221,7 +221,7 @@ fn an_epoch_that_does_not_rise_breaks_s1() {
 }
 
 #[test]
-fn an_accusation_in_doubt_breaks_s3() {
+fn a_down_verdict_during_a_failed_self_check_breaks_s3() {
     breaks(&after(&approved(), is_round(9), vec![doubt()]), S3, "own-api is Down");
     breaks(&after(&approved(), is_answered, vec![doubt()]), S3, "was started in doubt");
     let is_api = |r: &Record| matches!(r, Record::Signal { probe, to, .. } if probe == "api" && to.is_down());
@@ -230,7 +230,7 @@ fn an_accusation_in_doubt_breaks_s3() {
 }
 
 #[test]
-fn a_self_check_that_is_not_up_is_a_doubt_although_none_was_written() {
+fn a_self_check_that_is_not_up_counts_as_failed_without_a_failure_record() {
     let bad = Record::SelfCheck { check: "own-api".into(), from: Reading::Up, to: DOWN };
     let story = after(&approved(), is_round(3), vec![bad]);
 
@@ -238,7 +238,7 @@ fn a_self_check_that_is_not_up_is_a_doubt_although_none_was_written() {
 }
 
 #[test]
-fn a_daemon_that_stays_blind_and_tells_nobody_breaks_l3() {
+fn an_unreported_long_self_check_failure_breaks_l3() {
     let mut world = World::healthy(policy());
     world.policy.blind_page = secs(5);
     world.reload(world.policy.clone());
@@ -254,7 +254,7 @@ fn a_daemon_that_stays_blind_and_tells_nobody_breaks_l3() {
 }
 
 #[test]
-fn a_quorum_that_is_out_of_reach_and_that_nobody_is_told_of_breaks_l3() {
+fn an_unreported_unreadable_quorum_breaks_l3() {
     let mut world = World::healthy(policy());
     world.sees.api = UNKNOWN;
     world.run(310);
@@ -285,7 +285,7 @@ fn a_quorum_that_is_not_down_breaks_s4() {
 }
 
 #[test]
-fn a_sign_of_life_that_breaks_nothing_breaks_s4() {
+fn an_ignored_sign_of_life_breaks_s4() {
     let life = || vec![Record::Life { pair: name(), what: "probe peer".into(), behind_fence: false }];
 
     breaks(&after(&approved(), is_round(2), life()), S4, "a round was witnessed although probe peer was alive");
@@ -314,7 +314,7 @@ fn a_verdict_without_witnessed_hold_down_breaks_s5() {
 }
 
 #[test]
-fn a_hold_down_of_less_than_the_rules_say_breaks_s5() {
+fn a_hold_down_shorter_than_the_policy_breaks_s5() {
     let longer = under(&approved(), |policy| policy.pairs[0].hold_down = secs(30));
     breaks(&longer, S5, "of 30000 ms of hold-down");
 
@@ -352,7 +352,7 @@ fn a_reload_that_shortens_a_running_hold_down_breaks_s5() {
 }
 
 #[test]
-fn a_loss_that_nobody_accepted_breaks_s8() {
+fn an_unaccepted_loss_breaks_s8() {
     let unnamed = with_run(&approved(), |run| run.accepted = LossBound::AtMost(901_000));
     breaks(&unnamed, S8, "counts as accepted, and nobody named it");
 
@@ -368,7 +368,7 @@ fn a_loss_that_nobody_accepted_breaks_s8() {
 }
 
 #[test]
-fn a_price_that_was_asked_and_not_answered_breaks_s8() {
+fn an_approval_without_the_required_loss_consent_breaks_s8() {
     let dear = changed(&approved(), |record| {
         if let Record::Requested { request } = record {
             (request.bound_at_expiry, request.needs_loss_consent) = (LossBound::AtMost(901_000), true)
@@ -379,7 +379,7 @@ fn a_price_that_was_asked_and_not_answered_breaks_s8() {
 }
 
 #[test]
-fn a_run_on_a_snapshot_whose_time_nobody_knows_breaks_s8() {
+fn a_run_on_a_snapshot_of_unknown_time_breaks_s8() {
     let is_time = |r: &Record| matches!(r, Record::SourceTime { .. });
     breaks(&without(&approved(), is_time), S8, "whose time was never recorded");
 
@@ -397,7 +397,7 @@ fn a_run_on_a_snapshot_whose_time_nobody_knows_breaks_s8() {
 }
 
 #[test]
-fn a_plan_that_leaves_out_what_safety_rests_on_breaks_s9() {
+fn a_plan_without_a_safety_step_breaks_s9() {
     for step in [Step::Fence, Step::Quiesce, Step::Bound, Step::PromoteRecheck, Step::Verify, Step::Route(1)] {
         let story = with_run(&approved(), |run| run.steps.retain(|entry| entry.step != step));
 
@@ -406,7 +406,7 @@ fn a_plan_that_leaves_out_what_safety_rests_on_breaks_s9() {
 }
 
 #[test]
-fn a_return_to_a_by_itself_breaks_s12() {
+fn an_automatic_failback_breaks_s12() {
     let mut story = approved();
     let (at, epoch) = (story.last().expect("it is not empty").0, run_of(&story).epoch + 1);
     story.push((at, Record::RoleChanged { pair: name(), role: Role::AtRemote, epoch }));
@@ -417,7 +417,7 @@ fn a_return_to_a_by_itself_breaks_s12() {
 }
 
 #[test]
-fn a_run_or_a_hold_down_while_b_is_active_breaks_s12() {
+fn a_run_or_a_hold_down_while_this_site_is_active_breaks_s12() {
     let mut story = approved();
     let at = story.last().expect("it is not empty").0;
     let again = Run { id: "nexus-9".into(), epoch: 9, ..run_of(&story) };
@@ -430,7 +430,7 @@ fn a_run_or_a_hold_down_while_b_is_active_breaks_s12() {
 }
 
 #[test]
-fn an_old_primary_that_returns_untold_breaks_s12() {
+fn an_unreported_return_of_the_old_primary_breaks_s12() {
     let mut world = World::failing_over(policy());
     world.play_until(None);
     world.sees = ALIVE;
@@ -446,7 +446,7 @@ fn an_old_primary_that_returns_untold_breaks_s12() {
 }
 
 #[test]
-fn a_second_return_that_is_untold_breaks_s12_and_so_does_one_while_half_way() {
+fn an_unreported_second_return_or_one_during_an_incomplete_failover_breaks_s12() {
     let is_told = |r: &Record| {
         matches!(r, Record::OldPrimaryReturned { .. } | Record::Paged { kind: PageKind::OldPrimaryReturned, .. })
     };
@@ -476,7 +476,7 @@ fn a_second_return_that_is_untold_breaks_s12_and_so_does_one_while_half_way() {
 }
 
 #[test]
-fn what_goes_on_from_something_else_breaks_x2() {
+fn a_transition_from_the_wrong_state_breaks_x2() {
     let signal = changed(&approved(), |record| {
         if let Record::Signal { from, .. } = record {
             *from = Reading::Unknown(Reason::Tls)
@@ -507,7 +507,7 @@ fn a_loss_by_a_clock_that_was_set_back_over_a_reboot_breaks_s8() {
 }
 
 #[test]
-fn an_automatic_run_that_a_human_has_denied_breaks_s2() {
+fn an_automatic_run_after_a_denial_breaks_s2() {
     let mut world = World::healthy(automatic_policy());
     world.sees = DEAD;
     world.run(20);
@@ -524,7 +524,7 @@ fn an_automatic_run_that_a_human_has_denied_breaks_s2() {
 }
 
 #[test]
-fn a_run_that_counts_on_a_time_that_was_refused_before_the_clocks_came_nearer_breaks_s8() {
+fn a_run_that_uses_a_refused_snapshot_time_breaks_s8() {
     let is_time = |r: &Record| matches!(r, Record::SourceTime { .. });
     let story = approved();
     let Record::SourceTime { pair, image, time_ms, .. } = find(&story, is_time) else { panic!("no time was learnt") };

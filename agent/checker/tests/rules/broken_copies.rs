@@ -1,10 +1,10 @@
-//! Copies that are not whole: each rule is shown by a sound story in which one thing is changed (X5).
+//! Copies that are not intact. Each test changes one thing in a valid journal (X5).
 
 use crate::story::*;
 use understudy_checker::Invariant::X5;
 use understudy_core::*;
 
-/// What a quiesce notes of the first image, whose copy went on after it was interrupted.
+/// The quiesce's note for the first image, whose copy was interrupted and has resumed.
 fn in_doubt(story: &Story) -> Record {
     let Record::Intent { run, step, .. } = find(story, is_intent(Step::Quiesce)) else { unreachable!() };
     let copy = InterruptedCopy { image_id: String::new(), snapshot: 7, object: 3, resumed: true };
@@ -21,8 +21,8 @@ fn a_promote_on_a_copy_that_was_interrupted_breaks_x5_unless_any_loss_was_accept
 }
 
 #[test]
-fn a_promote_on_half_a_demotion_breaks_x5() {
-    // Whatever loss was accepted.
+fn a_promote_on_a_partly_copied_demotion_breaks_x5() {
+    // This holds whatever loss was accepted.
     let half = changed(&approved(), |record| match record {
         Record::Outcome { result: StepResult::Done { finding: Finding::Mirror(facts), .. }, .. } => {
             facts.images[0].half_demoted = true;

@@ -1,4 +1,4 @@
-//! The standing fence and the recovery points: each rule is shown by a valid journal in which one thing is changed (X7, X8).
+//! The standing fence and the recovery points. Each test changes one thing in a valid journal (X7, X8).
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use understudy_checker::Invariant::{X7, X8};
 use understudy_core::*;
 
 #[test]
-fn a_fence_of_the_site_that_the_route_leads_to_breaks_x7() {
+fn fencing_the_site_that_the_route_points_to_breaks_x7() {
     let routed_there = changed(&fenced_again(), |record| {
         if let Record::RefenceBegun { writers, .. } = record {
             writers.route = Routed::There;

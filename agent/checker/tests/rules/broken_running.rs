@@ -1,4 +1,4 @@
-//! A run: each rule is shown by a sound story in which one thing is changed (S1–S4, S6–S10, X2, L1, L2).
+//! The progress of a run. Each test changes one thing in a valid journal (S1–S4, S6–S10, X2, L1, L2).
 
 use crate::story::*;
 use understudy_checker::Invariant;
@@ -27,7 +27,7 @@ fn a_write_at_another_epoch_or_without_a_lease_breaks_s1() {
 }
 
 #[test]
-fn what_is_written_at_the_old_epoch_after_another_led_breaks_s1() {
+fn a_write_at_the_old_epoch_after_another_lease_holder_breaks_s1() {
     let led = Record::Led { pair: name(), epoch: 5 };
 
     breaks(&after(&approved(), is_outcome(Step::Deploy), vec![led]), S1, "verify was begun at epoch 1, it is 5");
@@ -75,7 +75,7 @@ fn a_recheck_on_old_readings_or_none_breaks_s2() {
 }
 
 #[test]
-fn a_recheck_beside_a_reading_that_is_up_breaks_s4() {
+fn a_recheck_with_an_up_reading_breaks_s4() {
     let alive = |policy: &mut Policy| policy.pairs[0].at_least = 2;
     let story = with_looks(|looks| looks[0].reading = Reading::Up);
 
@@ -94,7 +94,7 @@ fn an_automatic_run_whose_witness_fell_silent_breaks_s2() {
     );
 }
 
-/// `story` in which everything from the promote on happens `ms` later.
+/// The journal with everything from the promotion on delayed by `ms`.
 fn promote_later(later: fn(&mut Now)) -> Story {
     let mut story = approved();
     let at = position(&story, |r| matches!(r, Record::FenceProven { .. }));
@@ -108,7 +108,7 @@ fn promote_later(later: fn(&mut Now)) -> Story {
 }
 
 #[test]
-fn a_promote_on_a_recheck_of_long_ago_or_of_an_earlier_boot_breaks_s2() {
+fn a_promote_on_an_old_recheck_or_one_of_an_earlier_boot_breaks_s2() {
     breaks(&promote_later(|at| at.boot_ms += 1000), S2, "a recheck of long ago");
     breaks(&promote_later(|at| at.boot_id += 1), S2, "a recheck of long ago");
     assert!(judge(&promote_later(|at| at.boot_ms += 500)).is_ok());
@@ -123,7 +123,7 @@ fn a_step_in_a_pause_breaks_s2() {
 }
 
 #[test]
-fn a_promote_in_doubt_breaks_s3_and_one_in_observe_breaks_s2() {
+fn a_promote_during_a_failed_self_check_breaks_s3_and_one_in_observe_breaks_s2() {
     breaks(&after(&approved(), is_outcome(Step::PromoteRecheck), vec![doubt()]), S3, "the promote was begun in doubt");
 
     let mut observe = policy();
@@ -159,7 +159,7 @@ fn a_fence_without_an_outcome_breaks_l1_and_one_that_is_left_out_breaks_s6() {
 }
 
 #[test]
-fn an_unconfirmed_fence_that_nobody_answers_for_breaks_s6() {
+fn an_unconfirmed_fence_without_witness_or_consent_breaks_s6() {
     let nobody = |story: &[(Now, Record)]| {
         let story = with_run(story, |run| run.unfenced = None);
         changed(&story, |record| {
@@ -200,7 +200,7 @@ fn a_promote_without_a_proof_or_with_an_untrue_one_breaks_s6() {
 }
 
 #[test]
-fn a_force_beside_a_living_api_that_does_not_confirm_the_fence_breaks_s6() {
+fn a_forced_run_breaks_s6_if_a_running_api_does_not_confirm_the_fence() {
     let story = changed(&forced(), |record| match record {
         Record::Outcome { step: Step::Fence, result: StepResult::Done { finding, .. }, .. } => {
             *finding = Finding::Fence(FenceOutcome::Unconfirmed { why: "it hangs".into() });
@@ -215,7 +215,7 @@ fn a_force_beside_a_living_api_that_does_not_confirm_the_fence_breaks_s6() {
 }
 
 #[test]
-fn a_force_that_did_not_see_for_itself_that_a_does_not_serve_breaks_s6() {
+fn a_forced_run_that_did_not_check_that_the_old_site_stopped_serving_breaks_s6() {
     let with_looks = |change: fn(&mut Vec<Look>)| {
         changed(&forced(), move |record| {
             if let Record::Outcome {
@@ -239,14 +239,14 @@ fn a_force_that_did_not_see_for_itself_that_a_does_not_serve_breaks_s6() {
 }
 
 #[test]
-fn a_promote_on_a_fence_of_long_ago_beside_an_a_that_could_be_asked_breaks_s6() {
+fn a_promote_on_an_old_fence_of_a_reachable_site_breaks_s6() {
     let young = under(&forced(), |policy| policy.pairs[0].plan.verify_valid = secs(0));
 
     breaks(&young, S6, "on an old fence although the other site could be asked");
 }
 
 #[test]
-fn an_acceptance_that_nobody_answered_breaks_s6() {
+fn an_unfenced_acceptance_without_an_approval_breaks_s6() {
     let consent = Consent { by: "anna".into(), reason: "so".into() };
     let accepted =
         Record::UnfencedAccepted { pair: name(), run: run_of(&approved()).id, consent, accepted: LossBound::AtMost(1) };
@@ -255,7 +255,7 @@ fn an_acceptance_that_nobody_answered_breaks_s6() {
 }
 
 #[test]
-fn a_run_that_stops_brings_the_mirror_back_and_does_nothing_else() {
+fn a_cancelled_run_restores_the_mirror_and_does_nothing_else() {
     let story = stopped();
     let intent = find(&approved(), is_intent(Step::UndoPoint));
     let is_paged = |r: &Record| matches!(r, Record::Paged { kind: PageKind::Stopped, .. });
@@ -266,7 +266,7 @@ fn a_run_that_stops_brings_the_mirror_back_and_does_nothing_else() {
 }
 
 #[test]
-fn a_run_that_is_stopped_abandoned_or_thinned_out_against_the_rules_breaks_s7() {
+fn an_invalid_cancel_abandon_or_skip_breaks_s7() {
     let id = run_of(&approved()).id;
     let stopping = Record::RunStopping { pair: name(), run: id.clone(), why: "A lives".into() };
     let late = after(&approved(), is_intent(Step::Promote), vec![stopping]);
@@ -319,7 +319,7 @@ fn a_promote_beyond_the_accepted_loss_breaks_s8() {
 }
 
 #[test]
-fn an_image_that_is_primary_and_that_no_run_promoted_breaks_s8() {
+fn a_primary_image_that_no_run_promoted_breaks_s8() {
     let primary = changed(&approved(), |record| {
         if let Record::Outcome { result: StepResult::Done { finding: Finding::Mirror(facts), .. }, .. } = record {
             facts.images[0].primary = true
@@ -360,7 +360,7 @@ fn an_image_that_is_primary_and_that_no_run_promoted_breaks_s8() {
 }
 
 #[test]
-fn a_run_that_does_not_know_what_an_earlier_one_quiesced_breaks_s6() {
+fn a_run_without_the_quiesce_notes_of_an_earlier_run_breaks_s6() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     let (run, key, value) = (world.run_state().id, "replicas".to_owned(), "2".to_owned());
@@ -379,7 +379,7 @@ fn a_run_that_does_not_know_what_an_earlier_one_quiesced_breaks_s6() {
 }
 
 #[test]
-fn a_consistency_point_that_nobody_read_breaks_s8() {
+fn an_unread_consistency_point_breaks_s8() {
     let story = changed(&approved(), |record| {
         if let Record::Outcome { result: StepResult::Done { finding, .. }, .. } = record
             && matches!(finding, Finding::Mirror(_))
@@ -392,7 +392,7 @@ fn a_consistency_point_that_nobody_read_breaks_s8() {
 }
 
 #[test]
-fn a_step_before_what_it_needs_breaks_s9() {
+fn a_step_before_its_prerequisites_breaks_s9() {
     for (early, need) in [
         (Step::Fence, Step::Recheck),
         (Step::Quiesce, Step::ConsistencyPoint),
@@ -412,7 +412,7 @@ fn a_step_before_what_it_needs_breaks_s9() {
 }
 
 #[test]
-fn a_route_on_a_verify_of_long_ago_or_of_another_epoch_breaks_s9() {
+fn a_route_on_an_old_verify_or_one_of_another_epoch_breaks_s9() {
     let quick = under(&approved(), |policy| policy.pairs[0].plan.verify_valid = secs(0));
     breaks(&quick, S9, "route-0 rests on a verify of long ago");
 
@@ -430,7 +430,7 @@ fn a_route_on_a_verify_of_long_ago_or_of_another_epoch_breaks_s9() {
 }
 
 #[test]
-fn a_step_without_an_intent_or_an_outcome_of_another_try_breaks_s10() {
+fn a_step_without_an_intent_or_with_an_outcome_of_another_attempt_breaks_s10() {
     breaks(&without(&approved(), is_intent(Step::Deploy)), S10, "try 1 of deploy ended without an intent");
 
     let other = changed(&approved(), |record| {
@@ -451,14 +451,14 @@ fn again(step: Step, tried: u32) -> Record {
 }
 
 #[test]
-fn a_second_try_before_the_first_has_an_outcome_breaks_s10() {
+fn a_second_attempt_before_the_first_has_an_outcome_breaks_s10() {
     let story = after(&approved(), is_intent(Step::Deploy), vec![again(Step::Deploy, 2)]);
 
     breaks(&story, S10, "try 2 of deploy was begun while an earlier one had no outcome");
 }
 
 #[test]
-fn a_promote_that_is_repeated_by_itself_breaks_s10() {
+fn an_automatically_retried_promote_breaks_s10() {
     breaks(&after(&approved(), is_intent(Step::Promote), vec![again(Step::Promote, 2)]), S6, "without a word");
 
     let will_be = changed(&approved(), |record| {
@@ -476,7 +476,7 @@ fn a_promote_that_is_repeated_by_itself_breaks_s10() {
 }
 
 #[test]
-fn a_step_after_a_restart_before_a_was_looked_at_again_breaks_s2() {
+fn a_step_after_a_restart_without_a_new_recheck_breaks_s2() {
     let started = Record::Started { version: "test".into(), config_digest: "digest".into() };
     let story = after(&approved(), is_outcome(Step::Fence), vec![started]);
 
@@ -484,7 +484,7 @@ fn a_step_after_a_restart_before_a_was_looked_at_again_breaks_s2() {
 }
 
 #[test]
-fn only_a_promote_that_nobody_began_may_be_tried_again_by_itself() {
+fn only_a_promote_that_never_started_may_be_retried_automatically() {
     let not_begun = |step: Step| {
         changed(&approved(), |record| {
             if let Record::Outcome { step: ended, result, again_ms, .. } = record
@@ -501,7 +501,7 @@ fn only_a_promote_that_nobody_began_may_be_tried_again_by_itself() {
 }
 
 #[test]
-fn more_tries_than_the_rules_allow_break_s11() {
+fn more_attempts_than_the_policy_allows_break_s11() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
     world.fail(Step::Deploy, Failure::Transient);
@@ -550,7 +550,7 @@ fn a_run_that_succeeds_with_a_step_left_breaks_s10_and_anything_after_it_too() {
 }
 
 #[test]
-fn a_step_that_is_overdue_and_not_told_breaks_l2() {
+fn an_unreported_overdue_step_breaks_l2() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.run(40);
@@ -566,7 +566,7 @@ fn a_step_that_is_overdue_and_not_told_breaks_l2() {
 }
 
 #[test]
-fn a_role_that_is_not_told_breaks_x2_unless_the_daemon_died() {
+fn an_unrecorded_role_change_breaks_x2_unless_the_daemon_crashed() {
     let is_told = |r: &Record| matches!(r, Record::RoleChanged { .. });
     breaks(&without(&approved(), is_told), X2, "the role that a run made is not told");
 
@@ -575,7 +575,7 @@ fn a_role_that_is_not_told_breaks_x2_unless_the_daemon_died() {
 }
 
 #[test]
-fn a_snapshot_that_says_something_else_than_the_records_breaks_x2() {
+fn a_snapshot_that_differs_from_the_records_breaks_x2() {
     let story = approved();
     let (at, snapshot) = durable(&story);
     let with = |change: fn(&mut DurablePair)| {
@@ -630,7 +630,7 @@ fn every_invariant_has_a_name_and_a_promise_of_its_own() {
 }
 
 #[test]
-fn an_invariant_that_was_never_judged_is_counted_as_such_and_not_left_out() {
+fn an_invariant_that_was_never_checked_is_counted_as_zero() {
     let story = approved();
     let run = position(&story, |record| matches!(record, Record::RunStarted { .. }));
     let counts = judge(&story[..run]).expect("it is sound");
@@ -640,7 +640,7 @@ fn an_invariant_that_was_never_judged_is_counted_as_such_and_not_left_out() {
 }
 
 #[test]
-fn a_force_that_did_not_look_for_the_api_that_confirmed_no_fence_breaks_s6() {
+fn a_forced_run_that_did_not_probe_the_api_after_an_unconfirmed_fence_breaks_s6() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
@@ -656,7 +656,7 @@ fn a_force_that_did_not_look_for_the_api_that_confirmed_no_fence_breaks_s6() {
 }
 
 #[test]
-fn a_verify_or_a_fence_that_is_repeated_while_a_human_is_waited_for_breaks_s11() {
+fn repeating_verify_or_fence_while_waiting_for_an_operator_breaks_s11() {
     for (step, stuck) in [(Step::Verify, Step::Route(0)), (Step::Fence, Step::Bound)] {
         let mut world = World::failing_over(policy());
         world.play_until(Some(stuck));
@@ -670,7 +670,7 @@ fn a_verify_or_a_fence_that_is_repeated_while_a_human_is_waited_for_breaks_s11()
 }
 
 #[test]
-fn a_prepared_run_that_touches_production_before_the_yes_breaks_x3() {
+fn a_prepared_run_that_touches_production_before_approval_breaks_x3() {
     let whole = on_clone();
     let begun = whole[position(&whole, is_intent(Step::Recheck))].1.clone();
     let mut story = until(&whole, is_outcome(Step::Check));

@@ -1,4 +1,4 @@
-//! Stories in which an automatic run rests on the word of nobody else (S2).
+//! Automatic runs whose witness is not independent (S2).
 
 use crate::story::*;
 use understudy_checker::Invariant::S2;
@@ -8,7 +8,7 @@ fn somebody() -> Speaker {
     Speaker { id: "6f1c".into(), site: "office".into(), place: Some(99), is_asker: false, is_beside_asker: false }
 }
 
-/// An automatic failover whose witness was `speaker`, as the records have it.
+/// An automatic failover whose records name `speaker` as the witness.
 fn spoken_by(speaker: &Speaker) -> Story {
     changed(&automatic(), |record| {
         if let Record::Witness { speaker: told, .. } = record {
@@ -18,13 +18,13 @@ fn spoken_by(speaker: &Speaker) -> Story {
 }
 
 #[test]
-fn an_automatic_run_on_the_word_of_somebody_else_is_sound() {
+fn an_automatic_run_with_an_independent_witness_is_valid() {
     assert_eq!(judge(&automatic()).err(), None, "as old journals have it: it does not say who it is");
     assert_eq!(judge(&spoken_by(&somebody())).err(), None);
 }
 
 #[test]
-fn an_automatic_run_on_our_own_word_or_of_one_beside_us_breaks_s2() {
+fn an_automatic_run_witnessed_by_this_daemon_or_its_site_breaks_s2() {
     for speaker in [
         Speaker { is_asker: true, ..somebody() },
         Speaker { is_beside_asker: true, ..somebody() },
@@ -35,7 +35,7 @@ fn an_automatic_run_on_our_own_word_or_of_one_beside_us_breaks_s2() {
 }
 
 #[test]
-fn a_recheck_that_only_we_ourselves_vouched_for_breaks_s2() {
+fn a_recheck_witnessed_only_by_this_daemon_breaks_s2() {
     let speaker = Some(Speaker { is_asker: true, ..somebody() });
     let ours = Record::Witness { pair: name(), witness: "third".into(), says: WitnessSays::Down, speaker };
     let moving = |record: &Record| matches!(record, Record::RoleChanged { .. });
@@ -44,7 +44,7 @@ fn a_recheck_that_only_we_ourselves_vouched_for_breaks_s2() {
 }
 
 #[test]
-fn of_two_witnesses_one_that_spoke_throughout_is_enough_whichever_the_file_names_first() {
+fn one_continuous_witness_of_two_is_enough_in_either_order() {
     let mut two = automatic_policy();
     let another = WitnessPolicy { name: "aarau".into(), ..two.pairs[0].witnesses[0].clone() };
     two.pairs[0].witnesses.insert(0, another);
@@ -53,7 +53,7 @@ fn of_two_witnesses_one_that_spoke_throughout_is_enough_whichever_the_file_names
     let down = || WitnessReport::Sees { domains: vec![(Domain::Service, DOWN), (Domain::ControlPlane, DOWN)] };
     for second in 0..30 {
         world.second();
-        // The one that the file names first finds out late.
+        // The witness that is configured first reports Down late.
         for witness in (0..2).filter(|witness| *witness == 1 || second > 8) {
             let started_ms = world.now.boot_ms;
             world.event(Event::WitnessRead { pair: PAIR, witness, started_ms, report: down(), speaker: None });

@@ -20,7 +20,7 @@ fn section(page: &'static str, invariant: Invariant) -> &'static str {
     found.unwrap_or_else(|| panic!("there is no section {invariant}"))
 }
 
-/// What stands in ticks in the paragraph `**label.**` of `section`.
+/// The texts in backticks in the paragraph `**label.**` of `section`.
 fn ticked<'a>(section: &'a str, label: &str) -> Vec<&'a str> {
     let start = section.find(&format!("**{label}.**")).unwrap_or_else(|| panic!("no {label} in {section}"));
     let rest = &section[start + label.len() + 5..];
@@ -55,19 +55,19 @@ fn mutants() -> Vec<(String, String)> {
         .collect()
 }
 
-/// What stands behind `# label: ` in a mutant's head.
+/// The value of `# label: ` in a mutant's header.
 fn head<'a>(patch: &'a str, label: &str) -> Option<&'a str> {
     patch.lines().find_map(|line| line.strip_prefix("# ")?.strip_prefix(label)?.strip_prefix(": "))
 }
 
-/// Of a name as `s02-observe-writes`: S2.
+/// The invariant in a mutant's name: S2 for `s02-observe-writes`.
 fn invariant_of(name: &str) -> String {
     let (letter, number) = name.split_at(1);
     format!("{}{}", letter.to_uppercase(), number[..2].trim_start_matches('0'))
 }
 
 #[test]
-fn every_mutant_stands_with_its_invariant_and_every_invariant_has_one() {
+fn every_mutant_is_listed_under_its_invariant_and_every_invariant_has_one() {
     let mutants = mutants();
     for invariant in Invariant::ALL {
         let named = ticked(section(GUARDS, invariant), "Mutants");
@@ -84,7 +84,7 @@ fn every_mutant_stands_with_its_invariant_and_every_invariant_has_one() {
 }
 
 #[test]
-fn every_mutant_says_what_it_takes_away_and_which_test_of_which_package_must_fail() {
+fn every_mutant_names_what_it_removes_and_the_test_that_must_fail() {
     for (name, patch) in mutants() {
         let test = head(&patch, "test").unwrap_or_else(|| panic!("{name} names no test"));
 
@@ -94,7 +94,7 @@ fn every_mutant_says_what_it_takes_away_and_which_test_of_which_package_must_fai
 }
 
 #[test]
-fn every_mutant_says_what_the_simulation_must_meet_or_why_it_can_not() {
+fn every_mutant_names_what_the_simulation_must_find_or_why_it_cannot() {
     for (name, patch) in mutants() {
         let (simulated, not) = (head(&patch, "simulated"), head(&patch, "not simulated"));
 
@@ -108,8 +108,8 @@ fn every_mutant_says_what_the_simulation_must_meet_or_why_it_can_not() {
 }
 
 #[test]
-fn every_invariant_has_a_mutant_that_the_simulation_must_meet() {
-    // A mutant that goes by another invariant, or that the core itself stops with a panic, has its own in its name.
+fn every_invariant_has_a_mutant_that_the_simulation_must_find() {
+    // A mutant's name has its own invariant, even if another invariant or a panic of the core catches it.
     let simulated = |(name, patch): &(String, String)| {
         let met = head(patch, "simulated")?.split(' ').next()?.to_owned();
         Some([met, invariant_of(name)])

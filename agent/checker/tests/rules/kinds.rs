@@ -1,10 +1,10 @@
-//! The checker judges a run by its steps: one that is no failover is judged by the same table.
+//! The checker checks a run by its steps, so the same table applies to runs that are not failovers.
 
 use crate::story::*;
 use understudy_checker::Invariant::{S9, S10, S12};
 use understudy_core::*;
 
-/// Starts Nexus at the standby site beside a healthy active site, and changes nothing there.
+/// Starts Nexus at the standby site while the active site is healthy, and changes nothing at the active site.
 fn drill(steps: &[Step]) -> Story {
     let mut world = World::healthy(policy());
     world.run(3);
@@ -44,7 +44,7 @@ fn a_run_that_changes_nothing_of_the_service_needs_no_outage_and_moves_no_pair()
 }
 
 #[test]
-fn its_steps_go_in_the_same_order_and_each_ends() {
+fn a_drill_has_the_same_step_order_and_each_step_ends() {
     breaks(&drill(&[Step::Deploy, Step::Bound]), S9, "deploy was begun before bound was done");
 
     breaks(&without(&drill(&DRILL), is_outcome(Step::Report)), S10, "succeeded although report is not over");

@@ -1,4 +1,4 @@
-//! The checker finds each broken rule, and none in a sound journal.
+//! The checker finds each broken rule, and none in a valid journal.
 
 mod broken_asking;
 mod broken_copies;

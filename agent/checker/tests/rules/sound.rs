@@ -1,4 +1,4 @@
-//! Stories that keep every rule pass, and exercise each of them.
+//! Valid journals pass, and exercise every rule.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use understudy_checker::{Checker, Invariant};
 use understudy_core::*;
 
 #[test]
-fn failovers_of_each_authority_and_one_that_stops_are_sound() {
+fn failovers_of_each_authority_and_a_cancelled_one_are_valid() {
     for (told, story) in
         [("approved", approved()), ("automatic", automatic()), ("forced", forced()), ("stopped", stopped())]
     {
@@ -16,7 +16,7 @@ fn failovers_of_each_authority_and_one_that_stops_are_sound() {
 }
 
 #[test]
-fn every_invariant_is_exercised_by_these_stories() {
+fn every_invariant_is_exercised_by_these_journals() {
     let stories =
         [approved(), automatic(), forced(), stopped(), blind(), returned(), tried_again(), on_clone(), fenced_again()];
 
@@ -32,7 +32,7 @@ fn an_empty_journal_breaks_no_rule_and_exercises_none() {
 }
 
 #[test]
-fn a_failover_is_sound_however_often_the_daemon_dies_in_it() {
+fn a_failover_is_valid_however_often_the_daemon_crashes() {
     let told = || {
         let mut world = World::failing_over(policy());
         world.play_until(None);
@@ -55,7 +55,7 @@ fn a_failover_is_sound_however_often_the_daemon_dies_in_it() {
 }
 
 #[test]
-fn a_journal_whose_head_was_archived_goes_on_from_its_snapshot() {
+fn a_journal_with_an_archived_head_is_checked_from_its_snapshot() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
     let snapshot = world.state.as_ref().expect("there is a state").snapshot(&world.policy);
@@ -71,7 +71,7 @@ fn a_journal_whose_head_was_archived_goes_on_from_its_snapshot() {
 }
 
 #[test]
-fn what_two_journals_tell_is_the_same_knowledge_however_they_are_numbered() {
+fn the_derived_state_does_not_depend_on_sequence_numbers() {
     let story = approved();
     let mut late = Checker::default();
     for mut entry in entries(&story) {
@@ -83,7 +83,7 @@ fn what_two_journals_tell_is_the_same_knowledge_however_they_are_numbered() {
     assert_eq!(late.knowledge(), seen(&story).knowledge());
 }
 
-/// Blind for so long that somebody is told.
+/// The self-check fails for so long that an operator is paged.
 fn blind() -> Story {
     let mut policy = policy();
     policy.blind_page = secs(5);
@@ -104,7 +104,7 @@ fn returned() -> Story {
     world.journal.clone()
 }
 
-/// A step that fails, gets stuck, is ordered again and left out.
+/// A step that fails, gets stuck, is retried and is skipped.
 fn tried_again() -> Story {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::UndoPoint));

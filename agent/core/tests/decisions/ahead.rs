@@ -1,4 +1,4 @@
-//! What is done without a yes, and when it is not: recovery points, and a Nexus that is prepared on a clone (X3, X4).
+//! What is done without approval, and when it is not: recovery points, and preparing Nexus on a clone (X3, X4).
 
 use crate::common::*;
 use understudy_core::*;
@@ -6,7 +6,7 @@ use understudy_core::*;
 type Change = fn(&mut World);
 
 #[test]
-fn a_recovery_point_is_taken_only_of_a_storage_that_answers_and_that_we_may_write_to() {
+fn a_recovery_point_needs_storage_that_answers_and_write_permission() {
     let cases: [(&str, Change, bool); 6] = [
         ("all is well", |_| {}, true),
         ("a drill", |world| drop(world.order(Order::Drill { reason: "friday".into() })), true),
@@ -68,7 +68,7 @@ fn nothing_is_prepared_in_observe_or_if_the_settings_say_so() {
 }
 
 #[test]
-fn what_is_prepared_goes_when_its_reason_is_gone_and_does_not_come_back() {
+fn a_preparation_is_removed_when_the_suspicion_ends_and_does_not_restart() {
     let deny: Change = |world| {
         let request = world.request().expect("it is open").id;
         world.order(Order::Deny { request, reason: "no".into() }).expect("it is open");
@@ -92,7 +92,7 @@ fn what_is_prepared_goes_when_its_reason_is_gone_and_does_not_come_back() {
 }
 
 #[test]
-fn what_is_prepared_outlasts_a_broken_hold_down_for_as_long_as_one_takes() {
+fn a_preparation_outlasts_a_broken_hold_down_by_one_hold_down() {
     let mut world = prepared();
 
     world.sees.api = Reading::Up;
@@ -104,7 +104,7 @@ fn what_is_prepared_outlasts_a_broken_hold_down_for_as_long_as_one_takes() {
 }
 
 #[test]
-fn auto_takes_over_on_a_clone_and_asks_before_it_promotes_instead() {
+fn auto_takes_over_on_a_clone_and_requests_approval_for_a_promotion() {
     let [mut with, mut without] = [World::with_a_point, World::healthy].map(|world| world(with_mode(Mode::Auto)));
 
     for world in [&mut with, &mut without] {
@@ -125,7 +125,7 @@ fn the_possible_loss_is_that_of_the_point_which_was_cloned() {
     world.run(4);
     assert_eq!(taken(&world), [Some(known)]);
 
-    // The step finds one that no probe has read yet.
+    // The step finds a point that no probe has read yet.
     world.point = Some(RecoveryPoint { taken_ms: known + 1000 });
     world.done(Step::Clone);
     assert_eq!(world.durable().point, world.point);
@@ -136,7 +136,7 @@ fn the_possible_loss_is_that_of_the_point_which_was_cloned() {
 }
 
 #[test]
-fn a_clone_takes_no_writes_while_nobody_vouches_for_the_fence() {
+fn a_clone_takes_no_writes_without_a_fence_proof() {
     let mut world = prepared();
     world.order(approve(world.request().expect("it is open").id)).expect("it is good");
     world.play_until(Some(Step::Fence));
@@ -166,7 +166,7 @@ fn a_release_must_begin_at_once_unless_the_fence_is_confirmed() {
 }
 
 #[test]
-fn behind_a_confirmed_fence_a_site_that_is_back_does_not_cancel_the_takeover() {
+fn after_a_confirmed_fence_a_recovered_site_does_not_cancel_the_takeover() {
     let mut world = prepared();
     world.approve().expect("the request is good");
     world.play_until(Some(Step::Fence));
@@ -184,7 +184,7 @@ fn behind_a_confirmed_fence_a_site_that_is_back_does_not_cancel_the_takeover() {
 }
 
 #[test]
-fn the_route_of_somebody_else_ends_what_is_prepared_before_the_role_follows() {
+fn an_external_route_switch_ends_the_preparation_before_the_role_follows() {
     let mut world = prepared();
     let read = |world: &mut World| world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Local), ttl_s: None });
     read(&mut world);
@@ -198,7 +198,7 @@ fn the_route_of_somebody_else_ends_what_is_prepared_before_the_role_follows() {
     assert_eq!((&world.durable().role, world.request()), (&Role::AtLocal, None));
 }
 
-/// The site is down, Nexus is ready on its clone, and an operator is asked.
+/// The site is down, Nexus is ready on its clone, and approval is requested.
 fn prepared() -> World {
     let mut world = World::with_a_point(cloning());
     world.sees = DEAD;

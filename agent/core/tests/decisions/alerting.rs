@@ -12,7 +12,7 @@ fn outages_resolved(world: &World) -> usize {
 }
 
 #[test]
-fn a_start_a_restart_and_single_failed_readings_alert_nobody() {
+fn a_start_a_restart_and_single_failed_readings_open_no_alert() {
     for policy in [watched(), routed()] {
         let mut world = World::new(policy);
         world.standby = Reading::Up;
@@ -48,7 +48,7 @@ fn an_outage_stays_the_same_alert_across_a_restart_and_ends_with_the_first_readi
 }
 
 #[test]
-fn what_proves_no_outage_of_the_site_is_alerted_with_its_cause_and_the_command_that_goes_on() {
+fn an_unproven_site_outage_is_alerted_with_its_cause_and_next_command() {
     for (reason, words) in [(Reason::Unreachable, "no route to the host"), (Reason::LocalDns, "cannot be resolved")] {
         let (mut world, unknown) = (World::healthy(routed()), Reading::Unknown(reason));
 
@@ -99,7 +99,7 @@ fn a_switchover_that_ends_before_the_probes_have_followed_it_is_no_outage() {
 }
 
 #[test]
-fn a_stuck_run_is_an_alert_beside_the_outage() {
+fn a_stuck_run_is_an_alert_in_addition_to_the_outage() {
     let mut world = World::half_way(true);
 
     world.run(30);
@@ -122,7 +122,7 @@ fn a_standby_that_would_not_serve_is_an_alert_and_is_named_in_the_request() {
 }
 
 #[test]
-fn a_silence_holds_an_outage_back_until_it_ends_and_outlives_a_restart() {
+fn a_silence_holds_an_outage_back_until_it_ends_and_survives_a_restart() {
     let mut world = World::healthy(watched());
     world.order(Order::Silence { for_ms: 100_000, reason: "upgrade".into() }).expect("it has a length");
     world.sees = DEAD;
@@ -138,7 +138,7 @@ fn a_silence_holds_an_outage_back_until_it_ends_and_outlives_a_restart() {
 }
 
 #[test]
-fn a_letter_that_is_rejected_holds_up_only_those_about_the_same_alert() {
+fn a_rejected_delivery_blocks_only_those_about_the_same_alert() {
     let [outage, stuck] = [AlertKind::Outage, AlertKind::Stuck].map(|kind| Alert::new(kind, 0, "cause", "command"));
     let mut outbox = Outbox::<()>::default();
     outbox.bring_up_to("nexus", [&outage, &stuck], 0);

@@ -1,4 +1,4 @@
-//! Gates and questions: S2, S11, and the shadow ledger.
+//! Gates, approval requests and the shadow ledger (S2, S11).
 
 use crate::common::*;
 use understudy_core::*;
@@ -28,7 +28,7 @@ fn observe_never_writes_and_refuses_even_force() {
 }
 
 #[test]
-fn confirm_asks_once_and_does_nothing_by_itself() {
+fn confirm_requests_approval_once_and_does_nothing_automatically() {
     let mut world = down_and_asked();
 
     world.run(40);
@@ -38,7 +38,7 @@ fn confirm_asks_once_and_does_nothing_by_itself() {
 }
 
 #[test]
-fn a_request_names_the_price_at_its_expiry() {
+fn a_request_states_the_loss_bound_at_its_expiry() {
     let world = down_and_asked();
     let request = world.request().expect("it is open");
 
@@ -77,7 +77,7 @@ fn auto_acts_when_a_third_site_says_down_throughout() {
 }
 
 #[test]
-fn a_witness_that_spoke_too_late_does_not_open_auto_until_it_has_said_so_for_the_hold_down() {
+fn a_late_witness_opens_auto_only_after_a_full_hold_down() {
     let mut world = World::healthy(auto());
     world.sees = DEAD;
     world.run(12);
@@ -196,7 +196,7 @@ fn one_approval_starts_one_run_and_is_spent() {
 }
 
 #[test]
-fn an_answer_to_a_request_that_never_was_is_refused() {
+fn an_answer_to_an_unknown_request_is_refused() {
     let mut world = down_and_asked();
 
     let refusal = world.order(approve("nexus-99".into())).expect_err("nobody asked that");
@@ -205,7 +205,7 @@ fn an_answer_to_a_request_that_never_was_is_refused() {
 }
 
 #[test]
-fn a_request_is_void_when_life_returns() {
+fn a_request_is_void_after_a_sign_of_life() {
     let mut world = down_and_asked();
     let request = world.request().expect("it is open").id;
 
@@ -217,7 +217,7 @@ fn a_request_is_void_when_life_returns() {
 }
 
 #[test]
-fn a_request_is_void_when_a_signal_of_the_quorum_changes_and_is_asked_anew() {
+fn a_request_is_void_and_reissued_when_a_quorum_signal_changes() {
     let mut world = down_and_asked();
 
     world.sees.ceph = UNKNOWN;
@@ -238,7 +238,7 @@ fn a_request_is_void_when_the_copy_changes() {
     world.run(20);
     assert_eq!(world.request().expect("it is open").id, "nexus-req1".into());
 
-    // The sync is given up: no sign of life, but a promote would leave something else.
+    // The sync is aborted. That is no sign of life, but a promotion would leave other data.
     world.syncing = None;
     world.read_mirror();
 
@@ -246,7 +246,7 @@ fn a_request_is_void_when_the_copy_changes() {
 }
 
 #[test]
-fn a_request_stands_while_nothing_changes_although_readings_go_on() {
+fn a_request_stays_valid_while_readings_do_not_change() {
     let mut world = down_and_asked();
 
     world.run(50);
@@ -255,7 +255,7 @@ fn a_request_stands_while_nothing_changes_although_readings_go_on() {
 }
 
 #[test]
-fn an_unanswered_request_escalates_then_expires_and_is_asked_anew() {
+fn an_unanswered_request_escalates_then_expires_and_is_reissued() {
     let mut world = down_and_asked();
     let first = world.request().expect("it is open").id;
 
@@ -285,7 +285,7 @@ fn a_denial_is_kept_until_another_hold_down() {
 }
 
 #[test]
-fn a_restart_voids_an_open_request_and_asks_anew() {
+fn a_restart_voids_an_open_request_and_reissues_it() {
     let mut world = down_and_asked();
     let first = world.request().expect("it is open").id;
 
@@ -325,7 +325,7 @@ fn a_witness_that_also_sees_life_does_not_say_down() {
 }
 
 #[test]
-fn a_standby_that_is_not_ready_is_told_and_nothing_is_asked() {
+fn a_standby_that_is_not_ready_is_reported_and_no_approval_is_requested() {
     let mut world = World::healthy(policy());
     world.missing = vec!["the bundle is empty".into()];
     world.sees = DEAD;
@@ -350,7 +350,7 @@ fn without_the_lease_nothing_starts() {
 }
 
 #[test]
-fn a_recovery_block_holds_auto_back_until_a_human_lifts_it() {
+fn a_recovery_block_holds_auto_back_until_an_operator_lifts_it() {
     let mut world = World::healthy(auto());
     (world.sees, world.witness) = (DEAD, Says::Down);
     world.run(30);
@@ -434,7 +434,7 @@ fn over_a_reboot_a_pause_ends_by_the_wall_clock_alone() {
 }
 
 #[test]
-fn a_pause_closes_every_gate_survives_a_restart_and_ends_by_itself() {
+fn a_pause_closes_every_gate_survives_a_restart_and_expires() {
     let mut world = World::healthy(policy());
     world.order(Order::Pause { for_ms: Some(600_000), reason: "maintenance".into() }).expect("it can be paused");
     world.restart();
@@ -481,7 +481,7 @@ fn a_denial_binds_auto_too_whichever_gate_opens_afterwards() {
 }
 
 #[test]
-fn a_question_outlasts_a_snapshots_time_that_becomes_known_better() {
+fn a_request_stays_valid_when_a_snapshot_time_becomes_more_precise() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
@@ -497,7 +497,7 @@ fn a_question_outlasts_a_snapshots_time_that_becomes_known_better() {
 }
 
 #[test]
-fn after_a_denial_auto_asks_until_a_was_well_again_or_a_human_lifts_it() {
+fn after_a_denial_auto_needs_approval_until_the_site_recovers_or_an_unblock() {
     let mut world = World::healthy(auto());
     world.sees = DEAD;
     world.run(20);
@@ -521,7 +521,7 @@ fn after_a_denial_auto_asks_until_a_was_well_again_or_a_human_lifts_it() {
 }
 
 #[test]
-fn who_lifts_his_no_is_asked_again_in_the_same_outage() {
+fn lifting_a_denial_reissues_the_request_in_the_same_outage() {
     let mut world = down_and_asked();
     let request = world.request().expect("it is open").id;
     world.order(Order::Deny { request, reason: "they are mending it".into() }).expect("it is open");

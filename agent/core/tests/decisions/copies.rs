@@ -1,4 +1,4 @@
-//! Copies that were interrupted, and half demotions: nothing is promoted on them without a word (X5).
+//! Interrupted copies and partly copied demotions are not promoted without consent (X5).
 
 use crate::common::*;
 use understudy_core::*;
@@ -15,7 +15,8 @@ fn note(world: &mut World, note: &CopyNote) {
     world.event(Event::StepNoted { pair: PAIR, run, step, key, value, ticket: Ticket(903) });
 }
 
-/// A run interrupted the copy of an image, and stopped since the other site was back. Ceph calls the copy complete later.
+/// A run interrupted the copy of an image, and was cancelled because the other site was back. Ceph later reports the
+/// copy as complete.
 fn interrupted() -> World {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
@@ -35,7 +36,7 @@ fn rpo(world: &World) -> GateState {
 }
 
 #[test]
-fn a_copy_that_a_stopped_run_has_interrupted_is_in_doubt_until_it_was_compared() {
+fn a_copy_interrupted_by_a_cancelled_run_is_suspect_until_compared() {
     let mut world = interrupted();
 
     let stopped = world.sent.iter().any(|command| {
@@ -58,7 +59,7 @@ fn a_copy_that_a_stopped_run_has_interrupted_is_in_doubt_until_it_was_compared()
 }
 
 #[test]
-fn the_question_names_a_copy_in_doubt_and_a_human_can_accept_it() {
+fn the_request_names_a_suspect_copy_and_an_operator_can_accept_it() {
     let mut world = interrupted();
     world.sees = DEAD;
     world.run(20);
@@ -77,7 +78,7 @@ fn the_question_names_a_copy_in_doubt_and_a_human_can_accept_it() {
 }
 
 #[test]
-fn an_image_that_was_copied_anew_is_in_doubt_no_more() {
+fn an_image_that_was_copied_again_is_no_longer_suspect() {
     let mut world = interrupted();
     let anew = |world: &World| ImageFacts { id: Some("2094".into()), ..world.image() };
 
@@ -93,7 +94,7 @@ fn an_image_that_was_copied_anew_is_in_doubt_no_more() {
 }
 
 #[test]
-fn a_copy_that_was_complete_when_the_mirror_was_stopped_is_not_in_doubt() {
+fn a_copy_that_was_complete_when_the_mirror_was_stopped_is_not_suspect() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     interrupt(&mut world);
@@ -103,7 +104,7 @@ fn a_copy_that_was_complete_when_the_mirror_was_stopped_is_not_in_doubt() {
 }
 
 #[test]
-fn a_copy_that_went_on_after_its_run_was_given_up_is_in_doubt() {
+fn a_copy_that_resumed_after_its_run_was_abandoned_is_suspect() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     interrupt(&mut world);
@@ -123,7 +124,7 @@ fn a_copy_that_went_on_after_its_run_was_given_up_is_in_doubt() {
 }
 
 #[test]
-fn of_half_a_demotion_nobody_can_tell_what_a_promote_would_leave() {
+fn the_loss_of_a_partly_copied_demotion_is_unknown() {
     let mut world = World::healthy(policy());
     world.newest += 1;
     world.run(3);
@@ -170,7 +171,7 @@ fn a_copy_is_waited_for_only_while_the_storage_of_the_other_site_answers() {
 }
 
 #[test]
-fn no_switchover_promotes_a_copy_in_doubt() {
+fn no_switchover_promotes_a_suspect_copy() {
     let mut world = interrupted();
     world.reload(swapping());
     world.run(10);

@@ -1,4 +1,4 @@
-//! Drills that begin by themselves, what they prove, and how they make way for an outage.
+//! Automatic drills, what they prove, and how they yield to an outage.
 
 use crate::common::*;
 use understudy_core::*;
@@ -87,7 +87,7 @@ fn only_another_version_of_the_exports_is_a_change() {
 }
 
 #[test]
-fn exports_that_keep_changing_are_drilled_neither_never_nor_all_the_time() {
+fn exports_that_keep_changing_are_drilled_at_a_bounded_rate() {
     let mut world = drilled();
     export(&mut world, "first");
     wait(&mut world, DAY);
@@ -178,7 +178,7 @@ fn the_warnings_of_a_drill_stand_until_the_next_one_succeeds() {
 }
 
 #[test]
-fn no_drill_begins_by_itself_in_the_hour_before_a_planned_switchover() {
+fn no_automatic_drill_starts_in_the_hour_before_a_planned_switchover() {
     let mut world = failed();
     let at_wall_ms = Some(world.now.wall_ms + 90 * 60_000);
     world
@@ -191,7 +191,7 @@ fn no_drill_begins_by_itself_in_the_hour_before_a_planned_switchover() {
 }
 
 #[test]
-fn an_outage_is_paged_while_a_drill_is_removed_and_asked_about_as_soon_as_it_is_gone() {
+fn an_outage_is_paged_during_drill_cleanup_and_approval_is_requested_after_it() {
     let mut world = World::with_a_point(weekly(false));
     world.play_until(Some(Step::Discard));
 
@@ -240,7 +240,7 @@ fn the_removal_of_a_drill_is_tried_again_like_a_drill() {
 }
 
 #[test]
-fn a_scheduled_drill_ends_when_nexus_is_down_and_an_ordered_one_goes_on() {
+fn a_scheduled_drill_ends_when_nexus_is_down_and_a_manual_one_continues() {
     let mut ordered = World::with_a_point(cloning());
     ordered.order(drill()).expect("all is well");
 

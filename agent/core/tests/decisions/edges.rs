@@ -1,4 +1,4 @@
-//! Edges of the rules that no story needs and that a changed operator would move: found by cargo-mutants (`tests/mutants/README.md`).
+//! Boundary cases that no other test covers, found by cargo-mutants (`tests/mutants/README.md`).
 
 use crate::common::*;
 use understudy_core::*;
@@ -12,7 +12,7 @@ fn force(accept_unfenced: Option<&str>) -> Order {
     }
 }
 
-/// A dead site whose failover a human approved without a word about the fence.
+/// The site is down, and an operator has approved the failover without accepting an unconfirmed fence.
 fn approved_without_a_word(policy: Policy) -> World {
     let mut world = World::healthy(policy);
     world.sees = DEAD;
@@ -32,7 +32,7 @@ fn confirm_fence(world: &mut World) {
     world.end(Step::Fence, attempt, result);
 }
 
-/// An automatic run with a confirmed fence and with everything done that its recheck before the promote waits for.
+/// An automatic run with a confirmed fence, in which all prerequisites of `promote-recheck` are done.
 fn automatic_before_the_promote() -> World {
     let mut auto = policy();
     auto.pairs[0].mode = Mode::Auto;
@@ -44,7 +44,7 @@ fn automatic_before_the_promote() -> World {
     world
 }
 
-/// Time goes by in which no probe is read, and nothing tells against ourselves.
+/// Time passes in which no probe is read and the self-check does not fail.
 fn unread(world: &mut World, quarters: u32) {
     for _ in 0..quarters {
         world.now = world.now + std::time::Duration::from_millis(250);
@@ -70,10 +70,10 @@ fn paged(world: &World, kind: PageKind) -> usize {
     world.pages().iter().filter(|page| **page == kind).count()
 }
 
-// The fence and whose word counts.
+// The fence, and who may accept it unconfirmed.
 
 #[test]
-fn a_forced_run_beside_a_dead_api_goes_on_with_a_humans_word() {
+fn a_forced_run_with_the_api_down_continues_with_consent() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
@@ -86,7 +86,7 @@ fn a_forced_run_beside_a_dead_api_goes_on_with_a_humans_word() {
 }
 
 #[test]
-fn a_forced_run_beside_a_dead_api_asks_for_a_humans_word() {
+fn a_forced_run_with_the_api_down_requests_consent() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
@@ -100,7 +100,7 @@ fn a_forced_run_beside_a_dead_api_asks_for_a_humans_word() {
 }
 
 #[test]
-fn a_question_about_the_fence_is_void_when_a_witness_answers_it() {
+fn an_unfenced_request_is_void_when_a_witness_reports_down() {
     let mut world = approved_without_a_word(policy());
     world.done(Step::Fence);
     assert_eq!(world.request().expect("it is asked").question, Question::Unfenced);
@@ -113,7 +113,7 @@ fn a_question_about_the_fence_is_void_when_a_witness_answers_it() {
 }
 
 #[test]
-fn nothing_is_asked_about_a_fence_that_has_not_ended_or_that_was_accepted() {
+fn no_consent_is_requested_for_a_running_or_accepted_fence() {
     let mut world = approved_without_a_word(policy());
     world.run(5);
     assert!(world.request().is_none(), "it has not ended");
@@ -125,7 +125,7 @@ fn nothing_is_asked_about_a_fence_that_has_not_ended_or_that_was_accepted() {
 }
 
 #[test]
-fn nothing_is_asked_while_paused_or_of_a_run_that_stops() {
+fn no_consent_is_requested_while_paused_or_for_a_cancelled_run() {
     let asked = |r: &Record| matches!(r, Record::Requested { request } if request.question == Question::Unfenced);
     let mut world = approved_without_a_word(policy());
     world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
@@ -148,7 +148,7 @@ fn nothing_is_asked_while_paused_or_of_a_run_that_stops() {
 }
 
 #[test]
-fn a_fence_that_was_accepted_beforehand_is_never_asked_about() {
+fn no_consent_is_requested_for_a_fence_accepted_in_advance() {
     let asked = |r: &Record| matches!(r, Record::Requested { request } if request.question == Question::Unfenced);
     let mut world = World::failing_over(policy());
 
@@ -160,7 +160,7 @@ fn a_fence_that_was_accepted_beforehand_is_never_asked_about() {
 // The rechecks.
 
 #[test]
-fn a_recheck_that_force_skips_claims_no_look() {
+fn a_recheck_skipped_by_force_records_no_readings() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
@@ -243,11 +243,11 @@ fn an_automatic_run_goes_to_its_end_when_its_witness_says_down() {
 }
 
 #[test]
-fn what_a_witness_said_as_the_recheck_began_is_not_said_since() {
+fn a_witness_report_from_the_start_of_the_recheck_does_not_count() {
     let mut world = automatic_before_the_promote();
     world.done(Step::Quiesce);
 
-    // The probes go on, the witness is not heard again.
+    // The probes continue, but the witness does not answer again.
     for _ in 0..2 {
         unread(&mut world, 4);
         for probe in 0..3 {
@@ -259,7 +259,7 @@ fn what_a_witness_said_as_the_recheck_began_is_not_said_since() {
 }
 
 #[test]
-fn a_recheck_waits_for_a_look_at_ourselves() {
+fn a_recheck_waits_for_new_self_check_readings() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     world.done(Step::Quiesce);
@@ -276,7 +276,7 @@ fn a_recheck_waits_for_a_look_at_ourselves() {
 }
 
 #[test]
-fn a_domain_that_nobody_can_read_is_not_needed_where_fewer_are_asked_for() {
+fn an_unreadable_domain_is_not_needed_if_the_quorum_is_smaller() {
     let mut two = policy();
     two.pairs[0].at_least = 2;
     let mut world = World::healthy(two);
@@ -290,7 +290,7 @@ fn a_domain_that_nobody_can_read_is_not_needed_where_fewer_are_asked_for() {
 }
 
 #[test]
-fn after_a_restart_of_the_machine_a_promote_is_not_started_on_the_recheck_of_before() {
+fn after_a_reboot_a_promote_does_not_start_on_the_earlier_recheck() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.sent.clear();
@@ -306,12 +306,12 @@ fn after_a_restart_of_the_machine_a_promote_is_not_started_on_the_recheck_of_bef
     );
 }
 
-/// How many quarters of a second a recheck waits for looks that nobody makes.
+/// How many quarters of a second a recheck waits for readings that never come.
 fn patience(policy: Policy) -> u32 {
     let mut world = World::healthy(policy);
     world.sees = DEAD;
     world.run(40);
-    // Between two grids, so that no look is as old as the recheck.
+    // Between two scheduled readings, so that none begins at the same time as the recheck.
     unread(&mut world, 1);
     world.approve().expect("the request is good");
     (1..200)
@@ -323,7 +323,7 @@ fn patience(policy: Policy) -> u32 {
 }
 
 #[test]
-fn a_recheck_waits_for_two_of_the_slowest_looks_and_the_time_of_a_doubt_and_not_longer() {
+fn a_recheck_waits_for_two_slowest_readings_plus_the_self_check_delay() {
     assert_eq!(patience(policy()), 4 * (2 * (1 + 1) + 1) + 1);
 
     let mut slow = policy();
@@ -335,7 +335,7 @@ fn a_recheck_waits_for_two_of_the_slowest_looks_and_the_time_of_a_doubt_and_not_
     assert_eq!(patience(slow), 4 * (2 * (2 + 1) + 1) + 1);
 }
 
-// What steps say, and when.
+// Notes and results of steps.
 
 #[test]
 fn a_note_of_a_step_that_is_not_under_way_is_refused() {
@@ -360,7 +360,7 @@ fn a_note_of_a_step_that_is_not_under_way_is_refused() {
 }
 
 #[test]
-fn a_step_that_failed_is_tried_again_after_a_while_and_pages_nobody() {
+fn a_failed_step_is_retried_after_a_delay_without_a_page() {
     let mut world = World::failing_over(policy());
     world.done(Step::Fence);
     world.sent.clear();
@@ -375,7 +375,7 @@ fn a_step_that_failed_is_tried_again_after_a_while_and_pages_nobody() {
 }
 
 #[test]
-fn the_end_of_an_earlier_try_is_not_that_of_a_later_one() {
+fn the_result_of_an_earlier_attempt_does_not_end_a_later_one() {
     let mut world = World::failing_over(policy());
     world.done(Step::Fence);
     world.fail(Step::ConsistencyPoint, Failure::Transient);
@@ -390,7 +390,7 @@ fn the_end_of_an_earlier_try_is_not_that_of_a_later_one() {
 }
 
 #[test]
-fn the_late_end_of_a_stuck_try_is_told_and_that_of_an_earlier_one_is_not() {
+fn the_late_result_of_a_stuck_attempt_is_reported_but_not_that_of_an_earlier_one() {
     let mut world = World::failing_over(policy());
     world.done(Step::Fence);
     world.fail(Step::ConsistencyPoint, Failure::Transient);
@@ -409,7 +409,7 @@ fn the_late_end_of_a_stuck_try_is_told_and_that_of_an_earlier_one_is_not() {
 }
 
 #[test]
-fn life_after_the_promote_was_begun_changes_nothing() {
+fn a_sign_of_life_after_the_promote_has_started_changes_nothing() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
 
@@ -433,7 +433,7 @@ fn a_deploy_may_take_as_long_as_its_workload_may_need_and_not_longer() {
 }
 
 #[test]
-fn a_step_is_overdue_after_its_limit_whenever_somebody_looks_at_the_clock() {
+fn a_step_is_overdue_at_any_tick_after_its_limit() {
     let mut world = World::failing_over(policy());
     world.now = world.now + secs(60);
     world.event(Event::Tick);
@@ -445,10 +445,10 @@ fn a_step_is_overdue_after_its_limit_whenever_somebody_looks_at_the_clock() {
     assert!(is_stuck(&world, Step::Fence));
 }
 
-// The way back.
+// Rollback.
 
 #[test]
-fn the_way_back_waits_for_the_lease_and_for_the_end_of_a_pause() {
+fn a_rollback_waits_for_the_lease_and_for_the_end_of_a_pause() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
@@ -470,7 +470,7 @@ fn the_way_back_waits_for_the_lease_and_for_the_end_of_a_pause() {
 }
 
 #[test]
-fn the_way_back_is_tried_again_after_a_while() {
+fn a_rollback_is_retried_after_a_delay() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     let run = world.run_state().id;
@@ -494,7 +494,7 @@ fn another_led(world: &mut World) {
 }
 
 #[test]
-fn what_was_not_proven_yet_is_not_renewed_when_another_has_led() {
+fn a_pending_verify_is_not_renewed_after_another_lease_holder() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
 
@@ -525,7 +525,7 @@ fn what_was_proven_is_not_renewed_for_routes_that_are_switched() {
 }
 
 #[test]
-fn the_end_of_a_run_is_told_once_however_often_the_agent_starts() {
+fn the_end_of_a_run_is_reported_once_across_restarts() {
     let changes = |r: &Record| matches!(r, Record::RoleChanged { .. });
     let mut world = World::failing_over(policy());
     world.play_until(None);
@@ -537,10 +537,10 @@ fn the_end_of_a_run_is_told_once_however_often_the_agent_starts() {
     assert_eq!(world.records(changes), told);
 }
 
-// What a human may order.
+// Operator commands.
 
 #[test]
-fn a_stuck_step_that_safety_rests_on_can_not_be_skipped() {
+fn a_stuck_safety_step_cannot_be_skipped() {
     for step in [Step::ConsistencyPoint, Step::Quiesce, Step::Bound, Step::Promote, Step::Verify] {
         let mut world = World::failing_over(policy());
         world.play_until(Some(step));
@@ -555,7 +555,7 @@ fn a_stuck_step_that_safety_rests_on_can_not_be_skipped() {
 }
 
 #[test]
-fn an_order_for_another_run_than_the_open_one_is_refused_and_written_down() {
+fn a_command_for_a_run_that_is_not_open_is_refused_and_journaled() {
     let mut world = World::failing_over(policy());
     let refused = |r: &Record| matches!(r, Record::Refused { order, .. } if order == "abandon nexus-77");
 
@@ -567,7 +567,7 @@ fn an_order_for_another_run_than_the_open_one_is_refused_and_written_down() {
 }
 
 #[test]
-fn a_recheck_that_a_restart_interrupted_is_the_next_try() {
+fn a_recheck_interrupted_by_a_restart_is_the_next_attempt() {
     let mut world = approved_without_a_word(policy());
     confirm_fence(&mut world);
     world.play_until(Some(Step::Quiesce));

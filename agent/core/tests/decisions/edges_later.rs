@@ -1,4 +1,4 @@
-//! Edges of rules that came later, as `edges.rs`: found by cargo-mutants.
+//! More boundary cases found by cargo-mutants, as in `edges.rs`: the loss bound, the clocks and the fence.
 
 use understudy_core::*;
 
@@ -13,20 +13,20 @@ fn read(probe: u16, reading: Reading) -> impl Fn(&World) -> Event {
     move |world| Event::Read { pair: PAIR, probe, observation: world.observe(reading) }
 }
 
-/// Force without a word about the fence.
+/// A forced failover that does not accept an unconfirmed fence.
 fn force(world: &mut World) {
     let order = Order::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
     world.order(order).expect("force skips the verdict");
     world.second();
 }
 
-// What would be lost.
+// The possible loss.
 
-/// What takes the witness away in the middle of a run that rests on its word.
+/// Ways to lose the witness in the middle of a run that depends on it.
 type Gone = fn(&mut World);
 
 #[test]
-fn where_no_witness_says_down_any_more_the_loss_goes_on_growing_after_a_recheck() {
+fn without_a_witness_the_loss_keeps_growing_after_a_recheck() {
     let falls_silent: Gone = |world| world.witness = Says::Nothing;
     let is_not_heard_after_a_restart: Gone = |world| {
         world.witness = Says::Nothing;
@@ -55,7 +55,7 @@ fn where_no_witness_says_down_any_more_the_loss_goes_on_growing_after_a_recheck(
 }
 
 #[test]
-fn the_loss_ends_one_period_after_our_own_last_look_where_the_witness_lost_sight_of_a_before() {
+fn the_loss_ends_one_period_after_our_last_up_reading_if_the_witness_reported_down_earlier() {
     let mut world = World::healthy(policy());
     world.witness = Says::Down;
     world.run(20);
@@ -68,7 +68,7 @@ fn the_loss_ends_one_period_after_our_own_last_look_where_the_witness_lost_sight
 }
 
 #[test]
-fn what_a_may_have_taken_while_no_witness_was_heard_counts_as_lost() {
+fn writes_while_no_witness_answered_count_as_lost() {
     let mut world = World::witnessed(Step::Quiesce);
     let before = ms(world.run_state().bound.expect("it was read"));
 
@@ -81,7 +81,7 @@ fn what_a_may_have_taken_while_no_witness_was_heard_counts_as_lost() {
 }
 
 #[test]
-fn the_loss_of_a_run_stands_once_it_has_promoted() {
+fn the_loss_of_a_run_is_fixed_once_it_has_promoted() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
     let before = world.run_state().bound;
@@ -92,7 +92,7 @@ fn the_loss_of_a_run_stands_once_it_has_promoted() {
 }
 
 #[test]
-fn what_a_run_by_force_loses_grows_with_a_flapping_a_too() {
+fn the_loss_of_a_forced_run_also_grows_with_a_flapping_site() {
     let mut world = World::healthy(policy());
     for _ in 0..2 {
         world.sees.web = DOWN;
@@ -116,7 +116,7 @@ fn what_a_run_by_force_loses_grows_with_a_flapping_a_too() {
 }
 
 #[test]
-fn of_an_image_that_became_a_copy_again_the_copy_counts_and_not_what_was_promoted_once() {
+fn an_image_that_is_a_copy_again_ignores_its_earlier_promotion() {
     let mut world = World::half_way(true);
     assert!(matches!(world.view().bound, LossBound::AtMost(_)));
 
@@ -127,7 +127,7 @@ fn of_an_image_that_became_a_copy_again_the_copy_counts_and_not_what_was_promote
 }
 
 #[test]
-fn a_run_that_was_written_down_without_a_limit_of_the_skew_has_none() {
+fn a_run_journaled_without_a_skew_limit_has_none() {
     let world = World::failing_over(policy());
     let mut run = serde_json::to_value(world.run_state()).expect("it is written down");
     run.as_object_mut().expect("it has fields").remove("skew_max_ms").expect("it is one of them");
@@ -138,7 +138,7 @@ fn a_run_that_was_written_down_without_a_limit_of_the_skew_has_none() {
 }
 
 #[test]
-fn a_dead_site_is_not_told_to_have_an_old_copy() {
+fn no_stale_copy_is_reported_while_the_site_is_down() {
     let mut short = policy();
     short.pairs[0].rpo_max = secs(60);
     let mut world = World::healthy(short);
@@ -152,7 +152,7 @@ fn a_dead_site_is_not_told_to_have_an_old_copy() {
 // The clocks.
 
 #[test]
-fn what_our_clock_was_set_by_is_counted_once_over_a_restart() {
+fn a_clock_jump_is_counted_once_across_a_restart() {
     let mut world = World::healthy(policy());
     world.now.wall_ms -= 10_000;
     world.event(Event::Tick);
@@ -164,7 +164,7 @@ fn what_our_clock_was_set_by_is_counted_once_over_a_restart() {
 }
 
 #[test]
-fn a_pair_left_half_way_keeps_what_is_known_of_the_clock() {
+fn an_incomplete_failover_keeps_the_clock_error() {
     let mut world = World::half_way(true);
 
     world.event(Event::ClockCompared { pair: PAIR, error_ms: 90_000 });
@@ -183,7 +183,7 @@ fn a_loss_that_is_known_blames_no_clock() {
 }
 
 #[test]
-fn who_has_just_begun_has_not_stood_still() {
+fn a_daemon_that_has_just_started_has_not_stalled() {
     let mut world = World::new(policy());
 
     world.after(10_000, |world| Event::SelfRead { check: 0, observation: world.observe(Reading::Up) });
@@ -191,10 +191,10 @@ fn who_has_just_begun_has_not_stood_still() {
     assert_eq!(world.records(|r| matches!(r, Record::Doubt { why: Some(_) })), 0);
 }
 
-// The fence and the looks behind it.
+// The fence and the readings after it.
 
 #[test]
-fn a_witness_is_word_enough_for_a_run_by_force_at_a_dead_a() {
+fn a_witness_is_enough_for_a_forced_run_when_the_site_is_down() {
     let mut world = World::healthy(policy());
     (world.sees, world.witness) = (DEAD, Says::Down);
     world.run(20);
@@ -206,7 +206,7 @@ fn a_witness_is_word_enough_for_a_run_by_force_at_a_dead_a() {
 }
 
 #[test]
-fn one_answer_of_the_api_that_did_not_confirm_the_fence_stops_a_run_by_force() {
+fn one_answer_from_an_api_that_did_not_confirm_the_fence_cancels_a_forced_run() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
@@ -218,7 +218,8 @@ fn one_answer_of_the_api_that_did_not_confirm_the_fence_stops_a_run_by_force() {
     assert_eq!(world.records(|r| matches!(r, Record::RunStopping { .. })), 1);
 }
 
-/// A run by force that rechecks A, whose API has confirmed the fence 59 seconds ago: in one more it is asked again.
+/// A forced run in its recheck. The remote API server confirmed the fence 59 seconds ago, so the fence is repeated in
+/// one second.
 fn looking_behind_a_fence() -> World {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: Reading::Up, api: Reading::Up, ceph: DOWN };
@@ -239,7 +240,7 @@ fn looking_behind_a_fence() -> World {
 }
 
 #[test]
-fn a_look_of_before_a_fence_that_was_confirmed_anew_is_none_behind_it() {
+fn a_reading_from_before_a_renewed_fence_does_not_count() {
     let mut world = looking_behind_a_fence();
     world.after(1_000, |_| Event::Tick);
     assert!(is_running(&world, Step::Fence), "the first word is a minute old");
@@ -254,7 +255,7 @@ fn a_look_of_before_a_fence_that_was_confirmed_anew_is_none_behind_it() {
 }
 
 #[test]
-fn a_recheck_that_ends_as_the_fence_grows_too_old_is_made_again_behind_the_next_one() {
+fn a_recheck_that_ends_as_the_fence_expires_is_repeated_after_the_next_fence() {
     let mut world = looking_behind_a_fence();
     world.after(500, read(1, Reading::Up));
     world.after(500, read(0, DOWN));

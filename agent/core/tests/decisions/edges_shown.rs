@@ -1,4 +1,4 @@
-//! Edges of what is shown and of single values, as `edges.rs`: found by cargo-mutants.
+//! Boundary cases of the view and of single values, found by cargo-mutants as in `edges.rs`.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn domain(world: &World, wanted: Domain) -> DomainState {
 // Why nothing happens.
 
 #[test]
-fn of_a_healthy_pair_everything_is_named_that_would_have_to_happen() {
+fn a_healthy_pair_lists_everything_needed_before_a_failover() {
     let world = World::healthy(policy());
 
     assert_eq!(
@@ -36,7 +36,7 @@ fn of_a_healthy_pair_everything_is_named_that_would_have_to_happen() {
 }
 
 #[test]
-fn of_a_hold_down_what_is_left_is_named_until_it_is_complete() {
+fn a_running_hold_down_shows_what_remains() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(3);
@@ -73,7 +73,7 @@ fn a_complete_hold_down_lacks_nothing_whatever_its_veto() {
 }
 
 #[test]
-fn a_doubt_and_a_flapping_signal_are_named() {
+fn a_failed_self_check_and_a_flapping_signal_are_named() {
     let mut world = World::healthy(policy());
     world.fit = DOWN;
     world.second();
@@ -90,7 +90,7 @@ fn a_doubt_and_a_flapping_signal_are_named() {
 }
 
 #[test]
-fn a_life_that_is_older_than_the_veto_hinders_nothing() {
+fn a_sign_of_life_older_than_the_veto_blocks_nothing() {
     let life = |world: &World| flips(world).iter().any(|flip| flip.starts_with("no sign of life"));
     let mut world = World::healthy(policy());
     world.sees = Sees { web: UNKNOWN, api: UNKNOWN, ceph: UNKNOWN };
@@ -109,7 +109,7 @@ fn a_healthy_pair_leaves_nothing_in_the_shadow_ledger() {
 }
 
 #[test]
-fn a_domain_without_a_voter_is_not_up_and_one_that_nobody_can_read_is_not_partly_down() {
+fn a_domain_without_a_voter_is_not_up_and_an_unreadable_one_is_not_partly_down() {
     let mut two = policy();
     two.pairs[0].probes[2].votes = false;
     two.pairs[0].at_least = 2;
@@ -123,7 +123,7 @@ fn a_domain_without_a_voter_is_not_up_and_one_that_nobody_can_read_is_not_partly
 }
 
 #[test]
-fn a_flapping_nexus_at_an_active_b_is_suspect() {
+fn a_flapping_nexus_at_this_site_is_suspect_while_it_is_active() {
     let mut world = World::failing_over(policy());
     world.play_until(None);
     for _ in 0..3 {
@@ -139,7 +139,7 @@ fn a_flapping_nexus_at_an_active_b_is_suspect() {
 // Rounds, and how long a reading counts.
 
 #[test]
-fn a_round_is_as_long_as_the_grid_of_the_slowest_probe_that_the_quorum_rests_on() {
+fn a_round_lasts_one_period_of_the_slowest_quorum_probe() {
     let rounds = |policy: Policy| {
         let mut world = World::healthy(policy);
         world.sees = DEAD;
@@ -190,7 +190,7 @@ fn a_self_check_counts_for_two_periods_and_a_timeout() {
 }
 
 #[test]
-fn a_stall_and_a_jump_that_are_as_long_as_allowed_are_none() {
+fn a_stall_or_a_clock_jump_exactly_at_the_limit_is_tolerated() {
     let doubts = |change: fn(&mut World)| {
         let mut world = World::healthy(policy());
         let doubts = |world: &World| world.records(|r| matches!(r, Record::Doubt { why: Some(_) }));
@@ -213,7 +213,7 @@ fn a_stall_and_a_jump_that_are_as_long_as_allowed_are_none() {
 }
 
 #[test]
-fn a_group_of_self_checks_is_not_vouched_for_by_another_group() {
+fn one_group_of_self_checks_does_not_replace_another() {
     let check = |name: &str, group: &str| SelfCheck {
         name: name.into(),
         group: Some(group.into()),
@@ -236,7 +236,7 @@ fn a_group_of_self_checks_is_not_vouched_for_by_another_group() {
 }
 
 #[test]
-fn the_doubt_of_a_stall_names_the_stall_and_not_what_grew_old_in_it() {
+fn a_stall_is_reported_as_the_cause_and_not_the_stale_self_checks() {
     let mut world = World::healthy(policy());
 
     tick(&mut world, 10_000);
@@ -249,7 +249,7 @@ fn the_doubt_of_a_stall_names_the_stall_and_not_what_grew_old_in_it() {
 }
 
 #[test]
-fn life_beside_a_forced_run_stops_nothing_and_is_no_news() {
+fn a_sign_of_life_during_a_forced_run_is_ignored() {
     let mut world = World::healthy(policy());
     world.sees = Sees { ceph: DOWN, ..ALIVE };
     world.run(20);
@@ -266,7 +266,7 @@ fn life_beside_a_forced_run_stops_nothing_and_is_no_news() {
 }
 
 #[test]
-fn an_event_is_that_of_its_own_pair() {
+fn an_event_affects_only_its_own_pair() {
     let mut two = policy();
     two.pairs.push(PairPolicy { name: "other".into(), ..two.pairs[0].clone() });
     let mut world = World::new(two);
@@ -284,14 +284,14 @@ fn an_event_is_that_of_its_own_pair() {
 // Values.
 
 #[test]
-fn a_source_time_is_written_down_once() {
+fn a_source_time_is_journaled_once() {
     let world = World::healthy(policy());
 
     assert_eq!(world.records(|r| matches!(r, Record::SourceTime { .. })), 1);
 }
 
 #[test]
-fn of_the_source_times_the_latest_are_kept() {
+fn only_the_latest_source_times_are_kept() {
     let mut times = SourceTimes::default();
     let image: ImageName = "rbd/data".into();
     for n in 0..40 {
@@ -302,7 +302,7 @@ fn of_the_source_times_the_latest_are_kept() {
 }
 
 #[test]
-fn of_a_clock_that_was_ahead_nothing_is_kept() {
+fn times_from_a_clock_that_was_ahead_are_discarded() {
     let mut times = SourceTimes::default();
     let (wrong, right): (ImageName, ImageName) = ("rbd/data".into(), "rbd/blobs".into());
     for (image, snapshot, at) in [(&wrong, 1, 100), (&wrong, 2, 900), (&right, 1, 400)] {
@@ -315,7 +315,7 @@ fn of_a_clock_that_was_ahead_nothing_is_kept() {
 }
 
 #[test]
-fn a_bound_exceeds_what_is_less_and_what_is_known() {
+fn a_bound_exceeds_a_smaller_one_and_an_unknown_bound_exceeds_a_known_one() {
     let at_most = LossBound::AtMost;
     assert!(at_most(2).exceeds(at_most(1)));
     assert!(!at_most(1).exceeds(at_most(1)) && !at_most(1).exceeds(at_most(2)));
@@ -323,14 +323,14 @@ fn a_bound_exceeds_what_is_less_and_what_is_known() {
 }
 
 #[test]
-fn the_wait_before_another_try_doubles_up_to_64_times() {
+fn the_retry_delay_doubles_up_to_64_times() {
     let waits = [1, 2, 3, 7, 8, 100].map(|attempt| backoff(secs(3), attempt).as_secs());
 
     assert_eq!(waits, [3, 6, 12, 192, 192, 192]);
 }
 
 #[test]
-fn words_are_those_of_the_documents() {
+fn displayed_names_match_the_documentation() {
     assert_eq!([Mode::Observe, Mode::Confirm, Mode::Auto].map(|m| m.to_string()), ["observe", "confirm", "auto"]);
     assert_eq!(Domain::ALL.map(|d| d.to_string()), ["service", "control_plane", "storage"]);
     assert_eq!([Verdict::Up, Verdict::SiteDown, Verdict::Blind].map(|v| v.to_string()), ["Up", "SiteDown", "Blind"]);

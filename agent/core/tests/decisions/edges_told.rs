@@ -1,4 +1,4 @@
-//! Edges of what humans are told, and of looks at the clock that fall on no limit, as `edges.rs`: found by cargo-mutants.
+//! Boundary cases of pages, and of ticks that do not fall exactly on a limit, found by cargo-mutants as in `edges.rs`.
 
 use crate::common::*;
 use understudy_core::*;
@@ -20,7 +20,7 @@ fn advice(world: &World) -> String {
     pages.next_back().expect("somebody was paged")
 }
 
-/// All that is read, for so long, at times that are no multiple of any limit.
+/// Takes all readings for the given time, at instants that are no multiple of any limit.
 fn unevenly(world: &mut World, seconds: u64) {
     for _ in 0..=seconds * 1000 / 700 {
         world.after(700, |_| Event::Tick);
@@ -41,7 +41,7 @@ fn tried_again(world: &mut World, step: Step) {
 }
 
 #[test]
-fn the_way_around_a_promote_is_told_when_a_second_try_has_failed_and_of_no_other_step() {
+fn advice_is_given_only_when_a_second_promote_attempt_has_failed() {
     for (step, told) in [(Step::Promote, true), (Step::Deploy, false)] {
         let mut world = World::failing_over(policy());
         world.play_until(Some(step));
@@ -55,7 +55,7 @@ fn the_way_around_a_promote_is_told_when_a_second_try_has_failed_and_of_no_other
 }
 
 #[test]
-fn a_run_without_its_lease_is_told_whenever_somebody_looks_at_the_clock() {
+fn a_run_without_its_lease_is_reported_at_uneven_ticks() {
     let mut world = World::failing_over(policy());
     world.lease = false;
     world.event(Event::Lease { pair: PAIR, until_ms: None, holder: Some("other".into()), epoch: None });
@@ -69,7 +69,7 @@ fn a_run_without_its_lease_is_told_whenever_somebody_looks_at_the_clock() {
 }
 
 #[test]
-fn the_mirror_comes_back_whenever_somebody_looks_at_the_clock() {
+fn the_mirror_is_restored_at_uneven_ticks() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     world.fail(Step::Quiesce, Failure::Unknown);
@@ -83,7 +83,7 @@ fn the_mirror_comes_back_whenever_somebody_looks_at_the_clock() {
 }
 
 #[test]
-fn images_that_are_primary_at_both_sites_again_are_told_again_whenever_they_are_looked_at() {
+fn two_primaries_are_reported_again_at_uneven_readings() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
     world.fail(Step::Deploy, Failure::Permanent);
@@ -98,7 +98,7 @@ fn images_that_are_primary_at_both_sites_again_are_told_again_whenever_they_are_
 }
 
 #[test]
-fn an_a_that_serves_is_told_after_a_reboot_in_the_middle_of_a_run() {
+fn a_serving_old_site_is_reported_after_a_reboot_during_a_run() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
     world.fail(Step::Deploy, Failure::Permanent);
@@ -114,7 +114,7 @@ fn an_a_that_serves_is_told_after_a_reboot_in_the_middle_of_a_run() {
 }
 
 #[test]
-fn an_a_that_has_served_all_the_time_is_told_once_it_is_seen_so_beside_a_promote() {
+fn an_old_site_that_never_stopped_serving_is_reported_once_the_promote_starts() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: Reading::Up, api: DOWN, ceph: DOWN };
     world.run(20);
@@ -134,7 +134,7 @@ fn an_a_that_has_served_all_the_time_is_told_once_it_is_seen_so_beside_a_promote
 }
 
 #[test]
-fn the_life_of_a_is_no_news_to_a_run_that_it_has_stopped() {
+fn a_sign_of_life_is_not_recorded_again_for_a_run_that_it_has_cancelled() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     world.sees = ALIVE;
@@ -149,7 +149,7 @@ fn the_life_of_a_is_no_news_to_a_run_that_it_has_stopped() {
 }
 
 #[test]
-fn what_dies_again_is_paged_again_although_one_probe_never_said_that_all_was_well() {
+fn a_repeated_failure_is_paged_although_one_probe_was_never_up() {
     let mut observe = policy();
     observe.pairs[0].mode = Mode::Observe;
     let service = Sees { web: DOWN, ceph: UNKNOWN, ..ALIVE };
@@ -167,7 +167,7 @@ fn what_dies_again_is_paged_again_although_one_probe_never_said_that_all_was_wel
 }
 
 #[test]
-fn what_stays_down_is_paged_once_whatever_we_doubt_meanwhile() {
+fn a_lasting_outage_is_paged_once_despite_failed_self_checks() {
     let storage = Sees { ceph: DOWN, ..ALIVE };
     for (dies, kind) in [(Sees { web: DOWN, ..ALIVE }, PageKind::ServiceDown), (storage, PageKind::StorageDown)] {
         let mut world = World::healthy(policy());
@@ -180,7 +180,7 @@ fn what_stays_down_is_paged_once_whatever_we_doubt_meanwhile() {
             world.run(30);
             assert_eq!(paged(&world, kind), pages, "{kind:?}");
 
-            // One probe never says that all is well.
+            // One probe is never Up.
             world.sees = Sees { api: UNKNOWN, ..ALIVE };
             world.run(30);
         }
@@ -188,7 +188,7 @@ fn what_stays_down_is_paged_once_whatever_we_doubt_meanwhile() {
 }
 
 #[test]
-fn a_death_is_paged_although_the_return_before_it_was_seen_in_doubt() {
+fn an_outage_is_paged_although_the_last_recovery_was_seen_during_a_failed_self_check() {
     let mut observe = policy();
     observe.pairs[0].mode = Mode::Observe;
     let mut world = World::healthy(observe);
@@ -208,7 +208,7 @@ fn a_death_is_paged_although_the_return_before_it_was_seen_in_doubt() {
 }
 
 #[test]
-fn a_gate_that_closes_after_a_question_is_paged_although_another_was_before_it() {
+fn a_gate_that_closes_after_a_request_is_paged_again() {
     let mut world = World::healthy(policy());
     world.event(Event::Lease { pair: PAIR, until_ms: None, holder: Some("other".into()), epoch: None });
     (world.sees, world.lease) = (DEAD, false);
@@ -228,7 +228,7 @@ fn a_gate_that_closes_after_a_question_is_paged_although_another_was_before_it()
 }
 
 #[test]
-fn a_domain_that_is_needed_and_has_no_voter_is_told_like_one_whose_voters_can_not_tell() {
+fn a_required_domain_without_a_voter_is_reported_like_an_inconclusive_one() {
     let mut policy = policy();
     let rules = &mut policy.pairs[0];
     rules.at_least = 3;
@@ -260,7 +260,7 @@ fn a_warning_is_paged_once_a_week_until_its_cause_is_gone() {
 }
 
 #[test]
-fn what_a_failover_would_stop_at_is_paged_once_and_keeps_the_policy_from_starting_one() {
+fn a_preflight_failure_is_paged_once_and_blocks_automatic_failover() {
     let mut world = World::healthy(auto());
     let tried = |world: &mut World, broken: &[&str]| {
         let broken = broken.iter().map(|fault| (*fault).to_owned()).collect();

@@ -1,4 +1,4 @@
-//! Edges of what is seen, asked and accepted, as `edges.rs`: found by cargo-mutants.
+//! Boundary cases of detection and approval, found by cargo-mutants as in `edges.rs`.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn witness_sees(world: &mut World, domains: Vec<(Domain, Reading)>) {
     world.event(Event::WitnessRead { pair: PAIR, witness: 0, started_ms: world.now.boot_ms, report, speaker: None });
 }
 
-/// One second with all its readings but those of the witness, which says `domains` or nothing at all.
+/// One second with all readings. The witness reports `domains`, or does not answer.
 fn second_with(world: &mut World, domains: Option<&[(Domain, Reading)]>) {
     for _ in 0..4 {
         world.now = world.now + Duration::from_millis(250);
@@ -48,7 +48,7 @@ fn says(world: &World, says: WitnessSays) -> usize {
     world.records(|r| matches!(r, Record::Witness { says: said, .. } if *said == says))
 }
 
-// The hold-down over a reload.
+// The hold-down across a reload.
 
 /// How many hold-downs began after a reload in the middle of one.
 fn begun_after(change: impl FnOnce(&mut PairPolicy)) -> usize {
@@ -66,13 +66,13 @@ fn begun_after(change: impl FnOnce(&mut PairPolicy)) -> usize {
 }
 
 #[test]
-fn a_hold_down_goes_on_over_a_reload_that_changes_nothing_of_it() {
+fn a_hold_down_continues_across_an_unrelated_reload() {
     assert_eq!(begun_after(|_| {}), 0);
     assert_eq!(begun_after(|pair| pair.hold_down = secs(20)), 0);
 }
 
 #[test]
-fn a_hold_down_starts_anew_when_what_it_rests_on_is_another() {
+fn a_hold_down_restarts_when_its_settings_change() {
     assert_eq!(begun_after(|pair| pair.hold_down = secs(8)), 1);
     assert_eq!(begun_after(|pair| pair.at_least = 2), 1);
     assert_eq!(begun_after(|pair| (pair.at_least, pair.of) = (2, vec![Domain::Service, Domain::ControlPlane])), 1);
@@ -81,10 +81,10 @@ fn a_hold_down_starts_anew_when_what_it_rests_on_is_another() {
     assert_eq!(begun_after(|pair| pair.aims = "other addresses".into()), 1);
 }
 
-// Life.
+// Signs of life.
 
 #[test]
-fn a_sign_of_life_is_written_down_where_it_has_an_effect() {
+fn a_sign_of_life_is_journaled_where_it_has_an_effect() {
     let mut world = World::healthy(policy());
     assert_eq!(lives(&world), 0, "nothing is decided");
     world.sees = DEAD;
@@ -100,7 +100,7 @@ fn a_sign_of_life_is_written_down_where_it_has_an_effect() {
 }
 
 #[test]
-fn a_sign_of_life_is_written_down_in_a_run_that_it_stops_and_in_no_other() {
+fn a_sign_of_life_is_journaled_only_in_a_run_that_it_cancels() {
     let life = |world: &mut World| {
         world.now = world.now + secs(1);
         world.event(Event::Read { pair: PAIR, probe: 0, observation: world.observe(Reading::Up) });
@@ -123,7 +123,7 @@ fn a_sign_of_life_is_written_down_in_a_run_that_it_stops_and_in_no_other() {
 }
 
 #[test]
-fn a_late_look_from_before_the_hold_down_is_no_life_in_it() {
+fn a_late_reading_from_before_the_hold_down_is_no_sign_of_life() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(6);
@@ -159,7 +159,7 @@ fn a_site_is_not_down_while_its_last_sign_of_life_is_younger_than_the_veto() {
 // Witnesses.
 
 #[test]
-fn a_witness_that_sees_one_domain_down_is_not_sure_and_opens_nothing() {
+fn a_witness_that_sees_one_domain_down_is_unsure_and_opens_no_gate() {
     let one = [(Domain::Service, DOWN), (Domain::ControlPlane, UNKNOWN), (Domain::Storage, UNKNOWN)];
     let mut world = World::healthy(auto());
     world.sees = DEAD;
@@ -173,7 +173,7 @@ fn a_witness_that_sees_one_domain_down_is_not_sure_and_opens_nothing() {
 }
 
 #[test]
-fn a_witness_that_is_not_heard_any_more_says_nothing_after_two_periods_and_its_timeout() {
+fn a_silent_witness_is_absent_after_two_periods_and_its_timeout() {
     let two = [(Domain::Service, DOWN), (Domain::ControlPlane, DOWN)];
     let mut world = World::healthy(policy());
     world.sees = DEAD;
@@ -205,7 +205,7 @@ fn with_a_witness_the_loss_is_counted_to_the_last_sign_of_life_and_one_period() 
 // The clocks.
 
 #[test]
-fn a_clock_error_is_written_down_when_it_grew_or_shrank_by_more_than_a_second() {
+fn a_clock_error_is_journaled_when_it_grew_or_shrank_by_more_than_a_second() {
     let errors = |world: &World| count(world, |r| matches!(r, Record::ClockError { .. }));
     let mut world = World::healthy(policy());
     let before = errors(&world);
@@ -224,7 +224,7 @@ fn a_clock_error_is_written_down_when_it_grew_or_shrank_by_more_than_a_second() 
 }
 
 #[test]
-fn of_a_site_that_is_not_active_no_clock_is_measured() {
+fn the_clock_of_a_site_that_is_not_active_is_not_measured() {
     let mut world = World::failing_over(policy());
     world.play_until(None);
     world.event(Event::ClockCompared { pair: PAIR, error_ms: 90_000 });
@@ -234,10 +234,10 @@ fn of_a_site_that_is_not_active_no_clock_is_measured() {
     assert_eq!(world.durable().clock_error_ms, Some(500));
 }
 
-// Questions and answers.
+// Approval requests and answers.
 
 #[test]
-fn a_request_is_void_when_the_rules_are_others() {
+fn a_request_is_void_when_the_policy_changes() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
@@ -273,7 +273,7 @@ fn a_request_is_escalated_once_and_not_before_half_of_its_time_is_over() {
 }
 
 #[test]
-fn a_pair_that_was_left_half_way_is_neither_asked_about_nor_paged_as_a_dead_site() {
+fn an_incomplete_failover_causes_no_request_and_no_site_down_page() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.fail(Step::Promote, Failure::Permanent);
@@ -306,7 +306,7 @@ fn a_lease_that_ends_within_the_margin_is_none() {
     assert!(!gate(&world));
 }
 
-/// Storage of which nobody can tell how old its copy is.
+/// Storage whose copy has an unknown age.
 fn unmirrored(rpo: Duration) -> World {
     let mut hooks = policy();
     (hooks.pairs[0].plan.mirrored, hooks.pairs[0].rpo_max) = (false, rpo);
@@ -318,7 +318,7 @@ fn unmirrored(rpo: Duration) -> World {
 }
 
 #[test]
-fn of_storage_without_snapshots_any_loss_may_be_accepted_and_by_its_name_alone() {
+fn storage_without_snapshots_accepts_any_loss_without_a_reason() {
     let mut world = unmirrored(secs(900));
     let request = world.request().expect("it is asked");
     assert_eq!(request.bound, LossBound::Infinite);
@@ -360,7 +360,7 @@ fn an_unknown_loss_of_images_that_have_snapshots_is_accepted_only_with_a_reason(
     assert_eq!(world.records(why), 1);
 }
 
-// B is active.
+// This site is active.
 
 #[test]
 fn an_old_primary_returns_with_its_nexus_and_not_with_its_api_or_a_single_answer() {
@@ -382,10 +382,10 @@ fn an_old_primary_returns_with_its_nexus_and_not_with_its_api_or_a_single_answer
     assert_eq!(returned(&world), 1);
 }
 
-// The lease is held where something may be written.
+// The lease is held whenever the daemon may write.
 
 #[test]
-fn the_lease_is_asked_for_where_something_may_be_written() {
+fn the_lease_is_requested_whenever_the_daemon_may_write() {
     let asks = |world: &World| world.sent.iter().any(|c| matches!(c, Command::HoldLease { .. }));
     let mut observe = policy();
     observe.pairs[0].mode = Mode::Observe;
@@ -400,7 +400,7 @@ fn the_lease_is_asked_for_where_something_may_be_written() {
 }
 
 #[test]
-fn every_change_of_verdict_names_who_is_not_well() {
+fn every_change_of_verdict_names_the_failing_probes() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: DOWN, ..ALIVE };
     world.run(10);
@@ -412,7 +412,7 @@ fn every_change_of_verdict_names_who_is_not_well() {
     assert_eq!(cause.as_deref(), Some("web is Down(refused)"));
 }
 
-// What is kept.
+// Durable state.
 
 #[test]
 fn a_snapshot_of_the_state_keeps_the_source_times_and_the_fences_notes() {

@@ -51,7 +51,7 @@ fn a_copy_that_fails_waits_for_an_operator_while_users_work() {
 }
 
 #[test]
-fn an_outage_behind_the_route_is_asked_about_and_the_next_run_removes_the_old_clone() {
+fn an_outage_after_the_route_switch_requests_approval_and_the_next_run_removes_the_old_clone() {
     for stuck in [Step::RouteCheck, Step::Discard] {
         let mut world = returning(stuck);
         let of_return = world.run_state().id;

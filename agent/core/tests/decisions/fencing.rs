@@ -1,4 +1,4 @@
-//! What a fence, a human or a witness must have said before the promote, and the loss that was accepted: S6, S8.
+//! The fence proof that a promotion needs, and the accepted loss (S6, S8).
 
 use crate::common::*;
 use understudy_core::*;
@@ -14,7 +14,7 @@ fn proof(world: &World) -> Option<FenceProof> {
 }
 
 #[test]
-fn an_unconfirmed_fence_without_anybodys_word_stops_and_asks_again() {
+fn an_unconfirmed_fence_without_consent_waits_and_requests_approval() {
     let mut world = World::unfenced(policy());
 
     let request = world.request().expect("it is asked again");
@@ -35,9 +35,9 @@ fn an_unconfirmed_fence_without_anybodys_word_stops_and_asks_again() {
 }
 
 #[test]
-fn the_second_question_asks_for_a_loss_that_nobody_has_accepted_yet() {
+fn the_second_request_includes_a_loss_that_is_not_yet_accepted() {
     let mut strict = policy();
-    // The first question's price is within it, a second later it is not.
+    // The loss bound of the first request is within the limit; one second later it is not.
     strict.pairs[0].rpo_max = secs(186);
     let mut world = World::unfenced(strict);
     let request = world.request().expect("it is asked again");
@@ -59,7 +59,7 @@ fn the_second_question_asks_for_a_loss_that_nobody_has_accepted_yet() {
 }
 
 #[test]
-fn an_unconfirmed_fence_that_nobody_accepts_in_time_ends_the_run() {
+fn an_unconfirmed_fence_that_is_not_accepted_in_time_ends_the_run() {
     let mut world = World::unfenced(policy());
     world.done(Step::Restore);
     world.done(Step::Quiesce);
@@ -72,7 +72,7 @@ fn an_unconfirmed_fence_that_nobody_accepts_in_time_ends_the_run() {
 }
 
 #[test]
-fn a_third_site_witness_is_word_enough_for_an_unconfirmed_fence() {
+fn a_third_site_witness_is_enough_for_an_unconfirmed_fence() {
     let mut auto = policy();
     auto.pairs[0].mode = Mode::Auto;
     let mut world = World::healthy(auto);
@@ -98,7 +98,7 @@ fn a_fence_that_fails_is_an_unconfirmed_fence() {
 }
 
 #[test]
-fn a_fence_that_our_own_lease_or_journal_kept_from_trying_is_tried_again_and_not_for_ever() {
+fn a_fence_blocked_by_our_lease_or_journal_is_retried_a_limited_number_of_times() {
     let mut world = World::failing_over(policy());
 
     for again in [true, true, false] {
@@ -112,7 +112,7 @@ fn a_fence_that_our_own_lease_or_journal_kept_from_trying_is_tried_again_and_not
     assert!(is_running(&world, Step::ConsistencyPoint), "the approval had accepted it");
 }
 
-/// A whose Ceph is gone, and a run by force whose fence its API has confirmed.
+/// The active site's Ceph is down, and its API server has confirmed the fence of a forced run.
 fn fenced_by_force() -> World {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: Reading::Up, api: Reading::Up, ceph: DOWN };
@@ -126,7 +126,7 @@ fn fenced_by_force() -> World {
 }
 
 #[test]
-fn force_stops_before_the_promote_at_an_a_that_serves_behind_its_confirmed_fence() {
+fn a_forced_run_is_cancelled_if_the_site_serves_despite_its_confirmed_fence() {
     let mut world = fenced_by_force();
 
     world.play_until(None);
@@ -138,7 +138,7 @@ fn force_stops_before_the_promote_at_an_a_that_serves_behind_its_confirmed_fence
 }
 
 #[test]
-fn force_waits_until_it_has_seen_for_itself_that_a_does_not_serve() {
+fn a_forced_run_waits_for_a_reading_that_the_old_site_does_not_serve() {
     let mut world = fenced_by_force();
     world.sees.web = DOWN;
     world.play_until(Some(Step::Quiesce));
@@ -157,7 +157,7 @@ fn force_waits_until_it_has_seen_for_itself_that_a_does_not_serve() {
 }
 
 #[test]
-fn a_look_at_a_that_never_comes_ends_the_run_by_force() {
+fn a_forced_run_ends_if_the_old_site_is_never_read() {
     let mut world = fenced_by_force();
     world.sees.web = DOWN;
     world.play_until(Some(Step::Quiesce));
@@ -175,7 +175,7 @@ fn a_look_at_a_that_never_comes_ends_the_run_by_force() {
 }
 
 #[test]
-fn a_fence_confirmed_a_while_ago_is_confirmed_anew_before_the_promote_where_a_can_be_asked() {
+fn an_old_fence_is_confirmed_again_before_the_promote_if_the_site_is_reachable() {
     for (api, anew) in [(Reading::Up, true), (DOWN, false)] {
         let mut world = fenced_by_force();
         world.sees = Sees { web: DOWN, api, ceph: DOWN };
@@ -199,7 +199,7 @@ fn a_fence_confirmed_a_while_ago_is_confirmed_anew_before_the_promote_where_a_ca
 }
 
 #[test]
-fn an_a_that_began_to_write_again_after_its_fence_is_not_promoted_over_by_the_older_word() {
+fn an_old_fence_does_not_allow_a_promote_if_the_site_writes_again() {
     let mut world = fenced_by_force();
     world.sees.web = DOWN;
     world.play_until(Some(Step::Quiesce));
@@ -217,7 +217,7 @@ fn an_a_that_began_to_write_again_after_its_fence_is_not_promoted_over_by_the_ol
 }
 
 #[test]
-fn the_loss_goes_on_growing_until_the_promote_where_no_fence_has_ended_it() {
+fn without_a_confirmed_fence_the_loss_grows_until_the_promote() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     let read = world.run_state().bound.expect("it was read");
@@ -260,7 +260,7 @@ fn a_loss_greater_than_accepted_stops_the_run_before_the_quiesce() {
     let mut world = World::failing_over(policy());
     world.done(Step::Fence);
 
-    // By now another sync is under way, and the snapshot before the newest one is not known to us.
+    // Another sync is under way now, and the snapshot before the newest one is unknown.
     world.syncing = Some(11);
     world.done(Step::ConsistencyPoint);
     world.play_until(None);
@@ -283,7 +283,7 @@ fn a_confirmed_fence_ends_the_loss_window() {
 }
 
 #[test]
-fn force_skips_the_verdict_but_a_living_api_must_confirm_the_fence() {
+fn force_skips_the_verdict_but_a_running_api_must_confirm_the_fence() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: Reading::Up, api: Reading::Up, ceph: DOWN };
     world.run(20);
@@ -301,7 +301,7 @@ fn force_skips_the_verdict_but_a_living_api_must_confirm_the_fence() {
 }
 
 #[test]
-fn what_a_fence_noted_is_known_to_a_later_run_until_all_of_a_is_up_again() {
+fn fence_notes_pass_to_later_runs_until_the_site_has_fully_recovered() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: Reading::Up, api: Reading::Up, ceph: DOWN };
     world.run(20);
@@ -329,7 +329,7 @@ fn what_a_fence_noted_is_known_to_a_later_run_until_all_of_a_is_up_again() {
 }
 
 #[test]
-fn snapshots_that_a_living_a_takes_while_it_is_fenced_leave_the_loss_bounded() {
+fn snapshots_taken_by_a_fenced_site_keep_the_loss_bounded() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: DOWN, api: Reading::Up, ceph: Reading::Up };
     world.run(20);
@@ -353,7 +353,7 @@ fn snapshots_that_a_living_a_takes_while_it_is_fenced_leave_the_loss_bounded() {
 }
 
 #[test]
-fn force_goes_on_when_a_living_a_confirms_the_fence() {
+fn a_forced_run_continues_when_a_running_site_confirms_the_fence() {
     let mut world = fenced_by_force();
     world.sees.web = DOWN;
 
@@ -400,7 +400,7 @@ fn with_a_witness_that_says_down_the_loss_is_counted_to_the_last_sign_of_life_in
 }
 
 #[test]
-fn a_forced_run_that_stops_leaves_a_pair_half_way_that_was_half_way() {
+fn cancelling_a_forced_run_leaves_an_incomplete_failover_incomplete() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.fail(Step::Promote, Failure::Permanent);
@@ -422,7 +422,7 @@ fn a_forced_run_that_stops_leaves_a_pair_half_way_that_was_half_way() {
     assert!(matches!(world.durable().role, Role::Moving { .. }));
 }
 
-/// A pair whose storage has no images and tells the age of its copy.
+/// A pair whose storage has no images and reports the age of its copy.
 fn aged() -> Policy {
     let mut rules = policy();
     (rules.pairs[0].plan.mirrored, rules.pairs[0].plan.aged) = (false, true);
@@ -430,7 +430,7 @@ fn aged() -> Policy {
 }
 
 #[test]
-fn a_copy_whose_age_is_told_has_a_bound_before_the_run_and_one_of_its_own_in_it() {
+fn a_copy_with_a_reported_age_has_a_bound_before_and_during_the_run() {
     let mut world = World::healthy(aged());
     world.sees = DEAD;
     world.run(20);
@@ -447,7 +447,7 @@ fn a_copy_whose_age_is_told_has_a_bound_before_the_run_and_one_of_its_own_in_it(
 }
 
 #[test]
-fn a_copy_of_which_nobody_can_tell_the_age_any_more_stops_the_run_unless_any_loss_was_accepted() {
+fn a_copy_whose_age_becomes_unknown_cancels_the_run_unless_any_loss_was_accepted() {
     for (accept_loss_ms, goes_on) in [(None, false), (Some(u64::MAX), true)] {
         let mut world = World::healthy(aged());
         world.sees = DEAD;
@@ -473,7 +473,7 @@ fn a_copy_of_which_nobody_can_tell_the_age_any_more_stops_the_run_unless_any_los
 }
 
 #[test]
-fn a_fence_is_not_repeated_while_a_human_is_waited_for_but_when_he_goes_on() {
+fn a_fence_is_repeated_only_after_the_operator_has_retried() {
     let mut world = fenced_by_force();
     world.sees.web = DOWN;
     world.play_until(Some(Step::Quiesce));
@@ -504,7 +504,7 @@ fn force_fences_again_what_serves_again_after_a_reboot() {
 }
 
 #[test]
-fn force_looks_after_a_restart_whether_the_api_lives_that_did_not_confirm_its_fence() {
+fn after_a_restart_a_forced_run_probes_the_api_that_did_not_confirm_its_fence() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
@@ -521,7 +521,7 @@ fn force_looks_after_a_restart_whether_the_api_lives_that_did_not_confirm_its_fe
 }
 
 #[test]
-fn a_witness_that_lost_sight_of_a_proves_nothing_to_a_run_by_force_that_sees_it_alive() {
+fn a_forced_run_ignores_the_witness_if_its_own_probes_find_the_site_up() {
     let mut world = World::healthy(policy());
     (world.sees, world.witness) = (Sees { web: Reading::Up, api: DOWN, ceph: DOWN }, Says::Down);
     world.run(20);
@@ -537,7 +537,7 @@ fn a_witness_that_lost_sight_of_a_proves_nothing_to_a_run_by_force_that_sees_it_
 }
 
 #[test]
-fn what_a_run_by_force_loses_grows_while_a_is_seen_alive() {
+fn the_loss_of_a_forced_run_grows_while_the_site_is_seen_up() {
     let mut world = World::healthy(policy());
     (world.sees, world.witness) = (DEAD, Says::Down);
     world.run(200);
@@ -551,7 +551,7 @@ fn what_a_run_by_force_loses_grows_while_a_is_seen_alive() {
     assert!(matches!(ending(&world), Some(Ending::Stopped { why }) if why.contains("possible loss")));
 }
 
-/// A run whose fence A has confirmed, and whose promote a human has.
+/// A run with a confirmed fence whose promotion is stuck.
 fn stuck_behind_a_confirmed_fence() -> World {
     let mut world = World::failing_over(policy());
     world.confirm_fence();
@@ -560,7 +560,7 @@ fn stuck_behind_a_confirmed_fence() -> World {
     world
 }
 
-/// A is dead once more, and the human tries the promote again; what he sent.
+/// The active site fails again, and the operator retries the promotion. Returns what the core sends.
 fn tried_again_after_another_death(world: &mut World) -> StepOrder {
     world.sees = DEAD;
     world.run(600);
@@ -572,10 +572,10 @@ fn tried_again_after_another_death(world: &mut World) -> StepOrder {
 }
 
 #[test]
-fn a_confirmed_fence_ends_the_loss_no_more_once_a_has_served_behind_it() {
+fn a_confirmed_fence_no_longer_ends_the_loss_once_the_site_has_served_again() {
     let mut world = stuck_behind_a_confirmed_fence();
 
-    // Somebody switches A on, and an hour later off again.
+    // The active site is switched on, and off again an hour later.
     world.sees = ALIVE;
     world.run(3600);
     let behind = |record: &Record| matches!(record, Record::Life { behind_fence: true, .. });
@@ -585,9 +585,9 @@ fn a_confirmed_fence_ends_the_loss_no_more_once_a_has_served_behind_it() {
     assert_eq!((again.step, again.start_before_ms), (Step::Promote, Some(0)), "nobody has accepted to lose that hour");
 }
 
-/// A witness says what it has concluded, and so is late.
+/// A witness reports its conclusion, which lags behind its readings.
 #[test]
-fn a_witness_that_sees_a_serve_long_after_the_fence_was_confirmed_counts_and_one_that_lags_does_not() {
+fn a_witness_that_sees_the_site_serve_long_after_the_fence_counts_unless_it_only_lags() {
     let behind = |record: &Record| matches!(record, Record::Life { behind_fence: true, .. });
     for (seconds, told) in [(2, 0), (60, 1)] {
         let api = WitnessReport::Sees { domains: vec![(Domain::ControlPlane, Reading::Up)] };
@@ -610,7 +610,7 @@ fn a_witness_that_sees_a_serve_long_after_the_fence_was_confirmed_counts_and_one
 }
 
 #[test]
-fn what_lives_of_a_behind_its_confirmed_fence_and_takes_no_writes_makes_no_loss() {
+fn a_sign_of_life_without_writes_after_a_confirmed_fence_adds_no_loss() {
     let mut world = stuck_behind_a_confirmed_fence();
 
     world.sees.api = Reading::Up;
@@ -627,7 +627,7 @@ fn what_lives_of_a_behind_its_confirmed_fence_and_takes_no_writes_makes_no_loss(
 }
 
 #[test]
-fn a_promote_that_is_tried_again_counts_what_a_took_since_it_was_seen_alive() {
+fn a_retried_promote_counts_the_writes_since_the_site_was_seen_up() {
     let mut world = World::healthy(policy());
     (world.sees, world.witness) = (DEAD, Says::Down);
     world.run(200);

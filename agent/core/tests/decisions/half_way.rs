@@ -1,4 +1,4 @@
-//! A pair that a run has left half-way: what it promoted, and what a later run may lose (S8, S12).
+//! An incomplete failover: what the abandoned run promoted, and what a later run may lose (S8, S12).
 
 use crate::common::*;
 use understudy_core::*;
@@ -22,7 +22,7 @@ fn a_later_run_loses_no_more_of_an_image_than_the_run_that_promoted_it() {
 }
 
 #[test]
-fn what_a_run_promoted_before_it_was_given_up_outlives_a_restart() {
+fn what_an_abandoned_run_promoted_survives_a_restart() {
     let mut world = World::half_way(true);
     world.restart();
     world.run(3);
@@ -32,7 +32,7 @@ fn what_a_run_promoted_before_it_was_given_up_outlives_a_restart() {
 }
 
 #[test]
-fn of_an_image_that_no_run_was_seen_to_promote_nobody_can_accept_the_loss() {
+fn the_loss_of_an_image_that_no_run_was_seen_to_promote_is_unknown() {
     let mut world = World::half_way(false);
 
     assert_eq!(world.view().bound, LossBound::Infinite);
@@ -41,7 +41,7 @@ fn of_an_image_that_no_run_was_seen_to_promote_nobody_can_accept_the_loss() {
 }
 
 #[test]
-fn of_an_image_that_somebody_else_promoted_nobody_can_tell_the_loss() {
+fn the_loss_of_an_externally_promoted_image_is_unknown() {
     let mut world = World::healthy(policy());
     world.primary = true;
     world.run(1);
@@ -50,7 +50,7 @@ fn of_an_image_that_somebody_else_promoted_nobody_can_tell_the_loss() {
 }
 
 #[test]
-fn of_an_image_that_somebody_else_promoted_nobody_can_tell_the_loss_although_it_lists_copies() {
+fn the_loss_of_an_externally_promoted_image_is_unknown_although_it_lists_copies() {
     let mut world = World::healthy(policy());
     let image = ImageFacts { primary: true, ..world.image() };
     let facts = MirrorFacts { images: vec![image] };
@@ -60,7 +60,7 @@ fn of_an_image_that_somebody_else_promoted_nobody_can_tell_the_loss_although_it_
 }
 
 #[test]
-fn a_promote_that_was_seen_at_work_has_promoted_its_image() {
+fn a_promote_that_was_seen_running_counts_as_having_promoted_its_image() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     let run = world.run_state().id;
@@ -78,7 +78,7 @@ fn a_promote_that_was_seen_at_work_has_promoted_its_image() {
 }
 
 #[test]
-fn what_a_quiesce_noted_is_known_to_a_later_run_until_the_mirror_was_brought_back() {
+fn quiesce_notes_pass_to_later_runs_until_the_mirror_is_restored() {
     let note = |world: &mut World, value: &str| {
         let (run, key) = (world.run_state().id, "replicas".to_owned());
         let (step, value) = (Step::Quiesce, value.to_owned());
@@ -104,7 +104,7 @@ fn what_a_quiesce_noted_is_known_to_a_later_run_until_the_mirror_was_brought_bac
 }
 
 #[test]
-fn an_image_that_became_a_copy_again_is_nobodys_promote_any_more() {
+fn an_image_that_is_a_copy_again_no_longer_counts_as_promoted() {
     let mut world = World::half_way(true);
     world.primary = false;
     world.sees.api = Reading::Up;
@@ -127,7 +127,7 @@ fn an_image_that_became_a_copy_again_is_nobodys_promote_any_more() {
 }
 
 #[test]
-fn a_pair_left_half_way_learns_the_clock_error_that_nobody_knows_any_more() {
+fn an_incomplete_failover_learns_an_unknown_clock_error() {
     let mut world = World::half_way(true);
     world.now = Now { boot_ms: 20_000, wall_ms: world.now.wall_ms + 10_000, boot_id: world.now.boot_id + 1 };
     world.restart();

@@ -1,4 +1,4 @@
-//! What a promote would lose, and what our clocks and A's make of it: S8.
+//! The possible loss of a promotion, and how the clocks of both sites affect it (S8).
 
 use crate::common::*;
 use understudy_core::*;
@@ -45,7 +45,7 @@ fn an_unlimited_loss_never_stands_for_an_unknown_one_of_images_that_have_snapsho
 #[test]
 fn an_unknown_loss_is_not_accepted_without_a_reason() {
     let mut world = World::new(policy());
-    // Clocks were never compared: nobody can tell how old the copy is.
+    // The clocks were never compared, so the age of the copy is unknown.
     world.run(10);
     world.sees = DEAD;
     world.run(20);
@@ -108,7 +108,7 @@ fn an_orphan_of_an_unfinished_promote_has_no_bound() {
 }
 
 #[test]
-fn a_wall_clock_that_is_set_back_after_the_death_of_a_makes_no_loss_look_smaller() {
+fn setting_the_clock_back_during_an_outage_does_not_shrink_the_loss() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
@@ -139,7 +139,7 @@ fn a_wall_clock_that_is_set_back_while_the_daemon_is_down_makes_no_loss_look_sma
 }
 
 #[test]
-fn what_a_clock_that_was_set_adds_to_its_error_is_measured_away_while_a_lives() {
+fn the_error_from_a_clock_jump_ends_with_a_new_measurement() {
     let mut world = World::healthy(policy());
     world.now.wall_ms += 60_000;
     world.run(1);
@@ -151,13 +151,13 @@ fn what_a_clock_that_was_set_adds_to_its_error_is_measured_away_while_a_lives() 
 }
 
 #[test]
-fn a_snapshot_that_seems_to_be_of_the_future_was_taken_nobody_can_tell_when() {
+fn a_snapshot_from_the_future_has_an_unknown_time() {
     let mut world = World::healthy(policy());
     let mut image = world.image();
     let ahead_ms = |ms: i64| Some(1_800_000_000_000 + 11_000 + 500 + ms);
     world.run(1);
 
-    // What was claimed by a wrong clock is not believed either when its time has come.
+    // A time from a wrong clock stays ignored after that time has passed.
     for (snapshot, ms, known) in [(11, 1, false), (11, 0, false), (12, 0, true)] {
         (image.newest_complete, image.source_time_ms) = (Some(snapshot), ahead_ms(ms));
         let facts = MirrorFacts { images: vec![image.clone()] };
@@ -167,9 +167,10 @@ fn a_snapshot_that_seems_to_be_of_the_future_was_taken_nobody_can_tell_when() {
     }
 }
 
-/// A demotion at A leaves one last snapshot, and the mirror's status tells no time any more (CEPH, 3-planned).
+/// A demotion at the active site leaves one last snapshot, whose time the mirror status does not report (CEPH,
+/// 3-planned).
 #[test]
-fn a_snapshot_whose_time_nobody_tells_is_no_older_than_the_one_before_it() {
+fn a_snapshot_of_unknown_time_is_no_older_than_the_previous_one() {
     let mut world = World::healthy(policy());
     let before = world.view().bound;
     let last = ImageFacts { newest_complete: Some(11), source_time_ms: None, ..world.image() };
@@ -197,10 +198,10 @@ fn a_wall_clock_that_is_set_back_while_the_daemon_starts_makes_no_loss_look_smal
 }
 
 #[test]
-fn a_clock_that_was_set_is_not_forgotten_by_a_crash_before_what_follows_from_it_is_written_down() {
+fn a_clock_jump_survives_a_crash_before_the_error_is_journaled() {
     let mut world = World::healthy(policy());
     world.now.wall_ms -= 600_000;
-    // The start that noticed it wrote its first record, and no more.
+    // The process that noticed the jump wrote only its first record.
     let started = Record::Started { version: "test".into(), config_digest: "digest".into() };
     world.journal.push((world.now, started));
 
@@ -235,7 +236,7 @@ fn a_wall_clock_that_is_set_back_over_a_reboot_leaves_a_loss_that_no_number_acce
     world.run(20);
     assert_ne!(world.view().bound, LossBound::Infinite);
 
-    // Twenty seconds after its boot the machine is ten seconds older than before.
+    // Twenty seconds after the boot, the wall clock is only ten seconds later than before.
     reboot(&mut world, 10_000);
     world.restart();
     world.run(20);
@@ -249,7 +250,7 @@ fn a_wall_clock_that_is_set_back_over_a_reboot_leaves_a_loss_that_no_number_acce
 }
 
 #[test]
-fn a_clock_that_was_set_over_a_reboot_is_known_again_when_a_is_measured() {
+fn the_clock_error_after_a_reboot_is_known_again_once_measured() {
     let mut world = World::healthy(policy());
     reboot(&mut world, -600_000);
     world.restart();
@@ -264,7 +265,7 @@ fn a_clock_that_was_set_over_a_reboot_is_known_again_when_a_is_measured() {
 }
 
 #[test]
-fn a_clock_that_goes_on_over_a_reboot_is_believed() {
+fn a_clock_that_advances_across_a_reboot_is_trusted() {
     let mut world = World::healthy(policy());
     reboot(&mut world, 30_000);
     world.restart();
@@ -273,7 +274,7 @@ fn a_clock_that_goes_on_over_a_reboot_is_believed() {
 }
 
 #[test]
-fn a_clock_that_was_set_over_a_reboot_is_not_forgotten_by_a_crash_before_that_is_written_down() {
+fn a_clock_change_across_a_reboot_survives_a_crash_before_it_is_journaled() {
     let mut world = World::healthy(policy());
     reboot(&mut world, -600_000);
     let started = Record::Started { version: "test".into(), config_digest: "digest".into() };
@@ -285,12 +286,12 @@ fn a_clock_that_was_set_over_a_reboot_is_not_forgotten_by_a_crash_before_that_is
 }
 
 #[test]
-fn what_a_clock_said_that_was_set_right_since_is_as_old_as_it_may_be() {
+fn times_from_a_clock_that_was_corrected_since_count_as_oldest_possible() {
     let mut world = World::healthy(policy());
     world.event(Event::ClockCompared { pair: PAIR, error_ms: 600_000 });
     world.newest += 1;
     world.run(3);
-    // A's clock is set back to ours; what it said of its snapshots stands as it was said, and is said again.
+    // The active site's clock is set back to ours. It keeps reporting the old times for its existing snapshots.
     world.event(Event::ClockCompared { pair: PAIR, error_ms: 500 });
     world.run(3);
     let known = world.durable().times.get(&"rbd/data".into(), world.newest).expect("it was learnt");
@@ -300,14 +301,14 @@ fn what_a_clock_said_that_was_set_right_since_is_as_old_as_it_may_be() {
     world.run(3);
     assert_eq!(world.durable().times.get(&"rbd/data".into(), world.newest), Some(known));
 
-    // The next snapshot is of the clock as it is now.
+    // The next snapshot has a time from the corrected clock.
     world.newest += 1;
     world.run(3);
     assert_eq!(world.durable().times.get(&"rbd/data".into(), world.newest), Some(1_800_000_000_000));
 }
 
 #[test]
-fn a_time_that_was_claimed_before_the_clocks_were_known_is_judged_when_they_are() {
+fn a_time_reported_before_the_clocks_were_compared_is_checked_afterwards() {
     for (error_ms, known) in [(500, false), (3_600_000, true)] {
         let mut world = World::new(policy());
         let ahead = Some(world.now.wall_ms + 3_000_000);
@@ -322,7 +323,7 @@ fn a_time_that_was_claimed_before_the_clocks_were_known_is_judged_when_they_are(
     }
 }
 
-/// The image's newest snapshot, said to be of `time_ms`.
+/// The image's newest snapshot, with the reported time `time_ms`.
 fn claim(world: &mut World, time_ms: i64) {
     let image = ImageFacts { source_time_ms: Some(time_ms), ..world.image() };
     let facts = MirrorFacts { images: vec![image] };
@@ -334,7 +335,7 @@ fn learnt(world: &World) -> Option<i64> {
 }
 
 #[test]
-fn a_time_that_was_refused_stays_refused_when_the_clocks_come_nearer() {
+fn a_refused_time_stays_refused_when_the_clock_error_shrinks() {
     let mut world = World::healthy(policy());
     world.event(Event::ClockCompared { pair: PAIR, error_ms: 600_000 });
     world.newest += 1;
@@ -349,7 +350,7 @@ fn a_time_that_was_refused_stays_refused_when_the_clocks_come_nearer() {
 }
 
 #[test]
-fn a_time_that_was_forgotten_once_the_clocks_were_known_is_not_believed_later() {
+fn a_discarded_time_is_not_accepted_later() {
     let mut world = World::new(policy());
     let ahead = world.now.wall_ms + 3_000_000;
     claim(&mut world, ahead);
@@ -361,7 +362,7 @@ fn a_time_that_was_forgotten_once_the_clocks_were_known_is_not_believed_later() 
 }
 
 #[test]
-fn a_loss_that_is_unknown_since_nobody_compared_the_clocks_says_so_and_what_is_left_to_do() {
+fn a_loss_that_is_unknown_for_lack_of_a_clock_comparison_names_cause_and_fix() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);

@@ -1,4 +1,4 @@
-//! What the core decides, told as stories in a small world. One program: it links once.
+//! Tests of the core's decisions in a simulated world. They are one program, so that they link once.
 
 mod ahead;
 mod alerting;

@@ -1,9 +1,9 @@
-//! Somebody else has moved the service: the role follows the route, and nothing is written (S12).
+//! Something else has moved the service: the role follows the route, and nothing is written (S12).
 
 use crate::common::*;
 use understudy_core::*;
 
-/// The route is read for so many seconds, and leads there.
+/// For the given number of seconds, the route is read and points to the given site.
 fn route_leads(world: &mut World, site: Site, seconds: u64) {
     for _ in 0..seconds / 20 {
         world.event(Event::RouteRead { pair: PAIR, leads: Some(site), ttl_s: None });
@@ -12,7 +12,7 @@ fn route_leads(world: &mut World, site: Site, seconds: u64) {
 }
 
 #[test]
-fn at_the_site_to_which_the_route_leads_the_daemon_knows_that_it_is_the_active_one() {
+fn the_daemon_at_the_site_that_the_route_points_to_becomes_active() {
     let mut new = World::new(policy());
     route_leads(&mut new, Site::Local, 20);
     assert_eq!((&new.durable().role, new.writes()), (&Role::AtLocal, 0));
@@ -25,7 +25,7 @@ fn at_the_site_to_which_the_route_leads_the_daemon_knows_that_it_is_the_active_o
 }
 
 #[test]
-fn a_service_that_was_led_home_by_hand_is_guarded_again() {
+fn a_service_that_was_routed_back_by_hand_is_protected_again() {
     let mut world = World::failing_over(policy());
     world.play_until(None);
     assert_eq!(world.durable().role, Role::AtLocal);
@@ -41,7 +41,7 @@ fn a_service_that_was_led_home_by_hand_is_guarded_again() {
 }
 
 #[test]
-fn a_route_whose_switch_was_skipped_shows_nothing_until_it_has_led_to_the_active_site() {
+fn a_skipped_route_switch_is_ignored_until_the_route_has_pointed_to_the_active_site() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Route(0)));
     world.fail(Step::Route(0), Failure::Permanent);
@@ -69,7 +69,7 @@ fn taking_over_on_a_clone() -> World {
 }
 
 #[test]
-fn a_run_is_not_ended_by_where_the_route_leads() {
+fn the_route_does_not_end_a_run() {
     let mut world = taking_over_on_a_clone();
 
     route_leads(&mut world, Site::Local, 100);
@@ -111,7 +111,7 @@ fn a_clone_that_was_deleted_does_not_keep_the_role_from_following_the_route() {
 }
 
 #[test]
-fn a_clone_that_a_return_has_kept_is_not_forgotten_when_users_are_led_to_it_again() {
+fn a_kept_clone_is_not_forgotten_when_traffic_is_routed_to_it_again() {
     let mut world = taking_over_on_a_clone();
     world.sees = ALIVE;
     world.run(5);

@@ -1,5 +1,6 @@
-//! L4 for each use of the daemon, in stories from seeds: services fail in many ways, the receiver is away, the daemon restarts,
-//! and operators approve runs that may get stuck. What the receiver has is compared with what is true.
+//! Seeded simulations of L4 for each purpose of a pair. Services fail in many ways, the receiver is unavailable, the
+//! daemon restarts, and operators approve runs that may get stuck. The receiver's alerts are compared with the real
+//! state.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ const WITHIN: u64 = PAGE_AFTER + 8;
 enum Service {
     Serves,
     Fails(Reading),
-    /// It works for one second in so many.
+    /// It works for one second in this many.
     Stutters(u64),
 }
 
@@ -51,7 +52,7 @@ impl Dice {
     }
 }
 
-/// What the receiver has open.
+/// The alerts that are open at the receiver.
 #[derive(Default)]
 struct Receiver {
     outbox: Outbox<()>,
@@ -102,7 +103,7 @@ fn operate(world: &mut World, dice: &mut Dice) -> bool {
     false
 }
 
-/// Plays a quarter of an hour, and counts what was judged.
+/// Simulates a quarter of an hour, and counts what was checked.
 fn play(mut policy: Policy, seed: u64, judged: &mut BTreeMap<&'static str, u32>) {
     policy.blind_page = secs(PAGE_AFTER);
     let (purpose, mut world, mut dice) = (policy.pairs[0].plan.purpose, World::healthy(policy), Dice(seed));
@@ -120,7 +121,7 @@ fn play(mut policy: Policy, seed: u64, judged: &mut BTreeMap<&'static str, u32>)
         world.standby = if at_b || purpose == Purpose::Route { b.reading(second) } else { DOWN };
         if dice.once_in(100) {
             world.restart();
-            // What is not an alert yet is counted anew. What is one stays one.
+            // A restart resets the causes that are not alerts yet. Open alerts stay open.
             lasted.retain(|_, seconds| *seconds > WITHIN);
         }
         world.second();

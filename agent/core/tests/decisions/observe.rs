@@ -35,7 +35,7 @@ fn observe_cancels_a_run_of_any_kind_and_only_undo_steps_follow() {
 }
 
 #[test]
-fn beyond_its_point_of_no_return_a_run_waits_for_another_mode_and_somebody_is_paged() {
+fn beyond_its_point_of_no_return_a_run_waits_for_another_mode_and_pages() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
 

@@ -1,9 +1,9 @@
-//! A takeover on a clone: what is prepared before anybody has said yes, the yes itself, drills, and the way back (X3, X4).
+//! A takeover on a clone: the preparation, the approval, drills, and the return (X3, X4).
 
 use crate::common::*;
 use understudy_core::*;
 
-/// A is dead, and a human is asked.
+/// The active site is down, and approval is requested.
 fn asked() -> World {
     let mut world = World::with_a_point(cloning());
     world.sees = DEAD;
@@ -28,7 +28,7 @@ fn prepare(world: &mut World) {
 }
 
 #[test]
-fn nexus_is_prepared_while_the_hold_down_runs_and_nothing_follows_without_a_yes() {
+fn nexus_is_prepared_during_the_hold_down_and_nothing_follows_without_approval() {
     let mut world = asked();
     assert!(world.request().is_none(), "the hold-down is not over");
 
@@ -41,7 +41,7 @@ fn nexus_is_prepared_while_the_hold_down_runs_and_nothing_follows_without_a_yes(
 }
 
 #[test]
-fn with_the_yes_the_same_run_goes_on_behind_a_fence_and_a_fresh_look() {
+fn after_approval_the_same_run_continues_with_a_recheck_and_a_fence() {
     let mut world = asked();
     prepare(&mut world);
     world.run(12);
@@ -64,7 +64,7 @@ fn with_the_yes_the_same_run_goes_on_behind_a_fence_and_a_fresh_look() {
 }
 
 #[test]
-fn an_early_yes_waits_until_nexus_is_ready() {
+fn an_early_approval_waits_until_nexus_is_ready() {
     let mut world = asked();
     world.run(12);
 
@@ -77,7 +77,7 @@ fn an_early_yes_waits_until_nexus_is_ready() {
 }
 
 #[test]
-fn a_false_alarm_leaves_nothing_and_pages_nobody() {
+fn a_false_alarm_leaves_nothing_and_sends_no_page() {
     let mut world = asked();
     prepare(&mut world);
 
@@ -91,7 +91,7 @@ fn a_false_alarm_leaves_nothing_and_pages_nobody() {
 }
 
 #[test]
-fn what_can_not_be_prepared_is_taken_away_and_the_promote_is_asked_for() {
+fn a_failed_preparation_is_removed_and_a_promotion_is_requested() {
     let mut world = asked();
     world.done(Step::Clone);
     world.fail(Step::Start, Failure::Permanent);
@@ -121,7 +121,7 @@ fn once_the_clone_takes_writes_a_site_that_returns_stops_nothing() {
 }
 
 #[test]
-fn a_drill_takes_all_away_again_and_ends_at_once_when_an_outage_is_suspected() {
+fn a_drill_cleans_up_and_ends_at_once_when_an_outage_is_suspected() {
     let drill = || Order::Drill { reason: "friday".into() };
     let refusal = World::healthy(cloning()).order(drill()).expect_err("there is no recovery point");
     assert!(refusal.to_string().contains("there is no recovery point"), "{refusal}");
@@ -141,7 +141,7 @@ fn a_drill_takes_all_away_again_and_ends_at_once_when_an_outage_is_suspected() {
 }
 
 #[test]
-fn from_a_clone_users_are_led_back_or_stay_and_from_a_promote_neither() {
+fn return_and_stay_work_after_a_clone_but_not_after_a_promote() {
     let mut world = asked();
     prepare(&mut world);
     world.run(12);
@@ -162,7 +162,7 @@ fn from_a_clone_users_are_led_back_or_stay_and_from_a_promote_neither() {
 }
 
 #[test]
-fn a_point_is_taken_each_minute_while_all_is_well_and_none_in_observe() {
+fn a_point_is_taken_each_minute_while_healthy_and_none_in_observe() {
     let taken = |world: &World| world.sent.iter().filter(|sent| matches!(sent, Command::TakePoint { .. })).count();
     let mut world = World::with_a_point(cloning());
     for _ in 0..3 {
@@ -178,7 +178,7 @@ fn a_point_is_taken_each_minute_while_all_is_well_and_none_in_observe() {
     assert_eq!(taken(&world), 0);
 }
 
-/// The fence was not confirmed, which a human has accepted, and the release has begun.
+/// An operator has accepted the unconfirmed fence, and the release has started.
 fn releasing_unfenced() -> World {
     let mut world = asked();
     prepare(&mut world);
@@ -192,7 +192,7 @@ fn releasing_unfenced() -> World {
 }
 
 #[test]
-fn a_release_that_is_tried_again_rests_on_a_new_fence() {
+fn a_retried_release_needs_a_new_fence() {
     let mut world = releasing_unfenced();
     world.fail(Step::Release, Failure::Transient);
     world.sees = ALIVE;
@@ -205,7 +205,7 @@ fn a_release_that_is_tried_again_rests_on_a_new_fence() {
 }
 
 #[test]
-fn a_release_beside_a_site_that_is_back_and_refuses_its_fence_is_an_operators() {
+fn a_release_needs_an_operator_if_the_site_is_back_and_refuses_its_fence() {
     let mut world = releasing_unfenced();
     world.restart();
     world.sees = ALIVE;
@@ -217,7 +217,7 @@ fn a_release_beside_a_site_that_is_back_and_refuses_its_fence_is_an_operators() 
     assert!(is_stuck(&world, Step::Release) && world.pages().contains(&PageKind::Stuck));
 }
 
-/// A is up, and somebody has ordered that the service moves; the fence has ended.
+/// The active site is up, an operator has started a switchover, and the fence has ended.
 fn switching_over(confirmed: bool) -> World {
     let mut world = World::with_a_point(cloning());
     world.order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false }).expect("A is up");
@@ -232,7 +232,7 @@ fn switching_over(confirmed: bool) -> World {
 }
 
 #[test]
-fn a_service_that_is_up_moves_behind_its_last_recovery_point_and_may_return() {
+fn a_switchover_uses_a_last_recovery_point_and_can_return() {
     let mut world = switching_over(true);
 
     world.play_until(None);
@@ -247,7 +247,7 @@ fn a_service_that_is_up_moves_behind_its_last_recovery_point_and_may_return() {
 }
 
 #[test]
-fn what_can_not_be_made_read_only_stays_where_it_is() {
+fn a_service_that_cannot_be_made_read_only_is_not_moved() {
     let mut world = switching_over(false);
 
     world.play_until(None);
@@ -278,7 +278,7 @@ fn a_planned_switchover_begins_at_its_time_once_and_may_be_dropped() {
 }
 
 #[test]
-fn a_planned_switchover_from_a_site_that_is_down_is_told_and_not_begun() {
+fn a_planned_switchover_from_a_site_that_is_down_is_reported_and_not_started() {
     let mut world = World::with_a_point(cloning());
     let at_wall_ms = Some(world.now.wall_ms + 10_000);
     world.order(Order::Switchover { reason: "tonight".into(), at_wall_ms, promote: false }).expect("A is up");
@@ -291,7 +291,7 @@ fn a_planned_switchover_from_a_site_that_is_down_is_told_and_not_begun() {
 }
 
 #[test]
-fn a_site_stands_by_again_only_for_another_and_without_a_yes_nothing_of_it_is_touched() {
+fn reprotect_needs_another_active_site_and_consent_to_touch_the_image() {
     let mut world = World::with_a_point(cloning());
     let order = |image: Option<&str>| Order::Reprotect { reason: "for good".into(), set_aside: image.map(Into::into) };
     world.order(order(None)).expect("A is active");

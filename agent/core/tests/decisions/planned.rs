@@ -1,10 +1,10 @@
-//! Runs that are ordered or scheduled while both sites are up: when they begin, and why they are refused.
+//! Runs that an operator or the schedule starts while both sites are up: when they start, and why they are refused.
 
 use crate::common::*;
 use understudy_core::*;
 
 #[test]
-fn an_order_that_can_not_begin_names_its_cause_and_begins_nothing() {
+fn a_refused_command_names_its_cause_and_starts_nothing() {
     let with_a_point = || World::with_a_point(cloning());
     let after = |change: fn(&mut World)| {
         let mut world = with_a_point();
@@ -52,7 +52,7 @@ fn a_service_that_has_returned_does_not_return_again() {
 }
 
 #[test]
-fn a_service_that_stays_can_not_return_any_more() {
+fn a_service_that_stays_can_no_longer_return() {
     let mut world = moved_here(cloning());
     world.order(Order::Stay { reason: "for good".into() }).expect("it runs on a clone");
     assert!(world.durable().runs_on_a_clone(), "not all data is copied yet");
@@ -80,7 +80,7 @@ fn a_return_knows_what_clone_and_fence_have_noted_and_nothing_else() {
 }
 
 #[test]
-fn who_plans_a_switchover_is_told_how_long_it_is_until_then() {
+fn scheduling_a_switchover_reports_the_time_until_it_starts() {
     let answer = plan_in(&mut World::with_a_point(cloning()), 2 * 3600 + 5 * 60);
 
     assert!(answer.contains("in 2 h 5 min"), "{answer}");
@@ -165,7 +165,7 @@ fn a_drill_measures_how_long_nexus_takes_until_it_is_checked() {
 }
 
 #[test]
-fn a_move_that_is_given_up_half_way_names_the_way_on() {
+fn an_abandoned_move_says_how_to_continue() {
     for (mut world, order, words) in [
         (World::with_a_point(cloning()), switchover(None), ["took uploads on the clone", "`understudy return` or"]),
         (moved_here(cloning()), lead_back(), ["the route switch had started", "`understudy return` tries again"]),
@@ -184,7 +184,7 @@ fn a_move_that_is_given_up_half_way_names_the_way_on() {
 }
 
 #[test]
-fn what_a_trial_finds_during_a_run_or_right_after_it_is_not_believed() {
+fn a_preflight_result_during_or_right_after_a_run_is_ignored() {
     let mut world = World::with_a_point(cloning());
     let believed = |world: &mut World| {
         world.event(Event::Tried { pair: PAIR, broken: vec!["a claim is in the way".into()] });

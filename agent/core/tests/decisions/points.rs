@@ -1,4 +1,4 @@
-//! Recovery points are judged by what is complete at the standby site (X8).
+//! A recovery point counts only when it is complete at the standby site (X8).
 
 use understudy_core::*;
 

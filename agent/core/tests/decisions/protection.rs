@@ -1,4 +1,4 @@
-//! The one word for a pair, now and as the journal tells it later.
+//! The protection state of a pair, both live and as replayed from the journal.
 
 use crate::common::*;
 use understudy_core::ProtectionState::*;

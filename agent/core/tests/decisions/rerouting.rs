@@ -1,9 +1,9 @@
-//! Users are led to another site, and nothing else is moved: by a yes, on fresh readings, and back again.
+//! Routing traffic to another site without moving data: the approval, the recheck, and the return.
 
 use crate::common::*;
 use understudy_core::*;
 
-/// A is down, and an operator was asked.
+/// The active site is down, and approval is requested.
 fn asked() -> World {
     let mut world = World::healthy(routed());
     world.sees = DEAD;
@@ -11,7 +11,7 @@ fn asked() -> World {
     world
 }
 
-/// Says a plain yes.
+/// Approves without accepting any extra risk.
 fn say_yes(world: &mut World) {
     let request = world.request().expect("an operator is asked");
     assert!(!request.needs_loss_consent, "nothing can be lost");
@@ -19,7 +19,7 @@ fn say_yes(world: &mut World) {
 }
 
 #[test]
-fn a_yes_leads_users_over_and_an_order_leads_them_back() {
+fn an_approval_routes_traffic_here_and_a_return_routes_it_back() {
     let mut world = asked();
 
     say_yes(&mut world);
@@ -53,7 +53,7 @@ fn the_request_names_the_ttl_that_was_read_last() {
 }
 
 #[test]
-fn a_site_that_is_back_before_the_route_turns_keeps_its_users() {
+fn a_site_that_is_back_before_the_route_switch_keeps_its_traffic() {
     let mut world = asked();
     say_yes(&mut world);
     world.play_until(Some(Step::Verify));
@@ -69,12 +69,12 @@ fn a_site_that_is_back_before_the_route_turns_keeps_its_users() {
 }
 
 #[test]
-fn the_route_turns_only_on_readings_of_the_last_seconds() {
+fn the_route_is_switched_only_on_recent_readings() {
     let mut world = asked();
     say_yes(&mut world);
     world.play_until(Some(Step::Verify));
 
-    // Verify takes long, so that what was read before it is old.
+    // Verify takes a long time, so the readings before it become old.
     world.run(30);
     world.done(Step::Verify);
 
@@ -85,7 +85,7 @@ fn the_route_turns_only_on_readings_of_the_last_seconds() {
 }
 
 #[test]
-fn a_restart_while_the_route_turns_goes_on_from_there() {
+fn a_restart_during_the_route_switch_resumes_it() {
     let mut world = asked();
     say_yes(&mut world);
     world.play_until(Some(Step::Route(0)));
@@ -110,7 +110,7 @@ fn what_moves_data_is_refused() {
 }
 
 #[test]
-fn the_checker_takes_such_a_run_only_where_the_policy_names_no_data() {
+fn the_checker_accepts_a_reroute_only_for_a_pair_without_data() {
     let mut world = asked();
     say_yes(&mut world);
     world.play_until(None);

@@ -1,14 +1,15 @@
-//! A run that is taken up again after a restart, a pause or a lost lease rests on what is seen then (S2, S4, S6, S10).
+//! A run that resumes after a restart, a pause or a lost lease uses new readings (S2, S4, S6, S10).
 
 use crate::common::*;
 use understudy_core::*;
 
-/// Every prefix of a run, as far as its journal got.
+/// Every prefix of the journal of a run.
 fn prefixes(world: &World) -> impl Iterator<Item = &[(Now, Record)]> {
     (0..=world.journal.len()).map(|n| &world.journal[..n])
 }
 
-/// The agent ends, and is started again after so many seconds, in which A became as it is now in `sees`.
+/// The daemon stops, and restarts after the given number of seconds. Meanwhile the active site changed to the state in
+/// `sees`.
 fn restart_after(world: &mut World, seconds: u64, sees: Sees) {
     world.now = world.now + secs(seconds);
     world.sees = sees;
@@ -18,7 +19,7 @@ fn restart_after(world: &mut World, seconds: u64, sees: Sees) {
     world.event(Event::Tick);
 }
 
-/// The agent has died right after the recheck that the promote rests on was journaled, a minute ago.
+/// The daemon crashed a minute ago, right after it journaled the recheck before the promotion.
 fn held_up_after_the_recheck() -> World {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
@@ -38,7 +39,7 @@ fn steps_sent(world: &World) -> Vec<Step> {
 }
 
 #[test]
-fn a_fence_is_not_taken_up_again_at_an_a_that_came_back_meanwhile() {
+fn a_fence_is_not_resumed_if_the_site_came_back_meanwhile() {
     let mut world = World::failing_over(policy());
     assert!(is_running(&world, Step::Fence));
 
@@ -52,7 +53,7 @@ fn a_fence_is_not_taken_up_again_at_an_a_that_came_back_meanwhile() {
 }
 
 #[test]
-fn a_fence_is_taken_up_again_as_soon_as_a_was_seen_dead() {
+fn a_fence_is_resumed_as_soon_as_the_site_is_seen_down() {
     let mut world = World::failing_over(policy());
 
     restart_after(&mut world, 60, DEAD);
@@ -65,7 +66,7 @@ fn a_fence_is_taken_up_again_as_soon_as_a_was_seen_dead() {
 }
 
 #[test]
-fn a_quiesce_that_was_under_way_is_not_repeated_but_taken_back_when_a_came_back_meanwhile() {
+fn an_interrupted_quiesce_is_undone_if_the_site_came_back_meanwhile() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
 
@@ -78,7 +79,7 @@ fn a_quiesce_that_was_under_way_is_not_repeated_but_taken_back_when_a_came_back_
 }
 
 #[test]
-fn a_run_that_was_stopping_takes_nothing_up_again_but_the_way_back() {
+fn a_cancelled_run_resumes_only_its_rollback() {
     let mut world = World::failing_over(policy());
     let run = world.run_state().id;
     world.order(Order::Abandon { run, reason: "A is back".into() }).expect("it can still be");
@@ -92,7 +93,7 @@ fn a_run_that_was_stopping_takes_nothing_up_again_but_the_way_back() {
 }
 
 #[test]
-fn the_way_back_is_taken_up_again_after_a_restart() {
+fn a_rollback_resumes_after_a_restart() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     let run = world.run_state().id;
@@ -106,7 +107,7 @@ fn the_way_back_is_taken_up_again_after_a_restart() {
 }
 
 #[test]
-fn a_step_that_waited_too_long_to_be_taken_up_again_is_a_humans_and_is_not_sent_behind_his_back() {
+fn a_step_that_became_overdue_before_resuming_waits_for_an_operator() {
     let mut world = World::failing_over(policy());
     world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
     restart_after(&mut world, 10, DEAD);
@@ -121,7 +122,7 @@ fn a_step_that_waited_too_long_to_be_taken_up_again_is_a_humans_and_is_not_sent_
 }
 
 #[test]
-fn a_step_that_is_a_humans_since_it_waited_too_long_ends_no_second_time_when_the_run_is_given_up() {
+fn an_overdue_step_does_not_end_twice_when_the_run_is_abandoned() {
     let mut world = World::failing_over(policy());
     world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be");
     restart_after(&mut world, 5, DEAD);
@@ -137,7 +138,7 @@ fn a_step_that_is_a_humans_since_it_waited_too_long_ends_no_second_time_when_the
 }
 
 #[test]
-fn a_reading_of_before_a_pause_passes_no_recheck_after_it() {
+fn a_reading_from_before_a_pause_passes_no_recheck_after_it() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     world.done(Step::Quiesce);
@@ -145,7 +146,7 @@ fn a_reading_of_before_a_pause_passes_no_recheck_after_it() {
     world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
     world.second();
 
-    // The look at Ceph is never made again; all others are.
+    // Every probe except that of Ceph is read again.
     for _ in 0..60 {
         world.now = world.now + secs(1);
         world.event(Event::Tick);
@@ -161,7 +162,7 @@ fn a_reading_of_before_a_pause_passes_no_recheck_after_it() {
 }
 
 #[test]
-fn a_promote_that_nobody_began_is_rechecked_before_it_is_tried_again() {
+fn a_promote_that_never_started_is_rechecked_before_its_retry() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     let first = world.orders().pop().expect("it was sent").start_before_ms.expect("a promote has a limit");
@@ -180,7 +181,7 @@ fn a_promote_that_nobody_began_is_rechecked_before_it_is_tried_again() {
 }
 
 #[test]
-fn life_stops_the_run_of_a_promote_that_nobody_began() {
+fn a_sign_of_life_cancels_a_run_whose_promote_never_started() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
 
@@ -194,7 +195,7 @@ fn life_stops_the_run_of_a_promote_that_nobody_began() {
 }
 
 #[test]
-fn a_promote_that_is_never_begun_in_time_is_a_humans_after_a_few_tries() {
+fn a_promote_that_never_starts_in_time_is_stuck_after_a_few_attempts() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
 
@@ -208,7 +209,7 @@ fn a_promote_that_is_never_begun_in_time_is_a_humans_after_a_few_tries() {
 }
 
 #[test]
-fn a_promote_that_was_refused_before_it_began_leaves_the_way_back_open() {
+fn a_promote_refused_before_it_started_can_be_rolled_back() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
 
@@ -236,7 +237,7 @@ fn withdrawals(world: &World) -> usize {
 }
 
 #[test]
-fn a_promote_under_way_is_called_off_once_when_a_lives_and_what_it_had_not_begun_stops_the_run() {
+fn a_pending_promote_is_withdrawn_once_when_the_site_is_up_and_the_run_is_cancelled() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     assert_eq!(withdrawals(&world), 0);
@@ -251,7 +252,7 @@ fn a_promote_under_way_is_called_off_once_when_a_lives_and_what_it_had_not_begun
 }
 
 #[test]
-fn a_promote_under_way_is_called_off_when_we_doubt_ourselves() {
+fn a_pending_promote_is_withdrawn_when_the_self_check_fails() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
 
@@ -262,7 +263,7 @@ fn a_promote_under_way_is_called_off_when_we_doubt_ourselves() {
 }
 
 #[test]
-fn a_run_that_waits_for_its_lease_longer_than_a_step_may_take_is_told_once_and_again_after_the_next_loss() {
+fn a_long_wait_for_the_lease_is_reported_once_for_each_loss() {
     let mut world = World::failing_over(policy());
     let lost = |world: &mut World, seconds| {
         world.lease = false;
@@ -284,7 +285,7 @@ fn a_run_that_waits_for_its_lease_longer_than_a_step_may_take_is_told_once_and_a
 }
 
 #[test]
-fn an_answer_that_comes_after_its_question_expired_is_refused_although_nobody_looked_at_the_clock_yet() {
+fn an_answer_after_the_expiry_is_refused_even_before_the_next_tick() {
     let mut world = World::unfenced(policy());
     let request = world.request().expect("the fence is asked for");
     let left = request.expires_ms - world.now.boot_ms;
@@ -303,7 +304,7 @@ fn an_answer_that_comes_after_its_question_expired_is_refused_although_nobody_lo
 }
 
 #[test]
-fn a_stuck_step_whose_page_was_lost_in_a_crash_is_told_again() {
+fn a_stuck_step_whose_page_was_lost_in_a_crash_is_reported_again() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.fail(Step::Promote, Failure::Permanent);
@@ -315,7 +316,7 @@ fn a_stuck_step_whose_page_was_lost_in_a_crash_is_told_again() {
 }
 
 #[test]
-fn a_question_about_the_fence_that_a_restart_made_void_is_asked_again() {
+fn an_unfenced_request_voided_by_a_restart_is_reissued() {
     let mut world = World::unfenced(policy());
     assert_eq!(world.request().expect("it is asked").question, Question::Unfenced);
 
@@ -349,7 +350,7 @@ fn a_run_killed_after_any_record_goes_on_and_reaches_the_same_end() {
 }
 
 #[test]
-fn a_crash_between_the_end_of_a_run_and_the_word_about_it_loses_no_word() {
+fn a_crash_after_the_end_of_a_run_loses_no_notification() {
     let mut whole = World::failing_over(policy());
     whole.play_until(None);
     let told = |r: &Record| matches!(r, Record::RoleChanged { .. });
@@ -367,7 +368,7 @@ fn a_crash_between_the_end_of_a_run_and_the_word_about_it_loses_no_word() {
 }
 
 #[test]
-fn what_was_under_way_is_told_to_read_the_world_after_a_restart() {
+fn an_interrupted_step_reads_the_actual_state_after_a_restart() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.sent.clear();
@@ -395,9 +396,9 @@ fn a_restart_waits_for_the_lease_before_it_goes_on() {
     assert_eq!(world.orders().len(), 1);
 }
 
-/// Whether a promote was begun only those can tell who look, and looking needs no leave.
+/// Only a reading can show whether a promotion has started, and reading needs no write permission.
 #[test]
-fn a_promote_that_nobody_began_before_a_restart_leaves_the_way_back_open_however_long_the_pair_is_paused() {
+fn a_promote_that_never_started_before_a_restart_can_be_rolled_back_after_any_pause() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.order(Order::Pause { for_ms: None, reason: "who is at it?".into() }).expect("it is not paused");
@@ -419,7 +420,7 @@ fn a_promote_that_nobody_began_before_a_restart_leaves_the_way_back_open_however
 }
 
 #[test]
-fn an_overdue_promote_is_looked_at_after_a_restart_and_when_a_retry_was_held_back() {
+fn an_overdue_promote_is_checked_after_a_restart_and_when_a_retry_was_held_back() {
     let overdue = || {
         let mut world = World::failing_over(policy());
         world.play_until(Some(Step::Promote));
@@ -452,7 +453,7 @@ fn an_overdue_promote_is_looked_at_after_a_restart_and_when_a_retry_was_held_bac
 }
 
 #[test]
-fn an_overdue_promote_that_says_that_it_never_began_leaves_the_way_back_open() {
+fn an_overdue_promote_that_never_started_can_be_rolled_back() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.run(400);
@@ -466,7 +467,7 @@ fn an_overdue_promote_that_says_that_it_never_began_leaves_the_way_back_open() {
     assert_eq!(world.durable().role, Role::AtRemote);
 }
 
-/// The lease may be the first of all that is heard after a start, while the recheck before it is still young.
+/// The lease may be the first event after a start, while the earlier recheck is still recent.
 #[test]
 fn no_promote_begins_after_a_restart_before_the_self_checks_were_read() {
     let mut world = World::failing_over(policy());
@@ -482,7 +483,7 @@ fn no_promote_begins_after_a_restart_before_the_self_checks_were_read() {
 }
 
 #[test]
-fn a_doubt_that_a_crash_lets_in_between_the_recheck_and_the_promote_stops_the_run() {
+fn a_self_check_failure_after_a_crash_between_recheck_and_promote_cancels_the_run() {
     let mut slow = policy();
     slow.pairs[0].probes.iter_mut().for_each(|probe| probe.period = secs(20));
     let mut world = World::healthy(slow);
@@ -513,7 +514,7 @@ fn a_promote_that_was_held_up_after_its_recheck_is_rechecked_first() {
 }
 
 #[test]
-fn life_while_the_promote_is_held_up_after_its_recheck_stops_the_run() {
+fn a_sign_of_life_while_the_promote_is_delayed_cancels_the_run() {
     let mut world = held_up_after_the_recheck();
     world.sees = ALIVE;
     world.restart();
@@ -525,7 +526,7 @@ fn life_while_the_promote_is_held_up_after_its_recheck_stops_the_run() {
 }
 
 #[test]
-fn a_promote_that_nobody_began_is_not_made_when_a_may_have_gone_on_for_longer_than_was_accepted() {
+fn an_unstarted_promote_is_not_made_if_the_site_may_have_served_beyond_the_accepted_loss() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
 
@@ -539,12 +540,12 @@ fn a_promote_that_nobody_began_is_not_made_when_a_may_have_gone_on_for_longer_th
 }
 
 #[test]
-fn what_a_may_have_taken_in_a_doubt_of_ours_counts_as_lost() {
+fn writes_during_a_failed_self_check_count_as_lost() {
     let mut world = World::witnessed(Step::Quiesce);
     let before = world.run_state().bound.expect("it was read");
 
     world.now = world.now + secs(30);
-    // That it fell silent meanwhile shows nowhere: its word is the first thing that is heard.
+    // Nothing shows that the witness was silent in between: its report is the first event.
     world.read_witness();
     world.run(10);
     world.play_until(Some(Step::Promote));
@@ -556,7 +557,7 @@ fn what_a_may_have_taken_in_a_doubt_of_ours_counts_as_lost() {
 }
 
 #[test]
-fn a_switch_that_was_under_way_goes_on_from_a_verify_that_is_young() {
+fn an_interrupted_switch_resumes_only_after_a_recent_verify() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Route(0)));
 
@@ -568,7 +569,7 @@ fn a_switch_that_was_under_way_goes_on_from_a_verify_that_is_young() {
     assert_eq!(steps_sent(&world).last(), Some(&Step::Route(0)));
 }
 
-/// A route's step is under way whose switch nothing reads back, the agent notes `what` of it, and dies for two minutes.
+/// A route step is running whose switch cannot be read back. The daemon notes `what`, and is then down for two minutes.
 fn restarted_in_an_unread_switch(what: SentUnread) -> World {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Route(0)));
@@ -582,7 +583,7 @@ fn restarted_in_an_unread_switch(what: SentUnread) -> World {
 }
 
 #[test]
-fn a_switch_that_nobody_can_read_back_is_not_sent_again_without_a_human() {
+fn a_switch_that_cannot_be_read_back_is_not_resent_without_an_operator() {
     let (step, under_way) = (Step::Route(0), SentUnread::UnderWay);
     let mut world = restarted_in_an_unread_switch(under_way);
 
@@ -600,7 +601,7 @@ fn a_switch_that_nobody_can_read_back_is_not_sent_again_without_a_human() {
 }
 
 #[test]
-fn a_switch_that_was_refused_goes_on_by_itself_after_a_restart() {
+fn a_refused_switch_resumes_automatically_after_a_restart() {
     let mut world = restarted_in_an_unread_switch(SentUnread::Refused);
 
     assert!(!is_stuck(&world, Step::Route(0)), "nobody has to look where it leads");
@@ -609,7 +610,7 @@ fn a_switch_that_was_refused_goes_on_by_itself_after_a_restart() {
 }
 
 #[test]
-fn only_the_try_that_a_human_ordered_after_he_was_told_sends_an_unread_switch_again() {
+fn only_a_retry_after_the_notification_resends_an_unread_switch() {
     let told = SentUnread::Told { attempt: 2 }.to_string();
 
     assert!(SentUnread::needs_a_human(&told, 2));
@@ -620,7 +621,7 @@ fn only_the_try_that_a_human_ordered_after_he_was_told_sends_an_unread_switch_ag
 }
 
 #[test]
-fn a_retry_of_a_promote_right_after_a_restart_waits_for_a_look_at_a() {
+fn a_promote_retry_right_after_a_restart_waits_for_a_reading_of_the_site() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.fail(Step::Promote, Failure::Permanent);
@@ -636,7 +637,7 @@ fn a_retry_of_a_promote_right_after_a_restart_waits_for_a_look_at_a() {
 }
 
 #[test]
-fn a_promote_that_was_tried_again_when_the_agent_ended_starts_nothing_new_by_itself() {
+fn a_retried_promote_starts_nothing_new_after_a_restart() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.fail(Step::Promote, Failure::Permanent);

@@ -1,4 +1,4 @@
-//! The old primary serves again: each return is told, wherever the pair stands since its promote (S12).
+//! The old primary serves again. Each return after the promotion is reported, in any state of the pair (S12).
 
 use crate::common::*;
 use understudy_core::*;
@@ -17,7 +17,7 @@ fn told(world: &World) -> usize {
 }
 
 #[test]
-fn an_old_primary_that_returns_is_stopped_and_returns_again_is_told_again() {
+fn a_second_return_of_the_old_primary_is_reported_again() {
     let mut world = moved();
     world.sees = ALIVE;
     world.run(10);
@@ -33,7 +33,7 @@ fn an_old_primary_that_returns_is_stopped_and_returns_again_is_told_again() {
 }
 
 #[test]
-fn an_old_primary_that_goes_up_and_down_all_the_time_is_one_return() {
+fn a_flapping_old_primary_is_one_return() {
     let mut world = moved();
     for _ in 0..20 {
         world.sees = ALIVE;
@@ -52,7 +52,7 @@ fn an_old_primary_that_goes_up_and_down_all_the_time_is_one_return() {
 }
 
 #[test]
-fn an_a_that_serves_while_a_run_is_stuck_behind_its_promote_is_told() {
+fn a_serving_old_site_is_reported_while_a_run_is_stuck_after_its_promote() {
     for behind in [Step::Promote, Step::Deploy, Step::Verify] {
         let mut world = World::failing_over(policy());
         world.play_until(Some(behind));
@@ -70,7 +70,7 @@ fn an_a_that_serves_while_a_run_is_stuck_behind_its_promote_is_told() {
 }
 
 #[test]
-fn an_a_that_serves_while_the_pair_is_half_way_is_told() {
+fn a_serving_old_site_is_reported_during_an_incomplete_failover() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
     let run = world.run_state().id;
@@ -87,7 +87,7 @@ fn an_a_that_serves_while_the_pair_is_half_way_is_told() {
 }
 
 #[test]
-fn an_a_that_lives_before_the_promote_has_not_returned() {
+fn a_site_that_is_up_before_the_promote_has_not_returned() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     world.sees = ALIVE;
@@ -100,7 +100,7 @@ fn an_a_that_lives_before_the_promote_has_not_returned() {
 }
 
 #[test]
-fn a_crash_between_the_record_of_a_return_and_its_page_does_not_keep_it_from_the_humans() {
+fn a_crash_between_the_record_of_a_return_and_its_page_does_not_lose_the_page() {
     let mut world = moved();
     world.sees = ALIVE;
     world.run(10);
@@ -116,7 +116,7 @@ fn a_crash_between_the_record_of_a_return_and_its_page_does_not_keep_it_from_the
 }
 
 #[test]
-fn images_that_are_primary_at_both_sites_are_told_while_half_way_too() {
+fn two_primaries_are_also_reported_during_an_incomplete_failover() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
     world.fail(Step::Deploy, Failure::Permanent);
@@ -137,7 +137,7 @@ fn images_that_are_primary_at_both_sites_are_told_while_half_way_too() {
 }
 
 #[test]
-fn a_nexus_at_b_that_has_just_started_is_not_told_to_be_down_by_what_was_read_before() {
+fn a_newly_started_nexus_is_not_reported_down_from_earlier_readings() {
     let mut slow = policy();
     slow.pairs[0].probes[4].rise = 5;
     let mut world = World::failing_over(slow);

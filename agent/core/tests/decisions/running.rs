@@ -1,4 +1,4 @@
-//! A run and its orders: S2 (recheck), S7, S9–S12, L1, L2.
+//! The progress of a run, and operator commands for it: S2 (recheck), S7, S9–S12, L1, L2.
 
 use crate::common::*;
 use understudy_core::*;
@@ -20,7 +20,7 @@ fn every_effect_has_an_intent_before_it() {
 }
 
 #[test]
-fn life_between_fence_and_promote_stops_the_run_and_brings_the_mirror_back() {
+fn a_sign_of_life_between_fence_and_promote_cancels_the_run_and_restores_the_mirror() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
 
@@ -36,7 +36,7 @@ fn life_between_fence_and_promote_stops_the_run_and_brings_the_mirror_back() {
 }
 
 #[test]
-fn blindness_at_the_point_of_no_return_stops_the_run() {
+fn a_failed_self_check_at_the_point_of_no_return_cancels_the_run() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
 
@@ -50,7 +50,7 @@ fn blindness_at_the_point_of_no_return_stops_the_run() {
 }
 
 #[test]
-fn a_daemon_that_was_started_at_the_point_of_no_return_is_given_time_to_look() {
+fn a_daemon_started_at_the_point_of_no_return_gets_time_for_its_readings() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     world.done(Step::Quiesce);
@@ -91,7 +91,7 @@ fn the_promote_waits_for_readings_made_after_the_quiesce() {
 }
 
 #[test]
-fn a_promote_is_never_repeated_by_itself() {
+fn a_promote_is_never_retried_automatically() {
     for failure in [Failure::Transient, Failure::Unknown, Failure::Permanent] {
         let mut world = World::failing_over(policy());
         world.play_until(Some(Step::Promote));
@@ -106,7 +106,7 @@ fn a_promote_is_never_repeated_by_itself() {
 }
 
 #[test]
-fn an_overdue_promote_is_stuck_and_paged_and_its_late_end_waits_for_a_human() {
+fn an_overdue_promote_is_stuck_and_paged_and_its_late_end_waits_for_an_operator() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.run(31);
@@ -124,7 +124,7 @@ fn an_overdue_promote_is_stuck_and_paged_and_its_late_end_waits_for_a_human() {
 }
 
 #[test]
-fn a_step_is_tried_a_bounded_number_of_times_and_reads_the_world_from_the_second_on() {
+fn attempts_are_bounded_and_each_retry_reads_the_actual_state() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
 
@@ -153,7 +153,7 @@ fn a_stuck_step_stops_its_successors_and_the_run_does_not_report_success() {
 }
 
 #[test]
-fn what_safety_rests_on_can_not_be_skipped_and_the_rest_only_when_stuck() {
+fn safety_steps_cannot_be_skipped_and_others_only_when_stuck() {
     let mut world = World::failing_over(policy());
     let run = world.run_state().id;
     let skip = |step| Order::Skip { run: run.clone(), step, reason: "I say so".into() };
@@ -191,7 +191,7 @@ fn nothing_that_mounts_a_volume_starts_before_every_promote_is_confirmed() {
 }
 
 #[test]
-fn the_order_to_switch_a_route_ends_with_the_verification_that_it_rests_on() {
+fn a_route_step_expires_with_its_verification() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Route(0)));
     let StepStatus::Done { at, .. } = world.status(Step::Verify) else { panic!("it is verified") };
@@ -222,7 +222,7 @@ fn a_route_is_not_switched_on_an_old_verification() {
 }
 
 #[test]
-fn abandon_before_the_promote_brings_the_mirror_back() {
+fn abandon_before_the_promote_restores_the_mirror() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     let run = world.run_state().id;
@@ -235,7 +235,7 @@ fn abandon_before_the_promote_brings_the_mirror_back() {
 }
 
 #[test]
-fn abandon_after_the_promote_leaves_the_pair_half_way_and_pages() {
+fn abandon_after_the_promote_leaves_the_failover_incomplete_and_pages() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
     let run = world.run_state().id;
@@ -249,7 +249,7 @@ fn abandon_after_the_promote_leaves_the_pair_half_way_and_pages() {
 }
 
 #[test]
-fn whoever_abandons_a_run_is_told_what_must_go_before_another_one_can_succeed() {
+fn abandon_says_what_to_remove_before_another_run_can_succeed() {
     let mut plain = policy();
     plain.pairs[0].plan.mirrored = false;
     for (rules, must_go) in [(policy(), true), (plain, false)] {
@@ -268,7 +268,7 @@ fn whoever_abandons_a_run_is_told_what_must_go_before_another_one_can_succeed() 
 }
 
 #[test]
-fn a_running_promote_can_not_be_abandoned() {
+fn a_running_promote_cannot_be_abandoned() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     let run = world.run_state().id;
@@ -293,7 +293,7 @@ fn a_pause_lets_the_running_step_end_and_records_no_new_intent() {
     assert!(is_running(&world, Step::ConsistencyPoint));
 }
 
-/// Whether the core has written down what `step` says of itself.
+/// Whether the core has journaled a note of `step`.
 fn note(world: &mut World, step: Step) -> bool {
     let run = world.run_state().id;
     let (key, value) = ("pid".to_owned(), "1".to_owned());
@@ -324,7 +324,7 @@ fn the_process_of_a_promote_is_noted_while_paused_since_it_runs_already() {
 }
 
 #[test]
-fn late_news_of_a_step_that_is_over_changes_nothing() {
+fn a_late_result_of_a_finished_step_changes_nothing() {
     let mut world = World::failing_over(policy());
     world.done(Step::Fence);
     let before = world.durable().clone();
@@ -345,7 +345,7 @@ fn every_write_of_a_run_carries_its_epoch_and_each_change_of_role_raises_it() {
 }
 
 #[test]
-fn a_lease_that_another_has_led_meanwhile_gives_what_is_written_from_here_on_an_epoch_of_its_own() {
+fn writes_get_a_new_epoch_after_another_lease_holder() {
     let mut world = World::failing_over(policy());
     let before = world.run_state().epoch;
 
@@ -361,7 +361,7 @@ fn a_lease_that_another_has_led_meanwhile_gives_what_is_written_from_here_on_an_
 }
 
 #[test]
-fn what_was_verified_before_another_led_is_verified_again_before_the_route_moves() {
+fn verify_is_repeated_before_the_route_switch_after_another_lease_holder() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Route(0)));
     world.fail(Step::Route(0), Failure::Transient);
@@ -388,7 +388,7 @@ fn a_lease_of_an_epoch_that_we_know_changes_nothing() {
 }
 
 #[test]
-fn an_old_primary_that_returns_is_told_once_and_nothing_is_written() {
+fn a_returning_old_primary_is_reported_once_and_nothing_is_written() {
     let mut world = World::failing_over(policy());
     world.play_until(None);
     world.standby = Reading::Up;
@@ -405,7 +405,7 @@ fn an_old_primary_that_returns_is_told_once_and_nothing_is_written() {
 }
 
 #[test]
-fn an_image_that_is_primary_at_both_sites_is_told_even_if_no_service_answers_at_a() {
+fn two_primaries_are_reported_even_if_the_old_site_does_not_serve() {
     let mut world = World::failing_over(policy());
     world.play_until(None);
     world.standby = Reading::Up;
@@ -430,7 +430,7 @@ fn an_image_that_is_primary_at_both_sites_is_told_even_if_no_service_answers_at_
 }
 
 #[test]
-fn after_the_failover_b_is_what_must_live() {
+fn after_the_failover_this_site_is_monitored() {
     let mut world = World::failing_over(policy());
     world.play_until(None);
     world.standby = Reading::Up;
@@ -447,7 +447,7 @@ fn after_the_failover_b_is_what_must_live() {
 }
 
 #[test]
-fn with_b_active_even_force_starts_no_other_failover() {
+fn with_this_site_active_even_force_starts_no_other_failover() {
     let mut world = World::failing_over(policy());
     world.play_until(None);
     let force = Order::Failover { force: true, reason: "again".into(), accept_unfenced: None, accept_loss_ms: None };
@@ -492,7 +492,7 @@ fn names_of_steps_are_read_back() {
 }
 
 #[test]
-fn a_promote_that_is_tried_again_beside_an_a_that_came_back_waits_for_a_human_who_is_told() {
+fn a_retried_promote_pages_and_waits_if_the_site_came_back() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.fail(Step::Promote, Failure::Permanent);
@@ -510,7 +510,7 @@ fn a_promote_that_is_tried_again_beside_an_a_that_came_back_waits_for_a_human_wh
 }
 
 #[test]
-fn a_promote_that_is_tried_again_without_its_witness_waits_for_a_human_who_is_told() {
+fn a_retried_promote_pages_and_waits_without_its_witness() {
     let mut rules = policy();
     rules.pairs[0].mode = Mode::Auto;
     let mut world = World::healthy(rules);
@@ -528,7 +528,7 @@ fn a_promote_that_is_tried_again_without_its_witness_waits_for_a_human_who_is_to
     assert!(matches!(world.status(Step::Promote), StepStatus::Stuck { .. }), "{:?}", world.status(Step::Promote));
 }
 
-/// A promote that has failed, and is tried again by a human after so many seconds.
+/// A promotion that has failed, and that an operator retries after the given number of seconds.
 fn tried_again_after(seconds: u64) -> World {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
@@ -542,7 +542,7 @@ fn tried_again_after(seconds: u64) -> World {
 }
 
 #[test]
-fn a_promote_that_is_tried_again_waits_for_readings_made_since() {
+fn a_retried_promote_waits_for_new_readings() {
     let mut world = tried_again_after(0);
     assert!(world.orders().is_empty(), "nobody has looked at A");
 
@@ -553,7 +553,7 @@ fn a_promote_that_is_tried_again_waits_for_readings_made_since() {
 }
 
 #[test]
-fn a_promote_that_is_tried_again_begins_nothing_new_once_more_would_be_lost_than_was_accepted() {
+fn a_retried_promote_starts_nothing_new_beyond_the_accepted_loss() {
     let mut world = tried_again_after(3600);
     world.second();
 
@@ -566,7 +566,7 @@ fn a_promote_that_is_tried_again_begins_nothing_new_once_more_would_be_lost_than
 }
 
 #[test]
-fn a_verify_is_not_repeated_while_the_route_that_rests_on_it_waits_for_a_human() {
+fn a_verify_is_not_repeated_while_its_route_waits_for_an_operator() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Route(0)));
     world.fail(Step::Route(0), Failure::Permanent);
@@ -577,7 +577,7 @@ fn a_verify_is_not_repeated_while_the_route_that_rests_on_it_waits_for_a_human()
 }
 
 #[test]
-fn the_mirror_comes_back_only_when_a_quiesce_without_an_answer_can_not_land_any_more() {
+fn the_mirror_is_restored_only_when_an_unanswered_quiesce_can_no_longer_take_effect() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     world.fail(Step::Quiesce, Failure::Unknown);

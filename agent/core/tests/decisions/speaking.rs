@@ -1,14 +1,14 @@
-//! Who a witness is: only somebody else at a third site lets `auto` act (S2).
+//! The identity of a witness: only an independent one at a third site lets `auto` act (S2).
 
 use crate::common::*;
 use understudy_core::*;
 
-/// Somebody at a third site.
+/// A witness at a third site.
 fn somebody() -> Speaker {
     Speaker { id: "6f1c".into(), site: "office".into(), place: Some(99), is_asker: false, is_beside_asker: false }
 }
 
-/// A dead A and a witness that says so, who is `speaker`, under `auto`.
+/// The mode is `auto`, the active site is down, and the witness `speaker` reports that.
 fn dead_by(speaker: Option<Speaker>) -> World {
     let mut world = World::healthy(auto());
     world.speaker = speaker;
@@ -17,7 +17,7 @@ fn dead_by(speaker: Option<Speaker>) -> World {
     world
 }
 
-/// The same with a second entry, of this kind, behind which the same witness answers.
+/// The same, with a second configured witness of this kind whose answers come from the same process.
 fn dead_by_one_named_twice(kind: WitnessKind) -> World {
     let mut two = auto();
     let second = WitnessPolicy { name: "second".into(), kind, ..two.pairs[0].witnesses[0].clone() };
@@ -26,7 +26,7 @@ fn dead_by_one_named_twice(kind: WitnessKind) -> World {
     world.speaker = Some(somebody());
     (world.sees, world.witness) = (DEAD, Says::Down);
     for _ in 0..30 {
-        // It says that it is a third site, which is not what the second entry says.
+        // It reports that it is at a third site, which contradicts the second entry.
         let report = WitnessReport::Absent { why: "it is at another place than configured".into() };
         let started_ms = world.now.boot_ms;
         world.event(Event::WitnessRead { pair: PAIR, witness: 1, started_ms, report, speaker: Some(somebody()) });
@@ -47,7 +47,7 @@ fn remark(world: &World, witness: usize) -> String {
     world.view().witnesses[witness].remark.clone().unwrap_or_default()
 }
 
-/// Nothing was begun, a human is asked, and gate and witness say why.
+/// Asserts that no run has started, that approval is requested, and that the gate and the witness show why.
 #[track_caller]
 fn assert_asked_since(world: &World, why: &str) {
     assert_eq!(runs(world), 0);
@@ -57,7 +57,7 @@ fn assert_asked_since(world: &World, why: &str) {
 }
 
 #[test]
-fn somebody_at_a_third_site_lets_auto_act_whether_it_says_who_it_is_or_not() {
+fn a_third_site_witness_lets_auto_act_with_or_without_an_identity() {
     let rehearsed = Speaker { place: None, ..somebody() };
     for speaker in [Some(somebody()), Some(rehearsed), None] {
         let world = dead_by(speaker.clone());
@@ -68,7 +68,7 @@ fn somebody_at_a_third_site_lets_auto_act_whether_it_says_who_it_is_or_not() {
 }
 
 #[test]
-fn our_own_word_is_no_witness() {
+fn this_daemon_is_not_its_own_witness() {
     let mut world = dead_by(Some(Speaker { is_asker: true, ..somebody() }));
 
     assert_asked_since(&world, "witness third is this daemon itself, so its answers do not count; set its `url` to");
@@ -106,7 +106,7 @@ fn one_witness_that_is_also_named_at_the_primary_site_is_no_third_site() {
 }
 
 #[test]
-fn one_witness_under_two_names_counts_once_and_is_told() {
+fn one_witness_under_two_names_counts_once_and_is_reported() {
     let world = dead_by_one_named_twice(WitnessKind::ThirdSite);
 
     assert_eq!(runs(&world), 1);
@@ -138,7 +138,7 @@ fn two_witnesses_that_take_turns_behind_one_address_count_as_one() {
 }
 
 #[test]
-fn a_witness_that_takes_the_place_of_our_own_word_has_to_say_down_throughout_the_hold_down_itself() {
+fn a_witness_that_replaces_this_daemon_must_report_down_for_a_full_hold_down() {
     let mut world = World::healthy(auto());
     world.speaker = Some(Speaker { is_asker: true, ..somebody() });
     (world.sees, world.witness) = (DEAD, Says::Down);
@@ -164,7 +164,7 @@ fn a_run_stops_before_the_promote_when_its_witness_turns_out_to_be_ourselves() {
 }
 
 #[test]
-fn what_a_witness_says_is_written_down_with_who_it_is() {
+fn a_witness_report_is_journaled_with_its_identity() {
     let mut world = World::healthy(policy());
     world.speaker = Some(somebody());
     world.witness = Says::Up;

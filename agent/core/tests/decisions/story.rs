@@ -1,10 +1,10 @@
-//! The whole story, from a healthy site to an active standby, as one reading order.
+//! A complete failover, from a healthy site to an active standby. Read this test first.
 
 use crate::common::*;
 use understudy_core::*;
 
 #[test]
-fn a_dead_site_is_confirmed_by_a_human_and_moved_step_by_step() {
+fn a_site_outage_is_approved_and_failed_over_step_by_step() {
     let mut world = World::healthy(policy());
     assert_eq!(world.verdict(), Verdict::Up);
 
@@ -30,13 +30,13 @@ fn a_dead_site_is_confirmed_by_a_human_and_moved_step_by_step() {
 }
 
 #[test]
-fn the_state_read_back_from_the_journal_is_the_state_that_was() {
+fn replaying_the_journal_restores_the_state() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
 
     let restored = State::restore(&world.policy, world.journal.clone(), world.now);
 
-    // But for this: who was away has lost A out of sight.
+    // One difference is expected: a restart invalidates the recheck.
     let mut was = world.durable().clone();
     was.lose_sight();
     assert_eq!(restored.durable(PAIR), Some(&was));

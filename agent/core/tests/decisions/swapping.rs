@@ -1,4 +1,5 @@
-//! A planned move by promote, there and back: until the route turns, every failure leads back by itself (S6, S7).
+//! A switchover by promotion, and its return. Until the route switch starts, every failure is rolled back automatically
+//! (S6, S7).
 
 use crate::common::*;
 use understudy_core::*;
@@ -31,7 +32,7 @@ fn every_step() -> impl Iterator<Item = (RunKind, Step, [Role; 2])> {
 }
 
 #[test]
-fn a_daemon_that_is_restarted_in_any_step_brings_the_move_to_its_end_and_pages_nobody() {
+fn a_restart_in_any_step_completes_the_move_without_a_page() {
     for (kind, step, [_, after]) in every_step() {
         let mut world = ordered(kind);
         world.play_until(Some(step));
@@ -61,7 +62,7 @@ fn after_a_return_nexus_counts_as_down_only_when_it_is_read_so_again() {
 }
 
 #[test]
-fn a_failure_leads_back_by_itself_until_the_route_turns_and_waits_for_an_operator_afterwards() {
+fn a_failure_rolls_back_until_the_route_switch_and_waits_for_an_operator_afterwards() {
     for (kind, step, [before, _]) in every_step() {
         let mut world = ordered(kind);
         world.play_until(Some(step));
@@ -86,7 +87,7 @@ fn a_failure_leads_back_by_itself_until_the_route_turns_and_waits_for_an_operato
 }
 
 #[test]
-fn a_site_that_is_lost_in_the_middle_is_failed_over_although_the_way_back_is_stuck() {
+fn a_site_lost_during_the_move_is_failed_over_although_the_rollback_is_stuck() {
     let mut world = ordered(RunKind::SwitchoverByPromote);
     world.play_until(Some(Step::Demote));
     world.sees = DEAD;
@@ -100,7 +101,7 @@ fn a_site_that_is_lost_in_the_middle_is_failed_over_although_the_way_back_is_stu
 }
 
 #[test]
-fn settings_without_a_way_to_demote_are_named_when_it_is_ordered() {
+fn a_switchover_is_refused_if_the_settings_cannot_demote() {
     let mut world = World::healthy(policy());
 
     let refusal = world.order(switchover()).expect_err("nothing can be demoted");

@@ -1,11 +1,11 @@
-//! Two pairs whose images one mirror daemon replicates: neither lets it in where the other holds it off (S9).
+//! Two pairs that share one rbd-mirror: neither restores it while the other needs it stopped (S9).
 
 use crate::common::*;
 use understudy_core::*;
 
 const OTHER: PairId = PairId(1);
 
-/// Two pairs, both being failed over, each played on by hand.
+/// Two pairs that are both failing over. The test ends each step itself.
 struct Two {
     policy: Policy,
     state: State,
@@ -144,7 +144,7 @@ const UNTIL_QUIESCE: &[Step] = &[Step::Fence, Step::ConsistencyPoint, Step::Rest
 const UNTIL_PROMOTE: &[Step] = &[Step::Quiesce, Step::Promote];
 
 #[test]
-fn the_mirror_is_not_brought_back_while_another_pair_holds_it_off_its_images() {
+fn the_mirror_is_not_restored_while_another_pair_needs_it_stopped() {
     let mut two = Two::failing_over();
     two.play(PAIR, UNTIL_QUIESCE);
     two.play(OTHER, UNTIL_QUIESCE);
@@ -161,7 +161,7 @@ fn the_mirror_is_not_brought_back_while_another_pair_holds_it_off_its_images() {
 }
 
 #[test]
-fn a_pair_that_waits_for_a_human_before_its_promote_holds_no_other_up() {
+fn a_pair_that_waits_for_an_operator_before_its_promote_blocks_no_other() {
     for (stuck, before) in [(Step::Quiesce, &[][..]), (Step::Promote, &[Step::Quiesce][..])] {
         let mut two = Two::failing_over();
         two.play(PAIR, UNTIL_QUIESCE);
@@ -181,7 +181,7 @@ fn a_pair_that_waits_for_a_human_before_its_promote_holds_no_other_up() {
 }
 
 #[test]
-fn a_pair_that_goes_on_after_another_has_brought_the_mirror_back_stops_it_again_before_its_promote() {
+fn a_pair_stops_the_mirror_again_if_another_pair_has_restored_it() {
     for restarts in [false, true] {
         let mut two = Two::failing_over();
         two.play(PAIR, UNTIL_QUIESCE);
@@ -208,7 +208,7 @@ fn a_pair_that_goes_on_after_another_has_brought_the_mirror_back_stops_it_again_
 }
 
 #[test]
-fn a_run_that_waits_for_a_paused_pair_is_told_once_and_names_it() {
+fn a_run_that_waits_for_a_paused_pair_is_reported_once_and_names_it() {
     for stops in [false, true] {
         let mut two = Two::failing_over();
         two.play(PAIR, UNTIL_QUIESCE);
@@ -242,7 +242,7 @@ fn a_run_that_waits_for_a_paused_pair_is_told_once_and_names_it() {
 }
 
 #[test]
-fn nothing_is_quiesced_while_another_pair_brings_the_mirror_back() {
+fn nothing_is_quiesced_while_another_pair_restores_the_mirror() {
     let mut two = Two::failing_over();
     two.play(PAIR, UNTIL_QUIESCE);
     two.play(PAIR, UNTIL_PROMOTE);
@@ -260,7 +260,7 @@ fn nothing_is_quiesced_while_another_pair_brings_the_mirror_back() {
 }
 
 #[test]
-fn a_run_that_stops_waits_with_the_way_back_for_the_other_pairs_promote_too() {
+fn a_rollback_also_waits_for_the_promote_of_the_other_pair() {
     let mut two = Two::failing_over();
     for pair in [PAIR, OTHER] {
         two.play(pair, UNTIL_QUIESCE);

@@ -1,7 +1,8 @@
-//! A seeded simulation of where uploads are: every kind of run, with outages of either site, failing steps and operators who give up.
+//! A seeded simulation that tracks where uploads are stored: every kind of run, with outages of either site, failing
+//! steps and operators who abandon runs.
 //!
-//! The core orders the steps, and [`Sites`] does to the data what each step does. No acknowledged upload may disappear from the site that
-//! serves users unless a failover has named its loss, and none may be nowhere (X8).
+//! The core starts the steps, and [`Sites`] applies their effects to the data. No acknowledged upload may disappear
+//! from the site that serves users unless a failover has declared its loss, and each must still exist somewhere (X8).
 
 mod sites;
 
@@ -13,7 +14,7 @@ use understudy_core::*;
 
 const SEEDS: u64 = 300;
 
-/// Of each seed.
+/// The simulated time for each seed.
 const SECONDS: u32 = 400;
 
 #[test]
@@ -101,7 +102,7 @@ fn play(seed: u64, omitted: Option<Omitted>) -> Result<Played, String> {
     Ok(played)
 }
 
-/// Gives any order at any time. The core refuses most of them.
+/// Sends a random command. The core refuses most of them.
 fn operate(world: &mut World, dice: &mut Dice) {
     let reason = || "simulated".to_owned();
     let order = match (world.request(), world.durable().open_run().map(|run| run.id.clone())) {

@@ -1,16 +1,16 @@
-//! What was seen before a restart, a doubt, other rules or another's lead allows nothing after it (S2, S3, S6, S8, S9).
+//! A restart, a failed self-check, a reload or another lease holder invalidates earlier readings (S2, S3, S6, S8, S9).
 
 use crate::common::*;
 use understudy_core::*;
 
-/// Rules by which a recheck holds for 20 s, so that only what happened since can void it.
+/// A policy under which a recheck is valid for 20 s, so that only later events can invalidate it.
 fn slow() -> Policy {
     let mut slow = policy();
     slow.pairs[0].probes.iter_mut().for_each(|probe| probe.period = secs(20));
     slow
 }
 
-/// A run whose promote was just ordered, and not begun yet.
+/// A run whose promotion was just sent to the shell, and has not started yet.
 fn promoting() -> World {
     let mut world = World::healthy(slow());
     world.sees = DEAD;
@@ -29,7 +29,7 @@ fn other_checks() -> Vec<SelfCheck> {
 }
 
 #[test]
-fn whatever_is_heard_first_after_a_start_finds_us_in_doubt() {
+fn the_self_check_fails_at_the_first_event_after_a_start() {
     let mut world = World::new(policy());
 
     world.event(lease(&world, None));
@@ -38,7 +38,7 @@ fn whatever_is_heard_first_after_a_start_finds_us_in_doubt() {
 }
 
 #[test]
-fn a_promote_that_was_ordered_before_a_restart_begins_nothing_after_it() {
+fn a_promote_sent_before_a_restart_starts_nothing_after_it() {
     let mut world = promoting();
     world.sent.clear();
 
@@ -56,7 +56,7 @@ fn a_promote_that_was_ordered_before_a_restart_begins_nothing_after_it() {
 }
 
 #[test]
-fn a_promote_that_nobody_began_is_not_tried_again_on_a_recheck_under_other_rules() {
+fn an_unstarted_promote_is_not_retried_on_a_recheck_from_before_a_reload() {
     let mut world = promoting();
     let mut observe = slow();
     observe.pairs[0].mode = Mode::Observe;
@@ -69,9 +69,9 @@ fn a_promote_that_nobody_began_is_not_tried_again_on_a_recheck_under_other_rules
     assert_eq!(world.records(|r| matches!(r, Record::RunStopping { .. })), 1);
 }
 
-/// A recheck looks beside the grid: the slow look may be the only one that A answered.
+/// A recheck starts extra readings, so the slow one may be the only one that the active site answered.
 #[test]
-fn a_sign_of_life_counts_although_a_later_look_was_answered_before() {
+fn a_sign_of_life_counts_although_a_later_reading_was_answered_first() {
     let slow_look = |world: &World| Observation {
         reading: Reading::Up,
         started_ms: world.now.boot_ms - 200,
@@ -91,7 +91,7 @@ fn a_sign_of_life_counts_although_a_later_look_was_answered_before() {
 }
 
 #[test]
-fn a_promote_that_nobody_began_is_not_tried_again_on_a_recheck_of_before_a_doubt() {
+fn an_unstarted_promote_is_not_retried_on_a_recheck_from_before_a_failed_self_check() {
     let mut world = promoting();
     world.fit = DOWN;
     world.second();
@@ -104,7 +104,7 @@ fn a_promote_that_nobody_began_is_not_tried_again_on_a_recheck_of_before_a_doubt
 }
 
 #[test]
-fn a_clock_that_is_set_while_other_self_checks_are_read_in_is_noticed() {
+fn a_clock_jump_during_a_reload_of_the_self_checks_is_noticed() {
     let mut world = World::healthy(policy());
     let before = world.durable().clock_error_ms.expect("it was measured");
     let mut other = policy();
@@ -118,7 +118,7 @@ fn a_clock_that_is_set_while_other_self_checks_are_read_in_is_noticed() {
 }
 
 #[test]
-fn a_doubt_that_lasts_over_other_self_checks_is_told_in_time_and_once() {
+fn a_self_check_failure_across_a_reload_is_reported_once_and_in_time() {
     let mut world = World::healthy(policy());
     let mut other = policy();
     other.self_checks = other_checks();
@@ -136,7 +136,7 @@ fn a_doubt_that_lasts_over_other_self_checks_is_told_in_time_and_once() {
 }
 
 #[test]
-fn a_doubt_ends_when_nothing_is_to_vouch_for_us_any_more() {
+fn a_self_check_failure_ends_when_all_self_checks_are_removed() {
     let mut world = World::healthy(policy());
     world.fit = DOWN;
     world.run(5);
@@ -151,7 +151,7 @@ fn a_doubt_ends_when_nothing_is_to_vouch_for_us_any_more() {
 }
 
 #[test]
-fn a_crash_right_after_another_has_led_does_not_save_what_was_verified_before() {
+fn a_crash_right_after_a_lease_change_does_not_keep_the_old_verify() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Route(0)));
     world.event(lease(&world, Some(world.durable().epoch + 1)));
@@ -167,7 +167,7 @@ fn a_crash_right_after_another_has_led_does_not_save_what_was_verified_before() 
 }
 
 #[test]
-fn a_promote_is_rechecked_after_another_has_led() {
+fn a_promote_is_rechecked_after_another_lease_holder() {
     let mut world = promoting();
     let rechecks = |world: &World| world.records(|r| matches!(r, Record::Retried { step: Step::PromoteRecheck, .. }));
     assert_eq!(rechecks(&world), 0);
@@ -179,7 +179,7 @@ fn a_promote_is_rechecked_after_another_has_led() {
 }
 
 #[test]
-fn a_second_route_does_not_rest_on_what_was_verified_before_another_has_led_while_the_first_was_switched() {
+fn a_second_route_target_needs_a_new_verify_after_another_lease_holder() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Verify));
     world.done(Step::Verify);
@@ -197,7 +197,7 @@ fn a_second_route_does_not_rest_on_what_was_verified_before_another_has_led_whil
 
 /// A pair that is verified over HTTP alone leaves no nonce.
 #[test]
-fn what_was_verified_again_after_another_has_led_holds_whatever_it_found() {
+fn a_repeated_verify_after_another_lease_holder_counts_with_any_finding() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Route(0)));
     world.fail(Step::Route(0), Failure::Transient);
@@ -212,7 +212,7 @@ fn what_was_verified_again_after_another_has_led_holds_whatever_it_found() {
 }
 
 #[test]
-fn a_promote_by_force_right_after_a_restart_waits_for_a_look_at_the_api_that_confirmed_its_fence() {
+fn a_forced_promote_after_a_restart_waits_for_a_reading_of_the_api_that_confirmed_its_fence() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: DOWN, api: Reading::Up, ceph: DOWN };
     world.run(20);

@@ -1,4 +1,4 @@
-//! A service that is only watched: a page when it is down, a word when it is up again, and nothing else.
+//! A watch-only service: a page when it is down, a notice when it has recovered, and nothing else.
 
 use crate::common::*;
 use understudy_core::*;
@@ -17,7 +17,7 @@ fn told(world: &World) -> Vec<String> {
 }
 
 #[test]
-fn an_outage_is_paged_once_and_its_end_is_told() {
+fn an_outage_is_paged_once_and_its_end_is_reported() {
     let mut world = World::healthy(watched());
     world.sent.clear();
 
@@ -34,7 +34,7 @@ fn an_outage_is_paged_once_and_its_end_is_told() {
 }
 
 #[test]
-fn one_probe_that_is_down_beside_another_that_is_up_is_an_outage_too() {
+fn one_probe_down_while_another_is_up_is_an_outage_too() {
     let mut world = World::healthy(watched());
     world.sent.clear();
 
@@ -47,7 +47,7 @@ fn one_probe_that_is_down_beside_another_that_is_up_is_an_outage_too() {
 }
 
 #[test]
-fn nothing_is_shown_of_a_failover_and_none_can_be_ordered() {
+fn no_failover_is_shown_or_can_be_started() {
     let mut world = World::healthy(watched());
 
     let view = world.view();

@@ -1,4 +1,4 @@
-//! From readings to a verdict: DESIGN.md §3, and S3–S5.
+//! From readings to a verdict (S3–S5).
 
 use crate::common::*;
 use understudy_core::*;
@@ -30,7 +30,7 @@ fn a_signal_falls_after_three_downs_and_rises_after_two_ups() {
 }
 
 #[test]
-fn one_up_between_downs_starts_the_fall_anew() {
+fn one_up_between_downs_restarts_the_fall_count() {
     let mut world = World::healthy(policy());
 
     for reading in [DOWN, DOWN, Reading::Up, DOWN, DOWN] {
@@ -56,7 +56,7 @@ fn unknown_is_not_down_however_long_it_lasts() {
 fn a_signal_that_is_not_read_any_more_is_unknown() {
     let mut world = World::healthy(policy());
 
-    // Two periods and the time-out are three seconds here; ticks go on, readings do not.
+    // Two periods and the timeout are three seconds here. Ticks continue, but readings do not.
     for _ in 0..13 {
         world.now = world.now + std::time::Duration::from_millis(250);
         world.event(Event::Tick);
@@ -112,7 +112,7 @@ fn a_missing_vote_never_lowers_the_quorum() {
 }
 
 #[test]
-fn one_unknown_round_starts_the_hold_down_anew() {
+fn one_unknown_round_restarts_the_hold_down() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(10);
@@ -144,7 +144,7 @@ fn one_sign_of_life_breaks_the_hold_down_although_the_signal_stays_down() {
 }
 
 #[test]
-fn an_advance_of_the_primarys_snapshot_vetoes_the_death_of_the_site() {
+fn a_new_snapshot_of_the_primary_vetoes_site_down() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     for _ in 0..10 {
@@ -180,7 +180,7 @@ fn a_witness_that_saw_the_primary_vetoes() {
 }
 
 #[test]
-fn a_dead_nexus_beside_a_living_site_is_service_down_and_paged_once() {
+fn nexus_down_at_a_running_site_is_service_down_and_paged_once() {
     let mut world = World::healthy(policy());
 
     world.sees.web = DOWN;
@@ -193,7 +193,7 @@ fn a_dead_nexus_beside_a_living_site_is_service_down_and_paged_once() {
 }
 
 #[test]
-fn dead_storage_beside_a_living_api_is_storage_down() {
+fn storage_down_with_a_running_api_is_storage_down() {
     let mut world = World::healthy(policy());
 
     world.sees = sees(DOWN, Reading::Up, TIMED_OUT);
@@ -215,7 +215,7 @@ fn a_frozen_api_server_alone_is_only_suspect() {
 }
 
 #[test]
-fn observers_of_one_domain_that_disagree_are_no_vote_for_death() {
+fn voters_of_one_domain_that_disagree_do_not_count_as_down() {
     let mut two = policy();
     two.pairs[0].probes.push(probe("canary", Domain::Service));
     let mut world = World::healthy(two);
@@ -231,7 +231,7 @@ fn observers_of_one_domain_that_disagree_are_no_vote_for_death() {
 }
 
 #[test]
-fn a_failing_self_check_blinds_and_the_hold_down_does_not_advance() {
+fn a_failing_self_check_suspends_failover_and_the_hold_down_does_not_advance() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(10);
@@ -249,7 +249,7 @@ fn a_failing_self_check_blinds_and_the_hold_down_does_not_advance() {
 }
 
 #[test]
-fn our_own_dead_link_is_blindness_not_the_death_of_the_site() {
+fn our_own_broken_link_is_a_self_check_failure_not_a_site_outage() {
     let mut world = World::healthy(policy());
 
     (world.sees, world.fit) = (DEAD, DOWN);
@@ -273,7 +273,7 @@ fn one_of_a_group_of_self_checks_is_enough() {
 }
 
 #[test]
-fn a_stall_starts_the_hold_down_anew_and_blinds_for_a_bounded_time() {
+fn a_stall_restarts_the_hold_down_and_suspends_failover_for_a_bounded_time() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(10);
@@ -292,7 +292,7 @@ fn a_stall_starts_the_hold_down_anew_and_blinds_for_a_bounded_time() {
 }
 
 #[test]
-fn a_wall_clock_that_jumps_blinds_for_a_bounded_time() {
+fn a_clock_jump_suspends_failover_for_a_bounded_time() {
     let mut world = World::healthy(policy());
 
     world.now.wall_ms += 30_000;
@@ -304,7 +304,7 @@ fn a_wall_clock_that_jumps_blinds_for_a_bounded_time() {
 }
 
 #[test]
-fn long_blindness_is_paged_once() {
+fn a_long_self_check_failure_is_paged_once() {
     let mut world = World::healthy(policy());
 
     world.fit = DOWN;
@@ -328,13 +328,13 @@ fn a_flapping_target_is_suspect_and_starts_nothing() {
     assert_eq!(world.verdict(), Verdict::Suspect);
     assert!(world.view().signals[0].changes >= 4);
 
-    // It dies for good: once it has kept its state for the quiet time, the hold-down runs.
+    // It goes down permanently. Once its state has been stable for the quiet time, the hold-down runs.
     world.run(60);
     assert_eq!(world.verdict(), Verdict::SiteDown);
 }
 
 #[test]
-fn a_site_that_was_never_seen_alive_is_not_failed_over() {
+fn a_site_that_was_never_seen_healthy_is_not_failed_over() {
     let mut world = World::new(policy());
     world.sees = DEAD;
 
@@ -346,7 +346,7 @@ fn a_site_that_was_never_seen_alive_is_not_failed_over() {
 }
 
 #[test]
-fn after_a_restart_the_hold_down_starts_anew() {
+fn a_restart_resets_the_hold_down() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(12);
@@ -393,13 +393,13 @@ fn every_change_of_verdict_is_journaled_with_its_cause() {
 }
 
 #[test]
-fn a_site_that_returns_domain_by_domain_is_not_taken_for_one_with_a_dead_part() {
+fn a_site_that_recovers_domain_by_domain_is_not_a_partial_outage() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(5);
     world.sent.clear();
 
-    // The API server is Up again; what the others say is from the look before, and their next look says Up.
+    // The API server is Up again. The other probes still show their previous reading, and their next one is Up.
     world.sees = ALIVE;
     world.run(5);
 
@@ -408,7 +408,7 @@ fn a_site_that_returns_domain_by_domain_is_not_taken_for_one_with_a_dead_part() 
 }
 
 #[test]
-fn a_life_that_is_heard_in_a_hold_down_breaks_it_although_the_look_began_with_it() {
+fn a_sign_of_life_breaks_a_hold_down_that_began_with_its_reading() {
     let mut world = World::failing_over(policy());
     world.event(Event::SelfRead { check: 0, observation: world.observe(DOWN) });
     world.run(5);
@@ -428,7 +428,7 @@ fn a_life_that_is_heard_in_a_hold_down_breaks_it_although_the_look_began_with_it
 }
 
 #[test]
-fn a_quorum_that_is_out_of_reach_for_long_is_paged_once_each_time() {
+fn a_long_unreadable_quorum_is_paged_once_each_time() {
     let mut world = World::healthy(policy());
     let blind = |world: &World| world.pages().into_iter().filter(|kind| *kind == PageKind::Blind).count();
 
@@ -451,7 +451,7 @@ fn a_quorum_that_is_out_of_reach_for_long_is_paged_once_each_time() {
 }
 
 #[test]
-fn a_quorum_that_the_other_domains_can_reach_is_in_sight() {
+fn a_quorum_that_the_other_domains_can_reach_is_readable() {
     let mut two_of_three = policy();
     two_of_three.pairs[0].at_least = 2;
     let mut world = World::healthy(two_of_three);
@@ -463,7 +463,7 @@ fn a_quorum_that_the_other_domains_can_reach_is_in_sight() {
 }
 
 #[test]
-fn a_quorum_that_stays_out_of_reach_is_not_told_again_after_a_doubt() {
+fn an_unreadable_quorum_is_not_reported_again_after_a_failed_self_check() {
     let mut world = World::healthy(policy());
     world.sees.api = UNKNOWN;
     world.run(310);
@@ -478,7 +478,7 @@ fn a_quorum_that_stays_out_of_reach_is_not_told_again_after_a_doubt() {
 }
 
 #[test]
-fn a_line_that_is_cut_while_the_witness_sees_a_alive_is_paged_once_and_starts_nothing() {
+fn a_partition_while_the_witness_sees_the_site_up_is_paged_once_and_starts_nothing() {
     let mut world = World::healthy(policy());
     (world.sees, world.witness) = (DEAD, Says::Up);
 
@@ -496,7 +496,7 @@ fn a_line_that_is_cut_while_the_witness_sees_a_alive_is_paged_once_and_starts_no
 }
 
 #[test]
-fn a_copy_that_grows_too_old_while_all_is_well_is_paged_once_each_time() {
+fn a_stale_copy_of_a_healthy_pair_is_paged_once_each_time() {
     let mut world = World::healthy(policy());
     let limit = policy().pairs[0].rpo_max.as_secs();
 
@@ -516,32 +516,32 @@ fn a_copy_that_grows_too_old_while_all_is_well_is_paged_once_each_time() {
     assert_eq!(world.pages(), [PageKind::StaleCopy, PageKind::StaleCopy]);
 }
 
-/// What is told of a copy that is as of these times, looked at each `every` milliseconds.
+/// The timestamps used for a copy that reports these times, read every `every` milliseconds.
 fn told(every: u64, as_of: &[i64]) -> Vec<i64> {
     let mut time = CopyTime::default();
     (0..).step_by(every as usize).zip(as_of).map(|(at, as_of)| time.read(at, *as_of)).collect()
 }
 
 #[test]
-fn of_a_copy_that_stands_still_rounding_makes_no_advance_however_far_it_had_come() {
+fn rounding_does_not_advance_an_unchanged_copy() {
     assert_eq!(told(10_000, &[100_000, 104_900, 105_900, 104_400, 105_800]), [100_000; 5]);
     assert_eq!(told(1_000, &[100_000, 101_000, 99_500, 100_400, 101_000, 100_000, 99_900]), [100_000; 7]);
 }
 
 #[test]
-fn a_copy_that_goes_on_advances_however_often_it_is_looked_at() {
+fn an_advancing_copy_advances_at_any_reading_rate() {
     assert_eq!(told(10_000, &[100_000, 110_000, 120_500]), [100_000, 110_000, 120_500]);
     let each_second: Vec<i64> = (0..20).map(|n| 100_000 + n * 1_000).collect();
     assert_eq!(told(1_000, &each_second).last(), Some(&118_000));
 }
 
 #[test]
-fn a_copy_that_went_back_is_believed_at_once() {
+fn an_older_copy_time_is_accepted_at_once() {
     assert_eq!(told(1_000, &[100_000, 40_000]), [100_000, 40_000]);
 }
 
 #[test]
-fn a_copy_that_stays_old_is_not_told_again_after_each_doubt_about_a() {
+fn a_stale_copy_is_not_reported_again_after_each_suspected_outage() {
     let mut world = World::healthy(policy());
     world.run(policy().pairs[0].rpo_max.as_secs() + 400);
 

@@ -1,4 +1,4 @@
-//! Stories that the core told in a small world, and ways to break one thing in them.
+//! Valid journals that the core wrote in a simulated world, and helpers that change one thing in them.
 
 #![allow(dead_code, reason = "each test file uses its own part")]
 
@@ -19,7 +19,7 @@ pub fn judge(story: &[(Now, Record)]) -> Result<Counts, Violation> {
     check(entries(story))
 }
 
-/// Asserts that `story` breaks `invariant`, and says `what`.
+/// Asserts that the journal breaks `invariant`, with a message that contains `what`.
 #[track_caller]
 pub fn breaks(story: &[(Now, Record)], invariant: Invariant, what: &str) {
     let violation = judge(story).expect_err("the story is broken");
@@ -29,7 +29,7 @@ pub fn breaks(story: &[(Now, Record)], invariant: Invariant, what: &str) {
     );
 }
 
-/// A failover that a human approved, who also accepted that the fence is not confirmed.
+/// A failover that an operator approved, also accepting an unconfirmed fence.
 pub fn approved() -> Story {
     let mut world = World::failing_over(policy());
     world.play_until(None);
@@ -43,7 +43,7 @@ pub fn automatic_policy() -> Policy {
     policy
 }
 
-/// A failover that nobody was asked for, with a witness.
+/// An automatic failover, with a witness.
 pub fn automatic() -> Story {
     let mut world = World::healthy(automatic_policy());
     (world.sees, world.witness) = (DEAD, Says::Down);
@@ -52,7 +52,7 @@ pub fn automatic() -> Story {
     world.journal.clone()
 }
 
-/// A failover by force, with a living A that confirms its fence.
+/// A forced failover. The active site is up and confirms its fence.
 pub fn forced() -> Story {
     let mut world = World::healthy(policy());
     world.order(force(None)).expect("nothing is in the way");
@@ -70,7 +70,7 @@ pub fn force(accept_unfenced: Option<String>) -> Order {
     Order::Failover { force: true, reason: "Ceph is lost".into(), accept_unfenced, accept_loss_ms: None }
 }
 
-/// A failover that stops after the quiesce, for A lives.
+/// A failover that is cancelled after the quiesce, because the active site is up again.
 pub fn stopped() -> Story {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
@@ -81,7 +81,7 @@ pub fn stopped() -> Story {
     world.journal.clone()
 }
 
-/// A takeover on a clone, which was ready before the yes.
+/// A takeover on a clone that was ready before the approval.
 pub fn on_clone() -> Story {
     let mut world = World::with_a_point(cloning());
     world.sees = DEAD;
@@ -120,7 +120,7 @@ pub fn changed(story: &[(Now, Record)], change: impl Fn(&mut Record)) -> Story {
     other
 }
 
-/// `story` with `more` after the first record that is `wanted`, at the same time.
+/// The journal with `more` inserted after the first record that is `wanted`, at the same time.
 pub fn after(story: &[(Now, Record)], wanted: impl Fn(&Record) -> bool, more: Vec<Record>) -> Story {
     let at = position(story, wanted);
     let mut other = story[..=at].to_vec();
@@ -129,7 +129,7 @@ pub fn after(story: &[(Now, Record)], wanted: impl Fn(&Record) -> bool, more: Ve
     other
 }
 
-/// `story` up to the first record that is `wanted`.
+/// The journal up to the first record that is `wanted`.
 pub fn until(story: &[(Now, Record)], wanted: impl Fn(&Record) -> bool) -> Story {
     story[..=position(story, wanted)].to_vec()
 }
@@ -186,7 +186,7 @@ pub fn with_run(story: &[(Now, Record)], change: impl Fn(&mut Run)) -> Story {
     })
 }
 
-/// Changes the rules that the story was written under.
+/// Changes the policy that the journal was written under.
 pub fn under(story: &[(Now, Record)], change: impl Fn(&mut Policy)) -> Story {
     changed(story, |record| {
         if let Record::Ruled { policy } = record {
@@ -207,7 +207,7 @@ pub fn doubt() -> Record {
     Record::Doubt { why: Some("own-api is Down".into()) }
 }
 
-/// A checker that has seen all of `story`.
+/// A checker that has seen all of the journal.
 pub fn seen(story: &[(Now, Record)]) -> Checker {
     let mut checker = Checker::default();
     entries(story).iter().for_each(|entry| checker.see(entry).expect("the story is good"));

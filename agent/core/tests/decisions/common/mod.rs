@@ -1,4 +1,4 @@
-//! A day of outages in a millisecond: a small world that plays readings, orders and step results into the core.
+//! A simulated world that feeds readings, commands and step results into the core, with simulated time.
 
 #![allow(dead_code, reason = "each test file uses its own part of the world")]
 
@@ -12,7 +12,7 @@ pub use policy::*;
 
 pub const PAIR: PairId = PairId(0);
 
-/// Which of the three voters is what.
+/// The readings of the three voters.
 #[derive(Clone, Copy)]
 pub struct Sees {
     pub web: Reading,
@@ -25,7 +25,7 @@ pub const UNKNOWN: Reading = Reading::Unknown(Reason::Unmapped);
 pub const ALIVE: Sees = Sees { web: Reading::Up, api: Reading::Up, ceph: Reading::Up };
 pub const DEAD: Sees = Sees { web: DOWN, api: DOWN, ceph: DOWN };
 
-/// What a witness may be made to say.
+/// The reports that the witness can be set to give.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Says {
     Nothing,
@@ -38,7 +38,7 @@ fn started(policy: &Policy) -> Record {
     Record::Started { version: "test".into(), config_digest: policy.config_digest.clone() }
 }
 
-/// Whatever a test is about: its journal keeps every rule.
+/// The journal of every test must satisfy every invariant.
 impl Drop for World {
     fn drop(&mut self) {
         if !std::thread::panicking() {
@@ -56,7 +56,7 @@ pub struct World {
     pub standby: Reading,
     pub fit: Reading,
     pub witness: Says,
-    /// Who the witness says that it is.
+    /// The identity that the witness reports.
     pub speaker: Option<Speaker>,
     pub lease: bool,
     pub missing: Vec<String>,
@@ -64,11 +64,11 @@ pub struct World {
     pub sent: Vec<Command>,
     pub newest: u64,
     pub syncing: Option<u64>,
-    /// Whether the image is primary at B. Then there are no copies of it.
+    /// Whether the image is primary at the standby site. It then has no copied snapshots.
     pub primary: bool,
-    /// Whether A takes a mirror snapshot every 10 s.
+    /// Whether the active site takes a mirror snapshot every 10 s.
     pub advancing: bool,
-    /// The newest recovery point that is complete at B.
+    /// The newest recovery point that is complete at the standby site.
     pub point: Option<RecoveryPoint>,
     tickets: u64,
 }
@@ -111,7 +111,7 @@ impl World {
         world
     }
 
-    /// All is well, and a recovery point of five seconds ago is here.
+    /// The pair is healthy, and has a recovery point that is five seconds old.
     pub fn with_a_point(policy: Policy) -> Self {
         let mut world = Self::healthy(policy);
         world.point = Some(RecoveryPoint { taken_ms: world.now.wall_ms - 5000 });
@@ -132,7 +132,7 @@ impl World {
         self.resume(state);
     }
 
-    /// Takes other rules, as the daemon does it.
+    /// Reloads the policy, as the daemon does.
     pub fn reload(&mut self, policy: Policy) {
         let state = self.state.take().expect("the state is put back after each step");
         let state = state.reload(&self.policy, &policy, self.now);
@@ -140,7 +140,7 @@ impl World {
         self.resume(state);
     }
 
-    /// What the journal so far breaks.
+    /// The invariant that the journal breaks so far, if any.
     pub fn violation(&self) -> Option<Violation> {
         let seen = |(seq, (at, record)): (u64, &(Now, Record))| Seen { seq, at: *at, record: record.clone() };
         understudy_checker::check((1..).zip(&self.journal).map(seen)).err()
@@ -221,7 +221,7 @@ impl World {
             newest_complete: Some(self.newest).filter(|_| !self.primary),
             syncing: self.syncing,
             progress: None,
-            // The snapshot before the first look is as old as this world.
+            // The snapshot before the first reading is as old as this world.
             source_time_ms: (alive && !self.primary).then_some(1_800_000_000_000),
             orphan: false,
             peer_primary: false,
@@ -284,7 +284,7 @@ impl World {
         self.run_state().entry(step).expect("the plan has the step").status.clone()
     }
 
-    /// A run that was given up once its promote had made the image primary, or only begun to.
+    /// A run that was abandoned after its promotion had made the image primary, or had only started.
     pub fn half_way(done: bool) -> Self {
         let mut world = Self::failing_over(policy());
         let given_up = if done { Step::Deploy } else { Step::Promote };
@@ -297,13 +297,13 @@ impl World {
         world
     }
 
-    /// Orders a failover by force, with the loss that is accepted.
+    /// Forces a failover, accepting the given loss.
     pub fn force(&mut self, accept_loss_ms: Option<u64>) -> Result<String, Refusal> {
         let accept_unfenced = Some("power is off, says Bo".into());
         self.order(Order::Failover { force: true, reason: "go on".into(), accept_unfenced, accept_loss_ms })
     }
 
-    /// The orders to run a step that were sent and not yet answered here.
+    /// The steps that the core has started and that have no result yet.
     pub fn orders(&self) -> Vec<StepOrder> {
         let sent = self.sent.iter().filter_map(|c| match c {
             Command::RunStep { order, .. } => Some((**order).clone()),
@@ -341,7 +341,7 @@ impl World {
         self.end(step, attempt, StepResult::Failed { failure, message: "it went wrong".into() });
     }
 
-    /// Answers every step that is under way with success, up to and without `until`; looks at the world in between.
+    /// Ends every running step with success, up to but excluding `until`, with readings in between.
     pub fn play_until(&mut self, until: Option<Step>) {
         for _ in 0..200 {
             let Some(run) = self.durable().open_run() else { return };
@@ -357,21 +357,21 @@ impl World {
         panic!("the run does not get on: {:?}", self.run_state().steps);
     }
 
-    /// `event`, made in the world as it is `ms` milliseconds from now.
+    /// Sends `event` after `ms` milliseconds have passed.
     pub fn after(&mut self, ms: u64, event: impl FnOnce(&World) -> Event) {
         self.now = self.now + Duration::from_millis(ms);
         let event = event(self);
         self.event(event);
     }
 
-    /// The fence ends, and A has confirmed it.
+    /// The fence ends, confirmed by the active site.
     pub fn confirm_fence(&mut self) {
         let outcome = FenceOutcome::Confirmed { how: "no pod, no attachment".into(), at_wall_ms: self.now.wall_ms };
         let result = StepResult::Done { detail: "fenced".into(), finding: Finding::Fence(outcome) };
         self.end(Step::Fence, self.status(Step::Fence).attempt(), result);
     }
 
-    /// A dead site, confirmed by a human, and by a witness that goes on saying so; the run has come to `step`.
+    /// The site is down, an operator has approved, the witness keeps reporting Down, and the run has reached `step`.
     pub fn witnessed(step: Step) -> Self {
         let mut world = Self::healthy(policy());
         (world.sees, world.witness) = (DEAD, Says::Down);
@@ -382,7 +382,7 @@ impl World {
         world
     }
 
-    /// A dead site, confirmed by a human, with the run at its first effect.
+    /// The site is down, an operator has approved, and the run is at its first write.
     pub fn failing_over(policy: Policy) -> Self {
         let mut world = Self::healthy(policy);
         world.sees = DEAD;
@@ -392,7 +392,8 @@ impl World {
         world
     }
 
-    /// As [`failing_over`](Self::failing_over), and the fence has ended without a confirmation that nobody has done without.
+    /// Like [`failing_over`](Self::failing_over), but the fence has ended unconfirmed, and no operator has accepted
+    /// that.
     pub fn unfenced(policy: Policy) -> Self {
         let mut world = Self::healthy(policy);
         world.sees = DEAD;
@@ -406,7 +407,7 @@ impl World {
         world
     }
 
-    /// The last records, for a failure.
+    /// The last records, for the message of a failed test.
     fn tail(&self) -> String {
         let last = self.violation().map_or(self.journal.len(), |v| usize::try_from(v.seq).unwrap_or(0));
         let from = last.saturating_sub(12);
@@ -426,7 +427,7 @@ impl World {
         self.journal.iter().filter(|(_, record)| wanted(record)).count()
     }
 
-    /// Intents of steps that write, that is all but the rechecks.
+    /// The intents of steps that write: all but the rechecks.
     pub fn writes(&self) -> usize {
         self.records(|r| matches!(r, Record::Intent { step, .. } if !step.is_recheck()))
     }
@@ -448,7 +449,7 @@ pub fn is_stuck(world: &World, step: Step) -> bool {
     matches!(world.status(step), StepStatus::Stuck { .. })
 }
 
-/// A world whose A has died, and whose humans are asked.
+/// A world whose active site is down, with an open approval request.
 pub fn down_and_asked() -> World {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
@@ -457,12 +458,12 @@ pub fn down_and_asked() -> World {
     world
 }
 
-/// A plain yes.
+/// An approval that accepts no extra risk.
 pub fn approve(request: RequestId) -> Order {
     Order::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None }
 }
 
-/// The machine boots again, and its wall clock says `wall_ms` more than before.
+/// The machine reboots, and its wall clock advances by `wall_ms`.
 pub fn reboot(world: &mut World, wall_ms: i64) {
     world.now = Now { boot_ms: 20_000, wall_ms: world.now.wall_ms + wall_ms, boot_id: world.now.boot_id + 1 };
 }

@@ -1,4 +1,4 @@
-//! The rules of the tests' worlds.
+//! The policies that the tests use.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ pub fn probe(name: &str, domain: Domain) -> ProbePolicy {
     }
 }
 
-/// The same for a pair that takes over on a clone.
+/// The default policy for a pair that takes over on a clone.
 pub fn cloning() -> Policy {
     let mut policy = policy();
     policy.pairs[0].plan.clone =
@@ -99,7 +99,7 @@ pub fn policy() -> Policy {
     }
 }
 
-/// The same, which acts without a human.
+/// The default policy in the mode `auto`.
 pub fn auto() -> Policy {
     let mut auto = policy();
     auto.pairs[0].mode = Mode::Auto;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::common::*;
 use understudy_core::*;
 
-/// Each by the time of its acknowledgement.
+/// Uploads, each identified by the time of its acknowledgement.
 type Uploads = BTreeSet<i64>;
 
 /// A part of a return that is left out, to show that the checks can fail.
@@ -49,7 +49,7 @@ pub struct Sites {
     volume: Option<Volume>,
     route: Site,
     acknowledged: Uploads,
-    /// Those that lie within a loss that a failover has named.
+    /// The uploads within a loss that a failover has declared.
     excused: Uploads,
 }
 
@@ -72,7 +72,7 @@ impl Sites {
         }
     }
 
-    /// A user uploads to where the route leads, and rbd-mirror copies the image as it is.
+    /// A user uploads to the site that the route points to, and rbd-mirror copies the image as it is.
     pub fn upload(&mut self, now_ms: i64, standby_is_up: bool) {
         let taken_by = match (self.route, &mut self.volume) {
             (Site::Remote, _) if self.old_is_up && self.nexus == Nexus::Writable => self.image.as_mut(),
@@ -188,7 +188,7 @@ impl Sites {
         Ok(true)
     }
 
-    /// The uploads that the new site lacks must lie within the loss that the run has named.
+    /// The uploads that the new site lacks must be within the loss that the run has declared.
     fn take_over(&mut self, run: &Run, now_ms: i64) -> Result<(), String> {
         let here = self.volume.as_ref().map(|volume| volume.uploads.clone()).unwrap_or_default();
         let lost: Uploads =
