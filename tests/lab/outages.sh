@@ -85,6 +85,7 @@ reset_sites() {
   silent runs a apiserver || restart a/apiserver >/dev/null
   ceph_lab start-one b rbd-mirror
   begin clear-b clear_standby
+  expect "the lease is free" kubectl_at b -n understudy delete lease --all
   silent primary_at a || expect "a is primary again" rbd_at a mirror image promote --force "rbd/$image"
   silent kubectl_at a -n "$namespace" get nexus "$pair" || expect "a has its resource again" kubectl_at a apply -f "$LAB/nexus.yaml"
   slowly 300 "Nexus at a answers" nexus_at a read-only
@@ -100,7 +101,6 @@ UPDATE
   writer=by-$EPOCHSECONDS numbers=$LAB/users/by-$EPOCHSECONDS
   spawn users crowd "$here/numbers.py" crowd "$(url "$writer")" "$numbers"
   soon 60 "they upload" test -s "$numbers"
-  finish clear-b
 }
 clear_standby() {
   local b=(kubectl_at b -n "$namespace") clone
@@ -114,7 +114,6 @@ clear_standby() {
     rbd_at b snap purge "rbd/$clone"; pause=1 wait_until 30 rbd_at b rm "rbd/$clone"
   done
   kubectl_at b delete pv --all --timeout 60s
-  kubectl_at b -n understudy delete lease --all
   if primary_at b; then
     rbd_at b mirror image demote "rbd/$image"; rbd_at b mirror image resync "rbd/$image"
     pause=2 wait_until 200 is_replaying
@@ -133,6 +132,8 @@ guard_anew() { # KIND
   esac >"$LAB/$desk/understudy.yaml"
   from_record=0; only_new_pages
   start_daemon
+  # Meanwhile it sees its probes come Up.
+  finish clear-b
   slowly 240 "a new daemon guards the pair, and has a recovery point of its own" seen ".verdict == \"Up\" and .point > $since and .bound.at_most?"
 }
 
@@ -142,11 +143,12 @@ timed_takeover() {
   local request=$LAB/run/request cpu yes
   slowly 240 "an approval is requested" seen .request
   fact requested "$(($(times_of '.record == "requested"' | head -n 1) - hurt_ms))"
-  slowly 600 "Nexus is ready at b, unless a promotion is requested" seen '.request | .ready_since_wall_ms or .kind == "failover"'
+  slowly 600 "Nexus is ready at b, unless a promotion is requested" \
+    seen '.request.kind == "failover" or (.run | .phase.phase == "forward" and any(.steps[]; .step == "check" and .status.state == "done"))'
   slowly 20 "the request is 10 s old" seen '.request.asked.wall_ms < now * 1000 - 10000'
   seen .request >"$request"
   fact way "$(jq .kind "$request")"
-  fact ready "$(jq "if .ready_since_wall_ms then .ready_since_wall_ms - $hurt_ms else null end" "$request")"
+  fact ready "$(times_of '.record == "outcome" and .step == "check"' | jq -s "map(. - $hurt_ms)[-1]")"
   cpu=$(cpu_time)
   expect "an operator approves" understudy_ approve "$(jq -r .id "$request")" --accept-unfenced "power is off" --accept-loss 10m --wait
   fact busy "$(busy_since "$cpu")"
@@ -184,14 +186,13 @@ old_site_returns() { # KIND TURN
   esac
   # After a promotion the fence stops Nexus.
   if silent is_read_only a; then
-    [ "$1" = lagging ] || is_fenced_after released nexus_at a read-only/release -X POST
+    [ "$1" != frozen ] || is_fenced_after released nexus_at a read-only/release -X POST
     if [ "$1" = cut ] && (($2 % 2)); then delete_resource; is_fenced_after recreated kubectl_at a apply -f "$LAB/nexus.yaml"; fi
     soon 30 "no alert about two writers is open" seen 'all(.alerts[]?; .kind != "old_primary_returned")'
   fi
   fact fences "$(jq -s . "$fences")"
   fact alerts "$(seen '[.alerts[]?.kind]')"
-  understudy_ report >"$LAB/run/report"
-  fact report "$(jq -Rs '[splits("\n") | select(test("both sites|two writers"; "i")) | gsub(" +"; " ")]' "$LAB/run/report")"
+  fact reported "$(understudy_ report --json | jq '[.. | .two_writers_ms? | numbers][0]')"
 }
 # Notes for how long after its first answer a accepted uploads. A request counts as answered from its start on.
 is_fenced_after() { # WAY COMMAND...
