@@ -1,4 +1,4 @@
-# The tables of docs/performance.md, from the rows of docs/outages.jsonl.
+# The tables of docs/performance.md, from the rows of docs/outages.jsonl. $table says which.
 
 def seconds: . / 100 | round / 10;
 def median: (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;
@@ -37,4 +37,5 @@ def lags:
    | [.killed.moment, (.killed.after | seconds), "\(.lag.most_at_a) / \(.lag.most_at_b)", (if .way == "takeover" then "clone" else "promotion" end),
       (.loss.oldest | seconds), (.loss.named | seconds)] | map(tostring) | line);
 
-(map(.machine) | unique | join("; ")), "", takeovers, "", fences, "", lags
+$ARGS.named.table as $table
+| if $table == "outages" then (map(.machine) | unique | join("; ")), "", takeovers elif $table == "fences" then fences else lags end

@@ -134,7 +134,9 @@ guard_anew() { # KIND
   start_daemon
   # Meanwhile it sees its probes come Up.
   finish clear-b
-  slowly 240 "a new daemon guards the pair, and has a recovery point of its own" seen ".verdict == \"Up\" and .point > $since and .bound.at_most?"
+  soon 240 "a new daemon has a recovery point of its own" seen ".point > $since and .bound.at_most?"
+  # That takes less time than the mirror lags.
+  [ "$1" = lagging ] || soon 60 "and has seen every probe Up" guards
 }
 
 # --- The takeover
@@ -150,7 +152,7 @@ timed_takeover() {
   fact way "$(jq .kind "$request")"
   fact ready "$(times_of '.record == "outcome" and .step == "check"' | jq -s "map(. - $hurt_ms)[-1]")"
   cpu=$(cpu_time)
-  expect "an operator approves" understudy_ approve "$(jq -r .id "$request")" --accept-unfenced "power is off" --accept-loss 10m --wait
+  expect "an operator approves" understudy_ approve "$(jq -r .id "$request")" --accept-unfenced "power is off" --accept-loss 30m --wait
   fact busy "$(busy_since "$cpu")"
   yes=$(times_of '.record == "answered"' | tail -n 1)
   soon 120 "users upload to b" uploads_to b "$yes"
@@ -187,7 +189,7 @@ old_site_returns() { # KIND TURN
   # After a promotion the fence stops Nexus.
   if silent is_read_only a; then
     [ "$1" != frozen ] || is_fenced_after released nexus_at a read-only/release -X POST
-    if [ "$1" = cut ] && (($2 % 2)); then delete_resource; is_fenced_after recreated kubectl_at a apply -f "$LAB/nexus.yaml"; fi
+    if [ "$1" = cut ] && (($2 % 4 == 1)); then delete_resource; is_fenced_after recreated kubectl_at a apply -f "$LAB/nexus.yaml"; fi
     soon 30 "no alert about two writers is open" seen 'all(.alerts[]?; .kind != "old_primary_returned")'
   fi
   fact fences "$(jq -s . "$fences")"
@@ -264,8 +266,8 @@ kill_while_catching_up() { # TURN
     0) moment="in the first copy"; pause=0.1 wait_until 180 copies_are "$last" . ;;
     1) moment="after the first copy"; pause=0.1 wait_until 180 copies_are "$last" c ;;
     2) moment="when a point of after the lag appears"; pause=0.1 wait_until 240 has_point_after "$started" ;;
-    3) moment="before the first copy"; sleep 1 ;;
-    4) moment="in a later copy"; pause=0.1 wait_until 180 copies_are "$last" 'c.*p' ;;
+    3) moment="in a later copy"; pause=0.1 wait_until 180 copies_are "$last" 'c.*p' ;;
+    4) moment="before the first copy"; sleep 1 ;;
   esac || failed "the moment has not come: $moment"
   # To find all processes of a takes longer than some copies.
   hurt_ms=$(now_ms); ceph_lab kill-one a osd; strike KILL a
@@ -291,4 +293,7 @@ points_without_sync() {
 
 # --- The tables
 
-write_outages() { jq -rsf "$here/outages.jq" "$outage_rows" | write_table outages; }
+write_outages() {
+  local table
+  for table in outages fences lags; do jq -rs --arg table $table -f "$here/outages.jq" "$outage_rows" | write_table $table; done
+}

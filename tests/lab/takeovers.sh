@@ -193,26 +193,25 @@ one_drill() {
   row drill --argjson steps "$(durations)" '{ $steps }'
 }
 
-# Median and maximum of each figure, into docs/performance.md between its markers.
+# Median and maximum of each figure, into docs/performance.md. The times of takeovers come from outages.sh, which shortens no timer.
 write_takeovers() {
   jq -rs '
     def cell(f): map(f | select(. != null)) | sort
       | if length == 0 then "–" else "\(.[(length - 1) / 2 | floor] / 100 | round / 10) / \(.[-1] / 100 | round / 10)" end;
     def sum(f): map(f | select(. != null)) | if length == 0 then "–" else add end;
-    . as $all | ["killed", "full", "frozen", "cut", "alarm", "drill", "moved"] as $kinds
+    . as $all | ["alarm", "drill", "moved"] as $kinds
     | def row(name; f): "| \(name) | " + ([$kinds[] as $k | $all | map(select(.kind == $k)) | f] | join(" | ")) + " |";
     (map(.machine) | unique | join("; ")),
     "",
-    "| seconds, median / maximum | A killed | with 100,000 files | A frozen | A cut off | false alarm | drill | switchover |",
-    "|---|---|---|---|---|---|---|---|",
+    "| seconds, median / maximum | false alarm | drill | switchover |",
+    "|---|---|---|---|",
     row("runs"; length),
-    row("from the outage until Nexus is ready at B"; cell(.ready)),
-    row("**from the approval until users upload to B**"; cell(select(.kind != "alarm") | .first)),
     row("nobody can upload: on the way to B"; cell(.there)),
-    (("clone", "start", "check", "recheck", "fence", "release", "verify", "route-0", "route-check", "discard") as $s
+    (("clone", "start", "check", "fence", "release", "verify", "route-0", "route-check", "discard") as $s
       | row($s; cell(.steps[$s]))),
-    row("uploads older than the recovery point / of these not whole at B"; "\(sum(.old)) / \(sum(.lost))"),
-    row("uploads to B / of these not whole at A after `return`"; "\(sum(.carried)) / \(sum(.astray))")' "$taken_over" | write_table takeovers
+    row("uploads / of these not intact afterwards"; "\(sum(.old)) / \(sum(.lost))"),
+    "",
+    "After \(map(select(.carried)) | length) takeovers users made \(sum(.carried)) uploads to B. Of these, \(sum(.astray)) were not intact at A after `return`."' "$taken_over" | write_table takeovers
 }
 write_table() { # MARKER: the standard input replaces what is between the markers
   local page=$root/docs/performance.md table; table=$(mktemp)
