@@ -43,7 +43,7 @@ fn every_small_world_of_two_pairs_keeps_every_rule() {
 #[test]
 fn every_kind_of_fault_happens_and_every_rule_is_judged_in_one_of_them() {
     let found = searched("mirrored", 1, 11);
-    let on_clone = searched("clone", 1, 11);
+    let others = [searched("clone", 1, 11), searched("auto", 0, 16)];
 
     for fault in [
         "returns",
@@ -75,8 +75,10 @@ fn every_kind_of_fault_happens_and_every_rule_is_judged_in_one_of_them() {
         assert!(found.moves.contains_key(fault), "{fault} is not in {:?}", found.moves.keys());
     }
     let judged = |found: &Found, one| found.judged.get(&one).is_some_and(|times| *times > 0);
-    let unjudged: Vec<Invariant> =
-        Invariant::ALL.into_iter().filter(|one| !judged(&found, *one) && !judged(&on_clone, *one)).collect();
+    let unjudged: Vec<Invariant> = Invariant::ALL
+        .into_iter()
+        .filter(|one| !judged(&found, *one) && !others.iter().any(|found| judged(found, *one)))
+        .collect();
     assert_eq!((found.judged.len(), unjudged), (Invariant::ALL.len(), vec![]));
 }
 

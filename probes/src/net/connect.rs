@@ -48,7 +48,7 @@ async fn connect(address: SocketAddr, patience: Duration) -> Result<TcpStream, F
         Ok(Ok(stream)) => Ok(stream),
         Ok(Err(error)) => Err(Fault::io(Stage::Connect, &error)),
         Err(_elapsed) => {
-            let detail = format!("no connection within {patience:?}");
+            let detail = format!("no connection within {patience:.1?}");
             Err(Fault::new(Stage::Connect, Reading::Down(Reason::TimedOut), detail))
         }
     }

@@ -54,7 +54,7 @@ impl Way {
         };
         let opened = time::timeout(patience, opened).await;
         opened
-            .unwrap_or_else(|_elapsed| Err(format!("no answer within {patience:?}")))
+            .unwrap_or_else(|_elapsed| Err(format!("no answer within {patience:.1?}")))
             .map(TokioIo::into_inner)
             .map_err(|why| {
                 let detail =

@@ -37,6 +37,8 @@ pub enum Air {
     LeaseLed,
     /// B is not ready, once.
     NotReady,
+    /// The site that the service has left takes writes, once.
+    Writable,
 }
 
 /// What happens.
@@ -128,6 +130,7 @@ impl Act {
             Act::Failover => 23,
             Act::Rest => 24,
             Act::Skip(_) => 25,
+            Act::Second(Air::Writable) => 27,
         })
     }
 }

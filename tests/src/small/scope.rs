@@ -70,6 +70,7 @@ impl Scope {
             (["mirrored", "both", "shared", "clone"].contains(&name), ["workload", "both"].contains(&name));
         let policy = |mode| {
             let mut policy = policy(mode, mirrored, kubernetes, pairs);
+            policy.pairs[0].plan.standing_fence = name == "auto";
             if name == "clone" {
                 policy.pairs[0].plan.clone = Some(ClonePolicy {
                     every: secs(60),

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use understudy_checker::{Checker, Seen, Violation};
 use understudy_core::{
-    Command, Domain, DurablePair, Event, Failure, FenceOutcome, Finding, ImageFacts, ImagePoint, MirrorFacts, Now,
-    Observation, Order, PairId, Phase, Policy, Reading, Reason, Record, RecoveryPoint, Role, Site, State, Step,
-    StepResult, StepStatus, Ticket, WitnessReport, resume, step,
+    Command, Domain, DurablePair, Event, Failure, FenceOutcome, Finding, ImageFacts, ImagePoint, MirrorFacts, Mode,
+    Now, Observation, Order, PairId, Phase, Policy, Reading, Reason, Record, RecoveryPoint, Role, Routed, Site, State,
+    Step, StepResult, StepStatus, Ticket, WitnessReport, Writers, Writes, resume, step,
 };
 
 use super::digest::{START, digest};
@@ -156,6 +156,9 @@ impl World {
         if scope.policy.pairs[0].plan.mirrored {
             airs.push(Air::Syncs);
             airs.extend(self.around.dead.then_some(Air::Advance));
+        }
+        if scope.policy.pairs[0].plan.standing_fence && self.durable(0).role != Role::AtRemote {
+            airs.push(Air::Writable);
         }
         if self.around.heard {
             airs.extend([Air::WitnessAlive, Air::WitnessSilent]);
@@ -330,6 +333,19 @@ impl World {
         }
         let report = self.report(air);
         self.event(scope, Event::WitnessRead { pair, witness: 0, started_ms, report, speaker: None });
+        if air == Air::Writable {
+            self.read_second_writer(scope, pair);
+        }
+    }
+
+    /// Both sites take writes. If the old site is fenced for it, the fence holds.
+    fn read_second_writer(&mut self, scope: &Scope, pair: PairId) {
+        let writers = Writers { remote: Writes::Accepted, local: Writes::Accepted, route: Routed::Here };
+        self.event(scope, Event::WritersRead { pair, started_ms: self.now.boot_ms, writers });
+        if self.records.iter().any(|(_, record)| matches!(record, Record::RefenceBegun { .. })) {
+            let outcome = FenceOutcome::Confirmed { how: "read-only".into(), at_wall_ms: self.now.wall_ms };
+            self.event(scope, Event::Refenced { pair, outcome });
+        }
     }
 
     fn report(&self, air: Air) -> WitnessReport {
@@ -442,7 +458,9 @@ impl World {
 
     /// A run for which time goes by without anything to wait for has been forgotten (L2).
     fn judge_idleness(&mut self, scope: &Scope, before: &World, one: Move) {
-        if one.act != Act::Second(Air::Calm) || !self.records.is_empty() || self.violation.is_some() {
+        // In `observe`, an open run waits for an operator to change the mode.
+        let is_held = self.rules(scope).pairs.iter().all(|rules| rules.mode == Mode::Observe);
+        if one.act != Act::Second(Air::Calm) || !self.records.is_empty() || self.violation.is_some() || is_held {
             return;
         }
         let pairs = (0..).map_while(|n| self.state.durable(PairId(n)).zip(before.state.durable(PairId(n))));

@@ -271,7 +271,7 @@ pub(crate) fn unmet(current: &Value, wanted: &[String]) -> Option<String> {
         }
         let text = |key: &str| found[key].as_str().unwrap_or_default();
         let why = [text("reason"), text("message")].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>();
-        Some(format!("condition {kind} is {state} ({})", shortened(&why.join(": "))))
+        Some(format!("condition {kind} is {} ({})", shortened(state), shortened(&why.join(": "))))
     })
 }
 

@@ -2,32 +2,10 @@
 //!
 //! It is derived from the journal, so schedules survive a restart. Start reading at [`Drills`].
 
-use std::time::Duration;
-
 use serde::{Deserialize, Serialize};
 
 use super::names::RunId;
 use super::run::{Run, StepStatus};
-
-/// When drills start automatically, in addition to `drill_every`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct DrillPolicy {
-    /// The first drill waits for `drill_every` too, instead of following the first recovery point.
-    pub defer_first: bool,
-    /// A drill follows a change of the exported objects.
-    pub on_change: bool,
-    /// A drill that did not succeed is repeated after this time, which doubles each time; none = at its next turn.
-    pub retry: Option<Duration>,
-}
-
-impl DrillPolicy {
-    /// Whether it adds nothing to `drill_every`.
-    #[must_use]
-    pub fn is_default(&self) -> bool {
-        *self == Self::default()
-    }
-}
 
 /// The history of a pair's drills. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::drills::DrillPolicy;
 use super::names::{ImageName, PairName};
 use super::purpose::Purpose;
 use super::reading::{Domain, Site};
@@ -271,4 +270,24 @@ pub struct ClonePolicy {
     /// Other triggers of automatic drills.
     #[serde(default, skip_serializing_if = "DrillPolicy::is_default")]
     pub drills: DrillPolicy,
+}
+
+/// When drills start automatically, in addition to `drill_every`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DrillPolicy {
+    /// The first drill waits for `drill_every` too, instead of following the first recovery point.
+    pub defer_first: bool,
+    /// A drill follows a change of the exported objects.
+    pub on_change: bool,
+    /// A drill that did not succeed is repeated after this time, which doubles each time; none = at its next turn.
+    pub retry: Option<Duration>,
+}
+
+impl DrillPolicy {
+    /// Whether it adds nothing to `drill_every`.
+    #[must_use]
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
