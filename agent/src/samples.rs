@@ -250,6 +250,10 @@ pub fn every_kind() -> Vec<Record> {
         Record::SourceTimeRefused { pair: pair(), image: "pool/image".into(), snapshot: 8, time_ms: 1_700_003_600_000 },
         Record::ClockError { pair: pair(), error_ms: Some(20) },
         Record::SeenAlive { pair: pair() },
+        Record::PointsLost { pair: pair() },
+        Record::OldSiteRead { pair: pair(), writes: Writes::Accepted, after_wall_ms: 1_700_000_000_000 },
+        Record::RefenceBegun { pair: pair(), writers: Writers::default(), epoch: 2, lease_until_ms: None },
+        Record::RefenceEnded { pair: pair(), outcome: FenceOutcome::Unconfirmed { why: "no answer".into() } },
         Record::OldPrimaryReturned { pair: pair(), seen: "web is Up".into() },
         Record::Ruled { policy: Box::new(policy()) },
         Record::Witness { pair: pair(), witness: "third".into(), says: WitnessSays::Down, speaker: None },
@@ -287,6 +291,18 @@ pub fn view() -> View {
         self_checks: vec![SignalView { site: None, domain: None, votes: false, ..signal_view("own-api", Reading::Up) }],
         pairs: vec![PairView {
             name: "nexus".into(),
+            protection: protection(vec![Concern::ProbesNotUp]),
+            targets: Targets {
+                rpo_max_ms: Some(900_000),
+                rto_max_ms: Some(300_000),
+                recovery: Some(RecoveryEstimate {
+                    detection_ms: 100_000,
+                    takeover_ms: 85_000,
+                    route_ttl_ms: 30_000,
+                    total_ms: 215_000,
+                    assumed: true,
+                }),
+            },
             sites: sites(),
             purpose: Purpose::Failover,
             mode: Mode::Confirm,
@@ -469,6 +485,7 @@ pub fn policy() -> Policy {
             rpo_max: 900 * second,
             writeback_window: 35 * second,
             skew_max: 60 * second,
+            rto_max: None,
             approval_ttl: 900 * second,
             recovery_block: 3600 * second,
             images: vec!["pool/image".into()],
@@ -488,4 +505,10 @@ pub fn drill_status(state: understudy_core::DrillState) -> understudy_core::Dril
         due_wall_ms: Some(0),
         warnings: vec!["chown took long".into()],
     }
+}
+
+/// The protection of the samples' pair if it has these reasons.
+pub fn protection(reasons: Vec<Concern>) -> Protection {
+    let state = reasons.iter().map(Concern::state).min().unwrap_or(ProtectionState::Protected);
+    Protection { state, next: reasons.iter().find_map(|reason| reason.command("nexus")), reasons }
 }

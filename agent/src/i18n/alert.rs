@@ -1,8 +1,8 @@
-//! The cause of an alert in a reader's language, for the page and for chat messages.
+//! The cause of an alert in a reader's language, for the web UI and for chat messages.
 
 use understudy_core::{Alert, AlertKind, INTERMITTENT, ProbeFault, Reason};
 
-use super::texts::Language;
+use super::language::Language;
 
 /// What is wrong, in a sentence. What probes, steps and operators have said is quoted as it was said.
 #[must_use]
@@ -12,6 +12,15 @@ pub fn alert_cause(alert: &Alert, language: Language) -> String {
         Language::English => alert.cause.clone(),
         Language::Chinese if faults.is_empty() => format!("{}。详情：{}", headline(alert), alert.cause),
         Language::Chinese => format!("{}：{}。", headline(alert), faults.join("；")),
+    }
+}
+
+/// The same without quoted English text.
+#[must_use]
+pub fn alert_summary(alert: &Alert, language: Language) -> String {
+    match language {
+        Language::English => alert.cause.clone(),
+        Language::Chinese => format!("{}。", headline(alert)),
     }
 }
 
@@ -36,6 +45,7 @@ fn headline(alert: &Alert) -> String {
         (AlertKind::NotReady, "service") => format!("备用站点 {site} 无法提供服务"),
         (AlertKind::NotReady, "drill") => "演练失败，接管很可能在同一步骤失败".into(),
         (AlertKind::NotReady, _) => "现在进行故障切换将会失败".into(),
+        (AlertKind::StaleCopy, "points") => "恢复点未能按配置生成".into(),
         (AlertKind::StaleCopy, _) => "现在进行故障切换，丢失的数据可能超过上限".into(),
         (AlertKind::NoStandby, _) => format!("{site} 的服务没有可用的备用站点"),
         (AlertKind::RouteMismatch, _) => format!("路由没有指向主用站点 {site}"),
@@ -46,7 +56,25 @@ fn headline(alert: &Alert) -> String {
 }
 
 fn fault(ProbeFault { probe, reason, detail }: &ProbeFault) -> String {
-    let what = match reason {
+    let what = chinese_reason(*reason);
+    match detail {
+        Some(detail) => format!("{what}（探测 {probe}：{detail}）"),
+        None => format!("{what}（探测 {probe}）"),
+    }
+}
+
+impl Language {
+    /// Why a reading is not Up, in a few words.
+    pub(crate) fn reading_reason(self, reason: Reason) -> String {
+        match self {
+            Language::English => reason.to_string(),
+            Language::Chinese => chinese_reason(reason).to_owned(),
+        }
+    }
+}
+
+fn chinese_reason(reason: Reason) -> &'static str {
+    match reason {
         Reason::Refused => "连接被拒绝",
         Reason::Reset => "连接在响应前被断开",
         Reason::TimedOut => "响应超时",
@@ -73,9 +101,5 @@ fn fault(ProbeFault { probe, reason, detail }: &ProbeFault) -> String {
         Reason::NoAdvance | Reason::BadSignature | Reason::WitnessBlind | Reason::NoVote | Reason::Unmapped => {
             "响应与预期不符"
         }
-    };
-    match detail {
-        Some(detail) => format!("{what}（探测 {probe}：{detail}）"),
-        None => format!("{what}（探测 {probe}）"),
     }
 }

@@ -48,7 +48,7 @@ async fn connect(address: SocketAddr, time_limit: Duration) -> Result<TcpStream,
         Ok(Ok(stream)) => Ok(stream),
         Ok(Err(error)) => Err(Fault::io(Stage::Connect, &error)),
         Err(_elapsed) => {
-            let detail = format!("no connection within {time_limit:?}");
+            let detail = format!("no connection within {time_limit:.1?}");
             Err(Fault::new(Stage::Connect, Reading::Down(Reason::TimedOut), detail))
         }
     }

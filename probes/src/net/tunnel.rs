@@ -54,7 +54,7 @@ impl ProxyRoute {
         };
         let opened = time::timeout(time_limit, opened).await;
         opened
-            .unwrap_or_else(|_elapsed| Err(format!("no answer within {time_limit:?}")))
+            .unwrap_or_else(|_elapsed| Err(format!("no answer within {time_limit:.1?}")))
             .map(TokioIo::into_inner)
             .map_err(|why| {
                 let detail = format!("proxy {} did not connect: {why}", uri.authority().map_or("", |at| at.as_str()));

@@ -1,7 +1,8 @@
-//! The checker finds each broken rule, and none in a sound journal.
+//! The checker finds each broken rule, and none in a valid journal.
 
 mod broken_asking;
 mod broken_copies;
+mod broken_keeping;
 mod broken_running;
 mod broken_witness;
 mod document;

@@ -1,6 +1,6 @@
-//! The types that every part of the core shares: what is seen, decided, stored and ordered.
+//! The types that all parts of the core share: readings, decisions, records and commands.
 //!
-//! They judge nothing. Only [`DurablePair::apply`] has rules: it is how stored records become state again.
+//! They make no decisions. Only [`DurablePair::apply`] has rules: it turns stored records into state.
 
 mod alert;
 mod approval;
@@ -19,6 +19,7 @@ mod notice;
 mod outbox;
 mod plan;
 mod policy;
+mod protection;
 mod purpose;
 mod reading;
 mod record;
@@ -51,6 +52,7 @@ pub use notice::*;
 pub use outbox::*;
 pub use plan::*;
 pub use policy::*;
+pub use protection::*;
 pub use purpose::*;
 pub use reading::*;
 pub use record::Record;

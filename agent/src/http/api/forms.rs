@@ -1,8 +1,8 @@
-//! What the page's forms send: log-in, log-out, and the answer to a question.
+//! What the web UI's forms send: log-in, log-out, and the answer to an approval request.
 //!
 //! | path | does |
 //! |---|---|
-//! | `POST /pairs/PAIR/answer` | approves or rejects the open question, by the order that the API takes |
+//! | `POST /pairs/PAIR/answer` | approves or rejects the open approval request, by the order that the API takes |
 //! | `POST /login` | begins a session for the holder of a token |
 //! | `POST /logout` | ends it |
 //!
@@ -39,12 +39,12 @@ impl Fields {
         Self(url::form_urlencoded::parse(body).into_owned().collect())
     }
 
-    fn get(&self, name: &str) -> &str {
+    pub fn get(&self, name: &str) -> &str {
         self.0.get(name).map_or("", |value| value.trim())
     }
 }
 
-/// Answers the open question of a pair in the visitor's name.
+/// Answers the open approval request of a pair in the visitor's name.
 pub async fn answer(
     state: SharedState,
     Visitor { caller, browser }: Visitor,
@@ -59,7 +59,7 @@ pub async fn answer(
     Ok(see(&browser.reader.link(&back)))
 }
 
-/// Gives the order of a form about the open question of `pair`.
+/// Sends the command of a form about the open approval request of `pair`.
 ///
 /// - `back`: the page that the form stands on.
 ///
@@ -145,14 +145,14 @@ pub async fn post_logout(state: SharedState, browser: Browser, FullBody(body): F
 }
 
 /// Leads the browser on to `path`, which it gets anew.
-fn see(path: &str) -> Response {
+pub fn see(path: &str) -> Response {
     (StatusCode::SEE_OTHER, [(LOCATION, path.to_owned())]).into_response()
 }
 
 /// Where a log-in leads to: one of our pages, whatever the form says.
 fn own_path(next: &str) -> &str {
     let is_plain = next.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-/".contains(&byte));
-    let is_ours = ["/pairs/", "/runs/", QUESTIONS].iter().any(|ours| next.starts_with(ours));
+    let is_ours = ["/pairs/", "/runs/", "/reports/", QUESTIONS].iter().any(|ours| next.starts_with(ours));
     if is_plain && is_ours { next } else { "/" }
 }
 

@@ -1,7 +1,7 @@
-//! The sockets, and each connection on them: bounded in number, in time and in size.
+//! Accepts and serves connections, with limits on their number, duration and size.
 //!
-//! A connection carries one request and is closed. So the one limit on its time bounds a slow body and a slow reader alike;
-//! handshake and head have shorter ones. Which ones end when there are too many: [`slots`](super::slots).
+//! A connection carries one request, so one timeout covers both a slow body and a slow reader. [`slots`](super::slots) decides which
+//! connections are closed when there are too many.
 
 use std::io;
 use std::net::SocketAddr;
@@ -167,7 +167,9 @@ async fn serve_connection(accepted: Connection, slot: ConnectionSlot, state: Arc
     let talk = async {
         match accepted {
             Connection::Unix(stream) => match stream.peer_cred() {
-                Ok(peer) => serve_request(stream, Peer::Local { uid: peer.uid() }, state, &slot, stop).await,
+                Ok(peer) => {
+                    serve_request(stream, Peer::Local { uid: peer.uid(), pid: peer.pid() }, state, &slot, stop).await
+                }
                 Err(error) => tracing::warn!("failed to tell who is asking: {error}"),
             },
             Connection::Tcp(stream, _, None) => serve_request(stream, Peer::Plain, state, &slot, stop).await,
@@ -195,7 +197,7 @@ async fn serve_request(
         let (slot, router) = (slot.clone(), router.clone());
         async move {
             match request.uri().path() {
-                // Its body is still to come: the route takes the place once the order is whole.
+                // Its body is still to come: the route takes the slot once the command is whole.
                 path if path == routes::ORDERS || request.method() == Method::POST => {
                     request.extensions_mut().insert(slot);
                 }

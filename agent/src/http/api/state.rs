@@ -1,6 +1,6 @@
-//! What every request has in common: the daemon's means, who asks, and what is answered otherwise.
+//! The state that all handlers share, authentication as an extractor, and the error type.
 //!
-//! Start reading at [`State`]. Orders of the API and of the page are given by [`State::order`] alone.
+//! Every command from the API or the web UI goes through [`State::order`].
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -13,22 +13,23 @@ use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::{Json, extract};
-use serde_json::json;
 use tokio::sync::{Mutex, Semaphore};
 use understudy_config::{ApiRole, Config, LoginProxy, Testify, Token};
 use understudy_core::{Order, PairName, PairView, Record, Speaker, View};
 use understudy_words::text::no_such_pair;
 
 use super::auth::{AuthError, Caller, Peer, identify, role_for, role_name};
+use super::days::RecentDays;
 use super::rate_limit::RateLimiter;
 use super::sessions::Sessions;
 use super::witness;
 use crate::daemon::runner::Progress;
-use crate::http::bodies::Status;
+use crate::http::bodies::{ErrorBody, Status};
 use crate::notices::links::Links;
 use crate::resources::handle::{Handle, LoopUnavailable};
 use crate::store::history::{HistoryItem, history, tells};
 use crate::store::journal::{JournalError, read_some};
+use crate::store::period::{self, Period, PeriodReport};
 use crate::store::report::{self, Report};
 use crate::telemetry::metrics::Metrics;
 
@@ -55,7 +56,7 @@ pub struct ApiSettings {
     pub login_proxy: Option<LoginProxy>,
     /// Tells links of ours from others; none = the settings name no address for any.
     pub links: Option<Links>,
-    /// Whether the holder of a link may answer its question without a log-in.
+    /// Whether the holder of a link may answer its approval request without a log-in.
     pub answer_by_link: bool,
     pub metrics: bool,
     pub witness: Option<Testify>,
@@ -89,6 +90,7 @@ pub struct State {
     /// What the pages show, and since when.
     shown: Mutex<Option<(Instant, Arc<Status>)>>,
     pub sessions: Sessions,
+    pub days: RecentDays,
     forged: RateLimiter,
     links: RateLimiter,
     beyond: RateLimiter,
@@ -99,7 +101,7 @@ impl State {
         let [forged, links, beyond] = std::array::from_fn(|_| RateLimiter::default());
         let (reading, sessions) = (Arc::new(Semaphore::new(1)), Sessions::default());
         let shown = Mutex::default();
-        Arc::new(Self { deps, settings, reading, shown, sessions, forged, links, beyond })
+        Arc::new(Self { deps, settings, reading, shown, sessions, days: RecentDays::default(), forged, links, beyond })
     }
 
     pub async fn view(&self) -> Result<Arc<View>, ApiError> {
@@ -131,7 +133,7 @@ impl State {
         Ok(status)
     }
 
-    /// Gives an order in the name of `caller`, if the caller's role allows it; returns the core's answer.
+    /// Sends a command in the name of `caller`, if the caller's role allows it; returns the core's answer.
     pub async fn order(&self, caller: Caller, pair: PairName, order: Order) -> Result<String, ApiError> {
         let needed = role_for(&order);
         if caller.role < needed {
@@ -142,7 +144,7 @@ impl State {
         answer?.map_err(|refusal| ApiError::error(StatusCode::CONFLICT, refusal.why))
     }
 
-    /// Runs and questions of one pair, or of all.
+    /// Runs and approval requests of one pair, or of all.
     pub async fn history(&self, pair: Option<String>) -> Result<Vec<HistoryItem>, ApiError> {
         self.read(move |dir| Ok(history(&read_some(&dir, |entry| tells(&entry.record))?, pair.as_deref()))).await
     }
@@ -150,6 +152,13 @@ impl State {
     /// The report of a run, if there is such a run.
     pub async fn report(&self, run: String) -> Result<Option<Report>, ApiError> {
         self.read(move |dir| report::read(&dir, Some(&run.into()))).await
+    }
+
+    /// The report of a month or a year.
+    pub async fn period(&self, period: &str, pair: Option<String>) -> Result<PeriodReport, ApiError> {
+        let now_ms = self.view().await?.now.wall_ms;
+        let period = Period::parse(period, now_ms).map_err(|why| ApiError::error(StatusCode::BAD_REQUEST, why))?;
+        self.read(move |dir| period::read(&dir, &period, pair.as_deref(), now_ms, true)).await
     }
 
     /// Reads the journal without blocking the runtime.
@@ -188,7 +197,7 @@ impl ApiError {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let challenge = (self.status == StatusCode::UNAUTHORIZED).then_some([(WWW_AUTHENTICATE, "Bearer")]);
-        (self.status, challenge, Json(json!({ "error": self.why }))).into_response()
+        (self.status, challenge, Json(ErrorBody { error: self.why })).into_response()
     }
 }
 
@@ -259,13 +268,13 @@ pub fn pair_of<'a>(view: &'a View, name: &str) -> Result<&'a PairView, ApiError>
 
 async fn forbid(state: &State, caller: Caller, pair: PairName, order: &Order, needed: ApiRole) -> ApiError {
     let why = format!(
-        "{} has the role {}, but this order needs the role {}",
+        "{} has the role {}, but this command needs the role {}",
         caller.name,
         role_name(caller.role),
         role_name(needed)
     );
     let order: String = serde_json::to_string(order).unwrap_or_default().chars().take(SHOWN_ORDER).collect();
-    tracing::warn!(by = caller.name, order, "order refused: the caller's role does not allow it");
+    tracing::warn!(by = caller.name, order, "command refused: the caller's role does not allow it");
     // A record of an unknown pair would stay in every snapshot.
     let is_known = match state.view().await {
         Ok(view) => pair_of(&view, pair.as_str()).is_ok(),

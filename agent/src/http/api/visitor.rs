@@ -1,7 +1,7 @@
-//! Who looks at a page, and in which language.
+//! Identifies the user of the web UI and their language.
 //!
-//! On the local socket it is a user of this machine, as for the API. Over TLS a token names the visitor: that of the session, or one
-//! that a program sends; or a [proxy](super::login_proxy) does. Everybody else is asked to log in. Start reading at [`Visitor`].
+//! On the local socket it is a user of this machine. Over TLS it is the holder of a session or a token, or whoever a
+//! [proxy](super::login_proxy) names. Everybody else gets the login form. Start reading at [`Visitor`].
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use super::auth::{AuthError, Caller, Peer, holder, identify};
 use super::cookies::Cookies;
 use super::login_proxy;
 use super::state::{ApiError, State, note_forged};
-use crate::http::page::{Reader, log_in, note};
+use crate::http::page::{Reader, error, log_in};
 use crate::i18n::Language;
 
 /// A browser, whoever uses it.
@@ -63,6 +63,7 @@ impl<S: Sync> FromRequestParts<S> for Browser {
             has_chosen: asked.is_some(),
             name: None,
             may_answer: false,
+            may_operate: false,
             may_log_out: false,
             form: cookies.field(),
         };
@@ -89,6 +90,7 @@ impl FromRequestParts<Arc<State>> for OptionalVisitor {
         };
         browser.reader.name = Some(caller.name.clone());
         browser.reader.may_answer = caller.role >= ApiRole::Approver;
+        browser.reader.may_operate = caller.role >= ApiRole::Operator;
         browser.reader.may_log_out = may_log_out;
         Ok(Self { caller: Some(caller), browser })
     }
@@ -131,7 +133,7 @@ impl Browser {
             StatusCode::FORBIDDEN => language.not_allowed(),
             _ => language.no_answer(),
         };
-        html(status, note(what, &why, Some(back), &self.reader))
+        html(status, error(what, &why, back, &self.reader))
     }
 }
 

@@ -1,7 +1,6 @@
-//! What every page has around its content: head, style, header with language and log-out, and the headers of the answer.
+//! The layout of every page, and its Content Security Policy.
 //!
-//! Style and script are part of each page, so that it needs nothing else. The browser runs these two and nothing more: their digests
-//! are in [`POLICY`]. Start reading at [`Page::render`].
+//! The style sheet and the script are inlined, and [`POLICY`] allows only these two. Start reading at [`Page::render`].
 
 use std::sync::LazyLock;
 
@@ -10,7 +9,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
 use understudy_words::text::{date_time, one_line};
 
-use crate::i18n::{Language, fill};
+use crate::i18n::Language;
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("live.js");
@@ -48,6 +47,8 @@ pub struct Reader {
     pub name: Option<String>,
     /// Whether the reader may answer questions.
     pub may_answer: bool,
+    /// Whether the reader has the role operator.
+    pub may_operate: bool,
     /// Whether the reader has logged in, and may log out.
     pub may_log_out: bool,
     /// What each form must send back.
@@ -64,7 +65,7 @@ impl Reader {
 
 /// One page.
 pub struct Page<'a> {
-    /// The name of this place, and when the page was true; none = it is about no place.
+    /// The name of this site, and when the page was true; none = it is about no place.
     pub of: Option<(&'a str, i64)>,
     /// Its title.
     pub title: &'a str,
@@ -107,7 +108,7 @@ impl Page<'_> {
                         @for (id, part) in &self.parts { section id=(id) { (part) } }
                     }
                     @if let Some((_, at)) = self.of {
-                        footer { span #as-of { (fill(language.as_of(), &[&date_time(at)])) } " · understudy " (env!("CARGO_PKG_VERSION")) }
+                        footer { span #as-of { (language.as_of(date_time(at))) } " · understudy " (env!("CARGO_PKG_VERSION")) }
                     }
                     @if self.news.is_some() { script { (PreEscaped(SCRIPT)) } }
                 }
