@@ -153,6 +153,12 @@ async fn wait(ctx: &Context, clone: &CloneRef, bundle: &Bundle, is_placed: bool)
                 "the clone was not made read-only within {WITHIN:?}: {state}{warning}"
             )));
         }
+        if let Some(pod) = seen.items.first() {
+            let warning = events::why_pending(client, &bundle.namespace, pod).await?;
+            if !warning.is_empty() {
+                ctx.gate.progress(format!("{}{warning}", pods::summary(&seen.items)));
+            }
+        }
         watched.changed(&seen.version).await;
     }
 }

@@ -9,6 +9,7 @@ use understudy_core::Step;
 
 use super::private::{published, unpublished};
 use super::{CloneRef, POINT, init_pod, isolation, ownership};
+use crate::k8s::events::DAMAGED_VOLUME;
 use crate::k8s::object::run_of;
 use crate::k8s::pod_shell::Shell;
 use crate::k8s::pod_template::{PodTemplate, layout};
@@ -37,13 +38,16 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     }
     isolation::check_others(ctx, &bundle.namespace, &template.labels, template.host_network).await?;
     isolation::apply(ctx, &clone, &bundle).await?;
-    // If an earlier attempt has created Nexus, the init pod had succeeded.
-    if found.is_none() {
-        init_pod::run(ctx, &clone, &bundle, &template, &resource).await?;
-    }
-    let ready = match deploy::until_ready(ctx, &resource, Some(&bundle), Ready::Isolated).await {
-        // Nothing is wrong with an older recovery point.
-        Err(error) if error.whole().contains(DAMAGED) => {
+    let started = async {
+        // If an earlier attempt has created Nexus, the init pod had succeeded.
+        if found.is_none() {
+            init_pod::run(ctx, &clone, &bundle, &template, &resource).await?;
+        }
+        deploy::until_ready(ctx, &resource, Some(&bundle), Ready::Isolated).await
+    };
+    let ready = match started.await {
+        // An older recovery point may be intact.
+        Err(error) if [DAMAGED, DAMAGED_VOLUME].iter().any(|sign| error.whole().contains(sign)) => {
             let point = ctx.noted_by(Step::Clone, POINT).unwrap_or_default();
             ctx.gate.note("damaged", point.to_owned()).await?;
             return Err(error);

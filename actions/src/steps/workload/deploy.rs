@@ -158,7 +158,11 @@ impl Wait<'_> {
             if Instant::now() >= limit {
                 return Err(self.overdue(&state, text, Duration::from_secs((deadline - began).as_secs())).await);
             }
-            self.ctx.gate.progress(text.clone());
+            let warning = match nexus {
+                Some(pod) => events::why_pending(self.client, &self.resource.namespace, pod).await?,
+                None => String::new(),
+            };
+            self.ctx.gate.progress(format!("{text}{warning}"));
             tokio::select! {
                 () = self.watched.changed(&versions[0]) => {}
                 () = self.pods.changed(&versions[1]) => {}

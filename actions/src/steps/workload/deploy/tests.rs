@@ -139,6 +139,40 @@ async fn a_nexus_that_ends_on_a_damaged_database_is_not_waited_for() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_pending_pod_shows_its_warning_and_fails_early_only_on_repeated_damage_of_its_own_volume() {
+    let (damage, other) = ("applyFSGroup failed for vol pv-1: lstat blobs/x: bad message", "rpc error: timed out");
+    for (uid, message, count, is_damaged) in [
+        ("u-pod", damage, 2, true),
+        ("u-pod", damage, 1, false),
+        ("u-pod", other, 9, false),
+        ("u-old", damage, 9, false),
+    ] {
+        let site = Site::new(move |shelf, asked| {
+            let reply = shelf.answer(asked);
+            if asked.line() == format!("PATCH {NEXUS}") {
+                let volumes = json!([{ "name": "data", "persistentVolumeClaim": { "claimName": "data" } }]);
+                let pod = json!({ "metadata": { "name": "nexus-0", "uid": "u-pod" },
+                                  "spec": { "containers": [], "volumes": volumes }, "status": { "phase": "Pending" } });
+                let event = json!({ "metadata": { "name": "one" }, "involvedObject": { "uid": uid }, "type": "Warning",
+                                    "reason": "FailedMount", "message": message, "count": count });
+                shelf.put(POD, pod);
+                shelf.put(&POD.replace("pods/nexus-0", "events/one"), event);
+            }
+            reply
+        });
+        let began = Instant::now();
+
+        let error = run(&site.ctx).await.unwrap_err().to_string();
+
+        assert!(error.contains(message), "{error}");
+        assert_eq!(error.starts_with(events::DAMAGED_VOLUME), is_damaged, "{error}");
+        assert_eq!(began.elapsed() < Duration::from_secs(60), is_damaged, "{error}");
+        let is_shown = site.gate.shown.lock().unwrap().iter().any(|text| text.contains(message));
+        assert_eq!(is_shown, uid == "u-pod" && !is_damaged, "{uid}: {message}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_older_resource_that_is_still_going_is_waited_out_by_another_try() {
     let site = Site::new(|shelf, asked| shelf.answer(asked));
     site.shelf.put(NEXUS, json!({ "metadata": { "name": "nexus-ddrs", "deletionTimestamp": "2026-11-24T00:00:00Z" } }));
