@@ -2,9 +2,9 @@
 
 use understudy_core::{Now, PairPolicy};
 
-use crate::book::{Book, Kept};
+use crate::daemon::Own;
 use crate::invariant::Invariant;
-use crate::own::Own;
+use crate::tally::{Book, Kept};
 
 pub struct Context<'a> {
     pub book: &'a mut Book,

@@ -10,43 +10,44 @@
 //! reading at [`Checker::see`].
 //!
 //! ```text
-//! lib  records                                                      pass each record to its check
-//! run_events  step_start  run_start  approval  detection  steady    the checks
-//! pair: run  observed  permission  storage                          the state of a pair
-//! steps                                                             the step table: rules for each step in any run
+//! lib  records                                        pass each record to its check
+//! run_start  step_start  run_events                   the checks of a run
+//! detection  approval  between_runs                   the other checks
+//! pair: run  observed  permission  storage            the state of a pair
+//! steps                                               the step table: rules for each step in any run
 //! ```
 
-mod asking;
-mod beginning;
-mod book;
+mod approval;
+mod between_runs;
 mod context;
 mod copies;
+mod daemon;
+mod detection;
 mod invariant;
-mod keeping;
 mod loss;
 mod observed;
-mod own;
 mod pair;
 mod permission;
 mod records;
 mod run;
-mod running;
+mod run_events;
+mod run_start;
 mod snapshot;
-mod starting;
+mod step_start;
 mod steps;
 mod storage;
-mod watching;
+mod tally;
 
 use std::collections::BTreeMap;
 
 use understudy_core::{Now, PairName, Record, Step};
 
-use book::{Book, Broken, Kept};
 use context::Context;
+use daemon::Own;
 pub use invariant::{Counts, Invariant};
-use own::Own;
 use pair::Pair;
 use run::RunSoFar;
+use tally::{Book, Broken, Kept};
 
 /// A record as the journal holds it, without its hashes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -120,8 +121,8 @@ impl Checker {
             Record::Started { .. } => pairs.for_each(|pair| pair.restart(at)),
             Record::Ruled { policy } => {
                 for (name, pair) in &mut self.pairs {
-                    let before = self.own.before.as_ref().and_then(|rules| own::rules_in(&rules.0, name));
-                    pair.rule_anew(before, own::rules_in(policy, name));
+                    let before = self.own.before.as_ref().and_then(|rules| daemon::rules_in(&rules.0, name));
+                    pair.rule_anew(before, daemon::rules_in(policy, name));
                     pair.lose_watch();
                 }
             }

@@ -6,9 +6,9 @@ use understudy_core::{
     Domain, Now, PairPolicy, ProbePolicy, Reading, Site, Verdict, WitnessKind, WitnessPolicy, WitnessSays,
 };
 
-use crate::book::{Kept, between, ms};
 use crate::context::Context;
 use crate::invariant::Invariant;
+use crate::tally::{Kept, between, ms};
 
 /// The readings of one pair. A restart of the daemon resets them (S5).
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -2,12 +2,12 @@
 
 use understudy_core::{DurablePair, Now, PageKind, PairPolicy, Role, RunId, Step};
 
-use crate::book::Broken;
 use crate::invariant::Invariant;
 use crate::observed::Observed;
 use crate::permission::{Open, Permission};
 use crate::run::RunSoFar;
 use crate::storage::Storage;
+use crate::tally::Broken;
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Pair {

@@ -2,12 +2,12 @@
 
 use understudy_core::{PageKind, Record, Role};
 
-use crate::book::{Kept, between, ms};
 use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::pair::{Owed, Pair, role_name};
 use crate::run::RunSoFar;
 use crate::steps::{limit, rule};
+use crate::tally::{Kept, between, ms};
 
 impl Pair {
     pub fn take(&mut self, context: &mut Context<'_>, record: &Record) -> Kept {

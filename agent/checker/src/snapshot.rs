@@ -2,11 +2,11 @@
 
 use understudy_core::{DurablePair, PairName};
 
-use crate::book::{Book, Kept};
 use crate::invariant::Invariant;
 use crate::loss::left_of;
 use crate::pair::Pair;
 use crate::run::RunSoFar;
+use crate::tally::{Book, Kept};
 
 pub fn compare(pair: &Pair, book: &mut Book, name: &PairName, theirs: &DurablePair) -> Kept {
     let other = difference(pair, theirs);

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use understudy_core::{Ending, PairView, Phase, Reading, SignalView, Verdict, View, WitnessReport, millis, signed};
 use understudy_words::text;
 
-use crate::story::Story;
+use crate::scenario::Story;
 
 const WIDTH: usize = 72;
 /// At most one part in this many of the duration is used for the healthy time before 0s.

@@ -13,7 +13,7 @@ use understudy_words::tell::{READING_WORDS, VERDICTS, ending_word, reading_word,
 use understudy_words::text;
 
 use crate::file::Expect;
-use crate::words::{self, Unfit, at};
+use crate::values::{self, Unfit, at};
 
 /// The tolerance for times, which covers the daemon's probe schedule and rounding.
 const ABOUT: Duration = Duration::from_secs(1);
@@ -107,37 +107,37 @@ const PAGES: [(&str, PageKind); 10] = [
 pub fn checks(written: &Expect, rules: &PairPolicy) -> Result<Vec<Check>, Unfit> {
     let mut all = Vec::new();
     if let Some(text) = &written.verdict {
-        all.push(Check::Verdict(words::named(text, "verdict", &VERDICTS).map_err(at("verdict"))?));
+        all.push(Check::Verdict(values::named(text, "verdict", &VERDICTS).map_err(at("verdict"))?));
     }
     all.extend(written.since.map(|span| Check::Since(span.0)));
     if let Some(text) = &written.asked {
-        all.push(Check::Asked(words::one_of(text, "question", &QUESTIONS).map_err(at("asked"))?));
+        all.push(Check::Asked(values::one_of(text, "question", &QUESTIONS).map_err(at("asked"))?));
     }
     if let Some(text) = &written.loss {
         all.push(Check::Loss(loss(text).map_err(at("loss"))?));
     }
     for (key, gates, open) in [("open", &written.open, true), ("closed", &written.closed, false)] {
         for text in gates {
-            let gate = words::named(text, "gate", &GATES).map_err(at(key))?;
+            let gate = values::named(text, "gate", &GATES).map_err(at(key))?;
             all.push(Check::Gate { gate, open });
         }
     }
     all.extend(written.why.clone().map(Check::Why));
     if let Some(text) = &written.run {
-        all.push(Check::Run(words::named(text, "state of a run", &RUNS).map_err(at("run"))?));
+        all.push(Check::Run(values::named(text, "state of a run", &RUNS).map_err(at("run"))?));
     }
     if let Some(text) = &written.authority {
-        all.push(Check::Authority(words::named(text, "authority", &AUTHORITIES).map_err(at("authority"))?));
+        all.push(Check::Authority(values::named(text, "authority", &AUTHORITIES).map_err(at("authority"))?));
     }
     for (name, text) in &written.steps {
         let step = name.parse().map_err(|_| ("steps", format!("no step is called {name:?}")))?;
-        all.push(Check::Step(step, words::named(text, "state of a step", &STEPS).map_err(at("steps"))?));
+        all.push(Check::Step(step, values::named(text, "state of a step", &STEPS).map_err(at("steps"))?));
     }
     if let Some(text) = &written.role {
         let role = match Some(text) {
             name if name == rules.sites.remote.as_ref() => "A",
             name if name == rules.sites.local.as_ref() => "B",
-            _ => words::named(text, "role", &ROLES).map_err(at("role"))?,
+            _ => values::named(text, "role", &ROLES).map_err(at("role"))?,
         };
         all.push(Check::Role(role));
     }
@@ -145,11 +145,11 @@ pub fn checks(written: &Expect, rules: &PairPolicy) -> Result<Vec<Check>, Unfit>
         if rules.probes.iter().all(|probe| probe.name != *name) {
             return Err(("signals", format!("no probe is called {name:?}")));
         }
-        let state = words::named(text, "state of a signal", &READING_WORDS).map_err(at("signals"))?;
+        let state = values::named(text, "state of a signal", &READING_WORDS).map_err(at("signals"))?;
         all.push(Check::Signal(name.clone(), state));
     }
     for text in &written.paged {
-        all.push(Check::Paged(words::one_of(text, "kind of page", &PAGES).map_err(at("paged"))?));
+        all.push(Check::Paged(values::one_of(text, "kind of page", &PAGES).map_err(at("paged"))?));
     }
     all.extend(written.told.clone().map(Check::Told));
     all.extend(written.writes.map(Check::Writes));
@@ -159,8 +159,8 @@ pub fn checks(written: &Expect, rules: &PairPolicy) -> Result<Vec<Check>, Unfit>
 fn loss(text: &str) -> Result<Loss, String> {
     match text.split_once(' ') {
         None if text == "unknown" => Ok(Loss::Unknown),
-        Some(("under", span)) => words::span(span).map(Loss::Under),
-        Some(("over", span)) => words::span(span).map(Loss::Over),
+        Some(("under", span)) => values::span(span).map(Loss::Under),
+        Some(("over", span)) => values::span(span).map(Loss::Over),
         _ => Err(format!("{text:?} is not a possible loss: write unknown, under 5m or over 5m")),
     }
 }

@@ -1,6 +1,6 @@
 //! The keys of a scenario file. Their descriptions are also in the JSON Schema, which editors show.
 //!
-//! In: YAML. Out: [`File`]. Words such as `down(refused)` are still text here; `words.rs` reads them.
+//! In: YAML. Out: [`File`]. Words such as `down(refused)` are still text here; `values.rs` reads them.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use understudy_core::{Policy, Reason, Site, Verdict};
 
 use crate::player::play;
-use crate::story::{Change, Moment, Story};
-use crate::words::{Look, Testimony};
+use crate::scenario::{Change, Moment, Story};
+use crate::values::{Look, Testimony};
 
 /// The time from the loss of the active site of the pair at index `place` to the verdict `SiteDown`; none = never.
 ///

@@ -7,18 +7,18 @@ mod chart;
 pub mod expect;
 pub mod file;
 pub mod forecast;
-mod picture;
 mod player;
+mod report;
 mod rules;
-pub mod story;
-mod words;
+pub mod scenario;
+mod values;
 mod world;
 
 use std::path::Path;
 
-pub use picture::picture;
 pub use player::{Failure, Judged, Played, play};
-pub use story::{ReadOrder, Story};
+pub use report::picture;
+pub use scenario::{ReadOrder, Story};
 use understudy_config::{Document, LoadError};
 
 /// Reads the scenario at `path`, and the configuration that it names.

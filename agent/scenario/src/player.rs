@@ -15,8 +15,8 @@ use understudy_words::tell::sentence;
 
 use crate::chart::Chart;
 use crate::expect::Sight;
-use crate::story::{Change, Lease, Moment, Said, Story, Wanted};
-use crate::words::{AT_ONCE, Fate, STEP};
+use crate::scenario::{Change, Lease, Moment, Said, Story, Wanted};
+use crate::values::{AT_ONCE, Fate, STEP};
 use crate::world::World;
 
 const TICK_MS: u64 = 250;

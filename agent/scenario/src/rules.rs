@@ -10,7 +10,7 @@ use understudy_core::{
 };
 
 use crate::file::{self, Rules};
-use crate::words::{self, Unfit, at};
+use crate::values::{self, Unfit, at};
 
 const PERIOD: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -81,7 +81,7 @@ fn self_check(check: &file::SelfCheck) -> SelfCheck {
 fn change_pair(pair: &mut PairPolicy, rules: &Rules) -> Result<(), Unfit> {
     if let Some(mode) = &rules.mode {
         let modes = [("observe", Mode::Observe), ("confirm", Mode::Confirm), ("auto", Mode::Auto)];
-        pair.mode = words::one_of(mode, "mode", &modes).map_err(at("mode"))?;
+        pair.mode = values::one_of(mode, "mode", &modes).map_err(at("mode"))?;
     }
     if let Some(probes) = &rules.probes {
         pair.probes = probes.iter().map(own_probe).collect::<Result<_, _>>().map_err(at("probes"))?;
@@ -91,7 +91,7 @@ fn change_pair(pair: &mut PairPolicy, rules: &Rules) -> Result<(), Unfit> {
         pair.witnesses = all.collect::<Result<_, _>>().map_err(at("witnesses"))?;
     }
     if let Some(of) = &rules.of {
-        pair.of = of.iter().map(|name| words::domain(name)).collect::<Result<_, _>>().map_err(at("of"))?;
+        pair.of = of.iter().map(|name| values::domain(name)).collect::<Result<_, _>>().map_err(at("of"))?;
     }
     pair.at_least = rules.at_least.unwrap_or(pair.at_least);
     set(&mut pair.hold_down, rules.hold_down);
@@ -130,11 +130,11 @@ fn change_plan(plan: &mut PlanPolicy, rules: &Rules) {
 
 fn own_probe(written: &file::Probe) -> Result<ProbePolicy, String> {
     let sites = [("A", Site::Remote), ("B", Site::Local)];
-    let site = written.site.as_deref().map_or(Ok(Site::Remote), |site| words::one_of(site, "site", &sites))?;
+    let site = written.site.as_deref().map_or(Ok(Site::Remote), |site| values::one_of(site, "site", &sites))?;
     Ok(ProbePolicy {
         name: written.name.clone(),
         site,
-        domain: words::domain(&written.domain)?,
+        domain: values::domain(&written.domain)?,
         votes: !written.mirror,
         period: written.period.map_or(PERIOD, |span| span.0),
         timeout: written.timeout.map_or(TIMEOUT, |span| span.0),
@@ -145,7 +145,7 @@ fn own_probe(written: &file::Probe) -> Result<ProbePolicy, String> {
 
 fn witness(name: &str, kind: &str) -> Result<WitnessPolicy, String> {
     let kinds = [("primary site", WitnessKind::PrimarySite), ("third site", WitnessKind::ThirdSite)];
-    let kind = words::one_of(kind, "kind of witness", &kinds)?;
+    let kind = values::one_of(kind, "kind of witness", &kinds)?;
     Ok(WitnessPolicy { name: name.into(), kind, period: PERIOD, timeout: TIMEOUT })
 }
 

@@ -12,8 +12,8 @@ use understudy_core::{
 };
 
 use crate::file::Mirror;
-use crate::story::{Change, Lease};
-use crate::words::{AT_ONCE, Going, Look, STEP, Testimony};
+use crate::scenario::{Change, Lease};
+use crate::values::{AT_ONCE, Going, Look, STEP, Testimony};
 
 /// Time between two snapshots, if the scenario does not say.
 const EVERY: Duration = Duration::from_secs(60);

@@ -1,6 +1,6 @@
 //! Copies that are not intact. Each test changes one thing in a valid journal (X5).
 
-use crate::story::*;
+use crate::journals::*;
 use understudy_checker::Invariant::X5;
 use understudy_core::*;
 

@@ -1,6 +1,6 @@
 //! Automatic runs whose witness is not independent (S2).
 
-use crate::story::*;
+use crate::journals::*;
 use understudy_checker::Invariant::S2;
 use understudy_core::*;
 

@@ -1,6 +1,6 @@
 //! The checker checks a run by its steps, so the same table applies to runs that are not failovers.
 
-use crate::story::*;
+use crate::journals::*;
 use understudy_checker::Invariant::{S9, S10, S12};
 use understudy_core::*;
 

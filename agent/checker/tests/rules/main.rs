@@ -1,11 +1,11 @@
 //! The checker finds each broken rule, and none in a valid journal.
 
-mod broken_asking;
+mod broken_approval;
+mod broken_between_runs;
 mod broken_copies;
-mod broken_keeping;
-mod broken_running;
+mod broken_run;
 mod broken_witness;
 mod document;
+mod journals;
 mod kinds;
-mod sound;
-mod story;
+mod valid;

@@ -3,19 +3,19 @@
 //! Start reading at [`DecisionState::decide`].
 
 mod advice;
-mod ahead;
 mod alerting;
 mod alerts;
-mod asking;
-mod clean_up;
+mod approval;
+mod cleanup;
+mod commands;
 mod drills;
 mod evidence;
 mod gates;
-mod orders;
 mod outage;
 mod overlap;
 mod planned;
 mod points;
+mod prepare;
 mod route;
 mod standing_fence;
 mod start;

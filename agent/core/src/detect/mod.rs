@@ -5,14 +5,14 @@
 mod alarms;
 mod context;
 mod current;
-mod experience;
+mod failure_history;
 mod hold_down;
 mod loss;
 mod observations;
+mod old_site;
 mod quorum;
 mod readings;
 mod recovery;
-mod returned;
 mod self_check;
 mod signal;
 mod standby;

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::context::PairContext;
-use super::experience::Experience;
+use super::failure_history::Experience;
 use crate::model::{
     Domain, Observation, Phase, ProbeFault, ProbePolicy, Purpose, Reading, Reason, Role, Run, Site, Step,
 };

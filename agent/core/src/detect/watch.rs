@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::alarms::Alarms;
-use super::experience::AlertInputs;
+use super::failure_history::AlertInputs;
 use super::observations::Observations;
 use crate::model::{Now, PairPolicy, RecoveryPoint, Verdict, Writers};
 

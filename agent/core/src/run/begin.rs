@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::fresh::Rechecked;
+use super::recheck::Rechecked;
 use crate::detect::PairContext;
 use crate::model::{Authority, Command, Domain, Record, Run, RunId, Step, StepOrder, StepStatus, Ticket, millis};
 

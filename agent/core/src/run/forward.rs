@@ -1,6 +1,6 @@
 //! Advances a run: decides which of its steps may start now.
 
-use super::fresh::Rechecked;
+use super::recheck::Rechecked;
 use super::state::RunState;
 use crate::detect::PairContext;
 use crate::model::{Ending, Guard, Part, Phase, Step};

@@ -3,18 +3,18 @@
 //! This code reads the plan instead of branching on the kind of run. Start reading at [`RunState::drive`].
 
 mod begin;
+mod cancel;
 mod fence;
 mod forward;
-mod fresh;
 mod mirror;
 mod progress;
-mod rechecked;
-mod renewed;
+mod recheck;
+mod recheck_step;
+mod renew;
 mod results;
-mod resumed;
+mod resume;
 mod returning;
 mod state;
-mod stopped;
 mod waiting;
 
 pub(crate) use self::state::RunState;

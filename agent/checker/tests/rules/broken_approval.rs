@@ -1,6 +1,6 @@
 //! Detection, approval and the start of a run. Each test changes one thing in a valid journal (S1–S5, S8, S11, S12).
 
-use crate::story::*;
+use crate::journals::*;
 use understudy_checker::Invariant::{L3, S1, S2, S3, S4, S5, S8, S9, S11, S12, X2};
 use understudy_core::*;
 

@@ -4,12 +4,12 @@ use understudy_core::{
     ANY_LOSS, Answer, Consent, Evidence, LossBound, Mode, Question, Record, Request, RequestId, Verdict,
 };
 
-use crate::book::{Kept, between, ms};
 use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::loss::within;
 use crate::pair::Pair;
 use crate::permission::{Approval, FenceConsent, Gates, Open};
+use crate::tally::{Kept, between, ms};
 
 impl Pair {
     pub fn ask(&mut self, context: &mut Context<'_>, record: &Record) -> Kept {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::story::*;
+use crate::journals::*;
 use understudy_checker::{Checker, Invariant};
 use understudy_core::*;
 

@@ -5,12 +5,12 @@ use understudy_core::{
     Domain, PageKind, PairPolicy, Policy, Purpose, Reading, Record, Role, Speaker, Verdict, WitnessSays,
 };
 
-use crate::book::{Kept, between, ms};
 use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::observed::{Heard, Hold, grid_ms, needed, voters_of};
 use crate::pair::{Owed, Pair};
 use crate::run::RunSoFar;
+use crate::tally::{Kept, between, ms};
 
 /// The minimum number of witnessed rounds in a hold-down, regardless of the policy.
 const MIN_ROUNDS: u32 = 3;

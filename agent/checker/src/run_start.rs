@@ -5,8 +5,7 @@ use understudy_core::{
     Verdict,
 };
 
-use crate::asking::check_accepted;
-use crate::book::{Kept, ms};
+use crate::approval::check_accepted;
 use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::loss::{bound, left_of, oldest, skew_ms, within};
@@ -14,6 +13,7 @@ use crate::pair::{Owed, Pair, role_name};
 use crate::permission::Gates;
 use crate::run::RunSoFar;
 use crate::steps;
+use crate::tally::{Kept, ms};
 
 impl Pair {
     pub fn start(&mut self, context: &mut Context<'_>, run: &Run) -> Kept {

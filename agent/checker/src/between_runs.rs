@@ -2,11 +2,11 @@
 
 use understudy_core::{Mode, Record, RecoveryPoint, Role, Routed, Step, Writers, Writes};
 
-use crate::book::Kept;
 use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::loss::oldest;
 use crate::pair::Pair;
+use crate::tally::Kept;
 
 impl Pair {
     pub fn keep(&mut self, context: &mut Context<'_>, record: &Record) -> Kept {

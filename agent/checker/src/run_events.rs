@@ -6,16 +6,16 @@ use understudy_core::{
     PageKind, PairPolicy, Record, Role, RunId, Step, StepResult,
 };
 
-use crate::asking::check_accepted;
-use crate::beginning::check_try;
-use crate::book::{Kept, between, ms};
+use crate::approval::check_accepted;
 use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::loss::{left_of, within};
 use crate::observed::{domains_down, needed, voters, voters_of};
 use crate::pair::{Owed, Pair};
 use crate::run::{Progress, RunSoFar, Standing};
+use crate::step_start::check_try;
 use crate::steps::{Need, rule};
+use crate::tally::{Kept, between, ms};
 
 /// The prefix of `by` when the core itself repeats a step.
 const BY_ITSELF: &str = "understudy: ";

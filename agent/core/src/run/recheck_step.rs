@@ -1,7 +1,7 @@
 //! Runs the recheck steps. The core checks the remote site, the standby, the witness and itself again before anything
 //! is written (S2).
 
-use super::fresh::Rechecked;
+use super::recheck::Rechecked;
 use super::state::RunState;
 use crate::detect::{PairContext, Signal};
 use crate::model::{Finding, Look, ProbePolicy, Record, Site, StepResult};

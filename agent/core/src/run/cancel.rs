@@ -1,7 +1,7 @@
 //! Handles conditions that forbid a run. Before the point of no return, the run is cancelled and undone. Afterwards, an
 //! operator must act.
 
-use super::fresh::too_much;
+use super::recheck::too_much;
 use super::state::RunState;
 use crate::detect::PairContext;
 use crate::model::{Command, Ending, Mode, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepStatus};

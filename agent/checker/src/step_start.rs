@@ -3,7 +3,6 @@
 
 use understudy_core::{FenceProof, ImageName, LossBound, Mode, RunId, Step};
 
-use crate::book::{Kept, between, ms};
 use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::loss::within;
@@ -11,6 +10,7 @@ use crate::observed::grid_ms;
 use crate::pair::Pair;
 use crate::run::{Progress, RunSoFar, Standing};
 use crate::steps::{Need, route_before, rule};
+use crate::tally::{Kept, between, ms};
 
 /// The longest time between a recheck and the promotion if the journal holds no policy. No probe has a longer period.
 const RECHECK_VALID_MS: u64 = 120_000;

@@ -1,6 +1,6 @@
 //! The progress of a run. Each test changes one thing in a valid journal (S1–S4, S6–S10, X2, L1, L2).
 
-use crate::story::*;
+use crate::journals::*;
 use understudy_checker::Invariant;
 use understudy_checker::Invariant::{L1, L2, S1, S2, S3, S4, S5, S6, S7, S8, S9, S10, S11, X2};
 use understudy_core::*;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use understudy_core::{Authority, Now, PageKind, PairName, PairPolicy, Policy, Reading, Record};
 
-use crate::book::{Book, Kept, between, ms};
 use crate::invariant::Invariant;
+use crate::tally::{Book, Kept, between, ms};
 
 /// The policy that is in force.
 #[derive(Clone, PartialEq)]

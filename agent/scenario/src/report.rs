@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use understudy_words::text;
 
 use crate::player::Played;
-use crate::story::Story;
+use crate::scenario::Story;
 
 /// The maximum number of messages shown.
 const LINES: usize = 80;

@@ -11,7 +11,7 @@ use understudy_core::{ImageName, Order, PairId, PairName, Policy, Site, Step};
 use crate::expect::{self, Check};
 use crate::file::{Entry, Expect, File, Mirror, Words};
 use crate::rules;
-use crate::words::{self, Fate, Going, Look, Testimony};
+use crate::values::{self, Fate, Going, Look, Testimony};
 
 /// How long everything is healthy before 0s, at least, if the file does not say.
 const HEALTHY: Duration = Duration::from_secs(120);
@@ -268,10 +268,10 @@ impl Reader<'_> {
         }
         let say = |key: &str, message: String| self.read.problem(&at.key(key), message);
         if let Some(jump) = &entry.wall_clock {
-            changes.push(Change::WallClock(words::jump(jump).map_err(|m| say("wall_clock", m))?));
+            changes.push(Change::WallClock(values::jump(jump).map_err(|m| say("wall_clock", m))?));
         }
         if let Some(fate) = &entry.daemon {
-            changes.push(Change::Daemon(words::fate(fate).map_err(|m| say("daemon", m))?));
+            changes.push(Change::Daemon(values::fate(fate).map_err(|m| say("daemon", m))?));
         }
         let said = self.said(at, entry)?;
         let expect =
@@ -303,7 +303,7 @@ impl Reader<'_> {
     ) -> Result<(), Problem> {
         let before = changes.len();
         let told = |message: String| self.read.problem(at, message);
-        let looks = || words::each(&words.0, words::look).map_err(told);
+        let looks = || values::each(&words.0, values::look).map_err(told);
         for check in 0..self.policy.self_checks.len() {
             if name == "self" || self.policy.self_checks[check].name == name {
                 changes.push(Change::SelfCheck { check, looks: looks()? });
@@ -327,7 +327,7 @@ impl Reader<'_> {
             }
             for (witness, rule) in rules.witnesses.iter().enumerate() {
                 if name == "witnesses" || rule.name == name {
-                    let says = words::each(&words.0, words::testimony).map_err(told)?;
+                    let says = values::each(&words.0, values::testimony).map_err(told)?;
                     changes.push(Change::Witness { pair, witness, says });
                 }
             }
@@ -359,7 +359,7 @@ impl Reader<'_> {
                 "never" => None,
                 span => {
                     let told = |message| self.read.problem(&at.key("clock_error"), message);
-                    Some(understudy_core::millis(words::span(span).map_err(told)?))
+                    Some(understudy_core::millis(values::span(span).map_err(told)?))
                 }
             };
             changes.push(Change::ClockError { pair, error_ms });
@@ -387,7 +387,7 @@ impl Reader<'_> {
         if step.is_recheck() {
             return Err(told(format!("{name} depends on what the probes see: write that under `see`")));
         }
-        let goings = words::each(&words.0, words::going).map_err(told)?;
+        let goings = values::each(&words.0, values::going).map_err(told)?;
         for going in &goings {
             let of_a_fence = matches!(going, Going::Fence { .. });
             if of_a_fence != (step == Step::Fence) && (of_a_fence || matches!(going, Going::Done(_))) {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::story::*;
+use crate::journals::*;
 use understudy_checker::Invariant::{X7, X8};
 use understudy_core::*;
 
