@@ -8,11 +8,11 @@ use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::loss::within;
 use crate::pair::Pair;
-use crate::permission::{Approval, FenceConsent, Gates, Open};
-use crate::tally::{Kept, between, ms};
+use crate::permission::{Approval, FenceConsent, Gates, OpenRequest};
+use crate::tally::{Checked, between, ms};
 
 impl Pair {
-    pub fn ask(&mut self, context: &mut Context<'_>, record: &Record) -> Kept {
+    pub fn check_approval_event(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {
         match record {
             Record::Gates { at, gates, .. } => {
                 self.permission.gates = Some(Gates { at: *at, gates: gates.clone() });
@@ -41,47 +41,47 @@ impl Pair {
     }
 
     /// A pause that no operator ends lasts its full time. Within one boot, the monotonic clock must agree.
-    fn end_pause(&mut self, context: &mut Context<'_>, by_operator: bool) -> Kept {
+    fn end_pause(&mut self, context: &mut Context<'_>, by_operator: bool) -> Checked {
         let (pause, since) = (self.permission.pause.take(), self.permission.paused_at.take());
         if by_operator {
             return Ok(());
         }
         let ended = pause.and_then(|pause| pause.until_wall_ms).is_some_and(|until| {
             let lasted = since.and_then(|since| Some((since, i64::try_from(between(since, context.at)?).ok()?)));
-            let whole = lasted.is_none_or(|(since, lasted)| since.wall_ms.saturating_add(lasted) >= until);
-            context.at.wall_ms >= until && whole
+            let has_elapsed = lasted.is_none_or(|(since, lasted)| since.wall_ms.saturating_add(lasted) >= until);
+            context.at.wall_ms >= until && has_elapsed
         });
         context.rule(Invariant::S2, ended, || "a pause ended by itself before its time".into())
     }
 
-    fn check_open(&self, context: &mut Context<'_>, id: &RequestId, what: &str) -> Kept {
+    fn check_open(&self, context: &mut Context<'_>, id: &RequestId, what: &str) -> Checked {
         let open = self.permission.question.as_ref().is_some_and(|open| open.request.id == *id);
         context.rule(Invariant::S2, open, || format!("{id} {what} although it is not open"))
     }
 
-    fn question(&mut self, context: &mut Context<'_>, request: &Request) -> Kept {
+    fn question(&mut self, context: &mut Context<'_>, request: &Request) -> Checked {
         let other = self.permission.question.is_some();
         context.rule(Invariant::S2, !other, || format!("{} was asked while another question was open", request.id))?;
         if request.question == Question::Failover {
-            self.check_failover_question(context, request)?;
+            self.check_failover_request(context, request)?;
         }
         self.check_asks_for_loss(context, request)?;
         self.permission.requests += 1;
-        self.permission.question = Some(Open { request: request.clone(), answerable: true });
+        self.permission.question = Some(OpenRequest { request: request.clone(), answerable: true });
         Ok(())
     }
 
-    fn check_failover_question(&self, context: &mut Context<'_>, request: &Request) -> Kept {
+    fn check_failover_request(&self, context: &mut Context<'_>, request: &Request) -> Checked {
         let (id, verdict) = (&request.id, self.observed.verdict);
         let stands = verdict == Some(Verdict::SiteDown) && request.evidence.verdict == Verdict::SiteDown;
         context.rule(Invariant::S2, stands, || format!("{id} was asked at verdict {verdict:?}"))?;
-        self.observed.check_no_life(context, "a failover was asked for")?;
+        self.observed.check_no_sign_of_life(context, "a failover was asked for")?;
         let Some(rules) = context.rules else { return Ok(()) };
         context.rule(Invariant::S2, rules.mode != Mode::Observe, || format!("{id} was asked in observe"))
     }
 
     /// A loss above the limit, and above what was accepted for the open run, needs explicit consent (S8).
-    fn check_asks_for_loss(&self, context: &mut Context<'_>, request: &Request) -> Kept {
+    fn check_asks_for_loss(&self, context: &mut Context<'_>, request: &Request) -> Checked {
         let Some(rules) = context.rules else { return Ok(()) };
         let moving = self.open_run().filter(|run| run.moves_pair() && !run.is_preparing());
         let accepted = moving.map(|run| run.accepted);
@@ -92,12 +92,12 @@ impl Pair {
         })
     }
 
-    fn answer(&mut self, context: &mut Context<'_>, id: &RequestId, by: &str, answer: &Answer) -> Kept {
+    fn answer(&mut self, context: &mut Context<'_>, id: &RequestId, by: &str, answer: &Answer) -> Checked {
         let open = self.permission.question.take().filter(|open| open.request.id == *id && open.answerable);
         context.rule(Invariant::S2, open.is_some(), || {
             format!("{id} was answered although it was not asked, was answered, void, or older than a restart")
         })?;
-        let Some(Open { request, .. }) = open else { return Ok(()) };
+        let Some(OpenRequest { request, .. }) = open else { return Ok(()) };
         let Answer::Approved { accept_unfenced, accept_loss_ms, reason } = answer else {
             self.permission.denied |= request.question == Question::Failover;
             return Ok(());
@@ -130,14 +130,14 @@ impl Pair {
     }
 
     /// The evidence that an approval is bound to is unchanged (S2).
-    fn check_evidence(&self, context: &mut Context<'_>, id: &RequestId, evidence: &Evidence) -> Kept {
+    fn check_evidence(&self, context: &mut Context<'_>, id: &RequestId, evidence: &Evidence) -> Checked {
         let observed = &self.observed;
         let verdict = observed.verdict;
         context.rule(Invariant::S2, verdict == Some(Verdict::SiteDown), || {
             format!("{id} was approved at verdict {verdict:?}")
         })?;
         context.self_check(|| format!("{id} was approved"))?;
-        observed.check_no_life(context, "an approval was taken")?;
+        observed.check_no_sign_of_life(context, "an approval was taken")?;
         let same_hold = observed.hold.as_ref().is_some_and(|hold| hold.since.wall_ms == evidence.down_since_wall_ms);
         context.rule(Invariant::S2, same_hold, || format!("{id} was approved for another hold-down"))?;
         let changed = evidence
@@ -148,7 +148,7 @@ impl Pair {
         context.rule(Invariant::S2, changed.is_none(), || {
             format!("{id} was approved although probe {} has changed since", changed.unwrap_or_default())
         })?;
-        let digest = context.own.policy().map(|policy| policy.config_digest.clone());
+        let digest = context.daemon.policy().map(|policy| policy.config_digest.clone());
         context.rule(Invariant::S2, digest.is_none_or(|digest| digest == evidence.config_digest), || {
             format!("{id} was approved under another configuration")
         })
@@ -156,7 +156,12 @@ impl Pair {
 }
 
 /// A loss above the limit must be accepted explicitly. With mirrored images, an unknown loss also needs a reason (S8).
-fn check_consent(context: &mut Context<'_>, request: &Request, accept_loss_ms: Option<u64>, has_reason: bool) -> Kept {
+fn check_consent(
+    context: &mut Context<'_>,
+    request: &Request,
+    accept_loss_ms: Option<u64>,
+    has_reason: bool,
+) -> Checked {
     if !request.needs_loss_consent {
         return Ok(());
     }
@@ -171,7 +176,7 @@ fn check_consent(context: &mut Context<'_>, request: &Request, accept_loss_ms: O
 }
 
 /// The accepted loss is at most the limit, or what an operator accepted explicitly (S8).
-pub fn check_accepted(context: &mut Context<'_>, accepted: LossBound, named_ms: Option<u64>) -> Kept {
+pub fn check_accepted(context: &mut Context<'_>, accepted: LossBound, named_ms: Option<u64>) -> Checked {
     let Some(rules) = context.rules else { return Ok(()) };
     let most = ms(rules.rpo_max).max(named_ms.unwrap_or(0));
     let fits = within(accepted, LossBound::AtMost(most)) || named_ms == Some(ANY_LOSS);

@@ -6,10 +6,10 @@ use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::loss::oldest;
 use crate::pair::Pair;
-use crate::tally::Kept;
+use crate::tally::Checked;
 
 impl Pair {
-    pub fn keep(&mut self, context: &mut Context<'_>, record: &Record) -> Kept {
+    pub fn check_between_runs(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {
         match record {
             Record::OldSiteRead { writes, .. } => {
                 // Only the other site's daemon could legitimately make it writable, and that daemon has no copy of a
@@ -33,7 +33,7 @@ impl Pair {
         }
     }
 
-    fn check_refence(&self, context: &mut Context<'_>, writers: Writers) -> Kept {
+    fn check_refence(&self, context: &mut Context<'_>, writers: Writers) -> Checked {
         let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
         context.rule(Invariant::S2, !observes && self.permission.pause.is_none(), || {
             "the old site was fenced again in observe, or in a pause".into()
@@ -47,7 +47,7 @@ impl Pair {
         context.rule(Invariant::X7, writers.remote != Writes::Refused, || "a read-only site was fenced again".into())
     }
 
-    fn check_protected(&self, context: &mut Context<'_>, protected: &[RecoveryPoint]) -> Kept {
+    fn check_protected(&self, context: &mut Context<'_>, protected: &[RecoveryPoint]) -> Checked {
         let cloned = self.open_run().filter(|run| run.is_on_clone()).and_then(|run| oldest(&run.left));
         let mut needed = self.storage.last_point.into_iter().chain(cloned);
         let exposed = needed.find(|taken_ms| !protected.contains(&RecoveryPoint { taken_ms: *taken_ms }));

@@ -2,13 +2,13 @@
 
 use understudy_core::{Now, PairPolicy};
 
-use crate::daemon::Own;
+use crate::daemon::DaemonState;
 use crate::invariant::Invariant;
-use crate::tally::{Book, Kept};
+use crate::tally::{Checked, Tally};
 
 pub struct Context<'a> {
-    pub book: &'a mut Book,
-    pub own: &'a Own,
+    pub tally: &'a mut Tally,
+    pub daemon: &'a DaemonState,
     /// None if the journal holds no policy, or the pair is no longer configured.
     pub rules: Option<&'a PairPolicy>,
     /// When the record was written.
@@ -16,13 +16,13 @@ pub struct Context<'a> {
 }
 
 impl Context<'_> {
-    pub fn rule(&mut self, invariant: Invariant, holds: bool, what: impl FnOnce() -> String) -> Kept {
-        self.book.rule(invariant, holds, what)
+    pub fn rule(&mut self, invariant: Invariant, holds: bool, what: impl FnOnce() -> String) -> Checked {
+        self.tally.rule(invariant, holds, what)
     }
 
     /// The daemon's own self-checks pass (S3).
-    pub fn self_check(&mut self, what: impl FnOnce() -> String) -> Kept {
-        let failed = self.own.failed_check();
+    pub fn self_check(&mut self, what: impl FnOnce() -> String) -> Checked {
+        let failed = self.daemon.failed_check();
         self.rule(Invariant::S3, failed.is_none(), || format!("{} in doubt: {}", what(), failed.unwrap_or_default()))
     }
 }

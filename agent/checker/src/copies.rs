@@ -46,7 +46,7 @@ impl Copies {
         self.0.remove(image);
     }
 
-    pub fn keep(&mut self, which: impl Fn(&ImageName) -> bool) {
+    pub fn retain(&mut self, which: impl Fn(&ImageName) -> bool) {
         self.0.retain(|image, _| which(image));
     }
 

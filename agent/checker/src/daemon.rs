@@ -7,7 +7,7 @@ use std::sync::Arc;
 use understudy_core::{Authority, Now, PageKind, PairName, PairPolicy, Policy, Reading, Record};
 
 use crate::invariant::Invariant;
-use crate::tally::{Book, Kept, between, ms};
+use crate::tally::{Checked, Tally, between, ms};
 
 /// The policy that is in force.
 #[derive(Clone, PartialEq)]
@@ -22,7 +22,7 @@ impl fmt::Debug for Rules {
 
 /// A self-check that fails.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Doubt {
+pub struct SelfCheckState {
     why: String,
     since: Now,
     paged: bool,
@@ -37,22 +37,22 @@ struct Automatic {
 
 /// The state of the daemon itself.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Own {
+pub struct DaemonState {
     rules: Option<Rules>,
     /// The previous policy.
     pub before: Option<Rules>,
-    pub doubt: Option<Doubt>,
+    pub self_check: Option<SelfCheckState>,
     checks: BTreeMap<String, Reading>,
     /// The records reach back to a start of the daemon, so anything that they do not mention has not happened since.
     pub complete: bool,
     automatic: Vec<Automatic>,
 }
 
-impl Own {
-    pub fn take(&mut self, book: &mut Book, at: Now, record: &Record) -> Kept {
+impl DaemonState {
+    pub fn take(&mut self, tally: &mut Tally, at: Now, record: &Record) -> Checked {
         match record {
             Record::Started { .. } => {
-                self.doubt = None;
+                self.self_check = None;
                 self.checks.clear();
                 self.complete = true;
             }
@@ -66,37 +66,37 @@ impl Own {
             Record::SelfCheck { check, from, to } => {
                 let known = self.checks.insert(check.clone(), *to);
                 let follows = known.is_none_or(|known| known == *from);
-                return book.rule(Invariant::X2, follows, || {
+                return tally.rule(Invariant::X2, follows, || {
                     format!("self-check {check} goes on from {from}, which it was not")
                 });
             }
             Record::Doubt { why } => {
-                let since = self.doubt.as_ref().map_or(at, |doubt| doubt.since);
-                self.doubt = why.clone().map(|why| Doubt { why, since, paged: false });
+                let since = self.self_check.as_ref().map_or(at, |self_check| self_check.since);
+                self.self_check = why.clone().map(|why| SelfCheckState { why, since, paged: false });
             }
             Record::Paged { pair: None, kind: PageKind::Blind } => {
-                self.doubt.iter_mut().for_each(|doubt| doubt.paged = true);
+                self.self_check.iter_mut().for_each(|self_check| self_check.paged = true);
             }
             Record::Recording { .. } | Record::Snapshot { .. } => {}
-            _ => return self.check_reported(book, at),
+            _ => return self.check_reported(tally, at),
         }
         Ok(())
     }
 
     /// A self-check that keeps failing is reported before anything else is written (L3).
-    fn check_reported(&self, book: &mut Book, at: Now) -> Kept {
-        let (Some(doubt), Some(rules)) = (&self.doubt, &self.rules) else { return Ok(()) };
-        let Some(lasted) = between(doubt.since, at) else { return Ok(()) };
-        let reported = doubt.paged || lasted < ms(rules.0.blind_page);
-        book.rule(Invariant::L3, reported, || {
-            format!("blind since {} s and nobody was told: {}", lasted / 1000, doubt.why)
+    fn check_reported(&self, tally: &mut Tally, at: Now) -> Checked {
+        let (Some(self_check), Some(rules)) = (&self.self_check, &self.rules) else { return Ok(()) };
+        let Some(lasted) = between(self_check.since, at) else { return Ok(()) };
+        let reported = self_check.paged || lasted < ms(rules.0.blind_page);
+        tally.rule(Invariant::L3, reported, || {
+            format!("blind since {} s and nobody was told: {}", lasted / 1000, self_check.why)
         })
     }
 
     /// Why the daemon must not decide: a recorded self-check failure, or a self-check whose last record is not Up.
     pub fn failed_check(&self) -> Option<String> {
-        if let Some(doubt) = &self.doubt {
-            return Some(doubt.why.clone());
+        if let Some(self_check) = &self.self_check {
+            return Some(self_check.why.clone());
         }
         let checks = &self.rules.as_ref()?.0.self_checks;
         let up = |name: &String| self.checks.get(name).map_or(!self.complete, |reading| reading.is_up());

@@ -7,30 +7,32 @@ use understudy_core::{
 
 use crate::context::Context;
 use crate::invariant::Invariant;
-use crate::observed::{Heard, Hold, grid_ms, needed, voters_of};
-use crate::pair::{Owed, Pair};
-use crate::run::RunSoFar;
-use crate::tally::{Kept, between, ms};
+use crate::observed::{Hold, WitnessStatus, needed, round_ms, voters_of};
+use crate::pair::{NextRecord, Pair};
+use crate::run::TrackedRun;
+use crate::tally::{Checked, between, ms};
 
 /// The minimum number of witnessed rounds in a hold-down, regardless of the policy.
 const MIN_ROUNDS: u32 = 3;
 
 impl Pair {
-    pub fn watch(&mut self, context: &mut Context<'_>, record: &Record) -> Kept {
+    pub fn check_detection_event(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {
         match record {
             Record::Signal { probe, from, to, .. } => self.take_signal(context, probe, *from, *to),
             Record::Witness { witness, says, speaker, .. } => {
                 let is_ours = speaker.as_ref().is_some_and(|speaker| is_ours(context, speaker));
                 if *says != WitnessSays::Down || is_ours {
-                    self.run.iter_mut().for_each(RunSoFar::lose_witness);
+                    self.run.iter_mut().for_each(TrackedRun::invalidate_witness);
                 }
-                self.observed.witnesses.insert(witness.clone(), Heard { says: *says, since: context.at, is_ours });
+                self.observed
+                    .witnesses
+                    .insert(witness.clone(), WitnessStatus { says: *says, since: context.at, is_ours });
                 Ok(())
             }
             Record::Life { what, behind_fence, .. } => {
-                self.observed.hold.iter_mut().for_each(|hold| hold.life = Some(what.clone()));
-                self.lose_watch();
-                self.run.iter_mut().for_each(|run| run.take_life(what, *behind_fence));
+                self.observed.hold.iter_mut().for_each(|hold| hold.sign_of_life = Some(what.clone()));
+                self.invalidate_recheck();
+                self.run.iter_mut().for_each(|run| run.take_sign_of_life(what, *behind_fence));
                 Ok(())
             }
             Record::Verdict { from, to, .. } => self.take_verdict(context, *from, *to),
@@ -40,7 +42,8 @@ impl Pair {
                 context
                     .rule(Invariant::S12, !moved, || "a hold-down began although this site is the active one".into())?;
                 self.observed.check_quorum(context, "a hold-down began")?;
-                self.observed.hold = Some(Hold { since: context.at, rounds: 0, last_round: context.at, life: None });
+                self.observed.hold =
+                    Some(Hold { since: context.at, rounds: 0, last_round: context.at, sign_of_life: None });
                 Ok(())
             }
             Record::Round { number, held_ms, .. } => self.take_round(context, *number, *held_ms),
@@ -54,14 +57,14 @@ impl Pair {
                 context
                     .rule(Invariant::S12, moved, || "a return is reported although the service has not moved".into())?;
                 (self.observed.return_reported, self.observed.returned, self.observed.writable) = (true, None, None);
-                self.owed = Some(Owed::Page(PageKind::OldPrimaryReturned, Invariant::S12));
+                self.next_record = Some(NextRecord::Page(PageKind::OldPrimaryReturned, Invariant::S12));
                 Ok(())
             }
             _ => Ok(()),
         }
     }
 
-    fn take_signal(&mut self, context: &mut Context<'_>, probe: &str, from: Reading, to: Reading) -> Kept {
+    fn take_signal(&mut self, context: &mut Context<'_>, probe: &str, from: Reading, to: Reading) -> Checked {
         let known = self.observed.signals.insert(probe.to_owned(), to);
         context.rule(Invariant::X2, known.is_none_or(|known| known == from), || {
             format!("probe {probe} goes on from {from}, which it was not")
@@ -79,12 +82,12 @@ impl Pair {
             return;
         }
         // After a switchover, the old site is expected to be up.
-        let planned = self.run.as_ref().is_some_and(RunSoFar::is_switchover);
+        let planned = self.run.as_ref().is_some_and(TrackedRun::is_switchover);
         // If only the route is switched, there is no second writer, so the report waits for the end of the run.
         let reroutes = rules.plan.purpose == Purpose::Route && self.open_run().is_some();
         let moved = self.is_moved() && !planned && !reroutes;
         let observed = &mut self.observed;
-        let slack = context.own.policy().map_or(0, |policy| ms(policy.stall));
+        let slack = context.daemon.policy().map_or(0, |policy| ms(policy.stall));
         let long = ms(rules.flap.quiet).saturating_add(slack);
         if observed.silent.and_then(|since| between(since, context.at)).is_some_and(|lasted| lasted > long) {
             observed.return_reported = false;
@@ -94,7 +97,7 @@ impl Pair {
         observed.returned = (to.is_up() && moved && !observed.return_reported).then_some(context.at);
     }
 
-    fn take_verdict(&mut self, context: &mut Context<'_>, from: Verdict, to: Verdict) -> Kept {
+    fn take_verdict(&mut self, context: &mut Context<'_>, from: Verdict, to: Verdict) -> Checked {
         let known = self.observed.verdict.replace(to);
         context.rule(Invariant::X2, known.is_none_or(|known| known == from), || {
             format!("the verdict goes on from {from}, which it was not")
@@ -113,10 +116,10 @@ impl Pair {
         })?;
         self.check_held(context)?;
         self.observed.check_quorum(context, "verdict SiteDown")?;
-        self.observed.check_no_life(context, "verdict SiteDown")
+        self.observed.check_no_sign_of_life(context, "verdict SiteDown")
     }
 
-    fn check_held(&self, context: &mut Context<'_>) -> Kept {
+    fn check_held(&self, context: &mut Context<'_>) -> Checked {
         let (Some(hold), Some(rules)) = (&self.observed.hold, context.rules) else { return Ok(()) };
         let (held, needed) = (between(hold.since, context.at), ms(rules.hold_down));
         context.rule(Invariant::S5, held.is_some_and(|held| held >= needed), || {
@@ -124,24 +127,24 @@ impl Pair {
         })
     }
 
-    fn take_round(&mut self, context: &mut Context<'_>, number: u32, held_ms: u64) -> Kept {
+    fn take_round(&mut self, context: &mut Context<'_>, number: u32, held_ms: u64) -> Checked {
         let next = self.observed.hold.as_ref().map(|hold| hold.rounds.saturating_add(1));
         context
             .rule(Invariant::S5, next == Some(number), || format!("round {number} does not continue a hold-down"))?;
         context.self_check(|| format!("round {number} was witnessed"))?;
         self.observed.check_quorum(context, "a round was witnessed")?;
-        self.observed.check_no_life(context, "a round was witnessed")?;
+        self.observed.check_no_sign_of_life(context, "a round was witnessed")?;
         let Some(hold) = &mut self.observed.hold else { return Ok(()) };
         let (held, gap) = (between(hold.since, context.at), between(hold.last_round, context.at));
         context.rule(Invariant::S5, held == Some(held_ms), || {
             format!("round {number} claims {held_ms} ms of hold-down, it was {} ms", held.unwrap_or(0))
         })?;
-        if let (Some(rules), Some(policy)) = (context.rules, context.own.policy()) {
-            let (grid, stall) = (grid_ms(rules), ms(policy.stall));
-            let on_time = gap.is_some_and(|gap| gap >= grid && gap <= grid.saturating_add(stall));
+        if let (Some(rules), Some(policy)) = (context.rules, context.daemon.policy()) {
+            let (round, stall) = (round_ms(rules), ms(policy.stall));
+            let on_time = gap.is_some_and(|gap| gap >= round && gap <= round.saturating_add(stall));
             context.rule(Invariant::S5, on_time, || {
                 let gap = gap.unwrap_or(u64::MAX);
-                format!("round {number} came {gap} ms after the one before, the grid is {grid} ms")
+                format!("round {number} came {gap} ms after the one before, the grid is {round} ms")
             })?;
         }
         (hold.rounds, hold.last_round) = (number, context.at);
@@ -149,8 +152,8 @@ impl Pair {
     }
 
     /// A quorum that is unreadable for too long must be reported. A failing self-check has its own report (L3).
-    pub fn check_readable(&mut self, context: &mut Context<'_>, rules: &PairPolicy, limit_ms: u64) -> Kept {
-        if self.role == Role::AtLocal || self.observed.readable(rules, context.own.complete) >= needed(rules) {
+    pub fn check_readable(&mut self, context: &mut Context<'_>, rules: &PairPolicy, limit_ms: u64) -> Checked {
+        if self.role == Role::AtLocal || self.observed.readable(rules, context.daemon.complete) >= needed(rules) {
             self.observed.unreadable = None;
             return Ok(());
         }
@@ -165,5 +168,5 @@ impl Pair {
 /// Whether a witness is the daemon itself, or runs at the daemon's own site.
 fn is_ours(context: &Context<'_>, speaker: &Speaker) -> bool {
     let at_our_site = |policy: &Policy| !policy.site.is_empty() && policy.site == speaker.site;
-    speaker.is_asker || speaker.is_beside_asker || context.own.policy().is_some_and(at_our_site)
+    speaker.is_asker || speaker.is_beside_asker || context.daemon.policy().is_some_and(at_our_site)
 }

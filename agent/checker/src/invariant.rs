@@ -39,7 +39,7 @@ pub enum Invariant {
     X3,
     /// A takeover on a clone has all the safeguards of a failover.
     X4,
-    /// A suspect copy is not promoted.
+    /// A copy in doubt is not promoted.
     X5,
     /// The old site stays fenced.
     X7,

@@ -43,11 +43,11 @@ use std::collections::BTreeMap;
 use understudy_core::{Now, PairName, Record, Step};
 
 use context::Context;
-use daemon::Own;
+use daemon::DaemonState;
 pub use invariant::{Counts, Invariant};
 use pair::Pair;
-use run::RunSoFar;
-use tally::{Book, Broken, Kept};
+use run::TrackedRun;
+use tally::{Breach, Checked, Tally};
 
 /// A record as the journal holds it, without its hashes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,9 +75,9 @@ pub struct Violation {
 /// The state derived from the records so far.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Checker {
-    book: Book,
+    tally: Tally,
     last: Option<(u64, Now)>,
-    own: Own,
+    daemon: DaemonState,
     pairs: BTreeMap<PairName, Pair>,
 }
 
@@ -87,27 +87,27 @@ impl Checker {
     /// # Errors
     /// The [`Violation`] that the record commits or reveals. Do not use the checker after an error.
     pub fn see(&mut self, entry: &Seen) -> Result<(), Violation> {
-        self.take(entry).map_err(|Broken { invariant, what }| Violation { invariant, seq: entry.seq, what })
+        self.take(entry).map_err(|Breach { invariant, what }| Violation { invariant, seq: entry.seq, what })
     }
 
     /// How often each invariant was exercised so far.
     #[must_use]
     pub fn counts(&self) -> Counts {
-        self.book.counts()
+        self.tally.counts()
     }
 
     /// The same state without counters and sequence number. Two journals with equal results allow the same
     /// continuations.
     #[must_use]
     pub fn knowledge(&self) -> Self {
-        Self { book: Book::default(), last: None, ..self.clone() }
+        Self { tally: Tally::default(), last: None, ..self.clone() }
     }
 
-    fn take(&mut self, entry: &Seen) -> Kept {
+    fn take(&mut self, entry: &Seen) -> Checked {
         let is_first = self.last.is_none();
         self.continues(entry)?;
         let Seen { at, record, .. } = entry;
-        self.own.take(&mut self.book, *at, record)?;
+        self.daemon.take(&mut self.tally, *at, record)?;
         match record.pair() {
             None => self.take_common(*at, record, is_first),
             Some(name) => self.take_of_pair(*at, record, name),
@@ -115,15 +115,15 @@ impl Checker {
     }
 
     /// A record that concerns every pair.
-    fn take_common(&mut self, at: Now, record: &Record, is_first: bool) -> Kept {
+    fn take_common(&mut self, at: Now, record: &Record, is_first: bool) -> Checked {
         let pairs = self.pairs.values_mut();
         match record {
             Record::Started { .. } => pairs.for_each(|pair| pair.restart(at)),
             Record::Ruled { policy } => {
                 for (name, pair) in &mut self.pairs {
-                    let before = self.own.before.as_ref().and_then(|rules| daemon::rules_in(&rules.0, name));
-                    pair.rule_anew(before, daemon::rules_in(policy, name));
-                    pair.lose_watch();
+                    let before = self.daemon.before.as_ref().and_then(|rules| daemon::rules_in(&rules.0, name));
+                    pair.reload(before, daemon::rules_in(policy, name));
+                    pair.invalidate_recheck();
                 }
             }
             // A report that was suppressed while the self-check failed is due again after the full time limit.
@@ -132,7 +132,7 @@ impl Checker {
                 *unreadable = unreadable.filter(|(_, reported)| *reported);
             }),
             Record::Doubt { why: Some(_) } => pairs.for_each(|pair| {
-                pair.lose_watch();
+                pair.invalidate_recheck();
                 // While the self-check fails, it is unknown whether the site is silent.
                 pair.observed.silent = None;
             }),
@@ -142,7 +142,7 @@ impl Checker {
                     if is_first {
                         *pair = Pair::of(durable, at);
                     } else {
-                        snapshot::compare(pair, &mut self.book, name, durable)?;
+                        snapshot::compare(pair, &mut self.tally, name, durable)?;
                     }
                 }
             }
@@ -151,23 +151,23 @@ impl Checker {
         Ok(())
     }
 
-    fn take_of_pair(&mut self, at: Now, record: &Record, name: &PairName) -> Kept {
+    fn take_of_pair(&mut self, at: Now, record: &Record, name: &PairName) -> Checked {
         self.check_time(at)?;
         let pair = self.pairs.entry(name.clone()).or_default();
-        let rules = self.own.rules_of(name);
-        pair.take(&mut Context { book: &mut self.book, own: &self.own, rules, at }, record)?;
+        let rules = self.daemon.rules_of(name);
+        pair.take(&mut Context { tally: &mut self.tally, daemon: &self.daemon, rules, at }, record)?;
         if let Record::Intent { step: Step::MirrorBack, .. } = record {
             let others = self.pairs.iter_mut().filter(|(other, _)| *other != name);
-            others.for_each(|(_, other)| other.run.iter_mut().for_each(RunSoFar::let_mirror_in));
+            others.for_each(|(_, other)| other.run.iter_mut().for_each(TrackedRun::note_mirror_restored));
         }
-        self.own.count_automatic(name, at, record);
+        self.daemon.count_automatic(name, at, record);
         Ok(())
     }
 
-    fn continues(&mut self, entry: &Seen) -> Kept {
+    fn continues(&mut self, entry: &Seen) -> Checked {
         let Seen { seq, at, .. } = entry;
         let Some((last, before)) = self.last.replace((*seq, *at)) else { return Ok(()) };
-        self.book
+        self.tally
             .rule(Invariant::X2, *seq == last.saturating_add(1), || format!("record {seq} follows record {last}"))?;
         let rebooted = before.boot_id != at.boot_id;
         let up_for = i64::try_from(at.boot_ms).unwrap_or(i64::MAX);
@@ -175,18 +175,18 @@ impl Checker {
             self.pairs.values_mut().for_each(|pair| pair.storage.lose_clock());
         }
         let forward = rebooted || before.boot_ms <= at.boot_ms;
-        self.book.rule(Invariant::X2, forward, || "the monotonic clock went back".into())
+        self.tally.rule(Invariant::X2, forward, || "the monotonic clock went back".into())
     }
 
     /// Checks for records that were due before this one. Skipped while the self-check fails: the daemon may have
     /// stalled.
-    fn check_time(&mut self, at: Now) -> Kept {
-        if self.own.doubt.is_some() {
+    fn check_time(&mut self, at: Now) -> Checked {
+        if self.daemon.self_check.is_some() {
             return Ok(());
         }
         for (name, pair) in &mut self.pairs {
-            let rules = self.own.rules_of(name);
-            pair.check_time(&mut Context { book: &mut self.book, own: &self.own, rules, at })?;
+            let rules = self.daemon.rules_of(name);
+            pair.check_time(&mut Context { tally: &mut self.tally, daemon: &self.daemon, rules, at })?;
         }
         Ok(())
     }

@@ -47,8 +47,9 @@ impl Times {
     }
 
     /// Refuses the newest snapshot of each image whose time is `doubtful`.
-    fn refuse_newest(&mut self, doubtful: impl Fn(i64) -> bool) {
-        let newest = |times: &BTreeMap<u64, i64>| times.iter().rev().find(|(_, at)| doubtful(**at)).map(|(id, _)| *id);
+    fn refuse_newest(&mut self, is_untrusted: impl Fn(i64) -> bool) {
+        let newest =
+            |times: &BTreeMap<u64, i64>| times.iter().rev().find(|(_, at)| is_untrusted(**at)).map(|(id, _)| *id);
         let refused: Vec<_> =
             self.known.iter().filter_map(|(image, times)| Some((image.clone(), newest(times)?))).collect();
         refused.iter().for_each(|(image, snapshot)| self.refuse(image, *snapshot));
@@ -65,8 +66,8 @@ impl Times {
 
     /// The source time of the data that a promotion would leave, for each image. During a sync this is the snapshot
     /// before the newest complete one. An image that is already primary keeps the time from the run that promoted it.
-    /// The time is unknown for a partly copied demotion and for a suspect copy.
-    pub fn left(&self, facts: &MirrorFacts, promoted: &Left, copies: &Copies) -> Left {
+    /// The time is unknown for a partly copied demotion and for a copy in doubt.
+    pub fn left(&self, facts: &MirrorFacts, promoted: &ImageTimes, copies: &Copies) -> ImageTimes {
         let of = |image: &ImageFacts| match (image.orphan, image.primary, image.syncing) {
             (true, ..) => None,
             (false, false, _) if image.half_demoted || copies.is_in_doubt(&image.image) => None,
@@ -79,20 +80,20 @@ impl Times {
 }
 
 /// The source time of the data that survives a promotion, for each image; none = unknown.
-pub type Left = BTreeMap<ImageName, Option<i64>>;
+pub type ImageTimes = BTreeMap<ImageName, Option<i64>>;
 
 /// The source times of `points`.
-pub fn left_of<'a>(points: impl IntoIterator<Item = &'a ImagePoint>) -> Left {
+pub fn times_of<'a>(points: impl IntoIterator<Item = &'a ImagePoint>) -> ImageTimes {
     points.into_iter().map(|point| (point.image.clone(), point.source_time_ms)).collect()
 }
 
 /// The oldest of the source times; none if there is none or one is unknown.
-pub fn oldest(left: &Left) -> Option<i64> {
+pub fn oldest(left: &ImageTimes) -> Option<i64> {
     left.values().copied().min().flatten()
 }
 
 /// The largest difference between the source times; none = unknown.
-pub fn skew_ms(left: &Left) -> Option<u64> {
+pub fn skew_ms(left: &ImageTimes) -> Option<u64> {
     let known: Vec<i64> = left.values().copied().collect::<Option<_>>()?;
     let (oldest, newest) = (known.iter().min().unwrap_or(&0), known.iter().max().unwrap_or(&0));
     Some(u64::try_from(newest.saturating_sub(*oldest)).unwrap_or(u64::MAX))

@@ -8,7 +8,7 @@ use understudy_core::{
 
 use crate::context::Context;
 use crate::invariant::Invariant;
-use crate::tally::{Kept, between, ms};
+use crate::tally::{Checked, between, ms};
 
 /// The readings of one pair. A restart of the daemon resets them (S5).
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -16,7 +16,7 @@ pub struct Observed {
     /// None = never recorded since the daemon was started.
     pub verdict: Option<Verdict>,
     pub signals: BTreeMap<String, Reading>,
-    pub witnesses: BTreeMap<String, Heard>,
+    pub witnesses: BTreeMap<String, WitnessStatus>,
     pub hold: Option<Hold>,
     /// Since when every service probe of the active site has been Down.
     pub silent: Option<Now>,
@@ -32,7 +32,7 @@ pub struct Observed {
 
 /// The last report of a witness.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Heard {
+pub struct WitnessStatus {
     pub says: WitnessSays,
     pub since: Now,
     /// The witness is the daemon itself, or runs at the daemon's own site.
@@ -46,7 +46,7 @@ pub struct Hold {
     pub rounds: u32,
     pub last_round: Now,
     /// A sign of life that has not reset the hold-down yet.
-    pub life: Option<String>,
+    pub sign_of_life: Option<String>,
 }
 
 impl Observed {
@@ -65,18 +65,18 @@ impl Observed {
     }
 
     /// According to the signal records, all voters are Down in enough domains (S4).
-    pub fn check_quorum(&self, context: &mut Context<'_>, what: &str) -> Kept {
+    pub fn check_quorum(&self, context: &mut Context<'_>, what: &str) -> Checked {
         let Some(rules) = context.rules else { return Ok(()) };
-        let complete = context.own.complete;
+        let complete = context.daemon.complete;
         let down = |name: &str| self.signals.get(name).map_or(!complete, |reading| reading.is_down());
         let (down, needed) = (domains_down(rules, down), needed(rules));
         context.rule(Invariant::S4, down >= needed, || format!("{what} with {down} of {needed} domains Down"))
     }
 
-    pub fn check_no_life(&self, context: &mut Context<'_>, what: &str) -> Kept {
+    pub fn check_no_sign_of_life(&self, context: &mut Context<'_>, what: &str) -> Checked {
         let Some(hold) = &self.hold else { return Ok(()) };
-        context.rule(Invariant::S4, hold.life.is_none(), || {
-            format!("{what} although {} was alive", hold.life.as_deref().unwrap_or_default())
+        context.rule(Invariant::S4, hold.sign_of_life.is_none(), || {
+            format!("{what} although {} was alive", hold.sign_of_life.as_deref().unwrap_or_default())
         })
     }
 
@@ -101,7 +101,7 @@ impl Observed {
     pub fn third_sites_down<'a>(&'a self, rules: &'a PairPolicy) -> impl Iterator<Item = (&'a str, Now)> {
         let third = |witness: &&WitnessPolicy| witness.kind == WitnessKind::ThirdSite;
         let heard = |witness: &'a WitnessPolicy| Some((witness.name.as_str(), self.witnesses.get(&witness.name)?));
-        let down = |(_, heard): &(&str, &Heard)| heard.says == WitnessSays::Down && !heard.is_ours;
+        let down = |(_, heard): &(&str, &WitnessStatus)| heard.says == WitnessSays::Down && !heard.is_ours;
         rules.witnesses.iter().filter(third).filter_map(heard).filter(down).map(|(name, heard)| (name, heard.since))
     }
 
@@ -140,6 +140,6 @@ pub fn voters_of(rules: &PairPolicy, domain: Domain) -> impl Iterator<Item = &Pr
 }
 
 /// The period of the slowest voter.
-pub fn grid_ms(rules: &PairPolicy) -> u64 {
+pub fn round_ms(rules: &PairPolicy) -> u64 {
     voters(rules).map(|probe| ms(probe.period)).max().unwrap_or(1000).max(1)
 }

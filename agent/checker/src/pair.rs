@@ -4,10 +4,10 @@ use understudy_core::{DurablePair, Now, PageKind, PairPolicy, Role, RunId, Step}
 
 use crate::invariant::Invariant;
 use crate::observed::Observed;
-use crate::permission::{Open, Permission};
-use crate::run::RunSoFar;
+use crate::permission::{OpenRequest, Permission};
+use crate::run::TrackedRun;
 use crate::storage::Storage;
-use crate::tally::Broken;
+use crate::tally::Breach;
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Pair {
@@ -21,14 +21,14 @@ pub struct Pair {
     pub observed: Observed,
     pub permission: Permission,
     pub storage: Storage,
-    pub run: Option<RunSoFar>,
+    pub run: Option<TrackedRun>,
     /// What the next record must be.
-    pub owed: Option<Owed>,
+    pub next_record: Option<NextRecord>,
 }
 
 /// A record that must directly follow the previous one, unless the daemon crashes in between.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Owed {
+pub enum NextRecord {
     /// An operator is paged.
     Page(PageKind, Invariant),
     /// The new role is recorded.
@@ -47,7 +47,7 @@ impl Pair {
             half_way: durable.half_way.clone(),
             observed: Observed::default(),
             permission: Permission {
-                question: durable.request.clone().map(|request| Open { request, answerable: true }),
+                question: durable.request.clone().map(|request| OpenRequest { request, answerable: true }),
                 requests: durable.requests,
                 pause: durable.pause.clone(),
                 paused_at: durable.paused_at,
@@ -57,21 +57,21 @@ impl Pair {
                 ..Permission::default()
             },
             storage: Storage::of(durable),
-            run: durable.run.as_ref().map(|run| RunSoFar::of(run, durable.epoch, at)),
-            owed: None,
+            run: durable.run.as_ref().map(|run| TrackedRun::of(run, durable.epoch, at)),
+            next_record: None,
         }
     }
 
-    pub fn open_run(&self) -> Option<&RunSoFar> {
+    pub fn open_run(&self) -> Option<&TrackedRun> {
         self.run.as_ref().filter(|run| !run.ended)
     }
 
     /// The open run, if it is `id` (S10).
-    pub fn open(&self, id: &RunId) -> Result<&RunSoFar, Broken> {
+    pub fn open(&self, id: &RunId) -> Result<&TrackedRun, Breach> {
         self.open_run().filter(|run| run.id == *id).ok_or_else(|| not_open(id))
     }
 
-    pub fn open_mut(&mut self, id: &RunId) -> Result<&mut RunSoFar, Broken> {
+    pub fn open_mut(&mut self, id: &RunId) -> Result<&mut TrackedRun, Breach> {
         let open = self.run.as_mut().filter(|run| !run.ended && run.id == *id);
         open.ok_or_else(|| not_open(id))
     }
@@ -90,17 +90,17 @@ impl Pair {
     pub fn restart(&mut self, at: Now) {
         self.observed = Observed::default();
         self.permission.restart();
-        self.owed = None;
+        self.next_record = None;
         self.run.iter_mut().for_each(|run| run.restart(at));
     }
 
     /// The active site was not monitored for a while.
-    pub fn lose_watch(&mut self) {
-        self.run.iter_mut().for_each(RunSoFar::lose_watch);
+    pub fn invalidate_recheck(&mut self) {
+        self.run.iter_mut().for_each(TrackedRun::invalidate_recheck);
     }
 
     /// Applies a reload. A running hold-down must not get shorter, and readings of other probes do not count (S5).
-    pub fn rule_anew(&mut self, before: Option<&PairPolicy>, after: Option<&PairPolicy>) {
+    pub fn reload(&mut self, before: Option<&PairPolicy>, after: Option<&PairPolicy>) {
         let (Some(before), Some(after)) = (before, after) else { return };
         let other_probes =
             (&before.probes, &before.witnesses, &before.aims) != (&after.probes, &after.witnesses, &after.aims);
@@ -110,7 +110,7 @@ impl Pair {
             observed.signals.clear();
             observed.witnesses.clear();
             observed.silent = None;
-            self.run.iter_mut().for_each(RunSoFar::lose_witness);
+            self.run.iter_mut().for_each(TrackedRun::invalidate_witness);
         }
         if other_probes || other_quorum || after.hold_down < before.hold_down {
             observed.hold = None;
@@ -118,8 +118,8 @@ impl Pair {
     }
 }
 
-fn not_open(id: &RunId) -> Broken {
-    Broken { invariant: Invariant::S10, what: format!("run {id} is not open") }
+fn not_open(id: &RunId) -> Breach {
+    Breach { invariant: Invariant::S10, what: format!("run {id} is not open") }
 }
 
 /// The role as the journal names it.

@@ -8,7 +8,7 @@ use understudy_core::{Consent, Evidence, GateState, Now, Pause, Request, Request
 pub struct Permission {
     /// The last evaluation of the gates.
     pub gates: Option<Gates>,
-    pub question: Option<Open>,
+    pub question: Option<OpenRequest>,
     /// How many approval requests were made.
     pub requests: u64,
     /// Approvals that no run has used.
@@ -35,7 +35,7 @@ pub struct Gates {
 
 /// An approval request that was neither answered nor withdrawn.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Open {
+pub struct OpenRequest {
     pub request: Request,
     /// It was made since the daemon last started.
     pub answerable: bool,

@@ -4,14 +4,14 @@ use understudy_core::{PageKind, Record, Role};
 
 use crate::context::Context;
 use crate::invariant::Invariant;
-use crate::pair::{Owed, Pair, role_name};
-use crate::run::RunSoFar;
+use crate::pair::{NextRecord, Pair, role_name};
+use crate::run::TrackedRun;
 use crate::steps::{limit, rule};
-use crate::tally::{Kept, between, ms};
+use crate::tally::{Checked, between, ms};
 
 impl Pair {
-    pub fn take(&mut self, context: &mut Context<'_>, record: &Record) -> Kept {
-        self.check_owed(context, record)?;
+    pub fn take(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {
+        self.check_next_record(context, record)?;
         match record {
             Record::Signal { .. }
             | Record::Witness { .. }
@@ -20,7 +20,7 @@ impl Pair {
             | Record::HoldDownBegan { .. }
             | Record::Round { .. }
             | Record::HoldDownBroken { .. }
-            | Record::OldPrimaryReturned { .. } => self.watch(context, record),
+            | Record::OldPrimaryReturned { .. } => self.check_detection_event(context, record),
             Record::Gates { .. }
             | Record::Requested { .. }
             | Record::Escalated { .. }
@@ -28,12 +28,12 @@ impl Pair {
             | Record::Voided { .. }
             | Record::Paused { .. }
             | Record::Resumed { .. }
-            | Record::Unblocked { .. } => self.ask(context, record),
+            | Record::Unblocked { .. } => self.check_approval_event(context, record),
             Record::OldSiteRead { .. }
             | Record::RefenceBegun { .. }
             | Record::RefenceEnded { .. }
             | Record::PointBegun { .. }
-            | Record::PointsLost { .. } => self.keep(context, record),
+            | Record::PointsLost { .. } => self.check_between_runs(context, record),
             Record::RunStarted { run, .. } => self.start(context, run),
             Record::PreparationBegan { run, .. } => self.prepare(context, run),
             Record::PointArrived { point, .. } => {
@@ -49,7 +49,7 @@ impl Pair {
             | Record::UnfencedAccepted { .. }
             | Record::FenceProven { .. }
             | Record::RunStopping { .. }
-            | Record::RunEnded { .. } => self.run_on(context, record),
+            | Record::RunEnded { .. } => self.check_run_event(context, record),
             Record::RoleChanged { role, epoch, .. } => self.check_role(context, role, *epoch),
             Record::RouteFollowed { role, moved, .. } => {
                 self.at_home = *role == Role::AtLocal && !moved;
@@ -62,7 +62,7 @@ impl Pair {
                 })?;
                 self.epoch = *epoch;
                 // Readings from before the other daemon held the lease do not allow a promotion.
-                self.lose_watch();
+                self.invalidate_recheck();
                 Ok(())
             }
             Record::Blocked { .. } => {
@@ -116,14 +116,14 @@ impl Pair {
         }
     }
 
-    fn check_owed(&mut self, context: &mut Context<'_>, record: &Record) -> Kept {
-        match self.owed.take() {
+    fn check_next_record(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {
+        match self.next_record.take() {
             None => Ok(()),
-            Some(Owed::Page(owed, invariant)) => {
-                let paged = matches!(record, Record::Paged { kind, .. } if *kind == owed);
-                context.rule(invariant, paged, || format!("nobody was told: no page {owed:?} follows"))
+            Some(NextRecord::Page(wanted, invariant)) => {
+                let paged = matches!(record, Record::Paged { kind, .. } if *kind == wanted);
+                context.rule(invariant, paged, || format!("nobody was told: no page {wanted:?} follows"))
             }
-            Some(Owed::Role) => {
+            Some(NextRecord::Role) => {
                 let recorded = matches!(record, Record::RoleChanged { .. });
                 context.rule(Invariant::X2, recorded, || "the role that a run made is not told".into())
             }
@@ -131,17 +131,17 @@ impl Pair {
     }
 
     /// The role follows a route that was switched externally, but never during a run.
-    fn follow_route(&mut self, context: &mut Context<'_>, role: &Role) -> Kept {
+    fn follow_route(&mut self, context: &mut Context<'_>, role: &Role) -> Checked {
         let free = self.open_run().is_none() && !matches!(role, Role::Moving { .. });
         context.rule(Invariant::S12, free, || "the role follows the route in the middle of a run".into())?;
         (self.role, self.seen_alive, self.storage.last_point) = (role.clone(), false, None);
-        self.owed = Some(Owed::Role);
+        self.next_record = Some(NextRecord::Role);
         Ok(())
     }
 
     /// The role changes at the start and end of a run, and during a return. This record only reports the change.
-    fn check_role(&mut self, context: &mut Context<'_>, role: &Role, epoch: u64) -> Kept {
-        if let Some(reached) = self.open_run().and_then(RunSoFar::role_in_return) {
+    fn check_role(&mut self, context: &mut Context<'_>, role: &Role, epoch: u64) -> Checked {
+        if let Some(reached) = self.open_run().and_then(TrackedRun::role_in_return) {
             (self.role, self.half_way) = (reached, None);
         }
         self.at_home &= *role == Role::AtLocal;
@@ -155,8 +155,8 @@ impl Pair {
     }
 
     /// Checks for records that are overdue.
-    pub fn check_time(&mut self, context: &mut Context<'_>) -> Kept {
-        let (Some(rules), Some(policy)) = (context.rules, context.own.policy()) else { return Ok(()) };
+    pub fn check_time(&mut self, context: &mut Context<'_>) -> Checked {
+        let (Some(rules), Some(policy)) = (context.rules, context.daemon.policy()) else { return Ok(()) };
         // The daemon's loop runs several times within this period, or else the daemon reports a stall.
         let slack = ms(policy.stall);
         if let Some(lasted) = self.observed.returned.and_then(|since| between(since, context.at)) {

@@ -7,12 +7,12 @@ use understudy_core::{
     StepStatus,
 };
 
-use crate::loss::{Left, bound, left_of, oldest, skew_ms};
+use crate::loss::{ImageTimes, bound, oldest, skew_ms, times_of};
 use crate::steps::{rule, undone_by};
 
 /// The state of a step.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Standing {
+pub enum StepState {
     Pending,
     Running { since: Now },
     Failed,
@@ -24,11 +24,11 @@ pub enum Standing {
 /// A step of the run.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Progress {
-    pub standing: Standing,
+    pub state: StepState,
     /// The number of the last attempt.
     pub attempt: u32,
     /// Attempts since the last retry command.
-    pub tries: u32,
+    pub attempts: u32,
     pub begun: bool,
     /// Another attempt may start without a failure, because of a retry command or a restart.
     pub ordered: bool,
@@ -36,35 +36,35 @@ pub struct Progress {
 
 impl Progress {
     pub fn is_over(&self) -> bool {
-        matches!(self.standing, Standing::Done { .. } | Standing::Skipped)
+        matches!(self.state, StepState::Done { .. } | StepState::Skipped)
     }
 
     fn is_done(&self) -> bool {
-        matches!(self.standing, Standing::Done { .. })
+        matches!(self.state, StepState::Done { .. })
     }
 
     /// The state of an undo step, which is added to the run when it is due.
     pub fn new() -> Self {
-        Self { standing: Standing::Pending, attempt: 0, tries: 0, begun: false, ordered: false }
+        Self { state: StepState::Pending, attempt: 0, attempts: 0, begun: false, ordered: false }
     }
 
     fn of(entry: &StepEntry, epoch: u64, at: Now) -> Self {
-        let (standing, attempt) = match &entry.status {
-            StepStatus::Pending => (Standing::Pending, 0),
-            StepStatus::Running { attempt, .. } => (Standing::Running { since: at }, *attempt),
-            StepStatus::Waiting { attempt, .. } => (Standing::Failed, attempt.saturating_sub(1)),
-            StepStatus::Done { at, .. } => (Standing::Done { at: *at, epoch }, 0),
-            StepStatus::Stuck { attempt, .. } => (Standing::Stuck, *attempt),
-            StepStatus::Skipped { .. } => (Standing::Skipped, 0),
+        let (state, attempt) = match &entry.status {
+            StepStatus::Pending => (StepState::Pending, 0),
+            StepStatus::Running { attempt, .. } => (StepState::Running { since: at }, *attempt),
+            StepStatus::Waiting { attempt, .. } => (StepState::Failed, attempt.saturating_sub(1)),
+            StepStatus::Done { at, .. } => (StepState::Done { at: *at, epoch }, 0),
+            StepStatus::Stuck { attempt, .. } => (StepState::Stuck, *attempt),
+            StepStatus::Skipped { .. } => (StepState::Skipped, 0),
         };
         // The entry does not record why a step waits.
         let ordered = matches!(entry.status, StepStatus::Waiting { .. });
-        Self { standing, attempt, tries: attempt, begun: entry.began.is_some(), ordered }
+        Self { state, attempt, attempts: attempt, begun: entry.began.is_some(), ordered }
     }
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub struct RunSoFar {
+pub struct TrackedRun {
     pub id: RunId,
     pub authority: Authority,
     pub accepted: LossBound,
@@ -82,17 +82,17 @@ pub struct RunSoFar {
     pub proof: Option<FenceProof>,
     pub bound: Option<LossBound>,
     /// When the primary took the snapshots that the consistency point names.
-    pub left: Left,
+    pub left: ImageTimes,
     /// Images whose promote was begun by a process of this run.
     pub seen_promoting: BTreeSet<String>,
     /// The active site was not monitored for a while after this run checked it, and may have taken writes.
-    pub unwatched: bool,
+    pub recheck_invalid: bool,
     /// The old service was seen Up after its fence was confirmed.
     pub served_behind_fence: bool,
     /// After this run stopped rbd-mirror, another pair that may share it has started to restore it.
     pub mirror_let_in: bool,
     /// A sign of life that has not cancelled the run yet.
-    pub life: Option<String>,
+    pub sign_of_life: Option<String>,
     /// The daemon restarted before the second recheck, and has not checked the active site since.
     pub unread: bool,
     /// An image whose demotion was only partly copied at the run's last reading.
@@ -103,15 +103,15 @@ pub struct RunSoFar {
 
 /// The seconds that a note announces, if its key (`STEP/KEY`) marks a wait.
 pub fn wait_of(key: &str, value: &str) -> Option<(String, u64)> {
-    let (_, own) = key.split_once('/')?;
-    Some((key.to_owned(), value.parse().ok().filter(|_| own.starts_with(understudy_core::WAITS))?))
+    let (_, part) = key.split_once('/')?;
+    Some((key.to_owned(), value.parse().ok().filter(|_| part.starts_with(understudy_core::WAITS))?))
 }
 
-impl RunSoFar {
+impl TrackedRun {
     /// How much the announced waits extend the time limit of `step`: one day at most (L2).
     pub fn waits_ms(&self, step: Step) -> u64 {
-        let own = self.waits.iter().filter(|(key, _)| key.starts_with(&format!("{step}/")));
-        own.map(|(_, seconds)| *seconds).fold(0, u64::saturating_add).min(24 * 3600) * 1000
+        let part = self.waits.iter().filter(|(key, _)| key.starts_with(&format!("{step}/")));
+        part.map(|(_, seconds)| *seconds).fold(0, u64::saturating_add).min(24 * 3600) * 1000
     }
 
     /// Creates the state from a record or a snapshot.
@@ -131,19 +131,19 @@ impl RunSoFar {
             proof: None,
             waits: run.notes.iter().filter_map(|(key, value)| wait_of(key, value)).collect(),
             bound: run.bound,
-            left: left_of(&run.points),
+            left: times_of(&run.points),
             seen_promoting: run.notes.keys().filter_map(|key| Some(key.strip_prefix("promote/")?.to_owned())).collect(),
-            unwatched: run.out_of_sight,
+            recheck_invalid: run.out_of_sight,
             served_behind_fence: run.served_behind_fence,
             mirror_let_in: run.mirror_let_in,
-            life: None,
+            sign_of_life: None,
             unread: false,
             half_demoted: None,
         }
     }
 
-    pub fn standing(&self, step: Step) -> Option<Standing> {
-        self.steps.get(&step).map(|progress| progress.standing)
+    pub fn state(&self, step: Step) -> Option<StepState> {
+        self.steps.get(&step).map(|progress| progress.state)
     }
 
     pub fn was_begun(&self, step: Step) -> bool {
@@ -172,7 +172,7 @@ impl RunSoFar {
 
     /// Whether it moves the service back.
     pub fn returns(&self) -> bool {
-        self.steps.contains_key(&Step::Home) || self.only_leads_users() && !self.steps.contains_key(&Step::Recheck)
+        self.steps.contains_key(&Step::Home) || self.only_routes() && !self.steps.contains_key(&Step::Recheck)
     }
 
     /// The role that a return has reached, by switching the route or by the result of `survey`.
@@ -188,11 +188,11 @@ impl RunSoFar {
 
     /// Whether it only routes traffic to this site. Such a run requires the other site to be down.
     pub fn reroutes(&self) -> bool {
-        self.only_leads_users() && self.steps.contains_key(&Step::Recheck)
+        self.only_routes() && self.steps.contains_key(&Step::Recheck)
     }
 
     /// Whether it switches the route and changes nothing else.
-    pub fn only_leads_users(&self) -> bool {
+    pub fn only_routes(&self) -> bool {
         let moves = |step: &Step| rule(*step).moves_pair || matches!(step, Step::HandOver | Step::CleanPromote);
         self.steps.contains_key(&Step::Route(0)) && !self.steps.keys().any(moves)
     }
@@ -208,7 +208,7 @@ impl RunSoFar {
     }
 
     /// A step that has started and is not undone yet, and its undo step.
-    pub fn owed(&self) -> Option<(Step, Step)> {
+    pub fn pending_undo(&self) -> Option<(Step, Step)> {
         let begun = self.steps.iter().filter(|(_, progress)| progress.begun).map(|(step, _)| *step);
         let mut undone = begun.filter_map(|step| Some((step, undone_by(step, |step| self.steps.contains_key(&step))?)));
         undone.find(|(_, by)| !self.steps.get(by).is_some_and(Progress::is_over))
@@ -235,49 +235,49 @@ impl RunSoFar {
     }
 
     pub fn under_way(&self) -> impl Iterator<Item = (Step, Now)> + '_ {
-        self.steps.iter().filter_map(|(step, progress)| match progress.standing {
-            Standing::Running { since } => Some((*step, since)),
+        self.steps.iter().filter_map(|(step, progress)| match progress.state {
+            StepState::Running { since } => Some((*step, since)),
             _ => None,
         })
     }
 
     /// The active site is not monitored: the self-check fails, or another daemon holds the lease.
-    pub fn lose_watch(&mut self) {
-        self.unwatched |= !self.ended;
+    pub fn invalidate_recheck(&mut self) {
+        self.recheck_invalid |= !self.ended;
     }
 
     /// No witness confirms any longer when the active site stopped serving.
-    pub fn lose_witness(&mut self) {
+    pub fn invalidate_witness(&mut self) {
         self.served_until_ms = None;
     }
 
-    pub fn let_mirror_in(&mut self) {
+    pub fn note_mirror_restored(&mut self) {
         self.mirror_let_in |= !self.ended && self.was_begun(Step::Quiesce) && !self.is_over(Step::Promote);
     }
 
-    pub fn take_life(&mut self, what: &str, behind_fence: bool) {
+    pub fn take_sign_of_life(&mut self, what: &str, behind_fence: bool) {
         self.served_behind_fence |= behind_fence && !self.ended;
         let fenced = self.is_on_clone() && self.is_fence_confirmed();
-        let rests_on_death =
+        let needs_outage =
             self.moves_pair() && !self.is_preparing() && !self.authority.is_forced() && !self.is_switchover();
-        if rests_on_death && !fenced && !self.ended && !self.stopping && !self.is_moving() {
-            self.life = Some(what.to_owned());
+        if needs_outage && !fenced && !self.ended && !self.stopping && !self.is_moving() {
+            self.sign_of_life = Some(what.to_owned());
         }
     }
 
     /// The daemon has restarted. Rechecks ended with the old process, and the time limits of other steps start again.
     pub fn restart(&mut self, now: Now) {
         // A sign of life that the old process did not act on has to be read again.
-        self.life = None;
-        self.lose_watch();
-        self.lose_witness();
+        self.sign_of_life = None;
+        self.invalidate_recheck();
+        self.invalidate_witness();
         let beyond = self.stopping || self.was_begun(Step::PromoteRecheck) || self.is_moving();
         self.unread = !self.ended && !beyond && self.was_begun(Step::Recheck) && self.is_done(Step::Recheck);
         for (step, progress) in &mut self.steps {
-            if let Standing::Running { since } = &mut progress.standing {
+            if let StepState::Running { since } = &mut progress.state {
                 *since = now;
                 if rule(*step).rechecks {
-                    (progress.ordered, progress.tries) = (true, 0);
+                    (progress.ordered, progress.attempts) = (true, 0);
                 }
             }
         }
@@ -285,7 +285,7 @@ impl RunSoFar {
 
     /// The source times of the images that this run promoted: all of them if `promote` is done, otherwise those whose
     /// promotion was seen to start.
-    pub fn promoted(&self) -> Left {
+    pub fn promoted(&self) -> ImageTimes {
         let left = self.left.iter().filter(|(image, _)| self.has_promoted(image));
         left.map(|(image, at)| (image.clone(), *at)).collect()
     }
@@ -314,20 +314,20 @@ impl RunSoFar {
 
     /// When the other site itself confirmed the fence, if it did.
     pub fn fence_confirmed_at(&self) -> Option<Now> {
-        match self.standing(Step::Fence) {
-            Some(Standing::Done { at, .. }) if self.is_fence_confirmed() => Some(at),
+        match self.state(Step::Fence) {
+            Some(StepState::Done { at, .. }) if self.is_fence_confirmed() => Some(at),
             _ => None,
         }
     }
 
     /// Whether repeating `step` is useless, because a step that depends on it waits for an operator. A result from
     /// before another daemon held the lease is always renewed at once.
-    pub fn is_renewed_in_vain(&self, step: Step, epoch: u64) -> bool {
-        let stuck = |step: &Step| self.standing(*step) == Some(Standing::Stuck);
+    pub fn is_renewal_useless(&self, step: Step, epoch: u64) -> bool {
+        let stuck = |step: &Step| self.state(*step) == Some(StepState::Stuck);
         match step {
             Step::Fence => self.steps.keys().any(stuck),
             Step::Verify => {
-                let of_now = matches!(self.standing(step), Some(Standing::Done { epoch: of, .. }) if of == epoch);
+                let of_now = matches!(self.state(step), Some(StepState::Done { epoch: of, .. }) if of == epoch);
                 let is_next = |step: &&Step| matches!(step, Step::Route(_) | Step::RouteCheck) && !self.is_over(**step);
                 of_now && self.steps.keys().find(is_next).is_some_and(stuck)
             }

@@ -9,34 +9,34 @@ use understudy_core::{
 use crate::approval::check_accepted;
 use crate::context::Context;
 use crate::invariant::Invariant;
-use crate::loss::{left_of, within};
+use crate::loss::{times_of, within};
 use crate::observed::{domains_down, needed, voters, voters_of};
-use crate::pair::{Owed, Pair};
-use crate::run::{Progress, RunSoFar, Standing};
-use crate::step_start::check_try;
+use crate::pair::{NextRecord, Pair};
+use crate::run::{Progress, StepState, TrackedRun};
+use crate::step_start::check_attempt;
 use crate::steps::{Need, rule};
-use crate::tally::{Kept, between, ms};
+use crate::tally::{Checked, between, ms};
 
 /// The prefix of `by` when the core itself repeats a step.
-const BY_ITSELF: &str = "understudy: ";
+const AUTOMATIC_PREFIX: &str = "understudy: ";
 
 impl Pair {
-    pub fn run_on(&mut self, context: &mut Context<'_>, record: &Record) -> Kept {
+    pub fn check_run_event(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {
         match record {
             Record::Intent { run, step, attempt, key, epoch, lease_until_ms, .. } => {
                 self.check_writer(context, *step, *epoch, *lease_until_ms)?;
-                self.intend(context, run, *step, *attempt, key)
+                self.check_intent(context, run, *step, *attempt, key)
             }
             Record::Outcome { run, step, attempt, result, again_ms, .. } => {
-                self.end_try(context, run, *step, *attempt, result, again_ms.is_some())
+                self.end_attempt(context, run, *step, *attempt, result, again_ms.is_some())
             }
             Record::Noted { run, step, key, value, .. } => {
                 self.note(context, run, *step, key, value)?;
                 self.open_mut(run)?.waits.extend(crate::run::wait_of(&format!("{step}/{key}"), value));
                 Ok(())
             }
-            Record::Stuck { run, step, .. } => self.get_stuck(run, *step),
-            Record::Retried { run, step, by, .. } => self.order_again(context, run, *step, by),
+            Record::Stuck { run, step, .. } => self.mark_stuck(run, *step),
+            Record::Retried { run, step, by, .. } => self.check_retry(context, run, *step, by),
             Record::Skipped { run, step, by, .. } => self.skip(context, run, *step, by),
             Record::UnfencedAccepted { run, consent, accepted, .. } => self.accept(context, run, consent, *accepted),
             Record::FenceProven { run, proof, .. } => {
@@ -48,9 +48,9 @@ impl Pair {
                 let moving = self.open(run)?.is_moving();
                 context.rule(Invariant::S7, !moving, || "the run was stopped after its promote had begun".into())?;
                 let run = self.open_mut(run)?;
-                (run.stopping, run.life) = (true, None);
+                (run.stopping, run.sign_of_life) = (true, None);
                 if !run.is_preparing() {
-                    self.owed = Some(Owed::Page(PageKind::Stopped, Invariant::L2));
+                    self.next_record = Some(NextRecord::Page(PageKind::Stopped, Invariant::L2));
                 }
                 Ok(())
             }
@@ -59,7 +59,7 @@ impl Pair {
         }
     }
 
-    fn intend(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, attempt: u32, key: &str) -> Kept {
+    fn check_intent(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, attempt: u32, key: &str) -> Checked {
         let paused = self.permission.pause.is_some();
         let run = self.open(id)?;
         // An undo step is added to the run when it is due.
@@ -71,9 +71,10 @@ impl Pair {
         context.rule(Invariant::S10, key == expected, || format!("{step} has the key {key:?}, not {expected:?}"))?;
         context.rule(Invariant::S2, !paused, || format!("{step} was begun in a pause"))?;
         self.check_begin(context, run, step)?;
-        check_try(context, step, attempt, progress)?;
-        if let Some(life) = run.life.as_ref().filter(|_| !run.undoes(step)) {
-            return context.rule(Invariant::S4, false, || format!("{step} was begun although {life} was alive"));
+        check_attempt(context, step, attempt, progress)?;
+        if let Some(sign_of_life) = run.sign_of_life.as_ref().filter(|_| !run.undoes(step)) {
+            return context
+                .rule(Invariant::S4, false, || format!("{step} was begun although {sign_of_life} was alive"));
         }
         let unread = run.unread && !run.stopping && step != Step::Recheck;
         context.rule(Invariant::S2, !unread, || {
@@ -94,13 +95,13 @@ impl Pair {
             run.proof = None;
         }
         run.mirror_let_in &= step != Step::Quiesce;
-        let tries = if progress.ordered { 1 } else { progress.tries.saturating_add(1) };
-        let standing = Standing::Running { since: context.at };
-        run.steps.insert(step, Progress { standing, attempt, tries, begun: true, ordered: false });
+        let attempts = if progress.ordered { 1 } else { progress.attempts.saturating_add(1) };
+        let state = StepState::Running { since: context.at };
+        run.steps.insert(step, Progress { state, attempt, attempts, begun: true, ordered: false });
         Ok(())
     }
 
-    fn note(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, key: &str, value: &str) -> Kept {
+    fn note(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, key: &str, value: &str) -> Checked {
         if step == Step::Quiesce {
             self.storage.quiesced.insert(format!("quiesce/{key}"), value.to_owned());
             self.storage.copies.note(id, key, value);
@@ -114,11 +115,11 @@ impl Pair {
         if step == Step::Promote {
             run.seen_promoting.insert(key.to_owned());
         }
-        let under_way = matches!(run.standing(step), Some(Standing::Running { .. }));
+        let under_way = matches!(run.state(step), Some(StepState::Running { .. }));
         context.rule(Invariant::S10, under_way, || format!("{step} remembered something without an intent"))
     }
 
-    fn end_try(
+    fn end_attempt(
         &mut self,
         context: &mut Context<'_>,
         id: &RunId,
@@ -126,30 +127,30 @@ impl Pair {
         attempt: u32,
         result: &StepResult,
         again: bool,
-    ) -> Kept {
+    ) -> Checked {
         let progress = self.open(id)?.steps.get(&step).copied();
         // An overdue promotion may still report that it never started.
         let unbegun = matches!(result, StepResult::Failed { failure: Failure::NotBegun | Failure::Refused, .. });
         let expected = |p: &Progress| {
-            matches!(p.standing, Standing::Running { .. })
-                || p.standing == Standing::Stuck && rule(step).once && unbegun && !again
+            matches!(p.state, StepState::Running { .. })
+                || p.state == StepState::Stuck && rule(step).once && unbegun && !again
         };
         let begun = progress.filter(|p| expected(p) && p.attempt == attempt);
         context.rule(Invariant::S10, begun.is_some(), || format!("try {attempt} of {step} ended without an intent"))?;
         let Some(mut progress) = begun else { return Ok(()) };
-        progress.standing = match result {
+        progress.state = match result {
             StepResult::Done { finding, .. } => {
                 self.learn(context, id, step, progress, finding)?;
-                Standing::Done { at: context.at, epoch: self.epoch }
+                StepState::Done { at: context.at, epoch: self.epoch }
             }
             StepResult::Failed { failure, .. } => {
                 check_failure(context, step, progress, *failure, again, self.open(id)?.stopping)?;
                 // Nothing has started: the run can still be cancelled, and the recheck is due again.
                 progress.begun &= !unbegun;
                 if !again {
-                    self.owed = Some(Owed::Page(PageKind::Stuck, Invariant::L2));
+                    self.next_record = Some(NextRecord::Page(PageKind::Stuck, Invariant::L2));
                 }
-                if again { Standing::Failed } else { Standing::Stuck }
+                if again { StepState::Failed } else { StepState::Stuck }
             }
         };
         self.open_mut(id)?.steps.insert(step, progress);
@@ -157,7 +158,7 @@ impl Pair {
     }
 
     /// Applies the result of a step.
-    fn learn(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, p: Progress, finding: &Finding) -> Kept {
+    fn learn(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, p: Progress, finding: &Finding) -> Checked {
         match (step, finding) {
             (Step::Fence, Finding::Fence(outcome)) => {
                 context.rule(Invariant::L1, true, String::new)?;
@@ -168,7 +169,7 @@ impl Pair {
                 return context.rule(Invariant::L1, false, || "the fence ended without an outcome".into());
             }
             (Step::Clone, Finding::Cloned(points)) => {
-                let left = left_of(points);
+                let left = times_of(points);
                 let known = left.values().all(|at| at.is_some_and(|at| self.storage.points.contains(&at)));
                 context.rule(Invariant::X4, known && !left.is_empty(), || {
                     "the clone is of a recovery point that was never complete here".into()
@@ -185,7 +186,7 @@ impl Pair {
                     .rule(Invariant::X4, false, || "nobody knows of which recovery point the clone is".into());
             }
             (Step::MirrorBack, _) => self.storage.quiesced.clear(),
-            (Step::Promote, _) => self.storage.copies.keep(|_| false),
+            (Step::Promote, _) => self.storage.copies.retain(|_| false),
             // After the quiesce nothing changes the copies any more.
             (Step::ConsistencyPoint | Step::Quiesce, Finding::Mirror(facts)) => self.learn_bound(context, id, facts)?,
             (Step::Recheck | Step::PromoteRecheck, finding) => {
@@ -197,7 +198,7 @@ impl Pair {
         Ok(())
     }
 
-    fn learn_bound(&mut self, context: &Context<'_>, id: &RunId, facts: &MirrorFacts) -> Kept {
+    fn learn_bound(&mut self, context: &Context<'_>, id: &RunId, facts: &MirrorFacts) -> Checked {
         let storage = &mut self.storage;
         let primary = |name: &ImageName| facts.images.iter().any(|image| image.primary && image.image == *name);
         storage.promoted.retain(|name, _| primary(name));
@@ -211,11 +212,11 @@ impl Pair {
 
     /// Updates the loss bound, which grows with time and with new facts. A site that was not monitored may have served
     /// until this recheck (S8).
-    fn learn_recheck(&mut self, context: &Context<'_>, id: &RunId) -> Kept {
+    fn learn_recheck(&mut self, context: &Context<'_>, id: &RunId) -> Checked {
         let error = self.storage.clock_error_ms();
         let run = self.open_mut(id)?;
         run.unread = false;
-        if std::mem::take(&mut run.unwatched) {
+        if std::mem::take(&mut run.recheck_invalid) {
             run.served_until_ms = run.served_until_ms.map(|until| until.max(context.at.wall_ms));
         }
         if run.bound.is_some() {
@@ -232,7 +233,7 @@ impl Pair {
         step: Step,
         progress: Progress,
         finding: &Finding,
-    ) -> Kept {
+    ) -> Checked {
         let run = self.open(id)?;
         let gates = self.permission.gates.as_ref().filter(|gates| gates.at == step);
         context.rule(Invariant::S2, gates.is_some(), || format!("{step} passed without asking the gates"))?;
@@ -249,64 +250,65 @@ impl Pair {
             return if before_fence { Ok(()) } else { check_forced_recheck(context, run, progress, finding) };
         }
         context.self_check(|| format!("{step} passed"))?;
-        let Finding::Rechecked(looks) = finding else {
+        let Finding::Rechecked(samples) = finding else {
             return context.rule(Invariant::S2, false, || format!("{step} passed without readings"));
         };
-        let (Some(rules), Standing::Running { since }) = (context.rules, progress.standing) else { return Ok(()) };
-        let look = |name: &str| looks.iter().find(|look| look.probe == name);
+        let (Some(rules), StepState::Running { since }) = (context.rules, progress.state) else { return Ok(()) };
+        let sample = |name: &str| samples.iter().find(|sample| sample.probe == name);
         let at = context.at;
-        let fresh_down = |look: &Look| look.reading.is_down() && is_current(look, rules, since, at);
-        let down = domains_down(rules, |name| look(name).is_some_and(fresh_down));
+        let fresh_down = |sample: &Look| sample.reading.is_down() && is_current(sample, rules, since, at);
+        let down = domains_down(rules, |name| sample(name).is_some_and(fresh_down));
         let needed = needed(rules);
         context.rule(Invariant::S2, down >= needed, || {
             format!("{step} passed with {down} of {needed} domains read Down since it began")
         })?;
-        let alive = voters(rules).find(|probe| look(&probe.name).is_some_and(|look| look.reading.is_up()));
+        let alive = voters(rules).find(|probe| sample(&probe.name).is_some_and(|sample| sample.reading.is_up()));
         context.rule(Invariant::S4, alive.is_none(), || {
             format!("{step} passed although probe {} is Up", alive.map_or("", |probe| &probe.name))
         })?;
         let automatic = matches!(run.authority, Authority::Automatic { .. });
-        let witnessed = !automatic || !context.own.complete || self.observed.third_site_down(rules).is_some();
+        let witnessed = !automatic || !context.daemon.complete || self.observed.third_site_down(rules).is_some();
         context.rule(Invariant::S2, witnessed, || format!("{step} of an automatic run passed without a witness"))
     }
 
-    fn get_stuck(&mut self, id: &RunId, step: Step) -> Kept {
+    fn mark_stuck(&mut self, id: &RunId, step: Step) -> Checked {
         let run = self.open_mut(id)?;
         let Some(progress) = run.steps.get_mut(&step) else { return Ok(()) };
-        let before = std::mem::replace(&mut progress.standing, Standing::Stuck);
-        if before != Standing::Stuck {
-            self.owed = Some(Owed::Page(PageKind::Stuck, Invariant::L2));
+        let before = std::mem::replace(&mut progress.state, StepState::Stuck);
+        if before != StepState::Stuck {
+            self.next_record = Some(NextRecord::Page(PageKind::Stuck, Invariant::L2));
         }
         Ok(())
     }
 
     /// Checks a retry: an operator may retry a stuck step, and the core a step whose result is too old (S10, S11).
-    fn order_again(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, by: &str) -> Kept {
+    fn check_retry(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, by: &str) -> Checked {
         let (epoch, run) = (self.epoch, self.open_mut(id)?);
-        let standing = run.standing(step);
-        let by_itself = by.starts_with(BY_ITSELF);
-        let fits = match by_itself {
-            true => rule(step).may_be_renewed && matches!(standing, Some(Standing::Done { .. })),
-            false => standing == Some(Standing::Stuck),
+        let state = run.state(step);
+        let is_automatic = by.starts_with(AUTOMATIC_PREFIX);
+        let fits = match is_automatic {
+            true => rule(step).may_be_renewed && matches!(state, Some(StepState::Done { .. })),
+            false => state == Some(StepState::Stuck),
         };
         context.rule(Invariant::S10, fits, || format!("{by:?} ordered another try of {step}, which is not stuck"))?;
-        let in_vain = by_itself && run.is_renewed_in_vain(step, epoch);
-        context
-            .rule(Invariant::S11, !in_vain, || format!("{step} is repeated by itself while a human is waited for"))?;
+        let is_useless = is_automatic && run.is_renewal_useless(step, epoch);
+        context.rule(Invariant::S11, !is_useless, || {
+            format!("{step} is repeated by itself while a human is waited for")
+        })?;
         if let Some(progress) = run.steps.get_mut(&step) {
-            (progress.standing, progress.ordered) = (Standing::Failed, true);
+            (progress.state, progress.ordered) = (StepState::Failed, true);
         }
         Ok(())
     }
 
-    fn skip(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, by: &str) -> Kept {
+    fn skip(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, by: &str) -> Checked {
         let run = self.open_mut(id)?;
         let allowed = rule(step).may_be_skipped && !by.is_empty();
         context.rule(Invariant::S7, allowed, || format!("{step} was skipped, and safety rests on it"))?;
-        let failed = matches!(run.standing(step), Some(Standing::Stuck | Standing::Failed));
+        let failed = matches!(run.state(step), Some(StepState::Stuck | StepState::Failed));
         context.rule(Invariant::S7, failed, || format!("{step} was skipped although it had not failed"))?;
         if let Some(progress) = run.steps.get_mut(&step) {
-            progress.standing = Standing::Skipped;
+            progress.state = StepState::Skipped;
         }
         if step == Step::MirrorBack && by != understudy_core::BY_OUTAGE {
             self.storage.quiesced.clear();
@@ -314,7 +316,7 @@ impl Pair {
         Ok(())
     }
 
-    fn accept(&mut self, context: &mut Context<'_>, id: &RunId, consent: &Consent, accepted: LossBound) -> Kept {
+    fn accept(&mut self, context: &mut Context<'_>, id: &RunId, consent: &Consent, accepted: LossBound) -> Checked {
         self.open(id)?;
         let given = self.permission.consent.take().filter(|given| given.consent == *consent);
         context.rule(Invariant::S6, given.is_some(), || {
@@ -329,7 +331,7 @@ impl Pair {
         Ok(())
     }
 
-    fn end(&mut self, context: &mut Context<'_>, id: &RunId, ending: &Ending) -> Kept {
+    fn end(&mut self, context: &mut Context<'_>, id: &RunId, ending: &Ending) -> Checked {
         let run = self.open(id)?;
         match ending {
             Ending::Succeeded => {
@@ -343,9 +345,9 @@ impl Pair {
                 context.rule(Invariant::S10, run.stopping, || {
                     format!("run {id} ended as stopped without being stopped")
                 })?;
-                let owed = run.owed();
-                context.rule(Invariant::S6, owed.is_none(), || {
-                    let (step, by) = owed.unwrap_or((Step::Quiesce, Step::MirrorBack));
+                let pending = run.pending_undo();
+                context.rule(Invariant::S6, pending.is_none(), || {
+                    let (step, by) = pending.unwrap_or((Step::Quiesce, Step::MirrorBack));
                     format!("run {id} ended without {by}, which takes {step} back")
                 })?;
             }
@@ -369,29 +371,29 @@ impl Pair {
             self.storage.last_point = None;
         }
         if returned {
-            (self.role, self.owed) = (Role::AtRemote, Some(Owed::Role));
+            (self.role, self.next_record) = (Role::AtRemote, Some(NextRecord::Role));
         } else if stayed && self.role != Role::AtLocal {
-            (self.role, self.half_way, self.owed) = (Role::AtLocal, None, Some(Owed::Role));
+            (self.role, self.half_way, self.next_record) = (Role::AtLocal, None, Some(NextRecord::Role));
         }
         if !moves {
             return Ok(());
         }
         match ending {
             Ending::Succeeded => {
-                (self.role, self.half_way, self.owed) = (Role::AtLocal, None, Some(Owed::Role));
+                (self.role, self.half_way, self.next_record) = (Role::AtLocal, None, Some(NextRecord::Role));
                 self.storage.promoted.clear();
             }
             // If an earlier run left the failover incomplete, cancelling a later run does not change that.
             Ending::Stopped { .. } => {
                 let back = self.half_way.clone().map_or(Role::AtRemote, |run| Role::Moving { run });
-                (self.role, self.owed) = (back, Some(Owed::Role));
+                (self.role, self.next_record) = (back, Some(NextRecord::Role));
             }
             Ending::Abandoned { .. } => {
                 let Some(run) = self.run.clone() else { return Ok(()) };
                 self.half_way = Some(id.clone());
-                self.storage.copies.keep(|image| !run.has_promoted(image));
+                self.storage.copies.retain(|image| !run.has_promoted(image));
                 self.storage.promoted.extend(run.promoted());
-                self.owed = Some(Owed::Page(PageKind::Stuck, Invariant::L2));
+                self.next_record = Some(NextRecord::Page(PageKind::Stuck, Invariant::L2));
             }
         }
         Ok(())
@@ -400,20 +402,20 @@ impl Pair {
 
 /// Whether a reading counts for a recheck that runs from `since` to `at`. It does if it started after `since`. With
 /// overlapping readings, a timeout that ended just before also counts, once the site has had time to answer (S2).
-fn is_current(look: &Look, rules: &PairPolicy, since: Now, at: Now) -> bool {
+fn is_current(sample: &Look, rules: &PairPolicy, since: Now, at: Now) -> bool {
     const JITTER_MS: u64 = 500;
     const TIME_TO_ANSWER_MS: u64 = 500;
-    let Some(started_ms) = look.started_ms else { return false };
-    let ended_ms = started_ms.saturating_add(look.latency_ms.into());
+    let Some(started_ms) = sample.started_ms else { return false };
+    let ended_ms = started_ms.saturating_add(sample.latency_ms.into());
     let just_ended =
         rules.plan.overlap.is_some_and(|overlap| ended_ms.saturating_add(ms(overlap) + JITTER_MS) >= since.boot_ms);
     let has_waited = between(since, at).is_some_and(|waited| waited >= TIME_TO_ANSWER_MS);
-    started_ms > since.boot_ms || look.reading.is_timeout() && just_ended && has_waited
+    started_ms > since.boot_ms || sample.reading.is_timeout() && just_ended && has_waited
 }
 
 /// A forced run skips the verdict, but still probes after its fence. If the fence was confirmed, the old site must not
 /// serve. If it was not, the old site's API server must be down (S6).
-fn check_forced_recheck(context: &mut Context<'_>, run: &RunSoFar, progress: Progress, finding: &Finding) -> Kept {
+fn check_forced_recheck(context: &mut Context<'_>, run: &TrackedRun, progress: Progress, finding: &Finding) -> Checked {
     let (Some(fence), Some(rules)) = (&run.fence, context.rules) else { return Ok(()) };
     let domain = match fence {
         FenceOutcome::Confirmed { .. } => Domain::Service,
@@ -423,11 +425,12 @@ fn check_forced_recheck(context: &mut Context<'_>, run: &RunSoFar, progress: Pro
     if run.is_on_clone() && run.is_fence_confirmed() {
         return Ok(());
     }
-    let Standing::Running { since } = progress.standing else { return Ok(()) };
-    let looks: &[Look] = if let Finding::Rechecked(looks) = finding { looks } else { &[] };
+    let StepState::Running { since } = progress.state else { return Ok(()) };
+    let samples: &[Look] = if let Finding::Rechecked(samples) = finding { samples } else { &[] };
     for probe in voters_of(rules, domain) {
-        let look = looks.iter().find(|look| look.probe == probe.name);
-        let silent = look.is_some_and(|look| !look.reading.is_up() && is_current(look, rules, since, context.at));
+        let sample = samples.iter().find(|sample| sample.probe == probe.name);
+        let silent =
+            sample.is_some_and(|sample| !sample.reading.is_up() && is_current(sample, rules, since, context.at));
         context.rule(Invariant::S6, silent, || {
             format!("a forced run goes on although probe {} finds the other site up, or was not read", probe.name)
         })?;
@@ -443,7 +446,7 @@ fn check_failure(
     failure: Failure,
     again: bool,
     stopping: bool,
-) -> Kept {
+) -> Checked {
     // A fence is retried only if our own lease or journal caused the failure.
     let holds_up = step == Step::Fence && !(again && failure == Failure::Transient);
     context.rule(Invariant::L1, !holds_up, || "a fence that failed holds the run up".into())?;
@@ -454,11 +457,11 @@ fn check_failure(
     context.rule(Invariant::S10, !not_begun || moves, || format!("{step} does not begin by itself"))?;
     let repeats = again && moves && !not_begun;
     context.rule(Invariant::S10, !repeats, || format!("a {step} that failed will be repeated"))?;
-    let hopeless = again && matches!(failure, Failure::Permanent | Failure::Refused);
-    context.rule(Invariant::S11, !hopeless, || format!("{step} will be tried again although that can not help"))?;
+    let is_futile = again && matches!(failure, Failure::Permanent | Failure::Refused);
+    context.rule(Invariant::S11, !is_futile, || format!("{step} will be tried again although that can not help"))?;
     let Some(rules) = context.rules else { return Ok(()) };
     let most = rules.plan.attempts;
-    context.rule(Invariant::S11, !again || progress.tries < most, || {
-        format!("{step} will be tried again after {} tries, at most {most} may be", progress.tries)
+    context.rule(Invariant::S11, !again || progress.attempts < most, || {
+        format!("{step} will be tried again after {} tries, at most {most} may be", progress.attempts)
     })
 }

@@ -8,15 +8,15 @@ use understudy_core::{
 use crate::approval::check_accepted;
 use crate::context::Context;
 use crate::invariant::Invariant;
-use crate::loss::{bound, left_of, oldest, skew_ms, within};
-use crate::pair::{Owed, Pair, role_name};
+use crate::loss::{bound, oldest, skew_ms, times_of, within};
+use crate::pair::{NextRecord, Pair, role_name};
 use crate::permission::Gates;
-use crate::run::RunSoFar;
+use crate::run::TrackedRun;
 use crate::steps;
-use crate::tally::{Kept, ms};
+use crate::tally::{Checked, ms};
 
 impl Pair {
-    pub fn start(&mut self, context: &mut Context<'_>, run: &Run) -> Kept {
+    pub fn start(&mut self, context: &mut Context<'_>, run: &Run) -> Checked {
         let (id, epoch) = (&run.id, self.epoch);
         // A prepared run continues now that it is approved.
         let prepared = self.open_run().is_some_and(|open| open.is_preparing() && !open.stopping && open.id == *id);
@@ -29,23 +29,23 @@ impl Pair {
             format!("the plan of run {id} lacks {}", lacks.unwrap_or(Step::Promote))
         })?;
         let without_data = context.rules.is_some_and(|rules| rules.plan.purpose == Purpose::Route);
-        let fits = without_data || !RunSoFar::of(run, run.epoch, context.at).only_leads_users();
+        let fits = without_data || !TrackedRun::of(run, run.epoch, context.at).only_routes();
         context.rule(Invariant::S9, fits, || format!("run {id} leads users and leaves their data behind"))?;
         let paused = self.permission.pause.is_some();
         context.rule(Invariant::S2, !paused, || format!("run {id} was started in a pause"))?;
         let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
         context.rule(Invariant::S2, !observes, || format!("run {id} was started in observe"))?;
-        let by_nobody = run.authority == Authority::Nobody;
-        context.rule(Invariant::X3, !by_nobody, || format!("run {id} was started on nobody's word"))?;
+        let unapproved = run.authority == Authority::Nobody;
+        context.rule(Invariant::X3, !unapproved, || format!("run {id} was started on nobody's word"))?;
         if let Authority::Ordered { by, reason } = &run.authority {
             self.check_ordered(context, run, !by.is_empty() && !reason.is_empty())?;
         } else if steps::has(run, |step| step.changes_service) {
             self.check_change(context, run)?;
         }
-        let started = RunSoFar::of(run, run.epoch, context.at);
+        let started = TrackedRun::of(run, run.epoch, context.at);
         if started.moves_pair() {
             self.role = Role::Moving { run: run.id.clone() };
-            (self.permission.blocked, self.owed) = (true, Some(Owed::Role));
+            (self.permission.blocked, self.next_record) = (true, Some(NextRecord::Role));
         }
         (self.run, self.epoch) = (Some(started), run.epoch);
         (self.permission.gates, self.permission.consent) = (None, None);
@@ -53,24 +53,24 @@ impl Pair {
     }
 
     /// Checks a preparation. It needs a suspected outage and no authority, at the standby site with no open run (X3).
-    pub fn prepare(&mut self, context: &mut Context<'_>, run: &Run) -> Kept {
+    pub fn prepare(&mut self, context: &mut Context<'_>, run: &Run) -> Checked {
         let (id, epoch) = (&run.id, self.epoch);
         let free = self.open_run().is_none() && self.permission.pause.is_none() && self.role == Role::AtRemote;
         context.rule(Invariant::X3, free, || format!("run {id} prepares where nothing may be prepared"))?;
         context.rule(Invariant::S1, run.epoch > epoch, || format!("run {id} does not raise the epoch"))?;
-        let suspected = self.observed.hold.as_ref().is_some_and(|hold| hold.life.is_none());
+        let suspected = self.observed.hold.as_ref().is_some_and(|hold| hold.sign_of_life.is_none());
         context.rule(Invariant::X3, suspected, || format!("run {id} prepares although nothing points to an outage"))?;
         let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
         context.rule(Invariant::X3, !observes, || format!("run {id} prepares in observe"))?;
-        let by_nobody = run.authority == Authority::Nobody;
-        context.rule(Invariant::X3, by_nobody, || format!("run {id} claims authority while it prepares"))?;
-        (self.run, self.epoch) = (Some(RunSoFar::of(run, run.epoch, context.at)), run.epoch);
+        let unapproved = run.authority == Authority::Nobody;
+        context.rule(Invariant::X3, unapproved, || format!("run {id} claims authority while it prepares"))?;
+        (self.run, self.epoch) = (Some(TrackedRun::of(run, run.epoch, context.at)), run.epoch);
         Ok(())
     }
 
     /// Checks a run that an operator or the schedule started and that is no failover: a drill or a reprotect while the
     /// other site is active, or a return or a stay while this site is.
-    fn check_ordered(&self, context: &mut Context<'_>, run: &Run, named: bool) -> Kept {
+    fn check_ordered(&self, context: &mut Context<'_>, run: &Run, named: bool) -> Checked {
         let id = &run.id;
         context.rule(Invariant::S2, named, || format!("run {id} names neither who ordered it nor why"))?;
         // The service leaves a healthy site only after a last recovery point, so nothing is lost.
@@ -81,16 +81,16 @@ impl Pair {
             return Ok(());
         }
         let from_elsewhere = run.entry(Step::Clone).or(run.entry(Step::Survey)).is_some()
-            || RunSoFar::of(run, run.epoch, context.at).moves_pair();
+            || TrackedRun::of(run, run.epoch, context.at).moves_pair();
         let role = if from_elsewhere { Role::AtRemote } else { Role::AtLocal };
         let (is, fits) = (role_name(&self.role), self.role == role);
         context.rule(Invariant::S12, fits, || format!("run {id} was started from {is}"))
     }
 
     /// A run that changes the service needs the right role, the notes of earlier runs, and authority.
-    fn check_change(&mut self, context: &mut Context<'_>, run: &Run) -> Kept {
+    fn check_change(&mut self, context: &mut Context<'_>, run: &Run) -> Checked {
         let (id, role) = (&run.id, &self.role);
-        let moves = RunSoFar::of(run, run.epoch, context.at).moves_pair();
+        let moves = TrackedRun::of(run, run.epoch, context.at).moves_pair();
         context.rule(Invariant::S9, moves, || format!("the plan of run {id} changes the service and moves no pair"))?;
         let from_here = match role {
             Role::AtRemote => true,
@@ -114,7 +114,7 @@ impl Pair {
         self.check_loss(context, run)
     }
 
-    fn check_authority(&mut self, context: &mut Context<'_>, run: &Run, gates: Option<&Gates>) -> Kept {
+    fn check_authority(&mut self, context: &mut Context<'_>, run: &Run, gates: Option<&Gates>) -> Checked {
         let unfenced = run.unfenced.as_ref();
         if let Authority::Forced { by, reason } = &run.authority {
             let named = !by.is_empty() && !reason.is_empty();
@@ -126,7 +126,7 @@ impl Pair {
             format!("run {id} was started at verdict {verdict:?}")
         })?;
         context.self_check(|| format!("run {id} was started"))?;
-        self.observed.check_no_life(context, "a run was started")?;
+        self.observed.check_no_sign_of_life(context, "a run was started")?;
         self.observed.check_quorum(context, "a run was started")?;
         let alive = self.seen_alive;
         context.rule(Invariant::S2, alive, || format!("run {id} moves a pair that was never seen alive"))?;
@@ -141,7 +141,7 @@ impl Pair {
     }
 
     /// One approval starts one run, and only for what was approved (S2).
-    fn use_approval(&mut self, context: &mut Context<'_>, run: &Run, request: &RequestId, by: &str) -> Kept {
+    fn use_approval(&mut self, context: &mut Context<'_>, run: &Run, request: &RequestId, by: &str) -> Checked {
         let approval = self.permission.approvals.remove(request);
         context.rule(Invariant::S2, approval.is_some(), || {
             format!("run {} rests on {request}, which was not approved or is spent", run.id)
@@ -150,14 +150,14 @@ impl Pair {
         context.rule(Invariant::S2, approval.by == by, || {
             format!("{request} was approved by {}, not by {by}", approval.by)
         })?;
-        context.rule(Invariant::S2, rests_on(&run.evidence, &approval.evidence), || {
+        context.rule(Invariant::S2, matches_approval(&run.evidence, &approval.evidence), || {
             format!("run {} rests on other evidence than {request} was approved for", run.id)
         })?;
         check_unfenced(context, run.unfenced.as_ref(), by, approval.accept_unfenced.as_deref())?;
         check_accepted(context, run.accepted, approval.accept_loss_ms)
     }
 
-    fn check_automatic(&self, context: &mut Context<'_>, witness: &str, gates: Option<&Gates>) -> Kept {
+    fn check_automatic(&self, context: &mut Context<'_>, witness: &str, gates: Option<&Gates>) -> Checked {
         let denied = self.permission.denied;
         context.rule(Invariant::S2, !denied, || {
             "an automatic run although an operator declined since the site was last healthy".into()
@@ -169,8 +169,8 @@ impl Pair {
         let Some(rules) = context.rules else { return Ok(()) };
         context.rule(Invariant::S2, rules.mode == Mode::Auto, || format!("an automatic run in {}", rules.mode))?;
         self.check_witness(context, rules, witness)?;
-        let others = context.own.automatic_before(context.at, ms(2 * rules.hold_down));
-        let most = context.own.policy().map_or(0, |policy| policy.automatic_max);
+        let others = context.daemon.automatic_before(context.at, ms(2 * rules.hold_down));
+        let most = context.daemon.policy().map_or(0, |policy| policy.automatic_max);
         context.rule(Invariant::S11, others < most as usize, || {
             format!("an automatic run after {others} in the window, at most {most} may be")
         })
@@ -178,12 +178,12 @@ impl Pair {
 
     /// The witness is at a third site and reported Down throughout the hold-down, within the precision of its record's
     /// time.
-    fn check_witness(&self, context: &mut Context<'_>, rules: &PairPolicy, witness: &str) -> Kept {
+    fn check_witness(&self, context: &mut Context<'_>, rules: &PairPolicy, witness: &str) -> Checked {
         let is_ours = self.observed.witnesses.get(witness).is_some_and(|heard| heard.is_ours);
         context.rule(Invariant::S2, !is_ours, || {
             format!("an automatic run on the word of witness {witness}, which is this daemon itself or at its site")
         })?;
-        if !context.own.complete {
+        if !context.daemon.complete {
             return Ok(());
         }
         let reading = rules.witnesses.iter().find(|w| w.name == witness).map_or(0, |w| ms(w.timeout));
@@ -195,7 +195,7 @@ impl Pair {
     }
 
     /// The possible loss at the decision is within the limit, or was accepted explicitly (S8).
-    fn check_loss(&self, context: &mut Context<'_>, run: &Run) -> Kept {
+    fn check_loss(&self, context: &mut Context<'_>, run: &Run) -> Checked {
         let Some(rules) = context.rules else { return Ok(()) };
         // An operator's acceptance is checked with the answer. A forced failover names the operator and the reason.
         if let Authority::Automatic { .. } = run.authority {
@@ -220,14 +220,14 @@ impl Pair {
                 run.id
             )
         })?;
-        let left = left_of(points);
+        let left = times_of(points);
         let skewed = skew_ms(&left).is_none_or(|skew| skew > ms(rules.skew_max));
         let skewed = skewed && run.accepted != LossBound::Infinite;
         context.rule(Invariant::S8, !skewed, || format!("run {} was started on images too far apart", run.id))?;
         let witnessed = self.observed.third_site_down(rules).is_some();
         let ends = run.served_until_wall_ms.map(|until| until.min(run.started.wall_ms));
-        let vouched = ends.is_none_or(|end| end <= context.at.wall_ms && witnessed);
-        context.rule(Invariant::S8, vouched, || {
+        let is_proven = ends.is_none_or(|end| end <= context.at.wall_ms && witnessed);
+        context.rule(Invariant::S8, is_proven, || {
             format!("run {} lets the loss end before now without a third-site witness that says Down", run.id)
         })?;
         // With a witness that reports Down, the loss window ends when the active site was last seen. No record has that
@@ -243,7 +243,7 @@ impl Pair {
 }
 
 /// Whether `now` matches the approved evidence. Copies may have turned out to be newer than they seemed.
-fn rests_on(now: &Evidence, approved: &Evidence) -> bool {
+fn matches_approval(now: &Evidence, approved: &Evidence) -> bool {
     let no_older = |(now, then): (&ImagePoint, &ImagePoint)| now.source_time_ms >= then.source_time_ms;
     let timeless = |evidence: &Evidence| {
         let points =
@@ -254,7 +254,7 @@ fn rests_on(now: &Evidence, approved: &Evidence) -> bool {
 }
 
 /// The run claims exactly the consent that was given (S6).
-fn check_unfenced(context: &mut Context<'_>, claimed: Option<&Consent>, by: &str, reason: Option<&str>) -> Kept {
+fn check_unfenced(context: &mut Context<'_>, claimed: Option<&Consent>, by: &str, reason: Option<&str>) -> Checked {
     let claimed = claimed.map(|consent| (consent.by.as_str(), consent.reason.as_str()));
     context.rule(Invariant::S6, claimed == reason.map(|reason| (by, reason)), || {
         "the run claims a consent to an unconfirmed fence that nobody gave".into()

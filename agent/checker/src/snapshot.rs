@@ -3,14 +3,14 @@
 use understudy_core::{DurablePair, PairName};
 
 use crate::invariant::Invariant;
-use crate::loss::left_of;
+use crate::loss::times_of;
 use crate::pair::Pair;
-use crate::run::RunSoFar;
-use crate::tally::{Book, Kept};
+use crate::run::TrackedRun;
+use crate::tally::{Checked, Tally};
 
-pub fn compare(pair: &Pair, book: &mut Book, name: &PairName, theirs: &DurablePair) -> Kept {
+pub fn compare(pair: &Pair, tally: &mut Tally, name: &PairName, theirs: &DurablePair) -> Checked {
     let other = difference(pair, theirs);
-    book.rule(Invariant::X2, other.is_none(), || {
+    tally.rule(Invariant::X2, other.is_none(), || {
         format!("the {} in the snapshot of {name} is not what the records before it lead to", other.unwrap_or(""))
     })
 }
@@ -21,7 +21,7 @@ fn difference(pair: &Pair, theirs: &DurablePair) -> Option<&'static str> {
     let interrupted = theirs.interrupted.marks().map(|(image, _)| image);
     let same = [
         ("role", pair.role == theirs.role),
-        ("account of what is promoted", storage.promoted == left_of(theirs.promoted.values())),
+        ("account of what is promoted", storage.promoted == times_of(theirs.promoted.values())),
         ("epoch", pair.epoch == theirs.epoch),
         ("pause", permission.pause == theirs.pause),
         ("block", permission.block_recorded == theirs.blocked_until_wall_ms.is_some()),
@@ -38,7 +38,7 @@ fn difference(pair: &Pair, theirs: &DurablePair) -> Option<&'static str> {
 }
 
 /// Times within a run are not compared: a restart changes them without a record.
-fn is_same_run(ours: Option<&RunSoFar>, theirs: &DurablePair) -> bool {
+fn is_same_run(ours: Option<&TrackedRun>, theirs: &DurablePair) -> bool {
     let (Some(run), Some(ours)) = (&theirs.run, ours) else { return ours.is_none() && theirs.run.is_none() };
     let same_step = |entry: &understudy_core::StepEntry| {
         ours.steps.get(&entry.step).is_some_and(|progress| progress.is_over() == entry.status.is_over())

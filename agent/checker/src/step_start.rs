@@ -6,18 +6,24 @@ use understudy_core::{FenceProof, ImageName, LossBound, Mode, RunId, Step};
 use crate::context::Context;
 use crate::invariant::Invariant;
 use crate::loss::within;
-use crate::observed::grid_ms;
+use crate::observed::round_ms;
 use crate::pair::Pair;
-use crate::run::{Progress, RunSoFar, Standing};
+use crate::run::{Progress, StepState, TrackedRun};
 use crate::steps::{Need, route_before, rule};
-use crate::tally::{Kept, between, ms};
+use crate::tally::{Checked, between, ms};
 
 /// The longest time between a recheck and the promotion if the journal holds no policy. No probe has a longer period.
 const RECHECK_VALID_MS: u64 = 120_000;
 
 impl Pair {
     /// Each write carries the pair's epoch and begins well inside the lease (S1).
-    pub fn check_writer(&self, context: &mut Context<'_>, step: Step, epoch: u64, lease_until_ms: Option<u64>) -> Kept {
+    pub fn check_writer(
+        &self,
+        context: &mut Context<'_>,
+        step: Step,
+        epoch: u64,
+        lease_until_ms: Option<u64>,
+    ) -> Checked {
         let ours = self.epoch;
         context.rule(Invariant::S1, epoch == ours, || format!("{step} was begun at epoch {epoch}, it is {ours}"))?;
         let margin = context.rules.map_or(0, |rules| ms(rules.plan.lease_margin));
@@ -28,7 +34,7 @@ impl Pair {
     }
 
     /// Checks every precondition that the table lists for `step`.
-    pub fn check_begin(&self, context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
+    pub fn check_begin(&self, context: &mut Context<'_>, run: &TrackedRun, step: Step) -> Checked {
         let needs = rule(step).needs;
         if step == Step::Discard && run.steps.contains_key(&Step::Replicate) {
             context.rule(Invariant::X8, run.is_done(Step::Replicate), || {
@@ -42,8 +48,8 @@ impl Pair {
         if needs.contains(&Need::Fence) {
             self.check_fence(context, run, step)?;
         }
-        let by_nobody = run.is_preparing() && !run.stopping && !rule(step).prepares;
-        context.rule(Invariant::X3, !by_nobody, || format!("{step} was begun before anybody has said yes"))?;
+        let unapproved = run.is_preparing() && !run.stopping && !rule(step).prepares;
+        context.rule(Invariant::X3, !unapproved, || format!("{step} was begun before anybody has said yes"))?;
         // A retried step needs no new recheck: its first attempt had one, and it cannot be undone.
         if needs.contains(&Need::Recheck) && !run.is_fence_confirmed() && !run.is_moving() {
             self.check_recheck_is_fresh(context, run, step, Step::Recheck)?;
@@ -56,7 +62,7 @@ impl Pair {
             context
                 .rule(Invariant::S6, proven, || format!("{step} was begun without a word of what proves the fence"))?;
         }
-        if needs.contains(&Need::WholeCopies) {
+        if needs.contains(&Need::IntactCopies) {
             self.check_copies(context, run)?;
         }
         if needs.contains(&Need::Loss) {
@@ -66,8 +72,8 @@ impl Pair {
     }
 
     /// `verify` succeeded recently, in this epoch and this boot (S9).
-    fn check_verified(&self, context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
-        let Some(Standing::Done { at, epoch }) = run.standing(Step::Verify) else { return Ok(()) };
+    fn check_verified(&self, context: &mut Context<'_>, run: &TrackedRun, step: Step) -> Checked {
+        let Some(StepState::Done { at, epoch }) = run.state(Step::Verify) else { return Ok(()) };
         let ours = self.epoch;
         context.rule(Invariant::S9, epoch == ours, || {
             format!("{step} rests on a verify of epoch {epoch}, it is {ours}")
@@ -77,16 +83,16 @@ impl Pair {
     }
 
     /// The fence has ended. If the other site did not confirm it, a witness or an operator's consent is required (S6).
-    fn check_fence(&self, context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
+    fn check_fence(&self, context: &mut Context<'_>, run: &TrackedRun, step: Step) -> Checked {
         let ended = run.fence.is_some();
         context.rule(Invariant::S6, ended, || format!("{step} was begun before the fence had an outcome"))?;
         let (confirmed, forced) = (run.is_fence_confirmed(), run.authority.is_forced());
         // A forced run has no verdict, so a site that the witness reports as down must also be down by our own probes.
         let observed = &self.observed;
         let heard = |rules| observed.third_site_down(rules).is_some() && (!forced || observed.is_down_from_here(rules));
-        let witnessed = context.rules.is_none_or(heard) || !context.own.complete;
-        let vouched = confirmed || witnessed || run.consent.is_some();
-        context.rule(Invariant::S6, vouched, || format!("{step} was begun although nobody answers for the fence"))?;
+        let witnessed = context.rules.is_none_or(heard) || !context.daemon.complete;
+        let is_proven = confirmed || witnessed || run.consent.is_some();
+        context.rule(Invariant::S6, is_proven, || format!("{step} was begun although nobody answers for the fence"))?;
         let beside = !confirmed && forced && observed.api_is_up(context.rules);
         context.rule(Invariant::S6, !beside, || {
             format!("{step} was begun although the other site is up and did not confirm the fence")
@@ -94,13 +100,13 @@ impl Pair {
     }
 
     /// The records support the recorded justification for a forced promotion (S6).
-    pub fn check_proof(&self, context: &mut Context<'_>, id: &RunId, proof: &FenceProof) -> Kept {
+    pub fn check_proof(&self, context: &mut Context<'_>, id: &RunId, proof: &FenceProof) -> Checked {
         let run = self.open(id)?;
         let holds = match proof {
             FenceProof::Confirmed => run.is_fence_confirmed(),
             FenceProof::Witnessed { witness } => {
                 let says = |rules| self.observed.third_site_down(rules).is_some_and(|(name, _)| name == witness);
-                !context.own.complete || context.rules.is_none_or(says)
+                !context.daemon.complete || context.rules.is_none_or(says)
             }
             FenceProof::Accepted(consent) => run.consent.as_ref() == Some(consent),
         };
@@ -110,7 +116,7 @@ impl Pair {
     }
 
     /// An irreversible step needs a recent recheck, with no delay or failed self-check in between (S2, S3).
-    pub fn check_point_of_no_return(&self, context: &mut Context<'_>, run: &RunSoFar) -> Kept {
+    pub fn check_point_of_no_return(&self, context: &mut Context<'_>, run: &TrackedRun) -> Checked {
         context.rule(Invariant::S9, !run.mirror_let_in, || {
             "the promote was begun although another pair has brought rbd-mirror back since the quiesce".into()
         })?;
@@ -122,12 +128,18 @@ impl Pair {
         self.check_copies(context, run)
     }
 
-    fn check_recheck_is_fresh(&self, context: &mut Context<'_>, run: &RunSoFar, step: Step, recheck: Step) -> Kept {
-        let age = match run.standing(recheck) {
-            Some(Standing::Done { at, .. }) => between(at, context.at),
+    fn check_recheck_is_fresh(
+        &self,
+        context: &mut Context<'_>,
+        run: &TrackedRun,
+        step: Step,
+        recheck: Step,
+    ) -> Checked {
+        let age = match run.state(recheck) {
+            Some(StepState::Done { at, .. }) => between(at, context.at),
             _ => None,
         };
-        let young = is_younger(age, Some(context.rules.map_or(RECHECK_VALID_MS, grid_ms)));
+        let young = is_younger(age, Some(context.rules.map_or(RECHECK_VALID_MS, round_ms)));
         context.rule(Invariant::S2, young, || format!("the {step} was begun on a recheck of long ago"))?;
         if let (Some(fenced), true) = (run.fence_confirmed_at(), self.observed.api_is_up(context.rules)) {
             let valid = context.rules.map(|rules| ms(rules.plan.verify_valid));
@@ -140,15 +152,15 @@ impl Pair {
         if !run.authority.is_forced() {
             context.self_check(|| format!("the {step} was begun"))?;
         }
-        context.rule(Invariant::S2, !run.unwatched, || {
+        context.rule(Invariant::S2, !run.recheck_invalid, || {
             format!(
                 "the {step} was begun on a recheck of before a restart, a doubt, other rules, another's lead or a sign of life"
             )
         })
     }
 
-    /// No promotion uses a partly copied demotion, or a suspect copy that no operator accepted explicitly (X5).
-    fn check_copies(&self, context: &mut Context<'_>, run: &RunSoFar) -> Kept {
+    /// No promotion uses a partly copied demotion, or a copy in doubt that no operator accepted explicitly (X5).
+    fn check_copies(&self, context: &mut Context<'_>, run: &TrackedRun) -> Checked {
         let half = run.half_demoted.as_ref();
         context.rule(Invariant::X5, half.is_none(), || {
             let image = half.map_or("", ImageName::as_str);
@@ -168,10 +180,10 @@ fn is_younger(age: Option<u64>, valid: Option<u64>) -> bool {
 }
 
 /// Each step starts after its prerequisites. A cancelled run starts only undo steps (S9, S6).
-fn check_order(context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
+fn check_order(context: &mut Context<'_>, run: &TrackedRun, step: Step) -> Checked {
     if run.stopping {
-        let owed = run.undoes(step);
-        return context.rule(Invariant::S6, owed, || format!("{step} was begun in a run that stops"));
+        let is_undo = run.undoes(step);
+        return context.rule(Invariant::S6, is_undo, || format!("{step} was begun in a run that stops"));
     }
     let rule = rule(step);
     // Earlier releases copied files, and so started Nexus at the old site first.
@@ -191,7 +203,7 @@ fn check_order(context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
 }
 
 /// The possible loss is known and within the accepted bound (S8).
-fn check_loss(context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
+fn check_loss(context: &mut Context<'_>, run: &TrackedRun, step: Step) -> Checked {
     if run.steps.contains_key(&Step::ConsistencyPoint) || run.is_on_clone() {
         let known = run.bound.is_some();
         context.rule(Invariant::S8, known, || format!("{step} was begun before anybody read what would be lost"))?;
@@ -201,12 +213,12 @@ fn check_loss(context: &mut Context<'_>, run: &RunSoFar, step: Step) -> Kept {
 }
 
 /// A new attempt needs a failed attempt or a retry command. A step that must run only once needs the command (S10).
-pub fn check_try(context: &mut Context<'_>, step: Step, attempt: u32, progress: Progress) -> Kept {
-    let fits = match progress.standing {
+pub fn check_attempt(context: &mut Context<'_>, step: Step, attempt: u32, progress: Progress) -> Checked {
+    let fits = match progress.state {
         _ if progress.ordered => true,
-        Standing::Pending => attempt == 1,
-        Standing::Failed => attempt == progress.attempt.saturating_add(1),
-        Standing::Running { .. } | Standing::Done { .. } | Standing::Stuck | Standing::Skipped => false,
+        StepState::Pending => attempt == 1,
+        StepState::Failed => attempt == progress.attempt.saturating_add(1),
+        StepState::Running { .. } | StepState::Done { .. } | StepState::Stuck | StepState::Skipped => false,
     };
     context.rule(Invariant::S10, fits, || {
         format!("try {attempt} of {step} was begun while an earlier one had no outcome")

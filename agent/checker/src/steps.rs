@@ -21,8 +21,8 @@ pub enum Need {
     PointOfNoReturn,
     /// The old site has confirmed its fence, or was checked just now (S2, X4).
     Recheck,
-    /// No copy is suspect (X5).
-    WholeCopies,
+    /// No copy is in doubt (X5).
+    IntactCopies,
 }
 
 /// The row of a step.
@@ -129,7 +129,7 @@ pub fn rule(step: Step) -> Rule {
         CleanPromote => Rule {
             after: &[Stop, Demote],
             with: &[CatchUp, Stop, Demote, Verify, RouteCheck],
-            needs: &[Need::WholeCopies],
+            needs: &[Need::IntactCopies],
             changes_service: true,
             ..PLAIN
         },
@@ -206,8 +206,8 @@ pub fn lacking(run: &Run, plan: Option<&PlanPolicy>) -> Option<Step> {
     let with = run.steps.iter().flat_map(|entry| rule(entry.step).with).copied();
     // A run that only switches the route checks both sites before, and the route afterwards.
     let reroutes = plan.is_some_and(|plan| plan.purpose == Purpose::Route);
-    let led: &[Step] = if reroutes { &[Step::Verify, Step::Route(0), Step::RouteCheck] } else { &[] };
-    let with = with.chain(led.iter().copied());
+    let routing: &[Step] = if reroutes { &[Step::Verify, Step::Route(0), Step::RouteCheck] } else { &[] };
+    let with = with.chain(routing.iter().copied());
     let fixed = with.filter(|step| is_asked_for(*step, plan)).find(missing);
     let moves = has(run, |rule| rule.moves_pair) || run.entry(Step::Demote).is_some();
     let targets = plan.filter(|_| reroutes || moves).map_or(0, |plan| plan.routes.len());

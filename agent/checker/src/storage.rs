@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use understudy_core::{DurablePair, Now};
 
 use crate::copies::Copies;
-use crate::loss::{Left, Times, left_of};
+use crate::loss::{ImageTimes, Times, times_of};
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Storage {
@@ -16,7 +16,7 @@ pub struct Storage {
     /// Copies that were interrupted.
     pub copies: Copies,
     /// The images that abandoned runs have promoted, with their source times.
-    pub promoted: Left,
+    pub promoted: ImageTimes,
     /// Recovery points that were complete here, by the time at which they were taken.
     pub points: BTreeSet<i64>,
     /// The point that arrived last. Its time may not be the latest, because a clock may have been set back.
@@ -29,7 +29,7 @@ impl Storage {
     pub fn of(durable: &DurablePair) -> Self {
         let mut storage = Self {
             clock_error_ms: durable.clock_error_ms,
-            promoted: left_of(durable.promoted.values()),
+            promoted: times_of(durable.promoted.values()),
             quiesced: durable.quiesce_notes.clone(),
             ..Self::default()
         };

@@ -7,26 +7,26 @@ use understudy_core::Now;
 use crate::invariant::{Counts, Invariant};
 
 /// A rule that a record breaks.
-pub struct Broken {
+pub struct Breach {
     pub invariant: Invariant,
     pub what: String,
 }
 
-pub type Kept = Result<(), Broken>;
+pub type Checked = Result<(), Breach>;
 
 /// How often each invariant was checked, indexed by the invariant.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Book([u64; Invariant::ALL.len()]);
+pub struct Tally([u64; Invariant::ALL.len()]);
 
-impl Book {
+impl Tally {
     pub fn counts(&self) -> Counts {
         Invariant::ALL.into_iter().map(|invariant| (invariant, self.0[invariant as usize])).collect()
     }
 
     /// Returns `Ok` if `holds`, otherwise a breach of `invariant` with the message from `what`.
-    pub fn rule(&mut self, invariant: Invariant, holds: bool, what: impl FnOnce() -> String) -> Kept {
+    pub fn rule(&mut self, invariant: Invariant, holds: bool, what: impl FnOnce() -> String) -> Checked {
         self.0[invariant as usize] += 1;
-        if holds { Ok(()) } else { Err(Broken { invariant, what: what() }) }
+        if holds { Ok(()) } else { Err(Breach { invariant, what: what() }) }
     }
 }
 

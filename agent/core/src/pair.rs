@@ -20,23 +20,23 @@ pub(crate) struct PairState {
     #[serde(flatten)]
     pub run: RunState,
     /// Wall-clock jump before the last restart that is not yet added to the clock error.
-    #[serde(default)]
-    pub parted_ms: u64,
+    #[serde(rename = "parted_ms", default)]
+    pub clock_jump_ms: u64,
 }
 
 impl PairState {
     pub fn restore(rules: &PairPolicy, mut durable: DurablePair, now: Now) -> Self {
-        durable.lose_sight();
+        durable.invalidate_recheck();
         if let Some(run) = &mut durable.run {
             run.rebase(now);
         }
         let run = RunState::new(&durable, now);
-        Self { durable, watch: WatchState::new(rules, now), decision: DecisionState::default(), run, parted_ms: 0 }
+        Self { durable, watch: WatchState::new(rules, now), decision: DecisionState::default(), run, clock_jump_ms: 0 }
     }
 
     /// Applies a reload.
-    pub fn under(self, before: &PairPolicy, rules: &PairPolicy, now: Now) -> Self {
-        Self { watch: self.watch.under(before, rules, now), ..self }
+    pub fn reloaded(self, before: &PairPolicy, rules: &PairPolicy, now: Now) -> Self {
+        Self { watch: self.watch.reloaded(before, rules, now), ..self }
     }
 }
 
@@ -64,14 +64,14 @@ impl Pair<'_> {
                 context.read_witness(usize::from(witness), started_ms, report, speaker);
             }
             Event::Readiness { missing, .. } => context.watch.missing = Some(missing),
-            Event::RouteRead { leads, .. } => match context.elsewhere(leads) {
+            Event::RouteRead { leads, .. } => match context.role_by_route(leads) {
                 // Remove the preparation first.
                 Some(_) if context.durable.open_run().is_some() => self.run.stop(context, "the service was moved"),
                 Some(role) => context.follow_route(role),
                 None => {}
             },
             Event::Exported { version, .. } => context.take_exports(version),
-            Event::Tried { broken, .. } => context.take_trials(broken),
+            Event::Tried { broken, .. } => context.take_preflight(broken),
             Event::Lease { until_ms, holder, epoch, .. } => {
                 (context.watch.lease_until_ms, context.watch.lease_holder) = (until_ms, holder);
                 follow_epoch(context, epoch);
@@ -85,8 +85,8 @@ impl Pair<'_> {
                 // Update the state before handling the command: the approval request may have expired since the last
                 // event.
                 self.evaluate();
-                self.decision.tend_request(self.run, &mut self.context);
-                self.decision.obey(self.run, &mut self.context, by, order, ticket);
+                self.decision.reconcile_request(self.run, &mut self.context);
+                self.decision.handle_command(self.run, &mut self.context, by, order, ticket);
             }
             Event::Tick | Event::SelfRead { .. } => {}
         }
@@ -113,21 +113,21 @@ impl Pair<'_> {
 
     /// Does whatever the current state requires.
     fn act(&mut self) {
-        self.decision.tend_request(self.run, &mut self.context);
-        self.context.tend_drill(self.run);
+        self.decision.reconcile_request(self.run, &mut self.context);
+        self.context.reconcile_drill(self.run);
         self.context.yield_to_outage(self.run);
         self.decision.prepare(self.run, &mut self.context);
         let moves = self.context.durable.open_run().is_some_and(|run| !run.is_preparing());
         if self.context.durable.open_run().is_some() {
             self.run.drive(&mut self.context);
-            self.decision.tend_unfenced(&mut self.context);
+            self.decision.reconcile_unfenced_request(&mut self.context);
         }
         if !moves {
             self.decision.decide(&mut self.context);
         }
         self.decision.overlap_probes(&mut self.context);
         self.context.keep_fenced();
-        self.context.tend_alerts(self.run);
+        self.context.reconcile_alerts(self.run);
     }
 
     /// After a start, resumes what was under way. An open approval request becomes void, because the site was not
@@ -137,7 +137,7 @@ impl Pair<'_> {
         if context.rules.mode != Mode::Observe || context.durable.open_run().is_some() {
             context.out.push(Command::HoldLease { pair: context.id });
         }
-        if context.durable.role_untold {
+        if context.durable.role_unrecorded {
             context.report_role();
         }
         if context.durable.moving_run().is_some() && context.durable.blocked_until_wall_ms.is_none() {
@@ -145,7 +145,7 @@ impl Pair<'_> {
             block(context);
         }
         context.void_request("the daemon was restarted, or its settings were read anew, before it was answered");
-        self.run.check_before_going_on(context);
+        self.run.recheck_before_resuming(context);
         report_stuck_again(context);
     }
 }

@@ -3,7 +3,7 @@
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
-use crate::detect::{PARTED_MS, PairContext, SelfCheckState};
+use crate::detect::{MIN_CLOCK_JUMP_MS, PairContext, SelfCheckState};
 use crate::model::{Command, DurablePair, Event, Now, PairId, PairName, PairPolicy, Policy, Record, Step, UNKNOWN_MS};
 use crate::pair::{Pair, PairState};
 
@@ -34,31 +34,31 @@ impl State {
     pub fn restore<R: Borrow<Record>>(policy: &Policy, records: impl IntoIterator<Item = (Now, R)>, now: Now) -> Self {
         let mut durable: BTreeMap<PairName, DurablePair> = BTreeMap::new();
         let mut left_off: Option<Now> = None;
-        let mut partings = Partings::default();
+        let mut clock_jumps = ClockJumps::default();
         for (at, record) in records {
             let record = record.borrow();
-            partings.see(left_off.replace(at), at, record);
+            clock_jumps.see(left_off.replace(at), at, record);
             match (record.pair(), record) {
                 (_, Record::Snapshot { pairs }) => durable.clone_from(pairs),
                 (Some(name), _) => {
                     durable.entry(name.clone()).or_default().apply(record, at);
-                    if lets_mirror_in(record) {
+                    if restores_mirror(record) {
                         let others = durable.iter_mut().filter(|(other, _)| *other != name);
-                        others.for_each(|(_, other)| other.let_mirror_in());
+                        others.for_each(|(_, other)| other.note_mirror_restored());
                     }
                 }
                 (None, Record::Started { .. } | Record::Doubt { why: Some(_) }) => {
-                    durable.values_mut().for_each(DurablePair::lose_sight);
+                    durable.values_mut().for_each(DurablePair::invalidate_recheck);
                 }
                 // After a start no witness has answered yet, and after a reload it may be a different one.
-                (None, Record::Ruled { .. }) => durable.values_mut().for_each(DurablePair::lose_witness),
+                (None, Record::Ruled { .. }) => durable.values_mut().for_each(DurablePair::invalidate_witness),
                 (None, _) => {}
             }
         }
         let pairs = policy.pairs.iter().map(|pair| {
             let known = durable.remove(&pair.name).unwrap_or_default();
             let mut state = PairState::restore(pair, known, now);
-            state.parted_ms = partings.untold(&pair.name);
+            state.clock_jump_ms = clock_jumps.unapplied(&pair.name);
             state
         });
         let pairs: Vec<PairState> = pairs.collect();
@@ -77,12 +77,12 @@ impl State {
             pairs.into_iter().zip(&old.pairs).map(|(state, rules)| (rules.name.clone(), (state, rules))).collect();
         let mut retired = retired;
         let pairs = new.pairs.iter().map(|rules| match known.remove(&rules.name) {
-            Some((state, before)) => state.under(before, rules, now),
+            Some((state, before)) => state.reloaded(before, rules, now),
             None => PairState::restore(rules, retired.remove(&rules.name).unwrap_or_default(), now),
         });
         let pairs: Vec<PairState> = pairs.collect();
         retired.extend(known.into_iter().map(|(name, (state, _))| (name, state.durable)));
-        let own = if old.self_checks == new.self_checks { own } else { own.under(new, now) };
+        let own = if old.self_checks == new.self_checks { own } else { own.reloaded(new, now) };
         Self { own, pairs, retired, automatic_wall_ms, left_off }
     }
 
@@ -122,28 +122,28 @@ impl State {
 /// The wall-clock jumps found in the records, and how much of them each pair's clock error already includes. A crash
 /// may come between the first record after a jump and the record that widens the error (S8).
 #[derive(Default)]
-struct Partings {
+struct ClockJumps {
     sum_ms: u64,
     /// The number of jumps of unknown size.
     unknown: u32,
-    told: BTreeMap<PairName, (u64, u32)>,
+    applied: BTreeMap<PairName, (u64, u32)>,
 }
 
-impl Partings {
+impl ClockJumps {
     fn see(&mut self, before: Option<Now>, at: Now, record: &Record) {
-        let by = before.map_or(0, |before| at.parted_since(before));
+        let by = before.map_or(0, |before| at.clock_jump_since(before));
         if by == UNKNOWN_MS {
             self.unknown += 1;
-        } else if by > PARTED_MS {
+        } else if by > MIN_CLOCK_JUMP_MS {
             self.sum_ms = self.sum_ms.saturating_add(by);
         }
         if let Record::ClockError { pair, .. } = record {
-            self.told.insert(pair.clone(), (self.sum_ms, self.unknown));
+            self.applied.insert(pair.clone(), (self.sum_ms, self.unknown));
         }
     }
 
-    fn untold(&self, pair: &PairName) -> u64 {
-        let (sum_ms, unknown) = self.told.get(pair).copied().unwrap_or_default();
+    fn unapplied(&self, pair: &PairName) -> u64 {
+        let (sum_ms, unknown) = self.applied.get(pair).copied().unwrap_or_default();
         if self.unknown > unknown { UNKNOWN_MS } else { self.sum_ms - sum_ms }
     }
 }
@@ -157,7 +157,7 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
     // The first event after a start or a change of the self-checks may be a lease that opens the last gate. No
     // self-check has passed by then, so it must be evaluated first (S3).
     let unsettled = !state.own.has_begun() || state.own.doubt().is_some();
-    let parted = state.own.watch_clocks(policy, now);
+    let jump_ms = state.own.watch_clocks(policy, now);
     let one = match event {
         Event::SelfRead { check, observation } => {
             state.own.read(policy, usize::from(check), observation, now, &mut out);
@@ -186,11 +186,11 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
         state.own.settle(policy, now, &mut out);
     }
     if out.iter().any(|command| matches!(command, Command::Journal(Record::Doubt { why: Some(_) }))) {
-        state.pairs.iter_mut().for_each(|pair| pair.durable.lose_sight());
+        state.pairs.iter_mut().for_each(|pair| pair.durable.invalidate_recheck());
     }
-    if parted > 0 {
+    if jump_ms > 0 {
         for id in ids(policy) {
-            visit(policy, &mut state, id, now, &mut out, |mut pair| pair.context.widen_clock_error(parted));
+            visit(policy, &mut state, id, now, &mut out, |mut pair| pair.context.widen_clock_error(jump_ms));
         }
     }
     match one {
@@ -202,11 +202,11 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
         }
     }
     for by in out.iter().filter_map(|command| match command {
-        Command::Journal(record) if lets_mirror_in(record) => record.pair(),
+        Command::Journal(record) if restores_mirror(record) => record.pair(),
         _ => None,
     }) {
         let others = state.pairs.iter_mut().zip(&policy.pairs).filter(|(_, rules)| rules.name != *by);
-        others.for_each(|(other, _)| other.durable.let_mirror_in());
+        others.for_each(|(other, _)| other.durable.note_mirror_restored());
     }
     (state, out)
 }
@@ -241,7 +241,7 @@ fn visit(
 }
 
 /// Whether a pair starts to restore the rbd-mirror that others may share.
-fn lets_mirror_in(record: &Record) -> bool {
+fn restores_mirror(record: &Record) -> bool {
     matches!(record, Record::Intent { step: Step::MirrorBack, .. })
 }
 
@@ -250,16 +250,16 @@ fn lets_mirror_in(record: &Record) -> bool {
 #[must_use]
 pub fn resume(policy: &Policy, mut state: State, now: Now) -> (State, Vec<Command>) {
     let mut out = vec![Command::Journal(Record::Ruled { policy: Box::new(policy.clone()) })];
-    let parted = state.left_off.take().map_or(0, |left_off| now.parted_since(left_off));
+    let jump_ms = state.left_off.take().map_or(0, |left_off| now.clock_jump_since(left_off));
     for id in ids(policy) {
-        let Some(untold) = state.pairs.get_mut(id.at()).map(|pair| std::mem::take(&mut pair.parted_ms)) else {
+        let Some(unapplied) = state.pairs.get_mut(id.at()).map(|pair| std::mem::take(&mut pair.clock_jump_ms)) else {
             continue;
         };
         visit(policy, &mut state, id, now, &mut out, |mut pair| {
-            pair.context.durable.lose_witness();
+            pair.context.durable.invalidate_witness();
             // A recheck made under another policy is invalid (S2).
-            pair.context.durable.lose_sight();
-            pair.context.widen_clock_error(parted.saturating_add(untold));
+            pair.context.durable.invalidate_recheck();
+            pair.context.widen_clock_error(jump_ms.saturating_add(unapplied));
             pair.resume();
         });
     }

@@ -34,9 +34,9 @@ struct Row {
 impl Chart {
     /// An empty chart of `story`.
     #[must_use]
-    pub fn new(story: &Story) -> Self {
-        let to_ms = signed(millis(story.until)).max(1000);
-        let before = signed(millis(story.healthy_before)).min(to_ms / BEFORE);
+    pub fn new(scenario: &Story) -> Self {
+        let to_ms = signed(millis(scenario.until)).max(1000);
+        let before = signed(millis(scenario.healthy_before)).min(to_ms / BEFORE);
         Self { rows: vec![], from_ms: -before, to_ms }
     }
 

@@ -1,6 +1,6 @@
 //! Parses and checks the expectations of a scenario.
 //!
-//! Input: an [`Expect`] from the file, then the actual state as a [`Sight`]. Output: a description of each mismatch.
+//! Input: an [`Expect`] from the file, then the actual state as a [`Actual`]. Output: a description of each mismatch.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use understudy_words::tell::{READING_WORDS, VERDICTS, ending_word, reading_word,
 use understudy_words::text;
 
 use crate::file::Expect;
-use crate::values::{self, Unfit, at};
+use crate::values::{self, InvalidKey, at};
 
 /// The tolerance for times, which covers the daemon's probe schedule and rounding.
 const ABOUT: Duration = Duration::from_secs(1);
@@ -51,7 +51,7 @@ pub enum Check {
     /// A page.
     Paged(PageKind),
     /// A text in the journal or in a notice so far.
-    Told(String),
+    Message(String),
     /// Whether anything was written so far.
     Writes(bool),
 }
@@ -104,7 +104,7 @@ const PAGES: [(&str, PageKind); 10] = [
 ///
 /// # Errors
 /// The key that is wrong, and what to write instead.
-pub fn checks(written: &Expect, rules: &PairPolicy) -> Result<Vec<Check>, Unfit> {
+pub fn checks(written: &Expect, rules: &PairPolicy) -> Result<Vec<Check>, InvalidKey> {
     let mut all = Vec::new();
     if let Some(text) = &written.verdict {
         all.push(Check::Verdict(values::named(text, "verdict", &VERDICTS).map_err(at("verdict"))?));
@@ -151,7 +151,7 @@ pub fn checks(written: &Expect, rules: &PairPolicy) -> Result<Vec<Check>, Unfit>
     for text in &written.paged {
         all.push(Check::Paged(values::one_of(text, "kind of page", &PAGES).map_err(at("paged"))?));
     }
-    all.extend(written.told.clone().map(Check::Told));
+    all.extend(written.told.clone().map(Check::Message));
     all.extend(written.writes.map(Check::Writes));
     Ok(all)
 }
@@ -166,7 +166,7 @@ fn loss(text: &str) -> Result<Loss, String> {
 }
 
 /// The actual state at one moment.
-pub struct Sight<'a> {
+pub struct Actual<'a> {
     /// The pair, as `status` and `why` show it.
     pub pair: &'a PairView,
     /// When, in milliseconds from 0s.
@@ -181,7 +181,7 @@ pub struct Sight<'a> {
 
 impl Check {
     /// Describes the actual state; none if it is as expected.
-    pub fn found(&self, seen: &Sight<'_>) -> Option<String> {
+    pub fn found(&self, seen: &Actual<'_>) -> Option<String> {
         let pair = seen.pair;
         match self {
             Check::Verdict(wanted) => (pair.verdict != *wanted).then(|| verdict_words(seen)),
@@ -228,7 +228,7 @@ impl Check {
                 let names: Vec<String> = seen.paged.iter().map(|kind| name_in(&PAGES, *kind)).collect();
                 if names.is_empty() { "no page".into() } else { names.join(", ") }
             }),
-            Check::Told(wanted) => {
+            Check::Message(wanted) => {
                 let said = seen.told.iter().any(|(_, line)| line.contains(wanted.as_str()));
                 (!said).then(|| "nothing like it".into())
             }
@@ -254,7 +254,7 @@ impl fmt::Display for Check {
             Check::Role(role) => write!(f, "role {role}"),
             Check::Signal(name, state) => write!(f, "signal {name} {state}"),
             Check::Paged(kind) => write!(f, "page {}", name_in(&PAGES, *kind)),
-            Check::Told(wanted) => write!(f, "told: {wanted:?}"),
+            Check::Message(wanted) => write!(f, "told: {wanted:?}"),
             Check::Writes(true) => f.write_str("a write"),
             Check::Writes(false) => f.write_str("no write"),
         }
@@ -265,11 +265,11 @@ fn name_in<T: PartialEq>(names: &[(&str, T)], wanted: T) -> String {
     names.iter().find(|(_, meant)| *meant == wanted).map_or_else(String::new, |(name, _)| (*name).to_owned())
 }
 
-fn since_ms(seen: &Sight<'_>) -> i64 {
+fn since_ms(seen: &Actual<'_>) -> i64 {
     seen.at_ms - understudy_core::signed(seen.pair.verdict_for_ms)
 }
 
-fn verdict_words(seen: &Sight<'_>) -> String {
+fn verdict_words(seen: &Actual<'_>) -> String {
     let since = u64::try_from(since_ms(seen)).map_or("before 0s".into(), |ms| format!("since {}", text::duration(ms)));
     let signals = seen.pair.signals.iter().filter(|signal| signal.votes && !signal.state.is_up());
     let named: Vec<String> = signals.map(|signal| format!("{} is {}", signal.name, signal.state)).collect();

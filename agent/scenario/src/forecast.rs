@@ -8,7 +8,7 @@ use understudy_core::{Policy, Reason, Site, Verdict};
 
 use crate::player::play;
 use crate::scenario::{Change, Moment, Story};
-use crate::values::{Look, Testimony};
+use crate::values::{ScriptedReading, WitnessAnswer};
 
 /// The time from the loss of the active site of the pair at index `place` to the verdict `SiteDown`; none = never.
 ///
@@ -27,8 +27,9 @@ pub fn forecast(policy: &Policy, place: usize) -> [Option<Duration>; 2] {
     let until = 2 * rules.hold_down + rules.flap.quiet + 20 * period + Duration::from_secs(60);
     [Reason::Refused, Reason::TimedOut].map(|reason| {
         let remote = rules.probes.iter().enumerate().filter(|(_, probe)| probe.site == Site::Remote);
-        let probes = remote.map(|(probe, _)| Change::Probe { pair: 0, probe, looks: vec![Look::Down(reason)] });
-        let down = || vec![Testimony::Down(rules.of.clone())];
+        let probes =
+            remote.map(|(probe, _)| Change::Probe { pair: 0, probe, readings: vec![ScriptedReading::Down(reason)] });
+        let down = || vec![WitnessAnswer::Down(rules.of.clone())];
         let witnesses = (0..rules.witnesses.len()).map(|witness| Change::Witness { pair: 0, witness, says: down() });
         let loss =
             Moment { at: Duration::ZERO, changes: probes.chain(witnesses).collect(), said: vec![], expect: None };
@@ -41,8 +42,8 @@ pub fn forecast(policy: &Policy, place: usize) -> [Option<Duration>; 2] {
             never: vec![],
             until,
         });
-        let down = played.verdicts.iter().find(|judged| judged.verdict == Verdict::SiteDown);
-        down.and_then(|judged| u64::try_from(judged.at_ms).ok()).map(Duration::from_millis)
+        let down = played.verdicts.iter().find(|change| change.verdict == Verdict::SiteDown);
+        down.and_then(|change| u64::try_from(change.at_ms).ok()).map(Duration::from_millis)
     })
 }
 
@@ -53,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn with_the_shortest_settings_the_question_comes_within_90_s() {
+    fn with_the_shortest_settings_approval_is_requested_within_90_s() {
         let short = concat!(env!("CARGO_MANIFEST_DIR"), "/../../config/short.yaml");
         let policy = Config::load(short.as_ref()).unwrap().policy();
 
@@ -64,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn a_loss_that_no_probe_can_tell_is_not_promised_to_be_noticed() {
+    fn an_undetectable_outage_has_no_forecast() {
         let mut policy = crate::rules::sample(&["nexus".to_owned()]);
         policy.pairs[0].at_least = 4;
 

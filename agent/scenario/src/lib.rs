@@ -16,16 +16,16 @@ mod world;
 
 use std::path::Path;
 
-pub use player::{Failure, Judged, Played, play};
+pub use player::{Failure, Played, VerdictChange, play};
 pub use report::picture;
-pub use scenario::{ReadOrder, Story};
+pub use scenario::{ParseCommand, Story};
 use understudy_config::{Document, LoadError};
 
 /// Reads the scenario at `path`, and the configuration that it names.
 ///
 /// # Errors
 /// What is wrong with the file, with its line and the remedy.
-pub fn load(path: &Path, orders: ReadOrder) -> Result<Story, LoadError> {
+pub fn load(path: &Path, orders: ParseCommand) -> Result<Story, LoadError> {
     let read: Document<file::File> = Document::load(path)?;
     Story::of(path, &read, orders).map_err(LoadError::File)
 }

@@ -14,9 +14,9 @@ use understudy_words::sites::Sites;
 use understudy_words::tell::sentence;
 
 use crate::chart::Chart;
-use crate::expect::Sight;
-use crate::scenario::{Change, Lease, Moment, Said, Story, Wanted};
-use crate::values::{AT_ONCE, Fate, STEP};
+use crate::expect::Actual;
+use crate::scenario::{Change, CommandEntry, Expectation, Lease, Moment, Story};
+use crate::values::{AT_ONCE, DaemonFault, STEP};
 use crate::world::World;
 
 const TICK_MS: u64 = 250;
@@ -47,7 +47,7 @@ pub struct Failure {
 
 /// A change of the verdict.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
-pub struct Judged {
+pub struct VerdictChange {
     /// When, in milliseconds from 0s.
     pub at_ms: i64,
     /// The pair.
@@ -64,7 +64,7 @@ pub struct Played {
     /// The failed expectations, in time order.
     pub failures: Vec<Failure>,
     /// Every change of a verdict from 0s on.
-    pub verdicts: Vec<Judged>,
+    pub verdicts: Vec<VerdictChange>,
     /// What was seen.
     pub chart: Chart,
     /// Messages of records and notices, with their time from 0s.
@@ -75,14 +75,14 @@ pub struct Played {
 
 /// Plays `story` from its beginning to its end.
 #[must_use]
-pub fn play(story: &Story) -> Played {
-    Player::new(story).play()
+pub fn play(scenario: &Story) -> Played {
+    Player::new(scenario).play()
 }
 
 /// What is read regularly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Turn {
-    Own(usize),
+enum Poll {
+    SelfCheck(usize),
     Probe(usize, usize),
     Witness(usize, usize),
     Ready(usize),
@@ -90,42 +90,42 @@ enum Turn {
     Lease(usize),
 }
 
-enum What {
+enum Action {
     Moment(usize),
     Next(usize),
     Start,
-    Turn { turn: Turn, again: bool, posting: u32 },
-    Arrive { event: Event, life: u32 },
+    Poll { poll: Poll, again: bool, schedule: u32 },
+    Arrive { event: Event, generation: u32 },
     Tick,
     Judge(usize),
 }
 
-impl What {
+impl Action {
     /// Within one millisecond, changes are applied first and expectations are checked last.
     fn rank(&self) -> u8 {
         match self {
-            What::Moment(_) => 0,
-            What::Start => 1,
-            What::Turn { .. } => 2,
-            What::Arrive { .. } => 3,
-            What::Tick => 4,
-            What::Next(_) | What::Judge(_) => 5,
+            Action::Moment(_) => 0,
+            Action::Start => 1,
+            Action::Poll { .. } => 2,
+            Action::Arrive { .. } => 3,
+            Action::Tick => 4,
+            Action::Next(_) | Action::Judge(_) => 5,
         }
     }
 }
 
 struct Player<'a> {
-    story: &'a Story,
+    scenario: &'a Story,
     policy: Policy,
     state: Option<State>,
     world: World,
     boot_ms: u64,
     /// How far the wall clock was moved.
     jumped_ms: i64,
-    queue: BTreeMap<(u64, u8, u64), What>,
+    queue: BTreeMap<(u64, u8, u64), Action>,
     queued: u64,
-    posting: u32,
-    life: u32,
+    schedule: u32,
+    generation: u32,
     /// The daemon does not run until then.
     stalled_until_ms: u64,
     held: Vec<bool>,
@@ -141,20 +141,20 @@ struct Player<'a> {
 }
 
 impl<'a> Player<'a> {
-    fn new(story: &'a Story) -> Self {
-        let policy = story.policy.clone();
+    fn new(scenario: &'a Story) -> Self {
+        let policy = scenario.policy.clone();
         let now = now_at(BOOTED_MS, 0);
         let pairs = policy.pairs.len();
         Self {
-            story,
+            scenario,
             world: World::healthy(&policy, now),
             state: None,
             boot_ms: BOOTED_MS,
             jumped_ms: 0,
             queue: BTreeMap::new(),
             queued: 0,
-            posting: 0,
-            life: 0,
+            schedule: 0,
+            generation: 0,
             stalled_until_ms: 0,
             held: vec![false; pairs],
             journal: vec![],
@@ -163,24 +163,24 @@ impl<'a> Player<'a> {
             wrote: vec![false; pairs],
             answers: BTreeMap::new(),
             tickets: 0,
-            met: vec![false; story.never.len()],
-            out: Played { failures: vec![], verdicts: vec![], chart: Chart::new(story), said: vec![], events: 0 },
+            met: vec![false; scenario.never.len()],
+            out: Played { failures: vec![], verdicts: vec![], chart: Chart::new(scenario), said: vec![], events: 0 },
             policy,
         }
     }
 
     fn play(mut self) -> Played {
-        self.push(BOOTED_MS, What::Start);
-        self.push(BOOTED_MS, What::Tick);
-        self.post();
-        for (n, moment) in self.story.moments.iter().enumerate() {
+        self.push(BOOTED_MS, Action::Start);
+        self.push(BOOTED_MS, Action::Tick);
+        self.schedule_readings();
+        for (n, moment) in self.scenario.moments.iter().enumerate() {
             let at = self.boot_of(moment.at);
             // Entries with the same time are applied in order, and each is checked before the next.
-            let follows = n.checked_sub(1).is_some_and(|before| self.story.moments[before].at == moment.at);
-            self.push(at, if follows { What::Next(n) } else { What::Moment(n) });
-            self.push(at, What::Judge(n));
+            let follows = n.checked_sub(1).is_some_and(|before| self.scenario.moments[before].at == moment.at);
+            self.push(at, if follows { Action::Next(n) } else { Action::Moment(n) });
+            self.push(at, Action::Judge(n));
         }
-        let end = self.boot_of(self.story.until);
+        let end = self.boot_of(self.scenario.until);
         while let Some(((at, ..), what)) = self.queue.pop_first() {
             if at > end {
                 break;
@@ -193,7 +193,7 @@ impl<'a> Player<'a> {
     }
 
     fn boot_of(&self, at: Duration) -> u64 {
-        BOOTED_MS + millis(self.story.healthy_before) + millis(at)
+        BOOTED_MS + millis(self.scenario.healthy_before) + millis(at)
     }
 
     /// Milliseconds from 0s.
@@ -205,57 +205,57 @@ impl<'a> Player<'a> {
         now_at(self.boot_ms, self.jumped_ms)
     }
 
-    fn push(&mut self, at_ms: u64, what: What) {
+    fn push(&mut self, at_ms: u64, what: Action) {
         self.queued += 1;
         self.queue.insert((at_ms, what.rank(), self.queued), what);
     }
 
     /// Starts all periodic readings, each at its scheduled time.
-    fn post(&mut self) {
-        self.posting += 1;
-        let mut turns: Vec<Turn> = (0..self.policy.self_checks.len()).map(Turn::Own).collect();
+    fn schedule_readings(&mut self) {
+        self.schedule += 1;
+        let mut polls: Vec<Poll> = (0..self.policy.self_checks.len()).map(Poll::SelfCheck).collect();
         for pair in 0..self.policy.pairs.len() {
-            turns.extend(self.looks_of(pair));
-            turns.extend([Turn::Ready(pair), Turn::Clock(pair)]);
+            polls.extend(self.polls_of(pair));
+            polls.extend([Poll::Ready(pair), Poll::Clock(pair)]);
         }
-        for turn in turns {
-            let at = self.boot_ms.next_multiple_of(self.period_ms(turn));
-            self.push(at, What::Turn { turn, again: true, posting: self.posting });
+        for poll in polls {
+            let at = self.boot_ms.next_multiple_of(self.period_ms(poll));
+            self.push(at, Action::Poll { poll, again: true, schedule: self.schedule });
         }
     }
 
-    fn looks_of(&self, pair: usize) -> Vec<Turn> {
+    fn polls_of(&self, pair: usize) -> Vec<Poll> {
         let rules = &self.policy.pairs[pair];
-        let probes = (0..rules.probes.len()).map(|probe| Turn::Probe(pair, probe));
-        probes.chain((0..rules.witnesses.len()).map(|witness| Turn::Witness(pair, witness))).collect()
+        let probes = (0..rules.probes.len()).map(|probe| Poll::Probe(pair, probe));
+        probes.chain((0..rules.witnesses.len()).map(|witness| Poll::Witness(pair, witness))).collect()
     }
 
-    fn period_ms(&self, turn: Turn) -> u64 {
-        let period = match turn {
-            Turn::Own(check) => self.policy.self_checks[check].period,
-            Turn::Probe(pair, probe) => self.policy.pairs[pair].probes[probe].period,
-            Turn::Witness(pair, witness) => self.policy.pairs[pair].witnesses[witness].period,
-            Turn::Clock(_) => Duration::from_secs(5),
-            Turn::Ready(_) => Duration::from_millis(READINESS_MS),
-            Turn::Lease(_) => Duration::from_millis(LEASE_MS / 4),
+    fn period_ms(&self, poll: Poll) -> u64 {
+        let period = match poll {
+            Poll::SelfCheck(check) => self.policy.self_checks[check].period,
+            Poll::Probe(pair, probe) => self.policy.pairs[pair].probes[probe].period,
+            Poll::Witness(pair, witness) => self.policy.pairs[pair].witnesses[witness].period,
+            Poll::Clock(_) => Duration::from_secs(5),
+            Poll::Ready(_) => Duration::from_millis(READINESS_MS),
+            Poll::Lease(_) => Duration::from_millis(LEASE_MS / 4),
         };
         millis(period).max(1)
     }
 
-    fn happen(&mut self, what: What) {
+    fn happen(&mut self, what: Action) {
         match what {
-            What::Moment(n) | What::Next(n) => self.moment(n),
-            What::Start => self.start(),
-            What::Turn { turn, again, posting } if posting == self.posting => self.turn(turn, again),
-            What::Arrive { event, life } if life == self.life => self.arrive(event, life),
-            What::Turn { .. } | What::Arrive { .. } => {}
-            What::Tick => {
-                self.push(self.boot_ms + TICK_MS, What::Tick);
+            Action::Moment(n) | Action::Next(n) => self.moment(n),
+            Action::Start => self.start(),
+            Action::Poll { poll, again, schedule } if schedule == self.schedule => self.poll(poll, again),
+            Action::Arrive { event, generation } if generation == self.generation => self.arrive(event, generation),
+            Action::Poll { .. } | Action::Arrive { .. } => {}
+            Action::Tick => {
+                self.push(self.boot_ms + TICK_MS, Action::Tick);
                 if self.runs() {
                     self.take(Event::Tick);
                 }
             }
-            What::Judge(n) => self.judge(n),
+            Action::Judge(n) => self.judge(n),
         }
     }
 
@@ -275,42 +275,42 @@ impl<'a> Player<'a> {
     }
 
     fn moment(&mut self, n: usize) {
-        let story = self.story;
-        let moment: &Moment = &story.moments[n];
+        let scenario = self.scenario;
+        let moment: &Moment = &scenario.moments[n];
         for change in &moment.changes {
             let now = self.now();
             self.world.change(&self.policy, change, now);
             match change {
                 Change::WallClock(ms) => self.jumped_ms += ms,
-                Change::Daemon(Fate::Stalls(time)) => self.stalled_until_ms = self.boot_ms + millis(*time),
-                Change::Daemon(Fate::Restarts(after)) => {
+                Change::Daemon(DaemonFault::Stalls(time)) => self.stalled_until_ms = self.boot_ms + millis(*time),
+                Change::Daemon(DaemonFault::Restarts(after)) => {
                     self.state = None;
-                    self.life += 1;
+                    self.generation += 1;
                     self.held.fill(false);
-                    self.push(self.boot_ms + millis(*after), What::Start);
+                    self.push(self.boot_ms + millis(*after), Action::Start);
                 }
                 Change::Reload(policy) => self.reload(policy),
                 _ => {}
             }
         }
         for said in &moment.said {
-            self.obey(said);
+            self.send_command(said);
         }
     }
 
     /// Readings and the lease are restarted, as in the daemon.
     fn reload(&mut self, policy: &Policy) {
         let now = self.now();
-        self.world.under(&self.policy, policy, now);
+        self.world.reload_policy(&self.policy, policy, now);
         let before = std::mem::replace(&mut self.policy, policy.clone());
-        self.post();
+        self.schedule_readings();
         self.held.fill(false);
         if let Some(state) = self.state.take() {
             self.resume(state.reload(&before, &self.policy, now));
         }
     }
 
-    fn obey(&mut self, said: &Said) {
+    fn send_command(&mut self, said: &CommandEntry) {
         let answer = if self.runs() {
             self.tickets += 1;
             let ticket = Ticket(self.tickets);
@@ -331,26 +331,26 @@ impl<'a> Player<'a> {
     }
 
     /// One periodic reading. There is none while the daemon is down, and one during a stall is late.
-    fn turn(&mut self, turn: Turn, again: bool) {
+    fn poll(&mut self, poll: Poll, again: bool) {
         if again {
-            let at = self.boot_ms + self.period_ms(turn);
-            self.push(at, What::Turn { turn, again, posting: self.posting });
+            let at = self.boot_ms + self.period_ms(poll);
+            self.push(at, Action::Poll { poll, again, schedule: self.schedule });
         }
         if self.state.is_none() {
             return;
         }
         if self.boot_ms < self.stalled_until_ms {
-            if let Some(late) = late(turn, self.boot_ms) {
-                self.push(self.stalled_until_ms, What::Arrive { event: late, life: self.life });
+            if let Some(late) = late(poll, self.boot_ms) {
+                self.push(self.stalled_until_ms, Action::Arrive { event: late, generation: self.generation });
             }
             return;
         }
-        if let Some((event, after)) = self.look(turn) {
-            self.push(self.boot_ms + millis(after), What::Arrive { event, life: self.life });
+        if let Some((event, after)) = self.read(poll) {
+            self.push(self.boot_ms + millis(after), Action::Arrive { event, generation: self.generation });
         }
     }
 
-    fn look(&mut self, turn: Turn) -> Option<(Event, Duration)> {
+    fn read(&mut self, poll: Poll) -> Option<(Event, Duration)> {
         let (now, started_ms) = (self.now(), self.boot_ms);
         let seen = |reading, after: Duration| Observation {
             reading,
@@ -358,15 +358,15 @@ impl<'a> Player<'a> {
             latency_ms: u32::try_from(after.as_millis()).unwrap_or(u32::MAX),
             detail: None,
         };
-        match turn {
-            Turn::Own(check) => {
-                let (reading, after) = self.world.look_at_ourselves(check, self.policy.self_checks[check].timeout)?;
+        match poll {
+            Poll::SelfCheck(check) => {
+                let (reading, after) = self.world.read_self_check(check, self.policy.self_checks[check].timeout)?;
                 Some((Event::SelfRead { check: number(check), observation: seen(reading, after) }, after))
             }
-            Turn::Probe(pair, probe) => {
+            Poll::Probe(pair, probe) => {
                 let rules = &self.policy.pairs[pair];
                 let rule = &rules.probes[probe];
-                let (reading, after) = self.world.look(pair, probe, rule.timeout)?;
+                let (reading, after) = self.world.read_probe(pair, probe, rule.timeout)?;
                 let (id, number) = (pair_id(pair), number(probe));
                 let event = if rule.votes {
                     Event::Read { pair: id, probe: number, observation: seen(reading, after) }
@@ -376,19 +376,19 @@ impl<'a> Player<'a> {
                 };
                 Some((event, after))
             }
-            Turn::Witness(pair, witness) => {
-                let report = self.world.testimony(pair, witness);
+            Poll::Witness(pair, witness) => {
+                let report = self.world.witness_report(pair, witness);
                 let witness = number(witness);
                 Some((Event::WitnessRead { pair: pair_id(pair), witness, started_ms, report, speaker: None }, AT_ONCE))
             }
-            Turn::Ready(pair) => {
+            Poll::Ready(pair) => {
                 Some((Event::Readiness { pair: pair_id(pair), missing: self.world.missing(pair) }, AT_ONCE))
             }
-            Turn::Clock(pair) => {
+            Poll::Clock(pair) => {
                 let error_ms = self.world.clock_error_ms(pair, &self.policy.pairs[pair])?;
                 Some((Event::ClockCompared { pair: pair_id(pair), error_ms }, AT_ONCE))
             }
-            Turn::Lease(pair) => {
+            Poll::Lease(pair) => {
                 let (until_ms, holder) = match self.world.lease(pair) {
                     Lease::Ours => (Some(self.boot_ms + LEASE_MS), None),
                     Lease::Lost => (None, None),
@@ -399,9 +399,9 @@ impl<'a> Player<'a> {
         }
     }
 
-    fn arrive(&mut self, event: Event, life: u32) {
+    fn arrive(&mut self, event: Event, generation: u32) {
         if self.boot_ms < self.stalled_until_ms {
-            self.push(self.stalled_until_ms, What::Arrive { event: late_news(event), life });
+            self.push(self.stalled_until_ms, Action::Arrive { event: mark_late(event), generation });
         } else if self.state.is_some() {
             if let Event::StepEnded { pair, step, result: StepResult::Done { .. }, .. } = &event {
                 self.world.carried_out(pair.at(), &self.policy.pairs[pair.at()], *step);
@@ -418,17 +418,17 @@ impl<'a> Player<'a> {
         self.state = Some(state);
         if !commands.is_empty() {
             self.carry_out(commands);
-            self.look_around();
-        } else if every_second && !self.story.never.is_empty() {
-            self.look_around();
+            self.observe();
+        } else if every_second && !self.scenario.never.is_empty() {
+            self.observe();
         }
     }
 
     fn carry_out(&mut self, commands: Vec<Command>) {
         for command in commands {
             match command {
-                Command::Journal(record) => self.write_down(record),
-                Command::ProbeNow { pair } => self.look_now(pair.at()),
+                Command::Journal(record) => self.append_record(record),
+                Command::ProbeNow { pair } => self.probe_now(pair.at()),
                 Command::OverlapProbes { pair } => self.overlap(pair.at()),
                 Command::ReadWriters { pair, .. } => {
                     let writers = self.world.writers(pair.at(), &self.policy.pairs[pair.at()]);
@@ -448,7 +448,7 @@ impl<'a> Player<'a> {
         }
     }
 
-    fn write_down(&mut self, record: Record) {
+    fn append_record(&mut self, record: Record) {
         let at_ms = self.at_ms();
         let pair = record.pair().and_then(|name| self.policy.pairs.iter().position(|pair| pair.name == *name));
         if let (Some(pair), Record::Intent { step, .. }) = (pair, &record) {
@@ -463,16 +463,16 @@ impl<'a> Player<'a> {
             && at_ms >= 0
         {
             let (pair, cause) = (pair.to_string(), cause.clone());
-            self.out.verdicts.push(Judged { at_ms, pair, verdict: *to, cause });
+            self.out.verdicts.push(VerdictChange { at_ms, pair, verdict: *to, cause });
         }
         self.journal.push((self.now(), record));
     }
 
-    fn look_now(&mut self, pair: usize) {
-        let own = (0..self.policy.self_checks.len()).map(Turn::Own);
-        let turns: Vec<Turn> = own.chain(self.looks_of(pair)).collect();
-        for turn in turns {
-            self.push(self.boot_ms + ASKED_MS, What::Turn { turn, again: false, posting: self.posting });
+    fn probe_now(&mut self, pair: usize) {
+        let own = (0..self.policy.self_checks.len()).map(Poll::SelfCheck);
+        let polls: Vec<Poll> = own.chain(self.polls_of(pair)).collect();
+        for poll in polls {
+            self.push(self.boot_ms + ASKED_MS, Action::Poll { poll, again: false, schedule: self.schedule });
         }
     }
 
@@ -480,17 +480,20 @@ impl<'a> Player<'a> {
     /// intact.
     fn overlap(&mut self, pair: usize) {
         for probe in self.world.timing_out(pair, &self.policy.pairs[pair]) {
-            self.push(self.boot_ms, What::Turn { turn: Turn::Probe(pair, probe), again: false, posting: self.posting });
+            self.push(
+                self.boot_ms,
+                Action::Poll { poll: Poll::Probe(pair, probe), again: false, schedule: self.schedule },
+            );
         }
     }
 
     fn soon(&mut self, event: Event, after: Duration) {
-        self.push(self.boot_ms + millis(after), What::Arrive { event, life: self.life });
+        self.push(self.boot_ms + millis(after), Action::Arrive { event, generation: self.generation });
     }
 
     fn hold_lease(&mut self, pair: usize) {
         if !std::mem::replace(&mut self.held[pair], true) {
-            self.push(self.boot_ms, What::Turn { turn: Turn::Lease(pair), again: true, posting: self.posting });
+            self.push(self.boot_ms, Action::Poll { poll: Poll::Lease(pair), again: true, schedule: self.schedule });
         }
     }
 
@@ -500,7 +503,7 @@ impl<'a> Player<'a> {
         if let Some((result, after)) = ended {
             let (run, step, attempt) = (order.run.clone(), order.step, order.attempt);
             let event = Event::StepEnded { pair: pair_id(pair), run, step, attempt, result };
-            self.push(self.boot_ms + millis(after), What::Arrive { event, life: self.life });
+            self.push(self.boot_ms + millis(after), Action::Arrive { event, generation: self.generation });
         }
     }
 
@@ -523,7 +526,7 @@ impl<'a> Player<'a> {
     }
 
     /// Adds the current state to the chart, and checks the `never` expectations.
-    fn look_around(&mut self) {
+    fn observe(&mut self) {
         let Some(state) = &self.state else { return };
         let view = state.view(&self.policy, self.now());
         let at_ms = self.at_ms();
@@ -531,9 +534,9 @@ impl<'a> Player<'a> {
         if at_ms < 0 {
             return;
         }
-        for (n, never) in self.story.never.iter().enumerate() {
+        for (n, never) in self.scenario.never.iter().enumerate() {
             let Some(pair) = view.pairs.get(never.pair).filter(|_| !self.met[n]) else { continue };
-            let seen = self.sight(never.pair, pair);
+            let seen = self.actual(never.pair, pair);
             if never.checks.iter().all(|check| check.found(&seen).is_none()) {
                 self.met[n] = true;
                 let expected = format!("never: {}", joined(never));
@@ -547,8 +550,8 @@ impl<'a> Player<'a> {
         }
     }
 
-    fn sight<'s>(&'s self, pair: usize, view: &'s PairView) -> Sight<'s> {
-        Sight {
+    fn actual<'s>(&'s self, pair: usize, view: &'s PairView) -> Actual<'s> {
+        Actual {
             pair: view,
             at_ms: self.at_ms(),
             paged: &self.paged[pair],
@@ -558,7 +561,7 @@ impl<'a> Player<'a> {
     }
 
     fn judge(&mut self, n: usize) {
-        let Some(wanted) = &self.story.moments[n].expect else { return };
+        let Some(wanted) = &self.scenario.moments[n].expect else { return };
         let at_ms = self.at_ms();
         let fail = |expected: String, found: String| Failure { line: wanted.line, at_ms, expected, found };
         let Some(state) = &self.state else {
@@ -566,7 +569,7 @@ impl<'a> Player<'a> {
             return;
         };
         let view = state.view(&self.policy, self.now());
-        let seen = self.sight(wanted.pair, &view.pairs[wanted.pair]);
+        let seen = self.actual(wanted.pair, &view.pairs[wanted.pair]);
         let checks = wanted.checks.iter();
         let failed: Vec<Failure> =
             checks.filter_map(|check| Some(fail(check.to_string(), check.found(&seen)?))).collect();
@@ -574,7 +577,7 @@ impl<'a> Player<'a> {
     }
 }
 
-fn joined(wanted: &Wanted) -> String {
+fn joined(wanted: &Expectation) -> String {
     wanted.checks.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
@@ -593,12 +596,12 @@ fn number(n: usize) -> u16 {
 const LATE: Reading = Reading::Unknown(Reason::Late);
 
 /// The reading of a round during which the daemon was stalled.
-fn late(turn: Turn, started_ms: u64) -> Option<Event> {
+fn late(poll: Poll, started_ms: u64) -> Option<Event> {
     let observation = Observation { reading: LATE, started_ms, latency_ms: 0, detail: None };
-    match turn {
-        Turn::Own(check) => Some(Event::SelfRead { check: number(check), observation }),
-        Turn::Probe(pair, probe) => Some(Event::Read { pair: pair_id(pair), probe: number(probe), observation }),
-        Turn::Witness(pair, witness) => {
+    match poll {
+        Poll::SelfCheck(check) => Some(Event::SelfRead { check: number(check), observation }),
+        Poll::Probe(pair, probe) => Some(Event::Read { pair: pair_id(pair), probe: number(probe), observation }),
+        Poll::Witness(pair, witness) => {
             let report = WitnessReport::Absent { why: "the daemon stood still".into() };
             Some(Event::WitnessRead {
                 pair: pair_id(pair),
@@ -608,12 +611,12 @@ fn late(turn: Turn, started_ms: u64) -> Option<Event> {
                 speaker: None,
             })
         }
-        Turn::Ready(_) | Turn::Clock(_) | Turn::Lease(_) => None,
+        Poll::Ready(_) | Poll::Clock(_) | Poll::Lease(_) => None,
     }
 }
 
 /// A reading that ended while the daemon was stalled is late.
-fn late_news(mut event: Event) -> Event {
+fn mark_late(mut event: Event) -> Event {
     if let Event::Read { observation, .. } | Event::SelfRead { observation, .. } = &mut event {
         observation.reading = LATE;
     }

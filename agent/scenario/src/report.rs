@@ -12,17 +12,17 @@ const LINES: usize = 80;
 
 /// The result of the scenario as text.
 #[must_use]
-pub fn picture(story: &Story, played: &Played) -> String {
+pub fn picture(scenario: &Story, played: &Played) -> String {
     let mut out = String::new();
     for failure in &played.failures {
         let at = at(failure.at_ms);
-        let _ = writeln!(out, "  {}:{}: at {at}", story.file, failure.line);
+        let _ = writeln!(out, "  {}:{}: at {at}", scenario.file, failure.line);
         let _ = writeln!(out, "      expected  {}", failure.expected);
         let _ = writeln!(out, "      found     {}", failure.found);
     }
     let marks: Vec<i64> = played.failures.iter().map(|failure| failure.at_ms).collect();
     let _ = writeln!(out, "\n{}", played.chart.drawn(&marks));
-    let shown: Vec<&(i64, String)> = played.said.iter().filter(|(at, line)| *at >= 0 && is_news(line)).collect();
+    let shown: Vec<&(i64, String)> = played.said.iter().filter(|(at, line)| *at >= 0 && is_shown(line)).collect();
     for (at_ms, line) in shown.iter().take(LINES) {
         let _ = writeln!(out, "  {:>11}  {line}", at(*at_ms));
     }
@@ -33,7 +33,7 @@ pub fn picture(story: &Story, played: &Played) -> String {
 }
 
 /// Hides the many lines about rounds and gates. The chart shows their result.
-fn is_news(line: &str) -> bool {
+fn is_shown(line: &str) -> bool {
     !line.contains("hold-down: round") && !line.contains("gates checked at")
 }
 

@@ -10,7 +10,7 @@ use understudy_core::{
 };
 
 use crate::file::{self, Rules};
-use crate::values::{self, Unfit, at};
+use crate::values::{self, InvalidKey, at};
 
 const PERIOD: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -57,7 +57,7 @@ pub fn sample(pairs: &[String]) -> Policy {
 }
 
 /// `policy` with what `rules` changes.
-pub fn changed(mut policy: Policy, rules: &Rules) -> Result<Policy, Unfit> {
+pub fn changed(mut policy: Policy, rules: &Rules) -> Result<Policy, InvalidKey> {
     set(&mut policy.stall, rules.stall);
     set(&mut policy.clock_jump, rules.clock_jump);
     set(&mut policy.doubt, rules.blind_for);
@@ -78,7 +78,7 @@ fn self_check(check: &file::SelfCheck) -> SelfCheck {
     SelfCheck { name: check.name.clone(), group: check.group.clone(), period, timeout: TIMEOUT.min(period) }
 }
 
-fn change_pair(pair: &mut PairPolicy, rules: &Rules) -> Result<(), Unfit> {
+fn change_pair(pair: &mut PairPolicy, rules: &Rules) -> Result<(), InvalidKey> {
     if let Some(mode) = &rules.mode {
         let modes = [("observe", Mode::Observe), ("confirm", Mode::Confirm), ("auto", Mode::Auto)];
         pair.mode = values::one_of(mode, "mode", &modes).map_err(at("mode"))?;

@@ -11,7 +11,7 @@ use understudy_core::{ImageName, Order, PairId, PairName, Policy, Site, Step};
 use crate::expect::{self, Check};
 use crate::file::{Entry, Expect, File, Mirror, Words};
 use crate::rules;
-use crate::values::{self, Fate, Going, Look, Testimony};
+use crate::values::{self, DaemonFault, ScriptedReading, ScriptedResult, WitnessAnswer};
 
 /// How long everything is healthy before 0s, at least, if the file does not say.
 const HEALTHY: Duration = Duration::from_secs(120);
@@ -19,7 +19,7 @@ const HEALTHY: Duration = Duration::from_secs(120);
 const LONGEST: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// Parses an operator's command like the command line does. A command that names no pair applies to all given pairs.
-pub type ReadOrder = fn(&str, &[PairName]) -> Result<Vec<(PairName, Order)>, String>;
+pub type ParseCommand = fn(&str, &[PairName]) -> Result<Vec<(PairName, Order)>, String>;
 
 /// A scenario that can be played.
 #[derive(Debug, Clone)]
@@ -35,7 +35,7 @@ pub struct Story {
     /// What happens and what is expected, in order.
     pub moments: Vec<Moment>,
     /// What must never hold.
-    pub never: Vec<Wanted>,
+    pub never: Vec<Expectation>,
     /// When it is over.
     pub until: Duration,
 }
@@ -48,14 +48,14 @@ pub struct Moment {
     /// What happens.
     pub changes: Vec<Change>,
     /// The operator commands at this time.
-    pub said: Vec<Said>,
+    pub said: Vec<CommandEntry>,
     /// What must hold after that.
-    pub expect: Option<Wanted>,
+    pub expect: Option<Expectation>,
 }
 
 /// A group of expectations in the file.
 #[derive(Debug, Clone)]
-pub struct Wanted {
+pub struct Expectation {
     /// Their line.
     pub line: u64,
     /// The index of the pair.
@@ -66,7 +66,7 @@ pub struct Wanted {
 
 /// An operator's command.
 #[derive(Debug, Clone)]
-pub struct Said {
+pub struct CommandEntry {
     /// Its line.
     pub line: u64,
     /// For which pair.
@@ -100,14 +100,14 @@ pub enum Change {
         /// Its index in the policy.
         probe: usize,
         /// One for each reading; the list repeats.
-        looks: Vec<Look>,
+        readings: Vec<ScriptedReading>,
     },
     /// What a self-check sees.
     SelfCheck {
         /// Its index in the policy.
         check: usize,
         /// One for each reading; the list repeats.
-        looks: Vec<Look>,
+        readings: Vec<ScriptedReading>,
     },
     /// What a witness says.
     Witness {
@@ -116,7 +116,7 @@ pub enum Change {
         /// Its index in the policy.
         witness: usize,
         /// One for each answer; the list repeats.
-        says: Vec<Testimony>,
+        says: Vec<WitnessAnswer>,
     },
     /// What arrives at the standby site.
     Mirror {
@@ -137,7 +137,7 @@ pub enum Change {
     /// The wall clock jumps by this many milliseconds.
     WallClock(i64),
     /// Something happens to the daemon.
-    Daemon(Fate),
+    Daemon(DaemonFault),
     /// The configuration is reloaded.
     Reload(Box<Policy>),
     /// The lease changes hands.
@@ -161,7 +161,7 @@ pub enum Change {
         /// The step.
         step: Step,
         /// One for each attempt; the last one repeats.
-        goings: Vec<Going>,
+        results: Vec<ScriptedResult>,
     },
 }
 
@@ -170,7 +170,7 @@ impl Story {
     ///
     /// # Errors
     /// What is wrong, with its line and the fix.
-    pub fn of(path: &Path, read: &Document<File>, orders: ReadOrder) -> Result<Self, Problem> {
+    pub fn of(path: &Path, read: &Document<File>, orders: ParseCommand) -> Result<Self, Problem> {
         let wrong = |key: &str, message: &str| Err(read.problem(&Key::root().key(key), message));
         let base = policy_of(path, read)?;
         let policy = changed(read, &Key::root().key("policy"), base, &read.content.policy)?;
@@ -235,7 +235,7 @@ fn healthy_before(policy: &Policy, written: Option<Duration>) -> Duration {
 
 struct Reader<'a> {
     read: &'a Document<File>,
-    orders: ReadOrder,
+    orders: ParseCommand,
     /// The policy in force at the entry that is being read.
     policy: Policy,
     moments: Vec<Moment>,
@@ -270,8 +270,8 @@ impl Reader<'_> {
         if let Some(jump) = &entry.wall_clock {
             changes.push(Change::WallClock(values::jump(jump).map_err(|m| say("wall_clock", m))?));
         }
-        if let Some(fate) = &entry.daemon {
-            changes.push(Change::Daemon(values::fate(fate).map_err(|m| say("daemon", m))?));
+        if let Some(fault) = &entry.daemon {
+            changes.push(Change::Daemon(values::parse_daemon_fault(fault).map_err(|m| say("daemon", m))?));
         }
         let said = self.said(at, entry)?;
         let expect =
@@ -302,11 +302,11 @@ impl Reader<'_> {
         changes: &mut Vec<Change>,
     ) -> Result<(), Problem> {
         let before = changes.len();
-        let told = |message: String| self.read.problem(at, message);
-        let looks = || values::each(&words.0, values::look).map_err(told);
+        let problem = |message: String| self.read.problem(at, message);
+        let readings = || values::each(&words.0, values::parse_reading).map_err(problem);
         for check in 0..self.policy.self_checks.len() {
             if name == "self" || self.policy.self_checks[check].name == name {
-                changes.push(Change::SelfCheck { check, looks: looks()? });
+                changes.push(Change::SelfCheck { check, readings: readings()? });
             }
         }
         for &pair in pairs {
@@ -317,22 +317,26 @@ impl Reader<'_> {
                     Site::Local => ("b", &rules.sites.local),
                 };
                 if rule.name == name || (rule.votes && (letter == name || site.as_deref() == Some(name))) {
-                    let looks = looks()?;
-                    if !rule.votes && !looks.iter().all(|look| matches!(look, Look::Up(_) | Look::Silent)) {
+                    let readings = readings()?;
+                    if !rule.votes
+                        && !readings
+                            .iter()
+                            .all(|scripted| matches!(scripted, ScriptedReading::Up(_) | ScriptedReading::Silent))
+                    {
                         let fix = "write up or silent here, and what arrives under `mirror`";
-                        return Err(told(format!("{name} is a mirror probe, which never says Down: {fix}")));
+                        return Err(problem(format!("{name} is a mirror probe, which never says Down: {fix}")));
                     }
-                    changes.push(Change::Probe { pair, probe, looks });
+                    changes.push(Change::Probe { pair, probe, readings });
                 }
             }
             for (witness, rule) in rules.witnesses.iter().enumerate() {
                 if name == "witnesses" || rule.name == name {
-                    let says = values::each(&words.0, values::testimony).map_err(told)?;
+                    let says = values::each(&words.0, values::parse_witness_answer).map_err(problem)?;
                     changes.push(Change::Witness { pair, witness, says });
                 }
             }
         }
-        if changes.len() > before { Ok(()) } else { Err(told(self.unknown(pairs, name))) }
+        if changes.len() > before { Ok(()) } else { Err(problem(self.unknown(pairs, name))) }
     }
 
     fn unknown(&self, pairs: &[usize], name: &str) -> String {
@@ -358,8 +362,8 @@ impl Reader<'_> {
             let error_ms = match text.as_str() {
                 "never" => None,
                 span => {
-                    let told = |message| self.read.problem(&at.key("clock_error"), message);
-                    Some(understudy_core::millis(values::span(span).map_err(told)?))
+                    let problem = |message| self.read.problem(&at.key("clock_error"), message);
+                    Some(understudy_core::millis(values::span(span).map_err(problem)?))
                 }
             };
             changes.push(Change::ClockError { pair, error_ms });
@@ -382,20 +386,21 @@ impl Reader<'_> {
     }
 
     fn step(&self, at: &Key, pair: usize, name: &str, words: &Words) -> Result<Change, Problem> {
-        let told = |message: String| self.read.problem(at, message);
-        let step: Step = name.parse().map_err(|_| told(format!("no step is called {name:?}: {}", self.steps(pair))))?;
+        let problem = |message: String| self.read.problem(at, message);
+        let step: Step =
+            name.parse().map_err(|_| problem(format!("no step is called {name:?}: {}", self.steps(pair))))?;
         if step.is_recheck() {
-            return Err(told(format!("{name} depends on what the probes see: write that under `see`")));
+            return Err(problem(format!("{name} depends on what the probes see: write that under `see`")));
         }
-        let goings = values::each(&words.0, values::going).map_err(told)?;
-        for going in &goings {
-            let of_a_fence = matches!(going, Going::Fence { .. });
-            if of_a_fence != (step == Step::Fence) && (of_a_fence || matches!(going, Going::Done(_))) {
+        let results = values::each(&words.0, values::parse_step_result).map_err(problem)?;
+        for result in &results {
+            let of_a_fence = matches!(result, ScriptedResult::Fence { .. });
+            if of_a_fence != (step == Step::Fence) && (of_a_fence || matches!(result, ScriptedResult::Done(_))) {
                 let message = "write `confirmed` or `not confirmed` for the fence, and `done` for other steps";
-                return Err(told(message.into()));
+                return Err(problem(message.into()));
             }
         }
-        Ok(Change::Step { pair, step, goings })
+        Ok(Change::Step { pair, step, results })
     }
 
     fn steps(&self, pair: usize) -> String {
@@ -404,7 +409,7 @@ impl Reader<'_> {
         format!("write one of {}", names.join(", "))
     }
 
-    fn said(&self, at: &Key, entry: &Entry) -> Result<Vec<Said>, Problem> {
+    fn said(&self, at: &Key, entry: &Entry) -> Result<Vec<CommandEntry>, Problem> {
         let Some(text) = &entry.order else {
             return match (&entry.by, &entry.refused) {
                 (None, None) => Ok(vec![]),
@@ -419,17 +424,17 @@ impl Reader<'_> {
         let said = orders.into_iter().map(|(pair, order)| {
             let number = self.pair_named(&at, pair.as_str())?;
             let pair = PairId(u32::try_from(number).unwrap_or(u32::MAX));
-            Ok(Said { line, pair, by: by.clone(), order, refused: entry.refused.clone() })
+            Ok(CommandEntry { line, pair, by: by.clone(), order, refused: entry.refused.clone() })
         });
         said.collect()
     }
 
-    fn wanted(&self, at: &Key, pair: usize, expect: &Expect) -> Result<Wanted, Problem> {
+    fn wanted(&self, at: &Key, pair: usize, expect: &Expect) -> Result<Expectation, Problem> {
         let checks = expect::checks(expect, &self.policy.pairs[pair])
             .map_err(|(key, message)| self.read.problem(&at.key(key), message))?;
         if checks.is_empty() {
             return Err(self.read.problem(at, "no expectation here: write at least one, or remove the key"));
         }
-        Ok(Wanted { line: self.read.place(at).line, pair, checks })
+        Ok(Expectation { line: self.read.place(at).line, pair, checks })
     }
 }

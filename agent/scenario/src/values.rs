@@ -9,7 +9,7 @@ use understudy_core::{Domain, Failure, Reason};
 
 /// One reading of a probe or self-check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Look {
+pub enum ScriptedReading {
     /// It answers after this time.
     Up(Duration),
     /// It is down, for a known cause.
@@ -22,7 +22,7 @@ pub enum Look {
 
 /// The answer of a witness.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Testimony {
+pub enum WitnessAnswer {
     /// It sees these domains Up.
     Up(Vec<Domain>),
     /// It sees these domains Down.
@@ -37,7 +37,7 @@ pub enum Testimony {
 
 /// The simulated result of a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Going {
+pub enum ScriptedResult {
     /// It is done after this time.
     Done(Duration),
     /// The fence ends with this outcome.
@@ -53,7 +53,7 @@ pub enum Going {
 
 /// What happens to the daemon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum DaemonFault {
     /// It is not running for this long: no tick, no reading.
     Stalls(Duration),
     /// It is killed, and started again after this time.
@@ -65,7 +65,7 @@ pub const AT_ONCE: Duration = Duration::from_millis(5);
 /// How long an ordinary step takes.
 pub const STEP: Duration = Duration::from_secs(1);
 /// The maximum repeat count of a value.
-const MOST_TIMES: usize = 10_000;
+const MAX_REPEATS: usize = 10_000;
 
 const DOWN: [Reason; 12] = [
     Reason::Refused,
@@ -99,10 +99,10 @@ const UNKNOWN: [Reason; 14] = [
 ];
 
 /// An invalid key, and what to write instead.
-pub type Unfit = (&'static str, String);
+pub type InvalidKey = (&'static str, String);
 
 /// Names the key that a message is about.
-pub fn at(key: &'static str) -> impl Fn(String) -> Unfit {
+pub fn at(key: &'static str) -> impl Fn(String) -> InvalidKey {
     move |message| (key, message)
 }
 
@@ -123,10 +123,10 @@ fn times(text: &str) -> Result<(&str, usize), String> {
     let text = text.trim();
     let Some((word, count)) = text.rsplit_once(" x") else { return Ok((text, 1)) };
     let Ok(count) = count.parse::<usize>() else { return Ok((text, 1)) };
-    if (1..=MOST_TIMES).contains(&count) {
+    if (1..=MAX_REPEATS).contains(&count) {
         return Ok((word.trim(), count));
     }
-    Err(format!("{text:?} has a wrong number of repetitions: write one from 1 to {MOST_TIMES}"))
+    Err(format!("{text:?} has a wrong number of repetitions: write one from 1 to {MAX_REPEATS}"))
 }
 
 /// Splits a value into its name and the argument in brackets.
@@ -142,15 +142,15 @@ fn word(text: &str) -> Result<(&str, Option<&str>), String> {
 }
 
 /// `up`, `up(2800ms)`, `down`, `down(timed out)`, `unknown(forbidden)`, `silent`.
-pub fn look(text: &str) -> Result<Look, String> {
+pub fn parse_reading(text: &str) -> Result<ScriptedReading, String> {
     match word(text)? {
-        ("up", None) => Ok(Look::Up(AT_ONCE)),
-        ("up", Some(after)) => span(after).map(Look::Up),
-        ("down", None) => Ok(Look::Down(Reason::Refused)),
-        ("down", Some(cause)) => reason(cause, &DOWN, &UNKNOWN, "Down", "unknown").map(Look::Down),
-        ("unknown", None) => Ok(Look::Unknown(Reason::Unmapped)),
-        ("unknown", Some(cause)) => reason(cause, &UNKNOWN, &DOWN, "Unknown", "down").map(Look::Unknown),
-        ("silent", None) => Ok(Look::Silent),
+        ("up", None) => Ok(ScriptedReading::Up(AT_ONCE)),
+        ("up", Some(after)) => span(after).map(ScriptedReading::Up),
+        ("down", None) => Ok(ScriptedReading::Down(Reason::Refused)),
+        ("down", Some(cause)) => reason(cause, &DOWN, &UNKNOWN, "Down", "unknown").map(ScriptedReading::Down),
+        ("unknown", None) => Ok(ScriptedReading::Unknown(Reason::Unmapped)),
+        ("unknown", Some(cause)) => reason(cause, &UNKNOWN, &DOWN, "Unknown", "down").map(ScriptedReading::Unknown),
+        ("silent", None) => Ok(ScriptedReading::Silent),
         _ => Err(format!("{text:?} is not a reading: write up, up(2800ms), down(refused), unknown(tls) or silent")),
     }
 }
@@ -173,13 +173,13 @@ fn key_of(reason: Reason) -> String {
 }
 
 /// `up`, `down`, `down(service)`, `blind`, `silent`, `silent(bad signature)`, `unknown`.
-pub fn testimony(text: &str) -> Result<Testimony, String> {
+pub fn parse_witness_answer(text: &str) -> Result<WitnessAnswer, String> {
     match word(text)? {
-        ("up", argument) => domains(argument).map(Testimony::Up),
-        ("down", argument) => domains(argument).map(Testimony::Down),
-        ("unknown", None) => Ok(Testimony::Unknown),
-        ("blind", None) => Ok(Testimony::Blind),
-        ("silent", why) => Ok(Testimony::Silent(why.unwrap_or("no answer").to_owned())),
+        ("up", argument) => domains(argument).map(WitnessAnswer::Up),
+        ("down", argument) => domains(argument).map(WitnessAnswer::Down),
+        ("unknown", None) => Ok(WitnessAnswer::Unknown),
+        ("blind", None) => Ok(WitnessAnswer::Blind),
+        ("silent", why) => Ok(WitnessAnswer::Silent(why.unwrap_or("no answer").to_owned())),
         _ => Err(format!(
             "{text:?} is not an answer of a witness: write up, down, down(service), unknown, blind, silent or \
              silent(bad signature)"
@@ -201,14 +201,14 @@ pub fn domain(text: &str) -> Result<Domain, String> {
 }
 
 /// `done`, `done(40s)`, `confirmed`, `not confirmed`, `hangs`, `fails(…)`, `breaks(…)`, `unclear(…)`.
-pub fn going(text: &str) -> Result<Going, String> {
-    let fails = |failure, why: Option<&str>| Ok(Going::Fails(failure, why.unwrap_or("it failed").to_owned()));
+pub fn parse_step_result(text: &str) -> Result<ScriptedResult, String> {
+    let fails = |failure, why: Option<&str>| Ok(ScriptedResult::Fails(failure, why.unwrap_or("it failed").to_owned()));
     match word(text)? {
-        ("done", None) => Ok(Going::Done(STEP)),
-        ("done", Some(after)) => span(after).map(Going::Done),
-        ("confirmed", None) => Ok(Going::Fence { confirmed: true }),
-        ("not confirmed", None) => Ok(Going::Fence { confirmed: false }),
-        ("hangs", None) => Ok(Going::Hangs),
+        ("done", None) => Ok(ScriptedResult::Done(STEP)),
+        ("done", Some(after)) => span(after).map(ScriptedResult::Done),
+        ("confirmed", None) => Ok(ScriptedResult::Fence { confirmed: true }),
+        ("not confirmed", None) => Ok(ScriptedResult::Fence { confirmed: false }),
+        ("hangs", None) => Ok(ScriptedResult::Hangs),
         ("fails", why) => fails(Failure::Transient, why),
         ("breaks", why) => fails(Failure::Permanent, why),
         ("unclear", why) => fails(Failure::Unknown, why),
@@ -220,11 +220,11 @@ pub fn going(text: &str) -> Result<Going, String> {
 }
 
 /// `stalls(5s)`, `restarts`, `restarts(10s)`.
-pub fn fate(text: &str) -> Result<Fate, String> {
+pub fn parse_daemon_fault(text: &str) -> Result<DaemonFault, String> {
     match word(text)? {
-        ("stalls", Some(time)) => span(time).map(Fate::Stalls),
-        ("restarts", None) => Ok(Fate::Restarts(STEP)),
-        ("restarts", Some(time)) => span(time).map(Fate::Restarts),
+        ("stalls", Some(time)) => span(time).map(DaemonFault::Stalls),
+        ("restarts", None) => Ok(DaemonFault::Restarts(STEP)),
+        ("restarts", Some(time)) => span(time).map(DaemonFault::Restarts),
         _ => Err(format!("{text:?} can not happen to the daemon: write stalls(5s) or restarts(10s)")),
     }
 }
@@ -267,16 +267,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_look_is_read_with_its_cause_and_its_time() {
-        assert_eq!(look("down(timed out)"), Ok(Look::Down(Reason::TimedOut)));
-        assert_eq!(look("down"), Ok(Look::Down(Reason::Refused)));
-        assert_eq!(look("up(2800ms)"), Ok(Look::Up(Duration::from_millis(2800))));
-        assert_eq!(look("unknown(local_dns)"), Ok(Look::Unknown(Reason::LocalDns)));
+    fn a_reading_is_parsed_with_its_cause_and_its_time() {
+        assert_eq!(parse_reading("down(timed out)"), Ok(ScriptedReading::Down(Reason::TimedOut)));
+        assert_eq!(parse_reading("down"), Ok(ScriptedReading::Down(Reason::Refused)));
+        assert_eq!(parse_reading("up(2800ms)"), Ok(ScriptedReading::Up(Duration::from_millis(2800))));
+        assert_eq!(parse_reading("unknown(local_dns)"), Ok(ScriptedReading::Unknown(Reason::LocalDns)));
     }
 
     #[test]
-    fn a_cause_of_unknown_can_not_be_written_as_one_of_down() {
-        let refused = look("down(forbidden)").unwrap_err();
+    fn a_cause_of_unknown_cannot_be_written_as_one_of_down() {
+        let refused = parse_reading("down(forbidden)").unwrap_err();
 
         assert_eq!(refused, "\"forbidden\" is never a cause of Down: write unknown(forbidden)");
     }
@@ -289,11 +289,11 @@ mod tests {
     }
 
     #[test]
-    fn a_word_may_stand_for_several_looks() {
-        let meant = each(&["up x3".into(), "down".into()], look).unwrap();
+    fn a_value_can_be_repeated() {
+        let meant = each(&["up x3".into(), "down".into()], parse_reading).unwrap();
 
         assert_eq!(meant.len(), 4);
-        assert!(each(&["up x0".into()], look).is_err());
+        assert!(each(&["up x0".into()], parse_reading).is_err());
     }
 
     #[test]
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bracket_that_is_not_closed_is_told() {
-        assert!(going("fails(no").unwrap_err().contains("closing bracket"));
+    fn an_unclosed_bracket_is_reported() {
+        assert!(parse_step_result("fails(no").unwrap_err().contains("closing bracket"));
     }
 }

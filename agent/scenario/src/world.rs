@@ -13,7 +13,7 @@ use understudy_core::{
 
 use crate::file::Mirror;
 use crate::scenario::{Change, Lease};
-use crate::values::{AT_ONCE, Going, Look, STEP, Testimony};
+use crate::values::{AT_ONCE, STEP, ScriptedReading, ScriptedResult, WitnessAnswer};
 
 /// Time between two snapshots, if the scenario does not say.
 const EVERY: Duration = Duration::from_secs(60);
@@ -46,22 +46,22 @@ impl<T: Clone> Cycle<T> {
 /// Both sites, and the mirroring between them.
 #[derive(Debug, Clone)]
 pub struct World {
-    own: Vec<Cycle<Look>>,
+    own: Vec<Cycle<ScriptedReading>>,
     pairs: Vec<Pair>,
 }
 
 #[derive(Debug, Clone)]
 struct Pair {
-    probes: Vec<Cycle<Look>>,
-    witnesses: Vec<Cycle<Testimony>>,
+    probes: Vec<Cycle<ScriptedReading>>,
+    witnesses: Vec<Cycle<WitnessAnswer>>,
     images: Vec<Image>,
     clock_error_ms: Option<u64>,
     lease: Lease,
     missing: Vec<String>,
     /// The results of the next attempts of each step; the last one repeats.
-    steps: BTreeMap<Step, Vec<Going>>,
+    steps: BTreeMap<Step, Vec<ScriptedResult>>,
     /// The scenario itself says what the probes of the standby site see.
-    b_is_told: bool,
+    standby_is_scripted: bool,
     /// The remote site has confirmed a fence.
     is_fenced: bool,
 }
@@ -86,7 +86,7 @@ struct Image {
 impl World {
     /// Two healthy sites, of which the remote one is active.
     pub fn healthy(policy: &Policy, now: Now) -> Self {
-        let up = Cycle::of(Look::Up(AT_ONCE));
+        let up = Cycle::of(ScriptedReading::Up(AT_ONCE));
         Self {
             own: policy.self_checks.iter().map(|_| up.clone()).collect(),
             pairs: policy.pairs.iter().map(|rules| Pair::healthy(rules, now)).collect(),
@@ -94,7 +94,7 @@ impl World {
     }
 
     /// Applies a reload. New probes see a healthy site.
-    pub fn under(&mut self, before: &Policy, policy: &Policy, now: Now) {
+    pub fn reload_policy(&mut self, before: &Policy, policy: &Policy, now: Now) {
         let fresh = World::healthy(policy, now);
         let old = std::mem::replace(self, fresh);
         for (n, check) in policy.self_checks.iter().enumerate() {
@@ -111,13 +111,13 @@ impl World {
     /// Applies a change from the timeline.
     pub fn change(&mut self, policy: &Policy, change: &Change, now: Now) {
         match change {
-            Change::SelfCheck { check, looks } => self.own[*check].replace(looks.clone()),
-            Change::Probe { pair, probe, looks } => {
+            Change::SelfCheck { check, readings } => self.own[*check].replace(readings.clone()),
+            Change::Probe { pair, probe, readings } => {
                 let state = &mut self.pairs[*pair];
                 let is_local = policy.pairs[*pair].probes[*probe].site == Site::Local;
-                state.b_is_told |= is_local;
+                state.standby_is_scripted |= is_local;
                 state.is_fenced &= is_local;
-                state.probes[*probe].replace(looks.clone());
+                state.probes[*probe].replace(readings.clone());
             }
             Change::Witness { pair, witness, says } => self.pairs[*pair].witnesses[*witness].replace(says.clone()),
             Change::Mirror { pair, image, mirror } => {
@@ -130,50 +130,52 @@ impl World {
             Change::ClockError { pair, error_ms } => self.pairs[*pair].clock_error_ms = *error_ms,
             Change::Lease { pair, lease } => self.pairs[*pair].lease = lease.clone(),
             Change::Missing { pair, missing } => self.pairs[*pair].missing.clone_from(missing),
-            Change::Step { pair, step, goings } => drop(self.pairs[*pair].steps.insert(*step, goings.clone())),
+            Change::Step { pair, step, results } => drop(self.pairs[*pair].steps.insert(*step, results.clone())),
             // These happen to the daemon, not to its world.
             Change::WallClock(_) | Change::Daemon(_) | Change::Reload(_) => {}
         }
     }
 
     /// What a self-check sees now, and after which time; none = no reading.
-    pub fn look_at_ourselves(&mut self, check: usize, timeout: Duration) -> Option<(Reading, Duration)> {
+    pub fn read_self_check(&mut self, check: usize, timeout: Duration) -> Option<(Reading, Duration)> {
         read(self.own[check].say(), timeout)
     }
 
     /// What a probe sees now, and after which time; none = no reading.
-    pub fn look(&mut self, pair: usize, probe: usize, timeout: Duration) -> Option<(Reading, Duration)> {
+    pub fn read_probe(&mut self, pair: usize, probe: usize, timeout: Duration) -> Option<(Reading, Duration)> {
         read(self.pairs[pair].probes[probe].say(), timeout)
     }
 
     /// What a witness answers now.
-    pub fn testimony(&mut self, pair: usize, witness: usize) -> WitnessReport {
+    pub fn witness_report(&mut self, pair: usize, witness: usize) -> WitnessReport {
         let sees = |domains: Vec<Domain>, reading| WitnessReport::Sees {
             domains: domains.into_iter().map(|domain| (domain, reading)).collect(),
         };
         match self.pairs[pair].witnesses[witness].say() {
-            Testimony::Up(domains) => sees(domains, Reading::Up),
-            Testimony::Down(domains) => sees(domains, Reading::Down(Reason::Refused)),
-            Testimony::Unknown => sees(vec![Domain::Service, Domain::ControlPlane], Reading::Unknown(Reason::Unmapped)),
-            Testimony::Blind => WitnessReport::Blind,
-            Testimony::Silent(why) => WitnessReport::Absent { why },
+            WitnessAnswer::Up(domains) => sees(domains, Reading::Up),
+            WitnessAnswer::Down(domains) => sees(domains, Reading::Down(Reason::Refused)),
+            WitnessAnswer::Unknown => {
+                sees(vec![Domain::Service, Domain::ControlPlane], Reading::Unknown(Reason::Unmapped))
+            }
+            WitnessAnswer::Blind => WitnessReport::Blind,
+            WitnessAnswer::Silent(why) => WitnessReport::Absent { why },
         }
     }
 
     /// The mirrored images as they are at the standby site now.
     pub fn mirror(&mut self, pair: usize, rules: &PairPolicy, now: Now) -> MirrorFacts {
-        let lives = self.storage_lives(pair, rules);
+        let storage_up = self.is_storage_up(pair, rules);
         let images = &mut self.pairs[pair].images;
-        images.iter_mut().for_each(|image| image.arrive(lives, now));
-        MirrorFacts { images: images.iter().map(|image| image.facts(lives)).collect() }
+        images.iter_mut().for_each(|image| image.arrive(storage_up, now));
+        MirrorFacts { images: images.iter().map(|image| image.facts(storage_up)).collect() }
     }
 
     /// The active site takes snapshots while its storage is up; where no probe reads the storage, while any of its probes is Up.
-    fn storage_lives(&self, pair: usize, rules: &PairPolicy) -> bool {
-        let looked = rules.probes.iter().zip(&self.pairs[pair].probes);
-        let voters: Vec<(&ProbePolicy, bool)> = looked
+    fn is_storage_up(&self, pair: usize, rules: &PairPolicy) -> bool {
+        let probes = rules.probes.iter().zip(&self.pairs[pair].probes);
+        let voters: Vec<(&ProbePolicy, bool)> = probes
             .filter(|(rule, _)| rule.votes && rule.site == Site::Remote)
-            .map(|(rule, cycle)| (rule, cycle.words.iter().any(|word| matches!(word, Look::Up(_)))))
+            .map(|(rule, cycle)| (rule, cycle.words.iter().any(|word| matches!(word, ScriptedReading::Up(_)))))
             .collect();
         let mut storage = voters.iter().filter(|(rule, _)| rule.domain == Domain::Storage).peekable();
         if storage.peek().is_some() { storage.all(|(_, up)| *up) } else { voters.iter().any(|(_, up)| *up) }
@@ -183,7 +185,7 @@ impl World {
     pub fn take_point(&mut self, pair: usize, rules: &PairPolicy, point: RecoveryPoint, now: Now) -> Option<String> {
         // First deliver the earlier points that have arrived by now.
         self.mirror(pair, rules, now);
-        if !self.storage_lives(pair, rules) {
+        if !self.is_storage_up(pair, rules) {
             return Some("the active site does not answer".into());
         }
         let is_synced = self.is_up(pair, rules, Domain::ControlPlane) != Some(false);
@@ -197,12 +199,12 @@ impl World {
     fn is_up(&self, pair: usize, rules: &PairPolicy, domain: Domain) -> Option<bool> {
         let probes = rules.probes.iter().zip(&self.pairs[pair].probes);
         let of_domain = probes.filter(|(rule, _)| rule.votes && rule.site == Site::Remote && rule.domain == domain);
-        of_domain.map(|(_, cycle)| cycle.words.iter().any(|word| matches!(word, Look::Up(_)))).max()
+        of_domain.map(|(_, cycle)| cycle.words.iter().any(|word| matches!(word, ScriptedReading::Up(_)))).max()
     }
 
     /// The probes of the remote site that only time out, by their positions.
     pub fn timing_out(&self, pair: usize, rules: &PairPolicy) -> Vec<usize> {
-        let times_out = |look: &Look| matches!(look, Look::Down(reason) if Reading::Down(*reason).is_timeout());
+        let times_out = |scripted: &ScriptedReading| matches!(scripted, ScriptedReading::Down(reason) if Reading::Down(*reason).is_timeout());
         let is_wanted = |n: &usize| {
             let rule = &rules.probes[*n];
             rule.votes && rule.site == Site::Remote && self.pairs[pair].probes[*n].words.iter().all(times_out)
@@ -230,9 +232,11 @@ impl World {
 
     /// The difference of the clocks, which can be read while Nexus at the active site answers.
     pub fn clock_error_ms(&self, pair: usize, rules: &PairPolicy) -> Option<u64> {
-        let mut looked = rules.probes.iter().zip(&self.pairs[pair].probes);
-        let answers = looked.any(|(rule, cycle)| {
-            rule.site == Site::Remote && rule.domain == Domain::Service && matches!(cycle.words[0], Look::Up(_))
+        let mut probes = rules.probes.iter().zip(&self.pairs[pair].probes);
+        let answers = probes.any(|(rule, cycle)| {
+            rule.site == Site::Remote
+                && rule.domain == Domain::Service
+                && matches!(cycle.words[0], ScriptedReading::Up(_))
         });
         self.pairs[pair].clock_error_ms.filter(|_| answers)
     }
@@ -249,16 +253,16 @@ impl World {
 
     /// Runs a step: how it ends, and after which time; none = it hangs.
     pub fn run(&mut self, pair: usize, rules: &PairPolicy, step: Step, now: Now) -> Option<(StepResult, Duration)> {
-        let (after, finding) = match self.going(pair, step) {
-            Going::Hangs => return None,
-            Going::Fails(failure, message) => return Some((StepResult::Failed { failure, message }, STEP)),
-            Going::Done(after) => (after, Finding::Nothing),
-            Going::Fence { confirmed: true } => {
+        let (after, finding) = match self.next_result(pair, step) {
+            ScriptedResult::Hangs => return None,
+            ScriptedResult::Fails(failure, message) => return Some((StepResult::Failed { failure, message }, STEP)),
+            ScriptedResult::Done(after) => (after, Finding::Nothing),
+            ScriptedResult::Fence { confirmed: true } => {
                 self.pairs[pair].is_fenced = true;
                 let outcome = FenceOutcome::Confirmed { how: "no pod, no attachment".into(), at_wall_ms: now.wall_ms };
                 (STEP, Finding::Fence(outcome))
             }
-            Going::Fence { confirmed: false } => {
+            ScriptedResult::Fence { confirmed: false } => {
                 (STEP, Finding::Fence(FenceOutcome::Unconfirmed { why: "no answer".into() }))
             }
         };
@@ -280,12 +284,12 @@ impl World {
         Some((StepResult::Done { detail: String::new(), finding }, after))
     }
 
-    fn going(&mut self, pair: usize, step: Step) -> Going {
+    fn next_result(&mut self, pair: usize, step: Step) -> ScriptedResult {
         match self.pairs[pair].steps.get_mut(&step) {
-            Some(goings) if goings.len() > 1 => goings.remove(0),
+            Some(results) if results.len() > 1 => results.remove(0),
             Some(last) => last[0].clone(),
-            None if step == Step::Fence => Going::Fence { confirmed: false },
-            None => Going::Done(STEP),
+            None if step == Step::Fence => ScriptedResult::Fence { confirmed: false },
+            None => ScriptedResult::Done(STEP),
         }
     }
 
@@ -293,12 +297,12 @@ impl World {
     pub fn carried_out(&mut self, pair: usize, rules: &PairPolicy, step: Step) {
         let last = if rules.plan.kubernetes { Step::Deploy } else { Step::Promote };
         let state = &mut self.pairs[pair];
-        if ![last, Step::Release].contains(&step) || state.b_is_told {
+        if ![last, Step::Release].contains(&step) || state.standby_is_scripted {
             return;
         }
         for (rule, cycle) in rules.probes.iter().zip(&mut state.probes) {
             if rule.site == Site::Local {
-                cycle.replace(vec![Look::Up(AT_ONCE)]);
+                cycle.replace(vec![ScriptedReading::Up(AT_ONCE)]);
             }
         }
     }
@@ -306,23 +310,23 @@ impl World {
 
 impl Pair {
     fn healthy(rules: &PairPolicy, now: Now) -> Self {
-        let look = |probe: &ProbePolicy| match probe.site {
-            Site::Remote => Cycle::of(Look::Up(AT_ONCE)),
-            Site::Local => Cycle::of(Look::Down(Reason::Refused)),
+        let scripted = |probe: &ProbePolicy| match probe.site {
+            Site::Remote => Cycle::of(ScriptedReading::Up(AT_ONCE)),
+            Site::Local => Cycle::of(ScriptedReading::Down(Reason::Refused)),
         };
         Self {
-            probes: rules.probes.iter().map(look).collect(),
+            probes: rules.probes.iter().map(scripted).collect(),
             witnesses: rules
                 .witnesses
                 .iter()
-                .map(|_| Cycle::of(Testimony::Up(vec![Domain::Service, Domain::ControlPlane])))
+                .map(|_| Cycle::of(WitnessAnswer::Up(vec![Domain::Service, Domain::ControlPlane])))
                 .collect(),
             images: rules.images.iter().map(|name| Image::new(name, now)).collect(),
             clock_error_ms: Some(CLOCK_ERROR_MS),
             lease: Lease::Ours,
             missing: vec![],
             steps: BTreeMap::new(),
-            b_is_told: false,
+            standby_is_scripted: false,
             is_fenced: false,
         }
     }
@@ -360,9 +364,9 @@ impl Image {
     }
 
     /// Every snapshot that was taken until now has arrived, if the storage is up.
-    fn arrive(&mut self, lives: bool, now: Now) {
+    fn arrive(&mut self, storage_up: bool, now: Now) {
         while self.next_ms <= now.boot_ms {
-            if lives && !self.stopped && !self.syncing {
+            if storage_up && !self.stopped && !self.syncing {
                 self.newest += 1;
                 self.source_ms = now.wall_ms - signed(now.boot_ms - self.next_ms);
                 let [here, coming] = self.points;
@@ -372,7 +376,7 @@ impl Image {
         }
     }
 
-    fn facts(&self, lives: bool) -> ImageFacts {
+    fn facts(&self, storage_up: bool) -> ImageFacts {
         let newest = self.complete.then_some(self.newest);
         ImageFacts {
             image: self.name.clone(),
@@ -380,7 +384,7 @@ impl Image {
             newest_complete: newest,
             syncing: self.syncing.then_some(self.newest + 1),
             progress: None,
-            source_time_ms: newest.filter(|_| self.times && lives).map(|_| self.source_ms),
+            source_time_ms: newest.filter(|_| self.times && storage_up).map(|_| self.source_ms),
             orphan: self.orphan,
             peer_primary: false,
             half_demoted: false,
@@ -409,13 +413,15 @@ impl Image {
 }
 
 /// A reading ends at its timeout at the latest.
-fn read(look: Look, timeout: Duration) -> Option<(Reading, Duration)> {
-    match look {
-        Look::Up(after) if after > timeout => Some((Reading::Down(Reason::TimedOut), timeout)),
-        Look::Up(after) => Some((Reading::Up, after)),
-        Look::Down(reason @ (Reason::TimedOut | Reason::StorageSilent)) => Some((Reading::Down(reason), timeout)),
-        Look::Down(reason) => Some((Reading::Down(reason), Duration::from_millis(1))),
-        Look::Unknown(reason) => Some((Reading::Unknown(reason), Duration::from_millis(1))),
-        Look::Silent => None,
+fn read(scripted: ScriptedReading, timeout: Duration) -> Option<(Reading, Duration)> {
+    match scripted {
+        ScriptedReading::Up(after) if after > timeout => Some((Reading::Down(Reason::TimedOut), timeout)),
+        ScriptedReading::Up(after) => Some((Reading::Up, after)),
+        ScriptedReading::Down(reason @ (Reason::TimedOut | Reason::StorageSilent)) => {
+            Some((Reading::Down(reason), timeout))
+        }
+        ScriptedReading::Down(reason) => Some((Reading::Down(reason), Duration::from_millis(1))),
+        ScriptedReading::Unknown(reason) => Some((Reading::Unknown(reason), Duration::from_millis(1))),
+        ScriptedReading::Silent => None,
     }
 }

@@ -18,36 +18,36 @@ fn a_run_without_an_approval_or_with_another_operators_breaks_s2() {
 
 #[test]
 fn an_approval_that_starts_a_second_run_breaks_s2() {
-    let story = approved();
-    let first = run_of(&story);
+    let journal = approved();
+    let first = run_of(&journal);
     let (id, epoch) = (first.id.clone(), first.epoch + 1);
     let second = Run { id: "nexus-9".into(), epoch: epoch + 1, ..first };
     let ending = Ending::Stopped { why: "so".into() };
-    let begun = position(&story, is_started) + 1;
+    let begun = position(&journal, is_started) + 1;
     let role = |role, epoch| Record::RoleChanged { pair: name(), role, epoch };
     let again = vec![
         Record::RunStopping { pair: name(), run: id.clone(), why: "so".into() },
         Record::Paged { pair: Some(name()), kind: PageKind::Stopped },
         Record::RunEnded { pair: name(), run: id, ending },
         role(Role::AtRemote, epoch),
-        story[begun - 2].1.clone(),
+        journal[begun - 2].1.clone(),
         Record::RunStarted { pair: name(), run: Box::new(second) },
     ];
-    let head = story[..=begun].to_vec();
+    let head = journal[..=begun].to_vec();
 
     breaks(&after(&head, |r| matches!(r, Record::RoleChanged { .. }), again), S2, "was not approved or is spent");
 }
 
 #[test]
 fn an_answer_to_a_request_that_is_void_expired_or_older_than_a_restart_breaks_s2() {
-    let story = approved();
-    let Record::Requested { request } = find(&story, is_asked) else { panic!("nothing was asked") };
+    let journal = approved();
+    let Record::Requested { request } = find(&journal, is_asked) else { panic!("nothing was asked") };
     let void = Record::Voided { pair: name(), request: request.id.clone(), why: "A lives".into() };
-    breaks(&after(&story, is_asked, vec![void]), S2, "was not asked, was answered, void");
+    breaks(&after(&journal, is_asked, vec![void]), S2, "was not asked, was answered, void");
 
-    breaks(&after(&story, is_asked, vec![started()]), S2, "older than a restart");
+    breaks(&after(&journal, is_asked, vec![started()]), S2, "older than a restart");
 
-    let late = changed(&story, |record| {
+    let late = changed(&journal, |record| {
         if let Record::Requested { request } = record {
             request.expires_ms = request.asked.boot_ms
         }
@@ -57,27 +57,27 @@ fn an_answer_to_a_request_that_is_void_expired_or_older_than_a_restart_breaks_s2
 
 #[test]
 fn a_second_answer_or_a_second_open_request_breaks_s2() {
-    let story = approved();
-    breaks(&after(&story, is_answered, vec![find(&story, is_answered)]), S2, "was not asked, was answered");
+    let journal = approved();
+    breaks(&after(&journal, is_answered, vec![find(&journal, is_answered)]), S2, "was not asked, was answered");
 
-    breaks(&after(&story, is_asked, vec![find(&story, is_asked)]), S2, "while another question was open");
+    breaks(&after(&journal, is_asked, vec![find(&journal, is_asked)]), S2, "while another question was open");
 }
 
 #[test]
 fn an_approval_of_what_has_changed_since_breaks_s2() {
-    let story = approved();
+    let journal = approved();
     let back = Reading::Unknown(Reason::Stale);
     let signal = |from, to| Record::Signal { pair: name(), probe: "web".into(), from, to };
-    let changed_since = after(&story, is_asked, vec![signal(DOWN, back)]);
+    let changed_since = after(&journal, is_asked, vec![signal(DOWN, back)]);
     breaks(&changed_since, S2, "was approved although probe web has changed since");
 
     let anew = vec![
         Record::HoldDownBroken { pair: name(), cause: "so".into() },
         Record::Verdict { pair: name(), from: Verdict::SiteDown, to: Verdict::Suspect, cause: "so".into() },
     ];
-    breaks(&after(&story, is_asked, anew), S2, "was approved at verdict Some(Suspect)");
+    breaks(&after(&journal, is_asked, anew), S2, "was approved at verdict Some(Suspect)");
 
-    let other = changed(&story, |record| match record {
+    let other = changed(&journal, |record| match record {
         Record::Requested { request } => request.evidence.config_digest = "other".into(),
         Record::RunStarted { run, .. } => run.evidence.config_digest = "other".into(),
         _ => {}
@@ -87,20 +87,20 @@ fn an_approval_of_what_has_changed_since_breaks_s2() {
 
 #[test]
 fn a_run_on_other_evidence_than_was_approved_breaks_s2() {
-    let story = with_run(&approved(), |run| run.evidence.points.clear());
+    let journal = with_run(&approved(), |run| run.evidence.points.clear());
 
-    breaks(&story, S2, "rests on other evidence");
+    breaks(&journal, S2, "rests on other evidence");
 }
 
 #[test]
 fn a_run_without_gates_or_with_a_closed_one_breaks_s2() {
-    let story = approved();
-    let at_start = position(&story, is_started) - 1;
-    let mut unasked = story.clone();
+    let journal = approved();
+    let at_start = position(&journal, is_started) - 1;
+    let mut unasked = journal.clone();
     unasked.remove(at_start);
     breaks(&unasked, S2, "was started without asking the gates");
 
-    let mut closed = story;
+    let mut closed = journal;
     if let Record::Gates { gates, .. } = &mut closed[at_start].1 {
         gates[1].open = false
     }
@@ -122,13 +122,13 @@ fn a_run_in_a_pause_or_in_observe_breaks_s2() {
 #[test]
 fn a_pause_that_expires_early_breaks_s2() {
     let pause = Pause { by: "anna".into(), reason: "so".into(), until_wall_ms: None };
-    let story = after(
+    let journal = after(
         &approved(),
         is_asked,
         vec![Record::Paused { pair: name(), pause }, Record::Resumed { pair: name(), by: None }],
     );
 
-    breaks(&story, S2, "a pause ended by itself");
+    breaks(&journal, S2, "a pause ended by itself");
 
     let mut world = World::healthy(policy());
     world.order(Order::Pause { for_ms: Some(600_000), reason: "so".into() }).expect("it can be paused");
@@ -148,34 +148,34 @@ fn a_pause_that_expires_early_breaks_s2() {
 
 #[test]
 fn a_forced_run_without_an_operator_name_breaks_s2() {
-    let story = with_run(&forced(), |run| run.authority = Authority::Forced { by: "anna".into(), reason: "".into() });
+    let journal = with_run(&forced(), |run| run.authority = Authority::Forced { by: "anna".into(), reason: "".into() });
 
-    breaks(&story, S2, "names neither who nor why");
+    breaks(&journal, S2, "names neither who nor why");
 }
 
 #[test]
 fn failing_over_a_pair_that_was_never_seen_healthy_breaks_s2() {
-    let story = without(&approved(), |r| matches!(r, Record::SeenAlive { .. }));
+    let journal = without(&approved(), |r| matches!(r, Record::SeenAlive { .. }));
 
-    breaks(&story, S2, "never seen alive");
+    breaks(&journal, S2, "never seen alive");
 }
 
 #[test]
 fn an_automatic_run_without_a_continuous_witness_report_breaks_s2() {
-    let story = automatic();
-    let silent = without(&story, |r| matches!(r, Record::Witness { .. }));
+    let journal = automatic();
+    let silent = without(&journal, |r| matches!(r, Record::Witness { .. }));
     breaks(&silent, S2, "no third-site witness has said Down throughout");
 
-    let at = position(&story, is_site_down);
+    let at = position(&journal, is_site_down);
     let short = Record::Witness { pair: name(), witness: "third".into(), says: WitnessSays::Absent, speaker: None };
     let again = Record::Witness { pair: name(), witness: "third".into(), says: WitnessSays::Down, speaker: None };
-    let broken = after(&story[..at + 20], is_round(4), vec![short, again]);
+    let broken = after(&journal[..at + 20], is_round(4), vec![short, again]);
     breaks(&broken, S2, "no third-site witness has said Down throughout");
 
-    let elsewhere = under(&story, |policy| policy.pairs[0].witnesses[0].kind = WitnessKind::PrimarySite);
+    let elsewhere = under(&journal, |policy| policy.pairs[0].witnesses[0].kind = WitnessKind::PrimarySite);
     breaks(&elsewhere, S2, "no third-site witness has said Down throughout");
 
-    let asked = under(&story, |policy| policy.pairs[0].mode = Mode::Confirm);
+    let asked = under(&journal, |policy| policy.pairs[0].mode = Mode::Confirm);
     breaks(&asked, S2, "an automatic run in confirm");
 }
 
@@ -189,19 +189,19 @@ fn an_automatic_run_within_the_block_or_beyond_the_limit_breaks_s11() {
 
 #[test]
 fn a_second_run_while_one_is_open_breaks_s11() {
-    let story = approved();
-    let second = Run { id: "nexus-9".into(), epoch: 9, ..run_of(&story) };
+    let journal = approved();
+    let second = Run { id: "nexus-9".into(), epoch: 9, ..run_of(&journal) };
     let begins = vec![Record::RunStarted { pair: name(), run: Box::new(second) }];
 
-    breaks(&after(&story, |r| matches!(r, Record::Blocked { .. }), begins), S11, "beside one that is open");
+    breaks(&after(&journal, |r| matches!(r, Record::Blocked { .. }), begins), S11, "beside one that is open");
 }
 
 #[test]
 fn a_block_lifted_without_an_operator_breaks_s11() {
     let lifted = Record::Unblocked { pair: name(), by: "".into() };
-    let story = after(&approved(), |r| matches!(r, Record::Blocked { .. }), vec![lifted]);
+    let journal = after(&approved(), |r| matches!(r, Record::Blocked { .. }), vec![lifted]);
 
-    breaks(&story, S11, "nobody lifted the recovery block");
+    breaks(&journal, S11, "nobody lifted the recovery block");
 }
 
 #[test]
@@ -216,25 +216,25 @@ fn an_epoch_that_does_not_rise_breaks_s1() {
     breaks(&role, S1, "the role is told at epoch");
 
     let led = Record::Led { pair: name(), epoch: 1 };
-    let story = after(&approved(), |r| matches!(r, Record::Blocked { .. }), vec![led]);
-    breaks(&story, S1, "we lead after another at epoch 1, ours is 1");
+    let journal = after(&approved(), |r| matches!(r, Record::Blocked { .. }), vec![led]);
+    breaks(&journal, S1, "we lead after another at epoch 1, ours is 1");
 }
 
 #[test]
 fn a_down_verdict_during_a_failed_self_check_breaks_s3() {
-    breaks(&after(&approved(), is_round(9), vec![doubt()]), S3, "own-api is Down");
-    breaks(&after(&approved(), is_answered, vec![doubt()]), S3, "was started in doubt");
+    breaks(&after(&approved(), is_round(9), vec![self_check_failure()]), S3, "own-api is Down");
+    breaks(&after(&approved(), is_answered, vec![self_check_failure()]), S3, "was started in doubt");
     let is_api = |r: &Record| matches!(r, Record::Signal { probe, to, .. } if probe == "api" && to.is_down());
-    let early = after(&approved(), is_api, vec![doubt()]);
+    let early = after(&approved(), is_api, vec![self_check_failure()]);
     breaks(&early, S3, "a hold-down began in doubt");
 }
 
 #[test]
 fn a_self_check_that_is_not_up_counts_as_failed_without_a_failure_record() {
     let bad = Record::SelfCheck { check: "own-api".into(), from: Reading::Up, to: DOWN };
-    let story = after(&approved(), is_round(3), vec![bad]);
+    let journal = after(&approved(), is_round(3), vec![bad]);
 
-    breaks(&story, S3, "self-check own-api is not Up");
+    breaks(&journal, S3, "self-check own-api is not Up");
 }
 
 #[test]
@@ -249,8 +249,8 @@ fn an_unreported_long_self_check_failure_breaks_l3() {
     let blind = world.journal.clone();
     assert!(judge(&blind).is_ok(), "{:?}", judge(&blind));
 
-    let story = without(&blind, |r| matches!(r, Record::Paged { pair: None, .. }));
-    breaks(&story, L3, "blind since");
+    let journal = without(&blind, |r| matches!(r, Record::Paged { pair: None, .. }));
+    breaks(&journal, L3, "the self-check has failed for");
 }
 
 #[test]
@@ -263,7 +263,7 @@ fn an_unreported_unreadable_quorum_breaks_l3() {
     judge(&world.journal).expect("it is told");
 
     let untold = without(&world.journal, |r| matches!(r, Record::Paged { kind: PageKind::Blind, .. }));
-    breaks(&untold, L3, "the quorum is out of reach since 31");
+    breaks(&untold, L3, "the quorum has been unreadable for 31");
 }
 
 #[test]
@@ -297,10 +297,10 @@ fn an_ignored_sign_of_life_breaks_s4() {
 #[test]
 fn a_verdict_without_witnessed_hold_down_breaks_s5() {
     let first = position(&approved(), is_round(1));
-    let short: Story = {
-        let story = approved();
-        let mut short = story[..first + 2].to_vec();
-        short.extend(story.iter().skip(position(&story, is_site_down)).cloned());
+    let short: Journal = {
+        let journal = approved();
+        let mut short = journal[..first + 2].to_vec();
+        short.extend(journal.iter().skip(position(&journal, is_site_down)).cloned());
         short
     };
     breaks(&short, S5, "after 2 of 3 witnessed rounds");
@@ -328,9 +328,9 @@ fn a_hold_down_shorter_than_the_policy_breaks_s5() {
 
 #[test]
 fn a_gap_between_two_rounds_breaks_s5() {
-    let story = approved();
-    let at = position(&story, is_round(3));
-    let mut stalled = story.clone();
+    let journal = approved();
+    let at = position(&journal, is_round(3));
+    let mut stalled = journal.clone();
     for (time, record) in &mut stalled[at..] {
         *time = *time + secs(10);
         if let Record::Round { held_ms, .. } = record {
@@ -339,16 +339,16 @@ fn a_gap_between_two_rounds_breaks_s5() {
     }
     breaks(&stalled, S5, "round 3 came 11000 ms after the one before");
 
-    breaks(&under(&story, |policy| policy.pairs[0].probes[0].period = secs(5)), S5, "the grid is 5000 ms");
+    breaks(&under(&journal, |policy| policy.pairs[0].probes[0].period = secs(5)), S5, "the grid is 5000 ms");
 }
 
 #[test]
 fn a_reload_that_shortens_a_running_hold_down_breaks_s5() {
     let mut shorter = policy();
     shorter.pairs[0].hold_down = secs(4);
-    let story = after(&approved(), is_round(2), vec![Record::Ruled { policy: Box::new(shorter) }]);
+    let journal = after(&approved(), is_round(2), vec![Record::Ruled { policy: Box::new(shorter) }]);
 
-    breaks(&story, S5, "round 3 does not continue a hold-down");
+    breaks(&journal, S5, "round 3 does not continue a hold-down");
 }
 
 #[test]
@@ -399,18 +399,18 @@ fn a_run_on_a_snapshot_of_unknown_time_breaks_s8() {
 #[test]
 fn a_plan_without_a_safety_step_breaks_s9() {
     for step in [Step::Fence, Step::Quiesce, Step::Bound, Step::PromoteRecheck, Step::Verify, Step::Route(1)] {
-        let story = with_run(&approved(), |run| run.steps.retain(|entry| entry.step != step));
+        let journal = with_run(&approved(), |run| run.steps.retain(|entry| entry.step != step));
 
-        breaks(&story, S9, &format!("lacks {step}"));
+        breaks(&journal, S9, &format!("lacks {step}"));
     }
 }
 
 #[test]
 fn an_automatic_failback_breaks_s12() {
-    let mut story = approved();
-    let (at, epoch) = (story.last().expect("it is not empty").0, run_of(&story).epoch + 1);
-    story.push((at, Record::RoleChanged { pair: name(), role: Role::AtRemote, epoch }));
-    breaks(&story, S12, "became AtA although no run led there from AtB");
+    let mut journal = approved();
+    let (at, epoch) = (journal.last().expect("it is not empty").0, run_of(&journal).epoch + 1);
+    journal.push((at, Record::RoleChanged { pair: name(), role: Role::AtRemote, epoch }));
+    breaks(&journal, S12, "became AtA although no run led there from AtB");
 
     let early = Record::RoleChanged { pair: name(), role: Role::AtLocal, epoch: epoch - 1 };
     breaks(&after(&approved(), is_outcome(Step::Verify), vec![early]), S12, "became AtB although no run led there");
@@ -418,15 +418,15 @@ fn an_automatic_failback_breaks_s12() {
 
 #[test]
 fn a_run_or_a_hold_down_while_this_site_is_active_breaks_s12() {
-    let mut story = approved();
-    let at = story.last().expect("it is not empty").0;
-    let again = Run { id: "nexus-9".into(), epoch: 9, ..run_of(&story) };
-    story.push((at, Record::RunStarted { pair: name(), run: Box::new(again) }));
-    breaks(&story, S12, "was started from AtB");
+    let mut journal = approved();
+    let at = journal.last().expect("it is not empty").0;
+    let again = Run { id: "nexus-9".into(), epoch: 9, ..run_of(&journal) };
+    journal.push((at, Record::RunStarted { pair: name(), run: Box::new(again) }));
+    breaks(&journal, S12, "was started from AtB");
 
-    story.pop();
-    story.push((at, Record::HoldDownBegan { pair: name() }));
-    breaks(&story, S12, "although this site is the active one");
+    journal.pop();
+    journal.push((at, Record::HoldDownBegan { pair: name() }));
+    breaks(&journal, S12, "although this site is the active one");
 }
 
 #[test]
@@ -439,10 +439,10 @@ fn an_unreported_return_of_the_old_primary_breaks_s12() {
     world.standby = DOWN;
     world.run(5);
     let is_told = |r: &Record| matches!(r, Record::OldPrimaryReturned { .. });
-    let story = without(&world.journal, is_told);
-    let story = without(&story, |r| matches!(r, Record::Paged { kind: PageKind::OldPrimaryReturned, .. }));
+    let journal = without(&world.journal, is_told);
+    let journal = without(&journal, |r| matches!(r, Record::Paged { kind: PageKind::OldPrimaryReturned, .. }));
 
-    breaks(&story, S12, "serves again and nobody was told");
+    breaks(&journal, S12, "serves again and nobody was told");
 }
 
 #[test]
@@ -460,10 +460,10 @@ fn an_unreported_second_return_or_one_during_an_incomplete_failover_breaks_s12()
     world.standby = DOWN;
     world.run(5);
     let first = world.journal.iter().position(|(_, r)| is_told(r)).expect("it is told");
-    let mut story = world.journal.split_off(first + 2);
-    story.retain(|(_, r)| !is_told(r));
-    let story: Vec<_> = world.journal.drain(..).chain(story).collect();
-    breaks(&story, S12, "serves again and nobody was told");
+    let mut journal = world.journal.split_off(first + 2);
+    journal.retain(|(_, r)| !is_told(r));
+    let journal: Vec<_> = world.journal.drain(..).chain(journal).collect();
+    breaks(&journal, S12, "serves again and nobody was told");
 
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
@@ -526,8 +526,8 @@ fn an_automatic_run_after_a_denial_breaks_s2() {
 #[test]
 fn a_run_that_uses_a_refused_snapshot_time_breaks_s8() {
     let is_time = |r: &Record| matches!(r, Record::SourceTime { .. });
-    let story = approved();
-    let Record::SourceTime { pair, image, time_ms, .. } = find(&story, is_time) else { panic!("no time was learnt") };
+    let journal = approved();
+    let Record::SourceTime { pair, image, time_ms, .. } = find(&journal, is_time) else { panic!("no time was learnt") };
     let clocks = |error_ms| Record::ClockError { pair: name(), error_ms: Some(error_ms) };
     let before = vec![
         Record::SourceTime { pair: pair.clone(), image: image.clone(), snapshot: 9, time_ms },
@@ -536,7 +536,7 @@ fn a_run_that_uses_a_refused_snapshot_time_breaks_s8() {
         clocks(500),
     ];
 
-    let refused = after(&story, |r| matches!(r, Record::ClockError { .. }), before);
+    let refused = after(&journal, |r| matches!(r, Record::ClockError { .. }), before);
 
     breaks(&refused, S8, "whose time was never recorded");
 }

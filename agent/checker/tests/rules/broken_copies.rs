@@ -5,8 +5,8 @@ use understudy_checker::Invariant::X5;
 use understudy_core::*;
 
 /// The quiesce's note for the first image, whose copy was interrupted and has resumed.
-fn in_doubt(story: &Story) -> Record {
-    let Record::Intent { run, step, .. } = find(story, is_intent(Step::Quiesce)) else { unreachable!() };
+fn in_doubt(journal: &Journal) -> Record {
+    let Record::Intent { run, step, .. } = find(journal, is_intent(Step::Quiesce)) else { unreachable!() };
     let copy = InterruptedCopy { image_id: String::new(), snapshot: 7, object: 3, resumed: true };
     let key = CopyNote::key(&"pool/image".into());
     Record::Noted { pair: name(), run, step, key, value: CopyNote::Interrupted(copy).to_string() }
@@ -14,8 +14,8 @@ fn in_doubt(story: &Story) -> Record {
 
 #[test]
 fn a_promote_on_a_copy_that_was_interrupted_breaks_x5_unless_any_loss_was_accepted() {
-    let story = approved();
-    let noted = after(&story, is_intent(Step::Quiesce), vec![in_doubt(&story)]);
+    let journal = approved();
+    let noted = after(&journal, is_intent(Step::Quiesce), vec![in_doubt(&journal)]);
 
     breaks(&noted, X5, "on the copy of pool/image, which was interrupted");
 }

@@ -46,25 +46,25 @@ fn a_recheck_that_passes_without_gates_or_with_a_closed_one_breaks_s2() {
     breaks(&closed, S2, "promote-recheck passed although gate");
 }
 
-fn with_looks(change: impl Fn(&mut Vec<Look>)) -> Story {
+fn with_readings(change: impl Fn(&mut Vec<Look>)) -> Journal {
     changed(&approved(), |record| {
         if let Record::Outcome {
             step: Step::PromoteRecheck,
-            result: StepResult::Done { finding: Finding::Rechecked(looks), .. },
+            result: StepResult::Done { finding: Finding::Rechecked(readings), .. },
             ..
         } = record
         {
-            change(looks)
+            change(readings)
         }
     })
 }
 
 #[test]
 fn a_recheck_on_old_readings_or_none_breaks_s2() {
-    let old = with_looks(|looks| looks[0].started_ms = looks[0].started_ms.map(|ms| ms - 10_000));
+    let old = with_readings(|readings| readings[0].started_ms = readings[0].started_ms.map(|ms| ms - 10_000));
     breaks(&old, S2, "promote-recheck passed with 2 of 3 domains read Down since it began");
 
-    breaks(&with_looks(Vec::clear), S2, "passed with 0 of 3 domains");
+    breaks(&with_readings(Vec::clear), S2, "passed with 0 of 3 domains");
 
     let unread = changed(&approved(), |record| {
         if let Record::Outcome { step: Step::Recheck, result: StepResult::Done { finding, .. }, .. } = record {
@@ -77,9 +77,9 @@ fn a_recheck_on_old_readings_or_none_breaks_s2() {
 #[test]
 fn a_recheck_with_an_up_reading_breaks_s4() {
     let alive = |policy: &mut Policy| policy.pairs[0].at_least = 2;
-    let story = with_looks(|looks| looks[0].reading = Reading::Up);
+    let journal = with_readings(|readings| readings[0].reading = Reading::Up);
 
-    breaks(&under(&story, alive), S4, "promote-recheck passed although probe web is Up");
+    breaks(&under(&journal, alive), S4, "promote-recheck passed although probe web is Up");
 }
 
 #[test]
@@ -95,16 +95,16 @@ fn an_automatic_run_whose_witness_fell_silent_breaks_s2() {
 }
 
 /// The journal with everything from the promotion on delayed by `ms`.
-fn promote_later(later: fn(&mut Now)) -> Story {
-    let mut story = approved();
-    let at = position(&story, |r| matches!(r, Record::FenceProven { .. }));
-    story[at..].iter_mut().for_each(|(now, record)| {
+fn promote_later(later: fn(&mut Now)) -> Journal {
+    let mut journal = approved();
+    let at = position(&journal, |r| matches!(r, Record::FenceProven { .. }));
+    journal[at..].iter_mut().for_each(|(now, record)| {
         later(now);
         if let Record::Intent { lease_until_ms, .. } = record {
             *lease_until_ms = Some(u64::MAX)
         }
     });
-    story
+    journal
 }
 
 #[test]
@@ -124,7 +124,11 @@ fn a_step_in_a_pause_breaks_s2() {
 
 #[test]
 fn a_promote_during_a_failed_self_check_breaks_s3_and_one_in_observe_breaks_s2() {
-    breaks(&after(&approved(), is_outcome(Step::PromoteRecheck), vec![doubt()]), S3, "the promote was begun in doubt");
+    breaks(
+        &after(&approved(), is_outcome(Step::PromoteRecheck), vec![self_check_failure()]),
+        S3,
+        "the promote was begun in doubt",
+    );
 
     let mut observe = policy();
     observe.pairs[0].mode = Mode::Observe;
@@ -160,9 +164,9 @@ fn a_fence_without_an_outcome_breaks_l1_and_one_that_is_left_out_breaks_s6() {
 
 #[test]
 fn an_unconfirmed_fence_without_witness_or_consent_breaks_s6() {
-    let nobody = |story: &[(Now, Record)]| {
-        let story = with_run(story, |run| run.unfenced = None);
-        changed(&story, |record| {
+    let nobody = |journal: &[(Now, Record)]| {
+        let journal = with_run(journal, |run| run.unfenced = None);
+        changed(&journal, |record| {
             if let Record::Answered { answer: Answer::Approved { accept_unfenced, .. }, .. } = record {
                 *accept_unfenced = None
             }
@@ -190,18 +194,18 @@ fn a_promote_without_a_proof_or_with_an_untrue_one_breaks_s6() {
         FenceProof::Witnessed { witness: "third".into() },
         FenceProof::Accepted(Consent { by: "bo".into(), reason: "so".into() }),
     ] {
-        let story = changed(&approved(), |record| {
+        let journal = changed(&approved(), |record| {
             if let Record::FenceProven { proof, .. } = record {
                 *proof = untrue.clone()
             }
         });
-        breaks(&story, S6, "do not bear out why the promote may be forced");
+        breaks(&journal, S6, "do not bear out why the promote may be forced");
     }
 }
 
 #[test]
 fn a_forced_run_breaks_s6_if_a_running_api_does_not_confirm_the_fence() {
-    let story = changed(&forced(), |record| match record {
+    let journal = changed(&forced(), |record| match record {
         Record::Outcome { step: Step::Fence, result: StepResult::Done { finding, .. }, .. } => {
             *finding = Finding::Fence(FenceOutcome::Unconfirmed { why: "it hangs".into() });
         }
@@ -211,30 +215,30 @@ fn a_forced_run_breaks_s6_if_a_running_api_does_not_confirm_the_fence() {
         _ => {}
     });
 
-    breaks(&story, S6, "was begun although the other site is up and did not confirm the fence");
+    breaks(&journal, S6, "was begun although the other site is up and did not confirm the fence");
 }
 
 #[test]
 fn a_forced_run_that_did_not_check_that_the_old_site_stopped_serving_breaks_s6() {
-    let with_looks = |change: fn(&mut Vec<Look>)| {
+    let with_readings = |change: fn(&mut Vec<Look>)| {
         changed(&forced(), move |record| {
             if let Record::Outcome {
                 step: Step::PromoteRecheck,
-                result: StepResult::Done { finding: Finding::Rechecked(looks), .. },
+                result: StepResult::Done { finding: Finding::Rechecked(readings), .. },
                 ..
             } = record
             {
-                change(looks)
+                change(readings)
             }
         })
     };
 
     for change in [
         Vec::clear as fn(&mut Vec<Look>),
-        |looks| looks[0].reading = Reading::Up,
-        |looks| looks[0].started_ms = looks[0].started_ms.map(|ms| ms - 10_000),
+        |readings| readings[0].reading = Reading::Up,
+        |readings| readings[0].started_ms = readings[0].started_ms.map(|ms| ms - 10_000),
     ] {
-        breaks(&with_looks(change), S6, "although probe web finds the other site up, or was not read");
+        breaks(&with_readings(change), S6, "although probe web finds the other site up, or was not read");
     }
 }
 
@@ -256,13 +260,13 @@ fn an_unfenced_acceptance_without_an_approval_breaks_s6() {
 
 #[test]
 fn a_cancelled_run_restores_the_mirror_and_does_nothing_else() {
-    let story = stopped();
+    let journal = stopped();
     let intent = find(&approved(), is_intent(Step::UndoPoint));
     let is_paged = |r: &Record| matches!(r, Record::Paged { kind: PageKind::Stopped, .. });
-    breaks(&after(&story, is_paged, vec![intent]), S6, "undo-point was begun in a run that stops");
+    breaks(&after(&journal, is_paged, vec![intent]), S6, "undo-point was begun in a run that stops");
 
     let is_back = |r: &Record| is_intent(Step::MirrorBack)(r) || is_outcome(Step::MirrorBack)(r);
-    breaks(&without(&story, is_back), S6, "ended without mirror-back");
+    breaks(&without(&journal, is_back), S6, "ended without mirror-back");
 }
 
 #[test]
@@ -285,8 +289,8 @@ fn an_invalid_cancel_abandon_or_skip_breaks_s7() {
 
 #[test]
 fn a_promote_beyond_the_accepted_loss_breaks_s8() {
-    let story = with_run(&approved(), |run| run.accepted = LossBound::AtMost(40_000));
-    breaks(&story, S8, "quiesce was begun although the loss bound exceeds what was accepted");
+    let journal = with_run(&approved(), |run| run.accepted = LossBound::AtMost(40_000));
+    breaks(&journal, S8, "quiesce was begun although the loss bound exceeds what was accepted");
 
     let points = |change: fn(&mut ImageFacts)| {
         changed(&approved(), move |record| {
@@ -350,7 +354,7 @@ fn a_primary_image_that_no_run_promoted_breaks_s8() {
         }
     };
     let page = Record::Paged { pair: Some(name()), kind: PageKind::Stuck };
-    let to_the_end: Story = without(&in_vain[at + 1..second], |r| {
+    let to_the_end: Journal = without(&in_vain[at + 1..second], |r| {
         matches!(r, Record::Intent { .. } | Record::Outcome { .. } | Record::Stuck { .. } | Record::Paged { .. })
     });
     let mut head = changed(&in_vain[..=at], failed);
@@ -380,7 +384,7 @@ fn a_run_without_the_quiesce_notes_of_an_earlier_run_breaks_s6() {
 
 #[test]
 fn an_unread_consistency_point_breaks_s8() {
-    let story = changed(&approved(), |record| {
+    let journal = changed(&approved(), |record| {
         if let Record::Outcome { result: StepResult::Done { finding, .. }, .. } = record
             && matches!(finding, Finding::Mirror(_))
         {
@@ -388,7 +392,7 @@ fn an_unread_consistency_point_breaks_s8() {
         }
     });
 
-    breaks(&story, S8, "quiesce was begun before anybody read what would be lost");
+    breaks(&journal, S8, "quiesce was begun before anybody read what would be lost");
 }
 
 #[test]
@@ -403,9 +407,9 @@ fn a_step_before_its_prerequisites_breaks_s9() {
         (Step::Route(1), Step::Route(0)),
         (Step::RouteCheck, Step::Route(1)),
     ] {
-        let story = approved();
-        let intent = find(&story, is_intent(early));
-        let before = after(&story, is_intent(need), vec![intent]);
+        let journal = approved();
+        let intent = find(&journal, is_intent(early));
+        let before = after(&journal, is_intent(need), vec![intent]);
 
         breaks(&before, S9, &format!("{early} was begun before"));
     }
@@ -416,11 +420,11 @@ fn a_route_on_an_old_verify_or_one_of_another_epoch_breaks_s9() {
     let quick = under(&approved(), |policy| policy.pairs[0].plan.verify_valid = secs(0));
     breaks(&quick, S9, "route-0 rests on a verify of long ago");
 
-    let story = approved();
-    let at = position(&story, is_outcome(Step::Verify));
-    let mut led = story[..=at].to_vec();
-    led.push((story[at].0, Record::Led { pair: name(), epoch: 5 }));
-    led.extend(story[at + 1..].iter().cloned().map(|(at, mut record)| {
+    let journal = approved();
+    let at = position(&journal, is_outcome(Step::Verify));
+    let mut led = journal[..=at].to_vec();
+    led.push((journal[at].0, Record::Led { pair: name(), epoch: 5 }));
+    led.extend(journal[at + 1..].iter().cloned().map(|(at, mut record)| {
         if let Record::Intent { epoch, .. } = &mut record {
             *epoch = 5
         }
@@ -452,9 +456,9 @@ fn again(step: Step, tried: u32) -> Record {
 
 #[test]
 fn a_second_attempt_before_the_first_has_an_outcome_breaks_s10() {
-    let story = after(&approved(), is_intent(Step::Deploy), vec![again(Step::Deploy, 2)]);
+    let journal = after(&approved(), is_intent(Step::Deploy), vec![again(Step::Deploy, 2)]);
 
-    breaks(&story, S10, "try 2 of deploy was begun while an earlier one had no outcome");
+    breaks(&journal, S10, "try 2 of deploy was begun while an earlier one had no outcome");
 }
 
 #[test]
@@ -478,9 +482,9 @@ fn an_automatically_retried_promote_breaks_s10() {
 #[test]
 fn a_step_after_a_restart_without_a_new_recheck_breaks_s2() {
     let started = Record::Started { version: "test".into(), config_digest: "digest".into() };
-    let story = after(&approved(), is_outcome(Step::Fence), vec![started]);
+    let journal = after(&approved(), is_outcome(Step::Fence), vec![started]);
 
-    breaks(&story, S2, "was begun after a restart, before the other site was checked again");
+    breaks(&journal, S2, "was begun after a restart, before the other site was checked again");
 }
 
 #[test]
@@ -507,11 +511,11 @@ fn more_attempts_than_the_policy_allows_break_s11() {
     world.fail(Step::Deploy, Failure::Transient);
     world.run(2);
     world.fail(Step::Deploy, Failure::Unknown);
-    let story = world.journal.clone();
-    assert!(judge(&story).is_ok());
+    let journal = world.journal.clone();
+    assert!(judge(&journal).is_ok());
 
-    breaks(&under(&story, |policy| policy.pairs[0].plan.attempts = 2), S11, "after 2 tries, at most 2 may be");
-    let hopeless = changed(&story, |record| {
+    breaks(&under(&journal, |policy| policy.pairs[0].plan.attempts = 2), S11, "after 2 tries, at most 2 may be");
+    let hopeless = changed(&journal, |record| {
         if let Record::Outcome { result: StepResult::Failed { failure, .. }, .. } = record {
             *failure = Failure::Permanent
         }
@@ -521,13 +525,13 @@ fn more_attempts_than_the_policy_allows_break_s11() {
 
 #[test]
 fn another_idempotency_key_breaks_s10() {
-    let story = changed(&approved(), |record| {
+    let journal = changed(&approved(), |record| {
         if let Record::Intent { step: Step::Route(0), key, .. } = record {
             key.push('x')
         }
     });
 
-    breaks(&story, S10, "route-0 has the key");
+    breaks(&journal, S10, "route-0 has the key");
 }
 
 #[test]
@@ -556,12 +560,12 @@ fn an_unreported_overdue_step_breaks_l2() {
     world.run(40);
     world.sees = ALIVE;
     world.run(5);
-    let story = world.journal.clone();
-    assert!(judge(&story).is_ok(), "{:?}", judge(&story));
+    let journal = world.journal.clone();
+    assert!(judge(&journal).is_ok(), "{:?}", judge(&journal));
 
     let is_told = |r: &Record| matches!(r, Record::Stuck { .. } | Record::Paged { kind: PageKind::Stuck, .. });
-    breaks(&without(&story, is_told), L2, "promote is under way for");
-    let unpaged = without(&story, |r| matches!(r, Record::Paged { kind: PageKind::Stuck, .. }));
+    breaks(&without(&journal, is_told), L2, "promote is under way for");
+    let unpaged = without(&journal, |r| matches!(r, Record::Paged { kind: PageKind::Stuck, .. }));
     breaks(&unpaged, L2, "no page Stuck follows");
 }
 
@@ -576,13 +580,13 @@ fn an_unrecorded_role_change_breaks_x2_unless_the_daemon_crashed() {
 
 #[test]
 fn a_snapshot_that_differs_from_the_records_breaks_x2() {
-    let story = approved();
-    let (at, snapshot) = durable(&story);
+    let journal = approved();
+    let (at, snapshot) = durable(&journal);
     let with = |change: fn(&mut DurablePair)| {
-        let (mut other, mut story) = (snapshot.clone(), story.clone());
+        let (mut other, mut journal) = (snapshot.clone(), journal.clone());
         change(&mut other);
-        story.push((at, Record::Snapshot { pairs: [(name(), other)].into() }));
-        story
+        journal.push((at, Record::Snapshot { pairs: [(name(), other)].into() }));
+        journal
     };
 
     assert!(judge(&with(|_| {})).is_ok(), "{:?}", judge(&with(|_| {})));
@@ -592,10 +596,10 @@ fn a_snapshot_that_differs_from_the_records_breaks_x2() {
     breaks(&with(|durable| durable.run = None), X2, "the run in the snapshot of nexus");
 }
 
-fn durable(story: &[(Now, Record)]) -> (Now, DurablePair) {
+fn durable(journal: &[(Now, Record)]) -> (Now, DurablePair) {
     let mut durable = DurablePair::default();
-    story.iter().filter(|(_, r)| r.pair().is_some()).for_each(|(at, record)| durable.apply(record, *at));
-    (story.last().expect("it is not empty").0, durable)
+    journal.iter().filter(|(_, r)| r.pair().is_some()).for_each(|(at, record)| durable.apply(record, *at));
+    (journal.last().expect("it is not empty").0, durable)
 }
 
 #[test]
@@ -612,12 +616,12 @@ fn a_record_that_is_missing_and_a_clock_that_goes_back_break_x2() {
 
 #[test]
 fn the_entries_up_to_a_violation_are_the_shortest_prefix_that_shows_it() {
-    let story = without(&approved(), is_outcome(Step::Verify));
-    let violation = judge(&story).expect_err("it is broken");
+    let journal = without(&approved(), is_outcome(Step::Verify));
+    let violation = judge(&journal).expect_err("it is broken");
     let prefix = usize::try_from(violation.seq).expect("it is small");
 
-    assert_eq!(judge(&story[..prefix]), Err(violation.clone()));
-    assert!(judge(&story[..prefix - 1]).is_ok());
+    assert_eq!(judge(&journal[..prefix]), Err(violation.clone()));
+    assert!(judge(&journal[..prefix - 1]).is_ok());
     assert_eq!(violation.to_string(), format!("record {prefix} breaks S9: route-0 was begun before verify was done"));
 }
 
@@ -631,9 +635,9 @@ fn every_invariant_has_a_name_and_a_promise_of_its_own() {
 
 #[test]
 fn an_invariant_that_was_never_checked_is_counted_as_zero() {
-    let story = approved();
-    let run = position(&story, |record| matches!(record, Record::RunStarted { .. }));
-    let counts = judge(&story[..run]).expect("it is sound");
+    let journal = approved();
+    let run = position(&journal, |record| matches!(record, Record::RunStarted { .. }));
+    let counts = judge(&journal[..run]).expect("it is sound");
 
     assert!(counts.keys().eq(Invariant::ALL.iter()), "{counts:?}");
     assert!(counts[&S5] > 0 && counts[&S9] == 0, "{counts:?}");
@@ -661,11 +665,11 @@ fn repeating_verify_or_fence_while_waiting_for_an_operator_breaks_s11() {
         let mut world = World::failing_over(policy());
         world.play_until(Some(stuck));
         world.fail(stuck, Failure::Permanent);
-        let mut story = world.journal.clone();
+        let mut journal = world.journal.clone();
         let by = "understudy: it is old".to_owned();
-        story.push((world.now, Record::Retried { pair: name(), run: world.run_state().id, step, by }));
+        journal.push((world.now, Record::Retried { pair: name(), run: world.run_state().id, step, by }));
 
-        breaks(&story, S11, "is repeated by itself while a human is waited for");
+        breaks(&journal, S11, "is repeated by itself while a human is waited for");
     }
 }
 
@@ -673,16 +677,16 @@ fn repeating_verify_or_fence_while_waiting_for_an_operator_breaks_s11() {
 fn a_prepared_run_that_touches_production_before_approval_breaks_x3() {
     let whole = on_clone();
     let begun = whole[position(&whole, is_intent(Step::Recheck))].1.clone();
-    let mut story = until(&whole, is_outcome(Step::Check));
-    let at = story.last().expect("it has records").0;
-    story.push((at, begun));
+    let mut journal = until(&whole, is_outcome(Step::Check));
+    let at = journal.last().expect("it has records").0;
+    journal.push((at, begun));
 
-    breaks(&story, Invariant::X3, "before anybody has said yes");
+    breaks(&journal, Invariant::X3, "before anybody has said yes");
 }
 
 #[test]
 fn a_clone_of_a_point_that_was_never_complete_breaks_x4() {
-    let story = without(&on_clone(), |record| matches!(record, Record::PointArrived { .. }));
+    let journal = without(&on_clone(), |record| matches!(record, Record::PointArrived { .. }));
 
-    breaks(&story, Invariant::X4, "never complete here");
+    breaks(&journal, Invariant::X4, "never complete here");
 }

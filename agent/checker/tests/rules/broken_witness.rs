@@ -4,12 +4,12 @@ use crate::journals::*;
 use understudy_checker::Invariant::S2;
 use understudy_core::*;
 
-fn somebody() -> Speaker {
+fn third_party() -> Speaker {
     Speaker { id: "6f1c".into(), site: "office".into(), place: Some(99), is_asker: false, is_beside_asker: false }
 }
 
 /// An automatic failover whose records name `speaker` as the witness.
-fn spoken_by(speaker: &Speaker) -> Story {
+fn witnessed_by(speaker: &Speaker) -> Journal {
     changed(&automatic(), |record| {
         if let Record::Witness { speaker: told, .. } = record {
             *told = Some(speaker.clone());
@@ -20,23 +20,23 @@ fn spoken_by(speaker: &Speaker) -> Story {
 #[test]
 fn an_automatic_run_with_an_independent_witness_is_valid() {
     assert_eq!(judge(&automatic()).err(), None, "as old journals have it: it does not say who it is");
-    assert_eq!(judge(&spoken_by(&somebody())).err(), None);
+    assert_eq!(judge(&witnessed_by(&third_party())).err(), None);
 }
 
 #[test]
 fn an_automatic_run_witnessed_by_this_daemon_or_its_site_breaks_s2() {
     for speaker in [
-        Speaker { is_asker: true, ..somebody() },
-        Speaker { is_beside_asker: true, ..somebody() },
-        Speaker { site: "standby-b".into(), ..somebody() },
+        Speaker { is_asker: true, ..third_party() },
+        Speaker { is_beside_asker: true, ..third_party() },
+        Speaker { site: "standby-b".into(), ..third_party() },
     ] {
-        breaks(&spoken_by(&speaker), S2, "on the word of witness third, which is this daemon itself or at its site");
+        breaks(&witnessed_by(&speaker), S2, "on the word of witness third, which is this daemon itself or at its site");
     }
 }
 
 #[test]
 fn a_recheck_witnessed_only_by_this_daemon_breaks_s2() {
-    let speaker = Some(Speaker { is_asker: true, ..somebody() });
+    let speaker = Some(Speaker { is_asker: true, ..third_party() });
     let ours = Record::Witness { pair: name(), witness: "third".into(), says: WitnessSays::Down, speaker };
     let moving = |record: &Record| matches!(record, Record::RoleChanged { .. });
 

@@ -5,26 +5,26 @@ use understudy_checker::Invariant::{S9, S10, S12};
 use understudy_core::*;
 
 /// Starts Nexus at the standby site while the active site is healthy, and changes nothing at the active site.
-fn drill(steps: &[Step]) -> Story {
+fn drill(steps: &[Step]) -> Journal {
     let mut world = World::healthy(policy());
     world.run(3);
-    let (mut story, now) = (world.journal.clone(), world.now);
+    let (mut journal, now) = (world.journal.clone(), world.now);
     let mut run = run_of(&approved());
     run.authority = Authority::Forced { by: "anna".into(), reason: "quarterly drill".into() };
     run.steps.retain(|entry| steps.contains(&entry.step));
     let (id, epoch) = (run.id.clone(), run.epoch);
-    story.push((now, Record::RunStarted { pair: name(), run: Box::new(run) }));
+    journal.push((now, Record::RunStarted { pair: name(), run: Box::new(run) }));
     for step in steps.iter().copied() {
         let (key, lease_until_ms) = (format!("{id}/{step}"), Some(u64::MAX));
         let finding = if step == Step::Fence { Finding::Fence(unfenced()) } else { Finding::Nothing };
         let result = StepResult::Done { detail: String::new(), finding };
-        story.extend([
+        journal.extend([
             (now, Record::Intent { pair: name(), run: id.clone(), step, attempt: 1, key, epoch, lease_until_ms }),
             (now, Record::Outcome { pair: name(), run: id.clone(), step, attempt: 1, result, again_ms: None }),
         ]);
     }
-    story.push((now, Record::RunEnded { pair: name(), run: id, ending: Ending::Succeeded }));
-    story
+    journal.push((now, Record::RunEnded { pair: name(), run: id, ending: Ending::Succeeded }));
+    journal
 }
 
 fn unfenced() -> FenceOutcome {
@@ -35,11 +35,11 @@ const DRILL: [Step; 5] = [Step::Restore, Step::Bound, Step::Deploy, Step::Verify
 
 #[test]
 fn a_run_that_changes_nothing_of_the_service_needs_no_outage_and_moves_no_pair() {
-    let story = drill(&DRILL);
-    assert_eq!(judge(&story).err(), None);
+    let journal = drill(&DRILL);
+    assert_eq!(judge(&journal).err(), None);
 
-    let at = story[story.len() - 1].0;
-    let moved = [&story[..], &[(at, Record::RoleChanged { pair: name(), role: Role::AtLocal, epoch: 2 })]].concat();
+    let at = journal[journal.len() - 1].0;
+    let moved = [&journal[..], &[(at, Record::RoleChanged { pair: name(), role: Role::AtLocal, epoch: 2 })]].concat();
     breaks(&moved, S12, "the pair became AtB although no run led there");
 }
 
@@ -62,8 +62,8 @@ fn a_copy_is_promoted_without_force_only_after_the_demotion_has_arrived() {
         .order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false })
         .expect("both sites are up");
     world.play_until(None);
-    let story = world.journal.clone();
+    let journal = world.journal.clone();
 
-    breaks(&without(&story, is_outcome(Step::Stop)), S9, "demote was begun before stop was done");
-    breaks(&without(&story, is_outcome(Step::Demote)), S9, "clean-promote was begun before demote was done");
+    breaks(&without(&journal, is_outcome(Step::Stop)), S9, "demote was begun before stop was done");
+    breaks(&without(&journal, is_outcome(Step::Demote)), S9, "clean-promote was begun before demote was done");
 }

@@ -8,19 +8,19 @@ use understudy_core::*;
 
 #[test]
 fn failovers_of_each_authority_and_a_cancelled_one_are_valid() {
-    for (told, story) in
+    for (told, journal) in
         [("approved", approved()), ("automatic", automatic()), ("forced", forced()), ("stopped", stopped())]
     {
-        assert!(judge(&story).is_ok(), "{told}: {:?}", judge(&story));
+        assert!(judge(&journal).is_ok(), "{told}: {:?}", judge(&journal));
     }
 }
 
 #[test]
 fn every_invariant_is_exercised_by_these_journals() {
-    let stories =
-        [approved(), automatic(), forced(), stopped(), blind(), returned(), tried_again(), on_clone(), fenced_again()];
+    let journals =
+        [approved(), automatic(), forced(), stopped(), blind(), returned(), retried(), on_clone(), fenced_again()];
 
-    let counts = stories.iter().flat_map(|story| judge(story).expect("each is sound"));
+    let counts = journals.iter().flat_map(|journal| judge(journal).expect("each is sound"));
     let exercised: BTreeSet<Invariant> = counts.filter(|(_, n)| *n > 0).map(|(invariant, _)| invariant).collect();
 
     assert_eq!(exercised, BTreeSet::from(Invariant::ALL));
@@ -61,30 +61,30 @@ fn a_journal_with_an_archived_head_is_checked_from_its_snapshot() {
     let snapshot = world.state.as_ref().expect("there is a state").snapshot(&world.policy);
     let cut = world.journal.len();
     world.play_until(None);
-    let mut story = vec![(world.journal[cut - 1].0, snapshot)];
-    story.extend_from_slice(&world.journal[cut..]);
+    let mut journal = vec![(world.journal[cut - 1].0, snapshot)];
+    journal.extend_from_slice(&world.journal[cut..]);
 
-    assert!(judge(&story).is_ok(), "{:?}", judge(&story));
+    assert!(judge(&journal).is_ok(), "{:?}", judge(&journal));
     let mut whole = world.journal.clone();
-    whole.insert(cut, story[0].clone());
+    whole.insert(cut, journal[0].clone());
     assert!(judge(&whole).is_ok(), "{:?}", judge(&whole));
 }
 
 #[test]
 fn the_derived_state_does_not_depend_on_sequence_numbers() {
-    let story = approved();
+    let journal = approved();
     let mut late = Checker::default();
-    for mut entry in entries(&story) {
+    for mut entry in entries(&journal) {
         entry.seq += 1000;
         late.see(&entry).expect("the story is good");
     }
 
-    assert_ne!(late, seen(&story));
-    assert_eq!(late.knowledge(), seen(&story).knowledge());
+    assert_ne!(late, seen(&journal));
+    assert_eq!(late.knowledge(), seen(&journal).knowledge());
 }
 
 /// The self-check fails for so long that an operator is paged.
-fn blind() -> Story {
+fn blind() -> Journal {
     let mut policy = policy();
     policy.blind_page = secs(5);
     let mut world = World::healthy(policy);
@@ -96,7 +96,7 @@ fn blind() -> Story {
 }
 
 /// The old primary serves again.
-fn returned() -> Story {
+fn returned() -> Journal {
     let mut world = World::failing_over(policy());
     world.play_until(None);
     world.sees = ALIVE;
@@ -105,7 +105,7 @@ fn returned() -> Story {
 }
 
 /// A step that fails, gets stuck, is retried and is skipped.
-fn tried_again() -> Story {
+fn retried() -> Journal {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::UndoPoint));
     let run = world.run_state().id;

@@ -3,7 +3,7 @@
 use crate::model::{DataEffect, PairPolicy, RunKind, Step};
 
 /// How to continue after such a run.
-pub(super) fn way_on(rules: &PairPolicy, kind: RunKind) -> &'static str {
+pub(super) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> &'static str {
     match kind.plan().data {
         DataEffect::Untouched => "see where the route leads; `understudy failover --force` tries again",
         DataEffect::CopyBack => "see where the route leads. If it was not switched, `understudy return` tries again",

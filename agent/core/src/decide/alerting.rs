@@ -94,7 +94,7 @@ impl PairContext<'_> {
     }
 
     /// Ends an expired silence, and sends the alerts that began during it and are still open.
-    pub(super) fn tend_silence(&mut self) {
+    pub(super) fn reconcile_silence(&mut self) {
         let until = self.durable.silence.as_ref().and_then(|silence| silence.until_wall_ms);
         if until.is_some_and(|until| until <= self.now.wall_ms) {
             self.journal(Record::SilenceEnded { pair: self.name(), by: None });

@@ -1,7 +1,7 @@
 //! Derives the open alerts from the state of a pair: one function for each kind (L4).
 //!
 //! Each function returns whether the cause is present, absent or undecided. Start reading at
-//! [`PairContext::tend_alerts`].
+//! [`PairContext::reconcile_alerts`].
 
 use std::time::Duration;
 
@@ -20,19 +20,19 @@ const ATTENTION_MS: u64 = 3_600_000;
 
 impl PairContext<'_> {
     /// Called at the end of every event.
-    pub(crate) fn tend_alerts(&mut self, memory: &RunState) {
+    pub(crate) fn reconcile_alerts(&mut self, memory: &RunState) {
         self.follow_users();
         if self.out.is_empty() && self.now.since(self.watch.inputs.reviewed_ms) < REVIEW {
             return;
         }
         self.watch.inputs.reviewed_ms = self.now.boot_ms;
-        self.tend_outage();
+        self.reconcile_outage_alert();
         self.review(AlertKind::Approval, "", Self::approval);
         self.review(AlertKind::Stuck, "", |pair| pair.stuck_run(memory));
         self.review(AlertKind::OldPrimaryReturned, "", Self::old_site_serves);
         self.review(AlertKind::SelfCheck, "", Self::failed_self_check);
         self.review(AlertKind::Blind, "", Self::inconclusive_probes);
-        self.review(AlertKind::NotReady, "preflight", Self::failed_trial);
+        self.review(AlertKind::NotReady, "preflight", Self::failed_preflight);
         self.review(AlertKind::NotReady, "drill", Self::failed_drill);
         self.review(AlertKind::StaleCopy, "", Self::old_copy);
         self.review(AlertKind::RouteMismatch, "", Self::route_mismatch);
@@ -45,9 +45,9 @@ impl PairContext<'_> {
         ] {
             opened.iter().for_each(|alert| self.announce(alert));
         }
-        self.tend_probe_warnings();
-        self.tend_remarks();
-        self.tend_silence();
+        self.reconcile_probe_warnings();
+        self.reconcile_attention_alerts();
+        self.reconcile_silence();
     }
 
     fn review(&mut self, kind: AlertKind, subject: &str, find: impl FnOnce(&mut Self) -> Cause) -> Option<Alert> {
@@ -56,7 +56,7 @@ impl PairContext<'_> {
     }
 
     /// For a cause that becomes an alert only after it has lasted for `page_after`.
-    fn lasting(&mut self, kind: AlertKind, holds: bool, describe: impl FnOnce(&Self) -> Alert) -> Cause {
+    fn delayed_cause(&mut self, kind: AlertKind, holds: bool, describe: impl FnOnce(&Self) -> Alert) -> Cause {
         match self.watch.inputs.held_since(kind, holds, self.now) {
             None => Cause::Absent,
             Some(since) if !self.is_long_ago(since) || self.doubts() => Cause::Undecided,
@@ -163,7 +163,7 @@ impl PairContext<'_> {
     fn inconclusive_probes(&mut self) -> Cause {
         let holds = self.durable.role == Role::AtRemote
             && !self.watch.seen.assess(self.rules, Site::Remote, self.now).may_reach_quorum;
-        let cause = self.lasting(AlertKind::Blind, holds, |pair| {
+        let cause = self.delayed_cause(AlertKind::Blind, holds, |pair| {
             let unknown = pair.watch.seen.quorum(pair.rules).filter_map(|(probe, signal)| match signal.shown_state() {
                 Reading::Unknown(reason) => {
                     Some(ProbeFault { probe: probe.name.clone(), reason, detail: signal.detail.clone() })
@@ -181,11 +181,11 @@ impl PairContext<'_> {
         if holds && self.is_in_outage() { Cause::Undecided } else { cause }
     }
 
-    fn failed_trial(&mut self) -> Cause {
+    fn failed_preflight(&mut self) -> Cause {
         let broken = &self.watch.broken;
         match () {
             () if !self.stands_by() => Cause::Absent,
-            () if !self.watch.inputs.tried => Cause::Undecided,
+            () if !self.watch.inputs.preflight_done => Cause::Undecided,
             () if broken.is_empty() => Cause::Absent,
             () => {
                 let names: Vec<&str> = broken.iter().filter_map(|fault| fault.split(':').next()).collect();
@@ -222,9 +222,10 @@ impl PairContext<'_> {
 
     fn standby_lacks_something(&mut self) -> Cause {
         // If another daemon holds the lease, that daemon would fail over.
-        let unled = self.rules.mode != Mode::Observe && !self.is_led() && self.watch.lease_holder.is_none();
+        let without_lease =
+            self.rules.mode != Mode::Observe && !self.holds_lease() && self.watch.lease_holder.is_none();
         let lacks = self.watch.missing.as_ref().is_none_or(|missing| !missing.is_empty());
-        self.lasting(AlertKind::NotReady, self.stands_by() && (lacks || unled), |pair| {
+        self.delayed_cause(AlertKind::NotReady, self.stands_by() && (lacks || without_lease), |pair| {
             let gate: GateState = if lacks { pair.readiness_gate(true) } else { pair.lease_gate() };
             let cause = format!("No failover could start: {}: {}", gate.gate, gate.value);
             pair.draft(AlertKind::NotReady, Site::Local, cause, "why")
@@ -232,8 +233,8 @@ impl PairContext<'_> {
     }
 
     fn old_copy(&mut self) -> Cause {
-        let tells_age = self.rules.plan.mirrored || self.rules.plan.aged;
-        if !self.stands_by() || !tells_age || !self.rules.plan.purpose.is_failover() {
+        let reports_age = self.rules.plan.mirrored || self.rules.plan.aged;
+        if !self.stands_by() || !reports_age || !self.rules.plan.purpose.is_failover() {
             self.watch.inputs.held_since(AlertKind::StaleCopy, false, self.now);
             return Cause::Absent;
         }
@@ -247,7 +248,7 @@ impl PairContext<'_> {
             self.watch.inputs.held_since(AlertKind::StaleCopy, false, self.now);
             return Cause::Undecided;
         }
-        self.lasting(AlertKind::StaleCopy, !bound.within(self.rules.rpo_max), |pair| {
+        self.delayed_cause(AlertKind::StaleCopy, !bound.within(self.rules.rpo_max), |pair| {
             let limit = LossBound::AtMost(millis(pair.rules.rpo_max));
             let (cause, advice) = match pair.why_unknown() {
                 Some(why) => (format!("The possible loss of a failover is unknown: {why}"), ""),
@@ -285,7 +286,7 @@ impl PairContext<'_> {
         // If the data is mirrored, Nexus does not run at the standby site.
         let is_down = active
             && self.experiences(Site::Remote, |domain| (domain == Domain::Service) != of_data).any(|one| !one.healthy);
-        self.lasting(AlertKind::NoStandby, on_clone || is_down, |pair| {
+        self.delayed_cause(AlertKind::NoStandby, on_clone || is_down, |pair| {
             let (here, there) = (pair.this_site(), pair.site(Site::Remote));
             let (why, advice, verb) = match on_clone {
                 true => (
@@ -305,12 +306,12 @@ impl PairContext<'_> {
         match (&self.watch.inputs.route, self.watch.alarms.elsewhere) {
             (Some(cause), Some((_, true))) => self.draft(AlertKind::RouteMismatch, active, cause, "status").into(),
             (_, Some(_)) => Cause::Undecided,
-            (_, None) if self.watch.alarms.led == Some(active) => Cause::Absent,
+            (_, None) if self.watch.alarms.routed_to == Some(active) => Cause::Absent,
             (_, None) => self.absent_once_settled(),
         }
     }
 
-    fn tend_probe_warnings(&mut self) {
+    fn reconcile_probe_warnings(&mut self) {
         let kind = AlertKind::ProbeWarning;
         let is_removed = |name: &String| self.rules.probes.iter().all(|probe| probe.name != *name);
         let open = self.durable.alerts.iter().filter(|alert| alert.kind == kind).map(|alert| &alert.subject);
@@ -325,7 +326,7 @@ impl PairContext<'_> {
         }
     }
 
-    fn tend_remarks(&mut self) {
+    fn reconcile_attention_alerts(&mut self) {
         let kind = AlertKind::Attention;
         let is_old =
             |alert: &&Alert| alert.kind == kind && self.now.wall_ms.abs_diff(alert.since_wall_ms) > ATTENTION_MS;
@@ -333,7 +334,7 @@ impl PairContext<'_> {
         for subject in old {
             self.conclude(kind, &subject, Cause::Absent);
         }
-        for (page, text) in std::mem::take(&mut self.watch.inputs.remarks) {
+        for (page, text) in std::mem::take(&mut self.watch.inputs.one_time_pages) {
             let subject = if page == PageKind::Stopped { "cancelled" } else { "" };
             // Restart the hour for each new event.
             self.conclude(kind, subject, Cause::Absent);

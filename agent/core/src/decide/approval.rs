@@ -6,7 +6,7 @@ use crate::model::{Evidence, LossBound, Notice, Phase, Question, Record, Request
 use crate::run::RunState;
 
 impl PairContext<'_> {
-    pub(super) fn put_question(&mut self, request: Request) {
+    pub(super) fn submit_request(&mut self, request: Request) {
         // The request informs the operator. A gate that closes afterwards must be reported again (L3).
         self.watch.alarms.forget_gates();
         self.journal(Record::Requested { request: Box::new(request.clone()) });
@@ -54,7 +54,7 @@ impl PairContext<'_> {
 
 impl DecisionState {
     /// Voids a request that has expired or whose evidence has changed, and escalates one that is still unanswered.
-    pub fn tend_request(&mut self, run: &mut RunState, pair: &mut PairContext<'_>) {
+    pub fn reconcile_request(&mut self, run: &mut RunState, pair: &mut PairContext<'_>) {
         let Some(request) = &pair.durable.request else { return };
         let now = pair.now;
         let half = now.boot_ms + millis(pair.rules.approval_ttl) / 2;
@@ -66,7 +66,7 @@ impl DecisionState {
                 run.stop(pair, "nobody accepted that the fence is not confirmed");
             }
         } else if request.question == Question::Failover
-            && (request.kind != pair.way() || !pair.stands(&request.evidence))
+            && (request.kind != pair.way() || !pair.is_evidence_current(&request.evidence))
         {
             pair.void_request("what it was bound to has changed");
         } else if escalate {
@@ -78,7 +78,7 @@ impl DecisionState {
 
     /// Without a witness, an unconfirmed fence needs an operator's consent (S6). The request becomes void when the run
     /// is cancelled or the fence is proven after all.
-    pub fn tend_unfenced(&mut self, pair: &mut PairContext<'_>) {
+    pub fn reconcile_unfenced_request(&mut self, pair: &mut PairContext<'_>) {
         let asked = pair.durable.request.as_ref().is_some_and(|request| request.question == Question::Unfenced);
         let needed = pair.needs_consent_to_unfenced();
         if asked && !needed {
@@ -87,7 +87,7 @@ impl DecisionState {
         } else if needed && pair.durable.request.is_none() && pair.durable.pause.is_none() {
             let Some(evidence) = pair.durable.open_run().map(|run| run.evidence.clone()) else { return };
             let request = pair.request(Question::Unfenced, evidence);
-            pair.put_question(request);
+            pair.submit_request(request);
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::run::RunState;
 impl PairContext<'_> {
     /// Ends the open run if the active site is down, and the run only waits for that site or for a step that has failed.
     pub(crate) fn yield_to_outage(&mut self, memory: &mut RunState) {
-        if self.watch.verdict != Verdict::SiteDown || self.durable.pause.is_some() || !self.is_led() {
+        if self.watch.verdict != Verdict::SiteDown || self.durable.pause.is_some() || !self.holds_lease() {
             return;
         }
         let Some(run) = self.durable.open_run() else { return };
@@ -34,7 +34,7 @@ impl PairContext<'_> {
 
     fn skip_undo(&mut self, why: String) {
         let Some(run) = self.durable.open_run() else { return };
-        let Some((_, step)) = run.owed().next().filter(|(_, step)| is_hopeless(run, *step)) else { return };
+        let Some((_, step)) = run.pending_undo().next().filter(|(_, step)| should_give_up(run, *step)) else { return };
         let (id, here, there) = (run.id.clone(), self.site(Site::Local), self.site(Site::Remote));
         let left = match step {
             Step::Discard => format!("The next failover or drill removes its clone at {here} first"),
@@ -52,12 +52,12 @@ impl PairContext<'_> {
 
 /// Whether a return that has switched the route still has a step that needs its destination, or one that is stuck.
 fn is_held_up(run: &Run) -> bool {
-    let goes_on = |step: Step| matches!(step, Step::Discard | Step::Report) && !is_hopeless(run, step);
+    let goes_on = |step: Step| matches!(step, Step::Discard | Step::Report) && !should_give_up(run, step);
     run.is_beyond_return() && run.steps.iter().any(|entry| !entry.status.is_over() && !goes_on(entry.step))
 }
 
 /// Whether to give up on `step`. A step at this site gets all its attempts; one that needs the failed site gets one.
-fn is_hopeless(run: &Run, step: Step) -> bool {
+fn should_give_up(run: &Run, step: Step) -> bool {
     match run.entry(step).map(|entry| &entry.status) {
         Some(StepStatus::Stuck { .. }) => true,
         Some(StepStatus::Waiting { .. }) => matches!(step, Step::Unfence | Step::RollBack),

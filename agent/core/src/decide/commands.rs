@@ -1,6 +1,6 @@
 //! Executes or refuses operator commands.
 
-use super::advice::{no_return, way_on};
+use super::advice::{how_to_continue, no_return};
 use super::gates::{Asking, refuse_if_closed};
 use super::planned;
 use super::start::{last_run, start};
@@ -55,16 +55,23 @@ impl Accepts {
 
 impl DecisionState {
     /// Executes or refuses a command. Either result is journaled and answered.
-    pub fn obey(&mut self, run: &mut RunState, pair: &mut PairContext<'_>, by: String, order: Order, ticket: Ticket) {
+    pub fn handle_command(
+        &mut self,
+        run: &mut RunState,
+        pair: &mut PairContext<'_>,
+        by: String,
+        order: Order,
+        ticket: Ticket,
+    ) {
         let named = name_of(&order);
-        let answer = self.judge(run, pair, &by, order);
+        let answer = self.execute(run, pair, &by, order);
         if let Err(refusal) = &answer {
             pair.journal(Record::Refused { pair: pair.name(), by, order: named, why: refusal.why.clone() });
         }
         pair.out.push(Command::Answer { ticket, answer });
     }
 
-    fn judge(&mut self, run: &mut RunState, pair: &mut PairContext<'_>, by: &str, order: Order) -> Outcome {
+    fn execute(&mut self, run: &mut RunState, pair: &mut PairContext<'_>, by: &str, order: Order) -> Outcome {
         if pair.is_only_watched() && matches!(order, Order::Pause { .. } | Order::Resume) {
             let pair = &pair.rules.name;
             return Err(Refusal::new(format!(
@@ -178,7 +185,7 @@ fn approve(pair: &mut PairContext<'_>, by: &str, id: &RequestId, accepts: Accept
     let (consent, accept_loss_ms) = (accepts.consent(by), accepts.loss_ms);
     match request.question {
         Question::Failover => {
-            refuse_beside_a_run(pair)?;
+            refuse_if_run_is_open(pair)?;
             check_loss(pair, &request, &accepts)?;
             let gates = pair.gates(Asking::Human { accept_loss_ms });
             refuse_if_closed(&gates)?;
@@ -255,7 +262,7 @@ fn failover(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts)
     let asking = if force { Asking::Force { accept_loss_ms } } else { Asking::Human { accept_loss_ms } };
     let gates = pair.gates(asking);
     refuse_if_closed(&gates)?;
-    refuse_beside_a_run(pair)?;
+    refuse_if_run_is_open(pair)?;
     pair.void_request("a failover was ordered by hand");
     let accepted = accepts.bound(pair.bound_at_expiry(), pair.rules);
     let consent = accepts.consent(by);
@@ -274,7 +281,7 @@ fn failover(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts)
 }
 
 /// An approval continues a prepared run. A drill or a rollback must end first.
-fn refuse_beside_a_run(pair: &PairContext<'_>) -> Result<(), Refusal> {
+fn refuse_if_run_is_open(pair: &PairContext<'_>) -> Result<(), Refusal> {
     let goes_on = |run: &Run| run.is_preparing() && run.phase == Phase::Forward && run.kind == pair.way();
     match pair.durable.open_run().filter(|run| !goes_on(run)) {
         Some(run) => Err(Refusal::new(format!("run {} has not ended yet: try again as soon as it has", run.id))),
@@ -349,12 +356,13 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
         });
         return Ok(answer);
     }
-    let (after, way_on) = (no_return(kind), way_on(pair.rules, kind));
-    let message = format!("run {id} was abandoned after {after} by {by}: {reason}. The pair stays half-way: {way_on}");
+    let (after, how_to_continue) = (no_return(kind), how_to_continue(pair.rules, kind));
+    let message =
+        format!("run {id} was abandoned after {after} by {by}: {reason}. The pair stays half-way: {how_to_continue}");
     pair.page(PageKind::Stuck, message);
     let how = format!("abandoned after {after} by {by}");
     pair.notify(Notice::RunEnded { run: id.clone(), how, succeeded: false });
-    Ok(format!("abandoned after {after}: the pair stays half-way; {way_on}"))
+    Ok(format!("abandoned after {after}: the pair stays half-way; {how_to_continue}"))
 }
 
 fn name_of(order: &Order) -> String {

@@ -1,6 +1,6 @@
 //! Drills: when one starts automatically, how it yields to an outage, and what the recent ones prove.
 //!
-//! No gate of a failover depends on a drill. Start reading at [`PairContext::tend_drill`] and
+//! No gate of a failover depends on a drill. Start reading at [`PairContext::reconcile_drill`] and
 //! [`PairContext::drill_status`].
 
 use std::time::Duration;
@@ -99,7 +99,7 @@ pub enum DrillObstacle {
 
 impl PairContext<'_> {
     /// Begins a drill that is due, and keeps an open one from delaying the handling of an outage (X1).
-    pub(crate) fn tend_drill(&mut self, memory: &mut RunState) {
+    pub(crate) fn reconcile_drill(&mut self, memory: &mut RunState) {
         let Some(run) = self.durable.open_run() else { return self.begin_due_drill() };
         if !run.kind.is_isolated() {
             return;
@@ -109,7 +109,7 @@ impl PairContext<'_> {
         if run.phase == Phase::Forward && (self.watch.hold.is_some() || is_down && run.is_scheduled()) {
             memory.stop(self, "an outage is suspected");
         }
-        self.tend_cleanup();
+        self.retry_drill_cleanup();
         self.report_outage();
     }
 
@@ -125,7 +125,7 @@ impl PairContext<'_> {
         // A planned switchover waits only a few minutes for another run.
         let move_is_near = self.durable.planned.as_ref().is_some_and(|plan| plan.at_wall_ms < self.ahead(HOUR));
         let is_calm = self.watch.hold.is_none() && self.watch.verdict == Verdict::Up;
-        if due <= self.now.wall_ms && is_calm && !move_is_near && self.is_free() {
+        if due <= self.now.wall_ms && is_calm && !move_is_near && self.is_idle() {
             begin(self, RunKind::Drill, Authority::Ordered { by: SCHEDULE.into(), reason: reason.into() }, Vec::new());
         }
     }
@@ -165,8 +165,8 @@ impl PairContext<'_> {
 
     /// A drill whose `discard` is stuck stays open and blocks other drills. So the step is retried automatically, and
     /// at once when an outage is suspected, because the leftovers use the names that a failover needs (X3).
-    fn tend_cleanup(&mut self) {
-        let Some(run) = self.durable.open_run().filter(|_| self.durable.pause.is_none() && self.is_led()) else {
+    fn retry_drill_cleanup(&mut self) {
+        let Some(run) = self.durable.open_run().filter(|_| self.durable.pause.is_none() && self.holds_lease()) else {
             return;
         };
         let Some(StepStatus::Stuck { since, .. }) = run.entry(Step::Discard).map(|entry| &entry.status) else { return };
@@ -206,7 +206,7 @@ impl PairContext<'_> {
         let drill = format!("`understudy drill {} --wait`", self.rules.name);
         let (state, reason, next) = match (obstacle, &failure, self.durable.drill) {
             (Some(obstacle), ..) => {
-                let (reason, next) = self.obstacle_words(obstacle);
+                let (reason, next) = self.describe_obstacle(obstacle);
                 (DrillState::Impossible, reason, format!("{next}, then run {drill}"))
             }
             (None, Some(DrillFailure { run, why }), _) => {
@@ -259,7 +259,7 @@ impl PairContext<'_> {
     }
 
     /// The obstacle in a sentence, and what removes it.
-    fn obstacle_words(&self, obstacle: DrillObstacle) -> (String, String) {
+    fn describe_obstacle(&self, obstacle: DrillObstacle) -> (String, String) {
         let (name, local) = (&self.rules.name, self.site(Site::Local));
         match (obstacle, &self.watch.points.problem) {
             (DrillObstacle::Promote, _) => (

@@ -26,7 +26,7 @@ impl PairContext<'_> {
     }
 
     /// Whether `evidence` is still current. Called for every event while an approval request is open.
-    pub(super) fn stands(&self, evidence: &Evidence) -> bool {
+    pub(super) fn is_evidence_current(&self, evidence: &Evidence) -> bool {
         let same_hold = self.watch.hold.is_some_and(|hold| hold.since.wall_ms == evidence.down_since_wall_ms);
         let quorum = || self.watch.seen.quorum(self.rules);
         let mut signals = quorum().zip(&evidence.signals);

@@ -1,6 +1,6 @@
 //! The gates that must be open before a run starts. Each reports whether it is open, and if not, what would open it.
 
-use super::advice::way_on;
+use super::advice::how_to_continue;
 use crate::detect::PairContext;
 use crate::model::{
     ANY_LOSS, Gate, GateAnswer, GateState, LossBound, Refusal, Role, RunKind, Verdict, closed, millis, signed,
@@ -32,7 +32,7 @@ impl PairContext<'_> {
             self.mode_gate(automatic),
             self.pause_gate(),
             self.role_gate(forced),
-            if automatic { self.trial_gate() } else { self.readiness_gate(forced) },
+            if automatic { self.preflight_gate() } else { self.readiness_gate(forced) },
             self.lease_gate(),
         ];
         if self.rules.plan.purpose.is_failover() {
@@ -41,14 +41,14 @@ impl PairContext<'_> {
         if automatic {
             gates.extend([self.block_gate(), self.witness_gate(), self.blast_gate()]);
             if self.rules.plan.clone.is_some() {
-                gates.push(self.way_gate());
+                gates.push(self.takeover_gate());
             }
         }
         gates
     }
 
     /// The name and the value of one gate, as text.
-    pub(super) fn gate_in_words(&self, asking: Asking, gate: Gate) -> String {
+    pub(super) fn describe_gate(&self, asking: Asking, gate: Gate) -> String {
         let gates: Vec<GateState> = self.gates(asking);
         let said = gates.iter().find(|one| one.gate == gate);
         said.map_or_else(|| gate.to_string(), |one| format!("{gate}: {}", one.value))
@@ -61,7 +61,7 @@ impl PairContext<'_> {
     }
 
     /// A run that is known to fail midway does not start without an operator.
-    fn trial_gate<T: GateAnswer>(&self) -> T {
+    fn preflight_gate<T: GateAnswer>(&self) -> T {
         if self.watch.broken.is_empty() {
             return self.readiness_gate(false);
         }
@@ -79,7 +79,7 @@ impl PairContext<'_> {
             (Role::AtLocal, _) => T::of(Gate::Role, false, || format!("{} is active already", self.this_site())),
             (Role::Moving { run }, _) => T::of(Gate::Role, forced, || {
                 let kind = self.durable.run.as_ref().map_or(RunKind::Failover, |run| run.kind);
-                format!("run {run} was given up half-way; {}", way_on(self.rules, kind))
+                format!("run {run} was given up half-way; {}", how_to_continue(self.rules, kind))
             }),
         }
     }
@@ -123,7 +123,7 @@ impl PairContext<'_> {
     }
 
     /// A promotion costs more than a takeover on a clone, so the policy never falls back to it automatically (X4).
-    fn way_gate<T: GateAnswer>(&self) -> T {
+    fn takeover_gate<T: GateAnswer>(&self) -> T {
         let cloned = self.way().is_takeover();
         T::of(Gate::Approval, cloned, || match cloned {
             true => "the policy allows a takeover on a clone".into(),

@@ -2,7 +2,7 @@
 //!
 //! It is derived from the probes of the site that receives the traffic. A run changes its advice, and a planned move
 //! delays it by at most `page_after`. Only a failed self-check suppresses it. Start reading at
-//! [`PairContext::tend_outage`].
+//! [`PairContext::reconcile_outage_alert`].
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use crate::model::{
 };
 
 impl PairContext<'_> {
-    pub(super) fn tend_outage(&mut self) {
+    pub(super) fn reconcile_outage_alert(&mut self) {
         let cause = self.outage();
         match &cause {
-            Cause::Holds(alert) if !self.watch.inputs.outage_reported && !self.is_told_otherwise(alert) => {
+            Cause::Holds(alert) if !self.watch.inputs.outage_reported && !self.is_reported_elsewhere(alert) => {
                 self.announce(alert);
                 // A later verdict must not be reported as a second outage.
                 self.watch.alarms.down_since = self.is_only_watched().then_some(self.now);
@@ -39,7 +39,7 @@ impl PairContext<'_> {
 
     /// Whether webhooks learn of the outage from an imminent verdict or from the events of a run. A planned move counts
     /// only briefly, because it may be open for hours.
-    fn is_told_otherwise(&self, outage: &Alert) -> bool {
+    fn is_reported_elsewhere(&self, outage: &Alert) -> bool {
         let lasted = Duration::from_millis(self.now.wall_ms.abs_diff(outage.since_wall_ms));
         let is_recent = lasted < self.policy.blind_page;
         self.watch.hold.is_some() && is_recent && lasted < self.rules.hold_down * 2

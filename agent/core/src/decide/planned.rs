@@ -13,7 +13,7 @@ use crate::model::{
 };
 
 /// How long a scheduled switchover waits for an obstacle to clear.
-const PATIENCE: Duration = Duration::from_secs(60);
+const OBSTACLE_WAIT: Duration = Duration::from_secs(60);
 
 /// How late a scheduled switchover may start, for example after a restart or another run.
 const LATE: Duration = Duration::from_secs(600);
@@ -21,7 +21,7 @@ const LATE: Duration = Duration::from_secs(600);
 /// The longest time that any step may wait.
 const LONGEST_INSPECTION: Duration = Duration::from_secs(24 * 3600);
 
-const CAN_NOT_DEMOTE: &str = "a planned move by promote needs RBD images, restore, deploy, clusters.primary, and the Ceph of the other \
+const CANNOT_DEMOTE: &str = "a planned move by promote needs RBD images, restore, deploy, clusters.primary, and the Ceph of the other \
                               site (`ceph` under sites, or fence.demote). Without them `failover --force` moves the service, and loses \
                               the last uploads";
 
@@ -37,9 +37,9 @@ pub(super) fn order(
     notes: Vec<(String, String)>,
 ) -> Result<String, Refusal> {
     let refuse = |why: String| Err(Refusal::new(why));
-    let kind = way(pair, kind);
+    let kind = effective_kind(pair, kind);
     let rerouted = pair.rules.plan.purpose == Purpose::Route && pair.durable.role == Role::AtLocal;
-    let is_routed_away = pair.durable.role == Role::AtRemote && pair.watch.alarms.led == Some(Site::Remote);
+    let is_routed_away = pair.durable.role == Role::AtRemote && pair.watch.alarms.routed_to == Some(Site::Remote);
     let may_be_cloned = pair.rules.plan.clone.is_some() && pair.durable.may_run_on_a_clone() && !is_routed_away;
     let (local, cloned) = (pair.site(Site::Local).to_owned(), may_be_cloned || rerouted);
     if kind.is_switchover() {
@@ -70,7 +70,7 @@ pub(super) fn order(
             let remote = pair.site(Site::Remote);
             return refuse(format!("{local} is active: order it from the daemon at {remote}, which is to stand by"));
         }
-        RunKind::ReturnByPromote if !pair.rules.plan.demotes => return refuse(CAN_NOT_DEMOTE.into()),
+        RunKind::ReturnByPromote if !pair.rules.plan.demotes => return refuse(CANNOT_DEMOTE.into()),
         RunKind::Return | RunKind::Stay if !cloned => {
             return refuse(format!("the service does not run on a clone at {local}"));
         }
@@ -115,7 +115,7 @@ pub(super) fn inspect(
 }
 
 /// The kind of run to use. A pair without clones moves by promotion, and a return uses the method of the last move.
-fn way(pair: &PairContext<'_>, ordered: RunKind) -> RunKind {
+fn effective_kind(pair: &PairContext<'_>, ordered: RunKind) -> RunKind {
     let swapped = pair.durable.run.as_ref().is_some_and(|run| run.kind.swaps_roles());
     match ordered {
         RunKind::Switchover if pair.rules.plan.clone.is_none() => RunKind::SwitchoverByPromote,
@@ -130,7 +130,7 @@ pub(super) fn plan(pair: &mut PairContext<'_>, plan: PlannedSwitchover, why: Str
     if at_wall_ms <= pair.now.wall_ms {
         return Err(Refusal::new("that time is over: leave `--at` out to begin now"));
     }
-    refuse_switchover(pair, way(pair, switchover(plan.promote)))?;
+    refuse_switchover(pair, effective_kind(pair, switchover(plan.promote)))?;
     refuse_if_closed(&[pair.mode_gate(false)])?;
     pair.journal(Record::SwitchoverPlanned { pair: pair.name(), plan: Some(plan), why });
     let minutes = at_wall_ms.saturating_sub(pair.now.wall_ms) / 60_000;
@@ -155,7 +155,7 @@ fn refuse_switchover(pair: &PairContext<'_>, kind: RunKind) -> Result<(), Refusa
         return Ok(());
     }
     if !pair.rules.plan.demotes {
-        return Err(Refusal::new(CAN_NOT_DEMOTE));
+        return Err(Refusal::new(CANNOT_DEMOTE));
     }
     // Later snapshots do not restore an object that an interrupted copy has skipped (X5).
     match pair.durable.interrupted.marks().next() {
@@ -184,7 +184,7 @@ impl PairContext<'_> {
         };
         // Right after a restart, the daemon does not know the state of the sites yet.
         if let Err(refusal) = begun
-            && waited_ms >= signed(millis(PATIENCE))
+            && waited_ms >= signed(millis(OBSTACLE_WAIT))
         {
             self.journal(Record::SwitchoverPlanned { pair: self.name(), plan: None, why: refusal.why.clone() });
             let message = format!("The planned switchover did not begin: {}. Order it again", refusal.why);

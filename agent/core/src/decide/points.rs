@@ -15,7 +15,7 @@ impl PairContext<'_> {
         }
         let is_due = !points.under_way && points.ordered_ms.is_none_or(|at| self.now.since(at) >= *every);
         if !is_due
-            || !self.is_ours()
+            || !self.may_write()
             || !self.durable.open_run().is_none_or(leaves_image_alone)
             || !self.is_storage_up()
         {

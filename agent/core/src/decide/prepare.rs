@@ -10,14 +10,14 @@ use crate::run::RunState;
 
 impl PairContext<'_> {
     /// Whether this daemon may write for the pair now, and the pair has no open run.
-    pub(super) fn is_free(&self) -> bool {
-        self.durable.open_run().is_none() && self.is_ours()
+    pub(super) fn is_idle(&self) -> bool {
+        self.durable.open_run().is_none() && self.may_write()
     }
 
     /// Whether this daemon stands by, and may write.
-    pub(super) fn is_ours(&self) -> bool {
+    pub(super) fn may_write(&self) -> bool {
         let wanted = self.durable.pause.is_none() && self.rules.mode != Mode::Observe;
-        wanted && self.durable.role == Role::AtRemote && self.is_led()
+        wanted && self.durable.role == Role::AtRemote && self.holds_lease()
     }
 }
 
@@ -26,7 +26,7 @@ impl DecisionState {
     /// site does not cause repeated starts, because it starts no hold-down.
     pub fn prepare(&mut self, memory: &mut RunState, pair: &mut PairContext<'_>) {
         let Some(run) = pair.durable.open_run() else {
-            if self.is_suspected(pair) && pair.is_free() {
+            if self.is_suspected(pair) && pair.is_idle() {
                 let run = new_run(pair, RunKind::Takeover, Authority::Nobody);
                 pair.journal(Record::PreparationBegan { pair: pair.name(), run: Box::new(run) });
             }
@@ -34,7 +34,7 @@ impl DecisionState {
         };
         if run.is_preparing()
             && run.phase == Phase::Forward
-            && let Some(why) = self.is_moot(pair)
+            && let Some(why) = self.why_unneeded(pair)
         {
             memory.stop(pair, why);
         }
@@ -48,7 +48,7 @@ impl DecisionState {
     }
 
     /// Why the preparation is no longer needed, if so. It outlasts a broken hold-down, which may start again at once.
-    fn is_moot(&mut self, pair: &PairContext<'_>) -> Option<&'static str> {
+    fn why_unneeded(&mut self, pair: &PairContext<'_>) -> Option<&'static str> {
         let Some(hold) = pair.watch.hold else {
             let over = due(&mut self.unsuspected, pair.now, pair.rules.hold_down).is_some();
             let well = pair.watch.verdict == Verdict::Up;

@@ -1,6 +1,6 @@
 //! Follows the route: if something else has moved the service, the role changes, and nothing is written to a site.
 //!
-//! Start reading at [`PairContext::elsewhere`].
+//! Start reading at [`PairContext::role_by_route`].
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ impl PairContext<'_> {
     /// The role that the route implies, if it has differed from ours for long enough.
     ///
     /// - `leads`: the site that the route points to; none = neither site, or unknown.
-    pub(crate) fn elsewhere(&mut self, leads: Option<Site>) -> Option<Role> {
+    pub(crate) fn role_by_route(&mut self, leads: Option<Site>) -> Option<Role> {
         let seen = match leads {
             Some(Site::Remote) => Role::AtRemote,
             Some(Site::Local) => Role::AtLocal,
@@ -23,7 +23,7 @@ impl PairContext<'_> {
         let moves = self.durable.open_run().is_some_and(|run| !run.is_preparing());
         let active = self.durable.role.active_site();
         if seen == self.durable.role {
-            self.watch.alarms.led = Some(active);
+            self.watch.alarms.routed_to = Some(active);
         }
         if seen == self.durable.role || moves || matches!(self.durable.role, Role::Moving { .. }) {
             self.watch.alarms.elsewhere = None;
@@ -32,19 +32,19 @@ impl PairContext<'_> {
         // A newly installed daemon has no other information, and follows the route at once.
         let settled = if self.durable.seen_alive { SETTLED } else { Duration::ZERO };
         due(&mut self.watch.alarms.elsewhere, self.now, settled)?;
-        if let Some(message) = self.proves_nothing(active) {
+        if let Some(message) = self.why_route_is_ignored(active) {
             self.watch.inputs.route = Some(message.clone());
-            self.page_beside_alert(PageKind::Warning, message);
+            self.page_without_new_alert(PageKind::Warning, message);
             return None;
         }
         // While a preparation is being removed, check again at each reading.
         let since = self.watch.alarms.elsewhere.take().filter(|_| self.durable.open_run().is_some());
-        self.watch.alarms.elsewhere = since.map(|(since, _told)| (since, false));
+        self.watch.alarms.elsewhere = since.map(|(since, _reported)| (since, false));
         Some(seen)
     }
 
     /// Why the active site does not change although the route points to the other one.
-    fn proves_nothing(&self, active: Site) -> Option<String> {
+    fn why_route_is_ignored(&self, active: Site) -> Option<String> {
         if self.rules.plan.purpose.is_failover() && self.durable.runs_on_a_clone() {
             // Following the route would lose what users have uploaded here.
             let (remote, local, pair) = (self.site(Site::Remote), self.this_site(), &self.rules.name);
@@ -53,7 +53,7 @@ impl PairContext<'_> {
                  copies it back, and stops Nexus at {remote} meanwhile"
             ));
         }
-        let was_never_switched = self.durable.route_skipped && self.watch.alarms.led != Some(active);
+        let was_never_switched = self.durable.route_skipped && self.watch.alarms.routed_to != Some(active);
         let (there, here) = (self.site(active.other()), self.site(active));
         was_never_switched.then(|| {
             format!(

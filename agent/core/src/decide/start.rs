@@ -34,7 +34,7 @@ impl DecisionState {
             let message = format!("{} is down; {hint}", pair.site(Site::Remote));
             return pair.page_once(PageKind::SiteDown, message);
         }
-        ask(pair);
+        request_approval(pair);
     }
 
     /// Records what `auto` would have done, in every mode: the first gate that is closed for another reason than the
@@ -52,7 +52,7 @@ impl DecisionState {
         if closed.is_some() && self.shadow_gate == before {
             return;
         }
-        let decided_by = closed.map(|gate| pair.gate_in_words(Asking::Automatic, gate));
+        let decided_by = closed.map(|gate| pair.describe_gate(Asking::Automatic, gate));
         pair.journal(Record::Shadow { pair: pair.name(), would_act: decided_by.is_none(), decided_by });
     }
 }
@@ -66,7 +66,7 @@ fn start_automatic(pair: &mut PairContext<'_>) {
 }
 
 /// Requests approval: once for each outage, and again if the request became void.
-fn ask(pair: &mut PairContext<'_>) {
+fn request_approval(pair: &mut PairContext<'_>) {
     if pair.durable.request.is_some() {
         return;
     }
@@ -74,7 +74,7 @@ fn ask(pair: &mut PairContext<'_>) {
     let gates: Vec<(Gate, bool)> = pair.gates(asking);
     if let Some((gate, _)) = gates.into_iter().find(|(gate, open)| !open && *gate != Gate::Rpo) {
         if pair.watch.alarms.is_new_gate(gate) {
-            let why = pair.gate_in_words(asking, gate);
+            let why = pair.describe_gate(asking, gate);
             let message = format!("{} is down, but no failover can start: {why}", pair.site(Site::Remote));
             pair.page(PageKind::SiteDown, message);
         }
@@ -82,7 +82,7 @@ fn ask(pair: &mut PairContext<'_>) {
     }
     let Some(evidence) = pair.evidence() else { return };
     let request = pair.request(Question::Failover, evidence);
-    pair.put_question(request);
+    pair.submit_request(request);
 }
 
 /// No further automatic failover until an operator lifts it (S11).

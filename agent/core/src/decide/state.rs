@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::detect::{Changes, Lasting};
+use crate::detect::{Changes, ConditionTimer};
 use crate::model::{Gate, Now};
 
 /// The decision state. A restart resets it.
@@ -17,7 +17,7 @@ pub(crate) struct DecisionState {
     pub(super) shadow_gate: Option<Gate>,
     /// Since when no outage has been suspected although a clone is prepared.
     #[serde(default)]
-    pub(super) unsuspected: Lasting,
+    pub(super) unsuspected: ConditionTimer,
     /// When extra readings were started last, in milliseconds of `Now::boot_ms`.
     #[serde(default)]
     pub(super) overlapped_ms: Option<u64>,

@@ -12,32 +12,32 @@ pub(crate) struct Alarms {
     /// What was paged.
     paged: Vec<PageKind>,
     /// The gates that were reported as blocking a failover.
-    #[serde(default)]
-    told_gates: Vec<Gate>,
+    #[serde(rename = "told_gates", default)]
+    reported_gates: Vec<Gate>,
     /// Since when too many probes of the remote site have been inconclusive, and whether that was reported.
-    #[serde(default)]
-    pub sightless: Lasting,
+    #[serde(rename = "sightless", default)]
+    pub inconclusive: ConditionTimer,
     /// Since when the remote site has been unreachable from here although another source shows that it is up.
-    #[serde(default)]
-    pub cut_off: Lasting,
+    #[serde(rename = "cut_off", default)]
+    pub partitioned: ConditionTimer,
     /// Since when a failover would exceed the loss limit although the pair is healthy.
     #[serde(default)]
-    pub stale: Lasting,
+    pub stale: ConditionTimer,
     /// The open probe warnings, by probe name, and when each was last paged.
     #[serde(default)]
     pub warnings: Vec<(String, Now)>,
     /// The active site, when the route was last seen to point to it.
-    #[serde(default)]
-    pub led: Option<Site>,
+    #[serde(rename = "led", default)]
+    pub routed_to: Option<Site>,
     /// Since when the route has pointed to a site that is not the active one.
     #[serde(default)]
-    pub elsewhere: Lasting,
+    pub elsewhere: ConditionTimer,
     /// The preflight failures that were paged last, and when.
-    #[serde(default)]
-    pub told_broken: Option<(Vec<String>, Now)>,
+    #[serde(rename = "told_broken", default)]
+    pub reported_failures: Option<(Vec<String>, Now)>,
     /// When the age of the copy was last checked, in milliseconds of `Now::boot_ms`.
-    #[serde(default)]
-    pub judged_copy_ms: u64,
+    #[serde(rename = "judged_copy_ms", default)]
+    pub copy_checked_ms: u64,
     /// Since when a watch-only service has been down, once that was reported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub down_since: Option<Now>,
@@ -47,7 +47,7 @@ pub(crate) struct Alarms {
 }
 
 /// When a condition began, and whether it was reported; none = it does not hold.
-pub(crate) type Lasting = Option<(Now, bool)>;
+pub(crate) type ConditionTimer = Option<(Now, bool)>;
 
 /// What was reported of a remote site that serves although the service has moved away.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -70,9 +70,9 @@ impl Alarms {
 
     /// Like `is_new`, for a gate that blocks a failover.
     pub fn is_new_gate(&mut self, gate: Gate) -> bool {
-        let new = !self.told_gates.contains(&gate);
+        let new = !self.reported_gates.contains(&gate);
         if new {
-            self.told_gates.push(gate);
+            self.reported_gates.push(gate);
         }
         new
     }
@@ -80,12 +80,12 @@ impl Alarms {
     /// The outage is over, so everything may be reported again.
     pub fn forget(&mut self) {
         self.paged.clear();
-        self.told_gates.clear();
+        self.reported_gates.clear();
     }
 
     /// A gate that closes from now on is reported again.
     pub fn forget_gates(&mut self) {
-        self.told_gates.clear();
+        self.reported_gates.clear();
     }
 
     /// Pages whose cause is over may be sent again.
@@ -102,12 +102,12 @@ impl Alarms {
 /// Returns how long a condition has lasted, exactly once: as soon as it has lasted for `limit`.
 ///
 /// - `lasting`: none if the condition begins now.
-pub(crate) fn due(lasting: &mut Lasting, now: Now, limit: Duration) -> Option<Duration> {
-    let (since, told) = lasting.get_or_insert((now, false));
+pub(crate) fn due(timer: &mut ConditionTimer, now: Now, limit: Duration) -> Option<Duration> {
+    let (since, reported) = timer.get_or_insert((now, false));
     let lasted = now.since(since.boot_ms);
-    if *told || lasted < limit {
+    if *reported || lasted < limit {
         return None;
     }
-    *told = true;
+    *reported = true;
     Some(lasted)
 }

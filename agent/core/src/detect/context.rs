@@ -78,16 +78,16 @@ impl PairContext<'_> {
     pub fn page(&mut self, kind: PageKind, message: impl Into<String>) {
         let (message, inputs) = (message.into(), &mut self.watch.inputs);
         if matches!(kind, PageKind::Stopped | PageKind::Warning) {
-            inputs.remarks.push((kind, message.clone()));
+            inputs.one_time_pages.push((kind, message.clone()));
         } else {
             inputs.pages.retain(|(other, _)| *other != kind);
             inputs.pages.push((kind, message.clone()));
         }
-        self.page_beside_alert(kind, message);
+        self.page_without_new_alert(kind, message);
     }
 
     /// Sends a `page` event about something that already has an alert.
-    pub fn page_beside_alert(&mut self, kind: PageKind, message: String) {
+    pub fn page_without_new_alert(&mut self, kind: PageKind, message: String) {
         self.out.push(Command::Journal(Record::Paged { pair: Some(self.name()), kind }));
         self.notify(Notice::Page { kind, message });
     }

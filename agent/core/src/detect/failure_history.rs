@@ -1,7 +1,7 @@
 //! Tracks the failures that users would see at each probe, and the other inputs of alerts.
 //!
 //! A signal decides about a failover, so it needs consecutive, conclusive readings. For an alert every failure counts,
-//! including a service that works only intermittently. Start reading at [`Experience::count_failure`].
+//! including a service that works only intermittently. Start reading at [`FailureHistory::count_failure`].
 
 use std::time::Duration;
 
@@ -11,13 +11,14 @@ use crate::model::{AlertKind, Now, PageKind, ProbeFault, ProbePolicy, Site, mill
 
 /// The recent failures of one probe.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
-pub(crate) struct Experience {
+pub(crate) struct FailureHistory {
     /// The failed time minus half the successful time. It grows while more than a third of the readings fail.
     failed_ms: u64,
     /// For how long `failed_ms` has not been 0.
     troubled_ms: u64,
     /// Separate series of failures since `failed_ms` was last 0.
-    spells: u32,
+    #[serde(rename = "spells")]
+    failure_series: u32,
     /// The number of consecutive successful readings, and their time span.
     pub worked: (u32, u64),
     /// When the last reading that counted began, in milliseconds of `Now::boot_ms`.
@@ -32,7 +33,7 @@ pub(crate) struct Experience {
     pub healthy: bool,
 }
 
-impl Experience {
+impl FailureHistory {
     /// The time span that a reading covers; none if a later reading was already counted.
     pub fn time_covered(&mut self, probe: &ProbePolicy, started_ms: u64) -> Option<u64> {
         let gap = self.counted_ms.map_or(Some(millis(probe.period)), |last| started_ms.checked_sub(last))?;
@@ -42,27 +43,27 @@ impl Experience {
 
     /// - `patience`: how long the probe must fail before it counts as failing.
     /// - `at_most`: how long it may fail intermittently, however slowly the failures add up.
-    pub fn count_failure(&mut self, fault: ProbeFault, ms: u64, [patience, at_most]: [Duration; 2], now: Now) {
-        if self.worked.0 > 0 || self.spells == 0 {
-            self.spells = self.spells.saturating_add(1);
+    pub fn count_failure(&mut self, fault: ProbeFault, ms: u64, [threshold, at_most]: [Duration; 2], now: Now) {
+        if self.worked.0 > 0 || self.failure_series == 0 {
+            self.failure_series = self.failure_series.saturating_add(1);
         }
         (self.worked, self.healthy, self.fault) = ((0, 0), false, Some(fault));
         self.since.get_or_insert(now);
-        self.failed_ms = (self.failed_ms + ms).min(millis(patience));
+        self.failed_ms = (self.failed_ms + ms).min(millis(threshold));
         self.troubled_ms = self.troubled_ms.saturating_add(ms);
-        self.failing |= self.failed_ms == millis(patience) || self.troubled_ms >= millis(at_most.max(patience));
+        self.failing |= self.failed_ms == millis(threshold) || self.troubled_ms >= millis(at_most.max(threshold));
     }
 
     /// A single outage ends after `rise` readings. After repeated failures, the probe must work for `patience`.
-    pub fn count_success(&mut self, rise: u32, ms: u64, patience: Duration) {
+    pub fn count_success(&mut self, rise: u32, ms: u64, threshold: Duration) {
         let (readings, worked_ms) = (self.worked.0.saturating_add(1).min(rise), self.worked.1 + ms);
-        self.worked = (readings, worked_ms.min(millis(patience)));
+        self.worked = (readings, worked_ms.min(millis(threshold)));
         self.failed_ms = self.failed_ms.saturating_sub(ms / 2);
         self.troubled_ms = self.troubled_ms.saturating_add(ms);
         if self.failed_ms == 0 {
-            (self.spells, self.troubled_ms) = (0, 0);
+            (self.failure_series, self.troubled_ms) = (0, 0);
         }
-        if readings >= rise && (self.spells <= 1 || worked_ms >= millis(patience)) {
+        if readings >= rise && (self.failure_series <= 1 || worked_ms >= millis(threshold)) {
             if self.failing {
                 // A single further failure must not open a new alert.
                 (self.failed_ms, self.troubled_ms) = (self.failed_ms / 2, 0);
@@ -73,7 +74,7 @@ impl Experience {
 
     /// Whether failures and successes alternate. One brief recovery at the start of an outage does not count.
     pub fn is_intermittent(&self) -> bool {
-        self.spells > 2
+        self.failure_series > 2
     }
 }
 
@@ -81,7 +82,7 @@ impl Experience {
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct AlertInputs {
     /// Indexed like the probes in the policy.
-    pub probes: Vec<Experience>,
+    pub probes: Vec<FailureHistory>,
     /// The site that received the traffic while `probes` were counted.
     pub serving: Option<Site>,
     /// When the cause began, for each alert that opens only after a delay.
@@ -89,11 +90,13 @@ pub(crate) struct AlertInputs {
     /// The last warning of each probe, by name; none = no warning.
     pub warned: Vec<(String, Option<String>)>,
     /// Whether a preflight has finished since the daemon started.
-    pub tried: bool,
+    #[serde(rename = "tried")]
+    pub preflight_done: bool,
     /// The text of the last page of each kind.
     pub pages: Vec<(PageKind, String)>,
     /// Pages about one-time events that have not become alerts yet.
-    pub remarks: Vec<(PageKind, String)>,
+    #[serde(rename = "remarks")]
+    pub one_time_pages: Vec<(PageKind, String)>,
     /// Why the route does not decide which site is active.
     pub route: Option<String>,
     /// Whether a page or a request has reported this outage since the start.

@@ -27,10 +27,10 @@ mod witness;
 pub use self::hold_down::MIN_ROUNDS;
 pub use self::quorum::DomainState;
 
-pub(crate) use self::alarms::{Lasting, due};
+pub(crate) use self::alarms::{ConditionTimer, due};
 pub(crate) use self::context::PairContext;
-pub(crate) use self::quorum::{Fresh, fresh_quorum};
-pub(crate) use self::readings::PARTED_MS;
+pub(crate) use self::quorum::{QuorumRecheck, recheck_quorum};
+pub(crate) use self::readings::MIN_CLOCK_JUMP_MS;
 pub(crate) use self::self_check::SelfCheckState;
 pub(crate) use self::signal::Signal;
 pub(crate) use self::verdict::Changes;

@@ -7,27 +7,27 @@ use super::signal::Signal;
 use crate::model::{Domain, PageKind, PairPolicy, Purpose, Record, Role, Run, Site, Step, Writers, Writes, signed};
 
 /// Ceph keeps reporting the status of a dead mirror daemon for 30 s, so a reading is trusted only well after that.
-const OLD_NEWS_MS: u64 = 60_000;
+const STALE_STATUS_MS: u64 = 60_000;
 
 impl PairContext<'_> {
     /// The local images may be primary, so a remote Nexus that serves is a second writer.
     pub(super) fn watch_for_return(&mut self) {
         let Some(since_ms) = self.moved_since() else { return };
-        let told = self.watch.alarms.returned;
+        let reported = self.watch.alarms.returned;
         let served = self.second_writer(since_ms);
         let is_fenced = served.is_none() && self.writers(since_ms).is_some_and(|read| read.remote != Writes::Unknown);
         let takes_writes = self.writers(since_ms).is_some_and(|read| read.remote == Writes::Accepted);
-        let still_told = told.serving && !is_fenced && (takes_writes || !self.is_silent());
+        let still_reported = reported.serving && !is_fenced && (takes_writes || !self.is_silent());
         let both = self.two_primaries(since_ms);
-        self.watch.alarms.returned.serving = still_told;
+        self.watch.alarms.returned.serving = still_reported;
         self.note_two_primaries(both.is_some());
         let remote = self.site(Site::Remote).to_owned();
         let seen = match (served, both) {
-            (Some(seen), _) if !still_told => {
+            (Some(seen), _) if !still_reported => {
                 self.watch.alarms.returned.serving = true;
                 seen
             }
-            (None, Some(image)) if !still_told && told.both_ms.is_none() => {
+            (None, Some(image)) if !still_reported && reported.both_ms.is_none() => {
                 format!("image {image} is primary at both sites")
             }
             _ => return,
@@ -138,7 +138,7 @@ impl PairContext<'_> {
 
     /// An image that is primary at both sites, by a reading that began long enough after the local one was promoted.
     fn two_primaries(&self, since_ms: u64) -> Option<String> {
-        let (_, facts) = self.watch.seen.mirror.as_ref().filter(|(at_ms, _)| *at_ms > since_ms + OLD_NEWS_MS)?;
+        let (_, facts) = self.watch.seen.mirror.as_ref().filter(|(at_ms, _)| *at_ms > since_ms + STALE_STATUS_MS)?;
         let both = facts.images.iter().find(|image| image.primary && image.peer_primary)?;
         Some(both.image.to_string())
     }
@@ -148,7 +148,7 @@ impl PairContext<'_> {
         let returned = &mut self.watch.alarms.returned;
         if both {
             returned.both_ms = Some(at_ms);
-        } else if returned.both_ms.is_some_and(|last| at_ms > last + OLD_NEWS_MS) {
+        } else if returned.both_ms.is_some_and(|last| at_ms > last + STALE_STATUS_MS) {
             returned.both_ms = None;
         }
     }

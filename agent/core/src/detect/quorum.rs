@@ -48,13 +48,13 @@ impl Observations {
             flapping |= signal.is_flapping(&policy.flap, now);
         }
         let domains = votes.map(Votes::together);
-        let (mut down, mut in_sight) = (0, 0);
+        let (mut down, mut conclusive) = (0, 0);
         for domain in domains_of(policy) {
             down += u8::from(domains[domain as usize] == DomainState::Down);
-            in_sight += u8::from(votes[domain as usize].all_can_tell());
+            conclusive += u8::from(votes[domain as usize].all_conclusive());
         }
         let needed = policy.at_least.max(1);
-        // This runs for every event, so call `fell_alone` only if one domain is down and another is up.
+        // This runs for every event, so call `failed_alone` only if one domain is down and another is up.
         let [service, control_plane, storage] = votes;
         // If no data is moved, another service probe that is Up also shows that the outage is partial.
         let others: &[Domain] = match policy.plan.purpose {
@@ -68,18 +68,18 @@ impl Observations {
             life_ms: self.life_ms(policy),
             service_alone: service.down > 0
                 && others.iter().any(|other| votes[*other as usize].up > 0)
-                && self.fell_alone(policy, site, Domain::Service, others),
+                && self.failed_alone(policy, site, Domain::Service, others),
             storage_alone: storage.down > 0
                 && control_plane.up > 0
-                && self.fell_alone(policy, site, Domain::Storage, &[Domain::ControlPlane]),
-            may_reach_quorum: in_sight >= needed,
+                && self.failed_alone(policy, site, Domain::Storage, &[Domain::ControlPlane]),
+            may_reach_quorum: conclusive >= needed,
         }
     }
 
     /// Whether only `domain` is down. One of `others` must have been read Up after the last voter of `domain` went
     /// Down. Those voters must also have been read Down after it became Up, because the domains of a recovering site
     /// come up one by one.
-    fn fell_alone(&self, policy: &PairPolicy, site: Site, domain: Domain, others: &[Domain]) -> bool {
+    fn failed_alone(&self, policy: &PairPolicy, site: Site, domain: Domain, others: &[Domain]) -> bool {
         let down = || self.voters(policy, site).filter(|(p, s)| p.domain == domain && s.state.is_down());
         let Some(fell_ms) = down().map(|(_, s)| s.since.boot_ms).max() else { return false };
         let still_down = |since_ms: u64| down().all(|(_, s)| s.last.is_down() && s.read_since(since_ms));
@@ -103,7 +103,7 @@ impl Votes {
         self.down += u32::from(reading.is_down());
     }
 
-    fn all_can_tell(self) -> bool {
+    fn all_conclusive(self) -> bool {
         self.voters > 0 && self.up + self.down == self.voters
     }
 
@@ -129,7 +129,7 @@ pub(crate) fn round_ms(policy: &PairPolicy) -> u64 {
 }
 
 /// Whether the quorum is Down according to new readings.
-pub(crate) enum Fresh {
+pub(crate) enum QuorumRecheck {
     /// Some probe was not read again yet, or was inconclusive.
     NotYet,
     /// Enough domains are Down in new readings.
@@ -140,7 +140,7 @@ pub(crate) enum Fresh {
 
 /// Evaluates the readings that count for a recheck that began at `since_ms` (S2). A pause or a lost lease may delay a
 /// recheck, so a probe's last reading counts only until the next one is due.
-pub(crate) fn fresh_quorum(seen: &Observations, policy: &PairPolicy, since_ms: u64, now: Now) -> Fresh {
+pub(crate) fn recheck_quorum(seen: &Observations, policy: &PairPolicy, since_ms: u64, now: Now) -> QuorumRecheck {
     let mut down = 0;
     let mut waiting = false;
     for domain in domains_of(policy) {
@@ -155,7 +155,7 @@ pub(crate) fn fresh_quorum(seen: &Observations, policy: &PairPolicy, since_ms: u
                 _ if !signal.read_since(due_ms) || !seen.is_current(signal, policy, since_ms, now) => {
                     (waiting, all_down) = (true, false)
                 }
-                Reading::Up => return Fresh::Broken(format!("probe {} is Up", probe.name)),
+                Reading::Up => return QuorumRecheck::Broken(format!("probe {} is Up", probe.name)),
                 Reading::Down(_) => {}
                 Reading::Unknown(_) => (waiting, all_down) = (true, false),
             }
@@ -163,10 +163,10 @@ pub(crate) fn fresh_quorum(seen: &Observations, policy: &PairPolicy, since_ms: u
         down += usize::from(all_down);
     }
     if down >= usize::from(policy.at_least.max(1)) {
-        Fresh::Down
+        QuorumRecheck::Down
     } else if waiting {
-        Fresh::NotYet
+        QuorumRecheck::NotYet
     } else {
-        Fresh::Broken("the quorum is no longer Down".into())
+        QuorumRecheck::Broken("the quorum is no longer Down".into())
     }
 }

@@ -13,14 +13,14 @@ use crate::model::{
 
 /// A smaller difference between the wall clock and the monotonic clock is no jump: they are not read at the same
 /// instant.
-pub(crate) const PARTED_MS: u64 = 100;
+pub(crate) const MIN_CLOCK_JUMP_MS: u64 = 100;
 
 impl PairContext<'_> {
     pub fn read(&mut self, probe: usize, seen: Observation) {
         let Some(rules) = self.rules.probes.get(probe) else { return };
         if rules.site == Site::Remote && seen.reading.is_up() {
             let serves = (rules.domain == Domain::Service).then_some(Duration::ZERO);
-            self.record_life(seen.started_ms, serves, || format!("probe {}", rules.name));
+            self.record_sign_of_life(seen.started_ms, serves, || format!("probe {}", rules.name));
         }
         self.count_for_users(probe, &seen);
         let change = self.watch.seen.signals[probe].take(rules.fall, rules.rise, seen, self.now);
@@ -51,7 +51,7 @@ impl PairContext<'_> {
     ) {
         let Some(rules) = self.rules.witnesses.get(witness) else { return };
         let before = self.watch.seen.witnesses[witness].says();
-        self.watch.seen.witnesses[witness].meet(started_ms, &report, speaker);
+        self.watch.seen.witnesses[witness].set_speaker(started_ms, &report, speaker);
         let not_third = self.watch.seen.not_a_third_site(self.policy, self.rules, witness);
         if not_third == Some(NotThird::Ourselves) {
             // Our own view is already known from our probes.
@@ -66,7 +66,7 @@ impl PairContext<'_> {
             state.down_since_ms = None;
         }
         if state.saw_life_ms == Some(started_ms) {
-            self.record_life(started_ms, serves, || format!("witness {}", rules.name));
+            self.record_sign_of_life(started_ms, serves, || format!("witness {}", rules.name));
         }
         self.record_witness(witness, before);
     }
@@ -103,7 +103,7 @@ impl PairContext<'_> {
     /// Journals a sign of life if it has an effect: during a hold-down, or during a run that it cancels (S4).
     ///
     /// - `serves`: set if the sign comes from the remote Nexus itself; the maximum age of that information.
-    fn record_life(&mut self, at_ms: u64, serves: Option<Duration>, what: impl FnOnce() -> String) {
+    fn record_sign_of_life(&mut self, at_ms: u64, serves: Option<Duration>, what: impl FnOnce() -> String) {
         let now = self.now;
         let breaks = self.watch.hold.is_some_and(|hold| at_ms >= hold.since.boot_ms);
         let after = |fence: Now| {
@@ -138,11 +138,11 @@ impl PairContext<'_> {
         for image in &facts.images {
             let (Some(snapshot), Some(time_ms)) = (image.newest_complete, image.source_time_ms) else { continue };
             let trusted = self.durable.distrusted.get(&image.image).is_none_or(|last| snapshot > *last);
-            if !trusted || !self.durable.times.is_news(&image.image, snapshot, time_ms) {
+            if !trusted || !self.durable.times.is_newer(&image.image, snapshot, time_ms) {
                 continue;
             }
             let (pair, image) = (self.name(), image.image.clone());
-            self.journal(if self.is_of_the_future(time_ms) {
+            self.journal(if self.is_in_future(time_ms) {
                 Record::SourceTimeRefused { pair, image, snapshot, time_ms }
             } else {
                 Record::SourceTime { pair, image, snapshot, time_ms }
@@ -152,7 +152,7 @@ impl PairContext<'_> {
 
     /// Whether a snapshot's time is ahead of ours by more than the last measured clock error. Then the remote clock was
     /// changed, and the real time is unknown (S8). It stays unknown after that time has passed.
-    pub(super) fn is_of_the_future(&self, time_ms: i64) -> bool {
+    pub(super) fn is_in_future(&self, time_ms: i64) -> bool {
         self.durable.clock_error_ms.is_some_and(|error| time_ms > self.now.wall_ms.saturating_add(signed(error)))
     }
 
@@ -161,19 +161,19 @@ impl PairContext<'_> {
     pub fn compare_clock(&mut self, error_ms: u64) {
         const WORTH_MS: u64 = 1000;
         let known = self.durable.clock_error_ms;
-        let news = known.is_none_or(|known| error_ms > known || known - error_ms > WORTH_MS);
+        let is_worth_recording = known.is_none_or(|known| error_ms > known || known - error_ms > WORTH_MS);
         let lacks = known.is_none() && self.durable.half_way.is_some() && self.durable.open_run().is_none();
-        if news && (self.durable.role == Role::AtRemote || lacks) {
+        if is_worth_recording && (self.durable.role == Role::AtRemote || lacks) {
             self.journal(Record::ClockError { pair: self.name(), error_ms: Some(error_ms) });
         }
     }
 
-    /// Our clock jumped by `parted_ms`, so the clock error grows by as much until it is measured again. Otherwise a
+    /// Our clock jumped by `clock_jump_ms`, so the clock error grows by as much until it is measured again. Otherwise a
     /// clock that was set back would make the loss look too small (S8).
-    pub fn widen_clock_error(&mut self, parted_ms: u64) {
+    pub fn widen_clock_error(&mut self, clock_jump_ms: u64) {
         let Some(known) = self.durable.clock_error_ms else { return };
-        if parted_ms > PARTED_MS && self.durable.role != Role::AtLocal {
-            let error_ms = (parted_ms != UNKNOWN_MS).then(|| known.saturating_add(parted_ms));
+        if clock_jump_ms > MIN_CLOCK_JUMP_MS && self.durable.role != Role::AtLocal {
+            let error_ms = (clock_jump_ms != UNKNOWN_MS).then(|| known.saturating_add(clock_jump_ms));
             self.journal(Record::ClockError { pair: self.name(), error_ms });
         }
     }

@@ -24,7 +24,7 @@ impl PairContext<'_> {
     }
 
     pub(super) fn can_clone(&self) -> bool {
-        self.rules.plan.clone.is_some() && self.durable.point.is_some() && !self.is_clone_spoilt()
+        self.rules.plan.clone.is_some() && self.durable.point.is_some() && !self.has_clone_failed()
     }
 
     /// Whether the mirrored image is much newer than the recovery point. A promotion is slower and harder to undo, so
@@ -55,7 +55,7 @@ impl PairContext<'_> {
     }
 
     /// Whether a clone has failed during this outage, and an older recovery point would not help.
-    fn is_clone_spoilt(&self) -> bool {
+    fn has_clone_failed(&self) -> bool {
         self.tried(RunKind::Takeover).is_some() && self.damaged_point().is_none()
     }
 

@@ -9,7 +9,7 @@ use crate::model::{
 
 /// Why a self-check fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Doubt {
+pub(crate) enum FailureCause {
     /// The daemon was not running for a while.
     Stall,
     /// The wall clock jumped relative to the monotonic clock.
@@ -27,7 +27,7 @@ pub(crate) struct SelfCheckState {
     last: Now,
     /// Whether an event was handled yet. No stall can be detected before the first one.
     begun: bool,
-    reason: Option<Doubt>,
+    reason: Option<FailureCause>,
     until_ms: u64,
     since: Option<Now>,
     /// A real failure was seen, as opposed to a self-check that was not read yet after the start.
@@ -54,15 +54,15 @@ impl SelfCheckState {
     /// Switches to a new set of self-checks, none of which was read yet. Clock monitoring continues without a gap. A
     /// current failure, reported or not, lasts until the new checks pass (S8, L3).
     #[must_use]
-    pub fn under(self, policy: &Policy, now: Now) -> Self {
-        let reason = self.reason.filter(|reason| !matches!(reason, Doubt::SelfCheck(_)));
+    pub fn reloaded(self, policy: &Policy, now: Now) -> Self {
+        let reason = self.reason.filter(|reason| !matches!(reason, FailureCause::SelfCheck(_)));
         let signals = policy.self_checks.iter().map(|_| Signal::new(now)).collect();
         Self { signals, begun: false, reason, ..self }
     }
 
     /// Why the self-check fails, if it does.
     #[must_use]
-    pub fn doubt(&self) -> Option<Doubt> {
+    pub fn doubt(&self) -> Option<FailureCause> {
         self.reason
     }
 
@@ -82,16 +82,16 @@ impl SelfCheckState {
     pub fn watch_clocks(&mut self, policy: &Policy, now: Now) -> u64 {
         let last = std::mem::replace(&mut self.last, now);
         let begun = std::mem::replace(&mut self.begun, true);
-        let parted = now.parted_since(last);
-        if !begun && parted <= millis(policy.clock_jump) {
-            return parted;
+        let jump_ms = now.clock_jump_since(last);
+        if !begun && jump_ms <= millis(policy.clock_jump) {
+            return jump_ms;
         }
         if now.boot_id != last.boot_id || now.boot_ms.saturating_sub(last.boot_ms) > millis(policy.stall) {
-            self.raise(Doubt::Stall, policy, now);
-        } else if parted > millis(policy.clock_jump) {
-            self.raise(Doubt::ClockJump, policy, now);
+            self.raise(FailureCause::Stall, policy, now);
+        } else if jump_ms > millis(policy.clock_jump) {
+            self.raise(FailureCause::ClockJump, policy, now);
         }
-        parted
+        jump_ms
     }
 
     /// Applies a self-check's reading. One bad reading fails the check. After one good reading it passes again, once
@@ -99,20 +99,20 @@ impl SelfCheckState {
     pub fn read(&mut self, policy: &Policy, check: usize, seen: Observation, now: Now, out: &mut Vec<Command>) {
         let (Some(signal), Some(check)) = (self.signals.get_mut(check), policy.self_checks.get(check)) else { return };
         let change = signal.take(1, 1, seen, now);
-        tell(out, check, change);
+        journal_change(out, check, change);
     }
 
     /// Updates whether the self-check fails, and reports changes.
     pub fn settle(&mut self, policy: &Policy, now: Now, out: &mut Vec<Command>) {
         for (signal, check) in self.signals.iter_mut().zip(&policy.self_checks) {
             let change = signal.expire(millis(2 * check.period + check.timeout), now);
-            tell(out, check, change);
+            journal_change(out, check, change);
         }
         if let Some(bad) = self.failing(policy) {
-            self.raise(Doubt::SelfCheck(bad), policy, now);
+            self.raise(FailureCause::SelfCheck(bad), policy, now);
         }
-        let doubts = self.reason.is_some() && now.boot_ms < self.until_ms;
-        match (doubts, self.since) {
+        let is_failing = self.reason.is_some() && now.boot_ms < self.until_ms;
+        match (is_failing, self.since) {
             (true, None) => {
                 self.since = Some(now);
                 out.push(Command::Journal(Record::Doubt { why: Some(self.why(policy)) }));
@@ -143,9 +143,9 @@ impl SelfCheckState {
     pub fn why(&self, policy: &Policy) -> String {
         match self.reason {
             None => "every self-check succeeds".into(),
-            Some(Doubt::Stall) => "the daemon itself was not running for a while".into(),
-            Some(Doubt::ClockJump) => "the system clock was set, or jumped".into(),
-            Some(Doubt::SelfCheck(n)) => {
+            Some(FailureCause::Stall) => "the daemon itself was not running for a while".into(),
+            Some(FailureCause::ClockJump) => "the system clock was set, or jumped".into(),
+            Some(FailureCause::SelfCheck(n)) => {
                 let name = policy.self_checks.get(n).map_or("?", |check| &check.name);
                 let state = self.signals.get(n).map_or_else(String::new, |signal| signal.state.to_string());
                 format!("self-check {name} is {state}")
@@ -172,7 +172,7 @@ impl SelfCheckState {
     }
 
     /// Whether every self-check that counts was read and Up since `since_ms`.
-    pub fn vouched_since(&self, policy: &Policy, since_ms: u64) -> bool {
+    pub fn passed_since(&self, policy: &Policy, since_ms: u64) -> bool {
         let good = |n: usize| self.signals[n].last.is_up() && self.signals[n].read_since(since_ms);
         self.first_failing(policy, good).is_none()
     }
@@ -189,22 +189,22 @@ impl SelfCheckState {
         })
     }
 
-    fn raise(&mut self, doubt: Doubt, policy: &Policy, now: Now) {
-        self.observed |= match doubt {
-            Doubt::Stall | Doubt::ClockJump => true,
-            Doubt::SelfCheck(n) => self.signals[n].last_started_ms.is_some(),
+    fn raise(&mut self, cause: FailureCause, policy: &Policy, now: Now) {
+        self.observed |= match cause {
+            FailureCause::Stall | FailureCause::ClockJump => true,
+            FailureCause::SelfCheck(n) => self.signals[n].last_started_ms.is_some(),
         };
         // Self-checks go stale as a result of a stall. Report the stall, which is the cause.
         let is_consequence =
-            matches!(doubt, Doubt::SelfCheck(_)) && self.reason.is_some() && now.boot_ms < self.until_ms;
+            matches!(cause, FailureCause::SelfCheck(_)) && self.reason.is_some() && now.boot_ms < self.until_ms;
         if !is_consequence {
-            self.reason = Some(doubt);
+            self.reason = Some(cause);
         }
         self.until_ms = now.boot_ms + millis(policy.doubt).max(1);
     }
 }
 
-fn tell(out: &mut Vec<Command>, check: &SelfCheck, change: Option<(Reading, Reading)>) {
+fn journal_change(out: &mut Vec<Command>, check: &SelfCheck, change: Option<(Reading, Reading)>) {
     if let Some((from, to)) = change {
         out.push(Command::Journal(Record::SelfCheck { check: check.name.clone(), from, to }));
     }

@@ -48,7 +48,7 @@ impl PairContext<'_> {
     pub fn lease_gate<T: GateAnswer>(&self) -> T {
         let now = self.now;
         match (self.watch.lease_until_ms, &self.watch.lease_holder) {
-            (Some(until), _) if self.is_led() => {
+            (Some(until), _) if self.holds_lease() => {
                 T::of(Gate::Lease, true, || format!("ours for {} s", (until - now.boot_ms) / 1000))
             }
             (_, Some(holder)) => T::of(Gate::Lease, false, || format!("held by {holder}, until that daemon ends")),
@@ -62,7 +62,7 @@ impl PairContext<'_> {
     }
 
     /// Whether we hold the lease, with enough time left for a write.
-    pub fn is_led(&self) -> bool {
+    pub fn holds_lease(&self) -> bool {
         let margin_ms = millis(self.rules.plan.lease_margin);
         self.watch.lease_until_ms.is_some_and(|until| self.now.boot_ms + margin_ms < until)
     }

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::context::PairContext;
-use super::failure_history::Experience;
+use super::failure_history::FailureHistory;
 use crate::model::{
     Domain, Observation, Phase, ProbeFault, ProbePolicy, Purpose, Reading, Reason, Role, Run, Site, Step,
 };
@@ -33,7 +33,7 @@ impl PairContext<'_> {
         if std::mem::replace(&mut inputs.serving, serving) != serving {
             inputs.probes.clear();
         }
-        inputs.probes.resize_with(self.rules.probes.len(), Experience::default);
+        inputs.probes.resize_with(self.rules.probes.len(), FailureHistory::default);
     }
 
     /// Counts a reading of the `n`th probe.
@@ -43,14 +43,14 @@ impl PairContext<'_> {
             return;
         }
         let Some(failure) = self.failure_for_users(probe, seen.reading) else { return };
-        let patience = self.patience_of(probe);
-        let Some(experience) = self.watch.inputs.probes.get_mut(n) else { return };
-        let Some(ms) = experience.time_covered(probe, seen.started_ms) else { return };
+        let threshold = self.alert_threshold(probe);
+        let Some(history) = self.watch.inputs.probes.get_mut(n) else { return };
+        let Some(ms) = history.time_covered(probe, seen.started_ms) else { return };
         match failure {
-            None => experience.count_success(probe.rise, ms, patience),
+            None => history.count_success(probe.rise, ms, threshold),
             Some(reason) => {
                 let fault = ProbeFault { probe: probe.name.clone(), reason, detail: seen.detail.clone() };
-                experience.count_failure(fault, ms, [patience, self.policy.blind_page], now);
+                history.count_failure(fault, ms, [threshold, self.policy.blind_page], now);
             }
         }
     }
@@ -77,11 +77,11 @@ impl PairContext<'_> {
     }
 
     /// One round longer than a verdict takes, so that a plain outage is reported once, with its approval request.
-    fn patience_of(&self, probe: &ProbePolicy) -> Duration {
-        let patience = self.rules.hold_down + probe.period * (probe.fall + 1);
+    fn alert_threshold(&self, probe: &ProbePolicy) -> Duration {
+        let threshold = self.rules.hold_down + probe.period * (probe.fall + 1);
         match self.rules.plan.purpose {
-            Purpose::Watch => patience,
-            Purpose::Route | Purpose::Failover => patience.min(self.policy.blind_page).max(probe.period * probe.fall),
+            Purpose::Watch => threshold,
+            Purpose::Route | Purpose::Failover => threshold.min(self.policy.blind_page).max(probe.period * probe.fall),
         }
     }
 
@@ -90,7 +90,7 @@ impl PairContext<'_> {
         &self,
         site: Site,
         wanted: impl Fn(Domain) -> bool + Clone,
-    ) -> impl Iterator<Item = &Experience> + Clone {
+    ) -> impl Iterator<Item = &FailureHistory> + Clone {
         let all = self.rules.probes.iter().zip(&self.watch.inputs.probes);
         all.filter(move |(probe, _)| probe.site == site && probe.votes && wanted(probe.domain)).map(|(_, one)| one)
     }
@@ -100,7 +100,7 @@ impl PairContext<'_> {
         if self.rules.plan.purpose != Purpose::Route || self.serving_site() != Site::Remote {
             return None;
         }
-        let is_down = |one: &&Experience| one.failing || !one.healthy && self.watch.hold.is_some();
+        let is_down = |one: &&FailureHistory| one.failing || !one.healthy && self.watch.hold.is_some();
         let fault = self.experiences(Site::Local, |_| true).filter(is_down).find_map(|one| one.fault.as_ref())?;
         Some(format!("{} would not serve: {fault}", self.site(Site::Local)))
     }

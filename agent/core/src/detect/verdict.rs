@@ -38,8 +38,8 @@ impl PairContext<'_> {
             self.change_verdict(verdict, &seen);
         }
         self.watch_for_return();
-        self.warn_of_blindness(&seen);
-        self.warn_of_cut_line(&seen);
+        self.warn_of_inconclusive_probes(&seen);
+        self.warn_of_partition(&seen);
         Changes { verdict: changed, round }
     }
 

@@ -29,11 +29,11 @@ impl PairContext<'_> {
         }
         known.retain(|(other, _)| *other != name);
         known.push((name.clone(), now));
-        self.page_beside_alert(PageKind::Warning, format!("probe {name}: {warning}"));
+        self.page_without_new_alert(PageKind::Warning, format!("probe {name}: {warning}"));
     }
 
     /// Applies the result of a preflight. Its failures are paged once, and repeated while they are not fixed.
-    pub fn take_trials(&mut self, broken: Vec<String>) {
+    pub fn take_preflight(&mut self, broken: Vec<String>) {
         let busy = |run: &Run| match &run.phase {
             Phase::Ended { at, .. } => self.now.since(at.boot_ms) < SETTLES_WITHIN,
             _ => true,
@@ -42,42 +42,44 @@ impl PairContext<'_> {
         if self.durable.role != Role::AtRemote || self.durable.run.as_ref().is_some_and(busy) {
             return;
         }
-        self.watch.inputs.tried = true;
-        let told = self.watch.alarms.told_broken.take();
+        self.watch.inputs.preflight_done = true;
+        let reported = self.watch.alarms.reported_failures.take();
         let known = |fault: &String| {
-            told.as_ref().is_some_and(|(known, at)| known.contains(fault) && self.now.since(at.boot_ms) < WARN_AGAIN)
+            reported
+                .as_ref()
+                .is_some_and(|(known, at)| known.contains(fault) && self.now.since(at.boot_ms) < WARN_AGAIN)
         };
-        let is_news = !broken.iter().all(known);
+        let is_new = !broken.iter().all(known);
         if !broken.is_empty() {
-            let since = if is_news { self.now } else { told.map_or(self.now, |(_, at)| at) };
-            self.watch.alarms.told_broken = Some((broken.clone(), since));
+            let since = if is_new { self.now } else { reported.map_or(self.now, |(_, at)| at) };
+            self.watch.alarms.reported_failures = Some((broken.clone(), since));
         }
-        if is_news {
+        if is_new {
             let message = format!(
                 "A failover would stop at: {}. `understudy preflight {}` tries it again",
                 broken.join("; "),
                 self.rules.name
             );
-            self.page_beside_alert(PageKind::Warning, message);
+            self.page_without_new_alert(PageKind::Warning, message);
         }
         self.watch.broken = broken;
     }
 
     /// How long monitoring may be impaired before an operator is paged. A failed self-check has its own page.
-    fn patience(&self) -> Duration {
+    fn threshold(&self) -> Duration {
         if self.doubts() { Duration::MAX } else { self.policy.blind_page }
     }
 
     /// A site that is Down from here but up for another source is a network partition, not an outage. No failover
     /// starts, and an operator is paged.
-    pub(super) fn warn_of_cut_line(&mut self, seen: &Assessment) {
+    pub(super) fn warn_of_partition(&mut self, seen: &Assessment) {
         let vetoed = seen.quorum_down && seen.life_ms.is_some_and(|at| self.now.since(at) < self.rules.veto_within);
         if self.durable.role.active_site() != Site::Remote || !vetoed {
-            self.watch.alarms.cut_off = None;
+            self.watch.alarms.partitioned = None;
             return;
         }
-        let (now, patience) = (self.now, self.patience());
-        let Some(lasted) = due(&mut self.watch.alarms.cut_off, now, patience) else { return };
+        let (now, threshold) = (self.now, self.threshold());
+        let Some(lasted) = due(&mut self.watch.alarms.partitioned, now, threshold) else { return };
         let who =
             self.watch.seen.life_source(self.rules).map_or_else(|| "somebody".into(), |(what, _)| what.to_string());
         let (site, seconds) = (self.site(Site::Remote), lasted.as_secs());
@@ -89,13 +91,13 @@ impl PairContext<'_> {
     }
 
     /// Pages if voters have been inconclusive for so long that an outage could go undetected.
-    pub(super) fn warn_of_blindness(&mut self, seen: &Assessment) {
+    pub(super) fn warn_of_inconclusive_probes(&mut self, seen: &Assessment) {
         if self.durable.role.active_site() != Site::Remote || seen.may_reach_quorum {
-            self.watch.alarms.sightless = None;
+            self.watch.alarms.inconclusive = None;
             return;
         }
-        let (now, patience) = (self.now, self.patience());
-        let Some(lasted) = due(&mut self.watch.alarms.sightless, now, patience) else { return };
+        let (now, threshold) = (self.now, self.threshold());
+        let Some(lasted) = due(&mut self.watch.alarms.inconclusive, now, threshold) else { return };
         let unknown = self.watch.seen.quorum(self.rules).filter(|(_, signal)| signal.state.is_unknown());
         let named: Vec<String> =
             unknown.map(|(probe, signal)| format!("{} is {}", probe.name, signal.shown_state())).collect();
@@ -107,16 +109,16 @@ impl PairContext<'_> {
 
     /// Pages if the copy is too old. Otherwise that would be noticed only during an outage.
     pub fn warn_of_old_copy(&mut self) {
-        self.clear_copied_anew();
+        self.clear_resynced();
         // No page is sent sooner than `blind_page`, so an occasional check is enough.
-        if self.now.since(self.watch.alarms.judged_copy_ms) < self.policy.blind_page / 8 {
+        if self.now.since(self.watch.alarms.copy_checked_ms) < self.policy.blind_page / 8 {
             return;
         }
-        self.watch.alarms.judged_copy_ms = self.now.boot_ms;
-        let tells_age = self.rules.plan.mirrored || self.rules.plan.aged;
-        if self.watch.hold.is_some() || self.doubts() || self.durable.role != Role::AtRemote || !tells_age {
+        self.watch.alarms.copy_checked_ms = self.now.boot_ms;
+        let reports_age = self.rules.plan.mirrored || self.rules.plan.aged;
+        if self.watch.hold.is_some() || self.doubts() || self.durable.role != Role::AtRemote || !reports_age {
             // After a report, the copy must be recent once before it is reported again.
-            self.watch.alarms.stale = self.watch.alarms.stale.filter(|(_, told)| *told);
+            self.watch.alarms.stale = self.watch.alarms.stale.filter(|(_, reported)| *reported);
             return;
         }
         let bound = self.bound();
@@ -124,8 +126,8 @@ impl PairContext<'_> {
             self.watch.alarms.stale = None;
             return;
         }
-        let (now, patience) = (self.now, self.policy.blind_page);
-        let Some(lasted) = due(&mut self.watch.alarms.stale, now, patience) else { return };
+        let (now, threshold) = (self.now, self.policy.blind_page);
+        let Some(lasted) = due(&mut self.watch.alarms.stale, now, threshold) else { return };
         let limit = LossBound::AtMost(millis(self.rules.rpo_max));
         let advice = self.why_unknown().unwrap_or_else(|| {
             "check that rbd-mirror runs at the standby site and that the active site takes mirror snapshots".into()
@@ -138,14 +140,14 @@ impl PairContext<'_> {
     }
 
     /// A resync creates a new image, which no longer lacks what an interruption had skipped (X5).
-    fn clear_copied_anew(&mut self) {
+    fn clear_resynced(&mut self) {
         if self.durable.interrupted.is_empty() {
             return;
         }
         let facts = self.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
-        let anew = facts.filter(|image| self.durable.interrupted.is_copied_anew(image));
-        let anew: Vec<ImageName> = anew.map(|image| image.image.clone()).collect();
-        for image in anew {
+        let resynced = facts.filter(|image| self.durable.interrupted.is_resynced(image));
+        let resynced: Vec<ImageName> = resynced.map(|image| image.image.clone()).collect();
+        for image in resynced {
             let reason = "it was copied anew: the image has another id".to_owned();
             self.journal(Record::CopyTrusted { pair: self.name(), image, by: None, reason });
         }

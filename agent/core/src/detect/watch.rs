@@ -122,7 +122,7 @@ impl WatchState {
 
     /// Applies a reload. Signals are kept if the probes are unchanged. A hold-down continues only if the new policy
     /// does not shorten it (S5).
-    pub fn under(mut self, before: &PairPolicy, rules: &PairPolicy, now: Now) -> Self {
+    pub fn reloaded(mut self, before: &PairPolicy, rules: &PairPolicy, now: Now) -> Self {
         if (&before.probes, &before.witnesses, &before.aims) != (&rules.probes, &rules.witnesses, &rules.aims) {
             self.seen = Observations::new(rules, now);
             self.inputs.probes.clear();

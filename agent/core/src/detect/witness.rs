@@ -33,7 +33,7 @@ impl WitnessState {
     }
 
     /// Records who sent `report`. A missing or late answer changes nothing.
-    pub fn meet(&mut self, started_ms: u64, report: &WitnessReport, speaker: Option<Speaker>) {
+    pub fn set_speaker(&mut self, started_ms: u64, report: &WitnessReport, speaker: Option<Speaker>) {
         let is_silence = matches!(report, WitnessReport::Absent { .. }) && speaker.is_none();
         let is_late = self.last_started_ms.is_some_and(|last| started_ms < last);
         if !is_silence && !is_late {
@@ -43,7 +43,7 @@ impl WitnessState {
 
     pub fn take(&mut self, started_ms: u64, report: WitnessReport) {
         // A sign of life counts however late it arrives (S4).
-        if says_life(&report) {
+        if reports_up(&report) {
             self.saw_life_ms = self.saw_life_ms.max(Some(started_ms));
         }
         if self.last_started_ms.is_some_and(|last| started_ms < last) {
@@ -59,7 +59,7 @@ impl WitnessState {
         match &self.report {
             WitnessReport::Absent { .. } => WitnessSays::Absent,
             WitnessReport::Blind => WitnessSays::Blind,
-            sees if says_life(sees) => WitnessSays::Alive,
+            sees if reports_up(sees) => WitnessSays::Alive,
             WitnessReport::Sees { .. } if self.down_since_ms.is_some() => WitnessSays::Down,
             WitnessReport::Sees { .. } => WitnessSays::Unsure,
         }
@@ -79,14 +79,14 @@ pub(crate) fn sees_up(report: &WitnessReport, domain: Domain) -> bool {
     matches!(report, WitnessReport::Sees { domains } if domains.iter().any(|(d, reading)| *d == domain && reading.is_up()))
 }
 
-fn says_life(report: &WitnessReport) -> bool {
+fn reports_up(report: &WitnessReport) -> bool {
     matches!(report, WitnessReport::Sees { domains } if domains.iter().any(|(_, reading)| reading.is_up()))
 }
 
 /// Whether it votes Down in at least two domains (S2), and sees no sign of life.
 fn says_down(report: &WitnessReport) -> bool {
     let WitnessReport::Sees { domains } = report else { return false };
-    if says_life(report) {
+    if reports_up(report) {
         return false;
     }
     let down = |d: Domain| domains.iter().any(|(domain, reading)| *domain == d && reading.is_down());

@@ -34,7 +34,7 @@ pub struct InterruptedCopy {
     pub snapshot: u64,
     /// The number of the first object that may be old.
     pub object: u64,
-    /// rbd-mirror may have resumed it since. From then on the copy is suspect, whatever Ceph reports.
+    /// rbd-mirror may have resumed it since. From then on the copy is in doubt, whatever Ceph reports.
     pub resumed: bool,
 }
 
@@ -179,7 +179,7 @@ impl Interrupted {
 
     /// Whether the image was copied again since, which gives it a new id.
     #[must_use]
-    pub fn is_copied_anew(&self, facts: &ImageFacts) -> bool {
+    pub fn is_resynced(&self, facts: &ImageFacts) -> bool {
         let id = self.0.get(&facts.image).map(|mark| &mark.copy.image_id).filter(|id| !id.is_empty());
         let other = id.is_some_and(|id| facts.id.as_ref().is_some_and(|now| now != id));
         other && facts.newest_complete.is_some()

@@ -66,7 +66,8 @@ pub struct DurablePair {
     /// When automatic failovers were decided, in milliseconds since the Unix epoch.
     pub automatic_wall_ms: Vec<i64>,
     /// A run has changed the role, and `RoleChanged` is not journaled yet, for example because of a crash.
-    pub role_untold: bool,
+    #[serde(rename = "role_untold")]
+    pub role_unrecorded: bool,
     /// The notes of fence steps since the remote site was last fully Up, by `STEP/KEY`. Later runs need them: the
     /// absence of a pod proves nothing if an earlier run deleted it by force (S6).
     #[serde(default)]

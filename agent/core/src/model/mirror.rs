@@ -81,14 +81,14 @@ impl From<SourceTimes> for BTreeMap<ImageName, Vec<(u64, i64)>> {
 impl SourceTimes {
     /// Whether `time_ms` is later than the known time of this snapshot, if any.
     #[must_use]
-    pub fn is_news(&self, image: &ImageName, snapshot: u64, time_ms: i64) -> bool {
+    pub fn is_newer(&self, image: &ImageName, snapshot: u64, time_ms: i64) -> bool {
         self.get(image, snapshot).is_none_or(|known| time_ms > known)
     }
 
     /// Records when the primary took `snapshot`. The latest of several reported times counts. Each comes from a status
     /// that was read before the snapshots were listed, so it is never later than the real time.
     pub fn learn(&mut self, image: &ImageName, snapshot: u64, time_ms: i64) {
-        if !self.is_news(image, snapshot, time_ms) {
+        if !self.is_newer(image, snapshot, time_ms) {
             return;
         }
         let times = self.0.entry(image.clone()).or_default();
@@ -135,11 +135,11 @@ impl SourceTimes {
 /// advance of the timestamp counts as a sign of life (S4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct CopyTime {
-    told_ms: Option<i64>,
+    accepted_ms: Option<i64>,
     /// The time of an earlier reading, and the copy's timestamp in it.
     earlier: Option<(u64, i64)>,
     /// The copy advanced between the last two compared readings.
-    goes_on: bool,
+    is_advancing: bool,
 }
 
 impl CopyTime {
@@ -153,15 +153,15 @@ impl CopyTime {
     pub fn read(&mut self, at_ms: u64, as_of_ms: i64) -> i64 {
         let (since_ms, then_ms) = *self.earlier.get_or_insert((at_ms, as_of_ms));
         if signed(at_ms.saturating_sub(since_ms)) >= Self::ADVANCE_MS {
-            self.goes_on = as_of_ms.saturating_sub(then_ms) > Self::ROUNDING_MS;
+            self.is_advancing = as_of_ms.saturating_sub(then_ms) > Self::ROUNDING_MS;
             self.earlier = Some((at_ms, as_of_ms));
         }
-        let told_ms = self.told_ms.get_or_insert(as_of_ms);
-        let ahead_ms = as_of_ms.saturating_sub(*told_ms);
-        if ahead_ms < -Self::ADVANCE_MS || ahead_ms > Self::ADVANCE_MS && self.goes_on {
-            *told_ms = as_of_ms;
+        let accepted_ms = self.accepted_ms.get_or_insert(as_of_ms);
+        let ahead_ms = as_of_ms.saturating_sub(*accepted_ms);
+        if ahead_ms < -Self::ADVANCE_MS || ahead_ms > Self::ADVANCE_MS && self.is_advancing {
+            *accepted_ms = as_of_ms;
         }
-        *told_ms
+        *accepted_ms
     }
 }
 
@@ -212,7 +212,7 @@ pub type Promoted = BTreeMap<ImageName, ImagePoint>;
 /// A demotion at the other site leaves one last snapshot whose time no status reports. It is no older than the previous
 /// snapshot, so the previous one counts.
 ///
-/// The point is unknown for a partly copied demotion and for a suspect copy (X5).
+/// The point is unknown for a partly copied demotion and for a copy in doubt (X5).
 ///
 /// - `in_doubt`: whether a copy may lack an object, whatever Ceph reports.
 #[must_use]
@@ -227,7 +227,7 @@ pub fn consistency_point(
     facts.images.iter().map(|image| ours(image).unwrap_or_else(|| point(image))).collect()
 }
 
-fn point_of(facts: &ImageFacts, times: &SourceTimes, whole: bool) -> ImagePoint {
+fn point_of(facts: &ImageFacts, times: &SourceTimes, is_intact: bool) -> ImagePoint {
     let mid_sync = facts.syncing.is_some();
     let counted = match facts.newest_complete {
         None => None,
@@ -235,7 +235,7 @@ fn point_of(facts: &ImageFacts, times: &SourceTimes, whole: bool) -> ImagePoint 
         Some(newest) => times.latest(&facts.image, ..=newest),
     };
     // The content of the head is unknown if the image is primary or has an orphan snapshot.
-    let counted = counted.filter(|_| whole && !facts.orphan && !facts.primary);
+    let counted = counted.filter(|_| is_intact && !facts.orphan && !facts.primary);
     ImagePoint {
         image: facts.image.clone(),
         newest_complete: facts.newest_complete,

@@ -15,7 +15,7 @@ const EVENT_KEPT_MS: i64 = 3_600_000;
 const RESOLVED_KEPT_MS: i64 = 7 * 24 * 3_600_000;
 /// Above this many deliveries, the oldest one that no open alert needs is dropped. Enough for three for each of 3,000
 /// pairs.
-const MOST_LETTERS: usize = 10_000;
+const MAX_DELIVERIES: usize = 10_000;
 /// After this many rejections, a delivery no longer blocks those about other subjects.
 const OVERTAKEN_AFTER: u32 = 3;
 
@@ -70,7 +70,7 @@ impl<E> Letter<E> {
     }
 
     fn concerns(&self, scope: &str, alert: &Alert) -> bool {
-        self.scope == scope && self.its_alert().is_some_and(|own| own.is_about(alert.kind, &alert.subject))
+        self.scope == scope && self.its_alert().is_some_and(|queued| queued.is_about(alert.kind, &alert.subject))
     }
 
     fn fires(&self) -> bool {
@@ -96,13 +96,14 @@ impl<E> Outbox<E> {
         for over in before.iter().filter(|known| !open.iter().any(|alert| same(alert, known))) {
             // Do not page for an alert that is over. Still send the resolution: a delivery that timed out may have
             // arrived.
-            self.queue.retain(|letter| !(letter.fires() && letter.concerns(scope, over)));
+            self.queue.retain(|delivery| !(delivery.fires() && delivery.concerns(scope, over)));
             self.enqueue(scope, News::Resolved(over.clone()), wall_ms);
         }
         for alert in open.iter().filter(|alert| !before.contains(alert)) {
-            let unsent = |letter: &Letter<E>| matches!(letter.news, News::Firing(_)) && letter.concerns(scope, alert);
+            let unsent =
+                |delivery: &Letter<E>| matches!(delivery.news, News::Firing(_)) && delivery.concerns(scope, alert);
             let is_known = before.iter().any(|known| same(alert, known)) && !self.queue.iter().any(unsent);
-            self.queue.retain(|letter| !(letter.fires() && letter.concerns(scope, alert)));
+            self.queue.retain(|delivery| !(delivery.fires() && delivery.concerns(scope, alert)));
             let news = if is_known { News::Changed(alert.clone()) } else { News::Firing(alert.clone()) };
             self.enqueue(scope, news, wall_ms);
         }
@@ -114,9 +115,9 @@ impl<E> Outbox<E> {
 
     /// Queues `news` behind everything else.
     pub fn enqueue(&mut self, scope: &str, news: News<E>, wall_ms: i64) {
-        if self.queue.len() >= MOST_LETTERS {
-            let progress = self.queue.iter().position(|letter| matches!(letter.news, News::Progress(_)));
-            if let Some(oldest) = progress.or_else(|| self.queue.iter().position(|letter| !letter.fires())) {
+        if self.queue.len() >= MAX_DELIVERIES {
+            let progress = self.queue.iter().position(|delivery| matches!(delivery.news, News::Progress(_)));
+            if let Some(oldest) = progress.or_else(|| self.queue.iter().position(|delivery| !delivery.fires())) {
                 self.queue.remove(oldest);
             }
         }
@@ -129,12 +130,12 @@ impl<E> Outbox<E> {
     /// - `has_alerts`: whether any alert of a scope is open.
     pub fn drop_outdated(&mut self, wall_ms: i64, has_alerts: impl Fn(&str) -> bool) -> usize {
         let before = self.queue.len();
-        self.queue.retain(|letter| {
-            let age_ms = wall_ms.saturating_sub(letter.wall_ms);
-            match letter.news {
+        self.queue.retain(|delivery| {
+            let age_ms = wall_ms.saturating_sub(delivery.wall_ms);
+            match delivery.news {
                 News::Firing(_) | News::Changed(_) => true,
                 News::Resolved(_) => age_ms < RESOLVED_KEPT_MS,
-                News::Urgent(_) => age_ms < EVENT_KEPT_MS || has_alerts(&letter.scope),
+                News::Urgent(_) => age_ms < EVENT_KEPT_MS || has_alerts(&delivery.scope),
                 News::Progress(_) => age_ms < EVENT_KEPT_MS,
             }
         });
@@ -144,23 +145,27 @@ impl<E> Outbox<E> {
     /// The next delivery: the oldest, unless its content was rejected repeatedly.
     #[must_use]
     pub fn next_letter(&self) -> Option<&Letter<E>> {
-        let waits = |n: usize, letter: &Letter<E>| {
+        let waits = |n: usize, delivery: &Letter<E>| {
             let mut earlier = self.queue.range(..n);
-            letter.its_alert().is_some_and(|alert| earlier.any(|earlier| earlier.concerns(&letter.scope, alert)))
+            delivery.its_alert().is_some_and(|alert| earlier.any(|earlier| earlier.concerns(&delivery.scope, alert)))
         };
-        let free = || self.queue.iter().enumerate().filter(|(n, letter)| !waits(*n, letter)).map(|(_, letter)| letter);
-        let fresh = free().find(|letter| letter.rejections < OVERTAKEN_AFTER);
-        fresh.or_else(|| free().min_by_key(|letter| letter.rejections))
+        let free =
+            || self.queue.iter().enumerate().filter(|(n, delivery)| !waits(*n, delivery)).map(|(_, delivery)| delivery);
+        let fresh = free().find(|delivery| delivery.rejections < OVERTAKEN_AFTER);
+        fresh.or_else(|| free().min_by_key(|delivery| delivery.rejections))
     }
 
     /// The receiver has accepted this delivery.
     pub fn mark_delivered(&mut self, number: u64) {
-        self.queue.retain(|letter| letter.number != number);
+        self.queue.retain(|delivery| delivery.number != number);
     }
 
     /// The receiver works, but rejects the content of this delivery.
     pub fn mark_rejected(&mut self, number: u64) {
-        self.queue.iter_mut().filter(|letter| letter.number == number).for_each(|letter| letter.rejections += 1);
+        self.queue
+            .iter_mut()
+            .filter(|delivery| delivery.number == number)
+            .for_each(|delivery| delivery.rejections += 1);
     }
 
     /// All pending deliveries, oldest first.

@@ -4,7 +4,7 @@
 //! fence, the quiesce and the second recheck; nothing that mounts a volume starts before every promote is confirmed and
 //! every claim Bound; the route comes last.
 
-use self::Guard::{Fenced, Free, Rechecked, Seen, Verified};
+use self::Guard::{Fenced, Free, Rechecked, Verified, VerifiedAndRechecked};
 use self::Part::{Commit, Prepare, Settle, Undo};
 use super::kind::RunKind;
 use super::policy::PlanPolicy;
@@ -96,7 +96,7 @@ pub enum Guard {
     /// Nexus was verified a short while ago (S9).
     Verified,
     /// Like `Verified`, and the recheck is recent (S2).
-    Seen,
+    VerifiedAndRechecked,
 }
 
 /// A row of a plan.
@@ -301,7 +301,7 @@ const REROUTE: Plan = Plan {
     rows: &[
     row(Recheck,          |_| true,         &[],                                           (Prepare, Free),      false, None),
     row(Verify,           |_| true,         &[Recheck],                                    (Commit, Free),       false, None),
-    row(Route(0),         |_| true,         &[Verify],                                     (Commit, Seen),       true,  None),
+    row(Route(0),         |_| true,         &[Verify],                                     (Commit, VerifiedAndRechecked), true,  None),
     row(RouteCheck,       |p| p.route_check, &[Verify, Route(0)],                          (Commit, Verified),   true,  None),
     row(Report,           |_| true,         &[Verify, Route(0), RouteCheck],               (Settle, Free),       true,  None),
 ]};

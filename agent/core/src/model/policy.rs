@@ -86,11 +86,11 @@ impl SiteNames {
     /// The name of `site`, or its role if it has no name.
     #[must_use]
     pub fn name(&self, site: Site, active: Site) -> &str {
-        let own = match site {
+        let configured = match site {
             Site::Remote => &self.remote,
             Site::Local => &self.local,
         };
-        own.as_deref().unwrap_or(if site == active { "the active site" } else { "the standby site" })
+        configured.as_deref().unwrap_or(if site == active { "the active site" } else { "the standby site" })
     }
 }
 

@@ -34,6 +34,7 @@ pub enum Record {
         config_digest: String,
     },
     /// The policy that applies from here on. Written at every start and every reload.
+    #[serde(rename = "ruled")]
     Ruled {
         /// Without secrets and addresses.
         policy: Box<Policy>,
@@ -53,6 +54,7 @@ pub enum Record {
         to: Reading,
     },
     /// The daemon's self-check began to fail, or has recovered.
+    #[serde(rename = "doubt")]
     Doubt {
         /// Why it fails; none = it has recovered.
         why: Option<String>,
@@ -81,6 +83,7 @@ pub enum Record {
         speaker: Option<Speaker>,
     },
     /// The remote site showed a sign of life during a hold-down, or during a run that must then be cancelled (S4).
+    #[serde(rename = "life")]
     Life {
         /// The pair.
         pair: PairName,
@@ -349,6 +352,7 @@ pub enum Record {
         moved: bool,
     },
     /// We acquired the lease after another daemon held it: the lease carries a higher epoch than ours (S1).
+    #[serde(rename = "led")]
     Led {
         /// The pair.
         pair: PairName,

@@ -50,7 +50,7 @@ impl DurablePair {
                     // This record alone makes the pair Moving, so a crash before the next record leaves a consistent
                     // state.
                     self.role = Role::Moving { run: run.id.clone() };
-                    (self.role_untold, self.route_skipped, self.old_site) = (true, false, OldSite::default());
+                    (self.role_unrecorded, self.route_skipped, self.old_site) = (true, false, OldSite::default());
                 }
                 if run.kind.is_switchover() {
                     self.planned = None;
@@ -83,11 +83,11 @@ impl DurablePair {
                 self.at_home &= *role == Role::AtLocal;
                 self.role = role.clone();
                 self.epoch = *epoch;
-                self.role_untold = false;
+                self.role_unrecorded = false;
             }
             Record::RouteFollowed { role, moved, .. } => {
                 self.at_home = *role == Role::AtLocal && !moved;
-                (self.role, self.role_untold) = (role.clone(), true);
+                (self.role, self.role_unrecorded) = (role.clone(), true);
                 // After this change, neither the health of the active site nor any copy of it is known.
                 (self.seen_alive, self.point) = (false, None);
             }
@@ -138,12 +138,12 @@ impl DurablePair {
                 self.denied = false;
             }
             Record::Life { behind_fence, .. } => {
-                self.lose_sight();
+                self.invalidate_recheck();
                 if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
                     run.served_behind_fence |= behind_fence;
                 }
             }
-            Record::Witness { says, .. } if *says != WitnessSays::Down => self.lose_witness(),
+            Record::Witness { says, .. } if *says != WitnessSays::Down => self.invalidate_witness(),
             Record::Noted { step: Step::Fence, key, value, .. } => {
                 self.fence_notes.insert(format!("{}/{key}", Step::Fence), value.clone());
                 self.apply_to_run(record, at);
@@ -225,14 +225,14 @@ impl DurablePair {
                 self.keep_promoted();
             }
         }
-        self.role_untold = !matches!(ending, Ending::Abandoned { .. });
+        self.role_unrecorded = !matches!(ending, Ending::Abandoned { .. });
     }
 
     /// Applies the success of a run that is not a takeover.
     fn end_planned(&mut self, at: Now) {
         let Some(run) = &self.run else { return };
         match run.plan().data {
-            _ if run.kind.is_return() => (self.role, self.role_untold) = (Role::AtRemote, true),
+            _ if run.kind.is_return() => (self.role, self.role_unrecorded) = (Role::AtRemote, true),
             DataEffect::TrialClone => {
                 let ready_after_ms = run.ready_at().map_or(0, |ready| millis(ready.since(run.started.boot_ms)));
                 self.drill = Some(Drill { at_wall_ms: at.wall_ms, ready_after_ms });
@@ -240,7 +240,9 @@ impl DurablePair {
             // The recovery point belonged to the previous image.
             DataEffect::NewMirror => self.point = None,
             // The run has found the service on a clone at this site.
-            DataEffect::Flatten if self.role != Role::AtLocal => (self.role, self.role_untold) = (Role::AtLocal, true),
+            DataEffect::Flatten if self.role != Role::AtLocal => {
+                (self.role, self.role_unrecorded) = (Role::AtLocal, true)
+            }
             _ => {}
         }
     }
@@ -268,7 +270,7 @@ impl DurablePair {
 
     /// Invalidates the open run's recheck and the end of its loss window. Either the remote site showed a sign of life,
     /// or it was not monitored because the daemon was down or its self-check failed.
-    pub fn lose_sight(&mut self) {
+    pub fn invalidate_recheck(&mut self) {
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
             run.out_of_sight = true;
         }
@@ -276,14 +278,14 @@ impl DurablePair {
 
     /// No witness confirms any longer that the remote site has stopped serving. A silent witness is journaled only
     /// once, so from now on the loss window extends to each recheck, whatever is reported later.
-    pub fn lose_witness(&mut self) {
+    pub fn invalidate_witness(&mut self) {
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
             run.served_until_wall_ms = None;
         }
     }
 
     /// Another pair starts to restore the rbd-mirror that both may share.
-    pub fn let_mirror_in(&mut self) {
+    pub fn note_mirror_restored(&mut self) {
         self.interrupted.resume();
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
             run.mirror_let_in |= run.was_begun(Step::Quiesce) && !run.is_over(Step::Promote);
@@ -322,7 +324,7 @@ impl DurablePair {
             Record::Outcome { step, attempt, result, again_ms, .. } => {
                 run.take_result(*step, *attempt, result, *again_ms, at);
                 if step.is_recheck() && matches!(result, StepResult::Done { .. }) {
-                    run.look_again(at, clock_error);
+                    run.update_bound_at_recheck(at, clock_error);
                 }
             }
             Record::Stuck { step, message, .. } => {
@@ -514,7 +516,7 @@ impl Run {
 
     /// Updates the loss bound at a recheck. It may have grown since the copies were read, because time has passed, the
     /// fence was confirmed again, or a clock was changed. A site that was not monitored may have served until now (S8).
-    fn look_again(&mut self, at: Now, clock_error_ms: Option<u64>) {
+    fn update_bound_at_recheck(&mut self, at: Now, clock_error_ms: Option<u64>) {
         if std::mem::take(&mut self.out_of_sight) {
             self.served_until_wall_ms = self.served_until_wall_ms.map(|until| until.max(at.wall_ms));
         }
@@ -526,7 +528,7 @@ impl Run {
     /// The loss bound, if the remote site were checked for this run now.
     pub(crate) fn bound_now(&self, now: Now, clock_error_ms: Option<u64>) -> Option<LossBound> {
         let mut run = self.clone();
-        run.look_again(now, clock_error_ms);
+        run.update_bound_at_recheck(now, clock_error_ms);
         run.bound
     }
 

@@ -92,16 +92,16 @@ pub struct Run {
     /// The remote site may have served since this run's recheck: it showed a sign of life, or it was not monitored
     /// because of a restart, a failed self-check or a reload. The earlier recheck allows no promotion, and the possible
     /// loss keeps growing.
-    #[serde(default)]
+    #[serde(rename = "out_of_sight", default)]
     pub out_of_sight: bool,
     /// The remote Nexus served despite the confirmed fence, so the fence no longer ends the loss window.
     #[serde(default)]
     pub served_behind_fence: bool,
     /// After this run stopped rbd-mirror, another pair that may share it has started to restore it.
-    #[serde(default)]
+    #[serde(rename = "mirror_let_in", default)]
     pub mirror_let_in: bool,
     /// Another daemon has held the lease since `verify` was done, and may have changed anything (S9).
-    #[serde(default)]
+    #[serde(rename = "led_since_verify", default)]
     pub led_since_verify: bool,
     /// Its steps.
     pub steps: Vec<StepEntry>,
@@ -346,6 +346,7 @@ pub enum Authority {
         reason: String,
     },
     /// No authority yet: the run is only being prepared.
+    #[serde(rename = "nobody")]
     Nobody,
 }
 
@@ -364,6 +365,7 @@ pub enum Phase {
     /// It is running.
     Forward,
     /// It was cancelled before its point of no return, and undoes its changes before it ends.
+    #[serde(rename = "bringing_back")]
     BringingBack {
         /// Why it was cancelled.
         why: String,

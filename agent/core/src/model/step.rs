@@ -319,13 +319,13 @@ impl SentUnread {
     pub const KEY: &str = "sent";
 
     const REFUSED: &str = "refused";
-    const TOLD: &str = "a human was told in try ";
+    const NOTIFIED: &str = "a human was told in try ";
 
     /// Whether a step with this `note` must send nothing in `attempt`, because an operator has to check first (S10).
     #[must_use]
     pub fn needs_a_human(note: &str, attempt: u32) -> bool {
-        let told = note.strip_prefix(Self::TOLD).and_then(|told_in| told_in.parse().ok());
-        note != Self::REFUSED && told.is_none_or(|told_in: u32| told_in >= attempt)
+        let notified = note.strip_prefix(Self::NOTIFIED).and_then(|notified_in| notified_in.parse().ok());
+        note != Self::REFUSED && notified.is_none_or(|notified_in: u32| notified_in >= attempt)
     }
 }
 
@@ -334,7 +334,7 @@ impl fmt::Display for SentUnread {
         match self {
             SentUnread::UnderWay => f.write_str("under way"),
             SentUnread::Refused => f.write_str(Self::REFUSED),
-            SentUnread::Told { attempt } => write!(f, "{}{attempt}", Self::TOLD),
+            SentUnread::Told { attempt } => write!(f, "{}{attempt}", Self::NOTIFIED),
         }
     }
 }

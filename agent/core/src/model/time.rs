@@ -29,7 +29,7 @@ impl Now {
     /// be measured across a reboot. If the boot seems to have begun before `earlier`, the clock was set back, and the
     /// result is [`UNKNOWN_MS`]. Otherwise the difference counts as elapsed time.
     #[must_use]
-    pub fn parted_since(self, earlier: Now) -> u64 {
+    pub fn clock_jump_since(self, earlier: Now) -> u64 {
         if self.boot_id != earlier.boot_id {
             let booted_wall_ms = self.wall_ms.saturating_sub(signed(self.boot_ms));
             return if booted_wall_ms < earlier.wall_ms { UNKNOWN_MS } else { 0 };

@@ -7,7 +7,7 @@ use crate::detect::PairContext;
 use crate::model::{Authority, Command, Domain, Record, Run, RunId, Step, StepOrder, StepStatus, Ticket, millis};
 
 /// Without a confirmed fence, a release must take effect within this time, or else the fence is repeated.
-const PROMPTLY: Duration = Duration::from_secs(4);
+const RELEASE_DEADLINE: Duration = Duration::from_secs(4);
 
 impl PairContext<'_> {
     pub(super) fn begin(&mut self, step: Step) {
@@ -21,7 +21,7 @@ impl PairContext<'_> {
         let start_before_ms = match step {
             Step::Promote => Some(self.promote_before_ms(run)),
             // After a longer delay, the unfenced site may be back (S6).
-            Step::Release if run.fence_confirmed().is_none() => Some((self.now + PROMPTLY).boot_ms),
+            Step::Release if run.fence_confirmed().is_none() => Some((self.now + RELEASE_DEADLINE).boot_ms),
             _ => None,
         };
         if matches!(step, Step::Promote | Step::Release)

@@ -1,7 +1,7 @@
 //! Handles conditions that forbid a run. Before the point of no return, the run is cancelled and undone. Afterwards, an
 //! operator must act.
 
-use super::recheck::too_much;
+use super::recheck::excess_loss;
 use super::state::RunState;
 use crate::detect::PairContext;
 use crate::model::{Command, Ending, Mode, PageKind, Phase, Record, Role, Run, RunId, Site, Step, StepStatus};
@@ -9,13 +9,15 @@ use crate::model::{Command, Ending, Mode, PageKind, Phase, Record, Role, Run, Ru
 impl RunState {
     /// Cancels the run at any step before the point of no return: on a sign of life (S4, S2), on a possible loss above
     /// the accepted bound (S8), or in the mode `observe`.
-    pub(super) fn stop_if_refuted(&mut self, pair: &mut PairContext<'_>) {
+    pub(super) fn stop_if_forbidden(&mut self, pair: &mut PairContext<'_>) {
         let forward = |run: &&Run| run.phase == Phase::Forward && !run.is_beyond_return();
         let Some(run) = pair.durable.open_run().filter(forward) else { return };
         let observes =
             (pair.rules.mode == Mode::Observe && run.has_writes_left()).then(|| "mode is observe".to_owned());
-        let refuted = || run.spoilt().or_else(|| pair.alive_against(run)).or_else(|| too_much(run, run.bound));
-        if let Some(why) = observes.or_else(refuted) {
+        let forbidden = || {
+            run.fatal_failure().or_else(|| pair.forbidding_sign_of_life(run)).or_else(|| excess_loss(run, run.bound))
+        };
+        if let Some(why) = observes.or_else(forbidden) {
             self.stop(pair, &why);
         }
     }
@@ -43,19 +45,19 @@ impl RunState {
         } else if !prepares {
             pair.page(PageKind::Stopped, format!("run {id} was cancelled: {why}. What it made is taken away"));
         }
-        pair.call_off_preparation();
+        pair.cancel_preparation();
         self.leave_unsent(pair);
-        self.take_back(pair);
+        self.roll_back(pair);
     }
 
     /// Undoes what was begun, and then ends the run.
-    pub(super) fn take_back(&mut self, pair: &mut PairContext<'_>) {
+    pub(super) fn roll_back(&mut self, pair: &mut PairContext<'_>) {
         let Some(run) = pair.durable.open_run() else { return };
         let Phase::BringingBack { why } = &run.phase else { return };
         if run.running().any(|(step, ..)| !step.is_recheck()) {
             return;
         }
-        let undoing = run.owed().next().map(|(_, undoing)| undoing);
+        let undoing = run.pending_undo().next().map(|(_, undoing)| undoing);
         if let Some(undoing) = undoing {
             if self.may_undo(pair, run, undoing) {
                 pair.begin(undoing);
@@ -63,7 +65,7 @@ impl RunState {
             return;
         }
         let ending = Ending::Stopped { why: why.clone() };
-        let asks_on = !run.is_moving() || run.spoilt().is_some();
+        let asks_on = !run.is_moving() || run.fatal_failure().is_some();
         pair.end_run(ending);
         if !asks_on {
             // Operators were notified of the end, so a new approval request needs a new hold-down.
@@ -74,9 +76,9 @@ impl RunState {
     fn may_undo(&self, pair: &PairContext<'_>, run: &Run, undoing: Step) -> bool {
         (run.entry(undoing).is_none() || run.is_due(undoing, pair.now))
             && pair.durable.pause.is_none()
-            && pair.is_led()
-            && pair.in_the_way_of(undoing).is_none()
-            && self.has_landed(pair, run)
+            && pair.holds_lease()
+            && pair.conflicting_pair(undoing).is_none()
+            && self.have_calls_settled(pair, run)
     }
 
     /// Withdraws a promotion that the shell has not started yet, if the remote site is up or the self-check fails. One
@@ -87,9 +89,9 @@ impl RunState {
         let Some((step, attempt, since)) = run.running().find(|(step, ..)| *step == Step::Promote) else { return };
         let this = Some((run.id.clone(), attempt));
         let tried_again = run.entry(step).is_some_and(|entry| entry.began != Some(since));
-        let alive = if tried_again { recently_alive(pair, run) } else { pair.alive_against(run) };
-        let doubted = !run.authority.is_forced() && pair.own.is_observed();
-        if self.withdrawn != this && (doubted || alive.is_some()) {
+        let alive = if tried_again { recently_alive(pair, run) } else { pair.forbidding_sign_of_life(run) };
+        let self_check_failed = !run.authority.is_forced() && pair.own.is_observed();
+        if self.withdrawn != this && (self_check_failed || alive.is_some()) {
             self.withdrawn = this;
             pair.out.push(Command::Withdraw { pair: pair.id, step });
         }
@@ -166,7 +168,7 @@ fn page_of_stop(pair: &mut PairContext<'_>, id: &RunId, why: &str) {
 
 fn recently_alive(pair: &PairContext<'_>, run: &Run) -> Option<String> {
     if run.authority.is_forced() {
-        return pair.alive_against(run);
+        return pair.forbidding_sign_of_life(run);
     }
     let (what, at) = pair.watch.seen.life_source(pair.rules)?;
     let recent = pair.now.since(at) < pair.rules.veto_within;

@@ -49,7 +49,7 @@ impl PairContext<'_> {
 
     /// Describes a sign of life of the remote site that forbids this run. A forced run relies on its fence instead of
     /// the verdict: a Nexus that serves despite a confirmed fence accepts writes that a promotion would lose (S4, S6).
-    pub(super) fn alive_against(&self, run: &Run) -> Option<String> {
+    pub(super) fn forbidding_sign_of_life(&self, run: &Run) -> Option<String> {
         let remote = self.site(Site::Remote);
         // A clone overwrites nothing at the old site. A fenced site stays fenced, and the takeover continues (X4).
         if !run.is_moving() || run.kind.is_takeover() && run.fence_confirmed().is_some() {

@@ -13,18 +13,18 @@ impl RunState {
         self.send_again(pair);
         self.report_waits(pair);
         self.withdraw_promote(pair);
-        self.tend_recheck(pair);
+        self.evaluate_recheck(pair);
         pair.renew();
         match pair.durable.open_run().map(|run| &run.phase) {
             Some(Phase::Forward) => self.go_forward(pair),
-            Some(Phase::BringingBack { .. }) => self.take_back(pair),
+            Some(Phase::BringingBack { .. }) => self.roll_back(pair),
             Some(Phase::Ended { .. }) | None => {}
         }
     }
 
     fn go_forward(&mut self, pair: &mut PairContext<'_>) {
         // Findings are evaluated here and not when they arrive, so a crash in between changes nothing.
-        self.stop_if_refuted(pair);
+        self.stop_if_forbidden(pair);
         self.hold_retried_promote(pair);
         self.hold_retried_release(pair);
         if !matches!(pair.durable.open_run().map(|run| &run.phase), Some(Phase::Forward)) {
@@ -53,17 +53,17 @@ impl RunState {
             && (row.part == Part::Prepare || !run.is_preparing())
             // Everything but the preparation waits until the remote site was checked for this run.
             && (row.part == Part::Prepare || step == Step::Recheck || run.is_over(Step::Recheck))
-            && pair.in_the_way_of(step).is_none()
-            && (step != Step::MirrorBack || self.has_landed(pair, run))
+            && pair.conflicting_pair(step).is_none()
+            && (step != Step::MirrorBack || self.have_calls_settled(pair, run))
             && pair.durable.pause.is_none()
-            && pair.is_led()
+            && pair.holds_lease()
             && !pair.is_held_by_mode()
             && match row.guard {
                 Guard::Free => true,
                 Guard::Fenced => pair.fenced(run).is_some(),
                 Guard::Rechecked => pair.fenced(run).is_some() && pair.is_rechecked_freshly(run),
                 Guard::Verified => pair.is_verified_freshly(run),
-                Guard::Seen => pair.is_verified_freshly(run) && pair.is_rechecked_freshly(run),
+                Guard::VerifiedAndRechecked => pair.is_verified_freshly(run) && pair.is_rechecked_freshly(run),
             }
             && (step != Step::Promote || !run.was_begun(step) || pair.may_try_again(run) != Rechecked::NotYet)
     }

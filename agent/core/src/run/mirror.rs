@@ -33,7 +33,7 @@ impl Mirroring {
 impl<'a> PairContext<'a> {
     /// The other pair that `step` would conflict with. That pair either needs rbd-mirror to stay away from its images,
     /// or is restoring it right now.
-    pub(super) fn in_the_way_of(&self, step: Step) -> Option<&'a PairName> {
+    pub(super) fn conflicting_pair(&self, step: Step) -> Option<&'a PairName> {
         let in_the_way = match step {
             Step::Quiesce => Mirroring::ComingBack,
             Step::MirrorBack => Mirroring::HeldOff,
@@ -48,7 +48,7 @@ impl<'a> PairContext<'a> {
 impl RunState {
     /// Whether every call that a quiesce may have sent, even before a restart, has arrived. A call lasts no longer than
     /// the lease margin. A late call would silently stop the rbd-mirror that was just restored.
-    pub(super) fn has_landed(&self, pair: &PairContext<'_>, run: &Run) -> bool {
+    pub(super) fn have_calls_settled(&self, pair: &PairContext<'_>, run: &Run) -> bool {
         let (now, margin) = (pair.now, pair.rules.plan.lease_margin);
         // In a run on a clone, every step creates something, not only the first.
         let undone = |step| !run.kind.is_failover() || run.row(step).is_some_and(|row| row.undone_by.is_some());

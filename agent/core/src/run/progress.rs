@@ -32,7 +32,7 @@ impl Run {
     }
 
     /// The started steps that must be undone if the run is cancelled, each with its undo step.
-    pub(crate) fn owed(&self) -> impl Iterator<Item = (Step, Step)> + '_ {
+    pub(crate) fn pending_undo(&self) -> impl Iterator<Item = (Step, Step)> + '_ {
         let begun = self.steps.iter().filter(|entry| entry.began.is_some());
         let undone = begun.filter_map(|entry| Some((entry.step, self.row(entry.step)?.undone_by?)));
         undone.filter(|(_, by)| !self.entry(*by).is_some_and(|entry| entry.status.is_over()))
@@ -52,7 +52,7 @@ impl Run {
     }
 
     /// Why the run cannot continue, if such a step has failed.
-    pub(crate) fn spoilt(&self) -> Option<String> {
+    pub(crate) fn fatal_failure(&self) -> Option<String> {
         self.steps.iter().find_map(|entry| match &entry.status {
             StepStatus::Stuck { .. } if entry.step.is_preparation() && !self.kind.is_return() => {
                 Some("it could not be prepared".into())

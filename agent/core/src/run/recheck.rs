@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::detect::{Fresh, PairContext, Signal, WitnessState, fresh_quorum};
+use crate::detect::{PairContext, QuorumRecheck, Signal, WitnessState, recheck_quorum};
 use crate::model::{
     Authority, Domain, FenceOutcome, Gate, GateState, LossBound, Now, ProbePolicy, Run, Site, Step, StepStatus,
     WitnessKind, closed,
@@ -31,7 +31,7 @@ impl PairContext<'_> {
         if closed(&gates).is_some() {
             return Rechecked::NotYet;
         }
-        if let Some(why) = self.alive_against(run) {
+        if let Some(why) = self.forbidding_sign_of_life(run) {
             return Rechecked::Stop(why);
         }
         self.read_again(run, step, asked_ms)
@@ -50,15 +50,15 @@ impl PairContext<'_> {
         {
             return Rechecked::Stop(format!("self-check failed: {doubt}"));
         }
-        let vouched = !self.doubts() && self.own.vouched_since(self.policy, asked_ms);
-        match fresh_quorum(&self.watch.seen, self.rules, asked_ms, self.now) {
-            Fresh::Broken(why) => Rechecked::Stop(why),
-            Fresh::Down if vouched && self.is_witnessed(run, asked_ms) => Rechecked::Good,
-            Fresh::Down | Fresh::NotYet if self.waited_too_long(asked_ms) => Rechecked::Stop(format!(
+        let self_check_passed = !self.doubts() && self.own.passed_since(self.policy, asked_ms);
+        match recheck_quorum(&self.watch.seen, self.rules, asked_ms, self.now) {
+            QuorumRecheck::Broken(why) => Rechecked::Stop(why),
+            QuorumRecheck::Down if self_check_passed && self.is_witnessed(run, asked_ms) => Rechecked::Good,
+            QuorumRecheck::Down | QuorumRecheck::NotYet if self.waited_too_long(asked_ms) => Rechecked::Stop(format!(
                 "{step} could not be witnessed in time ({} ms)",
                 self.now.boot_ms.saturating_sub(asked_ms)
             )),
-            Fresh::Down | Fresh::NotYet => Rechecked::NotYet,
+            QuorumRecheck::Down | QuorumRecheck::NotYet => Rechecked::NotYet,
         }
     }
 
@@ -156,7 +156,7 @@ impl PairContext<'_> {
         let Some(StepStatus::Waiting { until_ms, .. }) = run.entry(Step::Promote).map(|entry| &entry.status) else {
             return Rechecked::NotYet;
         };
-        match too_much(run, run.bound_now(self.now, self.durable.clock_error_ms)) {
+        match excess_loss(run, run.bound_now(self.now, self.durable.clock_error_ms)) {
             Some(why) => Rechecked::Stop(why),
             None => self.read_again(run, Step::PromoteRecheck, *until_ms),
         }
@@ -183,7 +183,7 @@ impl PairContext<'_> {
 }
 
 /// Why `bound` is more than the run may lose, if it is.
-pub(super) fn too_much(run: &Run, bound: Option<LossBound>) -> Option<String> {
+pub(super) fn excess_loss(run: &Run, bound: Option<LossBound>) -> Option<String> {
     let bound = bound.filter(|bound| bound.exceeds(run.accepted))?;
     Some(format!("the possible loss is {bound} now, more than the {} that were accepted", run.accepted))
 }

@@ -8,7 +8,7 @@ use crate::model::{Finding, Look, ProbePolicy, Record, Site, StepResult};
 
 impl RunState {
     /// Evaluates the running recheck.
-    pub(super) fn tend_recheck(&mut self, pair: &mut PairContext<'_>) {
+    pub(super) fn evaluate_recheck(&mut self, pair: &mut PairContext<'_>) {
         let Some(run) = pair.durable.open_run() else { return };
         let Some((step, attempt, since)) = run.running().find(|(step, ..)| step.is_recheck()) else { return };
         let asked_ms = run.recheck_since_ms.unwrap_or(since.boot_ms);
@@ -29,18 +29,18 @@ fn what_was_rechecked(pair: &PairContext<'_>) -> (String, Finding) {
     let forced = pair.durable.open_run().filter(|run| run.authority.is_forced());
     match forced.map(|run| pair.probes_of_force(run)) {
         None => {
-            let looks = pair.watch.seen.quorum(pair.rules).map(look).collect();
-            ("quorum Down in new readings; no sign of life".into(), Finding::Rechecked(looks))
+            let readings = pair.watch.seen.quorum(pair.rules).map(reading_of).collect();
+            ("quorum Down in new readings; no sign of life".into(), Finding::Rechecked(readings))
         }
         Some(Some(probes)) => {
             let detail = format!("verdict skipped by force; gates open; {} does not answer", pair.site(Site::Remote));
-            (detail, Finding::Rechecked(probes.map(look).collect()))
+            (detail, Finding::Rechecked(probes.map(reading_of).collect()))
         }
         Some(None) => ("skipped by force; gates open".into(), Finding::Nothing),
     }
 }
 
-fn look((probe, signal): (&ProbePolicy, &Signal)) -> Look {
+fn reading_of((probe, signal): (&ProbePolicy, &Signal)) -> Look {
     Look {
         probe: probe.name.clone(),
         reading: signal.last,

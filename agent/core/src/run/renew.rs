@@ -10,7 +10,7 @@ impl PairContext<'_> {
     pub(super) fn renew(&mut self) {
         self.renew_verify();
         self.renew_fence();
-        self.ask_again_for_fence();
+        self.renew_unconfirmed_fence();
         self.renew_quiesce();
         self.renew_recheck();
     }
@@ -48,7 +48,7 @@ impl PairContext<'_> {
 
     /// Repeats an unconfirmed fence before a release is retried. The site may have come back since the first attempt,
     /// and may accept uploads (S6, X4).
-    fn ask_again_for_fence(&mut self) {
+    fn renew_unconfirmed_fence(&mut self) {
         let Some(run) = self.forward_run().filter(|run| run.waits_again(Step::Release, self.now)) else { return };
         let unconfirmed = matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })) && run.is_over(Step::Fence);
         if unconfirmed && !is_fence_of_this_try(run, self.now) {

@@ -13,7 +13,7 @@ impl PairContext<'_> {
         let Some(open) = self.durable.open_run().filter(|open| open.id == *run) else { return };
         match open.entry(step).map(|entry| entry.status.clone()) {
             Some(StepStatus::Running { attempt: running, .. }) if running == attempt => {
-                let (result, again) = self.judge_result(step, attempt, result);
+                let (result, again) = self.classify_result(step, attempt, result);
                 // The step's reading is newer than any probe's. Without this, a new snapshot would have no time, and
                 // the loss no bound.
                 match &result {
@@ -43,7 +43,7 @@ impl PairContext<'_> {
     }
 
     /// The effective result, and the time of the retry in milliseconds of `Now::boot_ms`; none = no automatic retry.
-    pub(super) fn judge_result(&self, step: Step, attempt: u32, result: StepResult) -> (StepResult, Option<u64>) {
+    pub(super) fn classify_result(&self, step: Step, attempt: u32, result: StepResult) -> (StepResult, Option<u64>) {
         let again = match &result {
             StepResult::Done { .. } => None,
             StepResult::Failed { failure, .. } => self.again(step, attempt, *failure),
@@ -115,7 +115,7 @@ impl PairContext<'_> {
     }
 
     /// Ends the running preparation steps at once. Nothing depends on them, and the shell does not wait for them.
-    pub(super) fn call_off_preparation(&mut self) {
+    pub(super) fn cancel_preparation(&mut self) {
         let running = self.durable.open_run().into_iter().flat_map(Run::running);
         let called_off: Vec<_> = running.filter(|(step, ..)| step.is_preparation()).collect();
         for (step, attempt, _) in called_off {

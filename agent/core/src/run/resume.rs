@@ -12,7 +12,7 @@ impl RunState {
     /// wait for the lease, the end of a pause and a check of the remote site.
     pub(super) fn send_again(&mut self, pair: &mut PairContext<'_>) {
         self.read_promote(pair);
-        let free = pair.durable.pause.is_none() && pair.is_led() && !pair.is_held_by_mode();
+        let free = pair.durable.pause.is_none() && pair.holds_lease() && !pair.is_held_by_mode();
         let prepares = self.unsent.iter().all(|(step, _)| step.is_preparation());
         let may_go_on = |run: &Run| free && (run.phase != Phase::Forward || prepares || run.is_over(Step::Recheck));
         if self.unsent.is_empty() || !pair.durable.open_run().is_some_and(may_go_on) {
@@ -29,7 +29,7 @@ impl RunState {
     /// run can still be cancelled. Holding the lease shows that this site can be read.
     fn read_promote(&mut self, pair: &mut PairContext<'_>) {
         let Some(n) = self.unsent.iter().position(|(step, _)| *step == Step::Promote) else { return };
-        if !pair.is_led() {
+        if !pair.holds_lease() {
             return;
         }
         let (step, attempt) = self.unsent.remove(n);
@@ -41,7 +41,7 @@ impl RunState {
 
     /// After a restart, checks the remote site before acting on it. The daemon knows nothing about its own downtime,
     /// and resuming a fence could hit a site that has recovered (S2, S4).
-    pub(crate) fn check_before_going_on(&mut self, pair: &mut PairContext<'_>) {
+    pub(crate) fn recheck_before_resuming(&mut self, pair: &mut PairContext<'_>) {
         let seen = pair.watch.seen.quorum(pair.rules).any(|(_, signal)| signal.last_started_ms.is_some());
         let Some(run) = pair.durable.open_run().filter(|_| !seen) else { return };
         match run.phase {
@@ -112,6 +112,6 @@ fn hand_over_unread(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
 
 fn end_unsent(pair: &mut PairContext<'_>, step: Step, attempt: u32, failure: Failure, message: &str) {
     let result = StepResult::Failed { failure, message: message.to_owned() };
-    let (result, again) = pair.judge_result(step, attempt, result);
+    let (result, again) = pair.classify_result(step, attempt, result);
     pair.end_step(step, attempt, result, again);
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::detect::Lasting;
+use crate::detect::ConditionTimer;
 use crate::model::{DurablePair, Now, RunId, Step};
 
 /// The state of a run that a restart resets.
@@ -17,14 +17,14 @@ pub(crate) struct RunState {
     #[serde(default)]
     pub(super) withdrawn: Option<(RunId, u32)>,
     /// Since when the run has no lease.
-    #[serde(default)]
-    pub(super) unled: Lasting,
+    #[serde(rename = "unled", default)]
+    pub(super) without_lease: ConditionTimer,
     /// Since when it waits for another pair's run.
     #[serde(default)]
-    pub(super) held_up: Lasting,
+    pub(super) held_up: ConditionTimer,
     /// Since when the mode `observe` has suspended it.
     #[serde(default)]
-    pub(super) held_by_mode: Lasting,
+    pub(super) held_by_mode: ConditionTimer,
 }
 
 impl RunState {
@@ -38,7 +38,7 @@ impl RunState {
             alive_since_ms: now.boot_ms,
             unsent: unsent.unwrap_or_default(),
             withdrawn: None,
-            unled: None,
+            without_lease: None,
             held_up: None,
             held_by_mode: None,
         }

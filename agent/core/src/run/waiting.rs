@@ -23,24 +23,24 @@ impl RunState {
     /// Called after every event.
     pub(super) fn report_waits(&mut self, pair: &mut PairContext<'_>) {
         report_overdue(pair);
-        self.report_unled(pair);
+        self.report_missing_lease(pair);
         self.report_held_up(pair);
         self.report_held_by_mode(pair);
     }
 
     /// Whether the run has waited too long for its lease or for another pair; none = it waits for neither.
     pub(crate) fn wait_was_reported(&self) -> Option<bool> {
-        [self.unled, self.held_up, self.held_by_mode].into_iter().flatten().map(|(_, reported)| reported).max()
+        [self.without_lease, self.held_up, self.held_by_mode].into_iter().flatten().map(|(_, reported)| reported).max()
     }
 
     /// Pages if a run has waited for its lease for longer than a step may take.
-    fn report_unled(&mut self, pair: &mut PairContext<'_>) {
-        let led = pair.is_led();
-        let Some(run) = pair.durable.open_run().filter(|run| !led && !run.is_preparing()) else {
-            self.unled = None;
+    fn report_missing_lease(&mut self, pair: &mut PairContext<'_>) {
+        let has_lease = pair.holds_lease();
+        let Some(run) = pair.durable.open_run().filter(|run| !has_lease && !run.is_preparing()) else {
+            self.without_lease = None;
             return;
         };
-        if due(&mut self.unled, pair.now, pair.rules.plan.step_overdue).is_some() {
+        if due(&mut self.without_lease, pair.now, pair.rules.plan.step_overdue).is_some() {
             let lease: GateState = pair.lease_gate();
             let site = pair.site(Site::Local);
             let message =
@@ -112,13 +112,13 @@ fn report_overdue(pair: &mut PairContext<'_>) {
 fn held_up_by<'a>(pair: &PairContext<'a>, run: &Run) -> Option<(Step, &'a PairName)> {
     let waits = |step: &Step| {
         let status = run.entry(*step).map(|entry| &entry.status);
-        let owed = match run.phase {
+        let is_needed = match run.phase {
             Phase::Forward => run.is_ready(*step),
-            Phase::BringingBack { .. } => run.owed().any(|(_, undoing)| undoing == *step),
+            Phase::BringingBack { .. } => run.pending_undo().any(|(_, undoing)| undoing == *step),
             Phase::Ended { .. } => false,
         };
-        owed && matches!(status, Some(StepStatus::Pending | StepStatus::Waiting { .. }))
+        is_needed && matches!(status, Some(StepStatus::Pending | StepStatus::Waiting { .. }))
     };
     let mut waiting = [Step::Quiesce, Step::MirrorBack].into_iter().filter(waits);
-    waiting.find_map(|step| Some((step, pair.in_the_way_of(step)?)))
+    waiting.find_map(|step| Some((step, pair.conflicting_pair(step)?)))
 }

@@ -36,7 +36,7 @@ fn rpo(world: &World) -> GateState {
 }
 
 #[test]
-fn a_copy_interrupted_by_a_cancelled_run_is_suspect_until_compared() {
+fn a_copy_interrupted_by_a_cancelled_run_is_in_doubt_until_compared() {
     let mut world = interrupted();
 
     let stopped = world.sent.iter().any(|command| {
@@ -59,7 +59,7 @@ fn a_copy_interrupted_by_a_cancelled_run_is_suspect_until_compared() {
 }
 
 #[test]
-fn the_request_names_a_suspect_copy_and_an_operator_can_accept_it() {
+fn the_request_names_a_copy_in_doubt_and_an_operator_can_accept_it() {
     let mut world = interrupted();
     world.sees = DEAD;
     world.run(20);
@@ -78,7 +78,7 @@ fn the_request_names_a_suspect_copy_and_an_operator_can_accept_it() {
 }
 
 #[test]
-fn an_image_that_was_copied_again_is_no_longer_suspect() {
+fn an_image_that_was_copied_again_is_no_longer_in_doubt() {
     let mut world = interrupted();
     let anew = |world: &World| ImageFacts { id: Some("2094".into()), ..world.image() };
 
@@ -94,7 +94,7 @@ fn an_image_that_was_copied_again_is_no_longer_suspect() {
 }
 
 #[test]
-fn a_copy_that_was_complete_when_the_mirror_was_stopped_is_not_suspect() {
+fn a_copy_that_was_complete_when_the_mirror_was_stopped_is_not_in_doubt() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     interrupt(&mut world);
@@ -104,7 +104,7 @@ fn a_copy_that_was_complete_when_the_mirror_was_stopped_is_not_suspect() {
 }
 
 #[test]
-fn a_copy_that_resumed_after_its_run_was_abandoned_is_suspect() {
+fn a_copy_that_resumed_after_its_run_was_abandoned_is_in_doubt() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     interrupt(&mut world);
@@ -171,7 +171,7 @@ fn a_copy_is_waited_for_only_while_the_storage_of_the_other_site_answers() {
 }
 
 #[test]
-fn no_switchover_promotes_a_suspect_copy() {
+fn no_switchover_promotes_a_copy_in_doubt() {
     let mut world = interrupted();
     world.reload(swapping());
     world.run(10);

@@ -13,7 +13,7 @@ fn force(accept_unfenced: Option<&str>) -> Order {
 }
 
 /// The site is down, and an operator has approved the failover without accepting an unconfirmed fence.
-fn approved_without_a_word(policy: Policy) -> World {
+fn approved_without_consent(policy: Policy) -> World {
     let mut world = World::healthy(policy);
     world.sees = DEAD;
     world.run(20);
@@ -101,7 +101,7 @@ fn a_forced_run_with_the_api_down_requests_consent() {
 
 #[test]
 fn an_unfenced_request_is_void_when_a_witness_reports_down() {
-    let mut world = approved_without_a_word(policy());
+    let mut world = approved_without_consent(policy());
     world.done(Step::Fence);
     assert_eq!(world.request().expect("it is asked").question, Question::Unfenced);
 
@@ -114,7 +114,7 @@ fn an_unfenced_request_is_void_when_a_witness_reports_down() {
 
 #[test]
 fn no_consent_is_requested_for_a_running_or_accepted_fence() {
-    let mut world = approved_without_a_word(policy());
+    let mut world = approved_without_consent(policy());
     world.run(5);
     assert!(world.request().is_none(), "it has not ended");
 
@@ -127,7 +127,7 @@ fn no_consent_is_requested_for_a_running_or_accepted_fence() {
 #[test]
 fn no_consent_is_requested_while_paused_or_for_a_cancelled_run() {
     let asked = |r: &Record| matches!(r, Record::Requested { request } if request.question == Question::Unfenced);
-    let mut world = approved_without_a_word(policy());
+    let mut world = approved_without_consent(policy());
     world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
     world.done(Step::Fence);
     world.run(3);
@@ -135,7 +135,7 @@ fn no_consent_is_requested_while_paused_or_for_a_cancelled_run() {
     world.order(Order::Resume).expect("it is paused");
     assert_eq!(world.records(asked), 1);
 
-    let mut world = approved_without_a_word(policy());
+    let mut world = approved_without_consent(policy());
     world.witness = Says::Down;
     world.run(2);
     world.done(Step::Fence);
@@ -307,7 +307,7 @@ fn after_a_reboot_a_promote_does_not_start_on_the_earlier_recheck() {
 }
 
 /// How many quarters of a second a recheck waits for readings that never come.
-fn patience(policy: Policy) -> u32 {
+fn recheck_wait(policy: Policy) -> u32 {
     let mut world = World::healthy(policy);
     world.sees = DEAD;
     world.run(40);
@@ -324,15 +324,15 @@ fn patience(policy: Policy) -> u32 {
 
 #[test]
 fn a_recheck_waits_for_two_slowest_readings_plus_the_self_check_delay() {
-    assert_eq!(patience(policy()), 4 * (2 * (1 + 1) + 1) + 1);
+    assert_eq!(recheck_wait(policy()), 4 * (2 * (1 + 1) + 1) + 1);
 
     let mut slow = policy();
     slow.pairs[0].probes.iter_mut().for_each(|probe| probe.period = secs(2));
-    assert_eq!(patience(slow), 4 * (2 * (2 + 1) + 1) + 1);
+    assert_eq!(recheck_wait(slow), 4 * (2 * (2 + 1) + 1) + 1);
 
     let mut slow = policy();
     slow.self_checks[0].period = secs(2);
-    assert_eq!(patience(slow), 4 * (2 * (2 + 1) + 1) + 1);
+    assert_eq!(recheck_wait(slow), 4 * (2 * (2 + 1) + 1) + 1);
 }
 
 // Notes and results of steps.
@@ -488,7 +488,7 @@ fn a_rollback_is_retried_after_a_delay() {
 
 // Proofs that are renewed.
 
-fn another_led(world: &mut World) {
+fn another_daemon_held_the_lease(world: &mut World) {
     let (until_ms, epoch) = (Some(world.now.boot_ms + 30_000), Some(world.durable().epoch + 5));
     world.event(Event::Lease { pair: PAIR, until_ms, holder: None, epoch });
 }
@@ -498,7 +498,7 @@ fn a_pending_verify_is_not_renewed_after_another_lease_holder() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
 
-    another_led(&mut world);
+    another_daemon_held_the_lease(&mut world);
 
     assert_eq!(retried(&world, Step::Verify), 0);
     assert_eq!(retried(&world, Step::PromoteRecheck), 0, "the promote is beyond its recheck");
@@ -519,7 +519,7 @@ fn what_was_proven_is_not_renewed_for_routes_that_are_switched() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Report));
 
-    another_led(&mut world);
+    another_daemon_held_the_lease(&mut world);
 
     assert_eq!(retried(&world, Step::Verify), 0);
 }
@@ -568,7 +568,7 @@ fn a_command_for_a_run_that_is_not_open_is_refused_and_journaled() {
 
 #[test]
 fn a_recheck_interrupted_by_a_restart_is_the_next_attempt() {
-    let mut world = approved_without_a_word(policy());
+    let mut world = approved_without_consent(policy());
     confirm_fence(&mut world);
     world.play_until(Some(Step::Quiesce));
     world.done(Step::Quiesce);

@@ -220,7 +220,7 @@ fn one_answer_from_an_api_that_did_not_confirm_the_fence_cancels_a_forced_run() 
 
 /// A forced run in its recheck. The remote API server confirmed the fence 59 seconds ago, so the fence is repeated in
 /// one second.
-fn looking_behind_a_fence() -> World {
+fn rechecking_after_a_fence() -> World {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: Reading::Up, api: Reading::Up, ceph: DOWN };
     world.run(20);
@@ -241,7 +241,7 @@ fn looking_behind_a_fence() -> World {
 
 #[test]
 fn a_reading_from_before_a_renewed_fence_does_not_count() {
-    let mut world = looking_behind_a_fence();
+    let mut world = rechecking_after_a_fence();
     world.after(1_000, |_| Event::Tick);
     assert!(is_running(&world, Step::Fence), "the first word is a minute old");
     world.after(250, read(0, DOWN));
@@ -256,7 +256,7 @@ fn a_reading_from_before_a_renewed_fence_does_not_count() {
 
 #[test]
 fn a_recheck_that_ends_as_the_fence_expires_is_repeated_after_the_next_fence() {
-    let mut world = looking_behind_a_fence();
+    let mut world = rechecking_after_a_fence();
     world.after(500, read(1, Reading::Up));
     world.after(500, read(0, DOWN));
     assert!(matches!(world.status(Step::PromoteRecheck), StepStatus::Done { .. }));

@@ -7,7 +7,7 @@ fn paged(world: &World, kind: PageKind) -> usize {
     world.pages().iter().filter(|page| **page == kind).count()
 }
 
-fn lives(world: &World) -> usize {
+fn signs_of_life(world: &World) -> usize {
     world.records(|r| matches!(r, Record::Life { .. }))
 }
 
@@ -140,12 +140,12 @@ fn a_sign_of_life_is_not_recorded_again_for_a_run_that_it_has_cancelled() {
     world.sees = ALIVE;
     world.run(3);
     assert!(matches!(world.run_state().phase, Phase::BringingBack { .. }));
-    let before = lives(&world);
+    let before = signs_of_life(&world);
 
     world.run(20);
 
     assert!(matches!(world.run_state().phase, Phase::BringingBack { .. }));
-    assert_eq!(lives(&world), before);
+    assert_eq!(signs_of_life(&world), before);
 }
 
 #[test]

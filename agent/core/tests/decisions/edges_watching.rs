@@ -13,7 +13,7 @@ fn holds(world: &World) -> usize {
     count(world, |r| matches!(r, Record::HoldDownBegan { .. }))
 }
 
-fn lives(world: &World) -> usize {
+fn signs_of_life(world: &World) -> usize {
     count(world, |r| matches!(r, Record::Life { .. }))
 }
 
@@ -86,17 +86,17 @@ fn a_hold_down_restarts_when_its_settings_change() {
 #[test]
 fn a_sign_of_life_is_journaled_where_it_has_an_effect() {
     let mut world = World::healthy(policy());
-    assert_eq!(lives(&world), 0, "nothing is decided");
+    assert_eq!(signs_of_life(&world), 0, "nothing is decided");
     world.sees = DEAD;
     world.run(6);
-    assert_eq!(lives(&world), 0, "B's own Nexus is no life of A");
+    assert_eq!(signs_of_life(&world), 0, "B's own Nexus is no life of A");
 
     world.event(Event::Read { pair: PAIR, probe: 4, observation: world.observe(Reading::Up) });
-    assert_eq!(lives(&world), 0, "nor when it answers");
+    assert_eq!(signs_of_life(&world), 0, "nor when it answers");
     world.now = world.now + secs(1);
     world.event(Event::Read { pair: PAIR, probe: 0, observation: world.observe(Reading::Up) });
 
-    assert_eq!(lives(&world), 1, "it breaks the hold-down");
+    assert_eq!(signs_of_life(&world), 1, "it breaks the hold-down");
 }
 
 #[test]
@@ -108,18 +108,18 @@ fn a_sign_of_life_is_journaled_only_in_a_run_that_it_cancels() {
     let mut world = World::failing_over(policy());
     world.sees = Sees { api: UNKNOWN, ..DEAD };
     world.run(2);
-    let before = lives(&world);
+    let before = signs_of_life(&world);
     life(&mut world);
-    assert_eq!(lives(&world), before + 1);
+    assert_eq!(signs_of_life(&world), before + 1);
     assert_eq!(count(&world, |r| matches!(r, Record::RunStopping { .. })), 1);
 
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
     world.sees = Sees { api: UNKNOWN, ..DEAD };
     world.run(2);
-    let before = lives(&world);
+    let before = signs_of_life(&world);
     life(&mut world);
-    assert_eq!(lives(&world), before, "the promote was begun");
+    assert_eq!(signs_of_life(&world), before, "the promote was begun");
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn a_late_reading_from_before_the_hold_down_is_no_sign_of_life() {
     let late = Observation { started_ms: began.boot_ms, ..world.observe(Reading::Up) };
     world.event(Event::Read { pair: PAIR, probe: 4, observation: late });
 
-    assert_eq!(lives(&world), 0);
+    assert_eq!(signs_of_life(&world), 0);
 }
 
 #[test]

@@ -38,6 +38,6 @@ fn replaying_the_journal_restores_the_state() {
 
     // One difference is expected: a restart invalidates the recheck.
     let mut was = world.durable().clone();
-    was.lose_sight();
+    was.invalidate_recheck();
     assert_eq!(restored.durable(PAIR), Some(&was));
 }

@@ -561,7 +561,7 @@ fn stuck_behind_a_confirmed_fence() -> World {
 }
 
 /// The active site fails again, and the operator retries the promotion. Returns what the core sends.
-fn tried_again_after_another_death(world: &mut World) -> StepOrder {
+fn retried_after_another_outage(world: &mut World) -> StepOrder {
     world.sees = DEAD;
     world.run(600);
     world.sent.clear();
@@ -581,7 +581,7 @@ fn a_confirmed_fence_no_longer_ends_the_loss_once_the_site_has_served_again() {
     let behind = |record: &Record| matches!(record, Record::Life { behind_fence: true, .. });
     assert_eq!(world.records(behind), 1, "it is told once");
 
-    let again = tried_again_after_another_death(&mut world);
+    let again = retried_after_another_outage(&mut world);
     assert_eq!((again.step, again.start_before_ms), (Step::Promote, Some(0)), "nobody has accepted to lose that hour");
 }
 
@@ -616,7 +616,7 @@ fn a_sign_of_life_without_writes_after_a_confirmed_fence_adds_no_loss() {
     world.sees.api = Reading::Up;
     world.run(3600);
 
-    let again = tried_again_after_another_death(&mut world);
+    let again = retried_after_another_outage(&mut world);
     assert!(again.start_before_ms > Some(world.now.boot_ms - 10_000), "{:?}", again.start_before_ms);
     let called_off = |world: &World| world.sent.iter().any(|c| matches!(c, Command::Withdraw { .. }));
     assert!(!called_off(&world), "what lived an hour ago says nothing against it");

@@ -4,7 +4,7 @@ use crate::common::*;
 use understudy_core::*;
 
 /// For the given number of seconds, the route is read and points to the given site.
-fn route_leads(world: &mut World, site: Site, seconds: u64) {
+fn route_points_to(world: &mut World, site: Site, seconds: u64) {
     for _ in 0..seconds / 20 {
         world.event(Event::RouteRead { pair: PAIR, leads: Some(site), ttl_s: None });
         world.run(20);
@@ -14,13 +14,13 @@ fn route_leads(world: &mut World, site: Site, seconds: u64) {
 #[test]
 fn the_daemon_at_the_site_that_the_route_points_to_becomes_active() {
     let mut new = World::new(policy());
-    route_leads(&mut new, Site::Local, 20);
+    route_points_to(&mut new, Site::Local, 20);
     assert_eq!((&new.durable().role, new.writes()), (&Role::AtLocal, 0));
 
     let mut guarding = World::healthy(policy());
-    route_leads(&mut guarding, Site::Local, 60);
+    route_points_to(&mut guarding, Site::Local, 60);
     assert_eq!(guarding.durable().role, Role::AtRemote, "a moment is no proof");
-    route_leads(&mut guarding, Site::Local, 20);
+    route_points_to(&mut guarding, Site::Local, 20);
     assert_eq!((&guarding.durable().role, guarding.pages()[0]), (&Role::AtLocal, PageKind::Warning));
 }
 
@@ -31,7 +31,7 @@ fn a_service_that_was_routed_back_by_hand_is_protected_again() {
     assert_eq!(world.durable().role, Role::AtLocal);
     world.sees = ALIVE;
 
-    route_leads(&mut world, Site::Remote, 100);
+    route_points_to(&mut world, Site::Remote, 100);
     assert_eq!((&world.durable().role, world.durable().seen_alive), (&Role::AtRemote, true));
     assert!(world.pages().contains(&PageKind::Warning), "whoever did not know is told");
 
@@ -50,12 +50,12 @@ fn a_skipped_route_switch_is_ignored_until_the_route_has_pointed_to_the_active_s
     world.play_until(None);
     world.sees = ALIVE;
 
-    route_leads(&mut world, Site::Remote, 100);
+    route_points_to(&mut world, Site::Remote, 100);
     assert_eq!(world.durable().role, Role::AtLocal);
     assert!(world.pages().contains(&PageKind::Warning), "whoever forgot it is told");
 
-    route_leads(&mut world, Site::Local, 20);
-    route_leads(&mut world, Site::Remote, 100);
+    route_points_to(&mut world, Site::Local, 20);
+    route_points_to(&mut world, Site::Remote, 100);
     assert_eq!(world.durable().role, Role::AtRemote, "somebody has moved it since");
 }
 
@@ -72,7 +72,7 @@ fn taking_over_on_a_clone() -> World {
 fn the_route_does_not_end_a_run() {
     let mut world = taking_over_on_a_clone();
 
-    route_leads(&mut world, Site::Local, 100);
+    route_points_to(&mut world, Site::Local, 100);
 
     assert!(matches!(world.durable().role, Role::Moving { .. }));
 }
@@ -82,7 +82,7 @@ fn what_users_have_uploaded_to_a_clone_is_not_forgotten() {
     let mut world = taking_over_on_a_clone();
     world.play_until(None);
 
-    route_leads(&mut world, Site::Remote, 100);
+    route_points_to(&mut world, Site::Remote, 100);
 
     assert_eq!(world.durable().role, Role::AtLocal);
     assert!(world.pages().contains(&PageKind::Warning), "`return` is recommended");
@@ -101,10 +101,10 @@ fn a_clone_that_was_deleted_does_not_keep_the_role_from_following_the_route() {
         world.sees = ALIVE;
         world.run(5);
         world.play_until(None);
-        route_leads(&mut world, Site::Local, 100);
+        route_points_to(&mut world, Site::Local, 100);
         assert_eq!(world.durable().role, Role::AtLocal);
 
-        route_leads(&mut world, Site::Remote, 100);
+        route_points_to(&mut world, Site::Remote, 100);
 
         assert_eq!(world.durable().role, Role::AtRemote);
     }
@@ -124,7 +124,7 @@ fn a_kept_clone_is_not_forgotten_when_traffic_is_routed_to_it_again() {
         .expect("it is stuck");
     world.play_until(None);
 
-    route_leads(&mut world, Site::Local, 100);
+    route_points_to(&mut world, Site::Local, 100);
 
     assert!(world.durable().runs_on_a_clone());
 }
@@ -132,7 +132,7 @@ fn a_kept_clone_is_not_forgotten_when_traffic_is_routed_to_it_again() {
 #[test]
 fn a_nexus_that_serves_at_the_other_site_is_paged_only_if_the_service_was_moved_from_there() {
     for (mut world, paged) in [(World::new(policy()), false), (World::healthy(policy()), true)] {
-        route_leads(&mut world, Site::Local, 100);
+        route_points_to(&mut world, Site::Local, 100);
 
         assert_eq!(world.pages().contains(&PageKind::OldPrimaryReturned), paged);
     }
@@ -147,7 +147,7 @@ fn a_site_that_is_left_behind_without_a_swap_of_its_images_is_sent_to_reprotect(
         world.play_until(None);
         (world.sees, world.primary) = (ALIVE, primary);
 
-        route_leads(&mut world, Site::Remote, 100);
+        route_points_to(&mut world, Site::Remote, 100);
 
         assert!(format!("{:?}", world.sent).contains("`understudy reprotect nexus`"));
     }

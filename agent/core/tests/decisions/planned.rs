@@ -26,10 +26,10 @@ fn a_refused_command_names_its_cause_and_starts_nothing() {
         (with_a_point(), Order::CancelSwitchover { reason: "no".into() }, "no switchover is planned"),
         (
             after(|world| world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote), ttl_s: None })),
-            lead_back(),
+            return_command(),
             "does not run on a clone",
         ),
-        (can_not_demote, lead_back(), "fence.demote"),
+        (can_not_demote, return_command(), "fence.demote"),
     ] {
         let before = runs(&world);
 
@@ -44,10 +44,10 @@ fn a_refused_command_names_its_cause_and_starts_nothing() {
 fn a_service_that_has_returned_does_not_return_again() {
     for policy in [cloning(), swapping()] {
         let mut world = moved_here(policy);
-        assert_eq!(world.order(lead_back()), Ok("run nexus-3 begins".into()));
+        assert_eq!(world.order(return_command()), Ok("run nexus-3 begins".into()));
         world.play_until(None);
 
-        world.order(lead_back()).expect_err("it is back");
+        world.order(return_command()).expect_err("it is back");
     }
 }
 
@@ -59,7 +59,7 @@ fn a_service_that_stays_can_no_longer_return() {
 
     world.play_until(None);
 
-    world.order(lead_back()).expect_err("the clone is a volume like any other");
+    world.order(return_command()).expect_err("the clone is a volume like any other");
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn a_return_knows_what_clone_and_fence_have_noted_and_nothing_else() {
     }
     world.play_until(None);
 
-    world.order(lead_back()).expect("it runs on a clone");
+    world.order(return_command()).expect("it runs on a clone");
 
     assert_eq!(world.run_state().notes.into_keys().collect::<Vec<_>>(), ["clone/it", "fence/it"]);
 }
@@ -168,8 +168,8 @@ fn a_drill_measures_how_long_nexus_takes_until_it_is_checked() {
 fn an_abandoned_move_says_how_to_continue() {
     for (mut world, order, words) in [
         (World::with_a_point(cloning()), switchover(None), ["took uploads on the clone", "`understudy return` or"]),
-        (moved_here(cloning()), lead_back(), ["the route switch had started", "`understudy return` tries again"]),
-        (moved_here(swapping()), lead_back(), ["the route switch had started", "lead the route there by hand"]),
+        (moved_here(cloning()), return_command(), ["the route switch had started", "`understudy return` tries again"]),
+        (moved_here(swapping()), return_command(), ["the route switch had started", "lead the route there by hand"]),
     ] {
         begin(&mut world, order);
         world.play_until(Some(Step::Route(0)));
@@ -250,6 +250,6 @@ fn switchover(at_wall_ms: Option<i64>) -> Order {
     Order::Switchover { reason: "maintenance".into(), at_wall_ms, promote: false }
 }
 
-fn lead_back() -> Order {
+fn return_command() -> Order {
     Order::Return { reason: "done".into() }
 }

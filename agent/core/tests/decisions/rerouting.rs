@@ -12,7 +12,7 @@ fn asked() -> World {
 }
 
 /// Approves without accepting any extra risk.
-fn say_yes(world: &mut World) {
+fn approve_request(world: &mut World) {
     let request = world.request().expect("an operator is asked");
     assert!(!request.needs_loss_consent, "nothing can be lost");
     world.order(approve(request.id)).expect("a plain yes is enough");
@@ -22,7 +22,7 @@ fn say_yes(world: &mut World) {
 fn an_approval_routes_traffic_here_and_a_return_routes_it_back() {
     let mut world = asked();
 
-    say_yes(&mut world);
+    approve_request(&mut world);
     let steps: Vec<String> = world.run_state().steps.iter().map(|entry| entry.step.to_string()).collect();
     world.play_until(None);
 
@@ -55,7 +55,7 @@ fn the_request_names_the_ttl_that_was_read_last() {
 #[test]
 fn a_site_that_is_back_before_the_route_switch_keeps_its_traffic() {
     let mut world = asked();
-    say_yes(&mut world);
+    approve_request(&mut world);
     world.play_until(Some(Step::Verify));
 
     world.sees = ALIVE;
@@ -71,7 +71,7 @@ fn a_site_that_is_back_before_the_route_switch_keeps_its_traffic() {
 #[test]
 fn the_route_is_switched_only_on_recent_readings() {
     let mut world = asked();
-    say_yes(&mut world);
+    approve_request(&mut world);
     world.play_until(Some(Step::Verify));
 
     // Verify takes a long time, so the readings before it become old.
@@ -87,7 +87,7 @@ fn the_route_is_switched_only_on_recent_readings() {
 #[test]
 fn a_restart_during_the_route_switch_resumes_it() {
     let mut world = asked();
-    say_yes(&mut world);
+    approve_request(&mut world);
     world.play_until(Some(Step::Route(0)));
 
     world.restart();
@@ -112,7 +112,7 @@ fn what_moves_data_is_refused() {
 #[test]
 fn the_checker_accepts_a_reroute_only_for_a_pair_without_data() {
     let mut world = asked();
-    say_yes(&mut world);
+    approve_request(&mut world);
     world.play_until(None);
     let journal = world.journal.clone();
 

@@ -353,8 +353,8 @@ fn a_run_killed_after_any_record_goes_on_and_reaches_the_same_end() {
 fn a_crash_after_the_end_of_a_run_loses_no_notification() {
     let mut whole = World::failing_over(policy());
     whole.play_until(None);
-    let told = |r: &Record| matches!(r, Record::RoleChanged { .. });
-    let changes = whole.journal.iter().enumerate().filter(|(_, (_, r))| told(r)).map(|(at, _)| at);
+    let reported = |r: &Record| matches!(r, Record::RoleChanged { .. });
+    let changes = whole.journal.iter().enumerate().filter(|(_, (_, r))| reported(r)).map(|(at, _)| at);
 
     for at in changes {
         let mut world = World::new(policy());
@@ -611,10 +611,10 @@ fn a_refused_switch_resumes_automatically_after_a_restart() {
 
 #[test]
 fn only_a_retry_after_the_notification_resends_an_unread_switch() {
-    let told = SentUnread::Told { attempt: 2 }.to_string();
+    let reported = SentUnread::Told { attempt: 2 }.to_string();
 
-    assert!(SentUnread::needs_a_human(&told, 2));
-    assert!(!SentUnread::needs_a_human(&told, 3));
+    assert!(SentUnread::needs_a_human(&reported, 2));
+    assert!(!SentUnread::needs_a_human(&reported, 3));
     assert!(SentUnread::needs_a_human(&SentUnread::UnderWay.to_string(), 1));
     assert!(!SentUnread::needs_a_human(&SentUnread::Refused.to_string(), 1));
     assert!(SentUnread::needs_a_human("a text of another version", 7));

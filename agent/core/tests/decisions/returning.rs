@@ -12,7 +12,7 @@ fn moved() -> World {
     world
 }
 
-fn told(world: &World) -> usize {
+fn reported(world: &World) -> usize {
     world.pages().iter().filter(|page| **page == PageKind::OldPrimaryReturned).count()
 }
 
@@ -21,15 +21,15 @@ fn a_second_return_of_the_old_primary_is_reported_again() {
     let mut world = moved();
     world.sees = ALIVE;
     world.run(10);
-    assert_eq!(told(&world), 1);
+    assert_eq!(reported(&world), 1);
 
     world.sees = DEAD;
     world.run(90);
-    assert_eq!(told(&world), 1);
+    assert_eq!(reported(&world), 1);
     world.sees = ALIVE;
     world.run(10);
 
-    assert_eq!(told(&world), 2);
+    assert_eq!(reported(&world), 2);
 }
 
 #[test]
@@ -42,13 +42,13 @@ fn a_flapping_old_primary_is_one_return() {
         world.run(5);
     }
 
-    assert!(told(&world) <= 2, "{} pages", told(&world));
+    assert!(reported(&world) <= 2, "{} pages", reported(&world));
 
     world.run(90);
     world.sees = ALIVE;
-    let before = told(&world);
+    let before = reported(&world);
     world.run(10);
-    assert_eq!(told(&world), before + 1, "it was silent for long");
+    assert_eq!(reported(&world), before + 1, "it was silent for long");
 }
 
 #[test]
@@ -59,12 +59,12 @@ fn a_serving_old_site_is_reported_while_a_run_is_stuck_after_its_promote() {
         world.fail(behind, Failure::Permanent);
         world.run(5);
         assert!(is_stuck(&world, behind));
-        assert_eq!(told(&world), 0);
+        assert_eq!(reported(&world), 0);
 
         world.sees = ALIVE;
         world.run(10);
 
-        assert_eq!(told(&world), 1, "{behind}");
+        assert_eq!(reported(&world), 1, "{behind}");
         assert!(matches!(world.durable().role, Role::Moving { .. }));
     }
 }
@@ -77,13 +77,13 @@ fn a_serving_old_site_is_reported_during_an_incomplete_failover() {
     world.order(Order::Abandon { run, reason: "by hand".into() }).expect("it can be");
     world.restart();
     world.run(10);
-    assert_eq!(told(&world), 0);
+    assert_eq!(reported(&world), 0);
 
     world.sees = ALIVE;
     world.run(10);
 
     assert_eq!(world.verdict(), Verdict::Up, "of A, which is what is watched");
-    assert_eq!(told(&world), 1);
+    assert_eq!(reported(&world), 1);
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn a_site_that_is_up_before_the_promote_has_not_returned() {
     world.run(10);
 
     assert_eq!(world.durable().role, Role::AtRemote);
-    assert_eq!(told(&world), 0);
+    assert_eq!(reported(&world), 0);
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn a_crash_between_the_record_of_a_return_and_its_page_does_not_lose_the_page() 
     world.restart();
     world.run(10);
 
-    assert_eq!(told(&world), 1);
+    assert_eq!(reported(&world), 1);
 }
 
 #[test]
@@ -126,14 +126,14 @@ fn two_primaries_are_also_reported_during_an_incomplete_failover() {
     };
 
     look(&mut world);
-    assert_eq!(told(&world), 0, "what was known of A's daemon when it died is no news");
+    assert_eq!(reported(&world), 0, "what was known of A's daemon when it died is no news");
     world.run(61);
     look(&mut world);
-    assert_eq!(told(&world), 1);
+    assert_eq!(reported(&world), 1);
 
     world.run(70);
     look(&mut world);
-    assert_eq!(told(&world), 2, "for a minute it was not so");
+    assert_eq!(reported(&world), 2, "for a minute it was not so");
 }
 
 #[test]

@@ -561,8 +561,8 @@ fn a_retried_promote_starts_nothing_new_beyond_the_accepted_loss() {
     assert_eq!((order.step, order.start_before_ms), (Step::Promote, Some(0)));
     world.sent.clear();
     world.fail(Step::Promote, Failure::Permanent);
-    let told = |c: &Command| matches!(c, Command::Notify { notice: Notice::Page { message, .. }, .. } if message.contains("--force"));
-    assert!(world.sent.iter().any(told), "there is a way on: {:?}", world.sent);
+    let reported = |c: &Command| matches!(c, Command::Notify { notice: Notice::Page { message, .. }, .. } if message.contains("--force"));
+    assert!(world.sent.iter().any(reported), "there is a way on: {:?}", world.sent);
 }
 
 #[test]

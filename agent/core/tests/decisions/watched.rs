@@ -3,17 +3,18 @@
 use crate::common::*;
 use understudy_core::*;
 
-fn told(world: &World) -> Vec<String> {
-    let told = world.sent.iter().filter_map(|command| match command {
+fn reported(world: &World) -> Vec<String> {
+    let reported = world.sent.iter().filter_map(|command| match command {
         Command::Notify { notice, .. } => Some(notice),
         _ => None,
     });
-    told.map(|notice| match notice {
-        Notice::Page { kind, message } => format!("{kind:?}: {message}"),
-        Notice::Recovered { message } => message.clone(),
-        other => format!("{other:?}"),
-    })
-    .collect()
+    reported
+        .map(|notice| match notice {
+            Notice::Page { kind, message } => format!("{kind:?}: {message}"),
+            Notice::Recovered { message } => message.clone(),
+            other => format!("{other:?}"),
+        })
+        .collect()
 }
 
 #[test]
@@ -26,10 +27,10 @@ fn an_outage_is_paged_once_and_its_end_is_reported() {
     world.sees = ALIVE;
     world.run(10);
 
-    let told = told(&world);
-    assert_eq!(told.len(), 2, "{told:#?}");
-    assert!(told[0].starts_with("SiteDown: the active site is down: web is Down("), "{told:#?}");
-    assert!(told[1].starts_with("the active site is up again. It was down for 61 s"), "{told:#?}");
+    let reported = reported(&world);
+    assert_eq!(reported.len(), 2, "{reported:#?}");
+    assert!(reported[0].starts_with("SiteDown: the active site is down: web is Down("), "{reported:#?}");
+    assert!(reported[1].starts_with("the active site is up again. It was down for 61 s"), "{reported:#?}");
     assert_eq!((world.request(), world.writes()), (None, 0));
 }
 
@@ -42,8 +43,8 @@ fn one_probe_down_while_another_is_up_is_an_outage_too() {
     world.run(10);
 
     assert_eq!(world.verdict(), Verdict::ServiceDown);
-    let told = told(&world);
-    assert!(told.len() == 1 && told[0].contains("is down: web is Down("), "{told:#?}");
+    let reported = reported(&world);
+    assert!(reported.len() == 1 && reported[0].contains("is down: web is Down("), "{reported:#?}");
 }
 
 #[test]

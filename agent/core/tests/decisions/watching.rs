@@ -517,27 +517,27 @@ fn a_stale_copy_of_a_healthy_pair_is_paged_once_each_time() {
 }
 
 /// The timestamps used for a copy that reports these times, read every `every` milliseconds.
-fn told(every: u64, as_of: &[i64]) -> Vec<i64> {
+fn reported(every: u64, as_of: &[i64]) -> Vec<i64> {
     let mut time = CopyTime::default();
     (0..).step_by(every as usize).zip(as_of).map(|(at, as_of)| time.read(at, *as_of)).collect()
 }
 
 #[test]
 fn rounding_does_not_advance_an_unchanged_copy() {
-    assert_eq!(told(10_000, &[100_000, 104_900, 105_900, 104_400, 105_800]), [100_000; 5]);
-    assert_eq!(told(1_000, &[100_000, 101_000, 99_500, 100_400, 101_000, 100_000, 99_900]), [100_000; 7]);
+    assert_eq!(reported(10_000, &[100_000, 104_900, 105_900, 104_400, 105_800]), [100_000; 5]);
+    assert_eq!(reported(1_000, &[100_000, 101_000, 99_500, 100_400, 101_000, 100_000, 99_900]), [100_000; 7]);
 }
 
 #[test]
 fn an_advancing_copy_advances_at_any_reading_rate() {
-    assert_eq!(told(10_000, &[100_000, 110_000, 120_500]), [100_000, 110_000, 120_500]);
+    assert_eq!(reported(10_000, &[100_000, 110_000, 120_500]), [100_000, 110_000, 120_500]);
     let each_second: Vec<i64> = (0..20).map(|n| 100_000 + n * 1_000).collect();
-    assert_eq!(told(1_000, &each_second).last(), Some(&118_000));
+    assert_eq!(reported(1_000, &each_second).last(), Some(&118_000));
 }
 
 #[test]
 fn an_older_copy_time_is_accepted_at_once() {
-    assert_eq!(told(1_000, &[100_000, 40_000]), [100_000, 40_000]);
+    assert_eq!(reported(1_000, &[100_000, 40_000]), [100_000, 40_000]);
 }
 
 #[test]

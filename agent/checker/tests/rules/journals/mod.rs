@@ -9,20 +9,20 @@ use understudy_checker::{Checker, Counts, Invariant, Seen, Violation, check};
 use understudy_core::*;
 pub use world::*;
 
-pub type Story = Vec<(Now, Record)>;
+pub type Journal = Vec<(Now, Record)>;
 
-pub fn entries(story: &[(Now, Record)]) -> Vec<Seen> {
-    (1..).zip(story).map(|(seq, (at, record))| Seen { seq, at: *at, record: record.clone() }).collect()
+pub fn entries(journal: &[(Now, Record)]) -> Vec<Seen> {
+    (1..).zip(journal).map(|(seq, (at, record))| Seen { seq, at: *at, record: record.clone() }).collect()
 }
 
-pub fn judge(story: &[(Now, Record)]) -> Result<Counts, Violation> {
-    check(entries(story))
+pub fn judge(journal: &[(Now, Record)]) -> Result<Counts, Violation> {
+    check(entries(journal))
 }
 
 /// Asserts that the journal breaks `invariant`, with a message that contains `what`.
 #[track_caller]
-pub fn breaks(story: &[(Now, Record)], invariant: Invariant, what: &str) {
-    let violation = judge(story).expect_err("the story is broken");
+pub fn breaks(journal: &[(Now, Record)], invariant: Invariant, what: &str) {
+    let violation = judge(journal).expect_err("the story is broken");
     assert!(
         violation.invariant == invariant && violation.what.contains(what),
         "expected {invariant} {what:?}, found {violation}"
@@ -30,7 +30,7 @@ pub fn breaks(story: &[(Now, Record)], invariant: Invariant, what: &str) {
 }
 
 /// A failover that an operator approved, also accepting an unconfirmed fence.
-pub fn approved() -> Story {
+pub fn approved() -> Journal {
     let mut world = World::failing_over(policy());
     world.play_until(None);
     world.run(2);
@@ -44,7 +44,7 @@ pub fn automatic_policy() -> Policy {
 }
 
 /// An automatic failover, with a witness.
-pub fn automatic() -> Story {
+pub fn automatic() -> Journal {
     let mut world = World::healthy(automatic_policy());
     (world.sees, world.witness) = (DEAD, Says::Down);
     world.run(30);
@@ -53,7 +53,7 @@ pub fn automatic() -> Story {
 }
 
 /// A forced failover. The active site is up and confirms its fence.
-pub fn forced() -> Story {
+pub fn forced() -> Journal {
     let mut world = World::healthy(policy());
     world.order(force(None)).expect("nothing is in the way");
     world.play_until(Some(Step::Fence));
@@ -71,7 +71,7 @@ pub fn force(accept_unfenced: Option<String>) -> Order {
 }
 
 /// A failover that is cancelled after the quiesce, because the active site is up again.
-pub fn stopped() -> Story {
+pub fn stopped() -> Journal {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     world.sees = ALIVE;
@@ -82,7 +82,7 @@ pub fn stopped() -> Story {
 }
 
 /// A takeover on a clone that was ready before the approval.
-pub fn on_clone() -> Story {
+pub fn on_clone() -> Journal {
     let mut world = World::with_a_point(cloning());
     world.sees = DEAD;
     world.run(4);
@@ -94,7 +94,7 @@ pub fn on_clone() -> Story {
 }
 
 /// After a takeover on a clone the old site takes writes, and is fenced again.
-pub fn fenced_again() -> Story {
+pub fn fenced_again() -> Journal {
     let mut policy = cloning();
     policy.pairs[0].plan.standing_fence = true;
     let mut world = World::with_a_point(policy);
@@ -107,35 +107,35 @@ pub fn fenced_again() -> Story {
     world.journal.clone()
 }
 
-pub fn without(story: &[(Now, Record)], gone: impl Fn(&Record) -> bool) -> Story {
-    let left: Story = story.iter().filter(|(_, record)| !gone(record)).cloned().collect();
-    assert!(left.len() < story.len(), "nothing was taken out");
+pub fn without(journal: &[(Now, Record)], gone: impl Fn(&Record) -> bool) -> Journal {
+    let left: Journal = journal.iter().filter(|(_, record)| !gone(record)).cloned().collect();
+    assert!(left.len() < journal.len(), "nothing was taken out");
     left
 }
 
-pub fn changed(story: &[(Now, Record)], change: impl Fn(&mut Record)) -> Story {
-    let mut other = story.to_vec();
+pub fn changed(journal: &[(Now, Record)], change: impl Fn(&mut Record)) -> Journal {
+    let mut other = journal.to_vec();
     other.iter_mut().for_each(|(_, record)| change(record));
-    assert_ne!(other, story, "nothing was changed");
+    assert_ne!(other, journal, "nothing was changed");
     other
 }
 
 /// The journal with `more` inserted after the first record that is `wanted`, at the same time.
-pub fn after(story: &[(Now, Record)], wanted: impl Fn(&Record) -> bool, more: Vec<Record>) -> Story {
-    let at = position(story, wanted);
-    let mut other = story[..=at].to_vec();
-    other.extend(more.into_iter().map(|record| (story[at].0, record)));
-    other.extend_from_slice(&story[at + 1..]);
+pub fn after(journal: &[(Now, Record)], wanted: impl Fn(&Record) -> bool, more: Vec<Record>) -> Journal {
+    let at = position(journal, wanted);
+    let mut other = journal[..=at].to_vec();
+    other.extend(more.into_iter().map(|record| (journal[at].0, record)));
+    other.extend_from_slice(&journal[at + 1..]);
     other
 }
 
 /// The journal up to the first record that is `wanted`.
-pub fn until(story: &[(Now, Record)], wanted: impl Fn(&Record) -> bool) -> Story {
-    story[..=position(story, wanted)].to_vec()
+pub fn until(journal: &[(Now, Record)], wanted: impl Fn(&Record) -> bool) -> Journal {
+    journal[..=position(journal, wanted)].to_vec()
 }
 
-pub fn position(story: &[(Now, Record)], wanted: impl Fn(&Record) -> bool) -> usize {
-    story.iter().position(|(_, record)| wanted(record)).expect("the story has such a record")
+pub fn position(journal: &[(Now, Record)], wanted: impl Fn(&Record) -> bool) -> usize {
+    journal.iter().position(|(_, record)| wanted(record)).expect("the story has such a record")
 }
 
 pub fn is_intent(wanted: Step) -> impl Fn(&Record) -> bool {
@@ -167,19 +167,19 @@ pub fn is_round(wanted: u32) -> impl Fn(&Record) -> bool {
 }
 
 /// The first record that is `wanted`.
-pub fn find(story: &[(Now, Record)], wanted: impl Fn(&Record) -> bool) -> Record {
-    story[position(story, wanted)].1.clone()
+pub fn find(journal: &[(Now, Record)], wanted: impl Fn(&Record) -> bool) -> Record {
+    journal[position(journal, wanted)].1.clone()
 }
 
-pub fn run_of(story: &[(Now, Record)]) -> Run {
-    match find(story, is_started) {
+pub fn run_of(journal: &[(Now, Record)]) -> Run {
+    match find(journal, is_started) {
         Record::RunStarted { run, .. } => *run,
         other => panic!("{other:?} starts no run"),
     }
 }
 
-pub fn with_run(story: &[(Now, Record)], change: impl Fn(&mut Run)) -> Story {
-    changed(story, |record| {
+pub fn with_run(journal: &[(Now, Record)], change: impl Fn(&mut Run)) -> Journal {
+    changed(journal, |record| {
         if let Record::RunStarted { run, .. } = record {
             change(run)
         }
@@ -187,8 +187,8 @@ pub fn with_run(story: &[(Now, Record)], change: impl Fn(&mut Run)) -> Story {
 }
 
 /// Changes the policy that the journal was written under.
-pub fn under(story: &[(Now, Record)], change: impl Fn(&mut Policy)) -> Story {
-    changed(story, |record| {
+pub fn under(journal: &[(Now, Record)], change: impl Fn(&mut Policy)) -> Journal {
+    changed(journal, |record| {
         if let Record::Ruled { policy } = record {
             change(policy)
         }
@@ -203,13 +203,13 @@ pub fn started() -> Record {
     Record::Started { version: "test".into(), config_digest: "digest".into() }
 }
 
-pub fn doubt() -> Record {
+pub fn self_check_failure() -> Record {
     Record::Doubt { why: Some("own-api is Down".into()) }
 }
 
 /// A checker that has seen all of the journal.
-pub fn seen(story: &[(Now, Record)]) -> Checker {
+pub fn seen(journal: &[(Now, Record)]) -> Checker {
     let mut checker = Checker::default();
-    entries(story).iter().for_each(|entry| checker.see(entry).expect("the story is good"));
+    entries(journal).iter().for_each(|entry| checker.see(entry).expect("the story is good"));
     checker
 }
