@@ -19,7 +19,7 @@ impl Pair {
                 Ok(())
             }
             Record::Requested { request } => self.question(context, request),
-            Record::Escalated { request, .. } => self.check_open(context, request, "was asked again"),
+            Record::Escalated { request, .. } => self.check_open(context, request, "was escalated"),
             Record::Answered { request, by, answer, .. } => self.answer(context, request, by, answer),
             Record::Voided { request, .. } => {
                 self.check_open(context, request, "became void")?;
@@ -34,7 +34,8 @@ impl Pair {
             Record::Unblocked { by, .. } => {
                 let permission = &mut self.permission;
                 (permission.blocked, permission.block_recorded, permission.denied) = (false, false, false);
-                context.rule(Invariant::S11, !by.is_empty(), || "nobody lifted the recovery block".into())
+                context
+                    .rule(Invariant::S11, !by.is_empty(), || "the recovery block was lifted without an operator".into())
             }
             _ => Ok(()),
         }
@@ -51,7 +52,7 @@ impl Pair {
             let has_elapsed = lasted.is_none_or(|(since, lasted)| since.wall_ms.saturating_add(lasted) >= until);
             context.at.wall_ms >= until && has_elapsed
         });
-        context.rule(Invariant::S2, ended, || "a pause ended by itself before its time".into())
+        context.rule(Invariant::S2, ended, || "a pause expired early".into())
     }
 
     fn check_open(&self, context: &mut Context<'_>, id: &RequestId, what: &str) -> Checked {
@@ -61,7 +62,8 @@ impl Pair {
 
     fn question(&mut self, context: &mut Context<'_>, request: &Request) -> Checked {
         let other = self.permission.question.is_some();
-        context.rule(Invariant::S2, !other, || format!("{} was asked while another question was open", request.id))?;
+        context
+            .rule(Invariant::S2, !other, || format!("{} was requested while another request was open", request.id))?;
         if request.question == Question::Failover {
             self.check_failover_request(context, request)?;
         }
@@ -74,10 +76,10 @@ impl Pair {
     fn check_failover_request(&self, context: &mut Context<'_>, request: &Request) -> Checked {
         let (id, verdict) = (&request.id, self.observed.verdict);
         let stands = verdict == Some(Verdict::SiteDown) && request.evidence.verdict == Verdict::SiteDown;
-        context.rule(Invariant::S2, stands, || format!("{id} was asked at verdict {verdict:?}"))?;
-        self.observed.check_no_sign_of_life(context, "a failover was asked for")?;
+        context.rule(Invariant::S2, stands, || format!("{id} was requested at verdict {verdict:?}"))?;
+        self.observed.check_no_sign_of_life(context, "a failover was requested")?;
         let Some(rules) = context.rules else { return Ok(()) };
-        context.rule(Invariant::S2, rules.mode != Mode::Observe, || format!("{id} was asked in observe"))
+        context.rule(Invariant::S2, rules.mode != Mode::Observe, || format!("{id} was requested in observe"))
     }
 
     /// A loss above the limit, and above what was accepted for the open run, needs explicit consent (S8).
@@ -88,14 +90,14 @@ impl Pair {
         let mut limits = accepted.into_iter().chain([LossBound::AtMost(ms(rules.rpo_max))]);
         let over = !limits.any(|limit| within(request.bound_at_expiry, limit));
         context.rule(Invariant::S8, request.needs_loss_consent == over, || {
-            format!("{} does not say rightly whether {} is over the limit", request.id, request.bound_at_expiry)
+            format!("{} states incorrectly whether {} is over the limit", request.id, request.bound_at_expiry)
         })
     }
 
     fn answer(&mut self, context: &mut Context<'_>, id: &RequestId, by: &str, answer: &Answer) -> Checked {
         let open = self.permission.question.take().filter(|open| open.request.id == *id && open.answerable);
         context.rule(Invariant::S2, open.is_some(), || {
-            format!("{id} was answered although it was not asked, was answered, void, or older than a restart")
+            format!("{id} was answered although it was unknown, already answered, void, or older than a restart")
         })?;
         let Some(OpenRequest { request, .. }) = open else { return Ok(()) };
         let Answer::Approved { accept_unfenced, accept_loss_ms, reason } = answer else {
@@ -171,7 +173,7 @@ fn check_consent(
         LossBound::Infinite => accept_loss_ms == Some(ANY_LOSS) && (has_reason || !mirrored),
     };
     context.rule(Invariant::S8, named, || {
-        format!("{} was approved without a word about the loss of {}", request.id, request.bound_at_expiry)
+        format!("{} was approved without accepting the loss of {}", request.id, request.bound_at_expiry)
     })
 }
 
@@ -180,5 +182,6 @@ pub fn check_accepted(context: &mut Context<'_>, accepted: LossBound, named_ms: 
     let Some(rules) = context.rules else { return Ok(()) };
     let most = ms(rules.rpo_max).max(named_ms.unwrap_or(0));
     let fits = within(accepted, LossBound::AtMost(most)) || named_ms == Some(ANY_LOSS);
-    context.rule(Invariant::S8, fits, || format!("a loss of {accepted} counts as accepted, and nobody named it"))
+    context
+        .rule(Invariant::S8, fits, || format!("a loss of {accepted} counts as accepted, but no operator accepted it"))
 }

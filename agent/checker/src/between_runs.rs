@@ -42,7 +42,7 @@ impl Pair {
             .rule(Invariant::X7, self.is_moved(), || "a site was fenced although the service has not left it".into())?;
         let moves = self.open_run().is_some_and(|run| run.moves_pair());
         context.rule(Invariant::X7, moves || writers.route != Routed::There, || {
-            "a site was fenced although the route leads there".into()
+            "a site was fenced although the route points to it".into()
         })?;
         context.rule(Invariant::X7, writers.remote != Writes::Refused, || "a read-only site was fenced again".into())
     }

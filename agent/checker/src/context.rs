@@ -23,6 +23,8 @@ impl Context<'_> {
     /// The daemon's own self-checks pass (S3).
     pub fn self_check(&mut self, what: impl FnOnce() -> String) -> Checked {
         let failed = self.daemon.failed_check();
-        self.rule(Invariant::S3, failed.is_none(), || format!("{} in doubt: {}", what(), failed.unwrap_or_default()))
+        self.rule(Invariant::S3, failed.is_none(), || {
+            format!("{} during a failed self-check: {}", what(), failed.unwrap_or_default())
+        })
     }
 }

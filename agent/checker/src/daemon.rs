@@ -67,7 +67,7 @@ impl DaemonState {
                 let known = self.checks.insert(check.clone(), *to);
                 let follows = known.is_none_or(|known| known == *from);
                 return tally.rule(Invariant::X2, follows, || {
-                    format!("self-check {check} goes on from {from}, which it was not")
+                    format!("self-check {check} changes from {from}, which was not its state")
                 });
             }
             Record::Doubt { why } => {
@@ -89,7 +89,7 @@ impl DaemonState {
         let Some(lasted) = between(self_check.since, at) else { return Ok(()) };
         let reported = self_check.paged || lasted < ms(rules.0.blind_page);
         tally.rule(Invariant::L3, reported, || {
-            format!("blind since {} s and nobody was told: {}", lasted / 1000, self_check.why)
+            format!("the self-check has failed for {} s without a page: {}", lasted / 1000, self_check.why)
         })
     }
 

@@ -67,7 +67,7 @@ impl Pair {
     fn take_signal(&mut self, context: &mut Context<'_>, probe: &str, from: Reading, to: Reading) -> Checked {
         let known = self.observed.signals.insert(probe.to_owned(), to);
         context.rule(Invariant::X2, known.is_none_or(|known| known == from), || {
-            format!("probe {probe} goes on from {from}, which it was not")
+            format!("probe {probe} changes from {from}, which was not its state")
         })?;
         self.follow_return(context, probe, to);
         Ok(())
@@ -100,7 +100,7 @@ impl Pair {
     fn take_verdict(&mut self, context: &mut Context<'_>, from: Verdict, to: Verdict) -> Checked {
         let known = self.observed.verdict.replace(to);
         context.rule(Invariant::X2, known.is_none_or(|known| known == from), || {
-            format!("the verdict goes on from {from}, which it was not")
+            format!("the verdict changes from {from}, which was not its state")
         })?;
         self.permission.approvals.clear();
         self.permission.denied &= to != Verdict::Up;
@@ -160,7 +160,7 @@ impl Pair {
         let (since, reported) = *self.observed.unreadable.get_or_insert((context.at, false));
         let lasted = between(since, context.at).unwrap_or(0);
         context.rule(Invariant::L3, reported || lasted <= limit_ms, || {
-            format!("the quorum is out of reach since {} s and nobody was told", lasted / 1000)
+            format!("the quorum has been unreadable for {} s without a page", lasted / 1000)
         })
     }
 }

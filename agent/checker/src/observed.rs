@@ -76,7 +76,7 @@ impl Observed {
     pub fn check_no_sign_of_life(&self, context: &mut Context<'_>, what: &str) -> Checked {
         let Some(hold) = &self.hold else { return Ok(()) };
         context.rule(Invariant::S4, hold.sign_of_life.is_none(), || {
-            format!("{what} although {} was alive", hold.sign_of_life.as_deref().unwrap_or_default())
+            format!("{what} although {} showed a sign of life", hold.sign_of_life.as_deref().unwrap_or_default())
         })
     }
 

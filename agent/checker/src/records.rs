@@ -58,7 +58,7 @@ impl Pair {
             Record::Led { epoch, .. } => {
                 let ours = self.epoch;
                 context.rule(Invariant::S1, *epoch > ours, || {
-                    format!("we lead after another at epoch {epoch}, ours is {ours}")
+                    format!("the lease was taken over at epoch {epoch}, ours is {ours}")
                 })?;
                 self.epoch = *epoch;
                 // Readings from before the other daemon held the lease do not allow a promotion.
@@ -121,11 +121,11 @@ impl Pair {
             None => Ok(()),
             Some(NextRecord::Page(wanted, invariant)) => {
                 let paged = matches!(record, Record::Paged { kind, .. } if *kind == wanted);
-                context.rule(invariant, paged, || format!("nobody was told: no page {wanted:?} follows"))
+                context.rule(invariant, paged, || format!("no page {wanted:?} follows"))
             }
             Some(NextRecord::Role) => {
                 let recorded = matches!(record, Record::RoleChanged { .. });
-                context.rule(Invariant::X2, recorded, || "the role that a run made is not told".into())
+                context.rule(Invariant::X2, recorded, || "the role change of a run is not recorded".into())
             }
         }
     }
@@ -146,9 +146,10 @@ impl Pair {
         }
         self.at_home &= *role == Role::AtLocal;
         let (ours, known) = (self.epoch, &self.role);
-        context.rule(Invariant::S1, epoch == ours, || format!("the role is told at epoch {epoch}, it is {ours}"))?;
+        context
+            .rule(Invariant::S1, epoch == ours, || format!("the role is recorded at epoch {epoch}, it is {ours}"))?;
         context.rule(Invariant::S12, role == known, || {
-            format!("the pair became {} although no run led there from {}", role_name(role), role_name(known))
+            format!("the pair became {} although no run moved it from {}", role_name(role), role_name(known))
         })?;
         (self.observed.return_reported, self.observed.returned, self.observed.writable) = (false, None, None);
         Ok(())
@@ -160,12 +161,13 @@ impl Pair {
         // The daemon's loop runs several times within this period, or else the daemon reports a stall.
         let slack = ms(policy.stall);
         if let Some(lasted) = self.observed.returned.and_then(|since| between(since, context.at)) {
-            context
-                .rule(Invariant::S12, lasted <= slack, || "the old primary serves again and nobody was told".into())?;
+            context.rule(Invariant::S12, lasted <= slack, || {
+                "the old primary serves again, and this was not reported".into()
+            })?;
         }
         if let Some(lasted) = self.observed.writable.and_then(|since| between(since, context.at)) {
             context.rule(Invariant::X7, lasted <= slack, || {
-                "the old site takes writes again, and nobody was notified".into()
+                "the old site takes writes again, and this was not reported".into()
             })?;
         }
         self.check_readable(context, rules, ms(policy.blind_page).saturating_add(slack))?;
@@ -175,7 +177,7 @@ impl Pair {
             let Some(lasted) = between(since, context.at) else { continue };
             context.rule(Invariant::L2, lasted <= limit.saturating_add(slack), || {
                 let (lasted, limit) = (lasted / 1000, limit / 1000);
-                format!("{step} is under way for {lasted} s, its limit is {limit} s, and nobody was told")
+                format!("{step} is under way for {lasted} s, its limit is {limit} s, and this was not reported")
             })?;
         }
         Ok(())

@@ -73,8 +73,9 @@ impl Pair {
         self.check_begin(context, run, step)?;
         check_attempt(context, step, attempt, progress)?;
         if let Some(sign_of_life) = run.sign_of_life.as_ref().filter(|_| !run.undoes(step)) {
-            return context
-                .rule(Invariant::S4, false, || format!("{step} was begun although {sign_of_life} was alive"));
+            return context.rule(Invariant::S4, false, || {
+                format!("{step} was begun although {sign_of_life} showed a sign of life")
+            });
         }
         let unread = run.unread && !run.stopping && step != Step::Recheck;
         context.rule(Invariant::S2, !unread, || {
@@ -136,7 +137,8 @@ impl Pair {
                 || p.state == StepState::Stuck && rule(step).once && unbegun && !again
         };
         let begun = progress.filter(|p| expected(p) && p.attempt == attempt);
-        context.rule(Invariant::S10, begun.is_some(), || format!("try {attempt} of {step} ended without an intent"))?;
+        context
+            .rule(Invariant::S10, begun.is_some(), || format!("attempt {attempt} of {step} ended without an intent"))?;
         let Some(mut progress) = begun else { return Ok(()) };
         progress.state = match result {
             StepResult::Done { finding, .. } => {
@@ -182,8 +184,7 @@ impl Pair {
             // The clone is of a snapshot that an operator has named, and never serves users.
             (Step::Clone, _) if self.open(id)?.steps.contains_key(&Step::Hold) => {}
             (Step::Clone, _) => {
-                return context
-                    .rule(Invariant::X4, false, || "nobody knows of which recovery point the clone is".into());
+                return context.rule(Invariant::X4, false, || "the recovery point of the clone is unknown".into());
             }
             (Step::MirrorBack, _) => self.storage.quiesced.clear(),
             (Step::Promote, _) => self.storage.copies.retain(|_| false),
@@ -290,10 +291,10 @@ impl Pair {
             true => rule(step).may_be_renewed && matches!(state, Some(StepState::Done { .. })),
             false => state == Some(StepState::Stuck),
         };
-        context.rule(Invariant::S10, fits, || format!("{by:?} ordered another try of {step}, which is not stuck"))?;
+        context.rule(Invariant::S10, fits, || format!("{by:?} retried {step}, which is not stuck"))?;
         let is_useless = is_automatic && run.is_renewal_useless(step, epoch);
         context.rule(Invariant::S11, !is_useless, || {
-            format!("{step} is repeated by itself while a human is waited for")
+            format!("{step} is repeated automatically while the run waits for an operator")
         })?;
         if let Some(progress) = run.steps.get_mut(&step) {
             (progress.state, progress.ordered) = (StepState::Failed, true);
@@ -304,7 +305,7 @@ impl Pair {
     fn skip(&mut self, context: &mut Context<'_>, id: &RunId, step: Step, by: &str) -> Checked {
         let run = self.open_mut(id)?;
         let allowed = rule(step).may_be_skipped && !by.is_empty();
-        context.rule(Invariant::S7, allowed, || format!("{step} was skipped, and safety rests on it"))?;
+        context.rule(Invariant::S7, allowed, || format!("{step} was skipped although safety depends on it"))?;
         let failed = matches!(run.state(step), Some(StepState::Stuck | StepState::Failed));
         context.rule(Invariant::S7, failed, || format!("{step} was skipped although it had not failed"))?;
         if let Some(progress) = run.steps.get_mut(&step) {
@@ -432,7 +433,7 @@ fn check_forced_recheck(context: &mut Context<'_>, run: &TrackedRun, progress: P
         let silent =
             sample.is_some_and(|sample| !sample.reading.is_up() && is_current(sample, rules, since, context.at));
         context.rule(Invariant::S6, silent, || {
-            format!("a forced run goes on although probe {} finds the other site up, or was not read", probe.name)
+            format!("a forced run continues although probe {} finds the other site up, or was not read", probe.name)
         })?;
     }
     Ok(())
@@ -454,14 +455,16 @@ fn check_failure(
     let again = again && !stopping;
     let not_begun = matches!(failure, Failure::NotBegun | Failure::Refused);
     let moves = rule(step).once;
-    context.rule(Invariant::S10, !not_begun || moves, || format!("{step} does not begin by itself"))?;
+    context.rule(Invariant::S10, !not_begun || moves, || {
+        format!("{step} reports a failure that only a promotion can have")
+    })?;
     let repeats = again && moves && !not_begun;
     context.rule(Invariant::S10, !repeats, || format!("a {step} that failed will be repeated"))?;
     let is_futile = again && matches!(failure, Failure::Permanent | Failure::Refused);
-    context.rule(Invariant::S11, !is_futile, || format!("{step} will be tried again although that can not help"))?;
+    context.rule(Invariant::S11, !is_futile, || format!("{step} will be retried although that cannot help"))?;
     let Some(rules) = context.rules else { return Ok(()) };
     let most = rules.plan.attempts;
     context.rule(Invariant::S11, !again || progress.attempts < most, || {
-        format!("{step} will be tried again after {} tries, at most {most} may be", progress.attempts)
+        format!("{step} will be retried after {} attempts, the limit is {most}", progress.attempts)
     })
 }

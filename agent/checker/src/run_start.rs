@@ -21,7 +21,7 @@ impl Pair {
         // A prepared run continues now that it is approved.
         let prepared = self.open_run().is_some_and(|open| open.is_preparing() && !open.stopping && open.id == *id);
         let beside = !prepared && self.open_run().is_some();
-        context.rule(Invariant::S11, !beside, || format!("run {id} was started beside one that is open"))?;
+        context.rule(Invariant::S11, !beside, || format!("run {id} was started while another one is open"))?;
         let raised = run.epoch > epoch || prepared && run.epoch == epoch;
         context.rule(Invariant::S1, raised, || format!("run {id} does not raise the epoch"))?;
         let lacks = steps::lacking(run, context.rules.map(|rules| &rules.plan));
@@ -30,13 +30,13 @@ impl Pair {
         })?;
         let without_data = context.rules.is_some_and(|rules| rules.plan.purpose == Purpose::Route);
         let fits = without_data || !TrackedRun::of(run, run.epoch, context.at).only_routes();
-        context.rule(Invariant::S9, fits, || format!("run {id} leads users and leaves their data behind"))?;
+        context.rule(Invariant::S9, fits, || format!("run {id} switches the route without moving the data"))?;
         let paused = self.permission.pause.is_some();
         context.rule(Invariant::S2, !paused, || format!("run {id} was started in a pause"))?;
         let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
         context.rule(Invariant::S2, !observes, || format!("run {id} was started in observe"))?;
         let unapproved = run.authority == Authority::Nobody;
-        context.rule(Invariant::X3, !unapproved, || format!("run {id} was started on nobody's word"))?;
+        context.rule(Invariant::X3, !unapproved, || format!("run {id} was started without authority"))?;
         if let Authority::Ordered { by, reason } = &run.authority {
             self.check_ordered(context, run, !by.is_empty() && !reason.is_empty())?;
         } else if steps::has(run, |step| step.changes_service) {
@@ -72,10 +72,10 @@ impl Pair {
     /// other site is active, or a return or a stay while this site is.
     fn check_ordered(&self, context: &mut Context<'_>, run: &Run, named: bool) -> Checked {
         let id = &run.id;
-        context.rule(Invariant::S2, named, || format!("run {id} names neither who ordered it nor why"))?;
+        context.rule(Invariant::S2, named, || format!("run {id} lacks an operator or a reason"))?;
         // The service leaves a healthy site only after a last recovery point, so nothing is lost.
         let takes_over = steps::has(run, |step| step.moves_pair) && run.entry(Step::LastPoint).is_none();
-        context.rule(Invariant::S2, !takes_over, || format!("run {id} takes over without anybody's yes"))?;
+        context.rule(Invariant::S2, !takes_over, || format!("run {id} takes over without approval"))?;
         // These steps check the claim themselves: the journal may be new, or may end with an abandoned takeover.
         if run.entry(Step::CopyBack).or(run.entry(Step::Flatten)).is_some() {
             return Ok(());
@@ -102,7 +102,7 @@ impl Pair {
         let unknown = noted.filter(|(key, value)| run.notes.get(*key) != Some(*value)).map(|(key, _)| key).next();
         context.rule(Invariant::S6, unknown.is_none(), || {
             let key = unknown.map_or("", String::as_str);
-            format!("run {id} does not know what is to be brought back after an earlier one: {key}")
+            format!("run {id} lacks a quiesce note of an earlier run: {key}")
         })?;
         let gates = self.permission.gates.take().filter(|gates| gates.at == Step::Recheck);
         context.rule(Invariant::S2, gates.is_some(), || format!("run {id} was started without asking the gates"))?;
@@ -129,7 +129,7 @@ impl Pair {
         self.observed.check_no_sign_of_life(context, "a run was started")?;
         self.observed.check_quorum(context, "a run was started")?;
         let alive = self.seen_alive;
-        context.rule(Invariant::S2, alive, || format!("run {id} moves a pair that was never seen alive"))?;
+        context.rule(Invariant::S2, alive, || format!("run {id} moves a pair that was never seen healthy"))?;
         match &run.authority {
             Authority::Approved { request, by } => self.use_approval(context, run, request, by),
             Authority::Automatic { witness } => {
@@ -144,14 +144,14 @@ impl Pair {
     fn use_approval(&mut self, context: &mut Context<'_>, run: &Run, request: &RequestId, by: &str) -> Checked {
         let approval = self.permission.approvals.remove(request);
         context.rule(Invariant::S2, approval.is_some(), || {
-            format!("run {} rests on {request}, which was not approved or is spent", run.id)
+            format!("run {} uses {request}, which was not approved or is spent", run.id)
         })?;
         let Some(approval) = approval else { return Ok(()) };
         context.rule(Invariant::S2, approval.by == by, || {
             format!("{request} was approved by {}, not by {by}", approval.by)
         })?;
         context.rule(Invariant::S2, matches_approval(&run.evidence, &approval.evidence), || {
-            format!("run {} rests on other evidence than {request} was approved for", run.id)
+            format!("run {} has other evidence than {request} was approved for", run.id)
         })?;
         check_unfenced(context, run.unfenced.as_ref(), by, approval.accept_unfenced.as_deref())?;
         check_accepted(context, run.accepted, approval.accept_loss_ms)
@@ -181,7 +181,7 @@ impl Pair {
     fn check_witness(&self, context: &mut Context<'_>, rules: &PairPolicy, witness: &str) -> Checked {
         let is_ours = self.observed.witnesses.get(witness).is_some_and(|heard| heard.is_ours);
         context.rule(Invariant::S2, !is_ours, || {
-            format!("an automatic run on the word of witness {witness}, which is this daemon itself or at its site")
+            format!("an automatic run relies on witness {witness}, which is this daemon itself or at its site")
         })?;
         if !context.daemon.complete {
             return Ok(());
@@ -257,6 +257,6 @@ fn matches_approval(now: &Evidence, approved: &Evidence) -> bool {
 fn check_unfenced(context: &mut Context<'_>, claimed: Option<&Consent>, by: &str, reason: Option<&str>) -> Checked {
     let claimed = claimed.map(|consent| (consent.by.as_str(), consent.reason.as_str()));
     context.rule(Invariant::S6, claimed == reason.map(|reason| (by, reason)), || {
-        "the run claims a consent to an unconfirmed fence that nobody gave".into()
+        "the run claims a consent to an unconfirmed fence that no operator gave".into()
     })
 }

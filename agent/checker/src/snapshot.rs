@@ -11,7 +11,7 @@ use crate::tally::{Checked, Tally};
 pub fn compare(pair: &Pair, tally: &mut Tally, name: &PairName, theirs: &DurablePair) -> Checked {
     let other = difference(pair, theirs);
     tally.rule(Invariant::X2, other.is_none(), || {
-        format!("the {} in the snapshot of {name} is not what the records before it lead to", other.unwrap_or(""))
+        format!("the {} in the snapshot of {name} does not match the records before it", other.unwrap_or(""))
     })
 }
 
@@ -25,9 +25,9 @@ fn difference(pair: &Pair, theirs: &DurablePair) -> Option<&'static str> {
         ("epoch", pair.epoch == theirs.epoch),
         ("pause", permission.pause == theirs.pause),
         ("block", permission.block_recorded == theirs.blocked_until_wall_ms.is_some()),
-        ("word of a human who said no", permission.denied == theirs.denied),
-        ("number of questions", permission.requests == theirs.requests),
-        ("open question", question == theirs.request.as_ref().map(|request| &request.id)),
+        ("denial", permission.denied == theirs.denied),
+        ("number of requests", permission.requests == theirs.requests),
+        ("open request", question == theirs.request.as_ref().map(|request| &request.id)),
         ("clock error", storage.recorded_clock_error_ms() == theirs.clock_error_ms),
         ("first sign of life", pair.seen_alive == theirs.seen_alive),
         ("account of interrupted copies", storage.copies.are_of(interrupted)),

@@ -49,7 +49,7 @@ impl Pair {
             self.check_fence(context, run, step)?;
         }
         let unapproved = run.is_preparing() && !run.stopping && !rule(step).prepares;
-        context.rule(Invariant::X3, !unapproved, || format!("{step} was begun before anybody has said yes"))?;
+        context.rule(Invariant::X3, !unapproved, || format!("{step} was begun before the approval"))?;
         // A retried step needs no new recheck: its first attempt had one, and it cannot be undone.
         if needs.contains(&Need::Recheck) && !run.is_fence_confirmed() && !run.is_moving() {
             self.check_recheck_is_fresh(context, run, step, Step::Recheck)?;
@@ -59,8 +59,7 @@ impl Pair {
         }
         if needs.iter().any(|need| matches!(need, Need::PointOfNoReturn | Need::Recheck)) {
             let proven = run.proof.is_some();
-            context
-                .rule(Invariant::S6, proven, || format!("{step} was begun without a word of what proves the fence"))?;
+            context.rule(Invariant::S6, proven, || format!("{step} was begun without a fence proof"))?;
         }
         if needs.contains(&Need::IntactCopies) {
             self.check_copies(context, run)?;
@@ -76,10 +75,10 @@ impl Pair {
         let Some(StepState::Done { at, epoch }) = run.state(Step::Verify) else { return Ok(()) };
         let ours = self.epoch;
         context.rule(Invariant::S9, epoch == ours, || {
-            format!("{step} rests on a verify of epoch {epoch}, it is {ours}")
+            format!("{step} relies on a verify of epoch {epoch}, it is {ours}")
         })?;
         let young = is_younger(between(at, context.at), context.rules.map(|rules| ms(rules.plan.verify_valid)));
-        context.rule(Invariant::S9, young, || format!("{step} rests on a verify of long ago"))
+        context.rule(Invariant::S9, young, || format!("{step} relies on a verify that is too old"))
     }
 
     /// The fence has ended. If the other site did not confirm it, a witness or an operator's consent is required (S6).
@@ -92,7 +91,9 @@ impl Pair {
         let heard = |rules| observed.third_site_down(rules).is_some() && (!forced || observed.is_down_from_here(rules));
         let witnessed = context.rules.is_none_or(heard) || !context.daemon.complete;
         let is_proven = confirmed || witnessed || run.consent.is_some();
-        context.rule(Invariant::S6, is_proven, || format!("{step} was begun although nobody answers for the fence"))?;
+        context.rule(Invariant::S6, is_proven, || {
+            format!("{step} was begun on an unconfirmed fence without a witness or consent")
+        })?;
         let beside = !confirmed && forced && observed.api_is_up(context.rules);
         context.rule(Invariant::S6, !beside, || {
             format!("{step} was begun although the other site is up and did not confirm the fence")
@@ -110,15 +111,13 @@ impl Pair {
             }
             FenceProof::Accepted(consent) => run.consent.as_ref() == Some(consent),
         };
-        context.rule(Invariant::S6, holds, || {
-            format!("the records do not bear out why the promote may be forced: {proof:?}")
-        })
+        context.rule(Invariant::S6, holds, || format!("the records do not support the fence proof: {proof:?}"))
     }
 
     /// An irreversible step needs a recent recheck, with no delay or failed self-check in between (S2, S3).
     pub fn check_point_of_no_return(&self, context: &mut Context<'_>, run: &TrackedRun) -> Checked {
         context.rule(Invariant::S9, !run.mirror_let_in, || {
-            "the promote was begun although another pair has brought rbd-mirror back since the quiesce".into()
+            "the promote was begun although another pair has restored rbd-mirror since the quiesce".into()
         })?;
         // A promotion that an operator retries needs no new recheck: its first attempt had one, and it cannot be
         // undone.
@@ -140,11 +139,11 @@ impl Pair {
             _ => None,
         };
         let young = is_younger(age, Some(context.rules.map_or(RECHECK_VALID_MS, round_ms)));
-        context.rule(Invariant::S2, young, || format!("the {step} was begun on a recheck of long ago"))?;
+        context.rule(Invariant::S2, young, || format!("the {step} was begun on a recheck that is too old"))?;
         if let (Some(fenced), true) = (run.fence_confirmed_at(), self.observed.api_is_up(context.rules)) {
             let valid = context.rules.map(|rules| ms(rules.plan.verify_valid));
             context.rule(Invariant::S6, is_younger(between(fenced, context.at), valid), || {
-                format!("the {step} was begun on an old fence although the other site could be asked")
+                format!("the {step} was begun on an old fence although the other site was reachable")
             })?;
         }
         let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
@@ -154,7 +153,7 @@ impl Pair {
         }
         context.rule(Invariant::S2, !run.recheck_invalid, || {
             format!(
-                "the {step} was begun on a recheck of before a restart, a doubt, other rules, another's lead or a sign of life"
+                "the {step} was begun on a recheck from before a restart, a failed self-check, a reload, another lease holder or a sign of life"
             )
         })
     }
@@ -206,7 +205,7 @@ fn check_order(context: &mut Context<'_>, run: &TrackedRun, step: Step) -> Check
 fn check_loss(context: &mut Context<'_>, run: &TrackedRun, step: Step) -> Checked {
     if run.steps.contains_key(&Step::ConsistencyPoint) || run.is_on_clone() {
         let known = run.bound.is_some();
-        context.rule(Invariant::S8, known, || format!("{step} was begun before anybody read what would be lost"))?;
+        context.rule(Invariant::S8, known, || format!("{step} was begun before the possible loss was read"))?;
     }
     let fits = run.bound.is_none_or(|bound| within(bound, run.accepted));
     context.rule(Invariant::S8, fits, || format!("{step} was begun although the loss bound exceeds what was accepted"))
@@ -221,8 +220,8 @@ pub fn check_attempt(context: &mut Context<'_>, step: Step, attempt: u32, progre
         StepState::Running { .. } | StepState::Done { .. } | StepState::Stuck | StepState::Skipped => false,
     };
     context.rule(Invariant::S10, fits, || {
-        format!("try {attempt} of {step} was begun while an earlier one had no outcome")
+        format!("attempt {attempt} of {step} was begun while an earlier one had no outcome")
     })?;
     let repeated = rule(step).once && progress.begun && !progress.ordered;
-    context.rule(Invariant::S10, !repeated, || format!("the {step} was repeated without an order"))
+    context.rule(Invariant::S10, !repeated, || format!("the {step} was repeated without a retry command"))
 }

@@ -144,7 +144,7 @@ impl Pair<'_> {
             // The crash came between the run and its block.
             block(context);
         }
-        context.void_request("the daemon was restarted, or its settings were read anew, before it was answered");
+        context.void_request("the daemon was restarted, or its settings were reloaded, before it was answered");
         self.run.recheck_before_resuming(context);
         report_stuck_again(context);
     }
@@ -181,7 +181,7 @@ fn report_stuck_again(pair: &mut PairContext<'_>) {
         return;
     }
     let message = format!(
-        "run {id}: an operator must act on {steps}. This is repeated since the daemon was restarted, or its settings were read anew; \
+        "run {id}: an operator must act on {steps}. This is repeated since the daemon was restarted, or its settings were reloaded; \
          `understudy retry {id}` tries again, see `understudy status`",
         id = run.id,
         steps = stuck.join(", ")

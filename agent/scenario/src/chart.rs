@@ -14,7 +14,7 @@ const WIDTH: usize = 72;
 const BEFORE: i64 = 12;
 
 const LEGEND: &str = "  signals  + Up   - Down   ? Unknown             verdict  U Up  s Suspect  v ServiceDown  d StorageDown  D SiteDown  B Blind
-  run      q question open  > under way  ! stuck  < stopping, restoring the mirror  * succeeded  o stopped  x abandoned";
+  run      q request open  > under way  ! stuck  < stopping, restoring the mirror  * succeeded  o stopped  x abandoned";
 
 /// A chart that is filled in the order of time.
 #[derive(Debug, Clone, Default)]

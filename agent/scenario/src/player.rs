@@ -602,7 +602,7 @@ fn late(poll: Poll, started_ms: u64) -> Option<Event> {
         Poll::SelfCheck(check) => Some(Event::SelfRead { check: number(check), observation }),
         Poll::Probe(pair, probe) => Some(Event::Read { pair: pair_id(pair), probe: number(probe), observation }),
         Poll::Witness(pair, witness) => {
-            let report = WitnessReport::Absent { why: "the daemon stood still".into() };
+            let report = WitnessReport::Absent { why: "the daemon was stalled".into() };
             Some(Event::WitnessRead {
                 pair: pair_id(pair),
                 witness: number(witness),

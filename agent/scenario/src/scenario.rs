@@ -277,7 +277,7 @@ impl Reader<'_> {
         let expect =
             entry.expect.as_ref().map(|expect| self.wanted(&at.key("expect"), pairs[0], expect)).transpose()?;
         if changes.is_empty() && said.is_empty() && expect.is_none() {
-            return Err(say("at", "this entry is empty: write a change, an order or an expectation".into()));
+            return Err(say("at", "this entry is empty: write a change, an `order` or an expectation".into()));
         }
         self.moments.push(Moment { at: time, changes, said, expect });
         Ok(())

@@ -213,7 +213,7 @@ pub fn parse_step_result(text: &str) -> Result<ScriptedResult, String> {
         ("breaks", why) => fails(Failure::Permanent, why),
         ("unclear", why) => fails(Failure::Unknown, why),
         _ => Err(format!(
-            "{text:?} is not a result of a step: write done, done(40s), hangs, fails(why) if another try may help, \
+            "{text:?} is not a result of a step: write done, done(40s), hangs, fails(why) if a retry may help, \
              breaks(why) if not, unclear(why) if it may have happened; for the fence confirmed or not confirmed"
         )),
     }

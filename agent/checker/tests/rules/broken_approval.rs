@@ -43,7 +43,7 @@ fn an_answer_to_a_request_that_is_void_expired_or_older_than_a_restart_breaks_s2
     let journal = approved();
     let Record::Requested { request } = find(&journal, is_asked) else { panic!("nothing was asked") };
     let void = Record::Voided { pair: name(), request: request.id.clone(), why: "A lives".into() };
-    breaks(&after(&journal, is_asked, vec![void]), S2, "was not asked, was answered, void");
+    breaks(&after(&journal, is_asked, vec![void]), S2, "was unknown, already answered, void");
 
     breaks(&after(&journal, is_asked, vec![started()]), S2, "older than a restart");
 
@@ -58,9 +58,9 @@ fn an_answer_to_a_request_that_is_void_expired_or_older_than_a_restart_breaks_s2
 #[test]
 fn a_second_answer_or_a_second_open_request_breaks_s2() {
     let journal = approved();
-    breaks(&after(&journal, is_answered, vec![find(&journal, is_answered)]), S2, "was not asked, was answered");
+    breaks(&after(&journal, is_answered, vec![find(&journal, is_answered)]), S2, "was unknown, already answered");
 
-    breaks(&after(&journal, is_asked, vec![find(&journal, is_asked)]), S2, "while another question was open");
+    breaks(&after(&journal, is_asked, vec![find(&journal, is_asked)]), S2, "while another request was open");
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn an_approval_of_what_has_changed_since_breaks_s2() {
 fn a_run_on_other_evidence_than_was_approved_breaks_s2() {
     let journal = with_run(&approved(), |run| run.evidence.points.clear());
 
-    breaks(&journal, S2, "rests on other evidence");
+    breaks(&journal, S2, "has other evidence");
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn a_run_in_a_pause_or_in_observe_breaks_s2() {
     let observed = under(&forced(), |policy| policy.pairs[0].mode = Mode::Observe);
     breaks(&observed, S2, "was started in observe");
     let asked = under(&approved(), |policy| policy.pairs[0].mode = Mode::Observe);
-    breaks(&asked, S2, "was asked in observe");
+    breaks(&asked, S2, "was requested in observe");
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn a_pause_that_expires_early_breaks_s2() {
         vec![Record::Paused { pair: name(), pause }, Record::Resumed { pair: name(), by: None }],
     );
 
-    breaks(&journal, S2, "a pause ended by itself");
+    breaks(&journal, S2, "a pause expired early");
 
     let mut world = World::healthy(policy());
     world.order(Order::Pause { for_ms: Some(600_000), reason: "so".into() }).expect("it can be paused");
@@ -143,7 +143,7 @@ fn a_pause_that_expires_early_breaks_s2() {
     let from = world.journal.iter().position(by_the_wall).expect("it was restarted");
     let mut set_forward = world.journal.clone();
     set_forward[from..].iter_mut().for_each(|(at, _)| at.boot_ms -= 300_000);
-    breaks(&set_forward, S2, "a pause ended by itself");
+    breaks(&set_forward, S2, "a pause expired early");
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn a_forced_run_without_an_operator_name_breaks_s2() {
 fn failing_over_a_pair_that_was_never_seen_healthy_breaks_s2() {
     let journal = without(&approved(), |r| matches!(r, Record::SeenAlive { .. }));
 
-    breaks(&journal, S2, "never seen alive");
+    breaks(&journal, S2, "never seen healthy");
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn a_second_run_while_one_is_open_breaks_s11() {
     let second = Run { id: "nexus-9".into(), epoch: 9, ..run_of(&journal) };
     let begins = vec![Record::RunStarted { pair: name(), run: Box::new(second) }];
 
-    breaks(&after(&journal, |r| matches!(r, Record::Blocked { .. }), begins), S11, "beside one that is open");
+    breaks(&after(&journal, |r| matches!(r, Record::Blocked { .. }), begins), S11, "while another one is open");
 }
 
 #[test]
@@ -201,7 +201,7 @@ fn a_block_lifted_without_an_operator_breaks_s11() {
     let lifted = Record::Unblocked { pair: name(), by: "".into() };
     let journal = after(&approved(), |r| matches!(r, Record::Blocked { .. }), vec![lifted]);
 
-    breaks(&journal, S11, "nobody lifted the recovery block");
+    breaks(&journal, S11, "the recovery block was lifted without an operator");
 }
 
 #[test]
@@ -213,20 +213,20 @@ fn an_epoch_that_does_not_rise_breaks_s1() {
             *epoch += 1
         }
     });
-    breaks(&role, S1, "the role is told at epoch");
+    breaks(&role, S1, "the role is recorded at epoch");
 
     let led = Record::Led { pair: name(), epoch: 1 };
     let journal = after(&approved(), |r| matches!(r, Record::Blocked { .. }), vec![led]);
-    breaks(&journal, S1, "we lead after another at epoch 1, ours is 1");
+    breaks(&journal, S1, "the lease was taken over at epoch 1, ours is 1");
 }
 
 #[test]
 fn a_down_verdict_during_a_failed_self_check_breaks_s3() {
     breaks(&after(&approved(), is_round(9), vec![self_check_failure()]), S3, "own-api is Down");
-    breaks(&after(&approved(), is_answered, vec![self_check_failure()]), S3, "was started in doubt");
+    breaks(&after(&approved(), is_answered, vec![self_check_failure()]), S3, "was started during a failed self-check");
     let is_api = |r: &Record| matches!(r, Record::Signal { probe, to, .. } if probe == "api" && to.is_down());
     let early = after(&approved(), is_api, vec![self_check_failure()]);
-    breaks(&early, S3, "a hold-down began in doubt");
+    breaks(&early, S3, "a hold-down began during a failed self-check");
 }
 
 #[test]
@@ -288,10 +288,22 @@ fn a_quorum_that_is_not_down_breaks_s4() {
 fn an_ignored_sign_of_life_breaks_s4() {
     let life = || vec![Record::Life { pair: name(), what: "probe peer".into(), behind_fence: false }];
 
-    breaks(&after(&approved(), is_round(2), life()), S4, "a round was witnessed although probe peer was alive");
-    breaks(&after(&approved(), is_site_down, life()), S4, "was asked for although probe peer was alive");
-    breaks(&after(&approved(), is_asked, life()), S4, "an approval was taken although probe peer was alive");
-    breaks(&after(&automatic(), is_site_down, life()), S4, "a run was started although probe peer was alive");
+    breaks(
+        &after(&approved(), is_round(2), life()),
+        S4,
+        "a round was witnessed although probe peer showed a sign of life",
+    );
+    breaks(&after(&approved(), is_site_down, life()), S4, "was requested although probe peer showed a sign of life");
+    breaks(
+        &after(&approved(), is_asked, life()),
+        S4,
+        "an approval was taken although probe peer showed a sign of life",
+    );
+    breaks(
+        &after(&automatic(), is_site_down, life()),
+        S4,
+        "a run was started although probe peer showed a sign of life",
+    );
 }
 
 #[test]
@@ -354,17 +366,17 @@ fn a_reload_that_shortens_a_running_hold_down_breaks_s5() {
 #[test]
 fn an_unaccepted_loss_breaks_s8() {
     let unnamed = with_run(&approved(), |run| run.accepted = LossBound::AtMost(901_000));
-    breaks(&unnamed, S8, "counts as accepted, and nobody named it");
+    breaks(&unnamed, S8, "counts as accepted, but no operator accepted it");
 
     let unknown = with_run(&approved(), |run| run.accepted = LossBound::Infinite);
-    breaks(&unknown, S8, "counts as accepted, and nobody named it");
+    breaks(&unknown, S8, "counts as accepted, but no operator accepted it");
 
     let quiet = changed(&approved(), |record| {
         if let Record::Requested { request } = record {
             request.bound_at_expiry = LossBound::AtMost(901_000)
         }
     });
-    breaks(&quiet, S8, "does not say rightly whether 901.0 s is over the limit");
+    breaks(&quiet, S8, "states incorrectly whether 901.0 s is over the limit");
 }
 
 #[test]
@@ -375,7 +387,7 @@ fn an_approval_without_the_required_loss_consent_breaks_s8() {
         }
     });
 
-    breaks(&dear, S8, "was approved without a word about the loss of 901.0 s");
+    breaks(&dear, S8, "was approved without accepting the loss of 901.0 s");
 }
 
 #[test]
@@ -410,10 +422,10 @@ fn an_automatic_failback_breaks_s12() {
     let mut journal = approved();
     let (at, epoch) = (journal.last().expect("it is not empty").0, run_of(&journal).epoch + 1);
     journal.push((at, Record::RoleChanged { pair: name(), role: Role::AtRemote, epoch }));
-    breaks(&journal, S12, "became AtA although no run led there from AtB");
+    breaks(&journal, S12, "became AtA although no run moved it from AtB");
 
     let early = Record::RoleChanged { pair: name(), role: Role::AtLocal, epoch: epoch - 1 };
-    breaks(&after(&approved(), is_outcome(Step::Verify), vec![early]), S12, "became AtB although no run led there");
+    breaks(&after(&approved(), is_outcome(Step::Verify), vec![early]), S12, "became AtB although no run moved it");
 }
 
 #[test]
@@ -442,7 +454,7 @@ fn an_unreported_return_of_the_old_primary_breaks_s12() {
     let journal = without(&world.journal, is_told);
     let journal = without(&journal, |r| matches!(r, Record::Paged { kind: PageKind::OldPrimaryReturned, .. }));
 
-    breaks(&journal, S12, "serves again and nobody was told");
+    breaks(&journal, S12, "serves again, and this was not reported");
 }
 
 #[test]
@@ -463,7 +475,7 @@ fn an_unreported_second_return_or_one_during_an_incomplete_failover_breaks_s12()
     let mut journal = world.journal.split_off(first + 2);
     journal.retain(|(_, r)| !is_told(r));
     let journal: Vec<_> = world.journal.drain(..).chain(journal).collect();
-    breaks(&journal, S12, "serves again and nobody was told");
+    breaks(&journal, S12, "serves again, and this was not reported");
 
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
@@ -472,7 +484,7 @@ fn an_unreported_second_return_or_one_during_an_incomplete_failover_breaks_s12()
     world.run(90);
     let run = world.run_state().id;
     world.order(Order::Retry { run, step: None }).expect("it is stuck");
-    breaks(&without(&world.journal, is_told), S12, "serves again and nobody was told");
+    breaks(&without(&world.journal, is_told), S12, "serves again, and this was not reported");
 }
 
 #[test]
@@ -482,10 +494,10 @@ fn a_transition_from_the_wrong_state_breaks_x2() {
             *from = Reading::Unknown(Reason::Tls)
         }
     });
-    breaks(&signal, X2, "goes on from Unknown(tls), which it was not");
+    breaks(&signal, X2, "changes from Unknown(tls), which was not its state");
 
     let gap = without(&approved(), |r| matches!(r, Record::Verdict { to: Verdict::Suspect, .. }));
-    breaks(&gap, X2, "the verdict goes on from Suspect, which it was not");
+    breaks(&gap, X2, "the verdict changes from Suspect, which was not its state");
 }
 
 #[test]

@@ -14,7 +14,7 @@ fn fencing_the_site_that_the_route_points_to_breaks_x7() {
         }
     });
 
-    breaks(&routed_there, X7, "the route leads there");
+    breaks(&routed_there, X7, "the route points to it");
 }
 
 #[test]
@@ -24,7 +24,7 @@ fn an_old_site_that_takes_writes_unreported_breaks_x7() {
     let later = journal[journal.len() - 1].0 + Duration::from_secs(60);
     journal.push((later, Record::SeenAlive { pair: name() }));
 
-    breaks(&journal, X7, "nobody was notified");
+    breaks(&journal, X7, "takes writes again, and this was not reported");
 }
 
 #[test]

@@ -109,8 +109,8 @@ fn promote_later(later: fn(&mut Now)) -> Journal {
 
 #[test]
 fn a_promote_on_an_old_recheck_or_one_of_an_earlier_boot_breaks_s2() {
-    breaks(&promote_later(|at| at.boot_ms += 1000), S2, "a recheck of long ago");
-    breaks(&promote_later(|at| at.boot_id += 1), S2, "a recheck of long ago");
+    breaks(&promote_later(|at| at.boot_ms += 1000), S2, "a recheck that is too old");
+    breaks(&promote_later(|at| at.boot_id += 1), S2, "a recheck that is too old");
     assert!(judge(&promote_later(|at| at.boot_ms += 500)).is_ok());
 }
 
@@ -127,7 +127,7 @@ fn a_promote_during_a_failed_self_check_breaks_s3_and_one_in_observe_breaks_s2()
     breaks(
         &after(&approved(), is_outcome(Step::PromoteRecheck), vec![self_check_failure()]),
         S3,
-        "the promote was begun in doubt",
+        "the promote was begun during a failed self-check",
     );
 
     let mut observe = policy();
@@ -139,7 +139,11 @@ fn a_promote_during_a_failed_self_check_breaks_s3_and_one_in_observe_breaks_s2()
 #[test]
 fn a_sign_of_life_that_does_not_stop_the_run_breaks_s4() {
     let life = || vec![Record::Life { pair: name(), what: "witness third".into(), behind_fence: false }];
-    breaks(&after(&approved(), is_outcome(Step::Restore), life()), S4, "was begun although witness third was alive");
+    breaks(
+        &after(&approved(), is_outcome(Step::Restore), life()),
+        S4,
+        "was begun although witness third showed a sign of life",
+    );
 
     let beyond = after(&approved(), is_intent(Step::Promote), life());
     assert!(judge(&beyond).is_ok(), "a promote can not be called back: {:?}", judge(&beyond));
@@ -172,22 +176,26 @@ fn an_unconfirmed_fence_without_witness_or_consent_breaks_s6() {
             }
         })
     };
-    breaks(&nobody(&approved()), S6, "consistency-point was begun although nobody answers for the fence");
+    breaks(
+        &nobody(&approved()),
+        S6,
+        "consistency-point was begun on an unconfirmed fence without a witness or consent",
+    );
 
     let made_up = with_run(&approved(), |run| {
         run.unfenced = Some(Consent { by: "bo".into(), reason: "so".into() });
     });
-    breaks(&made_up, S6, "a consent to an unconfirmed fence that nobody gave");
+    breaks(&made_up, S6, "a consent to an unconfirmed fence that no operator gave");
     let automatic = with_run(&automatic(), |run| {
         run.unfenced = Some(Consent { by: "understudy".into(), reason: "two sites".into() });
     });
-    breaks(&automatic, S6, "a consent to an unconfirmed fence that nobody gave");
+    breaks(&automatic, S6, "a consent to an unconfirmed fence that no operator gave");
 }
 
 #[test]
 fn a_promote_without_a_proof_or_with_an_untrue_one_breaks_s6() {
     let is_proof = |r: &Record| matches!(r, Record::FenceProven { .. });
-    breaks(&without(&approved(), is_proof), S6, "without a word of what proves the fence");
+    breaks(&without(&approved(), is_proof), S6, "without a fence proof");
 
     for untrue in [
         FenceProof::Confirmed,
@@ -199,7 +207,7 @@ fn a_promote_without_a_proof_or_with_an_untrue_one_breaks_s6() {
                 *proof = untrue.clone()
             }
         });
-        breaks(&journal, S6, "do not bear out why the promote may be forced");
+        breaks(&journal, S6, "do not support the fence proof");
     }
 }
 
@@ -246,7 +254,7 @@ fn a_forced_run_that_did_not_check_that_the_old_site_stopped_serving_breaks_s6()
 fn a_promote_on_an_old_fence_of_a_reachable_site_breaks_s6() {
     let young = under(&forced(), |policy| policy.pairs[0].plan.verify_valid = secs(0));
 
-    breaks(&young, S6, "on an old fence although the other site could be asked");
+    breaks(&young, S6, "on an old fence although the other site was reachable");
 }
 
 #[test]
@@ -282,7 +290,7 @@ fn an_invalid_cancel_abandon_or_skip_breaks_s7() {
     breaks(&after(&approved(), is_intent(Step::Promote), vec![early]), S10, "with its promote under way");
 
     let skip = |step| Record::Skipped { pair: name(), run: id.clone(), step, by: "anna".into(), reason: "so".into() };
-    breaks(&after(&approved(), is_outcome(Step::Deploy), vec![skip(Step::Verify)]), S7, "safety rests on it");
+    breaks(&after(&approved(), is_outcome(Step::Deploy), vec![skip(Step::Verify)]), S7, "safety depends on it");
     let unfailed = after(&approved(), is_outcome(Step::Promote), vec![skip(Step::Deploy)]);
     breaks(&unfailed, S7, "deploy was skipped although it had not failed");
 }
@@ -379,7 +387,7 @@ fn a_run_without_the_quiesce_notes_of_an_earlier_run_breaks_s6() {
     judge(&world.journal).expect("it knows");
 
     let forgetful = with_run(&world.journal, |run| run.notes.clear());
-    breaks(&forgetful, S6, "does not know what is to be brought back after an earlier one: quiesce/replicas");
+    breaks(&forgetful, S6, "lacks a quiesce note of an earlier run: quiesce/replicas");
 }
 
 #[test]
@@ -392,7 +400,7 @@ fn an_unread_consistency_point_breaks_s8() {
         }
     });
 
-    breaks(&journal, S8, "quiesce was begun before anybody read what would be lost");
+    breaks(&journal, S8, "quiesce was begun before the possible loss was read");
 }
 
 #[test]
@@ -418,7 +426,7 @@ fn a_step_before_its_prerequisites_breaks_s9() {
 #[test]
 fn a_route_on_an_old_verify_or_one_of_another_epoch_breaks_s9() {
     let quick = under(&approved(), |policy| policy.pairs[0].plan.verify_valid = secs(0));
-    breaks(&quick, S9, "route-0 rests on a verify of long ago");
+    breaks(&quick, S9, "route-0 relies on a verify that is too old");
 
     let journal = approved();
     let at = position(&journal, is_outcome(Step::Verify));
@@ -430,19 +438,19 @@ fn a_route_on_an_old_verify_or_one_of_another_epoch_breaks_s9() {
         }
         (at, record)
     }));
-    breaks(&led, S9, "route-0 rests on a verify of epoch 1, it is 5");
+    breaks(&led, S9, "route-0 relies on a verify of epoch 1, it is 5");
 }
 
 #[test]
 fn a_step_without_an_intent_or_with_an_outcome_of_another_attempt_breaks_s10() {
-    breaks(&without(&approved(), is_intent(Step::Deploy)), S10, "try 1 of deploy ended without an intent");
+    breaks(&without(&approved(), is_intent(Step::Deploy)), S10, "attempt 1 of deploy ended without an intent");
 
     let other = changed(&approved(), |record| {
         if let Record::Outcome { step: Step::Deploy, attempt, .. } = record {
             *attempt = 2
         }
     });
-    breaks(&other, S10, "try 2 of deploy ended without an intent");
+    breaks(&other, S10, "attempt 2 of deploy ended without an intent");
 }
 
 fn again(step: Step, tried: u32) -> Record {
@@ -458,12 +466,12 @@ fn again(step: Step, tried: u32) -> Record {
 fn a_second_attempt_before_the_first_has_an_outcome_breaks_s10() {
     let journal = after(&approved(), is_intent(Step::Deploy), vec![again(Step::Deploy, 2)]);
 
-    breaks(&journal, S10, "try 2 of deploy was begun while an earlier one had no outcome");
+    breaks(&journal, S10, "attempt 2 of deploy was begun while an earlier one had no outcome");
 }
 
 #[test]
 fn an_automatically_retried_promote_breaks_s10() {
-    breaks(&after(&approved(), is_intent(Step::Promote), vec![again(Step::Promote, 2)]), S6, "without a word");
+    breaks(&after(&approved(), is_intent(Step::Promote), vec![again(Step::Promote, 2)]), S6, "without a fence proof");
 
     let will_be = changed(&approved(), |record| {
         if let Record::Outcome { step: Step::Promote, result, again_ms, .. } = record {
@@ -476,7 +484,7 @@ fn an_automatically_retried_promote_breaks_s10() {
     let run = run_of(&approved()).id;
     let by = "understudy: it takes long".into();
     let ordered = Record::Retried { pair: name(), run, step: Step::Promote, by };
-    breaks(&after(&approved(), is_intent(Step::Promote), vec![ordered]), S10, "ordered another try of promote");
+    breaks(&after(&approved(), is_intent(Step::Promote), vec![ordered]), S10, "retried promote");
 }
 
 #[test]
@@ -500,7 +508,7 @@ fn only_a_promote_that_never_started_may_be_retried_automatically() {
         })
     };
 
-    breaks(&not_begun(Step::Deploy), S10, "deploy does not begin by itself");
+    breaks(&not_begun(Step::Deploy), S10, "deploy reports a failure that only a promotion can have");
     breaks(&not_begun(Step::Promote), S9, "was begun before promote was done");
 }
 
@@ -514,13 +522,13 @@ fn more_attempts_than_the_policy_allows_break_s11() {
     let journal = world.journal.clone();
     assert!(judge(&journal).is_ok());
 
-    breaks(&under(&journal, |policy| policy.pairs[0].plan.attempts = 2), S11, "after 2 tries, at most 2 may be");
+    breaks(&under(&journal, |policy| policy.pairs[0].plan.attempts = 2), S11, "after 2 attempts, the limit is 2");
     let hopeless = changed(&journal, |record| {
         if let Record::Outcome { result: StepResult::Failed { failure, .. }, .. } = record {
             *failure = Failure::Permanent
         }
     });
-    breaks(&hopeless, S11, "although that can not help");
+    breaks(&hopeless, S11, "although that cannot help");
 }
 
 #[test]
@@ -572,7 +580,7 @@ fn an_unreported_overdue_step_breaks_l2() {
 #[test]
 fn an_unrecorded_role_change_breaks_x2_unless_the_daemon_crashed() {
     let is_told = |r: &Record| matches!(r, Record::RoleChanged { .. });
-    breaks(&without(&approved(), is_told), X2, "the role that a run made is not told");
+    breaks(&without(&approved(), is_told), X2, "the role change of a run is not recorded");
 
     let died = after(&until(&approved(), is_started), is_started, vec![started()]);
     assert!(judge(&died).is_ok());
@@ -669,7 +677,7 @@ fn repeating_verify_or_fence_while_waiting_for_an_operator_breaks_s11() {
         let by = "understudy: it is old".to_owned();
         journal.push((world.now, Record::Retried { pair: name(), run: world.run_state().id, step, by }));
 
-        breaks(&journal, S11, "is repeated by itself while a human is waited for");
+        breaks(&journal, S11, "is repeated automatically while the run waits for an operator");
     }
 }
 
@@ -681,7 +689,7 @@ fn a_prepared_run_that_touches_production_before_approval_breaks_x3() {
     let at = journal.last().expect("it has records").0;
     journal.push((at, begun));
 
-    breaks(&journal, Invariant::X3, "before anybody has said yes");
+    breaks(&journal, Invariant::X3, "before the approval");
 }
 
 #[test]

@@ -30,7 +30,7 @@ fn an_automatic_run_witnessed_by_this_daemon_or_its_site_breaks_s2() {
         Speaker { is_beside_asker: true, ..third_party() },
         Speaker { site: "standby-b".into(), ..third_party() },
     ] {
-        breaks(&witnessed_by(&speaker), S2, "on the word of witness third, which is this daemon itself or at its site");
+        breaks(&witnessed_by(&speaker), S2, "relies on witness third, which is this daemon itself or at its site");
     }
 }
 

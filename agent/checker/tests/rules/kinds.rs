@@ -40,7 +40,7 @@ fn a_run_that_changes_nothing_of_the_service_needs_no_outage_and_moves_no_pair()
 
     let at = journal[journal.len() - 1].0;
     let moved = [&journal[..], &[(at, Record::RoleChanged { pair: name(), role: Role::AtLocal, epoch: 2 })]].concat();
-    breaks(&moved, S12, "the pair became AtB although no run led there");
+    breaks(&moved, S12, "the pair became AtB although no run moved it");
 }
 
 #[test]

@@ -5,9 +5,9 @@ use crate::model::{DataEffect, PairPolicy, RunKind, Step};
 /// How to continue after such a run.
 pub(super) fn how_to_continue(rules: &PairPolicy, kind: RunKind) -> &'static str {
     match kind.plan().data {
-        DataEffect::Untouched => "see where the route leads; `understudy failover --force` tries again",
-        DataEffect::CopyBack => "see where the route leads. If it was not switched, `understudy return` tries again",
-        DataEffect::SwapRoles if kind.is_return() => "Nexus runs at the other site: lead the route there by hand",
+        DataEffect::Untouched => "check where the route points; `understudy failover --force` tries again",
+        DataEffect::CopyBack => "check where the route points. If it was not switched, `understudy return` tries again",
+        DataEffect::SwapRoles if kind.is_return() => "Nexus runs at the other site: switch the route to it by hand",
         DataEffect::Clone => {
             "if users are served on the clone, `understudy return` or `understudy stay` continues from there. Otherwise delete Nexus and \
              its claim at the standby site, then `failover --force`"

@@ -101,9 +101,11 @@ impl PairContext<'_> {
         let Some(run) = self.durable.run.as_ref() else { return Cause::Absent };
         if run.has_ended() {
             return match &self.durable.role {
-                Role::Moving { run: id } => {
-                    alert(run, format!("{id} abandoned"), format!("Run {id} was abandoned half-way"))
-                }
+                Role::Moving { run: id } => alert(
+                    run,
+                    format!("{id} abandoned"),
+                    format!("Run {id} was abandoned after its point of no return"),
+                ),
                 Role::AtRemote | Role::AtLocal => Cause::Absent,
             };
         }

@@ -63,7 +63,7 @@ impl DecisionState {
             let unfenced = request.question == Question::Unfenced;
             pair.void_request("it expired unanswered");
             if unfenced {
-                run.stop(pair, "nobody accepted that the fence is not confirmed");
+                run.stop(pair, "the unconfirmed fence was not accepted in time");
             }
         } else if request.question == Question::Failover
             && (request.kind != pair.way() || !pair.is_evidence_current(&request.evidence))

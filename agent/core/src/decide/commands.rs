@@ -91,7 +91,7 @@ impl DecisionState {
         if of_data && pair.rules.plan.purpose == Purpose::Route {
             let pair = &pair.rules.name;
             return Err(Refusal::new(format!(
-                "{pair} moves no data: `understudy failover {pair} --force` leads users to the other site, and `understudy return {pair}` \
+                "{pair} moves no data: `understudy failover {pair} --force` routes traffic to the other site, and `understudy return {pair}` \
                  leads them back"
             )));
         }
@@ -163,7 +163,7 @@ impl DecisionState {
             Question::Failover => self.denied = pair.watch.hold.map(|hold| hold.since),
             Question::Unfenced => run.stop(pair, &format!("{by} did not accept that the fence is not confirmed")),
         }
-        Ok("denied: nothing is done, and nobody is asked again until another hold-down is complete".into())
+        Ok("denied: nothing is done, and approval is not requested again until another hold-down is complete".into())
     }
 }
 
@@ -173,7 +173,7 @@ fn open_request(pair: &PairContext<'_>, id: &RequestId) -> Result<Request, Refus
         Some(open) => format!("the open one is {}", open.id),
         None => "no question is open now".into(),
     };
-    Err(Refusal::new(format!("question {id} is not open: it was answered, expired or became void; {asked_now}")))
+    Err(Refusal::new(format!("request {id} is not open: it was answered, expired or became void; {asked_now}")))
 }
 
 fn record_answer(pair: &mut PairContext<'_>, by: &str, request: &Request, answer: Answer) {
@@ -198,7 +198,7 @@ fn approve(pair: &mut PairContext<'_>, by: &str, id: &RequestId, accepts: Accept
         Question::Unfenced => {
             let Some(consent) = consent else {
                 return Err(Refusal::new(format!(
-                    "fencing of {} is not confirmed: it may still write. Say `--accept-unfenced REASON` to continue anyway",
+                    "fencing of {} is not confirmed: it may still write. Add `--accept-unfenced REASON` to continue anyway",
                     pair.site(Site::Remote)
                 )));
             };
@@ -223,18 +223,18 @@ fn check_loss(pair: &PairContext<'_>, request: &Request, accepts: &Accepts) -> R
         (LossBound::AtMost(bound), Some(accepted)) if accepted >= bound => return Ok(()),
         (LossBound::Infinite, Some(ANY_LOSS)) if !mirrored || accepts.says_why() => return Ok(()),
         (LossBound::AtMost(bound), _) => format!(
-            "the possible loss when the question expires is {} s, over the limit of {}: say `--accept-loss {}s` to accept it",
+            "the possible loss when the request expires is {} s, over the limit of {}: say `--accept-loss {}s` to accept it",
             bound.div_ceil(1000),
             pair.loss_limit(),
             bound.div_ceil(1000),
         ),
         (LossBound::Infinite, _) if !mirrored => {
-            "nobody knows how old the copy is: say `--accept-loss unlimited` to accept any loss".into()
+            "the age of the copy is unknown: add `--accept-loss unlimited` to accept any loss".into()
         }
         (LossBound::Infinite, _) => {
-            let why = request.why_unknown.as_deref().unwrap_or("the standby's copies can not be judged");
+            let why = request.why_unknown.as_deref().unwrap_or("the standby's copies cannot be evaluated");
             format!(
-                "the possible loss is unknown: {why}. To fail over all the same, say `--accept-loss unknown --reason WHY`"
+                "the possible loss is unknown: {why}. To fail over anyway, add `--accept-loss unknown --reason WHY`"
             )
         }
     }))
@@ -242,7 +242,7 @@ fn check_loss(pair: &PairContext<'_>, request: &Request, accepts: &Accepts) -> R
 
 fn trust_copy(pair: &mut PairContext<'_>, by: &str, image: ImageName, reason: String) -> Outcome {
     if reason.trim().is_empty() {
-        return Err(Refusal::new("say on what evidence the copy is whole: `--reason WHY`"));
+        return Err(Refusal::new("state the evidence that the copy is intact: `--reason WHY`"));
     }
     if !pair.durable.interrupted.is_marked(&image) {
         return Err(Refusal::new(format!("no copy of {image} was interrupted: there is nothing to clear")));
@@ -251,7 +251,7 @@ fn trust_copy(pair: &mut PairContext<'_>, by: &str, image: ImageName, reason: St
         return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id)));
     }
     pair.journal(Record::CopyTrusted { pair: pair.name(), image: image.clone(), by: Some(by.into()), reason });
-    Ok(format!("the copy of {image} counts as whole again"))
+    Ok(format!("the copy of {image} counts as intact again"))
 }
 
 fn failover(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts) -> Outcome {
@@ -263,7 +263,7 @@ fn failover(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts)
     let gates = pair.gates(asking);
     refuse_if_closed(&gates)?;
     refuse_if_run_is_open(pair)?;
-    pair.void_request("a failover was ordered by hand");
+    pair.void_request("an operator started a failover");
     let accepted = accepts.bound(pair.bound_at_expiry(), pair.rules);
     let consent = accepts.consent(by);
     let authority = if force {
@@ -328,7 +328,7 @@ fn skip(pair: &mut PairContext<'_>, by: &str, id: &RunId, step: Step, reason: St
 fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &RunId, reason: String) -> Outcome {
     let run = run_named(pair, id)?;
     if matches!(run.phase, Phase::BringingBack { .. }) {
-        return Err(Refusal::new("the run is being cancelled already; `retry` if bringing the mirror back is stuck"));
+        return Err(Refusal::new("the run is being cancelled already; `retry` if the rollback is stuck"));
     }
     if run.running().any(|(step, ..)| step == Step::Promote) {
         return Err(Refusal::new("a promote is under way and can not be called back: wait until it ends or is stuck"));
@@ -338,10 +338,10 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
         memory.stop(pair, &format!("abandoned by {by}: {reason}"));
         return Ok(match kind.is_failover() {
             true => format!(
-                "abandoned before the promotion: the mirror is brought back, and {} remains the active site",
+                "abandoned before the promotion: mirroring is restored, and {} remains the active site",
                 pair.site(Site::Remote)
             ),
-            false => "abandoned: what it made is taken away, and the active site remains".into(),
+            false => "abandoned: its changes are undone, and the active site stays the same".into(),
         });
     }
     let ending = Ending::Abandoned { by: by.into(), reason: reason.clone() };
@@ -358,11 +358,11 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
     }
     let (after, how_to_continue) = (no_return(kind), how_to_continue(pair.rules, kind));
     let message =
-        format!("run {id} was abandoned after {after} by {by}: {reason}. The pair stays half-way: {how_to_continue}");
+        format!("run {id} was abandoned after {after} by {by}: {reason}. The move is incomplete: {how_to_continue}");
     pair.page(PageKind::Stuck, message);
     let how = format!("abandoned after {after} by {by}");
     pair.notify(Notice::RunEnded { run: id.clone(), how, succeeded: false });
-    Ok(format!("abandoned after {after}: the pair stays half-way; {how_to_continue}"))
+    Ok(format!("abandoned after {after}: the move is incomplete; {how_to_continue}"))
 }
 
 fn name_of(order: &Order) -> String {

@@ -79,7 +79,7 @@ impl PairContext<'_> {
             (Role::AtLocal, _) => T::of(Gate::Role, false, || format!("{} is active already", self.this_site())),
             (Role::Moving { run }, _) => T::of(Gate::Role, forced, || {
                 let kind = self.durable.run.as_ref().map_or(RunKind::Failover, |run| run.kind);
-                format!("run {run} was given up half-way; {}", how_to_continue(self.rules, kind))
+                format!("run {run} was abandoned after its point of no return; {}", how_to_continue(self.rules, kind))
             }),
         }
     }
@@ -142,7 +142,7 @@ impl PairContext<'_> {
         let earlier = ages.filter(|age| *age < window && age.saturating_abs() > together).count();
         let max = self.policy.automatic_max;
         let open = u32::try_from(earlier).unwrap_or(u32::MAX) < max;
-        let hint = if open { "" } else { "; until the window has passed an operator is asked" };
+        let hint = if open { "" } else { "; approval is required until the window has passed" };
         T::of(Gate::BlastRadius, open, || format!("{earlier} automatic failovers in the window, at most {max}{hint}"))
     }
 }

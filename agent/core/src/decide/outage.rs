@@ -114,7 +114,7 @@ impl PairContext<'_> {
                         let command = format!("understudy failover {pair} --reason REASON");
                         (
                             "unrequested",
-                            "No approval request is open, and a failover can be ordered".into(),
+                            "No approval request is open, and you can start a failover".into(),
                             Some(command),
                         )
                     }
@@ -168,9 +168,9 @@ fn is_planned_move(run: &Run) -> bool {
 fn hint_on_settings(faults: &[ProbeFault]) -> &'static str {
     match faults.first().map(|fault| fault.reason) {
         Some(Reason::Unauthorized | Reason::Forbidden) => {
-            "If it needs a login, set `user` and `password` beside its `url`"
+            "If it needs a login, set `user` and `password` next to its `url`"
         }
-        Some(Reason::Tls) => "If a private CA has signed its certificate, set `ca` beside its `url`",
+        Some(Reason::Tls) => "If a private CA has signed its certificate, set `ca` next to its `url`",
         _ => "",
     }
 }

@@ -57,7 +57,7 @@ pub(super) fn order(
             return refuse(format!("{local} is active: there is nothing to drill until the service has returned"));
         }
         RunKind::Drill if pair.rules.plan.clone.is_none() => {
-            return refuse("the pair takes over by a promote, which can not be tried: set `takeover: clone`".into());
+            return refuse("the pair takes over by a promotion, which cannot be drilled: set `takeover: clone`".into());
         }
         RunKind::Drill if pair.durable.point.is_none() => {
             let why = pair.watch.points.problem.as_deref().unwrap_or("none was taken since the daemon was started");
@@ -68,7 +68,7 @@ pub(super) fn order(
         }
         RunKind::Reprotect if pair.durable.role != Role::AtRemote => {
             let remote = pair.site(Site::Remote);
-            return refuse(format!("{local} is active: order it from the daemon at {remote}, which is to stand by"));
+            return refuse(format!("{local} is active: run the command at {remote}, which will become the standby"));
         }
         RunKind::ReturnByPromote if !pair.rules.plan.demotes => return refuse(CANNOT_DEMOTE.into()),
         RunKind::Return | RunKind::Stay if !cloned => {
@@ -134,7 +134,7 @@ pub(super) fn plan(pair: &mut PairContext<'_>, plan: PlannedSwitchover, why: Str
     refuse_if_closed(&[pair.mode_gate(false)])?;
     pair.journal(Record::SwitchoverPlanned { pair: pair.name(), plan: Some(plan), why });
     let minutes = at_wall_ms.saturating_sub(pair.now.wall_ms) / 60_000;
-    Ok(format!("planned: it begins in {} h {} min, if both sites are well then", minutes / 60, minutes % 60))
+    Ok(format!("planned: it begins in {} h {} min, if both sites are healthy then", minutes / 60, minutes % 60))
 }
 
 /// Cancels the scheduled switchover.
@@ -187,7 +187,7 @@ impl PairContext<'_> {
             && waited_ms >= signed(millis(OBSTACLE_WAIT))
         {
             self.journal(Record::SwitchoverPlanned { pair: self.name(), plan: None, why: refusal.why.clone() });
-            let message = format!("The planned switchover did not begin: {}. Order it again", refusal.why);
+            let message = format!("The planned switchover did not begin: {}. Run the command again", refusal.why);
             self.page(PageKind::Warning, message);
         }
     }

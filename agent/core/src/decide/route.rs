@@ -49,7 +49,7 @@ impl PairContext<'_> {
             // Following the route would lose what users have uploaded here.
             let (remote, local, pair) = (self.site(Site::Remote), self.this_site(), &self.rules.name);
             return Some(format!(
-                "The route leads to {remote}, and Nexus at {local} runs on a clone with what was uploaded there: `understudy return {pair}` \
+                "The route points to {remote}, and Nexus at {local} runs on a clone with what was uploaded there: `understudy return {pair}` \
                  copies it back, and stops Nexus at {remote} meanwhile"
             ));
         }
@@ -57,8 +57,8 @@ impl PairContext<'_> {
         let (there, here) = (self.site(active.other()), self.site(active));
         was_never_switched.then(|| {
             format!(
-                "The route still leads to {there}, since its switch was skipped. {here} stays the active site: lead the route there too, \
-                 unless something else leads users there"
+                "The route still points to {there}, since its switch was skipped. {here} stays the active site: switch the route to it, \
+                 unless something else routes traffic to it"
             )
         })
     }
@@ -83,12 +83,13 @@ impl PairContext<'_> {
                     )
                 }
                 Role::AtRemote => format!(
-                    ". What {here} has is old from now on: `understudy return {pair}` at {site} leads users back, or `understudy reprotect \
+                    ". What {here} has is old from now on: `understudy return {pair}` at {site} moves the service back, or `understudy reprotect \
                      {pair}` here lets {here} stand by"
                 ),
                 Role::Moving { .. } | Role::AtLocal => String::new(),
             };
-            let message = format!("{site} counts as the active site now: somebody has led the route there{next}");
+            let message =
+                format!("{site} counts as the active site now: something else has switched the route to it{next}");
             self.page(PageKind::Warning, message);
         }
     }

@@ -109,9 +109,9 @@ impl PairContext<'_> {
         let is_only_copy = self.durable.runs_on_a_clone();
         let is_half_way = matches!(self.durable.role, Role::Moving { .. });
         match writers.route {
-            Routed::There => Some("the route leads there".into()),
+            Routed::There => Some("the route points to it".into()),
             Routed::Unknown | Routed::Unreadable if is_half_way => {
-                Some(format!("run {} was abandoned, and nothing shows that the route leads here", run.id))
+                Some(format!("run {} was abandoned, and nothing shows that the route points to this site", run.id))
             }
             _ if is_only_copy => None,
             Routed::Unknown => Some("the route cannot be read, so that it may be the active site by now".into()),

@@ -30,7 +30,7 @@ impl DecisionState {
             }
         }
         if pair.rules.mode == Mode::Observe {
-            let hint = "mode is observe, so nothing is done: set `mode: confirm` and reload to be asked";
+            let hint = "mode is observe, so nothing is done: set `mode: confirm` and reload to get approval requests";
             let message = format!("{} is down; {hint}", pair.site(Site::Remote));
             return pair.page_once(PageKind::SiteDown, message);
         }

@@ -60,7 +60,7 @@ impl PairContext<'_> {
         } else if seen.flapping {
             Some("a signal is flapping".into())
         } else if !seen.quorum_down {
-            Some("the quorum is no longer Down, or can not be witnessed".into())
+            Some("the quorum is no longer Down, or cannot be witnessed".into())
         } else {
             None
         }

@@ -93,7 +93,7 @@ impl PairContext<'_> {
         let points = self.points();
         match (points.iter().find(|point| point.source_time_ms.is_none()), skew_ms(&points)) {
             (Some(point), _) => {
-                Some(format!("nobody recorded when {there} took the snapshots of {} that are at {here}", point.image))
+                Some(format!("it is unknown when {there} took the snapshots of {} that are at {here}", point.image))
             }
             (None, Some(skew)) if skew > millis(self.rules.skew_max) => {
                 Some(format!("the copies of the images are {} s apart, more than skew_max", skew / 1000))
@@ -106,7 +106,7 @@ impl PairContext<'_> {
     fn why_of(&self, image: &ImageFacts) -> Option<String> {
         let name = &image.image;
         if image.orphan {
-            return Some(format!("{name} bears the mark of a forced promote that did not finish"));
+            return Some(format!("{name} has the marker of a forced promotion that did not finish"));
         }
         if image.primary {
             let by_us = self.durable.promoted.contains_key(name);
@@ -116,7 +116,7 @@ impl PairContext<'_> {
         if let Some(mark) = self.durable.doubt(image) {
             return Some(format!(
                 "run {} interrupted the copy of {name}, and it may lack object {} although Ceph calls it complete: compare it \
-                 or copy it anew (docs/on-call.md, \"A copy in doubt\")",
+                 or copy it again (docs/on-call.md, \"A copy in doubt\")",
                 mark.run, mark.copy.object
             ));
         }

@@ -11,7 +11,7 @@ impl PairContext<'_> {
         let open = if automatic { mode == Mode::Auto } else { mode != Mode::Observe };
         let hint = match mode {
             Mode::Observe => "; set `mode: confirm` and reload to leave observe",
-            Mode::Confirm if !open => "; an operator is asked, unless `mode: auto` is set",
+            Mode::Confirm if !open => "; approval is required unless `mode: auto` is set",
             Mode::Confirm | Mode::Auto => "",
         };
         T::of(Gate::Mode, open, || format!("{mode}{hint}"))

@@ -80,11 +80,14 @@ impl PairContext<'_> {
         }
         let (now, threshold) = (self.now, self.threshold());
         let Some(lasted) = due(&mut self.watch.alarms.partitioned, now, threshold) else { return };
-        let who =
-            self.watch.seen.life_source(self.rules).map_or_else(|| "somebody".into(), |(what, _)| what.to_string());
+        let who = self
+            .watch
+            .seen
+            .life_source(self.rules)
+            .map_or_else(|| "another source".into(), |(what, _)| what.to_string());
         let (site, seconds) = (self.site(Site::Remote), lasted.as_secs());
         let message = format!(
-            "{site} can not be reached from here for {seconds} s, but {who} shows that it is up. No failover starts: check the network \
+            "{site} has been unreachable from here for {seconds} s, but {who} shows that it is up. No failover starts: check the network \
              between the sites"
         );
         self.page(PageKind::Blind, message);
@@ -148,7 +151,7 @@ impl PairContext<'_> {
         let resynced = facts.filter(|image| self.durable.interrupted.is_resynced(image));
         let resynced: Vec<ImageName> = resynced.map(|image| image.image.clone()).collect();
         for image in resynced {
-            let reason = "it was copied anew: the image has another id".to_owned();
+            let reason = "it was copied again: the image has another id".to_owned();
             self.journal(Record::CopyTrusted { pair: self.name(), image, by: None, reason });
         }
     }

@@ -43,7 +43,7 @@ impl RunState {
         if moves {
             page_of_stop(pair, &id, why);
         } else if !prepares {
-            pair.page(PageKind::Stopped, format!("run {id} was cancelled: {why}. What it made is taken away"));
+            pair.page(PageKind::Stopped, format!("run {id} was cancelled: {why}. Its changes are undone"));
         }
         pair.cancel_preparation();
         self.leave_unsent(pair);
@@ -107,7 +107,7 @@ impl RunState {
             _ if run.fence_confirmed().is_some() => return,
             Some(why) => format!("{why}, and its fence is not confirmed"),
             None if pair.fenced(run).is_none() => {
-                format!("the fence is not confirmed, and nobody says any more that {remote} is down")
+                format!("the fence is not confirmed, and no witness reports {remote} as down any more")
             }
             None => return,
         };
@@ -131,7 +131,7 @@ impl RunState {
         let why = match recently_alive(pair, run) {
             Some(why) => why,
             None if pair.fenced(run).is_none() => {
-                "the fence is not confirmed, no third-site witness says Down any more, and nobody accepted it"
+                "the fence is not confirmed, no third-site witness says Down any more, and no operator accepted it"
                     .to_owned()
             }
             None => return,
@@ -142,14 +142,14 @@ impl RunState {
         let unseen = pair.durable.open_run().and_then(Run::overdue_promote);
         self.unsent.extend(unseen.filter(|one| !self.unsent.contains(one)));
         let advice = pair.advice_on_promote(&id);
-        pair.page(PageKind::Stuck, format!("run {id}: promote is not tried again: {why}. To go on, {advice}"));
+        pair.page(PageKind::Stuck, format!("run {id}: promote is not tried again: {why}. To continue, {advice}"));
     }
 }
 
 /// Pages that a failover was cancelled: which site is active now, and which copies may be damaged.
 fn page_of_stop(pair: &mut PairContext<'_>, id: &RunId, why: &str) {
     let then = match pair.durable.role_before() {
-        Role::Moving { run } => format!("The pair stays half-way, as run {run} left it"),
+        Role::Moving { run } => format!("The move stays incomplete, as run {run} left it"),
         Role::AtRemote | Role::AtLocal => format!("{} remains the active site", pair.site(Site::Remote)),
     };
     let copies: Vec<&str> = pair.durable.interrupted.marks().map(|(image, _)| image.as_str()).collect();

@@ -80,10 +80,10 @@ impl PairContext<'_> {
         if let Some(message) = failed {
             if !step.is_preparation() && self.durable.open_run().is_some_and(|open| open.is_cancelled_by(step)) {
                 return self
-                    .page(PageKind::Stuck, format!("run {run}: {step} failed: {message}. The run is taken back"));
+                    .page(PageKind::Stuck, format!("run {run}: {step} failed: {message}. The run is rolled back"));
             }
             let mut hint = match step.is_preparation() {
-                true => "What it made is taken away".to_owned(),
+                true => "Its changes are undone".to_owned(),
                 false => format!("`understudy retry {run} {step}` tries again; see `understudy status`"),
             };
             if step == Step::Promote && attempt > 1 {

@@ -103,7 +103,7 @@ fn hand_over_unread(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
     let (key, value) = (SentUnread::KEY.into(), SentUnread::Told { attempt }.to_string());
     pair.journal(Record::Noted { pair: pair.name(), run, step, key, value });
     let message = format!(
-        "it was under way when the daemon ended, and nothing reads it back. Check where the route leads: `skip` this step if that is \
+        "it was under way when the daemon ended, and nothing reads it back. Check where the route points: `skip` this step if that is \
          {}, else `retry` it",
         pair.site(Site::Local)
     );

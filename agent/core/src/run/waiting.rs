@@ -43,8 +43,7 @@ impl RunState {
         if due(&mut self.without_lease, pair.now, pair.rules.plan.step_overdue).is_some() {
             let lease: GateState = pair.lease_gate();
             let site = pair.site(Site::Local);
-            let message =
-                format!("run {} can not continue without the pair's lease at {site}: {}", run.id, lease.value);
+            let message = format!("run {} cannot continue without the pair's lease at {site}: {}", run.id, lease.value);
             pair.page(PageKind::Stuck, message);
         }
     }

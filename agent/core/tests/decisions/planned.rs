@@ -169,7 +169,7 @@ fn an_abandoned_move_says_how_to_continue() {
     for (mut world, order, words) in [
         (World::with_a_point(cloning()), switchover(None), ["took uploads on the clone", "`understudy return` or"]),
         (moved_here(cloning()), return_command(), ["the route switch had started", "`understudy return` tries again"]),
-        (moved_here(swapping()), return_command(), ["the route switch had started", "lead the route there by hand"]),
+        (moved_here(swapping()), return_command(), ["the route switch had started", "switch the route to it by hand"]),
     ] {
         begin(&mut world, order);
         world.play_until(Some(Step::Route(0)));

@@ -124,5 +124,5 @@ fn the_checker_accepts_a_reroute_only_for_a_pair_without_data() {
     let violation = world.violation();
     world.journal = journal;
 
-    assert!(format!("{violation:?}").contains("leaves their data behind"), "{violation:?}");
+    assert!(format!("{violation:?}").contains("switches the route without moving the data"), "{violation:?}");
 }
