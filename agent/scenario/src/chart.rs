@@ -7,14 +7,14 @@ use std::fmt::Write as _;
 use understudy_core::{Ending, PairView, Phase, Reading, SignalView, Verdict, View, WitnessReport, millis, signed};
 use understudy_words::text;
 
-use crate::story::Story;
+use crate::scenario::Story;
 
 const WIDTH: usize = 72;
 /// At most one part in this many of the duration is used for the healthy time before 0s.
 const BEFORE: i64 = 12;
 
 const LEGEND: &str = "  signals  + Up   - Down   ? Unknown             verdict  U Up  s Suspect  v ServiceDown  d StorageDown  D SiteDown  B Blind
-  run      q question open  > under way  ! stuck  < stopping, restoring the mirror  * succeeded  o stopped  x abandoned";
+  run      q request open  > under way  ! stuck  < stopping, restoring the mirror  * succeeded  o stopped  x abandoned";
 
 /// A chart that is filled in the order of time.
 #[derive(Debug, Clone, Default)]
@@ -34,9 +34,9 @@ struct Row {
 impl Chart {
     /// An empty chart of `story`.
     #[must_use]
-    pub fn new(story: &Story) -> Self {
-        let to_ms = signed(millis(story.until)).max(1000);
-        let before = signed(millis(story.healthy_before)).min(to_ms / BEFORE);
+    pub fn new(scenario: &Story) -> Self {
+        let to_ms = signed(millis(scenario.until)).max(1000);
+        let before = signed(millis(scenario.healthy_before)).min(to_ms / BEFORE);
         Self { rows: vec![], from_ms: -before, to_ms }
     }
 

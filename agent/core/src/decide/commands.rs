@@ -1,0 +1,392 @@
+//! Executes or refuses operator commands.
+
+use super::advice::{how_to_continue, no_return};
+use super::gates::{Asking, refuse_if_closed};
+use super::planned;
+use super::start::{last_run, start};
+use super::state::DecisionState;
+use crate::detect::PairContext;
+use crate::model::{
+    ANY_LOSS, Answer, Authority, Command, Consent, Ending, ImageName, LossBound, Notice, Order, PageKind, PairPolicy,
+    Pause, Phase, PlannedSwitchover, Purpose, Question, Record, Refusal, Request, RequestId, Role, Run, RunId, RunKind,
+    SET_ASIDE, Site, Step, StepStatus, Ticket, millis, signed,
+};
+use crate::run::RunState;
+
+type Outcome = Result<String, Refusal>;
+
+/// The extra risks that an approval accepts.
+struct Accepts {
+    /// Why an unconfirmed fence is accepted.
+    unfenced: Option<String>,
+    /// The loss, in milliseconds.
+    loss_ms: Option<u64>,
+    /// Why an unknown loss is accepted.
+    reason: Option<String>,
+}
+
+impl Accepts {
+    fn consent(&self, by: &str) -> Option<Consent> {
+        self.unfenced.clone().map(|reason| Consent { by: by.into(), reason })
+    }
+
+    fn says_why(&self) -> bool {
+        self.reason.as_ref().is_some_and(|reason| !reason.trim().is_empty())
+    }
+
+    /// The loss bound that this approval accepts.
+    fn bound(&self, asked: LossBound, rules: &PairPolicy) -> LossBound {
+        let limit = millis(rules.rpo_max);
+        match (self.loss_ms, asked) {
+            (Some(ANY_LOSS), _) if !rules.plan.mirrored || self.says_why() => LossBound::Infinite,
+            (Some(ms), _) => LossBound::AtMost(ms),
+            (None, LossBound::AtMost(ms)) => LossBound::AtMost(ms.min(limit)),
+            (None, LossBound::Infinite) => LossBound::AtMost(limit),
+        }
+    }
+
+    /// The answer that is journaled.
+    fn answer(&self) -> Answer {
+        let Accepts { unfenced, loss_ms, reason } = self;
+        let reason = reason.clone().filter(|_| *loss_ms == Some(ANY_LOSS));
+        Answer::Approved { accept_unfenced: unfenced.clone(), accept_loss_ms: *loss_ms, reason }
+    }
+}
+
+impl DecisionState {
+    /// Executes or refuses a command. Either result is journaled and answered.
+    pub fn handle_command(
+        &mut self,
+        run: &mut RunState,
+        pair: &mut PairContext<'_>,
+        by: String,
+        order: Order,
+        ticket: Ticket,
+    ) {
+        let named = name_of(&order);
+        let answer = self.execute(run, pair, &by, order);
+        if let Err(refusal) = &answer {
+            pair.journal(Record::Refused { pair: pair.name(), by, order: named, why: refusal.why.clone() });
+        }
+        pair.out.push(Command::Answer { ticket, answer });
+    }
+
+    fn execute(&mut self, run: &mut RunState, pair: &mut PairContext<'_>, by: &str, order: Order) -> Outcome {
+        if pair.is_only_watched() && matches!(order, Order::Pause { .. } | Order::Resume) {
+            let pair = &pair.rules.name;
+            return Err(Refusal::new(format!(
+                "{pair} is only watched, so there is no failover to pause: `understudy silence {pair} --for 2h` keeps planned work quiet"
+            )));
+        }
+        if pair.is_only_watched() && !matches!(order, Order::Silence { .. } | Order::EndSilence) {
+            return Err(Refusal::new(format!(
+                "{} is only watched, and its settings name nothing to move: config/short.yaml shows what a failover needs",
+                pair.rules.name
+            )));
+        }
+        let of_data = matches!(
+            order,
+            Order::Drill { .. } | Order::Switchover { .. } | Order::Stay { .. } | Order::Reprotect { .. }
+        );
+        if of_data && pair.rules.plan.purpose == Purpose::Route {
+            let pair = &pair.rules.name;
+            return Err(Refusal::new(format!(
+                "{pair} moves no data: `understudy failover {pair} --force` routes traffic to the other site, and `understudy return {pair}` \
+                 leads them back"
+            )));
+        }
+        match order {
+            Order::Approve { request, accept_unfenced, accept_loss_ms, reason } => {
+                approve(pair, by, &request, Accepts { unfenced: accept_unfenced, loss_ms: accept_loss_ms, reason })
+            }
+            Order::Deny { request, reason } => self.deny(run, pair, by, &request, reason),
+            Order::Failover { force, reason, accept_unfenced, accept_loss_ms } => {
+                let accepts = Accepts { unfenced: accept_unfenced, loss_ms: accept_loss_ms, reason: Some(reason) };
+                failover(pair, by, force, accepts)
+            }
+            Order::Retry { run, step } => retry(pair, by, &run, step),
+            Order::Skip { run, step, reason } => skip(pair, by, &run, step, reason),
+            Order::Abandon { run: id, reason } => abandon(run, pair, by, &id, reason),
+            Order::Pause { for_ms, reason } => {
+                let until_wall_ms = for_ms.map(|ms| pair.now.wall_ms.saturating_add(signed(ms)));
+                let pause = Pause { by: by.into(), reason, until_wall_ms };
+                pair.journal(Record::Paused { pair: pair.name(), pause });
+                Ok("paused: no new step begins; what is under way ends".into())
+            }
+            Order::Resume => {
+                if pair.durable.pause.is_none() {
+                    return Err(Refusal::new("not paused"));
+                }
+                pair.journal(Record::Resumed { pair: pair.name(), by: Some(by.into()) });
+                Ok("resumed".into())
+            }
+            Order::Silence { for_ms, reason } => pair.begin_silence(by, for_ms, reason),
+            Order::EndSilence => pair.end_silence(by),
+            Order::Unblock => {
+                if pair.durable.blocked_until_wall_ms.is_none() && !pair.durable.denied {
+                    return Err(Refusal::new("no recovery block is in force"));
+                }
+                self.denied = None;
+                pair.journal(Record::Unblocked { pair: pair.name(), by: by.into() });
+                Ok("the recovery block is lifted".into())
+            }
+            Order::TrustCopy { image, reason } => trust_copy(pair, by, image, reason),
+            Order::Drill { reason } => planned::order(pair, RunKind::Drill, by, reason, Vec::new()),
+            Order::Inspect { reason, snapshot, for_ms } => planned::inspect(pair, by, reason, &snapshot, for_ms),
+            Order::Return { reason } => planned::order(pair, RunKind::Return, by, reason, Vec::new()),
+            Order::Switchover { reason, at_wall_ms: None, promote } => {
+                planned::order(pair, planned::switchover(promote), by, reason, Vec::new())
+            }
+            Order::Switchover { reason, at_wall_ms: Some(at_wall_ms), promote } => {
+                planned::plan(pair, PlannedSwitchover { at_wall_ms, by: by.into(), promote }, reason)
+            }
+            Order::CancelSwitchover { reason } => planned::cancel(pair, format!("cancelled by {by}: {reason}")),
+            Order::Stay { reason } => planned::order(pair, RunKind::Stay, by, reason, Vec::new()),
+            Order::Reprotect { reason, set_aside } => {
+                let notes = set_aside.iter().map(|image| (SET_ASIDE.to_owned(), image.to_string())).collect();
+                planned::order(pair, RunKind::Reprotect, by, reason, notes)
+            }
+        }
+    }
+
+    fn deny(
+        &mut self,
+        run: &mut RunState,
+        pair: &mut PairContext<'_>,
+        by: &str,
+        id: &RequestId,
+        reason: String,
+    ) -> Outcome {
+        let request = open_request(pair, id)?;
+        record_answer(pair, by, &request, Answer::Denied { reason });
+        match request.question {
+            Question::Failover => self.denied = pair.watch.hold.map(|hold| hold.since),
+            Question::Unfenced => run.stop(pair, &format!("{by} did not accept that the fence is not confirmed")),
+        }
+        Ok("denied: nothing is done, and approval is not requested again until another hold-down is complete".into())
+    }
+}
+
+fn open_request(pair: &PairContext<'_>, id: &RequestId) -> Result<Request, Refusal> {
+    let asked_now = match &pair.durable.request {
+        Some(open) if open.id.is_same(id) => return Ok(open.clone()),
+        Some(open) => format!("the open one is {}", open.id),
+        None => "no question is open now".into(),
+    };
+    Err(Refusal::new(format!("request {id} is not open: it was answered, expired or became void; {asked_now}")))
+}
+
+fn record_answer(pair: &mut PairContext<'_>, by: &str, request: &Request, answer: Answer) {
+    pair.journal(Record::Answered { pair: pair.name(), request: request.id.clone(), by: by.into(), answer });
+}
+
+fn approve(pair: &mut PairContext<'_>, by: &str, id: &RequestId, accepts: Accepts) -> Outcome {
+    let request = open_request(pair, id)?;
+    let (consent, accept_loss_ms) = (accepts.consent(by), accepts.loss_ms);
+    match request.question {
+        Question::Failover => {
+            refuse_if_run_is_open(pair)?;
+            check_loss(pair, &request, &accepts)?;
+            let gates = pair.gates(Asking::Human { accept_loss_ms });
+            refuse_if_closed(&gates)?;
+            record_answer(pair, by, &request, accepts.answer());
+            let accepted = accepts.bound(request.bound_at_expiry, pair.rules);
+            let authority = Authority::Approved { request: request.id, by: by.into() };
+            start(pair, authority, gates, accepted, consent);
+            Ok(format!("approved: run {} begins", last_run(pair)))
+        }
+        Question::Unfenced => {
+            let Some(consent) = consent else {
+                return Err(Refusal::new(format!(
+                    "fencing of {} is not confirmed: it may still write. Add `--accept-unfenced REASON` to continue anyway",
+                    pair.site(Site::Remote)
+                )));
+            };
+            let Some(run) = pair.durable.open_run().map(|run| run.id.clone()) else {
+                return Err(Refusal::new("the run is over"));
+            };
+            check_loss(pair, &request, &accepts)?;
+            record_answer(pair, by, &request, accepts.answer());
+            let accepted = accepts.bound(request.bound_at_expiry, pair.rules);
+            pair.journal(Record::UnfencedAccepted { pair: pair.name(), run, consent, accepted });
+            Ok("accepted: the run continues without a confirmed fence".into())
+        }
+    }
+}
+
+fn check_loss(pair: &PairContext<'_>, request: &Request, accepts: &Accepts) -> Result<(), Refusal> {
+    if !request.needs_loss_consent {
+        return Ok(());
+    }
+    let mirrored = pair.rules.plan.mirrored;
+    Err(Refusal::new(match (request.bound_at_expiry, accepts.loss_ms) {
+        (LossBound::AtMost(bound), Some(accepted)) if accepted >= bound => return Ok(()),
+        (LossBound::Infinite, Some(ANY_LOSS)) if !mirrored || accepts.says_why() => return Ok(()),
+        (LossBound::AtMost(bound), _) => format!(
+            "the possible loss when the request expires is {} s, over the limit of {}: say `--accept-loss {}s` to accept it",
+            bound.div_ceil(1000),
+            pair.loss_limit(),
+            bound.div_ceil(1000),
+        ),
+        (LossBound::Infinite, _) if !mirrored => {
+            "the age of the copy is unknown: add `--accept-loss unlimited` to accept any loss".into()
+        }
+        (LossBound::Infinite, _) => {
+            let why = request.why_unknown.as_deref().unwrap_or("the standby's copies cannot be evaluated");
+            format!(
+                "the possible loss is unknown: {why}. To fail over anyway, add `--accept-loss unknown --reason WHY`"
+            )
+        }
+    }))
+}
+
+fn trust_copy(pair: &mut PairContext<'_>, by: &str, image: ImageName, reason: String) -> Outcome {
+    if reason.trim().is_empty() {
+        return Err(Refusal::new("state the evidence that the copy is intact: `--reason WHY`"));
+    }
+    if !pair.durable.interrupted.is_marked(&image) {
+        return Err(Refusal::new(format!("no copy of {image} was interrupted: there is nothing to clear")));
+    }
+    if let Some(run) = pair.durable.open_run() {
+        return Err(Refusal::new(format!("run {} is open: wait until it has ended", run.id)));
+    }
+    pair.journal(Record::CopyTrusted { pair: pair.name(), image: image.clone(), by: Some(by.into()), reason });
+    Ok(format!("the copy of {image} counts as intact again"))
+}
+
+fn failover(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts) -> Outcome {
+    let accept_loss_ms = accepts.loss_ms;
+    if accept_loss_ms == Some(ANY_LOSS) && pair.rules.plan.mirrored && !accepts.says_why() {
+        return Err(Refusal::new("an unknown loss is accepted only with a reason: `--reason WHY`"));
+    }
+    let asking = if force { Asking::Force { accept_loss_ms } } else { Asking::Human { accept_loss_ms } };
+    let gates = pair.gates(asking);
+    refuse_if_closed(&gates)?;
+    refuse_if_run_is_open(pair)?;
+    pair.void_request("an operator started a failover");
+    let accepted = accepts.bound(pair.bound_at_expiry(), pair.rules);
+    let consent = accepts.consent(by);
+    let authority = if force {
+        Authority::Forced { by: by.into(), reason: accepts.reason.unwrap_or_default() }
+    } else {
+        // A `failover` command while the verdict is `SiteDown` counts as an approval of the current evidence.
+        let evidence = pair.evidence().ok_or_else(|| Refusal::new("the verdict is not SiteDown"))?;
+        let request = pair.request(Question::Failover, evidence);
+        pair.journal(Record::Requested { request: Box::new(request.clone()) });
+        record_answer(pair, by, &request, accepts.answer());
+        Authority::Approved { request: request.id, by: by.into() }
+    };
+    start(pair, authority, gates, accepted, consent);
+    Ok(format!("run {} begins", last_run(pair)))
+}
+
+/// An approval continues a prepared run. A drill or a rollback must end first.
+fn refuse_if_run_is_open(pair: &PairContext<'_>) -> Result<(), Refusal> {
+    let goes_on = |run: &Run| run.is_preparing() && run.phase == Phase::Forward && run.kind == pair.way();
+    match pair.durable.open_run().filter(|run| !goes_on(run)) {
+        Some(run) => Err(Refusal::new(format!("run {} has not ended yet: try again as soon as it has", run.id))),
+        None => Ok(()),
+    }
+}
+
+fn run_named<'p>(pair: &'p PairContext<'_>, id: &RunId) -> Result<&'p Run, Refusal> {
+    match pair.durable.open_run() {
+        Some(run) if run.id == *id => Ok(run),
+        Some(run) => Err(Refusal::new(format!("run {id} is not open; the open one is {}", run.id))),
+        None => Err(Refusal::new(format!("run {id} is not open"))),
+    }
+}
+
+fn retry(pair: &mut PairContext<'_>, by: &str, id: &RunId, step: Option<Step>) -> Outcome {
+    let run = run_named(pair, id)?;
+    let stuck: Vec<Step> = run.stuck().filter(|s| step.is_none_or(|wanted| wanted == *s)).collect();
+    if stuck.is_empty() {
+        let which = step.map_or_else(|| "no step is".to_owned(), |s| format!("{s} is not"));
+        return Err(Refusal::new(format!("{which} stuck in run {id}: nothing to retry")));
+    }
+    for step in &stuck {
+        pair.journal(Record::Retried { pair: pair.name(), run: id.clone(), step: *step, by: by.into() });
+    }
+    let names: Vec<String> = stuck.iter().map(ToString::to_string).collect();
+    Ok(format!("trying again: {}", names.join(", ")))
+}
+
+fn skip(pair: &mut PairContext<'_>, by: &str, id: &RunId, step: Step, reason: String) -> Outcome {
+    let run = run_named(pair, id)?;
+    match run.entry(step).map(|entry| &entry.status) {
+        None => return Err(Refusal::new(format!("run {id} has no step {step}"))),
+        Some(_) if !run.may_be_skipped(step) => {
+            return Err(Refusal::new(format!("{step} can not be skipped: the safety of the data depends on it")));
+        }
+        Some(StepStatus::Stuck { .. } | StepStatus::Waiting { .. }) => {}
+        Some(_) => return Err(Refusal::new(format!("{step} is not stuck"))),
+    }
+    pair.journal(Record::Skipped { pair: pair.name(), run: id.clone(), step, by: by.into(), reason });
+    Ok(format!("{step} is skipped"))
+}
+
+fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &RunId, reason: String) -> Outcome {
+    let run = run_named(pair, id)?;
+    if matches!(run.phase, Phase::BringingBack { .. }) {
+        return Err(Refusal::new("the run is being cancelled already; `retry` if the rollback is stuck"));
+    }
+    if run.running().any(|(step, ..)| step == Step::Promote) {
+        return Err(Refusal::new("a promote is under way and can not be called back: wait until it ends or is stuck"));
+    }
+    let kind = run.kind;
+    if !run.is_beyond_return() {
+        memory.stop(pair, &format!("abandoned by {by}: {reason}"));
+        return Ok(match kind.is_failover() {
+            true => format!(
+                "abandoned before the promotion: mirroring is restored, and {} remains the active site",
+                pair.site(Site::Remote)
+            ),
+            false => "abandoned: its changes are undone, and the active site stays the same".into(),
+        });
+    }
+    let ending = Ending::Abandoned { by: by.into(), reason: reason.clone() };
+    pair.journal(Record::RunEnded { pair: pair.name(), run: id.clone(), ending });
+    if kind.is_return() && pair.durable.role == Role::AtRemote {
+        let answer =
+            format!("abandoned after the route was switched: {} stays the active site", pair.site(Site::Remote));
+        pair.notify(Notice::RunEnded {
+            run: id.clone(),
+            how: format!("abandoned by {by}: {reason}"),
+            succeeded: false,
+        });
+        return Ok(answer);
+    }
+    let (after, how_to_continue) = (no_return(kind), how_to_continue(pair.rules, kind));
+    let message =
+        format!("run {id} was abandoned after {after} by {by}: {reason}. The move is incomplete: {how_to_continue}");
+    pair.page(PageKind::Stuck, message);
+    let how = format!("abandoned after {after} by {by}");
+    pair.notify(Notice::RunEnded { run: id.clone(), how, succeeded: false });
+    Ok(format!("abandoned after {after}: the move is incomplete; {how_to_continue}"))
+}
+
+fn name_of(order: &Order) -> String {
+    match order {
+        Order::Approve { request, .. } => format!("approve {request}"),
+        Order::Deny { request, .. } => format!("deny {request}"),
+        Order::Failover { force: true, .. } => "failover --force".into(),
+        Order::Failover { force: false, .. } => "failover".into(),
+        Order::Retry { run, step: Some(step) } => format!("retry {run} {step}"),
+        Order::Retry { run, step: None } => format!("retry {run}"),
+        Order::Skip { run, step, .. } => format!("skip {run} {step}"),
+        Order::Abandon { run, .. } => format!("abandon {run}"),
+        Order::Pause { .. } => "pause".into(),
+        Order::Resume => "resume".into(),
+        Order::Silence { .. } => "silence".into(),
+        Order::EndSilence => "silence --end".into(),
+        Order::Unblock => "unblock".into(),
+        Order::TrustCopy { image, .. } => format!("trust-copy {image}"),
+        Order::Drill { .. } => "drill".into(),
+        Order::Inspect { snapshot, .. } => format!("inspect {snapshot}"),
+        Order::Return { .. } => "return".into(),
+        Order::Switchover { .. } => "switchover".into(),
+        Order::CancelSwitchover { .. } => "switchover --cancel".into(),
+        Order::Stay { .. } => "stay".into(),
+        Order::Reprotect { .. } => "reprotect".into(),
+    }
+}

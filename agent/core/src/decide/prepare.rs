@@ -1,0 +1,69 @@
+//! Prepares a takeover: Nexus is started on a clone as soon as an outage is suspected.
+//!
+//! Start reading at [`DecisionState::prepare`].
+
+use super::start::new_run;
+use super::state::DecisionState;
+use crate::detect::{PairContext, due};
+use crate::model::{Authority, Mode, Phase, Record, Role, RunKind, Verdict};
+use crate::run::RunState;
+
+impl PairContext<'_> {
+    /// Whether this daemon may write for the pair now, and the pair has no open run.
+    pub(super) fn is_idle(&self) -> bool {
+        self.durable.open_run().is_none() && self.may_write()
+    }
+
+    /// Whether this daemon stands by, and may write.
+    pub(super) fn may_write(&self) -> bool {
+        let wanted = self.durable.pause.is_none() && self.rules.mode != Mode::Observe;
+        wanted && self.durable.role == Role::AtRemote && self.holds_lease()
+    }
+}
+
+impl DecisionState {
+    /// Starts Nexus on a clone while an outage is suspected, and removes it when the suspicion ends (X3). A flapping
+    /// site does not cause repeated starts, because it starts no hold-down.
+    pub fn prepare(&mut self, memory: &mut RunState, pair: &mut PairContext<'_>) {
+        let Some(run) = pair.durable.open_run() else {
+            if self.is_suspected(pair) && pair.is_idle() {
+                let run = new_run(pair, RunKind::Takeover, Authority::Nobody);
+                pair.journal(Record::PreparationBegan { pair: pair.name(), run: Box::new(run) });
+            }
+            return;
+        };
+        if run.is_preparing()
+            && run.phase == Phase::Forward
+            && let Some(why) = self.why_unneeded(pair)
+        {
+            memory.stop(pair, why);
+        }
+    }
+
+    /// Whether to start Nexus at this site before the failover is approved.
+    fn is_suspected(&self, pair: &PairContext<'_>) -> bool {
+        let wanted = pair.rules.plan.clone.as_ref().is_some_and(|clone| clone.prepare);
+        let hold = pair.watch.hold.filter(|hold| !hold.alive && self.denied != Some(hold.since));
+        wanted && hold.is_some() && pair.way().is_takeover()
+    }
+
+    /// Why the preparation is no longer needed, if so. It outlasts a broken hold-down, which may start again at once.
+    fn why_unneeded(&mut self, pair: &PairContext<'_>) -> Option<&'static str> {
+        let Some(hold) = pair.watch.hold else {
+            let over = due(&mut self.unsuspected, pair.now, pair.rules.hold_down).is_some();
+            let well = pair.watch.verdict == Verdict::Up;
+            return (over || well || !self.is_wanted(pair)).then_some("nothing points to an outage any more");
+        };
+        self.unsuspected = None;
+        match () {
+            () if self.denied == Some(hold.since) => Some("an operator declined the failover"),
+            () if !self.is_wanted(pair) => Some("the settings no longer ask for it"),
+            () if !pair.way().is_takeover() => Some("a promotion would lose less"),
+            () => None,
+        }
+    }
+
+    fn is_wanted(&self, pair: &PairContext<'_>) -> bool {
+        pair.rules.plan.clone.is_some() && pair.rules.mode != Mode::Observe
+    }
+}

@@ -1,0 +1,162 @@
+//! Detects and reports that the old site accepts writes again. `decide/standing_fence.rs` fences it. Writes there never
+//! make it the active site automatically (S12).
+
+use super::context::PairContext;
+use super::observations::Observations;
+use super::signal::Signal;
+use crate::model::{Domain, PageKind, PairPolicy, Purpose, Record, Role, Run, Site, Step, Writers, Writes, signed};
+
+/// Ceph keeps reporting the status of a dead mirror daemon for 30 s, so a reading is trusted only well after that.
+const STALE_STATUS_MS: u64 = 60_000;
+
+impl PairContext<'_> {
+    /// The local images may be primary, so a remote Nexus that serves is a second writer.
+    pub(super) fn watch_for_return(&mut self) {
+        let Some(since_ms) = self.moved_since() else { return };
+        let reported = self.watch.alarms.returned;
+        let served = self.second_writer(since_ms);
+        let is_fenced = served.is_none() && self.writers(since_ms).is_some_and(|read| read.remote != Writes::Unknown);
+        let takes_writes = self.writers(since_ms).is_some_and(|read| read.remote == Writes::Accepted);
+        let still_reported = reported.serving && !is_fenced && (takes_writes || !self.is_silent());
+        let both = self.two_primaries(since_ms);
+        self.watch.alarms.returned.serving = still_reported;
+        self.note_two_primaries(both.is_some());
+        let remote = self.site(Site::Remote).to_owned();
+        let seen = match (served, both) {
+            (Some(seen), _) if !still_reported => {
+                self.watch.alarms.returned.serving = true;
+                seen
+            }
+            (None, Some(image)) if !still_reported && reported.both_ms.is_none() => {
+                format!("image {image} is primary at both sites")
+            }
+            _ => return,
+        };
+        self.journal(Record::OldPrimaryReturned { pair: self.name(), seen: seen.clone() });
+        let rest = match self.durable.role {
+            Role::AtLocal => format!("The route stays at {}", self.site(Site::Local)),
+            Role::AtRemote | Role::Moving { .. } => {
+                "The images at the standby site may be primaries already, and the failover is not over".into()
+            }
+        };
+        if self.rules.plan.purpose == Purpose::Route {
+            let (here, pair) = (self.site(Site::Local), &self.rules.name);
+            let message =
+                format!("{seen}. Traffic is still routed to {here}: `understudy return {pair}` routes it back");
+            return self.page(PageKind::OldPrimaryReturned, message);
+        }
+        self.page(
+            PageKind::OldPrimaryReturned,
+            format!("{seen}. Both sites may take writes: keep users away from {remote}. {rest}"),
+        );
+    }
+
+    /// Applies a reading of which sites accept writes.
+    pub(crate) fn read_writers(&mut self, started_ms: u64, writers: Writers) {
+        let Some(since_ms) = self.moved_since() else { return };
+        let before_ms = self.watch.fence.reading.map_or(since_ms, |(at_ms, _)| at_ms);
+        if started_ms < before_ms {
+            return;
+        }
+        let before = self.watch.fence.reading.replace((started_ms, writers));
+        if before.is_none_or(|(_, before)| before.remote != writers.remote) {
+            self.watch.fence.unchanged_since_ms = started_ms;
+        }
+        if writers.remote != self.durable.old_site.writes {
+            let after_wall_ms = self.now.wall_ms.saturating_sub(signed(self.now.boot_ms.saturating_sub(before_ms)));
+            self.journal(Record::OldSiteRead { pair: self.name(), writes: writers.remote, after_wall_ms });
+        }
+    }
+
+    /// The newest reading of which sites accept writes, if it began at or after `since_ms`.
+    fn writers(&self, since_ms: u64) -> Option<Writers> {
+        self.watch.fence.reading.filter(|(at_ms, _)| *at_ms >= since_ms).map(|(_, writers)| writers)
+    }
+
+    /// Describes the evidence that the old site accepts writes although it must not.
+    pub(crate) fn second_writer(&self, since_ms: u64) -> Option<String> {
+        let (remote, last) = (self.site(Site::Remote), self.durable.run.as_ref());
+        // After a planned move the old site answers because it is read-only, or because its own daemon has moved the service back.
+        let is_expected = last.is_some_and(|run| run.kind.is_switchover() || run.kind.swaps_roles());
+        let by_probe = || {
+            let probe = serving(&self.watch.seen, self.rules, since_ms).filter(|_| !is_expected)?;
+            Some(format!("Nexus at {remote} serves again (probe {probe})"))
+        };
+        if !self.rules.plan.standing_fence {
+            return by_probe();
+        }
+        let (at_ms, writers) = self.watch.fence.reading.filter(|(at_ms, _)| *at_ms >= since_ms)?;
+        match writers.remote {
+            Writes::Accepted => {
+                let is_handed_over = self.durable.role == Role::AtLocal
+                    && !self.durable.runs_on_a_clone()
+                    && (writers.local == Writes::Refused
+                        || writers.local == Writes::NoAnswer && last.is_some_and(|run| !run.kind.is_failover()));
+                (!is_handed_over).then(|| format!("Nexus at {remote} takes writes again"))
+            }
+            Writes::Refused => None,
+            // A probe that keeps getting answers reaches the site by another network path.
+            Writes::NoAnswer => {
+                let silent_since_ms = Some(self.watch.fence.unchanged_since_ms);
+                let is_answered =
+                    |s: &Signal| s.state.is_up() && s.since.boot_ms < at_ms && s.last_up_ms > silent_since_ms;
+                let mut probes = self.watch.seen.remote(self.rules, Domain::Service);
+                by_probe().filter(|_| probes.any(|(_, signal)| is_answered(signal)))
+            }
+            Writes::Unknown => by_probe(),
+        }
+    }
+
+    /// Since when this site may accept writes, as far as this process knows, in milliseconds of `Now::boot_ms`.
+    pub(crate) fn moved_since(&self) -> Option<u64> {
+        // These runs start and stop Nexus at both sites themselves.
+        let is_moved_back =
+            |run: &Run| run.kind.swaps_roles() || run.entry(Step::CopyBack).is_some() && run.was_begun(Step::Carry);
+        if self.durable.open_run().is_some_and(is_moved_back) {
+            return None;
+        }
+        let writes_here = |run: &Run| run.entry(Step::Promote).or_else(|| run.entry(Step::Release))?.began;
+        let began = self.durable.open_run().and_then(writes_here);
+        let role_since_ms = self.watch.role_since_ms;
+        match (&self.durable.role, began) {
+            (Role::AtRemote, _) => None,
+            // While the service moves away from this site, Nexus serves at the other site before the route is switched.
+            (Role::AtLocal, _) if self.durable.at_home => None,
+            (Role::AtLocal, _) => Some(role_since_ms),
+            (Role::Moving { .. }, Some(at)) if at.boot_id == self.now.boot_id => Some(at.boot_ms.max(role_since_ms)),
+            (Role::Moving { .. }, began) => {
+                (began.is_some() || self.durable.half_way.is_some()).then_some(role_since_ms)
+            }
+        }
+    }
+
+    /// Whether the remote Nexus is steadily down. A flapping Nexus counts as a single return.
+    fn is_silent(&self) -> bool {
+        let mut service = self.watch.seen.remote(self.rules, Domain::Service);
+        service.all(|(_, signal)| signal.state.is_down() && !signal.is_flapping(&self.rules.flap, self.now))
+    }
+
+    /// An image that is primary at both sites, by a reading that began long enough after the local one was promoted.
+    fn two_primaries(&self, since_ms: u64) -> Option<String> {
+        let (_, facts) = self.watch.seen.mirror.as_ref().filter(|(at_ms, _)| *at_ms > since_ms + STALE_STATUS_MS)?;
+        let both = facts.images.iter().find(|image| image.primary && image.peer_primary)?;
+        Some(both.image.to_string())
+    }
+
+    fn note_two_primaries(&mut self, both: bool) {
+        let Some((at_ms, _)) = self.watch.seen.mirror else { return };
+        let returned = &mut self.watch.alarms.returned;
+        if both {
+            returned.both_ms = Some(at_ms);
+        } else if returned.both_ms.is_some_and(|last| at_ms > last + STALE_STATUS_MS) {
+            returned.both_ms = None;
+        }
+    }
+}
+
+/// A probe that finds the remote Nexus Up, by a reading or a state change since `since_ms`.
+fn serving(seen: &Observations, rules: &PairPolicy, since_ms: u64) -> Option<String> {
+    let new = |signal: &Signal| signal.read_since(since_ms) || signal.since.boot_ms >= since_ms;
+    let up = |signal: &Signal| signal.state.is_up() && signal.last.is_up() && new(signal);
+    seen.remote(rules, Domain::Service).find(|(_, signal)| up(signal)).map(|(probe, _)| probe.name.clone())
+}

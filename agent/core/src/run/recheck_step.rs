@@ -1,0 +1,50 @@
+//! Runs the recheck steps. The core checks the remote site, the standby, the witness and itself again before anything
+//! is written (S2).
+
+use super::recheck::Rechecked;
+use super::state::RunState;
+use crate::detect::{PairContext, Signal};
+use crate::model::{Finding, Look, ProbePolicy, Record, Site, StepResult};
+
+impl RunState {
+    /// Evaluates the running recheck.
+    pub(super) fn evaluate_recheck(&mut self, pair: &mut PairContext<'_>) {
+        let Some(run) = pair.durable.open_run() else { return };
+        let Some((step, attempt, since)) = run.running().find(|(step, ..)| step.is_recheck()) else { return };
+        let asked_ms = run.recheck_since_ms.unwrap_or(since.boot_ms);
+        match pair.rechecked(run, step, asked_ms) {
+            Rechecked::NotYet => {}
+            Rechecked::Good => {
+                let gates = pair.gates_in_run(run);
+                pair.journal(Record::Gates { pair: pair.name(), at: step, gates });
+                let (detail, finding) = what_was_rechecked(pair);
+                pair.end_step(step, attempt, StepResult::Done { detail, finding }, None);
+            }
+            Rechecked::Stop(why) => self.stop(pair, &format!("{step}: {why}")),
+        }
+    }
+}
+
+fn what_was_rechecked(pair: &PairContext<'_>) -> (String, Finding) {
+    let forced = pair.durable.open_run().filter(|run| run.authority.is_forced());
+    match forced.map(|run| pair.probes_of_force(run)) {
+        None => {
+            let readings = pair.watch.seen.quorum(pair.rules).map(reading_of).collect();
+            ("quorum Down in new readings; no sign of life".into(), Finding::Rechecked(readings))
+        }
+        Some(Some(probes)) => {
+            let detail = format!("verdict skipped by force; gates open; {} does not answer", pair.site(Site::Remote));
+            (detail, Finding::Rechecked(probes.map(reading_of).collect()))
+        }
+        Some(None) => ("skipped by force; gates open".into(), Finding::Nothing),
+    }
+}
+
+fn reading_of((probe, signal): (&ProbePolicy, &Signal)) -> Look {
+    Look {
+        probe: probe.name.clone(),
+        reading: signal.last,
+        started_ms: signal.last_started_ms,
+        latency_ms: signal.latency_ms,
+    }
+}

@@ -1,0 +1,96 @@
+//! Repeats steps whose results are too old or may have been invalidated.
+//!
+//! Start reading at [`PairContext::renew`].
+
+use crate::detect::PairContext;
+use crate::model::{FenceOutcome, Now, Phase, Run, Site, Step, StepEntry, StepStatus};
+
+impl PairContext<'_> {
+    /// Called after every event.
+    pub(super) fn renew(&mut self) {
+        self.renew_verify();
+        self.renew_fence();
+        self.renew_unconfirmed_fence();
+        self.renew_quiesce();
+        self.renew_recheck();
+    }
+
+    fn forward_run(&self) -> Option<&Run> {
+        self.durable.open_run().filter(|run| run.phase == Phase::Forward)
+    }
+
+    /// Repeats a `verify` that is too old for the route, once nothing else blocks the route. It is not repeated while
+    /// the run waits for an operator (S11).
+    fn renew_verify(&mut self) {
+        let Some(run) = self.durable.open_run() else { return };
+        let waiting = |e: &StepEntry| {
+            matches!(e.step, Step::Route(_) | Step::RouteCheck)
+                && matches!(e.status, StepStatus::Pending | StepStatus::Waiting { .. })
+                && run.is_ready(e.step)
+        };
+        if run.is_done(Step::Verify) && run.steps.iter().any(waiting) && !self.is_verified_freshly(run) {
+            self.repeat(Step::Verify, "verify is too old for the route");
+        }
+    }
+
+    /// Repeats an old confirmed fence before the promotion, if the site still answers. What it stopped may have been
+    /// started again (S6).
+    fn renew_fence(&mut self) {
+        let Some(run) = self.forward_run() else { return };
+        // While the run waits for an operator, the promotion is not imminent. The operator's retry renews the fence.
+        let near = !run.is_beyond_return() && run.stuck().next().is_none();
+        let Some(at) = run.fence_confirmed().filter(|_| near) else { return };
+        let young = at.boot_id == self.now.boot_id && self.now.since(at.boot_ms) < self.rules.plan.verify_valid;
+        if !young && self.remote_api_is_up() {
+            self.repeat(Step::Fence, "the fence was confirmed too long ago");
+        }
+    }
+
+    /// Repeats an unconfirmed fence before a release is retried. The site may have come back since the first attempt,
+    /// and may accept uploads (S6, X4).
+    fn renew_unconfirmed_fence(&mut self) {
+        let Some(run) = self.forward_run().filter(|run| run.waits_again(Step::Release, self.now)) else { return };
+        let unconfirmed = matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })) && run.is_over(Step::Fence);
+        if unconfirmed && !is_fence_of_this_try(run, self.now) {
+            let why = format!("{} may have come back since", self.site(Site::Remote));
+            self.repeat(Step::Fence, &why);
+        }
+    }
+
+    /// Repeats the quiesce if another pair restored the shared rbd-mirror while this run waited for an operator. A
+    /// promotion hangs forever while rbd-mirror runs (S9).
+    fn renew_quiesce(&mut self) {
+        let Some(run) = self.forward_run().filter(|run| run.mirror_let_in) else { return };
+        let near = !run.is_over(Step::Promote) && !run.may_be_promoting() && run.stuck().next().is_none();
+        if near && run.is_done(Step::Quiesce) {
+            self.repeat(Step::Quiesce, "another pair has brought rbd-mirror back");
+        }
+    }
+
+    /// Repeats the recheck if a pause, a lost lease or a restart has delayed the promotion. A stuck promotion is
+    /// rechecked when an operator retries it, and a release when its unconfirmed fence is accepted.
+    fn renew_recheck(&mut self) {
+        let Some(run) = self.forward_run() else { return };
+        let Some(recheck) = run.last_recheck().filter(|entry| matches!(entry.status, StepStatus::Done { .. })) else {
+            return;
+        };
+        let step = recheck.step;
+        let stuck = run.stuck().any(|step| step == Step::Promote);
+        let waits = |step| run.is_due(step, self.now) && run.is_ready(step);
+        let (is_next, what) = match run.plan().no_return {
+            Some(Step::Route(_)) => (waits(Step::Route(0)), "the route"),
+            Some(Step::Promote) => (true, "the promote"),
+            _ => (waits(Step::Release) && self.fenced(run).is_some(), "the release"),
+        };
+        if is_next && !stuck && !self.is_rechecked_freshly(run) {
+            self.repeat(step, &format!("the recheck is too old for {what}"));
+        }
+    }
+}
+
+/// Whether the fence ended after the waiting release became due.
+fn is_fence_of_this_try(run: &Run, now: Now) -> bool {
+    let (Some(fence), Some(release)) = (run.fence_ended(), run.entry(Step::Release)) else { return false };
+    let of_this_boot = fence.boot_id == now.boot_id;
+    matches!(release.status, StepStatus::Waiting { until_ms, .. } if of_this_boot && fence.boot_ms >= until_ms)
+}
