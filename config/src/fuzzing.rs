@@ -1,6 +1,6 @@
 //! Entry points for fuzzing: every parser of untrusted input in this crate, one function for each.
 //!
-//! `tests/fuzz` and `tests/quick/boundaries.rs` call them with random input; the product calls the parsers directly.
+//! `tests/fuzz` and `tests/quick/parsers.rs` call them with random input; the product calls the parsers directly.
 //! The crates clients, probes, actions and agent have the same kind of list. Start reading at [`ALL`].
 
 use std::fmt::{Debug, Display};

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tokio::process::Command;
-use understudy_tests::lab::alike::Findings;
+use understudy_tests::fake;
+use understudy_tests::fake::ceph::Signal;
+use understudy_tests::fake::ceph::model::Image;
+use understudy_tests::fake::effects::Ledger;
+use understudy_tests::fake::volume::{Content, Volume};
 use understudy_tests::lab::ceph::{Ceph, POOL};
+use understudy_tests::lab::compare::Findings;
 use understudy_tests::lab::run::until;
 use understudy_tests::lab::{Ground, Side};
-use understudy_tests::standin;
-use understudy_tests::standin::ceph::Signal;
-use understudy_tests::standin::ceph::model::Image;
-use understudy_tests::standin::effects::Ledger;
-use understudy_tests::standin::volume::{Content, Volume};
 
 const IMAGE: &str = "nexus-data";
 /// What runs the stand-in programs.
@@ -85,9 +85,9 @@ async fn rbd_crashes_on_a_users_snapshot_in_the_copy_under_way_and_the_stand_in_
     both.stop_half_way(&changes).await;
     both.same(Side::B, "rbd snap ls --all rbd/nexus-data --format json").await;
     let promote = "rbd mirror image promote --force rbd/nexus-data";
-    let (real, standin) = (both.ask_real(Side::B, promote).await, both.ask_standin(Side::B, promote).await);
+    let (real, fake) = (both.ask_real(Side::B, promote).await, both.ask_fake(Side::B, promote).await);
 
-    both.findings.values("exit code of a promote that crashes", &real.code, &standin.code);
+    both.findings.values("exit code of a promote that crashes", &real.code, &fake.code);
     both.same(Side::B, "rbd snap ls --all rbd/nexus-data --format json").await;
     both.findings.finish();
 }
@@ -97,7 +97,7 @@ struct Both {
     // Dropped after `real`, which lives in it.
     ground: Ground,
     real: Ceph,
-    standin: standin::ceph::Ceph,
+    fake: fake::ceph::Ceph,
     programs: PathBuf,
     findings: Findings,
     _dir: tempfile::TempDir,
@@ -118,18 +118,18 @@ impl Both {
         real.up().await.unwrap();
         real.create(IMAGE, objects * 4).await.unwrap();
         let dir = tempfile::tempdir().unwrap();
-        let timing = standin::ceph::Timing::default();
-        let standin = standin::ceph::Ceph::start(dir.path(), POOL, timing, Ledger::default()).await.unwrap();
-        standin.create_image(standin::side::Side::A, IMAGE, Volume::new(Content::default()), objects.into());
-        let programs = standin.write_programs(Path::new(PROGRAM)).unwrap();
+        let timing = fake::ceph::Timing::default();
+        let fake = fake::ceph::Ceph::start(dir.path(), POOL, timing, Ledger::default()).await.unwrap();
+        fake.create_image(fake::side::Side::A, IMAGE, Volume::new(Content::default()), objects.into());
+        let programs = fake.write_programs(Path::new(PROGRAM)).unwrap();
         ground.say("two real clusters, and two that stand in");
-        Self { ground, real, standin, programs, findings: Findings::default(), _dir: dir }
+        Self { ground, real, fake, programs, findings: Findings::default(), _dir: dir }
     }
 
     async fn in_step(&self) {
         let first = self.real.snapshots(Side::A, IMAGE).await.unwrap().last().unwrap().id;
         self.real.in_step(IMAGE, first).await.unwrap();
-        self.standin.until_in_step(standin::side::Side::B, IMAGE).await;
+        self.fake.until_in_step(fake::side::Side::B, IMAGE).await;
         // The daemons report every 30 s what they do; only then does the status say so.
         for side in [Side::A, Side::B] {
             until("both daemons' reports", Duration::from_secs(90), || async {
@@ -166,8 +166,8 @@ impl Both {
             let pools = understudy_clients::rbd_output::pools(answer.stdout.as_bytes()).unwrap();
             pools.into_iter().filter(|pool| pool.is_full).map(|pool| pool.name).collect::<Vec<_>>()
         };
-        let (real, standin) = (self.ask_real(Side::B, pools).await, self.ask_standin(Side::B, pools).await);
-        self.findings.values(pools, &full(real), &full(standin));
+        let (real, fake) = (self.ask_real(Side::B, pools).await, self.ask_fake(Side::B, pools).await);
+        self.findings.values(pools, &full(real), &full(fake));
         for (question, pointer) in [
             ("rbd mirror image status rbd/nexus-data --format json", "/state"),
             ("rbd mirror image status rbd/nexus-data --format json", "/peer_sites/0/state"),
@@ -205,7 +205,7 @@ impl Both {
 
     async fn kill_primary(&self) {
         self.real.kill(Side::A).await.unwrap();
-        self.standin.kill(standin::side::Side::A);
+        self.fake.kill(fake::side::Side::A);
         self.ground.say("both primaries are dead");
     }
 
@@ -239,9 +239,9 @@ impl Both {
         let refused =
             |answer: Answer| understudy_clients::rbd_output::blocklist(answer.stdout.as_bytes()).unwrap().remove(0);
         let real = refused(self.ask_real(Side::B, list).await);
-        let standin = refused(self.ask_standin(Side::B, list).await);
+        let fake = refused(self.ask_fake(Side::B, list).await);
         let lift = |address: String| format!("ceph osd blocklist rm {address}");
-        let answers = (self.ask_real(Side::B, &lift(real)).await, self.ask_standin(Side::B, &lift(standin)).await);
+        let answers = (self.ask_real(Side::B, &lift(real)).await, self.ask_fake(Side::B, &lift(fake)).await);
         self.alike("ceph osd blocklist rm", &answers.0, &answers.1);
         for question in [
             "rbd mirror snapshot schedule ls --pool rbd --image nexus-data --format json",
@@ -266,10 +266,10 @@ impl Both {
         .await
         .unwrap();
         self.real.freeze(Side::A).await.unwrap();
-        self.standin.hold_sync(Some(20));
-        self.standin.take_snapshot(standin::side::Side::A, IMAGE, true).unwrap();
-        self.standin.until(standin::side::Side::B, IMAGE, |image| image.mid_sync()).await;
-        self.standin.freeze(standin::side::Side::A);
+        self.fake.hold_sync(Some(20));
+        self.fake.take_snapshot(fake::side::Side::A, IMAGE, true).unwrap();
+        self.fake.until(fake::side::Side::B, IMAGE, |image| image.mid_sync()).await;
+        self.fake.freeze(fake::side::Side::A);
         self.ground.say("both primaries froze in the middle of a sync");
         // The daemon reports every 30 s.
         until("a report of the sync", Duration::from_secs(60), || async {
@@ -284,7 +284,7 @@ impl Both {
     async fn stop_half_way(&self, changes: &[&str]) {
         self.write("128M").await;
         self.signal("freeze-one", Side::B, "rbd-mirror").await;
-        self.standin.hold_sync(Some(3));
+        self.fake.hold_sync(Some(3));
         for change in changes {
             self.same(Side::A, change).await;
         }
@@ -298,11 +298,11 @@ impl Both {
         .await
         .unwrap();
         let half = |image: &Image| image.newest().is_some_and(|(_, mirror)| mirror.last_copied_object == 3);
-        self.standin.until(standin::side::Side::B, IMAGE, half).await;
+        self.fake.until(fake::side::Side::B, IMAGE, half).await;
         self.real.freeze(Side::A).await.unwrap();
-        self.standin.freeze(standin::side::Side::A);
+        self.fake.freeze(fake::side::Side::A);
         self.signal("kill-one", Side::B, "rbd-mirror").await;
-        self.standin.signal_daemon(standin::side::Side::B, Signal::Kill);
+        self.fake.signal_daemon(fake::side::Side::B, Signal::Kill);
         self.ground.say("both copies stand half-way");
     }
 
@@ -322,39 +322,39 @@ impl Both {
     }
 
     async fn blocklist_the_daemon(&self) {
-        let [mut real, mut standin] = ["ceph osd blocklist add ", "ceph osd blocklist add "].map(String::from);
+        let [mut real, mut fake] = ["ceph osd blocklist add ", "ceph osd blocklist add "].map(String::from);
         let watchers = "rbd status rbd/nexus-data --format json";
         real.push_str(&first_watcher(&self.ask_real(Side::B, watchers).await));
-        standin.push_str(&first_watcher(&self.ask_standin(Side::B, watchers).await));
-        for command in [&mut real, &mut standin] {
+        fake.push_str(&first_watcher(&self.ask_fake(Side::B, watchers).await));
+        for command in [&mut real, &mut fake] {
             command.push_str(" 3600");
         }
-        let answers = (self.ask_real(Side::B, &real).await, self.ask_standin(Side::B, &standin).await);
+        let answers = (self.ask_real(Side::B, &real).await, self.ask_fake(Side::B, &fake).await);
         self.alike("ceph osd blocklist add", &answers.0, &answers.1);
     }
 
     /// Both must answer with the same exit code, the same shape and the same words.
     async fn same(&self, side: Side, question: &str) {
         let real = self.ask_real(side, question).await;
-        let standin = self.ask_standin(side, question).await;
-        self.alike(&format!("{side:?}: {question}"), &real, &standin);
+        let fake = self.ask_fake(side, question).await;
+        self.alike(&format!("{side:?}: {question}"), &real, &fake);
     }
 
     /// Both must have the same value at `pointer`.
     async fn same_value(&self, side: Side, question: &str, pointer: &str) {
         let value = |answer: &Answer| json(answer).and_then(|json| json.pointer(pointer).cloned());
         let real = value(&self.ask_real(side, question).await);
-        let standin = value(&self.ask_standin(side, question).await);
-        self.findings.values(&format!("{side:?}: {question}: {pointer}"), &real, &standin);
+        let fake = value(&self.ask_fake(side, question).await);
+        self.findings.values(&format!("{side:?}: {question}: {pointer}"), &real, &fake);
     }
 
-    fn alike(&self, question: &str, real: &Answer, standin: &Answer) {
-        self.findings.values(&format!("{question}: exit code"), &real.code, &standin.code);
-        match (json(real), json(standin)) {
+    fn alike(&self, question: &str, real: &Answer, fake: &Answer) {
+        self.findings.values(&format!("{question}: exit code"), &real.code, &fake.code);
+        match (json(real), json(fake)) {
             (Some(one), Some(other)) => self.findings.shapes(question, &one, &other),
-            _ => self.findings.texts(question, &real.stdout, &standin.stdout),
+            _ => self.findings.texts(question, &real.stdout, &fake.stdout),
         }
-        self.findings.texts(question, &real.stderr, &standin.stderr);
+        self.findings.texts(question, &real.stderr, &fake.stderr);
     }
 
     async fn ask_real(&self, side: Side, question: &str) -> Answer {
@@ -362,13 +362,13 @@ impl Both {
         ask(Command::new(program), &self.real.conf(side), rest).await
     }
 
-    async fn ask_standin(&self, side: Side, question: &str) -> Answer {
+    async fn ask_fake(&self, side: Side, question: &str) -> Answer {
         let (program, rest) = question.split_once(' ').unwrap();
         let other = match side {
-            Side::A => standin::side::Side::A,
-            Side::B => standin::side::Side::B,
+            Side::A => fake::side::Side::A,
+            Side::B => fake::side::Side::B,
         };
-        ask(Command::new(self.programs.join(program)), &self.standin.conf(other), rest).await
+        ask(Command::new(self.programs.join(program)), &self.fake.conf(other), rest).await
     }
 }
 

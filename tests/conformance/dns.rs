@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
-use understudy_tests::lab::alike::Findings;
+use understudy_tests::fake::dns::{Key, Zone};
+use understudy_tests::fake::effects::Ledger;
+use understudy_tests::lab::compare::Findings;
 use understudy_tests::lab::run::until;
-use understudy_tests::standin::dns::{Key, Zone};
-use understudy_tests::standin::effects::Ledger;
 
 const ZONE: &str = "example.net";
 const NAME: &str = "nexus.example.net";
@@ -31,7 +31,7 @@ async fn name_servers_answer_alike() {
 
 struct Both {
     real: SocketAddr,
-    standin: Zone,
+    fake: Zone,
     findings: Findings,
     _named: Child,
     _files: tempfile::TempDir,
@@ -40,12 +40,11 @@ struct Both {
 impl Both {
     async fn up() -> Self {
         let address = A.parse().unwrap();
-        let standin =
-            Zone::start(Ipv4Addr::LOCALHOST.into(), ZONE, NAME, address, TTL, Ledger::default()).await.unwrap();
+        let fake = Zone::start(Ipv4Addr::LOCALHOST.into(), ZONE, NAME, address, TTL, Ledger::default()).await.unwrap();
         let files = tempfile::tempdir().unwrap();
         let real = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap();
-        let named = named(files.path(), real, standin.key());
-        let both = Self { real, standin, findings: Findings::default(), _named: named, _files: files };
+        let named = named(files.path(), real, fake.key());
+        let both = Self { real, fake, findings: Findings::default(), _named: named, _files: files };
         until("BIND", Duration::from_secs(20), || async {
             ask(both.real, &[NAME, "A"]).await.contains("NOERROR").then_some(())
         })
@@ -67,14 +66,14 @@ impl Both {
             &[NAME, "A", "+noedns"],
         ];
         for question in questions {
-            let (real, standin) = (ask(self.real, question).await, ask(self.standin.address(), question).await);
-            self.findings.values(&format!("{when}, {}", question.join(" ")), &real, &standin);
+            let (real, fake) = (ask(self.real, question).await, ask(self.fake.address(), question).await);
+            self.findings.values(&format!("{when}, {}", question.join(" ")), &real, &fake);
         }
     }
 
     /// What may switch a route, and what may not.
     async fn updates(&self) {
-        let key = self.standin.key();
+        let key = self.fake.key();
         let signed = |name: &str, secret: &str| format!("key hmac-sha256:{name} {secret}\n");
         let ours = signed(&key.name, &key.text());
         let forged = signed(&key.name, &Key { name: String::new(), secret: vec![7; 32] }.text());
@@ -91,9 +90,9 @@ impl Both {
             ("as it should be", &*ours, switch(A, B)),
             ("the same again", &*ours, switch(A, B)),
         ] {
-            let (real, standin) =
-                (send(self.real, signature, &update).await, send(self.standin.address(), signature, &update).await);
-            self.findings.values(&format!("an update {what}"), &real, &standin);
+            let (real, fake) =
+                (send(self.real, signature, &update).await, send(self.fake.address(), signature, &update).await);
+            self.findings.values(&format!("an update {what}"), &real, &fake);
         }
     }
 }

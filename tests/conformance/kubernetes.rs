@@ -8,12 +8,12 @@ use http_body_util::BodyExt;
 use kube::client::Body;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use serde_json::{Value, json};
-use understudy_tests::lab::alike::Findings;
+use understudy_tests::fake;
+use understudy_tests::fake::effects::Ledger;
+use understudy_tests::fake::install_crypto;
+use understudy_tests::lab::compare::Findings;
 use understudy_tests::lab::run::until;
 use understudy_tests::lab::{Ground, Side};
-use understudy_tests::standin;
-use understudy_tests::standin::effects::Ledger;
-use understudy_tests::standin::install_crypto;
 
 const CORE: &str = "/api/v1/namespaces/alike";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/alike/leases";
@@ -45,8 +45,8 @@ async fn the_api_server_answers_alike() {
 struct Both {
     ground: Ground,
     real: Server,
-    standin: Server,
-    _standin: standin::kube::Kube,
+    fake: Server,
+    _fake: fake::kube::Kube,
     findings: Findings,
 }
 
@@ -88,13 +88,13 @@ impl Both {
         site.define_nexus().await.unwrap();
         let kubeconfig = std::fs::read_to_string(site.kubeconfig()).unwrap();
         let real = Server { admin: client(&kubeconfig).await, stranger: client(&with_token(&kubeconfig)).await };
-        let timing = standin::kube::Timing::default();
+        let timing = fake::kube::Timing::default();
         let ip = [127, 0, 0, 1].into();
-        let kube = standin::kube::Kube::start("alike", ip, timing, Ledger::default()).await.unwrap();
+        let kube = fake::kube::Kube::start("alike", ip, timing, Ledger::default()).await.unwrap();
         kube.serve_known_custom_resources();
         let stranger = client(&kube.kubeconfig_of("nobody")).await;
-        let standin = Server { admin: client(&kube.kubeconfig()).await, stranger };
-        let both = Self { ground, real, standin, _standin: kube, findings: Findings::default() };
+        let fake = Server { admin: client(&kube.kubeconfig()).await, stranger };
+        let both = Self { ground, real, fake, _fake: kube, findings: Findings::default() };
         let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "alike" } });
         both.write("namespace", Method::POST, "/api/v1/namespaces", JSON, &namespace).await;
         both.ground.say("a real API server, and one that stands in");
@@ -102,8 +102,8 @@ impl Both {
     }
 
     async fn health(&self) {
-        let [real, standin] = self.read("/readyz?verbose").await;
-        for answer in [&real, &standin] {
+        let [real, fake] = self.read("/readyz?verbose").await;
+        for answer in [&real, &fake] {
             assert!(answer.body.contains("[+]etcd ok") && answer.body.contains("readyz check passed"), "{answer:?}");
         }
         self.read("/livez").await;
@@ -118,10 +118,10 @@ impl Both {
         self.refused(&format!("{NEXUSES}/none")).await;
         self.refused("/apis/nobody.example.org/v1/things").await;
         self.refused("/apis/nobody.example.org/v1/namespaces/alike/things/none").await;
-        let [real, standin] = self.read(&format!("{CORE}/pods")).await;
-        self.object("an empty list", &real, &standin);
-        let [real, standin] = self.read("/apis/storage.k8s.io/v1/volumeattachments").await;
-        self.object("an empty list", &real, &standin);
+        let [real, fake] = self.read(&format!("{CORE}/pods")).await;
+        self.object("an empty list", &real, &fake);
+        let [real, fake] = self.read("/apis/storage.k8s.io/v1/volumeattachments").await;
+        self.object("an empty list", &real, &fake);
     }
 
     async fn server_side_apply(&self) {
@@ -137,9 +137,9 @@ impl Both {
         self.refused_write("another manager", Method::PATCH, &map("two", ""), APPLY, &config("b")).await;
         self.object_of("by force", Method::PATCH, &map("two", "&force=true"), APPLY, &config("b")).await;
         self.object_of("dry run", Method::PATCH, &map("two", "&force=true&dryRun=All"), APPLY, &config("z")).await;
-        let [real, standin] = self.read(&format!("{CORE}/configmaps/c")).await;
+        let [real, fake] = self.read(&format!("{CORE}/configmaps/c")).await;
         // A dry run stores nothing.
-        self.says(&[real, standin].map(|answer| answer.json().unwrap()), "/data/k", Some(json!("b")));
+        self.says(&[real, fake].map(|answer| answer.json().unwrap()), "/data/k", Some(json!("b")));
         let elsewhere = "/api/v1/namespaces/none/configmaps/c?fieldManager=one";
         self.refused_write("no such namespace", Method::PATCH, elsewhere, APPLY, &config("a")).await;
     }
@@ -164,7 +164,7 @@ impl Both {
         let made = self.object_of("a lease", Method::POST, LEASES, JSON, &lease(good, 30)).await;
         self.refused_write("a lease again", Method::POST, LEASES, JSON, &lease(good, 30)).await;
         let mut renewals = Vec::new();
-        for (server, lease) in [&self.real, &self.standin].into_iter().zip(made) {
+        for (server, lease) in [&self.real, &self.fake].into_iter().zip(made) {
             let path = format!("{LEASES}/l");
             let renewed = ask(&server.admin, Method::PUT, &path, JSON, Some(&lease)).await;
             let newer =
@@ -173,10 +173,10 @@ impl Both {
             let stale = ask(&server.admin, Method::PUT, &path, JSON, Some(&lease)).await;
             renewals.push([renewed, newer, stale]);
         }
-        let [real, standin] = &renewals[..] else { unreachable!("two servers") };
-        self.object("a renewal", &real[0], &standin[0]);
-        self.object("a newer version", &real[1], &standin[1]);
-        self.refusal("a stale renewal", &real[2], &standin[2]);
+        let [real, fake] = &renewals[..] else { unreachable!("two servers") };
+        self.object("a renewal", &real[0], &fake[0]);
+        self.object("a newer version", &real[1], &fake[1]);
+        self.refusal("a stale renewal", &real[2], &fake[2]);
     }
 
     async fn custom_resources(&self) {
@@ -195,10 +195,10 @@ impl Both {
         let spec = json!({ "spec": { "externalURL": "http://y" } });
         let changed = self.object_of("its spec", Method::PATCH, &format!("{NEXUSES}/n"), MERGE, &spec).await;
         self.says(&changed, "/metadata/generation", Some(json!(2)));
-        let [real, standin] = self.read(NEXUSES).await;
-        self.object("the list", &real, &standin);
-        let [real, standin] = self.read("/apis/operator.alaudadevops.io/v1alpha1").await;
-        self.findings.values("discovery: exit", &real.code, &standin.code);
+        let [real, fake] = self.read(NEXUSES).await;
+        self.object("the list", &real, &fake);
+        let [real, fake] = self.read("/apis/operator.alaudadevops.io/v1alpha1").await;
+        self.findings.values("discovery: exit", &real.code, &fake.code);
         let gone = self.both(Method::DELETE, &format!("{NEXUSES}/n"), JSON, None).await;
         self.object("its deletion", &gone[0], &gone[1]);
         self.refused(&format!("{NEXUSES}/n")).await;
@@ -225,8 +225,8 @@ impl Both {
             let told = self.write("a scale", Method::PATCH, &scale, MERGE, &wanted).await;
             self.says(&told.map(|answer| answer.json().unwrap()), "/spec/replicas", said);
         }
-        let [real, standin] = self.read(&scale).await;
-        self.object("the scale", &real, &standin);
+        let [real, fake] = self.read(&scale).await;
+        self.object("the scale", &real, &fake);
         self.refused(&format!("{path}/nope/scale")).await;
     }
 
@@ -239,8 +239,8 @@ impl Both {
         self.until(&format!("{claims}/pvc-a"), "/status/phase", "Bound").await;
         self.until(&format!("{volumes}/pv-a"), "/status/phase", "Bound").await;
         for path in [format!("{volumes}/pv-a"), format!("{claims}/pvc-a")] {
-            let [real, standin] = self.read(&path).await;
-            self.object(&path, &real, &standin);
+            let [real, fake] = self.read(&path).await;
+            self.object(&path, &real, &fake);
         }
         let moved = json!({ "spec": { "volumeName": "pv-z" } });
         self.code_only("another volume", Method::PATCH, &format!("{claims}/pvc-a"), MERGE, &moved).await;
@@ -302,8 +302,8 @@ impl Both {
         }
         // The real one runs the workload of the scales as well.
         for path in [format!("{pods}?fieldSelector=metadata.name%3Dwriter"), attachments.to_owned()] {
-            let [real, standin] = self.read(&path).await;
-            self.object(&path, &real, &standin);
+            let [real, fake] = self.read(&path).await;
+            self.object(&path, &real, &fake);
         }
         let writer = format!("{pods}/writer");
         let gone = self.both(Method::DELETE, &writer, JSON, None).await;
@@ -334,8 +334,8 @@ impl Both {
 
     async fn rights(&self) {
         let real = ask(&self.real.stranger, Method::GET, "/api/v1/namespaces", JSON, None).await;
-        let standin = ask(&self.standin.stranger, Method::GET, "/api/v1/namespaces", JSON, None).await;
-        self.refusal("a token that nobody gave", &real, &standin);
+        let fake = ask(&self.fake.stranger, Method::GET, "/api/v1/namespaces", JSON, None).await;
+        self.refusal("a token that nobody gave", &real, &fake);
         let review = json!({
             "apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
             "spec": { "resourceAttributes": { "verb": "get", "resource": "secrets", "namespace": "alike" } },
@@ -349,7 +349,7 @@ impl Both {
         // The server ends it by itself after two seconds.
         let path = format!("{CORE}/configmaps?watch=true&timeoutSeconds=2&allowWatchBookmarks=true&resourceVersion=");
         let mut seen = Vec::new();
-        for server in [&self.real, &self.standin] {
+        for server in [&self.real, &self.fake] {
             let list = ask(&server.admin, Method::GET, &format!("{CORE}/configmaps"), JSON, None).await;
             let version = list.json().unwrap()["metadata"]["resourceVersion"].as_str().unwrap().to_owned();
             let map = |name: &str| json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": name } });
@@ -383,21 +383,21 @@ impl Both {
 
     /// A GET that is refused, by both in the same words.
     async fn refused(&self, path: &str) {
-        let [real, standin] = self.read(path).await;
-        self.refusal(&format!("GET {path}"), &real, &standin);
+        let [real, fake] = self.read(path).await;
+        self.refusal(&format!("GET {path}"), &real, &fake);
     }
 
     async fn refused_write(&self, what: &str, method: Method, path: &str, kind: &str, body: &Value) {
-        let [real, standin] = self.both(method, path, kind, Some(body)).await;
+        let [real, fake] = self.both(method, path, kind, Some(body)).await;
         assert!(real.code >= 400, "{what}: {real:?}");
-        self.refusal(what, &real, &standin);
+        self.refusal(what, &real, &fake);
     }
 
     /// A write whose refusal nobody reads beyond its code and reason.
     async fn code_only(&self, what: &str, method: Method, path: &str, kind: &str, body: &Value) {
-        let [real, standin] = self.both(method, path, kind, Some(body)).await;
+        let [real, fake] = self.both(method, path, kind, Some(body)).await;
         let brief = |answer: &Answer| (answer.code, answer.json().map(|json| json["reason"].clone()));
-        self.findings.values(what, &brief(&real), &brief(&standin));
+        self.findings.values(what, &brief(&real), &brief(&fake));
     }
 
     async fn write(&self, what: &str, method: Method, path: &str, kind: &str, body: &Value) -> [Answer; 2] {
@@ -408,38 +408,38 @@ impl Both {
     }
 
     async fn object_of(&self, what: &str, method: Method, path: &str, kind: &str, body: &Value) -> [Value; 2] {
-        let [real, standin] = self.write(what, method, path, kind, body).await;
-        self.object(what, &real, &standin);
-        [real, standin].map(|answer| answer.json().unwrap())
+        let [real, fake] = self.write(what, method, path, kind, body).await;
+        self.object(what, &real, &fake);
+        [real, fake].map(|answer| answer.json().unwrap())
     }
 
     /// Two answers with an object: the stand-in may leave out what nobody reads, and invents nothing.
-    fn object(&self, what: &str, real: &Answer, standin: &Answer) {
-        self.findings.values(&format!("{what}: code"), &real.code, &standin.code);
-        match (real.json(), standin.json()) {
-            (Some(real), Some(standin)) => self.findings.no_inventions(what, &real, &standin),
-            _ => self.findings.texts(what, &real.body, &standin.body),
+    fn object(&self, what: &str, real: &Answer, fake: &Answer) {
+        self.findings.values(&format!("{what}: code"), &real.code, &fake.code);
+        match (real.json(), fake.json()) {
+            (Some(real), Some(fake)) => self.findings.no_inventions(what, &real, &fake),
+            _ => self.findings.texts(what, &real.body, &fake.body),
         }
     }
 
     /// Two refusals: the same words, the same shape.
-    fn refusal(&self, what: &str, real: &Answer, standin: &Answer) {
-        self.findings.values(&format!("{what}: code"), &real.code, &standin.code);
-        match (real.json(), standin.json()) {
-            (Some(real), Some(standin)) => {
-                self.findings.shapes(what, &real, &standin);
+    fn refusal(&self, what: &str, real: &Answer, fake: &Answer) {
+        self.findings.values(&format!("{what}: code"), &real.code, &fake.code);
+        match (real.json(), fake.json()) {
+            (Some(real), Some(fake)) => {
+                self.findings.shapes(what, &real, &fake);
                 for key in ["status", "reason", "code"] {
-                    self.findings.values(&format!("{what}: {key}"), &real[key], &standin[key]);
+                    self.findings.values(&format!("{what}: {key}"), &real[key], &fake[key]);
                 }
                 let message = |json: &Value| json["message"].as_str().unwrap_or_default().to_owned();
-                self.findings.texts(&format!("{what}: message"), &message(&real), &message(&standin));
+                self.findings.texts(&format!("{what}: message"), &message(&real), &message(&fake));
             }
-            _ => self.findings.texts(what, &real.body, &standin.body),
+            _ => self.findings.texts(what, &real.body, &fake.body),
         }
     }
 
     async fn until(&self, path: &str, pointer: &str, wanted: &str) {
-        for server in [&self.real, &self.standin] {
+        for server in [&self.real, &self.fake] {
             until(&format!("{path}{pointer} = {wanted}"), Duration::from_secs(40), || async {
                 let answer = ask(&server.admin, Method::GET, path, JSON, None).await;
                 (answer.json()?.pointer(pointer)? == wanted).then_some(())
@@ -451,7 +451,7 @@ impl Both {
 
     async fn both(&self, method: Method, path: &str, kind: &str, body: Option<&Value>) -> [Answer; 2] {
         let real = ask(&self.real.admin, method.clone(), path, kind, body).await;
-        [real, ask(&self.standin.admin, method, path, kind, body).await]
+        [real, ask(&self.fake.admin, method, path, kind, body).await]
     }
 }
 

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use understudy_tests::lab::alike::Findings;
+use understudy_tests::fake::effects::Ledger;
+use understudy_tests::fake::install_crypto;
+use understudy_tests::fake::nexus::{Nexus, Timing};
+use understudy_tests::fake::volume::{Content, Volume};
+use understudy_tests::lab::compare::Findings;
 use understudy_tests::lab::run::{output, until};
 use understudy_tests::lab::site::{PASSWORD, USER};
 use understudy_tests::lab::{Ground, Side};
-use understudy_tests::standin::effects::Ledger;
-use understudy_tests::standin::install_crypto;
-use understudy_tests::standin::nexus::{Nexus, Timing};
-use understudy_tests::standin::volume::{Content, Volume};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a real Nexus: tests/run conformance"]
@@ -38,7 +38,7 @@ enum Caller {
 struct Both {
     ground: Ground,
     real: String,
-    standin: Nexus,
+    fake: Nexus,
     http: reqwest::Client,
     findings: Findings,
 }
@@ -64,12 +64,12 @@ impl Both {
         let site = ground.site(Side::A);
         // No image below it here: Nexus finds a directory.
         site.start_nexus().await.unwrap();
-        let standin = Nexus::new("alike", [127, 0, 0, 1].into(), Timing::default(), Ledger::default()).await.unwrap();
-        standin.start(Volume::new(Content::default())).await.unwrap();
+        let fake = Nexus::new("alike", [127, 0, 0, 1].into(), Timing::default(), Ledger::default()).await.unwrap();
+        fake.start(Volume::new(Content::default())).await.unwrap();
         let http = reqwest::Client::builder().timeout(Duration::from_secs(20)).build().unwrap();
         let real = format!("http://{}", site.nexus_address());
-        let both = Self { ground, real, standin, http, findings: Findings::default() };
-        until("the stand-in", Duration::from_secs(10), || async { both.standin.is_running().await.then_some(()) })
+        let both = Self { ground, real, fake, http, findings: Findings::default() };
+        until("the stand-in", Duration::from_secs(10), || async { both.fake.is_running().await.then_some(()) })
             .await
             .unwrap();
         both.ground.say("a real Nexus, and one that stands in");
@@ -95,10 +95,10 @@ impl Both {
             "/repository/none/a",
         ] {
             for caller in [Caller::Anonymous, Caller::Admin, Caller::Wrong] {
-                let (real, standin) = self.ask(Method::GET, path, caller, None).await;
+                let (real, fake) = self.ask(Method::GET, path, caller, None).await;
                 let place = format!("GET {path} as {caller:?}");
-                self.findings.values(&format!("{place}: code"), &real.code, &standin.code);
-                self.findings.values(&format!("{place}: server"), &real.server, &standin.server);
+                self.findings.values(&format!("{place}: code"), &real.code, &fake.code);
+                self.findings.values(&format!("{place}: server"), &real.server, &fake.server);
             }
         }
         for path in [
@@ -121,53 +121,52 @@ impl Both {
         });
         let made = "/service/rest/v1/repositories/raw/hosted";
         for round in ["a repository", "the same again"] {
-            let (real, standin) = self.ask(Method::POST, made, Caller::Admin, Some(Carried::Json(&repository))).await;
-            self.findings.values(&format!("{round}: code"), &real.code, &standin.code);
+            let (real, fake) = self.ask(Method::POST, made, Caller::Admin, Some(Carried::Json(&repository))).await;
+            self.findings.values(&format!("{round}: code"), &real.code, &fake.code);
         }
         self.same_shape(Method::GET, "/service/rest/v1/repositories", None).await;
         let path = "/repository/alike/a/b";
         for caller in [Caller::Anonymous, Caller::Wrong, Caller::Admin, Caller::Admin] {
-            let (real, standin) = self.ask(Method::PUT, path, caller, Some(Carried::Bytes(b"some bytes"))).await;
-            self.findings.values(&format!("PUT as {caller:?}: code"), &real.code, &standin.code);
+            let (real, fake) = self.ask(Method::PUT, path, caller, Some(Carried::Bytes(b"some bytes"))).await;
+            self.findings.values(&format!("PUT as {caller:?}: code"), &real.code, &fake.code);
         }
-        let (real, standin) = self.ask(Method::GET, path, Caller::Anonymous, None).await;
-        self.findings.values("GET: code", &real.code, &standin.code);
-        self.findings.values("GET: etag", &real.etag, &standin.etag);
-        self.findings.values("GET: body", &real.body, &standin.body);
+        let (real, fake) = self.ask(Method::GET, path, Caller::Anonymous, None).await;
+        self.findings.values("GET: code", &real.code, &fake.code);
+        self.findings.values("GET: etag", &real.etag, &fake.etag);
+        self.findings.values("GET: body", &real.body, &fake.body);
         self.same_shape(Method::GET, "/service/rest/v1/assets?repository=alike", None).await;
-        let (real, standin) =
-            self.ask(Method::GET, "/service/rest/v1/assets?repository=alike", Caller::Admin, None).await;
+        let (real, fake) = self.ask(Method::GET, "/service/rest/v1/assets?repository=alike", Caller::Admin, None).await;
         for pointer in ["/items/0/path", "/items/0/checksum/sha256", "/items/0/checksum/sha1", "/items/0/fileSize"] {
             let value = |answer: &Answer| answer.json().and_then(|json| json.pointer(pointer).cloned());
-            self.findings.values(pointer, &value(&real), &value(&standin));
+            self.findings.values(pointer, &value(&real), &value(&fake));
         }
         for (caller, path) in [
             (Caller::Anonymous, "/repository/alike/none"),
             (Caller::Anonymous, "/repository/alike/a/b?x=1"),
             (Caller::Admin, "/repository/alike/"),
         ] {
-            let (real, standin) = self.ask(Method::GET, path, caller, None).await;
-            self.findings.values(&format!("GET {path}: code"), &real.code, &standin.code);
+            let (real, fake) = self.ask(Method::GET, path, caller, None).await;
+            self.findings.values(&format!("GET {path}: code"), &real.code, &fake.code);
         }
         for caller in [Caller::Anonymous, Caller::Admin, Caller::Admin] {
-            let (real, standin) = self.ask(Method::DELETE, path, caller, None).await;
-            self.findings.values(&format!("DELETE as {caller:?}: code"), &real.code, &standin.code);
+            let (real, fake) = self.ask(Method::DELETE, path, caller, None).await;
+            self.findings.values(&format!("DELETE as {caller:?}: code"), &real.code, &fake.code);
         }
     }
 
     async fn checks(&self) {
-        let (real, standin) = self.ask(Method::GET, "/service/rest/v1/status/check", Caller::Admin, None).await;
-        let [real, standin] = [real, standin].map(|answer| answer.json().unwrap());
+        let (real, fake) = self.ask(Method::GET, "/service/rest/v1/status/check", Caller::Admin, None).await;
+        let [real, fake] = [real, fake].map(|answer| answer.json().unwrap());
         let names = |checks: &Value| -> Vec<String> {
             let mut names: Vec<String> = checks.as_object().unwrap().keys().cloned().collect();
             names.sort();
             names
         };
-        self.findings.values("the names of the checks", &names(&real), &names(&standin));
+        self.findings.values("the names of the checks", &names(&real), &names(&fake));
         // What the machine decides, such as its number of processors, may differ.
         for name in ["Lifecycle Phase", "Read-Only Detector", "Blob Stores Ready", "File Blob Stores Path", "Scheduler"]
         {
-            self.findings.values(name, &real[name]["healthy"], &standin[name]["healthy"]);
+            self.findings.values(name, &real[name]["healthy"], &fake[name]["healthy"]);
         }
     }
 
@@ -187,8 +186,8 @@ impl Both {
             (Method::PUT, "/repository/alike/thawed", Caller::Admin),
         ] {
             let body = (method == Method::PUT).then_some(Carried::Bytes(b"x"));
-            let (real, standin) = self.ask(method.clone(), path, caller, body).await;
-            self.findings.values(&format!("{method} {path} as {caller:?}: code"), &real.code, &standin.code);
+            let (real, fake) = self.ask(method.clone(), path, caller, body).await;
+            self.findings.values(&format!("{method} {path} as {caller:?}: code"), &real.code, &fake.code);
         }
     }
 
@@ -199,10 +198,10 @@ impl Both {
         stop.arg("stop").arg(site.data()).env("NEXUS_RUN", site.nexus_run());
         let (real, stopped) = tokio::join!(self.last_words(&self.real), output(stop, Duration::from_secs(60)));
         stopped.unwrap();
-        let url = self.standin.url();
-        let (standin, is_gone) = tokio::join!(self.last_words(&url), self.standin.stop());
+        let url = self.fake.url();
+        let (fake, is_gone) = tokio::join!(self.last_words(&url), self.fake.stop());
         assert!(is_gone);
-        self.findings.values("the last answer: code and server", &real, &standin);
+        self.findings.values("the last answer: code and server", &real, &fake);
     }
 
     /// Code and server of the last answer before it refuses. (A real one says 503 by itself first, which is read the same.)
@@ -222,17 +221,17 @@ impl Both {
     }
 
     async fn same_shape(&self, method: Method, path: &str, body: Option<Carried<'_>>) {
-        let (real, standin) = self.ask(method, path, Caller::Admin, body).await;
-        self.findings.values(&format!("{path}: code"), &real.code, &standin.code);
-        match (real.json(), standin.json()) {
+        let (real, fake) = self.ask(method, path, Caller::Admin, body).await;
+        self.findings.values(&format!("{path}: code"), &real.code, &fake.code);
+        match (real.json(), fake.json()) {
             (Some(one), Some(other)) => self.findings.no_inventions(path, &one, &other),
-            _ => self.findings.note(format!("{path}: no JSON: {real:?} {standin:?}")),
+            _ => self.findings.note(format!("{path}: no JSON: {real:?} {fake:?}")),
         }
     }
 
     async fn ask(&self, method: Method, path: &str, caller: Caller, body: Option<Carried<'_>>) -> (Answer, Answer) {
         let real = self.ask_one(&self.real, method.clone(), path, caller, body).await;
-        (real, self.ask_one(&self.standin.url(), method, path, caller, body).await)
+        (real, self.ask_one(&self.fake.url(), method, path, caller, body).await)
     }
 
     async fn ask_one(

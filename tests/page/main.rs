@@ -18,11 +18,11 @@ use checks::{check, show_both};
 use tempfile::TempDir;
 use understudy_core::{Question, Record};
 use understudy_tests::browser::{Browser, DESKTOP, ENTER, PHONE, Screen};
+use understudy_tests::fake::lb::Fault;
 use understudy_tests::on_call::Person;
-use understudy_tests::rehearse::play::Play;
-use understudy_tests::rehearse::show::Show;
-use understudy_tests::rehearse::stage::{APPROVER, VIEWER, Wishes};
-use understudy_tests::standin::lb::Fault;
+use understudy_tests::rehearse::console::Show;
+use understudy_tests::rehearse::driver::Play;
+use understudy_tests::rehearse::testbed::{APPROVER, VIEWER, Wishes};
 
 /// What is there, or comes with the next answer.
 const NOW: Duration = Duration::from_secs(15);

@@ -6,10 +6,10 @@ use std::time::Duration;
 use understudy_actions::lease::{LeaseKeeper, Turn};
 use understudy_clients::kubernetes::{Patience, client};
 use understudy_config::Cluster;
-use understudy_tests::standin::effects::Ledger;
-use understudy_tests::standin::install_crypto;
-use understudy_tests::standin::kube::{Kube, Timing};
-use understudy_tests::standin::port::loopback;
+use understudy_tests::fake::effects::Ledger;
+use understudy_tests::fake::install_crypto;
+use understudy_tests::fake::kube::{Kube, Timing};
+use understudy_tests::fake::port::loopback;
 
 const LASTS: Duration = Duration::from_secs(2);
 const MARGIN: Duration = Duration::from_millis(500);

@@ -1,12 +1,12 @@
 //! What needs only cargo, and is over within a minute.
 
-mod boundaries;
 mod ci;
 mod container;
 mod docs;
 mod invariants;
 mod lease;
 mod nexus;
+mod parsers;
 mod scenario_files;
 mod scenarios;
 mod simulate;

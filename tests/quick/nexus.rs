@@ -8,12 +8,12 @@ use understudy_clients::nexus::{NexusApi, NexusError, ReadOnly, Writable, known}
 use understudy_config::Config;
 use understudy_core::{Reading, Reason, Site};
 use understudy_probes::{Probe, Shared};
+use understudy_tests::fake::effects::Ledger;
+use understudy_tests::fake::install_crypto;
+use understudy_tests::fake::nexus::{Header, Nexus, Timing, Twist, Version};
+use understudy_tests::fake::port::loopback;
+use understudy_tests::fake::volume::{ADMIN_PASSWORD, Content, Volume};
 use understudy_tests::lab::alike::{Findings, differences};
-use understudy_tests::standin::effects::Ledger;
-use understudy_tests::standin::install_crypto;
-use understudy_tests::standin::nexus::{Header, Nexus, Timing, Twist, Version};
-use understudy_tests::standin::port::loopback;
-use understudy_tests::standin::volume::{ADMIN_PASSWORD, Content, Volume};
 
 const LEFT: Duration = Duration::from_secs(10);
 

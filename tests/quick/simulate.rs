@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use understudy_tests::sim::case::Plot;
 use understudy_tests::sim::fault::{Fault, Kind, Until, When};
-use understudy_tests::sim::plot::Plot;
 use understudy_tests::sim::run::play_all;
 use understudy_tests::sim::{play, shrink};
 

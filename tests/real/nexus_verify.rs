@@ -149,7 +149,7 @@ struct RealNexus {
 
 impl RealNexus {
     fn start() -> Self {
-        understudy_tests::standin::install_crypto();
+        understudy_tests::fake::install_crypto();
         let parts = Parts::from_env().unwrap();
         let dir = tempfile::tempdir().unwrap();
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

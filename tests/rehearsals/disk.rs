@@ -9,10 +9,10 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use understudy_core::{Question, Record, Role, Verdict};
-use understudy_tests::rehearse::play::Play;
-use understudy_tests::rehearse::show::Show;
-use understudy_tests::rehearse::stage::Wishes;
-use understudy_tests::standin::effects::{Effect, Kind};
+use understudy_tests::fake::effects::{Effect, Kind};
+use understudy_tests::rehearse::console::Show;
+use understudy_tests::rehearse::driver::Play;
+use understudy_tests::rehearse::testbed::Wishes;
 
 /// Far longer than the daemon takes to find out.
 const PATIENCE: Duration = Duration::from_secs(40);
@@ -161,8 +161,8 @@ async fn to_b(play: &mut Play) {
         tokio::time::sleep(Duration::from_millis(50)).await;
         play.journal.look().unwrap();
     }
-    let back = play.download(understudy_tests::rehearse::play::ARTIFACT).await.unwrap();
-    assert_eq!(back, understudy_tests::rehearse::play::PAYLOAD);
+    let back = play.download(understudy_tests::rehearse::driver::ARTIFACT).await.unwrap();
+    assert_eq!(back, understudy_tests::rehearse::driver::PAYLOAD);
 }
 
 async fn ended(play: &mut Play) {

@@ -8,9 +8,9 @@ use reqwest::header::{ACCEPT_LANGUAGE, CONTENT_TYPE, COOKIE, SET_COOKIE};
 use reqwest::redirect::Policy;
 use reqwest::{Client, StatusCode};
 use understudy_core::Question;
-use understudy_tests::rehearse::play::Play;
-use understudy_tests::rehearse::show::Show;
-use understudy_tests::rehearse::stage::Wishes;
+use understudy_tests::rehearse::console::Show;
+use understudy_tests::rehearse::driver::Play;
+use understudy_tests::rehearse::testbed::Wishes;
 
 const SOON: Duration = Duration::from_secs(25);
 const RUN: Duration = Duration::from_secs(45);

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 
-use crate::standin::install_crypto;
+use crate::fake::install_crypto;
 
 /// Between two looks at the page.
 const LOOK: Duration = Duration::from_millis(100);

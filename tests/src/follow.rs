@@ -11,7 +11,7 @@ use anyhow::{Result, bail};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 use understudy_agent::journal::{self, Entry};
 
-use crate::rehearse::show::Show;
+use crate::rehearse::console::Show;
 
 /// Between two looks at the journal.
 const LOOK: Duration = Duration::from_millis(25);

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use understudy_agent::{Watcher, main_with};
 
-use crate::standin::ceph::client;
+use crate::fake::ceph::client;
 
 /// Plays the role that the first argument names, if it names one. `words` begin with the program.
 #[must_use]

@@ -9,12 +9,12 @@ use understudy_core::{Question, Record};
 
 use super::Row;
 use super::daemon::resident_mib;
-use crate::rehearse::play::Play;
-use crate::rehearse::show::Show;
-use crate::rehearse::stage::Wishes;
+use crate::fake::site::Plan;
+use crate::fake::{ceph, kube, nexus};
+use crate::rehearse::console::Show;
+use crate::rehearse::driver::Play;
 use crate::rehearse::table::Table;
-use crate::standin::site::Plan;
-use crate::standin::{ceph, kube, nexus};
+use crate::rehearse::testbed::Wishes;
 
 const RUNS: usize = 3;
 const BAR_S: f64 = 0.3;

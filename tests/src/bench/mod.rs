@@ -5,18 +5,18 @@
 
 pub mod daemon;
 pub mod detection;
-pub mod doors;
 pub mod failover;
 pub mod growth;
+pub mod haproxy;
 pub mod history;
-pub mod looks;
+pub mod listeners;
 pub mod memory;
 pub mod pages;
+pub mod probes;
 pub mod report;
 pub mod serve;
 pub mod simulate;
 pub mod step;
-pub mod whole;
 
 use std::fmt;
 

@@ -9,7 +9,7 @@ use anyhow::ensure;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::sleep;
 
-use super::doors::{Daemon, Door};
+use super::listeners::{Daemon, Door};
 use super::{Row, quantile};
 
 const PAIRS: usize = 1000;

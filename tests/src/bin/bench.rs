@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use understudy_tests::bench::{
-    Row, detection, doors, failover, growth, history, looks, memory, pages, report, serve, simulate, step, whole,
+    Row, detection, failover, growth, haproxy, history, listeners, memory, pages, probes, report, serve, simulate, step,
 };
 use understudy_tests::roles;
 
@@ -110,11 +110,11 @@ async fn measure(arguments: &Arguments) -> Vec<Row> {
             "simulate" => simulate::rows(),
             "history" => history::rows(),
             "report" => report::rows(),
-            "looks" => looks::rows().await,
-            "whole" => whole::rows().await,
+            "looks" => probes::rows().await,
+            "whole" => haproxy::rows().await,
             "detection" => detection::rows().await,
             "memory" => Ok(memory::rows().await),
-            "doors" => Ok(doors::rows().await),
+            "doors" => Ok(listeners::rows().await),
             "pages" => pages::rows().await,
             _ => failover::rows().await,
         };

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
+use understudy_tests::rehearse::console::Show;
 use understudy_tests::rehearse::moment;
 use understudy_tests::rehearse::scenario::{ALL, Scenario};
-use understudy_tests::rehearse::show::Show;
 use understudy_tests::roles;
 
 /// Plays a failover before your eyes: two stand-in sites on loopback, the real daemon between them.

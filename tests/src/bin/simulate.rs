@@ -12,7 +12,7 @@ use anyhow::bail;
 use clap::Parser;
 use understudy_tests::proof::{self, Account, Source};
 use understudy_tests::sim::Violation;
-use understudy_tests::sim::plot::Plot;
+use understudy_tests::sim::case::Plot;
 use understudy_tests::sim::run::{Order, Results, play_all, play_or_panic, run};
 use understudy_tests::sim::shrink::shrink;
 

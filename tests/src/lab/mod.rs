@@ -3,8 +3,8 @@
 //! In: the parts that `tests/lab/parts.sh` has installed. The shell scripts in `tests/lab` start and stop them; this module calls
 //! the scripts. Whole failovers run on the nodes of `tests/lab/lab` instead. Start at [`Ground::new`].
 
-pub mod alike;
 pub mod ceph;
+pub mod compare;
 pub mod run;
 pub mod site;
 

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::standin::ceph::model::Image;
-use crate::standin::effects::Kind;
-use crate::standin::side::Side;
-use crate::standin::site::World;
+use crate::fake::ceph::model::Image;
+use crate::fake::effects::Kind;
+use crate::fake::side::Side;
+use crate::fake::site::World;
 
 /// Effects of which none is repeated. Objects at B and the blocklist are written until they are as wanted, so that only what
 /// they became is compared.
@@ -116,7 +116,7 @@ impl End {
 
 /// Role, half copies, orphans and undo points of an image.
 fn image(image: &Image) -> String {
-    let orphan = |mirror: &&crate::standin::ceph::model::Mirror| mirror.primary_mirror_uuid.as_deref() == Some("");
+    let orphan = |mirror: &&crate::fake::ceph::model::Mirror| mirror.primary_mirror_uuid.as_deref() == Some("");
     let orphans = image.mirror_snaps().map(|(_, mirror)| mirror).filter(orphan).count();
     let own = image.snaps.iter().filter(|snap| snap.mirror.is_none()).map(|snap| snap.name.as_str());
     let own = own.filter(|name| !name.starts_with(POINT));

@@ -3,11 +3,11 @@
 //! In: the name of a [`scenario`]. Out: what the daemon sees and does, live, and a table; an error if anything was not as
 //! the scenario states. Start reading at [`scenario::ALL`].
 
+pub mod console;
+pub mod driver;
 pub mod end;
 pub mod moment;
-pub mod play;
 pub mod scenario;
 pub mod short;
-pub mod show;
-pub mod stage;
 pub mod table;
+pub mod testbed;

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use understudy_agent::Watcher;
 use understudy_core::Record;
 
-use crate::standin::effects::Effect;
+use crate::fake::effects::Effect;
 
 /// What the daemon is killed after.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -120,7 +120,7 @@ pub fn effect_label(effect: &Effect) -> String {
     let Effect { kind, place, target, .. } = effect;
     // Some targets hold a random name; the kind of effect is enough there.
     match kind {
-        crate::standin::effects::Kind::Artifact => format!("{kind:?} {place}"),
+        crate::fake::effects::Kind::Artifact => format!("{kind:?} {place}"),
         _ => format!("{kind:?} {place} {target}"),
     }
 }

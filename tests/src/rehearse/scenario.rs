@@ -1,15 +1,15 @@
 //! The scenarios: each states what must happen, and fails loudly if it does not.
 
-mod acting;
-mod asked;
+mod approval;
 mod exports;
 mod killed;
+mod no_failover;
 mod on_clone;
 mod planned;
+mod run_faults;
 mod switch;
 mod versions;
 mod watchdog;
-mod watching;
 
 use std::future::Future;
 use std::path::PathBuf;
@@ -19,10 +19,10 @@ use std::time::Duration;
 use anyhow::ensure;
 use understudy_core::{Question, Record, Role, Verdict};
 
-use crate::rehearse::play::{ARTIFACT, PAYLOAD, Play};
-use crate::rehearse::show::Show;
+use crate::fake::side::Side;
+use crate::rehearse::console::Show;
+use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Play};
 use crate::rehearse::table::Table;
-use crate::standin::side::Side;
 
 /// A scenario that is being played.
 pub type Playing = Pin<Box<dyn Future<Output = anyhow::Result<Table>> + Send>>;
@@ -60,24 +60,24 @@ scenarios! {
     "switchover", planned::there_and_back, "both sites are up; the service moves by promote and returns, with every upload and without force";
     "switchover-fails", planned::fails, "the last copy stalls, the promote is refused, Nexus at B does not start: A serves again by itself, unless two sites could then write";
     "switchover-killed-everywhere", killed::switchover_killed_everywhere, "the daemon is killed after each record and each effect of a switchover by promote: the same end each time";
-    "site-down", asked::site_down, "A dies whole; a human confirms; the artifact comes back through the same public name, from B";
+    "site-down", approval::site_down, "A dies whole; a human confirms; the artifact comes back through the same public name, from B";
     "exports-follow", exports::exports_follow, "a Secret changes at A; the daemon exports it by itself; A dies whole, and B gets the new value";
-    "site-down-auto", asked::site_down_auto, "A dies whole; a third-site witness says so too; `auto` needs no human";
-    "no-witness", asked::no_witness, "`auto` without a witness asks a human and does nothing by itself";
-    "denied", asked::denied, "a human says no: nothing is written, and it is not asked again in this outage";
-    "expired", asked::expired, "nobody answers: the question expires, is asked anew, and the old one is refused";
-    "service-down", watching::service_down, "Nexus dies, its site lives: a page, never a forced promote";
-    "flapping", watching::flapping, "A comes and goes: Suspect, no question, no failover; a hold-down does not even begin; when it rests it counts as alive, and its real death is seen";
-    "we-are-cut-off", watching::we_are_cut_off, "our own link is dead: Blind, no question";
-    "frozen-api", watching::frozen_api, "A's API server hangs, the rest lives: Suspect, nothing is done";
-    "frozen-agent", watching::frozen_agent, "the daemon is stopped for 5 s: it doubts itself, accuses nobody, and still sees a real death";
-    "stale-mirror", asked::stale_mirror, "the copy is too old: a plain yes is refused; the commands that the notices name, for the loss and for the fence, are taken as they stand";
-    "promote-hangs", acting::promote_hangs, "the promote hangs: Stuck and a page, neither killed nor repeated, not by a retry nor by a new daemon, the route untouched; it goes on when the promote ends";
-    "returns-before-promote", acting::returns_before_promote, "A lives again before the promote: the plan stops, the mirror comes back";
-    "mid-sync", acting::mid_sync, "A dies in the middle of a sync: the older generation comes back, as the bound had named";
-    "route-refused", acting::route_refused, "the route hook says no: the failover has failed, by its page, exit codes and report; a retry brings it to its end";
-    "answer-lost", acting::answer_lost, "what the route hook and the DNS update do lands, their answers do not: resolved by reading, one effect each";
-    "old-primary-returns", acting::old_primary_returns, "A returns after the failover: an alert, and it is made read-only; the route never switches back";
+    "site-down-auto", approval::site_down_auto, "A dies whole; a third-site witness says so too; `auto` needs no human";
+    "no-witness", approval::no_witness, "`auto` without a witness asks a human and does nothing by itself";
+    "denied", approval::denied, "a human says no: nothing is written, and it is not asked again in this outage";
+    "expired", approval::expired, "nobody answers: the question expires, is asked anew, and the old one is refused";
+    "service-down", no_failover::service_down, "Nexus dies, its site lives: a page, never a forced promote";
+    "flapping", no_failover::flapping, "A comes and goes: Suspect, no question, no failover; a hold-down does not even begin; when it rests it counts as alive, and its real death is seen";
+    "we-are-cut-off", no_failover::we_are_cut_off, "our own link is dead: Blind, no question";
+    "frozen-api", no_failover::frozen_api, "A's API server hangs, the rest lives: Suspect, nothing is done";
+    "frozen-agent", no_failover::frozen_agent, "the daemon is stopped for 5 s: it doubts itself, accuses nobody, and still sees a real death";
+    "stale-mirror", approval::stale_mirror, "the copy is too old: a plain yes is refused; the commands that the notices name, for the loss and for the fence, are taken as they stand";
+    "promote-hangs", run_faults::promote_hangs, "the promote hangs: Stuck and a page, neither killed nor repeated, not by a retry nor by a new daemon, the route untouched; it goes on when the promote ends";
+    "returns-before-promote", run_faults::returns_before_promote, "A lives again before the promote: the plan stops, the mirror comes back";
+    "mid-sync", run_faults::mid_sync, "A dies in the middle of a sync: the older generation comes back, as the bound had named";
+    "route-refused", run_faults::route_refused, "the route hook says no: the failover has failed, by its page, exit codes and report; a retry brings it to its end";
+    "answer-lost", run_faults::answer_lost, "what the route hook and the DNS update do lands, their answers do not: resolved by reading, one effect each";
+    "old-primary-returns", run_faults::old_primary_returns, "A returns after the failover: an alert, and it is made read-only; the route never switches back";
     "watchdog", watchdog::watchdog, "config/watchdog.yaml: a web service dies and comes back; a page, a word, and nothing else";
     "switch", switch::switch, "config/switch.yaml: a site dies, a human says yes, the name leads to the other one; and back again";
     "killed-everywhere", killed::killed_everywhere, "the daemon is killed after every single record: every run ends in the same state, with the same effects; within 3 min on a machine that does nothing else";

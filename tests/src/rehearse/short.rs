@@ -12,10 +12,10 @@ use anyhow::{Context as _, ensure};
 use tokio::process::{Child, Command};
 use understudy_core::{Record, Verdict};
 
+use crate::fake::alertmanager::Alertmanager;
 use crate::follow::Follower;
-use crate::rehearse::show::Show;
+use crate::rehearse::console::Show;
 use crate::rehearse::table::Table;
-use crate::standin::alertmanager::Alertmanager;
 
 /// What takes longer never comes.
 const PATIENCE: Duration = Duration::from_secs(30);

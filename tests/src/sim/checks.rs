@@ -13,11 +13,11 @@ use understudy_core::{
     StepResult, Verdict, WitnessKind, millis,
 };
 
+use super::case::Human;
 use super::fault::{Kind, Until, When};
-use super::plot::Human;
 use super::shell::{PAIR, WE};
+use super::stats::DRILLED;
 use super::steps::{Process, Write};
-use super::tally::DRILLED;
 use super::world::{Image, Leads, WRITE_EVERY};
 use super::{Ms, Sim, UnderWay, Violation};
 

@@ -3,14 +3,14 @@
 //! It keeps the rules of `understudy_agent::journal`: one line a record, chained; a flush only where asked for; a failed
 //! write or flush is final until the next start; a torn last line is cut off, any other damage refuses the start; a full
 //! segment is followed by one that begins with a snapshot. In most stories the lines are not made, since a line that is
-//! torn is a record that is gone; a part of them ([`Setting::bytes`](super::plot::Setting::bytes)) writes, tears and reads
+//! torn is a record that is gone; a part of them ([`Setting::bytes`](super::case::Setting::bytes)) writes, tears and reads
 //! back every byte.
 
 use understudy_agent::journal::line::{self, BadLine, Link};
 use understudy_checker::Seen;
 use understudy_core::{Now, Record};
 
-use super::dice::Dice;
+use super::rng::Dice;
 
 /// The disk under the journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,19 +9,19 @@
 //!
 //! Start reading at [`play`].
 
+pub mod case;
 pub mod checks;
-pub mod dice;
 pub mod fault;
-pub mod human;
 pub mod journal;
 pub mod never_silent;
-pub mod plot;
+pub mod operator;
+pub mod rng;
 pub mod run;
 pub mod shell;
 pub mod shrink;
 pub mod standing_fence;
+pub mod stats;
 pub mod steps;
-pub mod tally;
 pub mod witness;
 pub mod world;
 
@@ -31,17 +31,17 @@ use std::collections::BinaryHeap;
 use serde::{Deserialize, Serialize};
 use understudy_core::{Event, Observation, Order, Reading, Reason, RecoveryPoint, Step};
 
+use self::case::{FAULTS_END, Plot};
 use self::checks::{Books, UNNOTICED};
-use self::dice::Dice;
 use self::fault::{Fault, Kind, Until, When};
-use self::human::{Act, Pager};
 use self::journal::Journal;
 use self::never_silent::OnCall;
-use self::plot::{FAULTS_END, Plot};
+use self::operator::{Act, Pager};
+use self::rng::Dice;
 use self::shell::{Daemon, LeaseAtB};
 use self::standing_fence::Exposure;
+use self::stats::Tally;
 use self::steps::{Input, Leave, Promote, Sent, Write};
-use self::tally::Tally;
 use self::world::{FLAP_EVERY, Leads, World};
 
 /// Milliseconds since the story began.

@@ -5,8 +5,8 @@
 
 use understudy_core::{AlertKind, News, Outbox, Record, Role, Run, Step, millis};
 
-use super::dice::Dice;
 use super::fault::Kind;
+use super::rng::Dice;
 use super::world::Leads;
 use super::{Ms, Sim};
 

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 
-use super::plot::Plot;
-use super::tally::Tally;
+use super::case::Plot;
+use super::stats::Tally;
 use super::{Story, Violation, play};
 use crate::proof::Built;
 

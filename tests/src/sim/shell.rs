@@ -526,7 +526,7 @@ impl Sim<'_> {
     }
 
     fn notify(&mut self, notice: Notice) {
-        self.say(|| format!("  notice: {}", super::human::words(&notice)));
+        self.say(|| format!("  notice: {}", super::operator::words(&notice)));
         self.tell_human(&notice);
     }
 }

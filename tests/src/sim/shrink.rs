@@ -1,8 +1,8 @@
 //! From a story that fails to the shortest one that fails in the same way.
 
 use super::Violation;
+use super::case::{Human, Plot};
 use super::fault::{Fault, Until, When};
-use super::plot::{Human, Plot};
 use super::run::play_or_panic;
 
 /// A plot whose story is violated in the same invariant, and from which nothing can be taken away.

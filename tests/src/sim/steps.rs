@@ -17,8 +17,8 @@ use understudy_core::{
     millis,
 };
 
+use super::case::FenceBy;
 use super::fault::Kind;
-use super::plot::FenceBy;
 use super::shell::PAIR;
 use super::world::{Image, Leads};
 use super::{Ms, Sim, What};

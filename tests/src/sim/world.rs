@@ -9,9 +9,9 @@ use understudy_core::{
 };
 
 use super::Ms;
-use super::dice::Dice;
+use super::case::Setting;
 use super::fault::Kind;
-use super::plot::Setting;
+use super::rng::Dice;
 use super::steps::Clone as Cloned;
 
 /// Time between two numbered writes of the clients of a site.

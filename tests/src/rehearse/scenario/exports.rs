@@ -9,10 +9,10 @@ use tokio::time::Instant;
 use understudy_core::Record;
 
 use super::{RUN, SOON, b_serves, die_and_approve};
-use crate::rehearse::play::Play;
-use crate::rehearse::show::Show;
-use crate::rehearse::stage::Wishes;
+use crate::rehearse::console::Show;
+use crate::rehearse::driver::Play;
 use crate::rehearse::table::Table;
+use crate::rehearse::testbed::Wishes;
 
 const SECRET: &str = "nexus-root-password";
 

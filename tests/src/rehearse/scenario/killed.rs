@@ -11,14 +11,14 @@ use tokio::task::JoinSet;
 use understudy_core::{Record, RequestId, Role};
 
 use super::{WORD, b_serves};
+use crate::fake::effects::Kind;
 use crate::proof::{self, Account, Built, Judged, Source};
+use crate::rehearse::console::Show;
+use crate::rehearse::driver::Play;
 use crate::rehearse::end::End;
 use crate::rehearse::moment::Moment;
-use crate::rehearse::play::Play;
-use crate::rehearse::show::Show;
-use crate::rehearse::stage::Wishes;
 use crate::rehearse::table::Table;
-use crate::standin::effects::Kind;
+use crate::rehearse::testbed::Wishes;
 
 /// Runs side by side: enough to keep two cores busy, few enough that nobody is starved into doubting himself. What is not
 /// optimised needs three times the work.

@@ -6,11 +6,11 @@ use anyhow::ensure;
 use understudy_core::{Question, Record, Role, Step, StepResult, Writes};
 
 use super::{RUN, SOON, WORD, b_serves};
-use crate::rehearse::play::{ARTIFACT, PAYLOAD, Play};
-use crate::rehearse::show::Show;
-use crate::rehearse::stage::Wishes;
+use crate::fake::side::Side;
+use crate::rehearse::console::Show;
+use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Play};
 use crate::rehearse::table::Table;
-use crate::standin::side::Side;
+use crate::rehearse::testbed::Wishes;
 
 /// What a user uploads while B serves.
 const LATER: &str = "raw/rehearsal/later.bin";

@@ -7,14 +7,14 @@ use tokio::process::Command;
 use understudy_core::{Record, Step, StepResult};
 
 use super::{RUN, SOON, b_serves};
-use crate::rehearse::play::{PAYLOAD, Play};
-use crate::rehearse::show::Show;
-use crate::rehearse::stage::Wishes;
+use crate::fake::ceph::PromoteFault;
+use crate::fake::ceph::model::Image;
+use crate::fake::effects::Kind;
+use crate::fake::side::Side;
+use crate::rehearse::console::Show;
+use crate::rehearse::driver::{PAYLOAD, Play};
 use crate::rehearse::table::Table;
-use crate::standin::ceph::PromoteFault;
-use crate::standin::ceph::model::Image;
-use crate::standin::effects::Kind;
-use crate::standin::side::Side;
+use crate::rehearse::testbed::Wishes;
 
 /// What users upload right before each move: no snapshot holds it yet.
 const LAST: [&str; 2] = ["raw/rehearsal/last-at-a.bin", "raw/rehearsal/last-at-b.bin"];

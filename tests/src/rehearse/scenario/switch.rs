@@ -7,13 +7,13 @@ use anyhow::{Context as _, bail, ensure};
 use http::StatusCode;
 use understudy_core::{Record, Role};
 
+use crate::fake::dns::Zone;
+use crate::fake::effects::Ledger;
+use crate::fake::port::{Port, loopback};
+use crate::fake::web;
+use crate::rehearse::console::Show;
 use crate::rehearse::short::Short;
-use crate::rehearse::show::Show;
 use crate::rehearse::table::Table;
-use crate::standin::dns::Zone;
-use crate::standin::effects::Ledger;
-use crate::standin::port::{Port, loopback};
-use crate::standin::web;
 
 const FILE: &str = include_str!("../../../../config/switch.yaml");
 const NAME: &str = "nexus.example.net.";

@@ -6,12 +6,12 @@ use anyhow::ensure;
 use understudy_core::{FenceOutcome, Question, Record, Step, StepResult};
 
 use super::{RUN, SOON, WORD, b_serves};
-use crate::rehearse::play::{PAYLOAD, Play};
-use crate::rehearse::show::Show;
-use crate::rehearse::stage::Wishes;
+use crate::fake::nexus::{Header, Version};
+use crate::fake::side::Side;
+use crate::rehearse::console::Show;
+use crate::rehearse::driver::{PAYLOAD, Play};
 use crate::rehearse::table::Table;
-use crate::standin::nexus::{Header, Version};
-use crate::standin::side::Side;
+use crate::rehearse::testbed::Wishes;
 
 /// What a user uploads right before a move: no recovery point holds it yet.
 const LAST: &str = "raw/rehearsal/last.bin";

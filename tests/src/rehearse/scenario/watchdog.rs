@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use anyhow::ensure;
 use http::StatusCode;
 
+use crate::fake::port::{Port, loopback};
+use crate::fake::web;
+use crate::rehearse::console::Show;
 use crate::rehearse::short::Short;
-use crate::rehearse::show::Show;
 use crate::rehearse::table::Table;
-use crate::standin::port::{Port, loopback};
-use crate::standin::web;
 
 const FILE: &str = include_str!("../../../../config/watchdog.yaml");
 pub async fn watchdog(directory: PathBuf, show: Show) -> anyhow::Result<Table> {

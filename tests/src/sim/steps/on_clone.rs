@@ -8,7 +8,7 @@ use understudy_core::{
 use super::{Input, Next, Task, Write, done, failed, found};
 use crate::sim::fault::Kind;
 use crate::sim::shell::PAIR;
-use crate::sim::tally::TAKEN_OVER;
+use crate::sim::stats::TAKEN_OVER;
 use crate::sim::{Ms, Sim, What};
 
 /// From the begin of the sync to the mirror snapshot.

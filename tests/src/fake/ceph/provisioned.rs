@@ -1,0 +1,63 @@
+//! The images of provisioned volumes, and what ceph-csi records about them in the pool.
+//!
+//! In: the fake provisioner, and the command lines of `rados`. Out: empty images, and the id that ceph-csi has stored for each. An
+//! image whose stored id is that of another one cannot be mounted.
+
+use super::Ceph;
+use super::command::{Answer, Session, fail, print};
+use super::model::Image;
+use crate::fake::side::Side;
+use crate::fake::volume::Volume;
+
+/// The name of an image is this, and the UUID of its volume.
+const PREFIX: &str = "csi-vol-";
+
+impl Ceph {
+    /// Creates an empty image, and returns the UUID of its volume: the same in every world, so that they can be compared.
+    pub fn provision(&self, side: Side) -> String {
+        let mut state = self.shared.lock();
+        let (client, _) = state.model.new_client(side);
+        let cluster = state.model.at_mut(side);
+        let mut uuids = (1..1000).map(|n| format!("00000000-0000-4000-8000-{n:012}"));
+        let is_free = |uuid: &String| !cluster.image_ids.contains_key(&format!("{PREFIX}{uuid}"));
+        let uuid = uuids.find(is_free).expect("fewer than a thousand volumes");
+        let image = Image::new(format!("12{client:x}f8bae1"), String::new(), 1, Volume::default());
+        cluster.image_ids.insert(format!("{PREFIX}{uuid}"), Some(image.id.clone()));
+        cluster.images.insert(format!("{PREFIX}{uuid}"), image);
+        uuid
+    }
+
+    /// Deletes a provisioned image, if it still exists, and its record.
+    pub fn deprovision(&self, side: Side, name: &str) {
+        let mut state = self.shared.lock();
+        let cluster = state.model.at_mut(side);
+        if cluster.image_ids.remove(name).is_some() {
+            cluster.images.remove(name);
+        }
+    }
+
+    /// The names of the images at `side`, and of those that ceph-csi still has a record of.
+    pub fn image_names(&self, side: Side) -> Vec<String> {
+        let state = self.shared.lock();
+        let cluster = state.model.at(side);
+        cluster.images.keys().chain(cluster.image_ids.keys()).cloned().collect()
+    }
+}
+
+impl Session<'_> {
+    pub(super) fn rados(&self) -> Answer {
+        let words: Vec<&str> = self.line.words.iter().map(String::as_str).collect();
+        match words[..] {
+            ["stat", "rbd_directory"] => Ok(print("")),
+            ["rmomapkey", object, "csi.imageid"] => {
+                self.may_write()?;
+                let image = object.replace("csi.volume.", PREFIX);
+                let mut state = self.shared.lock();
+                let id = state.model.at_mut(self.side).image_ids.get_mut(&image);
+                id.ok_or_else(|| fail(1, "error removing omap key: (2) No such file or directory\n"))?.take();
+                Ok(print(""))
+            }
+            _ => Err(fail(1, &format!("unrecognized command {}\n", words.join(" ")))),
+        }
+    }
+}

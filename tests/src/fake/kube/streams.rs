@@ -1,0 +1,100 @@
+//! Programs and ports of pods, as `kubectl exec` and `kubectl port-forward` reach them: over a WebSocket.
+//!
+//! In: a request to upgrade. Out: every program ends well, at once; a port leads to the site's Nexus. Each message begins with the number
+//! of its channel. Start at [`open`].
+
+use std::net::SocketAddr;
+
+use futures::{SinkExt, StreamExt};
+use http::{HeaderMap, Request, StatusCode, header};
+use hyper::body::Incoming;
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
+use serde_json::json;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
+use tokio_tungstenite::tungstenite::protocol::{Message, Role};
+
+use crate::fake::web::{self, Answer};
+
+/// With JSON in the channel of the status.
+const PROTOCOL: &str = "v4.channel.k8s.io";
+/// The channel in which a program's end is told.
+const STATUS: u8 = 3;
+
+/// What a pod is asked for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stream {
+    Program,
+    Port(u16),
+}
+
+/// Whether `request` wants to go on as a WebSocket.
+pub(super) fn is_wanted(headers: &HeaderMap) -> bool {
+    headers.get(header::UPGRADE).is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"websocket"))
+}
+
+/// Takes the connection out of `request`, before its parts are.
+pub(super) fn connection(request: &mut Request<Incoming>) -> OnUpgrade {
+    hyper::upgrade::on(request)
+}
+
+/// Answers the handshake; what follows is served beside it.
+pub(super) fn open(stream: Stream, connection: OnUpgrade, headers: &HeaderMap, nexus: SocketAddr) -> Answer {
+    let key = headers.get(header::SEC_WEBSOCKET_KEY).map_or(&b""[..], |key| key.as_bytes());
+    let mut answer = web::empty(StatusCode::SWITCHING_PROTOCOLS);
+    for (name, value) in [
+        (header::CONNECTION, "Upgrade".to_owned()),
+        (header::UPGRADE, "websocket".to_owned()),
+        (header::SEC_WEBSOCKET_ACCEPT, derive_accept_key(key)),
+        (header::SEC_WEBSOCKET_PROTOCOL, PROTOCOL.to_owned()),
+    ] {
+        answer.headers_mut().insert(name, value.parse().expect("a word is a valid header"));
+    }
+    tokio::spawn(async move {
+        let Ok(upgraded) = connection.await else { return };
+        let mut socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, None).await;
+        // An error is the other side's leaving.
+        let _ = match stream {
+            Stream::Program => end_well(&mut socket).await,
+            Stream::Port(port) => carry(&mut socket, port, nexus).await,
+        };
+        let _ = socket.close(None).await;
+    });
+    answer
+}
+
+type Socket = WebSocketStream<TokioIo<hyper::upgrade::Upgraded>>;
+
+async fn end_well(socket: &mut Socket) -> anyhow::Result<()> {
+    let status = json!({ "metadata": {}, "status": "Success" }).to_string();
+    Ok(socket.send(message(STATUS, status.as_bytes())).await?)
+}
+
+/// The first message of each channel names the port.
+async fn carry(socket: &mut Socket, port: u16, nexus: SocketAddr) -> anyhow::Result<()> {
+    for channel in [0, 1] {
+        socket.send(message(channel, &port.to_le_bytes())).await?;
+    }
+    let mut inner = TcpStream::connect(nexus).await?;
+    let mut buffer = vec![0; 16 * 1024];
+    loop {
+        tokio::select! {
+            read = inner.read(&mut buffer) => match read? {
+                0 => return Ok(()),
+                length => socket.send(message(0, &buffer[..length])).await?,
+            },
+            received = socket.next() => match received {
+                Some(Ok(Message::Binary(bytes))) if bytes.len() > 1 => inner.write_all(&bytes[1..]).await?,
+                Some(Ok(Message::Close(_)) | Err(_)) | None => return Ok(()),
+                Some(Ok(_)) => {}
+            },
+        }
+    }
+}
+
+fn message(channel: u8, bytes: &[u8]) -> Message {
+    Message::binary([&[channel][..], bytes].concat())
+}

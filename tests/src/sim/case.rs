@@ -1,0 +1,493 @@
+//! One seed, one plot: the pair's policy, the world as it is, the humans, and what goes wrong.
+//!
+//! In: a seed. Out: a [`Plot`]. Each seed draws first which kinds of faults exist at all, then faults of those kinds
+//! (swarm testing): rare pairs of kinds meet far more often than if every kind were always possible.
+//!
+//! What the world learnt later (clocks that drift, storage by hooks, late writes, an A that refuses its fence, a witness that is
+//! none) is drawn from dice of its own, behind everything else: [`Plot::narrow`] still is what a seed drew before, to the last number, so that a
+//! seed that was kept keeps its story.
+
+use std::time::Duration;
+
+use understudy_core::{
+    ClonePolicy, Domain, Flap, Mode, PairPolicy, PlanPolicy, Policy, ProbePolicy, Purpose, SelfCheck, Site, SiteNames,
+    Step, WitnessKind, WitnessPolicy, possible_steps,
+};
+
+use super::Ms;
+use super::fault::{Fault, Kind, Until, When};
+use super::rng::Dice;
+
+/// The latest beginning of a fault.
+const FAULTS_WITHIN: Ms = 90_000;
+/// The longest fault that ends.
+const FAULT_LASTS: Ms = 45_000;
+/// From here on nothing goes wrong any more.
+pub const FAULTS_END: Ms = 140_000;
+/// The look at the copy at B.
+const MIRROR: &str = "peer";
+/// Boundaries of a story's first half, about: what is to hit a step names it ([`in_a_step`]).
+const BOUNDARIES: u64 = 110;
+/// Boundaries that a step passes.
+const OF_A_STEP: u64 = 8;
+
+/// How the fence is made.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FenceBy {
+    /// The custom resource at A goes.
+    Workload,
+    /// A's images are demoted.
+    Demote,
+    /// Nothing is configured.
+    Nothing,
+}
+
+/// What the human at the pager is like.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Human {
+    /// Answers in time, and rightly.
+    Prompt,
+    /// Answers when it may be too late.
+    Late,
+    /// Says everything twice.
+    Twice,
+    /// Names another request, leaves the consents out, then tries again.
+    Wrong,
+    /// Says no.
+    Denies,
+    /// Does nothing.
+    Never,
+    /// Forces what is not asked.
+    Forces,
+}
+
+impl Human {
+    /// Every kind.
+    pub const ALL: [Self; 7] =
+        [Self::Prompt, Self::Late, Self::Twice, Self::Wrong, Self::Denies, Self::Never, Self::Forces];
+
+    /// Whom a question met, in words.
+    #[must_use]
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Prompt => "a question to a human who answers in time",
+            Self::Late => "to one who answers when it may be too late",
+            Self::Twice => "to one who says everything twice",
+            Self::Wrong => "to one who answers wrongly at first",
+            Self::Denies => "to one who says no",
+            Self::Never => "to one who does nothing",
+            Self::Forces => "to one who forces what is not asked",
+        }
+    }
+}
+
+/// The world apart from what goes wrong.
+#[derive(Debug, Clone)]
+pub struct Setting {
+    /// What a snapshot of the running Nexus lacks.
+    pub writeback_ms: Ms,
+    /// Time between two mirror snapshots of A.
+    pub snapshot_every: Ms,
+    /// How long one takes to be copied.
+    pub sync_takes: Ms,
+    /// One way to A.
+    pub latency: Ms,
+    /// How the fence is made.
+    pub fence: FenceBy,
+    /// How long Nexus takes to start.
+    pub nexus_starts: Ms,
+    /// How long a promote takes.
+    pub promote_takes: Ms,
+    /// Time to live of the public name.
+    pub ttl: Ms,
+    /// How long the lease lasts.
+    pub lease: Ms,
+    /// A's clock less ours.
+    pub a_clock: i64,
+    /// Whether the journal is kept as bytes, so that torn lines are seen. Without, a torn line is just gone: it makes a
+    /// story three times as fast.
+    pub bytes: bool,
+    /// Records in a segment of the journal.
+    pub segment: usize,
+    /// The human at the pager.
+    pub human: Human,
+    /// Whether the human goes on without a confirmed fence.
+    pub accepts_unfenced: bool,
+    /// How often stuck steps are tried again before the run is given up.
+    pub retries: u32,
+    /// How long until the human acts.
+    pub acts_after: Ms,
+}
+
+/// One story's plot.
+#[derive(Debug, Clone)]
+pub struct Plot {
+    /// Where it came from.
+    pub seed: u64,
+    /// Whether it was drawn by [`Plot::narrow`]: only so does the seed tell it again.
+    pub narrow: bool,
+    /// What the core is told.
+    pub policy: Policy,
+    /// The world.
+    pub setting: Setting,
+    /// What goes wrong.
+    pub faults: Vec<Fault>,
+}
+
+impl Plot {
+    /// The plot of a seed.
+    #[must_use]
+    pub fn of(seed: u64) -> Self {
+        let (mut plot, mut dice) = (Self { narrow: false, ..Self::narrow(seed) }, Dice::new(seed, 3));
+        if dice.chance(20) {
+            plot.faults.extend(drifts(&mut dice));
+        }
+        if dice.chance(15) {
+            store_by_hooks(&mut plot, dice.chance(60));
+        }
+        if dice.chance(10) {
+            plot.faults.push(fault(&mut dice, &[Kind::LateWrites]));
+        }
+        if dice.chance(10) {
+            // Rights that are missing at A were never there.
+            plot.faults.push(Fault { kind: Kind::FenceFails, begins: When::At(0), ends: Until::Ever, amount: 0 });
+        }
+        if dice.chance(15) {
+            look_seldom_at_storage(&mut plot);
+        }
+        let steps = possible_steps(&plot.policy.pairs[0].plan);
+        if dice.chance(40) {
+            plot.faults.push(in_a_step(&mut dice, &steps));
+        }
+        if dice.chance(10)
+            && let Some(site) = plot.faults.first_mut()
+        {
+            // A is back at the worst moment.
+            site.ends = Until::In(dice.pick(&steps), boundary_of(&mut dice));
+        }
+        if dice.chance(15) {
+            plot.faults.extend(no_third_site(&mut dice));
+        }
+        if dice.chance(35) {
+            take_over_on_a_clone(&mut plot, &mut dice);
+        }
+        plot
+    }
+
+    /// The plot of a seed, without what the world learnt later.
+    #[must_use]
+    pub fn narrow(seed: u64) -> Self {
+        let mut dice = Dice::new(seed, 1);
+        let setting = setting(&mut dice);
+        let policy = policy(&mut dice, &setting);
+        let faults = faults(&mut dice);
+        Self { seed, narrow: true, policy, setting, faults }
+    }
+
+    /// Whether the pair's storage is promoted by hooks, and not images that `rbd` mirrors.
+    #[must_use]
+    pub fn by_hooks(&self) -> bool {
+        !self.policy.pairs[0].plan.mirrored
+    }
+
+    /// The same with only some of its faults.
+    #[must_use]
+    pub fn with(&self, faults: Vec<Fault>) -> Self {
+        Self { faults, ..self.clone() }
+    }
+}
+
+/// The steps of a takeover on a clone that no other run has.
+const STEPS_ON_A_CLONE: [Step; 7] =
+    [Step::Clone, Step::Start, Step::Check, Step::Release, Step::Discard, Step::Unfence, Step::LastPoint];
+
+/// Every step that a story may have.
+#[must_use]
+pub fn steps() -> Vec<Step> {
+    let mut plan = Plot::narrow(0).policy.pairs.remove(0).plan;
+    (plan.kubernetes, plan.undo_point, plan.route_check) = (true, true, true);
+    [possible_steps(&plan), STEPS_ON_A_CLONE.to_vec()].concat()
+}
+
+fn setting(dice: &mut Dice) -> Setting {
+    use Human::{Denies, Forces, Late, Never, Prompt, Twice, Wrong};
+    let humans =
+        [Prompt, Prompt, Prompt, Prompt, Prompt, Prompt, Twice, Twice, Late, Late, Wrong, Wrong, Denies, Never, Forces];
+    let human = dice.pick(&humans);
+    Setting {
+        writeback_ms: dice.pick(&[0, 5_000, 20_000, 32_000]),
+        snapshot_every: dice.pick(&[5_000, 10_000, 30_000]),
+        sync_takes: dice.pick(&[500, 2_000, 8_000]),
+        latency: dice.pick(&[1, 5, 40]),
+        fence: dice.pick(&[FenceBy::Workload, FenceBy::Workload, FenceBy::Demote, FenceBy::Nothing]),
+        nexus_starts: dice.between(1_000, 12_000),
+        promote_takes: dice.between(300, 4_000),
+        ttl: dice.pick(&[2_000, 10_000]),
+        lease: dice.pick(&[15_000, 20_000]),
+        a_clock: i64::try_from(dice.below(4_000)).unwrap_or_default() - 2_000,
+        bytes: dice.chance(12),
+        segment: if dice.chance(25) { usize::try_from(dice.between(8, 60)).unwrap_or(60) } else { usize::MAX },
+        human,
+        accepts_unfenced: dice.chance(80),
+        retries: u32::try_from(dice.below(4)).unwrap_or_default(),
+        acts_after: dice.between(1_000, 20_000),
+    }
+}
+
+fn secs(n: u64) -> Duration {
+    Duration::from_secs(n)
+}
+
+fn probe(name: &str, site: Site, domain: Domain, votes: bool) -> ProbePolicy {
+    ProbePolicy { name: name.into(), site, domain, votes, period: secs(2), timeout: secs(1), fall: 2, rise: 2 }
+}
+
+fn policy(dice: &mut Dice, setting: &Setting) -> Policy {
+    let mode = dice.pick(&[
+        Mode::Confirm,
+        Mode::Confirm,
+        Mode::Confirm,
+        Mode::Confirm,
+        Mode::Auto,
+        Mode::Auto,
+        Mode::Auto,
+        Mode::Observe,
+    ]);
+    let witnesses = match dice.below(5) {
+        0 | 1 => vec![("third", WitnessKind::ThirdSite)],
+        2 => vec![("beside", WitnessKind::PrimarySite)],
+        3 => vec![("third", WitnessKind::ThirdSite), ("beside", WitnessKind::PrimarySite)],
+        _ => vec![],
+    };
+    let witness = |(name, kind): (&str, WitnessKind)| WitnessPolicy {
+        name: name.into(),
+        kind,
+        period: secs(2),
+        timeout: secs(1),
+    };
+    let images = if dice.chance(25) { vec!["rbd/data".into(), "rbd/blobs".into()] } else { vec!["rbd/data".into()] };
+    let check = |name: &str| SelfCheck { name: name.into(), group: None, period: secs(2), timeout: secs(1) };
+    let kubernetes = dice.chance(85);
+    Policy {
+        config_digest: "digest".into(),
+        site: "standby-b".into(),
+        self_checks: vec![check("own-api"), check("neutral")],
+        stall: secs(3),
+        clock_jump: secs(2),
+        doubt: secs(2),
+        blind_page: secs(20),
+        automatic_max: 1,
+        automatic_window: secs(3600),
+        pairs: vec![PairPolicy {
+            name: "nexus".into(),
+            sites: SiteNames::default(),
+            mode,
+            probes: vec![
+                probe("web", Site::Remote, Domain::Service, true),
+                probe("api", Site::Remote, Domain::ControlPlane, true),
+                probe("ceph", Site::Remote, Domain::Storage, true),
+                probe(MIRROR, Site::Remote, Domain::Storage, false),
+                probe("standby", Site::Local, Domain::Service, true),
+            ],
+            witnesses: witnesses.into_iter().map(witness).collect(),
+            aims: String::new(),
+            at_least: if dice.chance(75) { 3 } else { 2 },
+            of: Domain::ALL.to_vec(),
+            hold_down: secs(dice.pick(&[7, 10, 20])),
+            veto_within: secs(dice.pick(&[4, 6])),
+            flap: Flap { changes: 4, window: secs(60), quiet: secs(10) },
+            rpo_max: secs(dice.pick(&[60, 120, 600])),
+            writeback_window: secs(35),
+            skew_max: secs(60),
+            rto_max: None,
+            approval_ttl: secs(dice.pick(&[20, 40])),
+            recovery_block: secs(3600),
+            images,
+            plan: PlanPolicy {
+                purpose: Purpose::Failover,
+                mirrored: true,
+                aged: false,
+                kubernetes,
+                demotes: false,
+                undo_point: dice.chance(70),
+                routes: vec!["webhook".into(), "dns".into()],
+                route_check: dice.chance(70),
+                attempts: 3,
+                retry_after: secs(1),
+                step_overdue: secs(30),
+                ready_within: secs(20),
+                promote_overdue: secs(15),
+                verify_valid: secs(20),
+                lease_margin: secs(if setting.lease > 15_000 { 6 } else { 4 }),
+                standing_fence: true,
+                overlap: Some(secs(1)),
+                clone: None,
+            },
+        }],
+    }
+}
+
+fn faults(dice: &mut Dice) -> Vec<Fault> {
+    let mut faults = Vec::new();
+    // Most stories begin with an A that is gone or seems so.
+    if dice.chance(90) {
+        let kind = dice.pick(&[
+            Kind::SiteDies,
+            Kind::SiteDies,
+            Kind::SiteDies,
+            Kind::SiteDies,
+            Kind::SiteCut,
+            Kind::SiteCut,
+            Kind::CutThere,
+            Kind::CutBack,
+            Kind::SiteFreezes,
+            Kind::CephDies,
+        ]);
+        let begins = dice.between(12_000, 25_000);
+        let ends = match dice.below(10) {
+            0..=5 => Until::Ever,
+            6 | 7 => Until::For(dice.between(10_000, 110_000)),
+            _ => Until::Boundary(boundary(dice)),
+        };
+        faults.push(Fault { kind, begins: When::At(begins), ends, amount: 0 });
+        // A whole site that is cut off: nobody sees it.
+        if kind == Kind::SiteCut && dice.chance(50) {
+            faults.push(Fault { kind: Kind::WitnessCut, begins: When::At(begins), ends, amount: 0 });
+        }
+    }
+    let known = Kind::ALL.iter().copied().filter(|kind| !Kind::LATER.contains(kind));
+    let exist: Vec<Kind> = known.filter(|_| dice.chance(18)).collect();
+    if exist.is_empty() {
+        return faults;
+    }
+    for _ in 0..dice.below(6) {
+        faults.push(fault(dice, &exist));
+    }
+    faults
+}
+
+fn fault(dice: &mut Dice, exist: &[Kind]) -> Fault {
+    let kind = dice.pick(exist);
+    let begins = match kind {
+        // What is armed waits for the promote.
+        Kind::PromoteHangs | Kind::PromoteSlow | Kind::PromoteDies | Kind::PromoteHalf => When::At(0),
+        _ if dice.chance(55) => When::Boundary(boundary(dice)),
+        _ => When::At(dice.between(1_000, FAULTS_WITHIN)),
+    };
+    let ends = match begins {
+        When::At(0) => Until::For(FAULTS_END),
+        _ => Until::For(dice.between(1_000, FAULT_LASTS)),
+    };
+    let amount = match kind {
+        Kind::ClockStep | Kind::ClockStepA => {
+            let by: i64 = dice.pick(&[500, 3_000, 30_000, 600_000, 3_600_000]);
+            if dice.chance(50) { by } else { -by }
+        }
+        _ => 0,
+    };
+    Fault { kind, begins, ends, amount }
+}
+
+/// Ours, A's, or both. Of what a rate is off, 500 ppm is as much as a kernel corrects by itself; the rest are machines whose
+/// hypervisor counts badly.
+fn drifts(dice: &mut Dice) -> Vec<Fault> {
+    let which = dice.pick(&[&[Kind::ClockDrifts][..], &[Kind::ClockDriftsA], &[Kind::ClockDrifts, Kind::ClockDriftsA]]);
+    let drift = |&kind: &Kind| {
+        let by: i64 = dice.pick(&[500, 5_000, 20_000]);
+        Fault {
+            kind,
+            begins: if dice.chance(40) { When::At(0) } else { When::At(dice.between(1_000, FAULTS_WITHIN)) },
+            ends: Until::For(dice.between(5_000, FAULTS_END)),
+            amount: if dice.chance(50) { by } else { -by },
+        }
+    };
+    which.iter().map(drift).collect()
+}
+
+/// Behind the address of the witness somebody else answers, who stands at B. The true one is not heard then.
+fn no_third_site(dice: &mut Dice) -> [Fault; 2] {
+    let kind = dice.pick(&[Kind::WitnessIsUs, Kind::WitnessAtB]);
+    let begins = When::At(if dice.chance(60) { 0 } else { dice.between(1_000, FAULTS_WITHIN) });
+    let ends = Until::For(if dice.chance(60) { FAULTS_END } else { dice.between(5_000, FAULTS_END) });
+    [kind, Kind::WitnessSilent].map(|kind| Fault { kind, begins, ends, amount: 0 })
+}
+
+/// Storage that hooks promote: no images, no mirror to quiesce or to bring back, and a loss that is only bounded where a hook
+/// tells how old the copy is.
+fn store_by_hooks(plot: &mut Plot, aged: bool) {
+    let rules = &mut plot.policy.pairs[0];
+    rules.images.clear();
+    (rules.plan.mirrored, rules.plan.aged, rules.plan.undo_point) = (false, aged, false);
+    rules.probes.retain(|probe| aged || probe.name.as_str() != MIRROR);
+    if plot.setting.fence == FenceBy::Demote {
+        plot.setting.fence = FenceBy::Workload;
+    }
+}
+
+/// A pair that takes recovery points, and starts Nexus on a clone of one. Another fault may hit one of its steps.
+fn take_over_on_a_clone(plot: &mut Plot, dice: &mut Dice) {
+    let rules = &mut plot.policy.pairs[0];
+    if !rules.plan.mirrored || !rules.plan.kubernetes {
+        return;
+    }
+    rules.images.truncate(1);
+    rules.plan.clone = Some(ClonePolicy {
+        every: secs(10),
+        prepare: dice.chance(80),
+        drill_every: None,
+        drills: understudy_core::DrillPolicy::default(),
+    });
+    if dice.chance(50) {
+        plot.faults.push(in_a_step(dice, &STEPS_ON_A_CLONE));
+    }
+    if dice.chance(20) {
+        let begins = When::At(dice.between(8_000, FAULTS_WITHIN));
+        plot.faults.push(Fault { kind: Kind::OperatorDrills, begins, ends: Until::Ever, amount: 0 });
+    }
+    if dice.chance(20) {
+        let begins = When::At(dice.between(8_000, FAULTS_WITHIN));
+        plot.faults.push(Fault { kind: Kind::OperatorSwitches, begins, ends: Until::Ever, amount: 0 });
+    }
+    // One drill at the first recovery point. No dice are thrown for it, so that the other stories keep their seeds.
+    if plot.faults.len().is_multiple_of(4) {
+        plot.policy.pairs[0].plan.clone.iter_mut().for_each(|clone| clone.drill_every = Some(secs(7 * 24 * 3600)));
+    }
+}
+
+/// A quorum whose slowest probe looks each ten seconds: for as long a recheck holds, and so much may come between it and the
+/// promote. The rest is as `check` asks for it.
+fn look_seldom_at_storage(plot: &mut Plot) {
+    let rules = &mut plot.policy.pairs[0];
+    for probe in rules.probes.iter_mut().filter(|probe| probe.name == "ceph") {
+        probe.period = secs(10);
+    }
+    (rules.hold_down, rules.veto_within) = (secs(30), secs(21));
+}
+
+/// What hits the daemon, or what it needs, between any two effects of a step.
+fn in_a_step(dice: &mut Dice, steps: &[Step]) -> Fault {
+    let kind = dice.pick(&[
+        Kind::Crash,
+        Kind::Crash,
+        Kind::Crash,
+        Kind::PowerLoss,
+        Kind::PowerLoss,
+        Kind::Freeze,
+        Kind::DiskFull,
+        Kind::DiskError,
+        Kind::OwnApiDown,
+        Kind::LostAnswers,
+        Kind::Rival,
+        Kind::OperatorPauses,
+    ]);
+    let begins = When::In(dice.pick(steps), boundary_of(dice));
+    Fault { kind, begins, ends: Until::For(dice.between(1_000, FAULT_LASTS)), amount: 0 }
+}
+
+fn boundary_of(dice: &mut Dice) -> u32 {
+    u32::try_from(dice.below(OF_A_STEP)).unwrap_or_default()
+}
+
+fn boundary(dice: &mut Dice) -> u32 {
+    u32::try_from(dice.below(BOUNDARIES)).unwrap_or_default()
+}

@@ -1,0 +1,189 @@
+//! What happened in many stories, counted.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use understudy_core::Step;
+
+use super::case::{self, Human};
+use super::fault::Kind;
+use super::journal::Tail;
+
+/// So many stories give every check something to judge.
+const JUDGES_ALL: u64 = 10_000;
+/// So many stories meet every fault.
+const MEETS_ALL: u64 = 50_000;
+
+/// Counts over one or many stories.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tally {
+    /// Stories.
+    pub stories: u64,
+    /// Events that the core judged.
+    pub events: u64,
+    /// Stories in which a fault of this kind made a difference.
+    pub felt: Vec<u64>,
+    /// How often an invariant or check had something to judge.
+    pub judged: BTreeMap<String, u64>,
+    /// Promotes that were started.
+    pub promotes: u64,
+    /// Those of storage by hooks.
+    #[serde(default)]
+    pub promotes_by_hooks: u64,
+    /// Ends of the daemon, of whichever kind.
+    pub crashes: u64,
+    /// Those in the middle of a step, by its name; and of these, those after an effect, before the outcome was written down.
+    #[serde(default)]
+    pub ended_in: BTreeMap<String, [u64; 2]>,
+    /// Starts that were refused for a damaged journal.
+    pub refused_starts: u64,
+    /// Orders of humans that were carried out.
+    pub orders: u64,
+    /// And those that were refused.
+    pub orders_refused: u64,
+    /// How stories ended.
+    pub endings: BTreeMap<String, u64>,
+    /// What humans were like who were asked, and what losses of power left of the journal.
+    #[serde(default)]
+    pub met: BTreeMap<String, u64>,
+}
+
+/// Nexus on a clone was released.
+pub(super) const TAKEN_OVER: &str = "a takeover on a clone";
+/// One was thrown away again after it was found to be right.
+pub(super) const DRILLED: &str = "a drill that succeeded";
+
+impl Tally {
+    /// Of nothing.
+    #[must_use]
+    pub fn new() -> Self {
+        Self { felt: vec![0; Kind::ALL.len()], ..Self::default() }
+    }
+
+    /// One story is over.
+    pub(super) fn close(&mut self, felt: &[bool], events: u64, judged: BTreeMap<String, u64>) {
+        self.stories = 1;
+        self.events = events;
+        self.felt = felt.iter().map(|felt| u64::from(*felt)).collect();
+        self.judged = judged;
+    }
+
+    /// Something of [`Tally::met`] happened.
+    pub(super) fn meet(&mut self, what: &str) {
+        *self.met.entry(what.to_owned()).or_default() += 1;
+    }
+
+    /// Adds another's counts.
+    pub fn add(&mut self, other: &Tally) {
+        self.stories += other.stories;
+        self.events += other.events;
+        self.felt.resize(Kind::ALL.len(), 0);
+        for (mine, theirs) in self.felt.iter_mut().zip(&other.felt) {
+            *mine += theirs;
+        }
+        for (name, count) in &other.judged {
+            *self.judged.entry(name.clone()).or_default() += count;
+        }
+        for (name, count) in &other.endings {
+            *self.endings.entry(name.clone()).or_default() += count;
+        }
+        for (name, count) in &other.met {
+            *self.met.entry(name.clone()).or_default() += count;
+        }
+        for (step, counts) in &other.ended_in {
+            let mine = self.ended_in.entry(step.clone()).or_default();
+            mine.iter_mut().zip(counts).for_each(|(mine, theirs)| *mine += theirs);
+        }
+        self.promotes += other.promotes;
+        self.promotes_by_hooks += other.promotes_by_hooks;
+        self.crashes += other.crashes;
+        self.refused_starts += other.refused_starts;
+        self.orders += other.orders;
+        self.orders_refused += other.orders_refused;
+    }
+
+    fn to_meet() -> impl Iterator<Item = &'static str> {
+        let others = [TAKEN_OVER, DRILLED];
+        Human::ALL.into_iter().map(Human::words).chain(Tail::ALL.into_iter().map(Tail::words)).chain(others)
+    }
+
+    /// Invariants, checks and kinds of faults that never had anything to do, though there were stories enough for them.
+    #[must_use]
+    pub fn idle(&self) -> Vec<String> {
+        let (judges_all, meets_all) = (self.stories >= JUDGES_ALL, self.stories >= MEETS_ALL);
+        let checks = self.judged.iter().filter(|(_, n)| judges_all && **n == 0).map(|(name, _)| name.clone());
+        let faults = Kind::ALL.iter().filter(|kind| meets_all && self.felt.get(kind.at()).is_none_or(|n| *n == 0));
+        let hooks = (meets_all && self.promotes_by_hooks == 0).then(|| "a promote by hooks".to_owned());
+        let whole = |step: &Step| meets_all && !self.ended_in.contains_key(&step.to_string());
+        let steps = case::steps().into_iter().filter(whole);
+        let steps = steps.map(|step| format!("an end of the daemon in the middle of {step}"));
+        let met = Self::to_meet().filter(|what| meets_all && !self.met.contains_key(*what)).map(str::to_owned);
+        checks.chain(faults.map(|kind| kind.words().to_owned())).chain(hooks).chain(steps).chain(met).collect()
+    }
+}
+
+/// Tables in Markdown.
+impl fmt::Display for Tally {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "| stories | events judged | promotes | of these by hooks | ends of the daemon | refused starts | orders | refused orders |"
+        )?;
+        writeln!(f, "|---|---|---|---|---|---|---|---|")?;
+        let Self {
+            stories, events, promotes, promotes_by_hooks, crashes, refused_starts, orders, orders_refused, ..
+        } = self;
+        writeln!(
+            f,
+            "| {stories} | {events} | {promotes} | {promotes_by_hooks} | {crashes} | {refused_starts} | {orders} | {orders_refused} |\n"
+        )?;
+        let table = |f: &mut fmt::Formatter<'_>, head: &str, rows: Vec<(&str, u64)>| {
+            writeln!(f, "| {head} | count |\n|---|---|")?;
+            rows.into_iter().try_for_each(|(name, count)| writeln!(f, "| {name} | {count} |"))?;
+            writeln!(f)
+        };
+        table(f, "how stories ended", self.endings.iter().map(|(k, n)| (k.as_str(), *n)).collect())?;
+        let felt = Kind::ALL.iter().map(|kind| (kind.words(), self.felt.get(kind.at()).copied().unwrap_or(0)));
+        table(f, "stories in which this made a difference", felt.collect())?;
+        let met = Self::to_meet().map(|what| (what, self.met.get(what).copied().unwrap_or(0)));
+        table(f, "also met", met.collect())?;
+        writeln!(f, "| the daemon ended in the middle of | count | after an effect |\n|---|---|---|")?;
+        self.ended_in.iter().try_for_each(|(step, [ends, after])| writeln!(f, "| {step} | {ends} | {after} |"))?;
+        writeln!(f)?;
+        table(f, "judged by", self.judged.iter().map(|(k, n)| (k.as_str(), *n)).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sim::case::Plot;
+    use crate::sim::run::play_all;
+
+    #[test]
+    fn what_no_story_exercised_is_named_once_there_were_enough_of_them() {
+        let (mut tally, _) = play_all(1..=1, Plot::of);
+        assert_eq!(tally.idle(), Vec::<String>::new());
+
+        tally.judged.values_mut().for_each(|n| *n = 1);
+        tally.judged.insert("checker S9".into(), 0);
+        tally.stories = JUDGES_ALL;
+        assert_eq!(tally.idle(), ["checker S9"]);
+
+        tally.stories = MEETS_ALL;
+        for what in ["a promote by hooks", Tail::Holed.words()] {
+            tally.met.remove(what);
+            assert!(tally.idle().contains(&what.to_owned()), "{what}: {:?}", tally.idle());
+        }
+    }
+
+    #[test]
+    fn every_invariant_is_counted_in_every_story_though_nothing_was_judged() {
+        let (tally, _) = play_all(1..=1, Plot::of);
+
+        for invariant in understudy_checker::Invariant::ALL {
+            assert!(tally.judged.contains_key(&format!("checker {invariant}")), "{invariant}: {:?}", tally.judged);
+        }
+    }
+}
