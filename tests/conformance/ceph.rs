@@ -14,7 +14,7 @@ use understudy_tests::fake::volume::{Content, Volume};
 use understudy_tests::lab::ceph::{Ceph, POOL};
 use understudy_tests::lab::compare::Findings;
 use understudy_tests::lab::run::until;
-use understudy_tests::lab::{Ground, Side};
+use understudy_tests::lab::{Sandbox, Side};
 
 const IMAGE: &str = "nexus-data";
 /// What runs the stand-in programs.
@@ -32,13 +32,13 @@ const BOUNDED: [&str; 5] = [
 #[ignore = "needs real Ceph: tests/run conformance"]
 async fn rbd_and_ceph_answer_alike_in_step_and_after_the_primary_died() {
     let both = Both::up(16).await;
-    both.in_step().await;
+    both.in_sync().await;
 
-    both.alike_in_step().await;
-    both.alike_when_wrong().await;
+    both.compare_in_sync().await;
+    both.compare_errors().await;
 
     both.kill_primary().await;
-    both.alike_after_the_death_of_a().await;
+    both.compare_after_outage().await;
     both.findings.finish();
 }
 
@@ -46,7 +46,7 @@ async fn rbd_and_ceph_answer_alike_in_step_and_after_the_primary_died() {
 #[ignore = "needs real Ceph: tests/run conformance"]
 async fn rbd_answers_alike_in_the_middle_of_a_sync_and_after_a_promote_there() {
     let both = Both::up(256).await;
-    both.in_step().await;
+    both.in_sync().await;
 
     both.stop_in_the_middle_of_a_sync().await;
     both.same(Side::B, "rbd snap ls --all rbd/nexus-data --format json").await;
@@ -63,7 +63,7 @@ async fn rbd_answers_alike_in_the_middle_of_a_sync_and_after_a_promote_there() {
 #[ignore = "needs real Ceph: tests/run conformance"]
 async fn rbd_promotes_half_of_a_demotion_and_the_stand_in_does_too() {
     let both = Both::up(32).await;
-    both.in_step().await;
+    both.in_sync().await;
 
     both.stop_half_way(&["rbd mirror image demote rbd/nexus-data"]).await;
     both.same(Side::B, "rbd snap ls --all rbd/nexus-data --format json").await;
@@ -79,7 +79,7 @@ async fn rbd_promotes_half_of_a_demotion_and_the_stand_in_does_too() {
 #[ignore = "needs real Ceph: tests/run conformance"]
 async fn rbd_crashes_on_a_users_snapshot_in_the_copy_under_way_and_the_stand_in_does_too() {
     let both = Both::up(32).await;
-    both.in_step().await;
+    both.in_sync().await;
     let changes = ["rbd snap create rbd/nexus-data@drill --no-progress", "rbd mirror image snapshot rbd/nexus-data"];
 
     both.stop_half_way(&changes).await;
@@ -95,7 +95,7 @@ async fn rbd_crashes_on_a_users_snapshot_in_the_copy_under_way_and_the_stand_in_
 /// The real clusters and the stand-in's, led into the same situations.
 struct Both {
     // Dropped after `real`, which lives in it.
-    ground: Ground,
+    sandbox: Sandbox,
     real: Ceph,
     fake: fake::ceph::Ceph,
     programs: PathBuf,
@@ -113,8 +113,8 @@ struct Answer {
 
 impl Both {
     async fn up(objects: u32) -> Self {
-        let ground = Ground::new().unwrap();
-        let real = ground.ceph();
+        let sandbox = Sandbox::new().unwrap();
+        let real = sandbox.ceph();
         real.up().await.unwrap();
         real.create(IMAGE, objects * 4).await.unwrap();
         let dir = tempfile::tempdir().unwrap();
@@ -122,30 +122,30 @@ impl Both {
         let fake = fake::ceph::Ceph::start(dir.path(), POOL, timing, Ledger::default()).await.unwrap();
         fake.create_image(fake::side::Side::A, IMAGE, Volume::new(Content::default()), objects.into());
         let programs = fake.write_programs(Path::new(PROGRAM)).unwrap();
-        ground.say("two real clusters, and two that stand in");
-        Self { ground, real, fake, programs, findings: Findings::default(), _dir: dir }
+        sandbox.say("two real clusters, and two that stand in");
+        Self { sandbox, real, fake, programs, findings: Findings::default(), _dir: dir }
     }
 
-    async fn in_step(&self) {
+    async fn in_sync(&self) {
         let first = self.real.snapshots(Side::A, IMAGE).await.unwrap().last().unwrap().id;
-        self.real.in_step(IMAGE, first).await.unwrap();
-        self.fake.until_in_step(fake::side::Side::B, IMAGE).await;
+        self.real.in_sync(IMAGE, first).await.unwrap();
+        self.fake.until_in_sync(fake::side::Side::B, IMAGE).await;
         // The daemons report every 30 s what they do; only then does the status say so.
         for side in [Side::A, Side::B] {
             until("both daemons' reports", Duration::from_secs(90), || async {
                 let status = self.real.rbd_json(side, &["mirror", "image", "status", "rbd/nexus-data"]).await.ok()?;
                 let own = status["state"].as_str()?.starts_with("up+");
                 let theirs = status["peer_sites"][0]["state"].as_str()?.starts_with("up+");
-                let told = side == Side::A || status["description"].as_str()?.contains("local_snapshot_timestamp");
-                (own && theirs && told && status["daemon_service"].is_object()).then_some(())
+                let reported = side == Side::A || status["description"].as_str()?.contains("local_snapshot_timestamp");
+                (own && theirs && reported && status["daemon_service"].is_object()).then_some(())
             })
             .await
             .unwrap();
         }
-        self.ground.say("both pairs are in step");
+        self.sandbox.say("both pairs are in step");
     }
 
-    async fn alike_in_step(&self) {
+    async fn compare_in_sync(&self) {
         self.same(Side::B, "ceph osd blocklist range add 10.9.0.0/24 3600").await;
         for side in [Side::A, Side::B] {
             for question in [
@@ -186,7 +186,7 @@ impl Both {
         }
     }
 
-    async fn alike_when_wrong(&self) {
+    async fn compare_errors(&self) {
         for (side, question) in [
             (Side::B, "rbd info rbd/nope --format json"),
             (Side::B, "rbd snap ls --all rbd/nope --format json"),
@@ -206,10 +206,10 @@ impl Both {
     async fn kill_primary(&self) {
         self.real.kill(Side::A).await.unwrap();
         self.fake.kill(fake::side::Side::A);
-        self.ground.say("both primaries are dead");
+        self.sandbox.say("both primaries are dead");
     }
 
-    async fn alike_after_the_death_of_a(&self) {
+    async fn compare_after_outage(&self) {
         // A bounded read on a cluster that is gone, as the storage probe does it.
         self.same(Side::A, "rbd ls rbd").await;
         self.same(Side::A, "rbd info rbd/nexus-data --format json").await;
@@ -229,12 +229,12 @@ impl Both {
             self.same(Side::B, question).await;
         }
         self.same_value(Side::B, "rbd info rbd/nexus-data --format json", "/mirroring/primary").await;
-        self.ground.say("both standbys are promoted");
-        self.alike_on_the_way_back().await;
+        self.sandbox.say("both standbys are promoted");
+        self.compare_failback().await;
     }
 
     /// What `mirror-back` asks for, and a fence of a promoted image.
-    async fn alike_on_the_way_back(&self) {
+    async fn compare_failback(&self) {
         let list = "ceph osd blocklist ls --format json";
         let refused =
             |answer: Answer| understudy_clients::rbd_output::blocklist(answer.stdout.as_bytes()).unwrap().remove(0);
@@ -242,7 +242,7 @@ impl Both {
         let fake = refused(self.ask_fake(Side::B, list).await);
         let lift = |address: String| format!("ceph osd blocklist rm {address}");
         let answers = (self.ask_real(Side::B, &lift(real)).await, self.ask_fake(Side::B, &lift(fake)).await);
-        self.alike("ceph osd blocklist rm", &answers.0, &answers.1);
+        self.compare_all("ceph osd blocklist rm", &answers.0, &answers.1);
         for question in [
             "rbd mirror snapshot schedule ls --pool rbd --image nexus-data --format json",
             "rbd mirror snapshot schedule add --pool rbd --image nexus-data 1m",
@@ -270,7 +270,7 @@ impl Both {
         self.fake.take_snapshot(fake::side::Side::A, IMAGE, true).unwrap();
         self.fake.until(fake::side::Side::B, IMAGE, |image| image.mid_sync()).await;
         self.fake.freeze(fake::side::Side::A);
-        self.ground.say("both primaries froze in the middle of a sync");
+        self.sandbox.say("both primaries froze in the middle of a sync");
         // The daemon reports every 30 s.
         until("a report of the sync", Duration::from_secs(60), || async {
             let status = self.real.rbd_json(Side::B, &["mirror", "image", "status", "rbd/nexus-data"]).await.ok()?;
@@ -303,7 +303,7 @@ impl Both {
         self.fake.freeze(fake::side::Side::A);
         self.signal("kill-one", Side::B, "rbd-mirror").await;
         self.fake.signal_daemon(fake::side::Side::B, Signal::Kill);
-        self.ground.say("both copies stand half-way");
+        self.sandbox.say("both copies stand half-way");
     }
 
     /// Overwrites the beginning of the real image.
@@ -330,14 +330,14 @@ impl Both {
             command.push_str(" 3600");
         }
         let answers = (self.ask_real(Side::B, &real).await, self.ask_fake(Side::B, &fake).await);
-        self.alike("ceph osd blocklist add", &answers.0, &answers.1);
+        self.compare_all("ceph osd blocklist add", &answers.0, &answers.1);
     }
 
     /// Both must answer with the same exit code, the same shape and the same words.
     async fn same(&self, side: Side, question: &str) {
         let real = self.ask_real(side, question).await;
         let fake = self.ask_fake(side, question).await;
-        self.alike(&format!("{side:?}: {question}"), &real, &fake);
+        self.compare_all(&format!("{side:?}: {question}"), &real, &fake);
     }
 
     /// Both must have the same value at `pointer`.
@@ -348,7 +348,7 @@ impl Both {
         self.findings.values(&format!("{side:?}: {question}: {pointer}"), &real, &fake);
     }
 
-    fn alike(&self, question: &str, real: &Answer, fake: &Answer) {
+    fn compare_all(&self, question: &str, real: &Answer, fake: &Answer) {
         self.findings.values(&format!("{question}: exit code"), &real.code, &fake.code);
         match (json(real), json(fake)) {
             (Some(one), Some(other)) => self.findings.shapes(question, &one, &other),

@@ -13,7 +13,7 @@ use understudy_tests::fake::effects::Ledger;
 use understudy_tests::fake::install_crypto;
 use understudy_tests::lab::compare::Findings;
 use understudy_tests::lab::run::until;
-use understudy_tests::lab::{Ground, Side};
+use understudy_tests::lab::{Sandbox, Side};
 
 const CORE: &str = "/api/v1/namespaces/alike";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/alike/leases";
@@ -43,7 +43,7 @@ async fn the_api_server_answers_alike() {
 }
 
 struct Both {
-    ground: Ground,
+    sandbox: Sandbox,
     real: Server,
     fake: Server,
     _fake: fake::kube::Kube,
@@ -82,9 +82,9 @@ fn forget_managers(object: &mut Value) {
 impl Both {
     async fn up() -> Self {
         install_crypto();
-        let ground = Ground::new().unwrap();
-        ground.control_planes(&[Side::A]).await.unwrap();
-        let site = ground.site(Side::A);
+        let sandbox = Sandbox::new().unwrap();
+        sandbox.control_planes(&[Side::A]).await.unwrap();
+        let site = sandbox.site(Side::A);
         site.define_nexus().await.unwrap();
         let kubeconfig = std::fs::read_to_string(site.kubeconfig()).unwrap();
         let real = Server { admin: client(&kubeconfig).await, stranger: client(&with_token(&kubeconfig)).await };
@@ -94,10 +94,10 @@ impl Both {
         kube.serve_known_custom_resources();
         let stranger = client(&kube.kubeconfig_of("nobody")).await;
         let fake = Server { admin: client(&kube.kubeconfig()).await, stranger };
-        let both = Self { ground, real, fake, _fake: kube, findings: Findings::default() };
+        let both = Self { sandbox, real, fake, _fake: kube, findings: Findings::default() };
         let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "alike" } });
         both.write("namespace", Method::POST, "/api/v1/namespaces", JSON, &namespace).await;
-        both.ground.say("a real API server, and one that stands in");
+        both.sandbox.say("a real API server, and one that stands in");
         both
     }
 
@@ -190,8 +190,8 @@ impl Both {
         self.says(&made, "/metadata/generation", Some(json!(1)));
         let status = json!({ "status": { "conditions": [{ "type": "Running", "status": "True" }] } });
         let path = format!("{NEXUSES}/n/status");
-        let told = self.object_of("its status", Method::PATCH, &path, MERGE, &status).await;
-        self.says(&told, "/metadata/generation", Some(json!(1)));
+        let reported = self.object_of("its status", Method::PATCH, &path, MERGE, &status).await;
+        self.says(&reported, "/metadata/generation", Some(json!(1)));
         let spec = json!({ "spec": { "externalURL": "http://y" } });
         let changed = self.object_of("its spec", Method::PATCH, &format!("{NEXUSES}/n"), MERGE, &spec).await;
         self.says(&changed, "/metadata/generation", Some(json!(2)));
@@ -222,8 +222,8 @@ impl Both {
         // None at all are not said.
         for (replicas, said) in [(0, None), (2, Some(json!(2)))] {
             let wanted = json!({ "spec": { "replicas": replicas } });
-            let told = self.write("a scale", Method::PATCH, &scale, MERGE, &wanted).await;
-            self.says(&told.map(|answer| answer.json().unwrap()), "/spec/replicas", said);
+            let reported = self.write("a scale", Method::PATCH, &scale, MERGE, &wanted).await;
+            self.says(&reported.map(|answer| answer.json().unwrap()), "/spec/replicas", said);
         }
         let [real, fake] = self.read(&scale).await;
         self.object("the scale", &real, &fake);
@@ -297,8 +297,8 @@ impl Both {
             ("an attachment", attachments, "va", &attachment, &attached),
         ] {
             self.object_of(what, Method::POST, path, JSON, object).await;
-            let told = format!("{path}/{name}/status");
-            self.object_of(&format!("{what}: status"), Method::PATCH, &told, MERGE, status).await;
+            let reported = format!("{path}/{name}/status");
+            self.object_of(&format!("{what}: status"), Method::PATCH, &reported, MERGE, status).await;
         }
         // The real one runs the workload of the scales as well.
         for path in [format!("{pods}?fieldSelector=metadata.name%3Dwriter"), attachments.to_owned()] {
@@ -341,8 +341,8 @@ impl Both {
             "spec": { "resourceAttributes": { "verb": "get", "resource": "secrets", "namespace": "alike" } },
         });
         let path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
-        let told = self.write("a review", Method::POST, path, JSON, &review).await;
-        self.says(&told.map(|answer| answer.json().unwrap()), "/status/allowed", Some(json!(true)));
+        let reported = self.write("a review", Method::POST, path, JSON, &review).await;
+        self.says(&reported.map(|answer| answer.json().unwrap()), "/status/allowed", Some(json!(true)));
     }
 
     async fn watches(&self) {
@@ -367,9 +367,9 @@ impl Both {
     /// Both must have this value at `pointer`.
     fn says(&self, objects: &[Value; 2], pointer: &str, wanted: Option<Value>) {
         for (who, object) in ["the real part", "the stand-in"].iter().zip(objects) {
-            let told = object.pointer(pointer).cloned();
-            if told != wanted {
-                self.findings.note(format!("{who}: {pointer} is {told:?}, not {wanted:?}: {object}"));
+            let reported = object.pointer(pointer).cloned();
+            if reported != wanted {
+                self.findings.note(format!("{who}: {pointer} is {reported:?}, not {wanted:?}: {object}"));
             }
         }
     }

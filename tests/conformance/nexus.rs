@@ -11,7 +11,7 @@ use understudy_tests::fake::volume::{Content, Volume};
 use understudy_tests::lab::compare::Findings;
 use understudy_tests::lab::run::{output, until};
 use understudy_tests::lab::site::{PASSWORD, USER};
-use understudy_tests::lab::{Ground, Side};
+use understudy_tests::lab::{Sandbox, Side};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a real Nexus: tests/run conformance"]
@@ -36,7 +36,7 @@ enum Caller {
 }
 
 struct Both {
-    ground: Ground,
+    sandbox: Sandbox,
     real: String,
     fake: Nexus,
     http: reqwest::Client,
@@ -60,19 +60,19 @@ impl Answer {
 impl Both {
     async fn up() -> Self {
         install_crypto();
-        let ground = Ground::new().unwrap();
-        let site = ground.site(Side::A);
+        let sandbox = Sandbox::new().unwrap();
+        let site = sandbox.site(Side::A);
         // No image below it here: Nexus finds a directory.
         site.start_nexus().await.unwrap();
         let fake = Nexus::new("alike", [127, 0, 0, 1].into(), Timing::default(), Ledger::default()).await.unwrap();
         fake.start(Volume::new(Content::default())).await.unwrap();
         let http = reqwest::Client::builder().timeout(Duration::from_secs(20)).build().unwrap();
         let real = format!("http://{}", site.nexus_address());
-        let both = Self { ground, real, fake, http, findings: Findings::default() };
+        let both = Self { sandbox, real, fake, http, findings: Findings::default() };
         until("the stand-in", Duration::from_secs(10), || async { both.fake.is_running().await.then_some(()) })
             .await
             .unwrap();
-        both.ground.say("a real Nexus, and one that stands in");
+        both.sandbox.say("a real Nexus, and one that stands in");
         both
     }
 
@@ -193,8 +193,8 @@ impl Both {
 
     /// Asked to end, its web server answers for it for a moment, and then nobody does.
     async fn ended(&self) {
-        let site = self.ground.site(Side::A);
-        let mut stop = tokio::process::Command::new(self.ground.parts.scripts.join("nexus-lab.sh"));
+        let site = self.sandbox.site(Side::A);
+        let mut stop = tokio::process::Command::new(self.sandbox.parts.scripts.join("nexus-lab.sh"));
         stop.arg("stop").arg(site.data()).env("NEXUS_RUN", site.nexus_run());
         let (real, stopped) = tokio::join!(self.last_words(&self.real), output(stop, Duration::from_secs(60)));
         stopped.unwrap();

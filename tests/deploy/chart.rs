@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use understudy_tests::lab::{Ground, Side};
+use understudy_tests::lab::{Sandbox, Side};
 
 const DEPLOY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");
 
@@ -40,11 +40,11 @@ fn a_wrong_value_is_refused_and_the_message_names_it() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs helm and a real control plane: tests/run deploy"]
 async fn an_upgrade_changes_the_settings_and_an_uninstall_keeps_the_namespace_of_nexus_and_the_journal() {
-    let ground = Ground::new().unwrap();
-    ground.control_planes(&[Side::B]).await.unwrap();
-    let kubeconfig = ground.dir().join("k8s/site-b/admin.kubeconfig");
+    let sandbox = Sandbox::new().unwrap();
+    sandbox.control_planes(&[Side::B]).await.unwrap();
+    let kubeconfig = sandbox.dir().join("k8s/site-b/admin.kubeconfig");
     let kubectl = |words: &str| {
-        let mut kubectl = Command::new(ground.parts.kubernetes.join("kubectl"));
+        let mut kubectl = Command::new(sandbox.parts.kubernetes.join("kubectl"));
         said(&successful(kubectl.args(words.split(' ')).env("KUBECONFIG", &kubeconfig)))
     };
     let install = |settings: &str| {

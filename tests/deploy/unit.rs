@@ -42,11 +42,11 @@ fn systemd_understands_every_line_of_the_unit() {
 #[ignore = "needs systemd-analyze: tests/run deploy"]
 fn the_unit_leaves_an_attacker_little() {
     let bare = UNIT.replace("SystemCallFilter=", "# ").replace("Restrict", "# ").replace("Protect", "# ");
-    let (accepted, told) = exposure(&bare);
-    assert!(!accepted, "a unit without hardening is accepted: {told}");
+    let (accepted, reported) = exposure(&bare);
+    assert!(!accepted, "a unit without hardening is accepted: {reported}");
 
-    let (accepted, told) = exposure(UNIT);
-    assert!(accepted, "more than {MOST_EXPOSURE} tenths: {told}");
+    let (accepted, reported) = exposure(UNIT);
+    assert!(accepted, "more than {MOST_EXPOSURE} tenths: {reported}");
 }
 
 /// What `systemd-analyze verify` has to say about a unit.

@@ -20,9 +20,9 @@ use understudy_core::{Question, Record};
 use understudy_tests::browser::{Browser, DESKTOP, ENTER, PHONE, Screen};
 use understudy_tests::fake::lb::Fault;
 use understudy_tests::on_call::Person;
-use understudy_tests::rehearse::console::Show;
-use understudy_tests::rehearse::driver::Play;
-use understudy_tests::rehearse::testbed::{APPROVER, VIEWER, Wishes};
+use understudy_tests::rehearse::console::Console;
+use understudy_tests::rehearse::driver::Rehearsal;
+use understudy_tests::rehearse::testbed::{APPROVER, TestbedOptions, VIEWER};
 
 /// What is there, or comes with the next answer.
 const NOW: Duration = Duration::from_secs(15);
@@ -38,7 +38,7 @@ async fn an_outage_is_seen_answered_and_followed_on_a_phone() {
     phone.reads("All is well", NOW).await.unwrap();
     mark(&phone).await;
 
-    outage.play.kill_a().await;
+    outage.rehearsal.kill_a().await;
     phone.reads("Start the failover to sh?", SOON).await.unwrap();
     is_the_same_page(&phone).await;
     phone.click("a.main").await.unwrap();
@@ -72,23 +72,23 @@ async fn the_link_in_a_notice_is_answered_in_chinese_by_keyboard_alone() {
 }
 
 async fn answered_by_link(person: Person) {
-    let Outage { mut play, _place } = Outage::begin().await;
-    play.kill_a().await;
-    let request = play.question(Question::Failover, SOON).await.unwrap();
-    let notice = play.notice_of(&request).await.unwrap();
+    let Outage { mut rehearsal, _place } = Outage::begin().await;
+    rehearsal.kill_a().await;
+    let request = rehearsal.question(Question::Failover, SOON).await.unwrap();
+    let notice = rehearsal.notice_of(&request).await.unwrap();
 
     let link = notice["data"]["link"].as_str().expect("it has a link");
     Person::Viewer.opens(link, VIEWER).await.unwrap();
     person.opens(link, APPROVER).await.unwrap();
 
-    assert!(play.run_ends(NOW).await.unwrap());
+    assert!(rehearsal.run_ends(NOW).await.unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a browser: tests/lab/parts.sh get browser"]
 async fn a_viewer_reads_the_question_and_can_not_answer_it() {
     let mut outage = Outage::begin().await;
-    outage.play.kill_a().await;
+    outage.rehearsal.kill_a().await;
     let viewer = outage.visitor(PHONE, "en-GB", VIEWER).await;
     viewer.reads("Start the failover to sh?", SOON).await.unwrap();
     viewer.click("a.main").await.unwrap();
@@ -134,8 +134,8 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
     faults.extend(check(browser, "well", &home).await);
     faults.extend(check(browser, "protected", &pair).await);
 
-    outage.play.stage.world.balancer.set_fault(Fault::Refuse);
-    outage.play.kill_a().await;
+    outage.rehearsal.testbed.world.balancer.set_fault(Fault::Refuse);
+    outage.rehearsal.kill_a().await;
     browser.reads("Start the failover to sh?", SOON).await.unwrap();
     becomes(browser, "Down").await;
     faults.extend(check(browser, "asked", &home).await);
@@ -147,7 +147,7 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
 
     browser.reads("Retry the step", RUN).await.unwrap();
     faults.extend(check(browser, "run", &pair).await);
-    outage.play.stage.world.balancer.set_fault(Fault::None);
+    outage.rehearsal.testbed.world.balancer.set_fault(Fault::None);
     act(browser, &pair, "retry", "zh", "重新执行步骤").await;
     becomes(browser, "无保护").await;
     faults.extend(check(browser, "unprotected", &pair).await);
@@ -159,7 +159,7 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
     browser.fill("[name=reason]", "gz is being repaired").await.unwrap();
     browser.click("[name=confirm]").await.unwrap();
     browser.reads("Paused by maria", NOW).await.unwrap();
-    outage.play.stage.world.a.restart().await.expect("power is back");
+    outage.rehearsal.testbed.world.a.restart().await.expect("power is back");
     becomes(browser, "Two writers").await;
     faults.extend(check(browser, "two-writers", &pair).await);
 
@@ -197,40 +197,40 @@ async fn act(browser: &Browser, pair: &str, action: &str, language: &str, effect
 
 /// The real daemon with its page, between two sites of which one is about to be lost.
 struct Outage {
-    play: Play,
+    rehearsal: Rehearsal,
     _place: TempDir,
 }
 
 impl Outage {
     async fn begin() -> Self {
-        Self::with(Wishes::default()).await
+        Self::with(TestbedOptions::default()).await
     }
 
     /// The pair takes over on a clone, and the holder of [`APPROVER`] is an operator.
     async fn with_an_operator() -> Self {
-        let mut outage = Self::with(Wishes { takeover: "clone", ..Wishes::default() }).await;
-        let path = outage.play.stage.settings();
+        let mut outage = Self::with(TestbedOptions { takeover: "clone", ..TestbedOptions::default() }).await;
+        let path = outage.rehearsal.testbed.settings();
         let settings = std::fs::read_to_string(&path).expect("the stage has written them");
         std::fs::write(&path, settings.replace("role: approver", "role: operator")).expect("they can be changed");
-        outage.play.kill_daemon().await.expect("it ran");
-        outage.play.start_daemon().expect("it starts again");
+        outage.rehearsal.kill_daemon().await.expect("it ran");
+        outage.rehearsal.start_daemon().expect("it starts again");
         let is_back = |record: &Record| matches!(record, Record::Started { .. });
-        outage.play.until("the daemon is back", SOON, is_back).await.expect("it starts again");
+        outage.rehearsal.until("the daemon is back", SOON, is_back).await.expect("it starts again");
         outage
     }
 
-    async fn with(wishes: Wishes) -> Self {
+    async fn with(options: TestbedOptions) -> Self {
         let place = tempfile::tempdir().expect("there is a place");
         let program = Path::new(env!("CARGO_BIN_EXE_rehearse"));
-        let mut wishes = Wishes { page: true, approval_ttl: "4m", rpo_max: "30m", ..wishes };
+        let mut options = TestbedOptions { page: true, approval_ttl: "4m", rpo_max: "30m", ..options };
         // Long enough to be looked at.
-        wishes.plan.ceph.force_promote = Duration::from_secs(7);
-        let play = Play::begin_with_program(program, place.path(), &wishes, Show::new(true)).await;
-        Self { play: play.expect("the daemon finds both sites"), _place: place }
+        options.plan.ceph.force_promote = Duration::from_secs(7);
+        let rehearsal = Rehearsal::begin_with_program(program, place.path(), &options, Console::new(true)).await;
+        Self { rehearsal: rehearsal.expect("the daemon finds both sites"), _place: place }
     }
 
     fn address(&self) -> String {
-        format!("https://{}/", self.play.stage.page_at)
+        format!("https://{}/", self.rehearsal.testbed.page_at)
     }
 
     /// Somebody who opens the page and logs in.

@@ -19,7 +19,7 @@ const MANUAL: &str = include_str!("../../docs/container.md");
 const ENTRY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/container-entry");
 /// It is a keeper, too.
 const KEEPER: &str = env!("CARGO_BIN_EXE_rehearse");
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn objects(text: &str, kind: &str) -> Vec<Value> {
     let all = serde_saphyr::from_multiple::<Value>(text).unwrap();
@@ -162,7 +162,7 @@ impl Container {
     }
 
     /// How often the entry point has looked whether a promote runs.
-    fn looks(&self) -> usize {
+    fn polls(&self) -> usize {
         fs::read_to_string(self.path("looks")).unwrap_or_default().lines().count()
     }
 
@@ -183,9 +183,9 @@ begin() {
 }"#;
 
 fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while !holds() {
-        assert!(Instant::now() < end, "not within {PATIENCE:?}: {what}");
+        assert!(Instant::now() < end, "not within {TIMEOUT:?}: {what}");
         thread::sleep(Duration::from_millis(20));
     }
 }
@@ -220,8 +220,8 @@ fn a_daemon_that_dies_while_a_promote_runs_is_started_again_and_the_container_la
 
     terminate(&entry);
     until("the daemon is stopped", || container.is_there("stopped"));
-    let looks = container.looks();
-    until("it is looked for promotes again and again", || container.looks() > looks + 2);
+    let polls = container.polls();
+    until("it is looked for promotes again and again", || container.polls() > polls + 2);
     assert_eq!(entry.try_wait().unwrap(), None, "the container ended, and the promote in it");
 
     container.end_promote();

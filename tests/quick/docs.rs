@@ -48,7 +48,7 @@ fn every_verdict_role_phase_and_step_status_has_a_row_and_every_row_is_one() {
 #[test]
 fn the_tables_of_steps_are_the_plans() {
     let hour = std::time::Duration::from_secs(3600);
-    let whole = PlanPolicy {
+    let full = PlanPolicy {
         purpose: understudy_core::Purpose::Failover,
         mirrored: true,
         aged: false,
@@ -92,7 +92,7 @@ fn the_tables_of_steps_are_the_plans() {
             rows.map(|line| line.trim_matches('|').split('|').map(str::trim).collect()).collect();
 
         let names: Vec<&str> = written.iter().map(|row| row[0].trim_matches('`')).collect();
-        assert_eq!(names, kind.steps(&whole).iter().map(ToString::to_string).collect::<Vec<_>>(), "{heading}");
+        assert_eq!(names, kind.steps(&full).iter().map(ToString::to_string).collect::<Vec<_>>(), "{heading}");
         for row in written {
             let step: Step = row[0].trim_matches('`').parse().expect("each row is a step");
             let plan = kind.row(step).expect("the plan has it");

@@ -27,7 +27,7 @@ struct Kept {
 }
 
 impl Kept {
-    fn whole() -> Self {
+    fn complete() -> Self {
         let kept = Self { directory: tempfile::tempdir().unwrap() };
         for source in Source::ALL {
             let demanded = source.demands();
@@ -79,7 +79,7 @@ impl Kept {
 
 #[test]
 fn a_proof_in_which_everything_was_judged_and_caught_lacks_nothing() {
-    let kept = Kept::whole();
+    let kept = Kept::complete();
     kept.account(Source::RealJournals, "another", judged(&[("S1", 4)]));
 
     let proof = kept.proof();
@@ -91,7 +91,7 @@ fn a_proof_in_which_everything_was_judged_and_caught_lacks_nothing() {
 
 #[test]
 fn a_source_that_was_not_run_is_named_with_the_command_that_runs_it() {
-    let kept = Kept::whole();
+    let kept = Kept::complete();
     std::fs::remove_dir_all(kept.place().join("crash-test")).unwrap();
 
     let proof = kept.proof();
@@ -104,7 +104,7 @@ fn a_source_that_was_not_run_is_named_with_the_command_that_runs_it() {
 
 #[test]
 fn an_invariant_that_a_search_never_judged_and_a_violation_are_lacks() {
-    let kept = Kept::whole();
+    let kept = Kept::complete();
     let but = |missing: &str, zero: bool| {
         let mut counts = everything();
         counts.remove(missing);
@@ -132,7 +132,7 @@ fn an_invariant_that_a_search_never_judged_and_a_violation_are_lacks() {
 
 #[test]
 fn the_last_verdict_on_a_mutant_counts_and_one_that_was_not_tried_or_not_caught_is_a_lack() {
-    let kept = Kept::whole();
+    let kept = Kept::complete();
     kept.verdict("s01-guard\tSURVIVED\ta_test\t-\t-");
     kept.verdict("s11-guard\tcaught\ta_test\t-\tNOT MET");
     kept.mutant("l02-new");
@@ -153,7 +153,7 @@ fn the_last_verdict_on_a_mutant_counts_and_one_that_was_not_tried_or_not_caught_
 
 #[test]
 fn what_was_judged_or_tried_on_other_code_is_due_again() {
-    let kept = Kept::whole();
+    let kept = Kept::complete();
     let built = Built { about: "another".into(), ..Built::now() };
     let of_old = Account::now(built, "a run".into(), everything(), None);
     keep(&kept.place(), Source::SmallWorlds, "one", &of_old).unwrap();
@@ -168,7 +168,7 @@ fn what_was_judged_or_tried_on_other_code_is_due_again() {
 
 #[test]
 fn an_invariant_without_a_mutant_is_a_lack() {
-    let kept = Kept::whole();
+    let kept = Kept::complete();
     std::fs::remove_file(kept.patches().join("l01-guard.patch")).unwrap();
 
     assert_eq!(kept.proof().lacks(), ["L1 has no mutant"]);

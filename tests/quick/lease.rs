@@ -25,7 +25,7 @@ async fn server(directory: &Path) -> (Kube, kube::Client) {
     (kube, client)
 }
 
-fn keeper(client: &kube::Client, holder: &str) -> LeaseKeeper {
+fn lease_holder(client: &kube::Client, holder: &str) -> LeaseKeeper {
     LeaseKeeper::new(client, "default", "understudy-nexus".into(), holder.into(), LASTS)
 }
 
@@ -33,7 +33,7 @@ fn keeper(client: &kube::Client, holder: &str) -> LeaseKeeper {
 async fn only_the_holder_gets_leave_to_write() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (_kube, client) = server(directory.path()).await;
-    let (one, other) = (keeper(&client, "one"), keeper(&client, "other"));
+    let (one, other) = (lease_holder(&client, "one"), lease_holder(&client, "other"));
 
     assert!(matches!(one.turn().await, Turn::Ours { .. }));
     assert_eq!(other.turn().await, Turn::Theirs { holder: "one".into() });
@@ -46,16 +46,16 @@ async fn only_the_holder_gets_leave_to_write() {
 async fn a_process_from_the_same_directory_goes_on_at_once() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (_kube, client) = server(directory.path()).await;
-    assert!(matches!(keeper(&client, "one").turn().await, Turn::Ours { .. }));
+    assert!(matches!(lease_holder(&client, "one").turn().await, Turn::Ours { .. }));
 
-    assert!(matches!(keeper(&client, "one").turn().await, Turn::Ours { .. }));
+    assert!(matches!(lease_holder(&client, "one").turn().await, Turn::Ours { .. }));
 }
 
 #[tokio::test]
 async fn a_lease_is_taken_over_only_after_it_was_seen_unchanged_for_its_whole_time() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (_kube, client) = server(directory.path()).await;
-    let (one, other) = (keeper(&client, "one"), keeper(&client, "other"));
+    let (one, other) = (lease_holder(&client, "one"), lease_holder(&client, "other"));
     assert!(matches!(one.turn().await, Turn::Ours { .. }));
 
     let began = std::time::Instant::now();
@@ -72,7 +72,7 @@ async fn a_lease_is_taken_over_only_after_it_was_seen_unchanged_for_its_whole_ti
 async fn a_lease_that_can_not_be_read_gives_no_leave() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (kube, client) = server(directory.path()).await;
-    let one = keeper(&client, "one");
+    let one = lease_holder(&client, "one");
     assert!(matches!(one.turn().await, Turn::Ours { .. }));
 
     kube.kill().await;
@@ -84,7 +84,7 @@ async fn a_lease_that_can_not_be_read_gives_no_leave() {
 async fn a_lease_that_ends_within_the_margin_gives_no_leave() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (_kube, client) = server(directory.path()).await;
-    let one = keeper(&client, "one");
+    let one = lease_holder(&client, "one");
     assert!(matches!(one.turn().await, Turn::Ours { .. }));
 
     assert!(one.permit(LASTS, 0).await.is_err());
@@ -94,7 +94,7 @@ async fn a_lease_that_ends_within_the_margin_gives_no_leave() {
 async fn a_released_lease_is_free_at_once() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (_kube, client) = server(directory.path()).await;
-    let (one, other) = (keeper(&client, "one"), keeper(&client, "other"));
+    let (one, other) = (lease_holder(&client, "one"), lease_holder(&client, "other"));
     assert!(matches!(one.turn().await, Turn::Ours { .. }));
 
     one.release().await;

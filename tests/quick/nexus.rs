@@ -10,7 +10,7 @@ use understudy_core::{Reading, Reason, Site};
 use understudy_probes::{Probe, Shared};
 use understudy_tests::fake::effects::Ledger;
 use understudy_tests::fake::install_crypto;
-use understudy_tests::fake::nexus::{Header, Nexus, Timing, Twist, Version};
+use understudy_tests::fake::nexus::{AnswerFault, Header, Nexus, Timing, Version};
 use understudy_tests::fake::port::loopback;
 use understudy_tests::fake::volume::{ADMIN_PASSWORD, Content, Volume};
 use understudy_tests::lab::alike::{Findings, differences};
@@ -62,7 +62,7 @@ async fn every_probe_finds_each_version_up_and_a_proxy_without_it_down() {
         assert_eq!(readings(&config).await, [Reading::Up; 4], "{version:?} {header:?}");
 
         for status in [404, 503] {
-            nexus.twist(Twist::ProxyError(status.try_into().unwrap()));
+            nexus.set_answer_fault(AnswerFault::ProxyError(status.try_into().unwrap()));
             assert_eq!(readings(&config).await, [Reading::Down(Reason::WrongIdentity); 4], "{version:?} {header:?}");
         }
     }
@@ -90,7 +90,7 @@ async fn the_read_only_mode_is_found_where_it_exists_and_a_404_of_a_proxy_is_no_
             api.release(LEFT).await.unwrap();
         }
         assert_eq!(api.writable().await.unwrap(), Writable::Yes, "{which}");
-        nexus.twist(Twist::ProxyError(http::StatusCode::NOT_FOUND));
+        nexus.set_answer_fault(AnswerFault::ProxyError(http::StatusCode::NOT_FOUND));
         assert!(matches!(api.read_only().await, Err(NexusError::NotNexus { .. })), "{which}");
         assert!(matches!(api.freeze(LEFT).await, Err(NexusError::NotNexus { .. })), "{which}");
         assert!(matches!(api.known("files/a").await, Err(NexusError::NotNexus { .. })), "{which}");
@@ -167,7 +167,7 @@ async fn started(version: Version, header: Header) -> Nexus {
     install_crypto();
     let timing = Timing { start: Duration::ZERO, stopping: Duration::ZERO, ..Timing::default() };
     let nexus = Nexus::new("a", loopback(), timing, Ledger::default()).await.unwrap();
-    nexus.play(version, header);
+    nexus.set_version(version, header);
     let repositories = ["dr-canary", "files"].map(|name| (name.to_owned(), "raw".to_owned())).into();
     nexus.start(Volume::new(Content { repositories, ..Content::default() })).await.unwrap();
     nexus
@@ -179,7 +179,7 @@ fn settings(nexus: &Nexus) -> (tempfile::TempDir, Config) {
     let password = directory.path().join("password");
     std::fs::write(&password, ADMIN_PASSWORD).unwrap();
     std::fs::set_permissions(&password, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
-    let probes = ["status", "writable", "checks", "canary"].map(|look| format!("{{ name: {look}, nexus: {look} }}"));
+    let probes = ["status", "writable", "checks", "canary"].map(|kind| format!("{{ name: {kind}, nexus: {kind} }}"));
     let text = format!(
         "{{ site: b, mode: observe, state: {{ file: state }}, self_checks: [], pairs: [{{ name: nexus, probes: [{}], \
            nexus: {{ primary: {1}, standby: {1}, public: {1}, credentials: {{ user: admin, password: 'file:{2}' }} }}, \

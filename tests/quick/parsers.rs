@@ -10,8 +10,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use understudy_tests::fuzzing::mutate::Chance;
-use understudy_tests::fuzzing::{Tally, all, hold, one, worlds};
+use understudy_tests::fuzzing::mutate::Rng;
+use understudy_tests::fuzzing::{Counts, all, check_parsers, one, worlds};
 
 /// Inputs of each world from the fixed seed.
 const FIXED: usize = 100;
@@ -41,11 +41,11 @@ fn what_chance_makes_of_real_answers_breaks_no_promise() {
     let mut broken = Vec::new();
     for world in worlds() {
         let seeds: Vec<Vec<u8>> = seeds(world).into_iter().map(|(_, seed)| seed).collect();
-        let mut chance = Chance::new(1);
+        let mut rng = Rng::new(1);
         for _ in 0..FIXED {
-            let input = chance.input(&seeds);
+            let input = rng.input(&seeds);
             // All that are broken are told at once: a build takes longer than this run.
-            broken.extend(std::panic::catch_unwind(|| hold(world, &input)).err().map(|_| world));
+            broken.extend(std::panic::catch_unwind(|| check_parsers(world, &input)).err().map(|_| world));
         }
     }
     assert!(broken.is_empty(), "broken in {broken:?}, see above");
@@ -65,19 +65,19 @@ fn what_chance_makes_of_them_today_breaks_none_either() {
 
     for world in worlds() {
         let seeds: Vec<Vec<u8>> = seeds(world).into_iter().map(|(_, seed)| seed).collect();
-        let (mut chance, mut inputs, mut tally) = (Chance::new(seed), 0_u64, Tally::default());
+        let (mut rng, mut inputs, mut counts) = (Rng::new(seed), 0_u64, Counts::default());
         let end = Instant::now() + share;
         while Instant::now() < end {
-            let input = chance.input(&seeds);
+            let input = rng.input(&seeds);
             inputs += 1;
-            let Ok(of_this) = std::panic::catch_unwind(|| hold(world, &input)) else {
+            let Ok(of_this) = std::panic::catch_unwind(|| check_parsers(world, &input)) else {
                 broken.push(world);
                 continue;
             };
-            tally = Tally { taken: tally.taken + of_this.taken, refused: tally.refused + of_this.refused };
+            counts = Counts { taken: counts.taken + of_this.taken, refused: counts.refused + of_this.refused };
         }
-        println!("{world:<12} {inputs:>6} inputs, {:>6} taken, {:>6} refused", tally.taken, tally.refused);
-        assert!(tally.refused > 0, "{world}: chance made nothing that is refused");
+        println!("{world:<12} {inputs:>6} inputs, {:>6} taken, {:>6} refused", counts.taken, counts.refused);
+        assert!(counts.refused > 0, "{world}: chance made nothing that is refused");
     }
     assert!(broken.is_empty(), "broken in {broken:?}, see above; UNDERSTUDY_FUZZ_SEED={seed}");
 }

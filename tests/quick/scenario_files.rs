@@ -75,18 +75,22 @@ fn what_is_wrong_is_told_with_its_line_and_the_remedy() {
         ("timeline:\n  - { at: 0s, wall_clock: 3s }", "s.yaml:2:15: \"3s\" has no sign"),
         ("timeline:\n  - { at: 0s, daemon: sleeps }", "s.yaml:2:15: \"sleeps\" can not happen to the daemon"),
     ] {
-        let told = refusal(text);
+        let reported = refusal(text);
 
-        assert!(told.starts_with(message), "{text}\n  expected {message}\n  told     {told}");
+        assert!(reported.starts_with(message), "{text}\n  expected {message}\n  told     {reported}");
     }
 }
 
 #[test]
 fn a_verdict_that_is_not_as_expected_is_told_with_what_was_found() {
-    let told = failures("timeline:\n  - { at: 0s, see: { a: down } }\n  - { at: 30s, expect: { verdict: SiteDown } }");
+    let reported =
+        failures("timeline:\n  - { at: 0s, see: { a: down } }\n  - { at: 30s, expect: { verdict: SiteDown } }");
 
-    assert_eq!(told.len(), 1);
-    assert!(told[0].starts_with("3: verdict SiteDown / Suspect since 10.0 s (web is Down(refused)"), "{told:?}");
+    assert_eq!(reported.len(), 1);
+    assert!(
+        reported[0].starts_with("3: verdict SiteDown / Suspect since 10.0 s (web is Down(refused)"),
+        "{reported:?}"
+    );
 }
 
 #[test]
@@ -103,49 +107,50 @@ fn a_time_that_is_off_by_more_than_a_second_is_told() {
 
 #[test]
 fn what_must_never_be_is_told_once_with_its_moment() {
-    let told = failures(
+    let reported = failures(
         "timeline:\n  - { at: 0s, see: { a: down } }\nuntil: 10m\nnever:\n  - { verdict: SiteDown, asked: failover }",
     );
 
-    assert_eq!(told, ["5: never: verdict SiteDown, asked: failover / this is the case now"]);
+    assert_eq!(reported, ["5: never: verdict SiteDown, asked: failover / this is the case now"]);
 }
 
 #[test]
 fn a_site_can_go_by_its_name() {
-    let told = failures(
+    let reported = failures(
         "timeline:\n  - { at: 0s, see: { standby-b: up } }\n  - { at: 1m, expect: { role: standby-b, signals: { web-b: up } } }",
     );
 
-    assert_eq!(told, ["3: role B / A"]);
+    assert_eq!(reported, ["3: role B / A"]);
 }
 
 #[test]
 fn an_order_that_is_taken_where_it_must_be_refused_is_told_and_the_other_way_round() {
-    let told = failures(
+    let reported = failures(
         "timeline:\n  - { at: 0s, order: pause, refused: not now }\n  - { at: 1s, order: unblock nexus }\n  - { at: 2s, order: unblock nexus, refused: because }",
     );
 
-    assert_eq!(told.len(), 3, "{told:?}");
-    assert!(told[0].starts_with("2: refused: \"not now\" / accepted: paused"), "{told:?}");
-    assert!(told[1].starts_with("3: the order is accepted / refused: no recovery block"), "{told:?}");
+    assert_eq!(reported.len(), 3, "{reported:?}");
+    assert!(reported[0].starts_with("2: refused: \"not now\" / accepted: paused"), "{reported:?}");
+    assert!(reported[1].starts_with("3: the order is accepted / refused: no recovery block"), "{reported:?}");
 }
 
 #[test]
 fn the_same_story_gives_the_same_film() {
-    let story =
+    let scenario =
         read("timeline:\n  - { at: 0s, see: { a: down } }\n  - { at: 5m, expect: { verdict: SiteDown } }").unwrap();
 
-    let (one, two) = (play(&story), play(&story));
+    let (one, two) = (play(&scenario), play(&scenario));
 
     assert_eq!((one.failures.clone(), one.said.clone(), one.events), (two.failures, two.said, two.events));
-    assert_eq!(picture(&story, &one), picture(&story, &play(&story)));
+    assert_eq!(picture(&scenario, &one), picture(&scenario, &play(&scenario)));
 }
 
 #[test]
 fn the_picture_shows_the_signals_the_verdict_and_the_place_of_the_failure() {
-    let story = read("timeline:\n  - { at: 0s, see: { a: down } }\n  - { at: 2m, expect: { verdict: Up } }").unwrap();
+    let scenario =
+        read("timeline:\n  - { at: 0s, see: { a: down } }\n  - { at: 2m, expect: { verdict: Up } }").unwrap();
 
-    let shown = picture(&story, &play(&story));
+    let shown = picture(&scenario, &play(&scenario));
 
     let row =
         |label: &str| shown.lines().find(|line| line.trim_start().starts_with(label)).unwrap_or_default().to_owned();
@@ -157,14 +162,14 @@ fn the_picture_shows_the_signals_the_verdict_and_the_place_of_the_failure() {
 
 #[test]
 fn rounds_and_gates_are_in_the_messages_and_not_in_the_picture() {
-    let story = read(
+    let scenario = read(
         "timeline:\n  - { at: 0s, see: { a: down } }\n  - { at: 2m, order: approve nexus-1 }\n  - { at: 3m, expect: { run: going on } }",
     )
     .unwrap();
 
-    let played = play(&story);
+    let played = play(&scenario);
 
-    let shown = picture(&story, &played);
+    let shown = picture(&scenario, &played);
     for part in ["hold-down: round", "gates checked at"] {
         assert!(played.said.iter().any(|(_, line)| line.contains(part)), "{part}");
         assert!(!shown.contains(part), "{shown}");
@@ -183,8 +188,8 @@ fn the_rules_of_a_configuration_are_those_that_are_played() {
     )
     .unwrap();
 
-    let story = load(&path, orders_in_words).unwrap();
+    let scenario = load(&path, orders_in_words).unwrap();
 
-    assert_eq!(story.policy.pairs[0].name.as_str(), "nexus-ddrs");
-    assert_eq!(play(&story).failures, []);
+    assert_eq!(scenario.policy.pairs[0].name.as_str(), "nexus-ddrs");
+    assert_eq!(play(&scenario).failures, []);
 }

@@ -20,10 +20,10 @@ fn files() -> Vec<PathBuf> {
 fn every_scenario_is_as_expected() {
     let mut wrong = String::new();
     for path in files() {
-        let story = load(&path, orders_in_words).unwrap_or_else(|error| panic!("{error}"));
-        let played = play(&story);
+        let scenario = load(&path, orders_in_words).unwrap_or_else(|error| panic!("{error}"));
+        let played = play(&scenario);
         if !played.failures.is_empty() {
-            wrong += &format!("{}\n{}\n", story.name, picture(&story, &played));
+            wrong += &format!("{}\n{}\n", scenario.name, picture(&scenario, &played));
         }
     }
     assert!(wrong.is_empty(), "{wrong}");
@@ -44,11 +44,11 @@ fn there_are_at_least_sixty_each_short_and_with_its_story() {
 #[test]
 fn every_scenario_fails_when_what_it_expects_is_turned_round() {
     for path in files() {
-        let mut story = load(&path, orders_in_words).unwrap_or_else(|error| panic!("{error}"));
+        let mut scenario = load(&path, orders_in_words).unwrap_or_else(|error| panic!("{error}"));
         // What is expected at each moment must never be, and what must never be is left out: at least one must be told.
-        story.never = story.moments.iter_mut().filter_map(|moment| moment.expect.take()).collect();
-        story.moments.iter_mut().for_each(|moment| moment.said.iter_mut().for_each(|said| said.refused = None));
+        scenario.never = scenario.moments.iter_mut().filter_map(|moment| moment.expect.take()).collect();
+        scenario.moments.iter_mut().for_each(|moment| moment.said.iter_mut().for_each(|said| said.refused = None));
 
-        assert!(!play(&story).failures.is_empty(), "{} can not fail", path.display());
+        assert!(!play(&scenario).failures.is_empty(), "{} can not fail", path.display());
     }
 }

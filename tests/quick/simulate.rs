@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
-use understudy_tests::sim::case::Plot;
+use understudy_tests::sim::case::Case;
 use understudy_tests::sim::fault::{Fault, Kind, Until, When};
-use understudy_tests::sim::run::play_all;
-use understudy_tests::sim::{play, shrink};
+use understudy_tests::sim::run::run_cases;
+use understudy_tests::sim::{run_case, shrink};
 
 /// Every seed that ever failed, with what was wrong.
 const KEPT: &str = include_str!("../seeds");
 
 #[test]
 fn no_story_of_the_first_seeds_is_violated() {
-    let (tally, failed) = play_all(1..=1_500, Plot::of);
+    let (stats, failed) = run_cases(1..=1_500, Case::of);
 
     assert_eq!(failed, [], "again: cargo run --release --bin simulate -- --seed N");
-    assert!(tally.promotes > 100, "a world in which nothing happens proves nothing: {} promotes", tally.promotes);
+    assert!(stats.promotes > 100, "a world in which nothing happens proves nothing: {} promotes", stats.promotes);
 }
 
 #[test]
@@ -26,8 +26,8 @@ fn no_seed_that_ever_failed_fails_again() {
         .map(|seed| seed.parse().expect("a line of tests/seeds begins with a number"))
         .collect();
 
-    for draw in [Plot::narrow, Plot::of] {
-        let (_, failed) = play_all(seeds.iter().copied(), draw);
+    for draw in [Case::narrow, Case::of] {
+        let (_, failed) = run_cases(seeds.iter().copied(), draw);
 
         assert_eq!(failed, []);
     }
@@ -37,36 +37,36 @@ fn no_seed_that_ever_failed_fails_again() {
 #[test]
 fn a_mirror_that_stalls_for_minutes_is_alerted() {
     let stalling = |seed| {
-        let mut plot = Plot::of(seed);
-        plot.faults =
+        let mut case = Case::of(seed);
+        case.faults =
             vec![Fault { kind: Kind::SyncStalls, begins: When::At(1_000), ends: Until::For(135_000), amount: 0 }];
-        plot
+        case
     };
 
-    let (tally, failed) = play_all(1..=60, stalling);
+    let (stats, failed) = run_cases(1..=60, stalling);
 
     assert_eq!(failed, []);
-    assert!(tally.judged["world L4: an old copy is alerted"] > 0);
+    assert!(stats.judged["world L4: an old copy is alerted"] > 0);
 }
 
 #[test]
 fn a_seed_always_tells_the_same_story() {
     for seed in [3, 180, 929, 8_632] {
-        let plot = Plot::of(seed);
+        let case = Case::of(seed);
 
-        assert_eq!(play(&plot, true).told, play(&plot, true).told, "seed {seed}");
+        assert_eq!(run_case(&case, true).trace, run_case(&case, true).trace, "seed {seed}");
     }
 }
 
 #[test]
 fn journals_kept_as_bytes_tell_the_story_that_is_told_without_them() {
     for seed in 1..=60 {
-        let mut plot = Plot::of(seed);
-        plot.faults.retain(|fault| fault.kind != Kind::PowerLoss);
+        let mut case = Case::of(seed);
+        case.faults.retain(|fault| fault.kind != Kind::PowerLoss);
         let with = |bytes: bool| {
-            let mut plot = plot.clone();
-            plot.setting.bytes = bytes;
-            play(&plot, true).told
+            let mut case = case.clone();
+            case.environment.bytes = bytes;
+            run_case(&case, true).trace
         };
 
         assert_eq!(with(true), with(false), "seed {seed}");
@@ -77,19 +77,19 @@ fn journals_kept_as_bytes_tell_the_story_that_is_told_without_them() {
 fn a_story_is_shortened_to_what_it_takes_to_fail() {
     // A promise that is too good: the policy knows nothing of what a snapshot of a running Nexus lacks.
     let failing = (1..2_000).map(|seed| {
-        let mut plot = Plot::of(seed);
-        plot.setting.writeback_ms = 32_000;
-        plot.policy.pairs[0].writeback_window = Duration::ZERO;
-        plot
+        let mut case = Case::of(seed);
+        case.environment.writeback_ms = 32_000;
+        case.policy.pairs[0].writeback_window = Duration::ZERO;
+        case
     });
-    let (plot, violation) = failing
-        .filter_map(|plot| play(&plot, false).violation.map(|violation| (plot, violation)))
-        .find(|(plot, violation)| violation.invariant.contains("S8") && plot.faults.len() > 3)
+    let (case, violation) = failing
+        .filter_map(|case| run_case(&case, false).violation.map(|violation| (case, violation)))
+        .find(|(case, violation)| violation.invariant.contains("S8") && case.faults.len() > 3)
         .expect("some story promotes");
 
-    let short = shrink::shrink(&plot, &violation);
+    let short = shrink::shrink(&case, &violation);
 
-    assert!(short.faults.len() < plot.faults.len(), "{:?}", short.faults);
-    let again = play(&short, false).violation.expect("it fails still");
+    assert!(short.faults.len() < case.faults.len(), "{:?}", short.faults);
+    let again = run_case(&short, false).violation.expect("it fails still");
     assert_eq!(again.invariant, violation.invariant);
 }

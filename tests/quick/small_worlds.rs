@@ -1,7 +1,7 @@
 //! Every small world within a scope that a test has time for keeps every rule; `small_worlds` searches larger ones.
 
 use understudy_checker::Invariant;
-use understudy_tests::small::{Found, HEAD, Scope, search, table, tell, unjudged};
+use understudy_tests::small::{Found, HEAD, Scope, describe, search, table, unjudged};
 
 const PROOF: &str = include_str!("../../docs/proof.md");
 
@@ -10,7 +10,7 @@ fn searched(name: &str, patience: u8, depth: u32) -> Found {
     let scope = Scope { faults: 1, patience, depth, ..Scope::named(name).expect("there is such a scope") };
     let found = search(&scope, usize::MAX);
     if let Some((violation, moves)) = &found.broken {
-        panic!("{violation}\n{}", tell(&scope, moves));
+        panic!("{violation}\n{}", describe(&scope, moves));
     }
     println!("{name}: {} states, {} transitions, depth {}", found.states, found.transitions, found.depth);
     found
@@ -104,7 +104,7 @@ fn a_search_that_was_cut_off_is_not_whole_and_says_so() {
 
     let found = search(&scope, 500);
 
-    assert!(found.cut && !found.is_whole() && found.broken.is_none());
+    assert!(found.cut && !found.is_exhaustive() && found.broken.is_none());
     assert!(table(&[found]).contains("| CUT OFF after depth "));
 }
 

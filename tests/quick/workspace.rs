@@ -22,13 +22,13 @@ const ROOMS: [(&str, &[&str]); 11] = [
 
 #[test]
 fn every_room_imports_what_it_may_and_shares_what_all_share() {
-    let told = Command::new(env!("CARGO"))
+    let reported = Command::new(env!("CARGO"))
         .args(["metadata", "--no-deps", "--offline", "--format-version", "1"])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()
         .expect("cargo runs");
-    let told: Value = serde_json::from_slice(&told.stdout).expect("it is JSON");
-    let packages = told["packages"].as_array().expect("there are packages");
+    let reported: Value = serde_json::from_slice(&reported.stdout).expect("it is JSON");
+    let packages = reported["packages"].as_array().expect("there are packages");
     assert_eq!(packages.len(), ROOMS.len());
 
     for (room, may) in ROOMS {

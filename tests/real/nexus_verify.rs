@@ -87,18 +87,18 @@ async fn each_look_tells_a_sound_real_nexus_from_a_frozen_a_locked_and_a_dead_on
     nexus.fill().await;
     let node = nexus.node().await;
 
-    let looks = |password| nexus.looks(&node, password);
-    assert_eq!(looks("admin123").await, [Up; 4], "status, writable, checks, canary");
-    assert_eq!(looks("another").await, [Unknown(Reason::Unauthorized); 4]);
+    let readings = |password| nexus.readings(&node, password);
+    assert_eq!(readings("admin123").await, [Up; 4], "status, writable, checks, canary");
+    assert_eq!(readings("another").await, [Unknown(Reason::Unauthorized); 4]);
 
     nexus.send(Method::POST, "service/rest/v1/read-only/freeze", None).await;
     let frozen = [Up, Down(Reason::NotWritable), Down(Reason::CheckFailed), Down(Reason::CanaryRefused)];
-    assert_eq!(looks("admin123").await, frozen);
+    assert_eq!(readings("admin123").await, frozen);
     nexus.send(Method::POST, "service/rest/v1/read-only/release", None).await;
-    assert_eq!(looks("admin123").await, [Up; 4]);
+    assert_eq!(readings("admin123").await, [Up; 4]);
 
     assert!(nexus.script("kill").arg(nexus.data()).status().unwrap().success());
-    assert_eq!(looks("admin123").await, [Down(Reason::Refused); 4]);
+    assert_eq!(readings("admin123").await, [Down(Reason::Refused); 4]);
 }
 
 /// The commands are those of the manual, but for address and password.
@@ -247,7 +247,7 @@ impl RealNexus {
     }
 
     /// What each kind of look finds, this Nexus being A's.
-    async fn looks(&self, node: &str, password: &str) -> [Reading; 4] {
+    async fn readings(&self, node: &str, password: &str) -> [Reading; 4] {
         let pair = self.settings(node, password).replace("http://a.invalid", &self.url);
         let read = async |kind: &str| {
             let pair = pair.replace(

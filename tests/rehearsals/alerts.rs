@@ -16,7 +16,7 @@ use understudy_tests::fake::port::{Port, loopback, unused};
 use understudy_tests::fake::web;
 
 /// What takes longer never comes.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const RESOLVE_TIMEOUT: SignedDuration = SignedDuration::from_secs(3);
 const RULES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/alerts.yaml");
 
@@ -30,11 +30,11 @@ async fn each_alert_fires_once_and_is_resolved_once_across_restarts_of_daemon_an
     stack.until("Prometheus finds gz up", async || stack.finds("understudy_verdict{verdict='Up'} == 1").await).await;
 
     sh.kill().await;
-    stack.told("not_ready", "firing").await;
+    stack.until_notified("not_ready", "firing").await;
     gz.kill().await;
-    stack.told("outage", "firing").await;
-    stack.told("approval", "firing").await;
-    stack.told("UnderstudySiteDown", "firing").await;
+    stack.until_notified("outage", "firing").await;
+    stack.until_notified("approval", "firing").await;
+    stack.until_notified("UnderstudySiteDown", "firing").await;
     stack.outlast_the_timeout().await;
     stack.check_metrics().await;
 
@@ -51,14 +51,14 @@ async fn each_alert_fires_once_and_is_resolved_once_across_restarts_of_daemon_an
     assert_eq!((stack.got("outage"), stack.got("not_ready")), (vec!["firing".into()], vec!["firing".into()]));
 
     gz.restart().await.unwrap();
-    stack.told("outage", "resolved").await;
+    stack.until_notified("outage", "resolved").await;
     // The restart has withdrawn the request, and another one was made.
     stack
         .until("the request is over", async || stack.got("approval").last().is_some_and(|got| got == "resolved"))
         .await;
     assert_eq!(stack.got("not_ready"), ["firing"]);
     sh.restart().await.unwrap();
-    stack.told("not_ready", "resolved").await;
+    stack.until_notified("not_ready", "resolved").await;
 
     let mut got = stack.got.lock().unwrap().clone();
     got.retain(|name, _| !name.starts_with("Understudy") && name != "approval");
@@ -70,7 +70,7 @@ async fn each_alert_fires_once_and_is_resolved_once_across_restarts_of_daemon_an
 #[ignore = "needs promtool: tests/run alerts"]
 async fn the_rules_miss_one_of_two_daemons_whether_its_scrape_fails_or_its_target_is_gone() {
     let series = |name: &str, instance: &str, values: &str| json!({ "series": format!("{name}{{job='understudy',instance='{instance}'}}"), "values": values });
-    let story = |up: &str, blind: &str, firing: u32| {
+    let case = |up: &str, blind: &str, firing: u32| {
         let [gz_up, gz_blind] = [series("up", "gz", "1x80"), series("understudy_blind", "gz", "0x80")];
         let expr = "count(ALERTS{alertname='UnderstudyGone',alertstate='firing'}) or vector(0)";
         json!({
@@ -79,9 +79,9 @@ async fn the_rules_miss_one_of_two_daemons_whether_its_scrape_fails_or_its_targe
             "promql_expr_test": [{ "expr": expr, "eval_time": "70m", "exp_samples": [{ "value": firing }] }],
         })
     };
-    let stories = [story("1x80", "0x80", 0), story("1x60 0x20", "0x60 stale", 1), story("1x60 stale", "0x60 stale", 1)];
+    let cases = [case("1x80", "0x80", 0), case("1x60 0x20", "0x60 stale", 1), case("1x60 stale", "0x60 stale", 1)];
     let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, json!({ "rule_files": [RULES], "tests": stories }).to_string()).unwrap();
+    std::fs::write(&file, json!({ "rule_files": [RULES], "tests": cases }).to_string()).unwrap();
 
     promtool(Command::new("promtool").args(["test", "rules"]).arg(file.path())).await;
 }
@@ -176,11 +176,11 @@ impl Stack {
     }
 
     async fn until(&self, what: &str, is_so: impl AsyncFn() -> bool) {
-        let mut looks = tokio::time::interval(Duration::from_millis(100));
-        let end = looks.tick().await + PATIENCE;
+        let mut ticks = tokio::time::interval(Duration::from_millis(100));
+        let end = ticks.tick().await + TIMEOUT;
         while !is_so().await {
             let log = || std::fs::read_to_string(self.log()).unwrap();
-            assert!(looks.tick().await < end, "{}\nnever: {what}; the receiver got {:?}", log(), self.got);
+            assert!(ticks.tick().await < end, "{}\nnever: {what}; the receiver got {:?}", log(), self.got);
         }
     }
 
@@ -188,7 +188,7 @@ impl Stack {
         self.got.lock().unwrap().get(name).cloned().unwrap_or_default()
     }
 
-    async fn told(&self, name: &str, state: &str) {
+    async fn until_notified(&self, name: &str, state: &str) {
         self.until(&format!("{name} is {state}"), async || self.got(name).iter().any(|got| got == state)).await;
     }
 

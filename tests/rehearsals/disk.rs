@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 
 use understudy_core::{Question, Record, Role, Verdict};
 use understudy_tests::fake::effects::{Effect, Kind};
-use understudy_tests::rehearse::console::Show;
-use understudy_tests::rehearse::driver::Play;
-use understudy_tests::rehearse::testbed::Wishes;
+use understudy_tests::rehearse::console::Console;
+use understudy_tests::rehearse::driver::Rehearsal;
+use understudy_tests::rehearse::testbed::TestbedOptions;
 
 /// Far longer than the daemon takes to find out.
-const PATIENCE: Duration = Duration::from_secs(40);
+const TIMEOUT: Duration = Duration::from_secs(40);
 const YES: &str = "the power is off";
 
 /// What is wrong with the disk.
@@ -32,53 +32,53 @@ enum Fault {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
 async fn a_full_disk_under_an_open_question_lets_nothing_happen() {
-    under_an_open_question(Fault::Full).await;
+    during_an_open_request(Fault::Full).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
 async fn a_disk_that_became_read_only_under_an_open_question_lets_nothing_happen() {
-    under_an_open_question(Fault::ReadOnly).await;
+    during_an_open_request(Fault::ReadOnly).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
 async fn a_dead_disk_under_an_open_question_lets_nothing_happen() {
-    under_an_open_question(Fault::Dead).await;
+    during_an_open_request(Fault::Dead).await;
 }
 
 /// A is dead, a human is asked, the disk fails, the human says yes. Once the disk is repaired, a new daemon does the rest.
-async fn under_an_open_question(fault: Fault) {
+async fn during_an_open_request(fault: Fault) {
     let place = tempfile::tempdir().unwrap();
     let disk = Disk::mount(place.path());
-    let mut play = begin(place.path()).await;
-    let request = asked(&mut play).await;
-    let before = done_to_the_world(&play).len();
+    let mut rehearsal = begin(place.path()).await;
+    let request = asked(&mut rehearsal).await;
+    let before = done_to_the_world(&rehearsal).len();
 
     disk.break_by(fault);
-    let said = play.command(&["approve", &request, "--accept-unfenced", YES]).await.unwrap();
-    ended(&mut play).await;
+    let said = rehearsal.command(&["approve", &request, "--accept-unfenced", YES]).await.unwrap();
+    ended(&mut rehearsal).await;
 
-    let after = done_to_the_world(&play);
+    let after = done_to_the_world(&rehearsal);
     match fault {
         // What the last block still held was remembered; a promote is further away than a block.
         Fault::Full => assert_eq!(decisive(&after), [] as [&Effect; 0], "{said:?}"),
         Fault::ReadOnly | Fault::Dead => assert_eq!(after[before..], [], "{said:?}"),
     }
-    let log = play.log_tail();
+    let log = rehearsal.log_tail();
     assert!(log.contains("no step is started any more"), "{log}");
-    assert!(play.pages().contains(&"halted".to_owned()), "{:?}", play.pages());
+    assert!(rehearsal.pages().contains(&"halted".to_owned()), "{:?}", rehearsal.pages());
     if fault != Fault::Full {
-        let (code, said) = play.command(&["run"]).await.unwrap();
+        let (code, said) = rehearsal.command(&["run"]).await.unwrap();
         assert_eq!(code, 1, "{said}");
         assert!(said.contains("state"), "it names the file: {said}");
-        assert_eq!(done_to_the_world(&play)[before..], []);
+        assert_eq!(done_to_the_world(&rehearsal)[before..], []);
     }
 
     disk.repair(fault);
-    play.start_daemon().unwrap();
-    to_b(&mut play).await;
-    assert_eq!(play.stage.world.ledger.of(Kind::Promote).len(), 1);
+    rehearsal.start_daemon().unwrap();
+    to_b(&mut rehearsal).await;
+    assert_eq!(rehearsal.testbed.world.ledger.of(Kind::Promote).len(), 1);
 }
 
 /// Recordings are for later; the journal is what the daemon works with.
@@ -87,16 +87,16 @@ async fn under_an_open_question(fault: Fault) {
 async fn recordings_that_filled_the_disk_make_room_for_the_next_start() {
     let place = tempfile::tempdir().unwrap();
     let disk = Disk::mount(place.path());
-    let mut play = begin(place.path()).await;
-    asked(&mut play).await;
-    play.kill_daemon().await.unwrap();
+    let mut rehearsal = begin(place.path()).await;
+    asked(&mut rehearsal).await;
+    rehearsal.kill_daemon().await.unwrap();
     let old = |number: u32| disk.state.join(format!("recording-{number:06}.jsonl"));
     fs::write(old(101), vec![b'x'; 4 << 20]).unwrap();
     disk.break_by(Fault::Full);
     fs::rename(&disk.filler, old(102)).unwrap();
 
-    play.start_daemon().unwrap();
-    to_b(&mut play).await;
+    rehearsal.start_daemon().unwrap();
+    to_b(&mut rehearsal).await;
 
     assert!(!old(101).exists(), "the oldest was removed");
 }
@@ -105,10 +105,10 @@ async fn recordings_that_filled_the_disk_make_room_for_the_next_start() {
 #[ignore = "takes long: tests/run rehearse"]
 async fn a_journal_that_is_damaged_anywhere_starts_nothing_and_touches_nothing() {
     let place = tempfile::tempdir().unwrap();
-    let mut play = begin(place.path()).await;
-    asked(&mut play).await;
-    play.kill_daemon().await.unwrap();
-    let before = done_to_the_world(&play);
+    let mut rehearsal = begin(place.path()).await;
+    asked(&mut rehearsal).await;
+    rehearsal.kill_daemon().await.unwrap();
+    let before = done_to_the_world(&rehearsal);
     let segment = place.path().join("state/journal-000001.jsonl");
     let sound = fs::read(&segment).unwrap();
 
@@ -119,60 +119,60 @@ async fn a_journal_that_is_damaged_anywhere_starts_nothing_and_touches_nothing()
         fs::write(&segment, &damaged).unwrap();
         let line = 1 + sound[..at].iter().filter(|byte| **byte == b'\n').count();
 
-        let (code, said) = play.command(&["run"]).await.unwrap();
+        let (code, said) = rehearsal.command(&["run"]).await.unwrap();
 
         assert_eq!(code, 1, "byte {at}: {said}");
         assert!(said.contains(&format!("journal-000001.jsonl:{line}")), "byte {at} in line {line}: {said}");
         assert_eq!(fs::read(&segment).unwrap(), damaged, "byte {at}: a damaged journal is left as it is");
     }
-    assert_eq!(done_to_the_world(&play), before);
+    assert_eq!(done_to_the_world(&rehearsal), before);
 
     fs::write(&segment, &sound).unwrap();
-    play.start_daemon().unwrap();
-    to_b(&mut play).await;
+    rehearsal.start_daemon().unwrap();
+    to_b(&mut rehearsal).await;
 }
 
-async fn begin(directory: &Path) -> Play {
+async fn begin(directory: &Path) -> Rehearsal {
     let program = Path::new(env!("CARGO_BIN_EXE_rehearse"));
-    Play::begin_with_program(program, directory, &Wishes::default(), Show::new(true)).await.unwrap()
+    Rehearsal::begin_with_program(program, directory, &TestbedOptions::default(), Console::new(true)).await.unwrap()
 }
 
 /// A dies whole, and a human is asked.
-async fn asked(play: &mut Play) -> String {
-    play.kill_a().await;
+async fn asked(rehearsal: &mut Rehearsal) -> String {
+    rehearsal.kill_a().await;
     let down = |r: &Record| matches!(r, Record::Verdict { to: Verdict::SiteDown, .. });
-    play.until("the verdict is SiteDown", PATIENCE, down).await.unwrap();
-    play.question(Question::Failover, PATIENCE).await.unwrap().id.to_string()
+    rehearsal.until("the verdict is SiteDown", TIMEOUT, down).await.unwrap();
+    rehearsal.question(Question::Failover, TIMEOUT).await.unwrap().id.to_string()
 }
 
 /// Says yes to whatever is asked until B is active, and finds the user's artifact there.
-async fn to_b(play: &mut Play) {
-    let end = Instant::now() + PATIENCE;
-    play.journal.look().unwrap();
-    while !play.has(|r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })) {
-        assert!(Instant::now() < end, "B is not active\n{}", play.log_tail());
-        if let Some(open) = play.open_request() {
+async fn to_b(rehearsal: &mut Rehearsal) {
+    let end = Instant::now() + TIMEOUT;
+    rehearsal.journal.refresh().unwrap();
+    while !rehearsal.has(|r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })) {
+        assert!(Instant::now() < end, "B is not active\n{}", rehearsal.log_tail());
+        if let Some(open) = rehearsal.open_request() {
             // One that has become void meanwhile is refused, and asked anew. On a slow machine a run may have been cancelled
             // before, and have left a copy in doubt.
             let loss = ["--accept-loss", "unknown", "--reason", YES];
             let yes = [&["approve", open.as_str(), "--accept-unfenced", YES][..], &loss].concat();
-            play.command(&yes).await.unwrap();
+            rehearsal.command(&yes).await.unwrap();
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
-        play.journal.look().unwrap();
+        rehearsal.journal.refresh().unwrap();
     }
-    let back = play.download(understudy_tests::rehearse::driver::ARTIFACT).await.unwrap();
+    let back = rehearsal.download(understudy_tests::rehearse::driver::ARTIFACT).await.unwrap();
     assert_eq!(back, understudy_tests::rehearse::driver::PAYLOAD);
 }
 
-async fn ended(play: &mut Play) {
-    let ended = tokio::time::timeout(PATIENCE, play.daemon_ends()).await;
-    assert!(ended.is_ok(), "the daemon goes on\n{}", play.log_tail());
+async fn ended(rehearsal: &mut Rehearsal) {
+    let ended = tokio::time::timeout(TIMEOUT, rehearsal.daemon_ends()).await;
+    assert!(ended.is_ok(), "the daemon goes on\n{}", rehearsal.log_tail());
 }
 
 /// Everything but pages, and but the canaries that a probe writes at a living A.
-fn done_to_the_world(play: &Play) -> Vec<Effect> {
-    let all = play.stage.world.ledger.all();
+fn done_to_the_world(rehearsal: &Rehearsal) -> Vec<Effect> {
+    let all = rehearsal.testbed.world.ledger.all();
     all.into_iter().filter(|effect| !matches!(effect.kind, Kind::Notify | Kind::Artifact)).collect()
 }
 

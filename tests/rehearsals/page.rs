@@ -8,9 +8,9 @@ use reqwest::header::{ACCEPT_LANGUAGE, CONTENT_TYPE, COOKIE, SET_COOKIE};
 use reqwest::redirect::Policy;
 use reqwest::{Client, StatusCode};
 use understudy_core::Question;
-use understudy_tests::rehearse::console::Show;
-use understudy_tests::rehearse::driver::Play;
-use understudy_tests::rehearse::testbed::Wishes;
+use understudy_tests::rehearse::console::Console;
+use understudy_tests::rehearse::driver::Rehearsal;
+use understudy_tests::rehearse::testbed::TestbedOptions;
 
 const SOON: Duration = Duration::from_secs(25);
 const RUN: Duration = Duration::from_secs(45);
@@ -19,13 +19,14 @@ const RUN: Duration = Duration::from_secs(45);
 async fn an_outage_is_read_answered_and_followed_on_the_page() {
     let place = tempfile::tempdir().expect("there is a place");
     let program = Path::new(env!("CARGO_BIN_EXE_rehearse"));
-    let begun = Play::begin_with_program(program, place.path(), &Wishes::default(), Show::new(true)).await;
-    let mut play = begun.expect("the daemon finds both sites");
-    let mut browser = Browser::at(&play.stage.state().join("understudy.sock"));
+    let begun =
+        Rehearsal::begin_with_program(program, place.path(), &TestbedOptions::default(), Console::new(true)).await;
+    let mut rehearsal = begun.expect("the daemon finds both sites");
+    let mut browser = Browser::at(&rehearsal.testbed.state().join("understudy.sock"));
     assert!(browser.get("/").await.contains("All is well"));
 
-    play.kill_a().await;
-    let request = play.question(Question::Failover, SOON).await.expect("an operator is asked");
+    rehearsal.kill_a().await;
+    let request = rehearsal.question(Question::Failover, SOON).await.expect("an operator is asked");
     let path = format!("/pairs/{}", request.pair);
     assert!(browser.get("/").await.contains(&format!("href=\"{path}\"")));
     let asked = browser.get(&path).await;
@@ -33,10 +34,10 @@ async fn an_outage_is_read_answered_and_followed_on_the_page() {
 
     let answer = format!("request={}&answer=approve&unfenced=yes&reason=the+power+is+off", request.id);
     assert_eq!(browser.post(&format!("{path}/answer"), &answer).await, StatusCode::SEE_OTHER);
-    assert!(play.run_ends(RUN).await.expect("the run ends"));
+    assert!(rehearsal.run_ends(RUN).await.expect("the run ends"));
 
     assert!(browser.get(&format!("{path}/history")).await.contains("succeeded"));
-    let report = browser.get(&format!("/runs/{}", play.run_id().expect("there was a run"))).await;
+    let report = browser.get(&format!("/runs/{}", rehearsal.run_id().expect("there was a run"))).await;
     assert!(report.contains("accepting an unconfirmed fence: the power is off"), "{report}");
     assert_eq!(browser.post(&format!("{path}/answer"), &answer).await, StatusCode::CONFLICT, "it was answered");
 }

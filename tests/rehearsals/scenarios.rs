@@ -6,7 +6,7 @@
 use std::process::Command;
 
 /// Plays one scenario and demands that everything was as it states.
-fn plays(scenario: &str) {
+fn passes(scenario: &str) {
     let directory = tempfile::tempdir().expect("there is a place");
     let output = Command::new(env!("CARGO_BIN_EXE_rehearse"))
         .env("REHEARSE_ONE_IN", "10")
@@ -39,10 +39,10 @@ fn a_scenario_that_does_not_go_as_stated_fails_loudly() {
 
 macro_rules! scenarios {
     (#[$note:meta] $($test:ident $name:literal)*) => {
-        $(#[test] #[$note] fn $test() { plays($name); })*
+        $(#[test] #[$note] fn $test() { passes($name); })*
     };
     ($($test:ident $name:literal)*) => {
-        $(#[test] fn $test() { plays($name); })*
+        $(#[test] fn $test() { passes($name); })*
     };
 }
 

@@ -11,48 +11,48 @@ use anyhow::{Result, bail};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 use understudy_agent::journal::{self, Entry};
 
-use crate::rehearse::console::Show;
+use crate::rehearse::console::Console;
 
 /// Between two looks at the journal.
-const LOOK: Duration = Duration::from_millis(25);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// The journal so far.
 pub struct Follower {
     state: PathBuf,
-    story: Vec<Entry>,
-    show: Show,
+    entries: Vec<Entry>,
+    console: Console,
 }
 
 impl Follower {
     /// Nothing yet of the journal in `state`, which need not be there.
     #[must_use]
-    pub fn new(state: PathBuf, show: Show) -> Self {
-        Self { state, story: Vec::new(), show }
+    pub fn new(state: PathBuf, console: Console) -> Self {
+        Self { state, entries: Vec::new(), console }
     }
 
     /// The records so far, the oldest first.
     #[must_use]
-    pub fn story(&self) -> &[Entry] {
-        &self.story
+    pub fn entries(&self) -> &[Entry] {
+        &self.entries
     }
 
     /// The number of the newest record.
     #[must_use]
     pub fn newest(&self) -> u64 {
-        self.story.last().map_or(0, |entry| entry.seq)
+        self.entries.last().map_or(0, |entry| entry.seq)
     }
 
     /// Takes over what the journal has gained, and shows it.
     ///
     /// # Errors
     /// If the journal can not be read.
-    pub fn look(&mut self) -> Result<()> {
+    pub fn refresh(&mut self) -> Result<()> {
         if !self.state.exists() {
             return Ok(());
         }
         for entry in journal::read_after(&self.state, self.newest(), usize::MAX)? {
-            self.show.record(&entry);
-            self.story.push(entry);
+            self.console.record(&entry);
+            self.entries.push(entry);
         }
         Ok(())
     }
@@ -70,14 +70,14 @@ impl Follower {
         mut ended: impl FnMut() -> Option<ExitStatus>,
         wanted: impl Fn(&Entry) -> bool,
     ) -> Result<Entry> {
-        let (deadline, mut seen, mut looks) = (Instant::now() + limit, 0, looks());
+        let (deadline, mut seen, mut ticks) = (Instant::now() + limit, 0, ticks());
         loop {
-            looks.tick().await;
-            self.look()?;
-            if let Some(found) = self.story[seen..].iter().find(|entry| wanted(entry)) {
+            ticks.tick().await;
+            self.refresh()?;
+            if let Some(found) = self.entries[seen..].iter().find(|entry| wanted(entry)) {
                 return Ok(found.clone());
             }
-            seen = self.story.len();
+            seen = self.entries.len();
             if let Some(status) = ended() {
                 bail!("the daemon ended ({status}) before this: {what}");
             }
@@ -92,11 +92,11 @@ impl Follower {
     /// # Errors
     /// If it is, or does.
     pub async fn never(&mut self, what: &str, during: Duration, unwanted: impl Fn(&Entry) -> bool) -> Result<()> {
-        let (end, mut looks) = (Instant::now() + during, looks());
+        let (end, mut ticks) = (Instant::now() + during, ticks());
         while Instant::now() < end {
-            looks.tick().await;
-            self.look()?;
-            if let Some(found) = self.story.iter().find(|entry| unwanted(entry)) {
+            ticks.tick().await;
+            self.refresh()?;
+            if let Some(found) = self.entries.iter().find(|entry| unwanted(entry)) {
                 bail!("this must never come, and came: {what}: {:?}", found.record);
             }
         }
@@ -104,8 +104,8 @@ impl Follower {
     }
 }
 
-fn looks() -> Interval {
-    let mut looks = interval(LOOK);
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    looks
+fn ticks() -> Interval {
+    let mut ticks = interval(POLL_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
 }

@@ -4,7 +4,7 @@
 //! a panic. The same function stands behind the fuzz targets (`tests/fuzz`) and the smoke run on stable
 //! (`tests/quick/parsers.rs`). The promises: no panic, an answer in bounded time and of bounded length, the same answer
 //! twice, and no value from bytes that do not hold it; what that means for a parser is in `strict` beside it. Start reading at
-//! [`hold`].
+//! [`check_parsers`].
 
 pub mod mutate;
 mod strict;
@@ -17,7 +17,7 @@ pub use understudy_config::fuzzing::Boundary;
 pub const LONGEST: usize = 64 * 1024;
 
 /// For an input of [`LONGEST`] bytes, in a build without optimisations on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The longest refusal, in characters: it goes into logs, pages and the journal.
 const LONGEST_REFUSAL: usize = 4000;
@@ -41,7 +41,7 @@ pub fn worlds() -> Vec<&'static str> {
 
 /// How often an input was accepted and refused.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct Counts {
     /// It was taken for a value.
     pub taken: u64,
     /// It was not.
@@ -52,22 +52,22 @@ pub struct Tally {
 ///
 /// # Panics
 /// If a promise is broken; the message names the parser and shows the input.
-pub fn hold(world: &str, bytes: &[u8]) -> Tally {
+pub fn check_parsers(world: &str, bytes: &[u8]) -> Counts {
     let bytes = &bytes[..bytes.len().min(LONGEST)];
-    let mut tally = Tally::default();
+    let mut counts = Counts::default();
     for boundary in all().filter(|boundary| boundary.world == world) {
         let of_this = one(boundary, bytes);
-        tally.taken += of_this.taken;
-        tally.refused += of_this.refused;
+        counts.taken += of_this.taken;
+        counts.refused += of_this.refused;
     }
-    tally
+    counts
 }
 
 /// Feeds `bytes` to one parser.
 ///
 /// # Panics
-/// As [`hold`].
-pub fn one(boundary: &Boundary, bytes: &[u8]) -> Tally {
+/// As [`check_parsers`].
+pub fn one(boundary: &Boundary, bytes: &[u8]) -> Counts {
     let Boundary { world, name, read } = boundary;
     let broken = |promise: &str| {
         let shown: String = String::from_utf8_lossy(bytes).chars().take(2000).collect();
@@ -75,7 +75,7 @@ pub fn one(boundary: &Boundary, bytes: &[u8]) -> Tally {
     };
     let began = Instant::now();
     let said = read(bytes);
-    if began.elapsed() > PATIENCE {
+    if began.elapsed() > TIMEOUT {
         broken(&format!("it takes {:?}", began.elapsed()));
     }
     if said != read(bytes) {
@@ -86,13 +86,13 @@ pub fn one(boundary: &Boundary, bytes: &[u8]) -> Tally {
             if let Err(why) = strict::may_be(world, name, bytes, &value) {
                 broken(&format!("it takes for a value what is none ({why}): {value:.500}"));
             }
-            Tally { taken: 1, refused: 0 }
+            Counts { taken: 1, refused: 0 }
         }
         Err(why) => {
             if why.chars().count() > LONGEST_REFUSAL {
                 broken(&format!("its refusal has {} characters: {why:.500}", why.chars().count()));
             }
-            Tally { taken: 0, refused: 1 }
+            Counts { taken: 0, refused: 1 }
         }
     }
 }

@@ -42,23 +42,23 @@ impl Person {
         if self == Person::Viewer {
             browser.reads("You may read, but not answer.", NOW).await?;
             ensure!(browser.run(&has("[value=approve]")).await? == false, "a viewer is offered a button");
-            return self.looks(browser, "question").await;
+            return self.check_screen(browser, "question").await;
         }
         browser.until(&has("[value=approve]"), NOW).await?;
         if browser.run(&has("[name=unfenced]")).await? == true {
             self.presses(browser, "[name=unfenced]", SPACE).await?;
         }
         self.types(browser, "[name=reason]", reason).await?;
-        self.looks(browser, "question").await?;
+        self.check_screen(browser, "question").await?;
         self.presses(browser, "[value=approve]", ENTER).await?;
         browser.reads(accepted, NOW).await?;
         self.presses(browser, "main a", ENTER).await?;
         browser.reads(ended, RUN).await?;
-        self.looks(browser, "run").await?;
+        self.check_screen(browser, "run").await?;
         self.presses(browser, "#run a", ENTER).await?;
         browser.until(&has("#timeline"), NOW).await?;
         browser.reads(reason, NOW).await?;
-        self.looks(browser, "report").await
+        self.check_screen(browser, "report").await
     }
 
     async fn presses(self, browser: &Browser, css: &str, key: &str) -> anyhow::Result<()> {
@@ -73,7 +73,7 @@ impl Person {
         browser.press(text).await
     }
 
-    async fn looks(self, browser: &Browser, screen: &str) -> anyhow::Result<()> {
+    async fn check_screen(self, browser: &Browser, screen: &str) -> anyhow::Result<()> {
         let fits = "return document.documentElement.scrollWidth <= document.documentElement.clientWidth";
         ensure!(browser.run(fits).await? == true, "the {screen} is wider than the screen");
         let Some(place) = pictures() else { return Ok(()) };

@@ -9,7 +9,7 @@ use crate::fake::ceph::client;
 
 /// Plays the role that the first argument names, if it names one. `words` begin with the program.
 #[must_use]
-pub fn play(words: &[String]) -> Option<ExitCode> {
+pub fn dispatch(words: &[String]) -> Option<ExitCode> {
     Some(match words.get(1)?.as_str() {
         "standin-rbd" | "standin-rados" | "standin-ceph" => client::cli_main(&words[1..]),
         "understudy" => main_with(&words[1..], Watcher::nobody()),

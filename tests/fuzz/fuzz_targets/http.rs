@@ -1,5 +1,5 @@
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    understudy_tests::fuzzing::hold("http", bytes);
+    understudy_tests::fuzzing::check_parsers("http", bytes);
 });

@@ -12,7 +12,7 @@ use understudy_agent::journal::{self, Entry};
 use understudy_probes::clock;
 
 /// Between two looks at the journal; what is measured is read from the times in it.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What one probe looks at.
 pub struct Target {
@@ -134,9 +134,10 @@ impl Daemon {
         let end = Instant::now() + within;
         let (mut found, mut known): (Vec<Entry>, u64) = (Vec::new(), 0);
         loop {
-            let story = if self.state.exists() { journal::read_after(&self.state, known, usize::MAX)? } else { vec![] };
-            known = story.last().map_or(known, |entry| entry.seq);
-            found.extend(story.into_iter().filter(|entry| wanted(entry)));
+            let entries =
+                if self.state.exists() { journal::read_after(&self.state, known, usize::MAX)? } else { vec![] };
+            known = entries.last().map_or(known, |entry| entry.seq);
+            found.extend(entries.into_iter().filter(|entry| wanted(entry)));
             if found.len() >= count {
                 return Ok(found);
             }
@@ -144,7 +145,7 @@ impl Daemon {
             if Instant::now() > end {
                 bail!("{} records of {count} after {within:?}\n{}", found.len(), self.log());
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 

@@ -11,15 +11,15 @@ use super::Row;
 use super::daemon::resident_mib;
 use crate::fake::site::Plan;
 use crate::fake::{ceph, kube, nexus};
-use crate::rehearse::console::Show;
-use crate::rehearse::driver::Play;
+use crate::rehearse::console::Console;
+use crate::rehearse::driver::Rehearsal;
 use crate::rehearse::table::Table;
-use crate::rehearse::testbed::Wishes;
+use crate::rehearse::testbed::TestbedOptions;
 
 const RUNS: usize = 3;
-const BAR_S: f64 = 0.3;
+const LIMIT_S: f64 = 0.3;
 const RESIDENT_MIB: f64 = 25.0;
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The slowest of three runs, nothing subtracted.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
@@ -38,7 +38,7 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let whole =
         format!("VmRSS once A was seen well, largest of {RUNS}: Kubernetes, Ceph, Nexus and plain probes, `confirm`");
     Ok(vec![
-        Row::at_most("approval to report, stand-ins answer at once", took, BAR_S, "s", note),
+        Row::at_most("approval to report, stand-ins answer at once", took, LIMIT_S, "s", note),
         Row::at_most("resident memory, 1 pair with all that a failover needs", largest, RESIDENT_MIB, "MiB", whole),
     ])
 }
@@ -52,32 +52,34 @@ struct Measured {
 }
 
 async fn one(directory: &Path) -> anyhow::Result<Measured> {
-    let mut play = Play::begin(directory, &at_once(), Show::new(true)).await?;
-    let resident = resident_mib(play.daemon_pid().context("the daemon has ended")?)?;
-    play.kill_a().await;
-    let request = play.question(Question::Failover, PATIENCE).await?;
-    play.human(&["approve", request.id.as_str(), "--accept-unfenced", "a benchmark has no power to cut"]).await?;
-    ensure!(play.run_ends(PATIENCE).await?, "the run did not succeed: {}", play.log_tail());
+    let mut rehearsal = Rehearsal::begin(directory, &at_once(), Console::new(true)).await?;
+    let resident = resident_mib(rehearsal.daemon_pid().context("the daemon has ended")?)?;
+    rehearsal.kill_a().await;
+    let request = rehearsal.question(Question::Failover, TIMEOUT).await?;
+    rehearsal
+        .run_cli(&["approve", request.id.as_str(), "--accept-unfenced", "a benchmark has no power to cut"])
+        .await?;
+    ensure!(rehearsal.run_ends(TIMEOUT).await?, "the run did not succeed: {}", rehearsal.log_tail());
     let at = |wanted: fn(&Record) -> bool| {
-        let entry = play.journal.story().iter().find(|entry: &&Entry| wanted(&entry.record));
+        let entry = rehearsal.journal.entries().iter().find(|entry: &&Entry| wanted(&entry.record));
         entry.map(|entry| entry.at.boot_ms).context("a record is missing")
     };
     let answered = at(|record| matches!(record, Record::Answered { .. }))?;
     let ended = at(|record| matches!(record, Record::RunEnded { .. }))?;
     let took = Duration::from_millis(ended - answered).as_secs_f64();
-    Ok(Measured { took, steps: steps(&play.table()), resident })
+    Ok(Measured { took, steps: steps(&rehearsal.table()), resident })
 }
 
 /// Nothing in the world takes time of its own.
-fn at_once() -> Wishes {
+fn at_once() -> TestbedOptions {
     let zero = Duration::ZERO;
     let plan = Plan {
         ceph: ceph::Timing::immediate(),
         nexus: nexus::Timing { start: zero, stopping: zero, ..nexus::Timing::default() },
         kube: kube::Timing { operator: Duration::from_millis(1), ..kube::Timing::default() },
-        ..Wishes::default().plan
+        ..TestbedOptions::default().plan
     };
-    Wishes { plan, refused_for: "0s", ..Wishes::default() }
+    TestbedOptions { plan, refused_for: "0s", ..TestbedOptions::default() }
 }
 
 /// The steps that took longest.

@@ -24,7 +24,7 @@ const TURN: Duration = Duration::from_secs(20);
 /// Until a start has no part in what is measured.
 const SETTLE: Duration = Duration::from_secs(3);
 /// 0.12 s of CPU for 1,000 checks where HAProxy needs 0.09 s.
-const BAR: f64 = 1.33;
+const LIMIT: f64 = 1.33;
 /// `USER_HZ` of Linux.
 const TICKS_A_SECOND: f64 = 100.0;
 
@@ -58,7 +58,7 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
         median(|[_, other]| other.mib),
     );
     let ratio = median(|[ours, other]| ours.cpu_s / other.cpu_s);
-    Ok(vec![Row::at_most("the whole daemon, 1,000 checks a second, CPU", ratio, BAR, "× HAProxy", note)])
+    Ok(vec![Row::at_most("the whole daemon, 1,000 checks a second, CPU", ratio, LIMIT, "× HAProxy", note)])
 }
 
 async fn daemon(directory: &Path, servers: &Servers, neutral: SocketAddr) -> anyhow::Result<Cost> {

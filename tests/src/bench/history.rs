@@ -14,7 +14,7 @@ use super::Row;
 use crate::core_world::{World, policy};
 
 /// Times the cost of reading the records: more means that it grows faster than the journal.
-const BAR: f64 = 1.0;
+const LIMIT: f64 = 1.0;
 const PAIRS: u32 = 1_000;
 /// Questions of each pair that nobody answered.
 const QUESTIONS: u32 = 20;
@@ -45,7 +45,7 @@ pub fn rows() -> anyhow::Result<Vec<Row>> {
         floor.as_secs_f64() * 1e3
     );
     let ratio = took.as_secs_f64() / floor.as_secs_f64();
-    Ok(vec![Row::at_most("history of all pairs and report of one run", ratio, BAR, "× reading the records", note)])
+    Ok(vec![Row::at_most("history of all pairs and report of one run", ratio, LIMIT, "× reading the records", note)])
 }
 
 fn unanswered(request: &Request) -> impl Iterator<Item = (Now, Record)> {

@@ -40,12 +40,12 @@ const ASKS_AGAIN: Duration = Duration::from_millis(500);
 /// What a reload leaves behind is done by then.
 const AFTERWARDS: Duration = Duration::from_secs(3);
 
-const YES_BAR_MS: f64 = 200.0;
-const PAUSE_BAR_MS: f64 = 250.0;
+const APPROVAL_LIMIT_MS: f64 = 200.0;
+const PAUSE_LIMIT_MS: f64 = 250.0;
 
 /// Who else is at the door.
 #[derive(Debug, Clone, Copy)]
-enum Crowd {
+enum Load {
     Nobody,
     /// Connected, and asks nothing.
     Idle,
@@ -57,9 +57,9 @@ enum Crowd {
 pub async fn rows() -> Vec<Row> {
     let mut rows = Vec::new();
     for (what, crowd) in [
-        ("a yes beside no other client, slowest", Crowd::Nobody),
-        ("a yes beside 300 idle clients, slowest", Crowd::Idle),
-        ("a yes beside 200 busy clients, slowest", Crowd::Busy),
+        ("a yes beside no other client, slowest", Load::Nobody),
+        ("a yes beside 300 idle clients, slowest", Load::Idle),
+        ("a yes beside 200 busy clients, slowest", Load::Busy),
     ] {
         rows.push(beside(what, crowd).await.unwrap_or_else(|error| Row::failed(what, &error)));
     }
@@ -71,28 +71,28 @@ pub async fn rows() -> Vec<Row> {
     rows
 }
 
-async fn beside(what: &'static str, crowd: Crowd) -> anyhow::Result<Row> {
+async fn beside(what: &'static str, crowd: Load) -> anyhow::Result<Row> {
     let daemon = Daemon::start(1).await?;
-    let (mut slowest_yes, mut told) = (0.0_f64, Vec::new());
-    for (name, door) in [("TLS", daemon.remote()?), ("socket", daemon.local())] {
-        let _crowd = gather(&door, crowd).await;
-        let yes = slowest(&door, YES).await?;
-        let live = slowest(&door, LIVE).await?;
-        slowest_yes = slowest_yes.max(yes);
-        told.push(format!("{name}: yes {yes:.0} ms, `/live` {live:.0} ms"));
+    let (mut slowest_approval, mut reported) = (0.0_f64, Vec::new());
+    for (name, endpoint) in [("TLS", daemon.remote()?), ("socket", daemon.local())] {
+        let _crowd = gather(&endpoint, crowd).await;
+        let yes = slowest(&endpoint, APPROVAL).await?;
+        let live = slowest(&endpoint, LIVE).await?;
+        slowest_approval = slowest_approval.max(yes);
+        reported.push(format!("{name}: yes {yes:.0} ms, `/live` {live:.0} ms"));
     }
-    let note = format!("of {ANSWERS} each; {}", told.join("; "));
-    Ok(Row::at_most(what, slowest_yes, YES_BAR_MS, "ms", note))
+    let note = format!("of {ANSWERS} each; {}", reported.join("; "));
+    Ok(Row::at_most(what, slowest_approval, APPROVAL_LIMIT_MS, "ms", note))
 }
 
 /// Nobody is asked in `observe`: the answer is a refusal, which is judged, journaled and flushed as a yes is.
-const YES: &str = r#"{"pair":"pair-0","order":{"order":"approve","request":"pair-0-1"}}"#;
+const APPROVAL: &str = r#"{"pair":"pair-0","order":{"order":"approve","request":"pair-0-1"}}"#;
 /// No body.
 const LIVE: &str = "";
 
 /// The slowest of some answers, in milliseconds; asked from a thread of its own, which the crowd's tasks do not hold up.
-async fn slowest(door: &Door, body: &'static str) -> anyhow::Result<f64> {
-    let door = door.clone();
+async fn slowest(endpoint: &Endpoint, body: &'static str) -> anyhow::Result<f64> {
+    let endpoint = endpoint.clone();
     let asking = spawn_blocking(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {
@@ -100,8 +100,8 @@ async fn slowest(door: &Door, body: &'static str) -> anyhow::Result<f64> {
             for _ in 0..ANSWERS {
                 let asked = Instant::now();
                 let answer = match body {
-                    LIVE => timeout(NO_ANSWER, door.ask("GET /live", "", "")).await,
-                    order => timeout(NO_ANSWER, door.ask("POST /v1/orders", "answer", order)).await,
+                    LIVE => timeout(NO_ANSWER, endpoint.ask("GET /live", "", "")).await,
+                    order => timeout(NO_ANSWER, endpoint.ask("POST /v1/orders", "answer", order)).await,
                 };
                 let answer = answer.context("no answer")??;
                 let expected = if body == LIVE { "HTTP/1.1 204" } else { "HTTP/1.1 409" };
@@ -118,23 +118,23 @@ async fn slowest(door: &Door, body: &'static str) -> anyhow::Result<f64> {
 }
 
 /// The clients; they go when this is dropped.
-async fn gather(door: &Door, crowd: Crowd) -> JoinSet<()> {
+async fn gather(endpoint: &Endpoint, crowd: Load) -> JoinSet<()> {
     let mut clients = JoinSet::new();
     let size = match crowd {
-        Crowd::Nobody => 0,
-        Crowd::Idle => IDLE,
-        Crowd::Busy => BUSY,
+        Load::Nobody => 0,
+        Load::Idle => IDLE,
+        Load::Busy => BUSY,
     };
     for _ in 0..size {
-        let door = door.clone();
+        let endpoint = endpoint.clone();
         clients.spawn(async move {
             loop {
                 // One that is turned away comes back.
                 let _ = match crowd {
-                    Crowd::Busy => door.ask("GET /v1/status", "look", "").await.map(drop),
-                    _ => door.stand_there().await,
+                    Load::Busy => endpoint.ask("GET /v1/status", "look", "").await.map(drop),
+                    _ => endpoint.stay_connected().await,
                 };
-                sleep(if matches!(crowd, Crowd::Busy) { ASKS_AGAIN } else { COMES_BACK }).await;
+                sleep(if matches!(crowd, Load::Busy) { ASKS_AGAIN } else { COMES_BACK }).await;
             }
         });
     }
@@ -144,7 +144,7 @@ async fn gather(door: &Door, crowd: Crowd) -> JoinSet<()> {
 
 async fn reload(what: &'static str, pairs: usize) -> anyhow::Result<Row> {
     let daemon = Daemon::start(pairs).await?;
-    let door = daemon.local();
+    let endpoint = daemon.local();
     // Every probe has looked.
     sleep(Duration::from_secs(6)).await;
     let (done, mut stop) = tokio::sync::oneshot::channel::<()>();
@@ -154,7 +154,7 @@ async fn reload(what: &'static str, pairs: usize) -> anyhow::Result<Row> {
             let (mut longest, mut hung) = (Duration::ZERO, 0);
             while stop.try_recv() == Err(tokio::sync::oneshot::error::TryRecvError::Empty) {
                 let asked = Instant::now();
-                let answer = timeout(NO_ANSWER, door.ask("GET /live", "", "")).await??;
+                let answer = timeout(NO_ANSWER, endpoint.ask("GET /live", "", "")).await??;
                 longest = longest.max(asked.elapsed());
                 hung += u32::from(!answer.starts_with("HTTP/1.1 204"));
             }
@@ -172,7 +172,7 @@ async fn reload(what: &'static str, pairs: usize) -> anyhow::Result<Row> {
         "slowest answer of `/live`, asked again and again; {hung} said 503; {lost} readings were lost; new settings in force after {:.1} s",
         took.as_secs_f64()
     );
-    Ok(Row::at_most(what, longest.as_secs_f64() * 1e3, PAUSE_BAR_MS, "ms", note))
+    Ok(Row::at_most(what, longest.as_secs_f64() * 1e3, PAUSE_LIMIT_MS, "ms", note))
 }
 
 /// The real daemon with an API on TLS, in a process of its own; killed when dropped.
@@ -232,18 +232,18 @@ impl Daemon {
         std::fs::read_to_string(self.directory.path().join("log")).unwrap_or_default()
     }
 
-    fn local(&self) -> Door {
-        Door::Local(self.directory.path().join("state/understudy.sock"))
+    fn local(&self) -> Endpoint {
+        Endpoint::Local(self.directory.path().join("state/understudy.sock"))
     }
 
     /// Where it listens is a port of the system's choice, which its log tells.
-    pub(super) fn remote(&self) -> anyhow::Result<Door> {
+    pub(super) fn remote(&self) -> anyhow::Result<Endpoint> {
         let log = self.log();
         let line = log.lines().find(|line| line.contains("the API listens")).context("it does not listen")?;
         let plain = line.replace("\u{1b}[0m", "").replace("\u{1b}[2m", "").replace("\u{1b}[3m", "");
         let address = plain.split("address=").nth(1).and_then(|rest| rest.split_whitespace().next());
         let connector = trusting(&self.directory.path().join("tls.crt"))?;
-        Ok(Door::Remote(address.with_context(|| format!("no address in {plain:?}"))?.parse()?, connector))
+        Ok(Endpoint::Remote(address.with_context(|| format!("no address in {plain:?}"))?.parse()?, connector))
     }
 
     /// Changes a threshold of every pair and reloads; how long it takes until the new settings are in force.
@@ -272,12 +272,12 @@ const LISTEN: &str = "listen:
 
 /// A way to the daemon's API.
 #[derive(Clone)]
-pub(super) enum Door {
+pub(super) enum Endpoint {
     Local(PathBuf),
     Remote(SocketAddr, TlsConnector),
 }
 
-impl Door {
+impl Endpoint {
     /// One request on a connection of its own; the whole answer.
     pub(super) async fn ask(&self, what: &str, token: &str, body: &str) -> anyhow::Result<String> {
         let request = format!(
@@ -294,7 +294,7 @@ impl Door {
     }
 
     /// Connects and says nothing, until the daemon has enough of it.
-    async fn stand_there(&self) -> anyhow::Result<()> {
+    async fn stay_connected(&self) -> anyhow::Result<()> {
         let mut nothing = [0; 1];
         match self {
             Self::Local(path) => UnixStream::connect(path).await?.read(&mut nothing).await?,

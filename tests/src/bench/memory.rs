@@ -19,7 +19,7 @@ const START: Duration = Duration::from_secs(120);
 const MANY: usize = 1000;
 
 /// Settings read, checked, posted and journaled.
-const START_BAR_S: f64 = 5.0;
+const START_LIMIT_S: f64 = 5.0;
 
 /// With one pair, and with a thousand.
 pub async fn rows() -> Vec<Row> {
@@ -49,16 +49,16 @@ async fn idle(what: &'static str, pairs: usize, bar: f64) -> anyhow::Result<Vec<
     let since_start = |entry: &Entry| entry.at.boot_ms.saturating_sub(began_ms);
     let is_start = |entry: &Entry| matches!(entry.record, Record::Started { .. });
     let is_up = |entry: &Entry| matches!(entry.record, Record::Verdict { to: Verdict::Up, .. });
-    let told = daemon.records(pairs + 1, START, |entry| is_start(entry) || is_up(entry)).await?;
+    let reported = daemon.records(pairs + 1, START, |entry| is_start(entry) || is_up(entry)).await?;
     tokio::time::sleep(SETTLE).await;
     daemon.check_alive()?;
     let note = format!("VmRSS in `observe`, 2 HTTP probes a pair every 5 s, {} s after all were Up", SETTLE.as_secs());
     let mut rows = vec![Row::at_most(what, daemon.resident_mib()?, bar, "MiB", note)];
     if pairs == MANY {
-        let [started, all_up] = [told.first(), told.last()].map(|entry| entry.map_or(0, since_start));
+        let [started, all_up] = [reported.first(), reported.last()].map(|entry| entry.map_or(0, since_start));
         let seconds = |ms| Duration::from_millis(ms).as_secs_f64();
         let note = format!("the last pair was Up after {:.1} s; in theory two probes 5 s apart", seconds(all_up));
-        rows.push(Row::at_most("start with 1,000 pairs, to its record", seconds(started), START_BAR_S, "s", note));
+        rows.push(Row::at_most("start with 1,000 pairs, to its record", seconds(started), START_LIMIT_S, "s", note));
     }
     Ok(rows)
 }

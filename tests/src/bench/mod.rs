@@ -25,7 +25,7 @@ use serde::Serialize;
 /// On which side of the bar a figure must lie.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Bar {
+pub enum Limit {
     /// Not above it.
     AtMost,
     /// Not below it.
@@ -42,7 +42,7 @@ pub struct Row {
     /// The bar.
     pub bar: f64,
     /// Its side.
-    pub side: Bar,
+    pub side: Limit,
     /// Of both.
     pub unit: &'static str,
     /// How it came about, and what it was compared with.
@@ -53,27 +53,27 @@ impl Row {
     /// A figure that may not be above `bar`.
     #[must_use]
     pub fn at_most(what: &'static str, figure: f64, bar: f64, unit: &'static str, note: String) -> Self {
-        Self { what, figure: Some(figure), bar, side: Bar::AtMost, unit, note }
+        Self { what, figure: Some(figure), bar, side: Limit::AtMost, unit, note }
     }
 
     /// A figure that may not be below `bar`.
     #[must_use]
     pub fn at_least(what: &'static str, figure: f64, bar: f64, unit: &'static str, note: String) -> Self {
-        Self { what, figure: Some(figure), bar, side: Bar::AtLeast, unit, note }
+        Self { what, figure: Some(figure), bar, side: Limit::AtLeast, unit, note }
     }
 
     /// A measurement that failed.
     #[must_use]
     pub fn failed(what: &'static str, error: &anyhow::Error) -> Self {
-        Self { what, figure: None, bar: 0.0, side: Bar::AtMost, unit: "", note: format!("{error:#}") }
+        Self { what, figure: None, bar: 0.0, side: Limit::AtMost, unit: "", note: format!("{error:#}") }
     }
 
     /// Whether the bar is cleared.
     #[must_use]
     pub fn is_met(&self) -> bool {
         self.figure.is_some_and(|figure| match self.side {
-            Bar::AtMost => figure <= self.bar,
-            Bar::AtLeast => figure >= self.bar,
+            Limit::AtMost => figure <= self.bar,
+            Limit::AtLeast => figure >= self.bar,
         })
     }
 }
@@ -83,7 +83,7 @@ impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { what, bar, unit, note, .. } = self;
         let figure = self.figure.map_or_else(|| "-".to_owned(), |figure| format!("{figure:.3} {unit}"));
-        let side = if self.side == Bar::AtMost { "≤" } else { "≥" };
+        let side = if self.side == Limit::AtMost { "≤" } else { "≥" };
         let met = if self.is_met() { "met" } else { "MISSED" };
         write!(f, "| {what} | {figure} | {side} {bar} {unit} | {met} | {note} |")
     }

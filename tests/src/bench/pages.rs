@@ -9,7 +9,7 @@ use anyhow::ensure;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::sleep;
 
-use super::listeners::{Daemon, Door};
+use super::listeners::{Daemon, Endpoint};
 use super::{Row, quantile};
 
 const PAIRS: usize = 1000;
@@ -21,18 +21,18 @@ const SETTLE: Duration = Duration::from_secs(15);
 /// Between two questions, so that they meet the viewers at all moments.
 const APART: Duration = Duration::from_millis(37);
 
-const PAGE_BAR_MS: f64 = 50.0;
-const PAUSE_BAR_MS: f64 = 50.0;
+const PAGE_LIMIT_MS: f64 = 50.0;
+const PAUSE_LIMIT_MS: f64 = 50.0;
 
 /// Both pages and the loop's pause, with the same without viewers beside them.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let daemon = Daemon::start(PAIRS).await?;
-    let door = daemon.remote()?;
+    let endpoint = daemon.remote()?;
     sleep(SETTLE).await;
-    let alone = Waits::of(&door).await?;
-    let _viewers = open(&door);
+    let alone = Waits::of(&endpoint).await?;
+    let _viewers = open(&endpoint);
     sleep(SETTLE).await;
-    let beside = Waits::of(&door).await?;
+    let beside = Waits::of(&endpoint).await?;
     let row = |what, [median, most, slowest]: [f64; 3], [_, most_alone, _]: [f64; 3], bar| {
         let note = format!(
             "p95 of {ANSWERS} over TLS; median {median:.0} ms, slowest {slowest:.0} ms; without viewers p95 {most_alone:.0} ms"
@@ -42,9 +42,9 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let pause = beside.live[2];
     let note = format!("slowest of {} answers of `/live`; without viewers {:.0} ms", 10 * ANSWERS, alone.live[2]);
     Ok(vec![
-        row("overview of 1,000 pairs beside 100 viewers", beside.overview, alone.overview, PAGE_BAR_MS),
-        row("page of one of 1,000 pairs beside 100 viewers", beside.pair, alone.pair, PAGE_BAR_MS),
-        Row::at_most("event loop's longest pause beside 100 viewers", pause, PAUSE_BAR_MS, "ms", note),
+        row("overview of 1,000 pairs beside 100 viewers", beside.overview, alone.overview, PAGE_LIMIT_MS),
+        row("page of one of 1,000 pairs beside 100 viewers", beside.pair, alone.pair, PAGE_LIMIT_MS),
+        Row::at_most("event loop's longest pause beside 100 viewers", pause, PAUSE_LIMIT_MS, "ms", note),
     ])
 }
 
@@ -57,25 +57,25 @@ struct Waits {
 
 impl Waits {
     /// Asked from a thread of its own, which the viewers' tasks do not hold up.
-    async fn of(door: &Door) -> anyhow::Result<Self> {
-        let door = door.clone();
+    async fn of(endpoint: &Endpoint) -> anyhow::Result<Self> {
+        let endpoint = endpoint.clone();
         let asking = spawn_blocking(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             runtime.block_on(async {
-                let overview = waits(&door, "GET /", ANSWERS, APART).await?;
-                let pair = waits(&door, "GET /pairs/pair-7", ANSWERS, APART).await?;
-                Ok(Self { overview, pair, live: waits(&door, "GET /live", 10 * ANSWERS, Duration::ZERO).await? })
+                let overview = waits(&endpoint, "GET /", ANSWERS, APART).await?;
+                let pair = waits(&endpoint, "GET /pairs/pair-7", ANSWERS, APART).await?;
+                Ok(Self { overview, pair, live: waits(&endpoint, "GET /live", 10 * ANSWERS, Duration::ZERO).await? })
             })
         });
         asking.await?
     }
 }
 
-async fn waits(door: &Door, what: &str, count: usize, apart: Duration) -> anyhow::Result<[f64; 3]> {
+async fn waits(endpoint: &Endpoint, what: &str, count: usize, apart: Duration) -> anyhow::Result<[f64; 3]> {
     let mut took = Vec::new();
     for _ in 0..count {
         let asked = Instant::now();
-        let answer = door.ask(what, "look", "").await?;
+        let answer = endpoint.ask(what, "look", "").await?;
         took.push(asked.elapsed().as_secs_f64() * 1e3);
         ensure!(answer.starts_with("HTTP/1.1 20"), "{answer:.200}");
         sleep(apart).await;
@@ -85,16 +85,16 @@ async fn waits(door: &Door, what: &str, count: usize, apart: Duration) -> anyhow
 }
 
 /// Half of them have the overview open, the others a pair each; they go when this is dropped.
-fn open(door: &Door) -> JoinSet<()> {
+fn open(endpoint: &Endpoint) -> JoinSet<()> {
     let mut viewers = JoinSet::new();
     for n in 0..VIEWERS {
-        let door = door.clone();
+        let endpoint = endpoint.clone();
         let page = if n % 2 == 0 { "GET /".to_owned() } else { format!("GET /pairs/pair-{n}") };
         viewers.spawn(async move {
             sleep(Duration::from_millis(n as u64 * 100)).await;
             loop {
                 // One that got no answer asks again, as a browser does.
-                let size = door.ask(&page, "look", "").await.map_or(0, |answer| answer.len() as u64);
+                let size = endpoint.ask(&page, "look", "").await.map_or(0, |answer| answer.len() as u64);
                 sleep(Duration::from_millis(3000 + size / 20)).await;
             }
         });

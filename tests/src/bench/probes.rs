@@ -26,8 +26,8 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// Seconds of each turn, and turns of each of the two: short and many, since what a look costs drifts with the machine.
 const ROUNDS: usize = 4;
 const TURNS: usize = 11;
-const CPU_BAR: f64 = 1.25;
-const LATE_BAR_MS: f64 = 5.0;
+const CPU_LIMIT: f64 = 1.25;
+const LATE_LIMIT_MS: f64 = 5.0;
 
 /// What all turns of one of the two took together.
 #[derive(Default)]
@@ -66,8 +66,8 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let lost = format!("{} of ours, {} of the bare loop's", ours.without_answer, bare.without_answer);
     Ok(vec![
         Row::at_most("1,000 HTTP targets each second, probes without an answer", without_answer, 0.0, "probes", lost),
-        Row::at_most("1,000 HTTP targets each second, CPU", median, CPU_BAR, "× bare loop", cpu),
-        Row::at_most("1,000 HTTP targets each second, lateness p99", p99, LATE_BAR_MS, "ms", late),
+        Row::at_most("1,000 HTTP targets each second, CPU", median, CPU_LIMIT, "× bare loop", cpu),
+        Row::at_most("1,000 HTTP targets each second, lateness p99", p99, LATE_LIMIT_MS, "ms", late),
     ])
 }
 
@@ -143,7 +143,7 @@ fn bare_turn(addresses: &[SocketAddr]) -> JoinSet<(Vec<f64>, usize)> {
         for _ in 0..ROUNDS {
             let due = places.tick().await;
             late_ms.push(due.elapsed().as_secs_f64() * 1e3);
-            without_answer += usize::from(!matches!(bare_look(address, request.as_bytes()).await, Ok(true)));
+            without_answer += usize::from(!matches!(bare_probe(address, request.as_bytes()).await, Ok(true)));
         }
         (late_ms, without_answer)
     });
@@ -151,7 +151,7 @@ fn bare_turn(addresses: &[SocketAddr]) -> JoinSet<(Vec<f64>, usize)> {
 }
 
 /// Whether the head of an answer with 200 came.
-async fn bare_look(address: SocketAddr, request: &[u8]) -> std::io::Result<bool> {
+async fn bare_probe(address: SocketAddr, request: &[u8]) -> std::io::Result<bool> {
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(request).await?;
     let (mut answer, mut length) = ([0; 1024], 0);

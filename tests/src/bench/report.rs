@@ -27,11 +27,11 @@ const RECORDS: [u32; 2] = [100_000, 1_000_000];
 /// A segment of the journal, as by default.
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 /// The account and one record at a time, however many there are.
-const PEAK_BAR_MIB: f64 = 10.0;
+const PEAK_LIMIT_MIB: f64 = 10.0;
 /// Ten times the records are read once each; the rest is for the moods of the machine.
-const TIME_BAR: f64 = 12.0;
+const TIME_LIMIT: f64 = 12.0;
 /// Between two looks at the memory.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// What an account has cost its process.
 struct Cost {
@@ -42,7 +42,7 @@ struct Cost {
 
 /// What the process itself says.
 #[derive(Serialize, Deserialize)]
-struct Told {
+struct SelfReport {
     cpu_s: f64,
     moments: usize,
 }
@@ -53,13 +53,13 @@ pub fn rows() -> anyhow::Result<Vec<Row>> {
     ensure!(less.moments == more.moments, "the accounts differ: {} and {} moments", less.moments, more.moments);
     let peak = |what, cost: &Cost| {
         let note = format!("the most of RssAnon, every 5 ms; an account of {} moments", cost.moments);
-        Row::at_most(what, cost.peak_mib, PEAK_BAR_MIB, "MiB", note)
+        Row::at_most(what, cost.peak_mib, PEAK_LIMIT_MIB, "MiB", note)
     };
     let note = format!("{:.2} s with {} records, {:.2} s with {}", more.cpu_s, RECORDS[1], less.cpu_s, RECORDS[0]);
     Ok(vec![
         peak("report behind 100,000 records, peak memory", &less),
         peak("report behind 1,000,000 records, peak memory", &more),
-        Row::at_most("report behind 10 × the records, CPU", more.cpu_s / less.cpu_s, TIME_BAR, "×", note),
+        Row::at_most("report behind 10 × the records, CPU", more.cpu_s / less.cpu_s, TIME_LIMIT, "×", note),
     ])
 }
 
@@ -73,11 +73,11 @@ fn cost(records: u32) -> anyhow::Result<Cost> {
         // Only what it holds: how much of the program is in memory is a matter of its build and of the page cache.
         peak_kib =
             std::fs::read_to_string(&status).ok().and_then(|text| kib(&text, "RssAnon:")).unwrap_or(0.0).max(peak_kib);
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL_INTERVAL);
     }
     let output = process.wait_with_output()?;
     ensure!(output.status.success(), "the account of a run behind {records} records failed");
-    let Told { cpu_s, moments } = serde_json::from_slice(&output.stdout)?;
+    let SelfReport { cpu_s, moments } = serde_json::from_slice(&output.stdout)?;
     Ok(Cost { peak_mib: peak_kib / 1024.0, cpu_s, moments })
 }
 
@@ -114,7 +114,7 @@ pub fn account(directory: &Path) -> anyhow::Result<()> {
     let report = report::read(directory, None)?.context("the journal knows no run")?;
     ensure!(!report.to_text().is_empty(), "the account is empty");
     let cpu = Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime))?;
-    let told = Told { cpu_s: cpu.as_secs_f64(), moments: report.timeline.len() };
-    println!("{}", serde_json::to_string(&told)?);
+    let reported = SelfReport { cpu_s: cpu.as_secs_f64(), moments: report.timeline.len() };
+    println!("{}", serde_json::to_string(&reported)?);
     Ok(())
 }

@@ -10,8 +10,8 @@ use anyhow::Context as _;
 
 use super::Row;
 
-const BAR: f64 = 2_000.0;
-const STORIES: u32 = 20_000;
+const LIMIT: f64 = 2_000.0;
+const CASES: u32 = 20_000;
 /// Names the program, which `tests/bench/run` builds as `tests/run simulate` does.
 const PROGRAM: &str = "SIMULATE";
 
@@ -21,11 +21,11 @@ const PROGRAM: &str = "SIMULATE";
 /// If there is no program, or a story is violated: a figure of a world that stops early is none.
 pub fn rows() -> anyhow::Result<Vec<Row>> {
     let program = std::env::var_os(PROGRAM).with_context(|| format!("no {PROGRAM}: run it by tests/bench/run"))?;
-    let stories = STORIES.to_string();
+    let stories = CASES.to_string();
     let began = Instant::now();
     let played = Command::new(program).args(["--seed", "1", "--jobs", "1", "--stories", &stories]).output()?;
     let took = began.elapsed().as_secs_f64();
     anyhow::ensure!(played.status.success(), "it failed: {}", String::from_utf8_lossy(&played.stdout));
     let note = format!("{stories} stories, one thread, built as for a long run");
-    Ok(vec![Row::at_least("simulate, stories from a seed", f64::from(STORIES) / took, BAR, "stories/s", note)])
+    Ok(vec![Row::at_least("simulate, stories from a seed", f64::from(CASES) / took, LIMIT, "stories/s", note)])
 }

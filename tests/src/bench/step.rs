@@ -12,7 +12,7 @@ use understudy_core::{
 use super::Row;
 use crate::core_world::{ALIVE, DEAD, PAIR, Sees, World, policy};
 
-const BAR: f64 = 1.0;
+const LIMIT: f64 = 1.0;
 /// Rounds of one second of the world that are made at once.
 const BATCH: usize = 500;
 const BATCHES: usize = 200;
@@ -29,7 +29,7 @@ pub fn rows() -> anyhow::Result<Vec<Row>> {
     anyhow::ensure!(asking.request().is_some(), "nobody is asked");
     let asked = asking.request();
     let row = |what, (speed, events): (f64, usize)| {
-        Row::at_least(what, speed, BAR, "M events/s", format!("{events} events, one thread"))
+        Row::at_least(what, speed, LIMIT, "M events/s", format!("{events} events, one thread"))
     };
     let rows = vec![
         row("step, all is well", speed(&mut { healthy }, ALIVE)),

@@ -41,7 +41,7 @@ struct Arguments {
 fn main() -> ExitCode {
     // This program is also the daemon, the keeper of promotes, the stand-ins of rbd and ceph, and its own web servers.
     let words: Vec<String> = std::env::args().collect();
-    if let Some(code) = roles::play(&words) {
+    if let Some(code) = roles::dispatch(&words) {
         return code;
     }
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {

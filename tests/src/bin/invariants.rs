@@ -12,10 +12,10 @@ use understudy_tests::proof::{Account, Built, Proof, Source, judged_in, keep, pl
 
 fn main() -> anyhow::Result<ExitCode> {
     let place = place();
-    if let Some(story) = std::env::args().nth(1) {
+    if let Some(scenario) = std::env::args().nth(1) {
         let judged = judged_in(&std::io::read_to_string(std::io::stdin())?)?;
         let account = Account::now(Built::now(), "the journal of a failover on real parts".into(), judged, None);
-        keep(&place, Source::RealJournals, &story, &account)?;
+        keep(&place, Source::RealJournals, &scenario, &account)?;
         return Ok(ExitCode::SUCCESS);
     }
     let verdicts = place.with_file_name("mutants").join("verdicts.tsv");

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use understudy_tests::rehearse::console::Show;
+use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::moment;
 use understudy_tests::rehearse::scenario::{ALL, Scenario};
 use understudy_tests::roles;
@@ -38,7 +38,7 @@ struct Arguments {
 fn main() -> ExitCode {
     // This program is also the daemon, the keeper of promotes, and the stand-ins of rbd and ceph.
     let words: Vec<String> = std::env::args().collect();
-    if let Some(code) = roles::play(&words) {
+    if let Some(code) = roles::dispatch(&words) {
         return code;
     }
     if words.get(1).is_some_and(|word| word == "understudy-killed-after") {
@@ -72,7 +72,7 @@ fn main() -> ExitCode {
     };
     let mut failed = 0;
     for scenario in &chosen {
-        failed += usize::from(!runtime.block_on(play(scenario, root.join(scenario.name), arguments.json)));
+        failed += usize::from(!runtime.block_on(run_scenario(scenario, root.join(scenario.name), arguments.json)));
     }
     if chosen.len() > 1 && !arguments.json {
         println!("{} passed, {failed} failed", chosen.len() - failed);
@@ -90,12 +90,12 @@ fn killed_after(words: &[String]) -> ExitCode {
     }
 }
 
-async fn play(scenario: &Scenario, directory: PathBuf, json: bool) -> bool {
+async fn run_scenario(scenario: &Scenario, directory: PathBuf, json: bool) -> bool {
     if !json {
         println!("== {}: {}", scenario.name, scenario.states);
     }
     let began = std::time::Instant::now();
-    let result = (scenario.play)(directory.clone(), Show::new(json)).await;
+    let result = (scenario.run)(directory.clone(), Console::new(json)).await;
     let took_s = began.elapsed().as_secs_f64();
     let passed = result.is_ok();
     if json {

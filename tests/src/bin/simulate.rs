@@ -12,8 +12,8 @@ use anyhow::bail;
 use clap::Parser;
 use understudy_tests::proof::{self, Account, Source};
 use understudy_tests::sim::Violation;
-use understudy_tests::sim::case::Plot;
-use understudy_tests::sim::run::{Order, Results, play_all, play_or_panic, run};
+use understudy_tests::sim::case::Case;
+use understudy_tests::sim::run::{Batch, Results, run, run_cases, run_or_panic};
 use understudy_tests::sim::shrink::shrink;
 
 /// Small records come and go by the million: a sixth more stories than with the system's own.
@@ -54,19 +54,19 @@ struct Args {
 
 fn main() -> anyhow::Result<ExitCode> {
     let args = Args::parse();
-    let is_long = args.stories.is_some_and(|stories| stories >= proof::LONG_RUN_STORIES);
+    let is_long = args.stories.is_some_and(|cases| cases >= proof::LONG_RUN_STORIES);
     if args.account.as_deref() == Some(proof::LONG_RUN) && !is_long {
         bail!("the account {} is that of --stories {}", proof::LONG_RUN, proof::LONG_RUN_STORIES);
     }
-    let draw: fn(u64) -> Plot = if args.narrow { Plot::narrow } else { Plot::of };
+    let draw: fn(u64) -> Case = if args.narrow { Case::narrow } else { Case::of };
     if let (Some(seed), None, None) = (args.seed, args.stories, args.seconds) {
-        return Ok(tell(draw(seed), args.whole));
+        return Ok(print_trace(draw(seed), args.whole));
     }
     let mut kept = Vec::new();
     if let Some(path) = &args.also {
         let seeds = seeds_of(&std::fs::read_to_string(path)?)?;
-        for draw in [Plot::narrow, Plot::of] {
-            let (_, bad) = play_all(seeds.iter().copied(), draw);
+        for draw in [Case::narrow, Case::of] {
+            let (_, bad) = run_cases(seeds.iter().copied(), draw);
             kept.extend(bad.into_iter().map(|(seed, violation)| (draw(seed), violation)));
         }
         println!("{} kept seeds played as they were drawn then and now, {} failed", seeds.len(), kept.len());
@@ -77,76 +77,76 @@ fn main() -> anyhow::Result<ExitCode> {
         None => Results::none(seed)?,
     };
     let jobs = args.jobs.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from));
-    let order = Order {
+    let batch = Batch {
         seed: before.seed,
-        stories: args.stories.unwrap_or(u64::MAX - before.seed),
+        cases: args.stories.unwrap_or(u64::MAX - before.seed),
         within: args.seconds.map(Duration::from_secs),
         jobs,
         draw,
     };
     let earlier = before.next - before.seed;
-    let results = run(order, before, args.resume.as_deref())?;
+    let results = run(batch, before, args.resume.as_deref())?;
     println!("seeds {} to {}, {:.0} s", results.seed, results.next - 1, results.seconds);
-    println!("{}", results.tally);
+    println!("{}", results.stats);
     let found = results.failed.iter().map(|(seed, violation)| (draw(*seed), violation.clone()));
     let failed: Vec<_> = kept.into_iter().chain(found).collect();
     if let Some(name) = &args.account {
         keep(name, &results, &failed)?;
     }
-    let idle = results.tally.idle();
+    let idle = results.stats.idle();
     for what in &idle {
         println!("NEVER EXERCISED: {what}");
     }
     println!(
         "{} stories now, {} in all, {} violated",
         results.next - results.seed - earlier,
-        results.tally.stories,
+        results.stats.cases,
         failed.len()
     );
-    for (plot, violation) in failed.iter().take(8) {
-        println!("\nseed {}: {}: {}", plot.seed, violation.invariant, violation.what);
+    for (case, violation) in failed.iter().take(8) {
+        println!("\nseed {}: {}: {}", case.seed, violation.invariant, violation.what);
     }
-    if let Some((plot, _)) = failed.first() {
-        tell(plot.clone(), args.whole);
+    if let Some((case, _)) = failed.first() {
+        print_trace(case.clone(), args.whole);
     }
     Ok(if failed.is_empty() && idle.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Keeps how often each invariant was judged.
-fn keep(name: &str, results: &Results, failed: &[(Plot, Violation)]) -> anyhow::Result<()> {
-    let what = format!("{} stories from seed {}", results.tally.stories, results.seed);
+fn keep(name: &str, results: &Results, failed: &[(Case, Violation)]) -> anyhow::Result<()> {
+    let what = format!("{} stories from seed {}", results.stats.cases, results.seed);
     let broken: Vec<String> =
-        failed.iter().map(|(plot, violation)| format!("seed {} breaks {}", plot.seed, violation.invariant)).collect();
+        failed.iter().map(|(case, violation)| format!("seed {} breaks {}", case.seed, violation.invariant)).collect();
     let broken = (!broken.is_empty()).then(|| broken.join("; "));
-    let account = Account::now(results.built.clone(), what, proof::by_invariant(&results.tally.judged), broken);
+    let account = Account::now(results.built.clone(), what, proof::by_invariant(&results.stats.judged), broken);
     proof::keep(&proof::place(), Source::Simulation, name, &account)
 }
 
 /// Tells one story; one that fails is shortened first.
-fn tell(mut plot: Plot, whole: bool) -> ExitCode {
-    let seed = plot.seed;
-    let mut story = play_or_panic(&plot, true);
-    if let Some(violation) = story.violation.clone().filter(|_| !whole) {
-        plot = shrink(&plot, &violation);
-        story = play_or_panic(&plot, true);
+fn print_trace(mut case: Case, unshrunk: bool) -> ExitCode {
+    let seed = case.seed;
+    let mut result = run_or_panic(&case, true);
+    if let Some(violation) = result.violation.clone().filter(|_| !unshrunk) {
+        case = shrink(&case, &violation);
+        result = run_or_panic(&case, true);
     }
     println!("\nThe story of seed {seed}");
-    let rules = &plot.policy.pairs[0];
+    let rules = &case.policy.pairs[0];
     println!(
         "  mode {}, {}, witnesses {:?}",
         rules.mode,
-        if plot.by_hooks() { "storage by hooks".to_owned() } else { format!("{} images", rules.images.len()) },
+        if case.by_hooks() { "storage by hooks".to_owned() } else { format!("{} images", rules.images.len()) },
         rules.witnesses.iter().map(|w| w.kind).collect::<Vec<_>>()
     );
-    println!("  {:?}", plot.setting);
-    plot.faults.iter().for_each(|fault| println!("  {fault}"));
-    story.told.iter().for_each(|line| println!("{line}"));
-    match story.violation {
+    println!("  {:?}", case.environment);
+    case.faults.iter().for_each(|fault| println!("  {fault}"));
+    result.trace.iter().for_each(|line| println!("{line}"));
+    match result.violation {
         None => ExitCode::SUCCESS,
         Some(Violation { invariant, what, .. }) => {
             println!(
                 "\n{invariant}: {what}\nagain: simulate --seed {seed}{}",
-                if plot.narrow { " --narrow" } else { "" }
+                if case.narrow { " --narrow" } else { "" }
             );
             ExitCode::FAILURE
         }

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use clap::Parser;
 use understudy_tests::proof::{self, Account, Built, Source};
-use understudy_tests::small::{Found, Scope, search, table, tell, unjudged};
+use understudy_tests::small::{Found, Scope, describe, search, table, unjudged};
 
 #[derive(Parser)]
 struct Arguments {
@@ -59,7 +59,7 @@ fn keep(built: Built, found: &Found) -> anyhow::Result<()> {
         found.end()
     );
     let judged = found.judged.iter().map(|(invariant, n)| (invariant.to_string(), *n)).collect();
-    let account = Account::now(built, what, judged, (!found.is_whole()).then(|| found.end()));
+    let account = Account::now(built, what, judged, (!found.is_exhaustive()).then(|| found.end()));
     proof::keep(&proof::place(), Source::SmallWorlds, &found.scope.account(), &account)
 }
 
@@ -80,7 +80,7 @@ fn main() -> anyhow::Result<ExitCode> {
             scope.name, found.states, found.transitions, found.depth
         );
         if let Some((violation, moves)) = &found.broken {
-            println!("{}BROKEN: {violation}", tell(&scope, moves));
+            println!("{}BROKEN: {violation}", describe(&scope, moves));
         }
         if wanted.account {
             keep(built.clone(), &found)?;
@@ -90,7 +90,7 @@ fn main() -> anyhow::Result<ExitCode> {
     println!("\n{}", table(&all));
     let never = if wanted.scope.is_none() { unjudged(&all) } else { vec![] };
     never.iter().for_each(|invariant| println!("NEVER JUDGED: {invariant}"));
-    Ok(if never.is_empty() && all.iter().all(Found::is_whole) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if never.is_empty() && all.iter().all(Found::is_exhaustive) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 fn names() -> String {

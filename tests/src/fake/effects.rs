@@ -64,14 +64,14 @@ pub struct Effect {
 }
 
 /// Sees an effect when it has happened and before whoever caused it has an answer.
-type Look = dyn Fn(&Effect) + Send + Sync;
+type Observer = dyn Fn(&Effect) + Send + Sync;
 
 /// A shared, append-only list of effects.
 #[derive(Clone)]
 pub struct Ledger {
     opened: Instant,
     effects: Arc<Mutex<Vec<Effect>>>,
-    watcher: Arc<Mutex<Option<Arc<Look>>>>,
+    watcher: Arc<Mutex<Option<Arc<Observer>>>>,
 }
 
 impl Default for Ledger {
@@ -93,14 +93,14 @@ impl Ledger {
         };
         self.effects.lock().expect("no panic while held").push(effect.clone());
         let watcher = self.watcher.lock().expect("no panic while held").clone();
-        if let Some(look) = watcher {
-            look(&effect);
+        if let Some(inspect) = watcher {
+            inspect(&effect);
         }
     }
 
-    /// `look` sees every effect from now on. The stand-in waits for it.
-    pub fn watch(&self, look: impl Fn(&Effect) + Send + Sync + 'static) {
-        *self.watcher.lock().expect("no panic while held") = Some(Arc::new(look));
+    /// `inspect` sees every effect from now on. The stand-in waits for it.
+    pub fn watch(&self, inspect: impl Fn(&Effect) + Send + Sync + 'static) {
+        *self.watcher.lock().expect("no panic while held") = Some(Arc::new(inspect));
     }
 
     /// All effects so far, oldest first.

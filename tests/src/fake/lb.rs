@@ -37,7 +37,7 @@ pub enum Fault {
     /// The effect lands, the answer comes after this time.
     Slow(Duration),
     /// 200 with `{"ok":false}`; no effect.
-    SaysNo,
+    Rejects,
     /// 200 and `{"ok":true}` without any effect: only a look from outside finds out.
     Lies,
 }
@@ -125,7 +125,7 @@ impl LoadBalancer {
     }
 
     /// As its administrator would.
-    pub fn lead_by_hand(&self, site: &str) {
+    pub fn switch_by_hand(&self, site: &str) {
         self.state.lock().active = site.to_owned();
     }
 
@@ -218,7 +218,7 @@ fn route(state: &Shared, fault: Fault, headers: &HeaderMap, body: &Bytes) -> (St
         return refuse(StatusCode::UNPROCESSABLE_ENTITY, format!("no site {target}"));
     }
     match fault {
-        Fault::SaysNo => return (StatusCode::OK, json!({ "ok": false, "active": inner.active })),
+        Fault::Rejects => return (StatusCode::OK, json!({ "ok": false, "active": inner.active })),
         Fault::Lies => return (StatusCode::OK, json!({ "ok": true, "active": target })),
         _ => {}
     }
@@ -312,7 +312,7 @@ mod tests {
             (Fault::Refuse, Some(403), "a"),
             (Fault::AnswerLost, None, "b"),
             (Fault::Slow(Duration::from_millis(30)), Some(200), "b"),
-            (Fault::SaysNo, Some(200), "a"),
+            (Fault::Rejects, Some(200), "a"),
             (Fault::Lies, Some(200), "a"),
         ];
         for (fault, status, active) in table {
@@ -323,7 +323,7 @@ mod tests {
 
             assert_eq!(answer.as_ref().map(|(status, _)| *status), status, "{fault:?}");
             assert_eq!(world.balancer.active(), active, "{fault:?}");
-            if fault == Fault::SaysNo {
+            if fault == Fault::Rejects {
                 assert_eq!(answer.unwrap().1["ok"], false);
             }
         }

@@ -42,12 +42,12 @@ pub fn unused() -> io::Result<SocketAddr> {
 pub struct Port {
     address: SocketAddr,
     handler: Handler,
-    frost: Arc<Frost>,
-    life: tokio::sync::Mutex<Option<Life>>,
+    freezer: Arc<Freezer>,
+    running: tokio::sync::Mutex<Option<Running>>,
 }
 
 /// What ends when the process is killed.
-struct Life {
+struct Running {
     killed: CancellationToken,
     tasks: TaskTracker,
 }
@@ -58,7 +58,7 @@ impl Port {
         // Served as it was bound: between two binds somebody else may take the number.
         let listener = TcpListener::bind((ip, 0)).await?;
         let port = Self::at(listener.local_addr()?, handler);
-        *port.life.lock().await = Some(port.serve(listener));
+        *port.running.lock().await = Some(port.serve(listener));
         Ok(port)
     }
 
@@ -68,7 +68,7 @@ impl Port {
     }
 
     fn at(address: SocketAddr, handler: Handler) -> Self {
-        Self { address, handler, frost: Arc::default(), life: tokio::sync::Mutex::new(None) }
+        Self { address, handler, freezer: Arc::default(), running: tokio::sync::Mutex::new(None) }
     }
 
     /// Where it listens; the same through all its lives.
@@ -78,53 +78,53 @@ impl Port {
 
     /// Whether a process is there, serving or frozen.
     pub async fn is_alive(&self) -> bool {
-        self.life.lock().await.is_some()
+        self.running.lock().await.is_some()
     }
 
     /// As SIGKILL: the listener and every open connection are gone when this returns.
     pub async fn kill(&self) {
-        let life = self.life.lock().await.take();
-        if let Some(Life { killed, tasks }) = life {
+        let running = self.running.lock().await.take();
+        if let Some(Running { killed, tasks }) = running {
             killed.cancel();
             tasks.close();
-            self.frost.melt();
+            self.freezer.thaw_all();
             tasks.wait().await;
         }
     }
 
     /// As SIGSTOP: the kernel still accepts, nobody answers.
     pub fn freeze(&self) {
-        self.frost.set(true);
+        self.freezer.set(true);
     }
 
     /// As SIGCONT: what had queued up is served now.
     pub fn thaw(&self) {
-        self.frost.set(false);
+        self.freezer.set(false);
     }
 
     /// A new process on the same address. Does nothing while one is there.
     pub async fn restart(&self) -> io::Result<()> {
-        let mut life = self.life.lock().await;
-        if life.is_some() {
+        let mut running = self.running.lock().await;
+        if running.is_some() {
             return Ok(());
         }
-        *life = Some(self.serve(TcpListener::bind(self.address).await?));
+        *running = Some(self.serve(TcpListener::bind(self.address).await?));
         Ok(())
     }
 
-    fn serve(&self, listener: TcpListener) -> Life {
-        self.frost.set(false);
+    fn serve(&self, listener: TcpListener) -> Running {
+        self.freezer.set(false);
         let (killed, tasks) = (CancellationToken::new(), TaskTracker::new());
-        let accepting = accept(listener, self.handler.clone(), self.frost.clone(), killed.clone(), tasks.clone());
+        let accepting = accept(listener, self.handler.clone(), self.freezer.clone(), killed.clone(), tasks.clone());
         tasks.spawn(killed.clone().run_until_cancelled_owned(accepting));
-        Life { killed, tasks }
+        Running { killed, tasks }
     }
 }
 
 impl Drop for Port {
     fn drop(&mut self) {
-        if let Some(life) = self.life.get_mut() {
-            life.killed.cancel();
+        if let Some(running) = self.running.get_mut() {
+            running.killed.cancel();
         }
     }
 }
@@ -132,53 +132,53 @@ impl Drop for Port {
 async fn accept(
     listener: TcpListener,
     handler: Handler,
-    frost: Arc<Frost>,
+    freezer: Arc<Freezer>,
     killed: CancellationToken,
     tasks: TaskTracker,
 ) {
     loop {
-        std::future::poll_fn(|context| frost.poll_melted(context)).await;
+        std::future::poll_fn(|context| freezer.poll_thawed(context)).await;
         let Ok((stream, _peer)) = listener.accept().await else {
             // The peer gave up before we came to it.
             continue;
         };
         // Answers are small and the peers measure latency.
         let _ = stream.set_nodelay(true);
-        let wire = Wire { stream, frost: frost.clone() };
+        let wire = Wire { stream, freezer: freezer.clone() };
         tasks.spawn(killed.clone().run_until_cancelled_owned(handler(wire)));
     }
 }
 
 /// Whether the process behind a port is stopped, and who waits for it to go on.
 #[derive(Default)]
-struct Frost(Mutex<Icy>);
+struct Freezer(Mutex<FreezerState>);
 
 #[derive(Default)]
-struct Icy {
+struct FreezerState {
     frozen: bool,
     waiting: Vec<Waker>,
 }
 
-impl Frost {
+impl Freezer {
     fn set(&self, frozen: bool) {
         let woken = {
-            let mut icy = self.0.lock().expect("no panic while held");
-            icy.frozen = frozen;
-            if frozen { Vec::new() } else { std::mem::take(&mut icy.waiting) }
+            let mut freezer_state = self.0.lock().expect("no panic while held");
+            freezer_state.frozen = frozen;
+            if frozen { Vec::new() } else { std::mem::take(&mut freezer_state.waiting) }
         };
         woken.into_iter().for_each(Waker::wake);
     }
 
-    fn melt(&self) {
+    fn thaw_all(&self) {
         self.set(false);
     }
 
-    fn poll_melted(&self, context: &mut Context<'_>) -> Poll<()> {
-        let mut icy = self.0.lock().expect("no panic while held");
-        if !icy.frozen {
+    fn poll_thawed(&self, context: &mut Context<'_>) -> Poll<()> {
+        let mut freezer_state = self.0.lock().expect("no panic while held");
+        if !freezer_state.frozen {
             return Poll::Ready(());
         }
-        icy.waiting.push(context.waker().clone());
+        freezer_state.waiting.push(context.waker().clone());
         Poll::Pending
     }
 }
@@ -186,7 +186,7 @@ impl Frost {
 /// An accepted connection; it stands still while its port is frozen.
 pub struct Wire {
     stream: TcpStream,
-    frost: Arc<Frost>,
+    freezer: Arc<Freezer>,
 }
 
 impl AsyncRead for Wire {
@@ -195,24 +195,24 @@ impl AsyncRead for Wire {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        std::task::ready!(self.frost.poll_melted(context));
+        std::task::ready!(self.freezer.poll_thawed(context));
         Pin::new(&mut self.stream).poll_read(context, buffer)
     }
 }
 
 impl AsyncWrite for Wire {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        std::task::ready!(self.frost.poll_melted(context));
+        std::task::ready!(self.freezer.poll_thawed(context));
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        std::task::ready!(self.frost.poll_melted(context));
+        std::task::ready!(self.freezer.poll_thawed(context));
         Pin::new(&mut self.stream).poll_flush(context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        std::task::ready!(self.frost.poll_melted(context));
+        std::task::ready!(self.freezer.poll_thawed(context));
         Pin::new(&mut self.stream).poll_shutdown(context)
     }
 }

@@ -16,7 +16,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::ceph::{self, Ceph};
 use super::dns::{Resolver, Zone, ZoneError};
 use super::effects::Ledger;
-use super::kube::operator::Operator;
+use super::kube::operator::NexusOperator;
 use super::kube::{self, Kube};
 use super::lb::LoadBalancer;
 use super::nexus::{self, Nexus};
@@ -105,7 +105,7 @@ pub struct Site {
     pub side: Side,
     pub kube: Kube,
     pub nexus: Arc<Nexus>,
-    pub(super) operator: Arc<Operator>,
+    pub(super) operator: Arc<NexusOperator>,
     ceph: Arc<Ceph>,
     _running: DropGuard,
 }
@@ -118,7 +118,7 @@ impl Site {
         let nexus = Arc::new(nexus);
         kube.forward_to(nexus.address());
         let instances = BTreeMap::from([(plan.name.clone(), nexus.clone())]);
-        let operator = Arc::new(Operator::new(side, &kube, ceph.clone(), instances));
+        let operator = Arc::new(NexusOperator::new(side, &kube, ceph.clone(), instances));
         let stop = CancellationToken::new();
         tokio::spawn(stop.clone().run_until_cancelled_owned(operator.clone().run()));
         Ok(Self { side, kube, nexus, operator, ceph, _running: stop.drop_guard() })
@@ -334,7 +334,7 @@ mod tests {
     #[tokio::test]
     async fn a_world_starts_quickly_and_serves_at_a_through_the_public_name() {
         let began = Instant::now();
-        let world = Story::start().await;
+        let world = Fixture::start().await;
         // Generous, since other work shares the machine; alone it takes well under 0.3 s.
         assert!(began.elapsed() < Duration::from_secs(3));
 
@@ -346,10 +346,10 @@ mod tests {
 
     #[tokio::test]
     async fn the_whole_failover_by_hand_brings_the_artifact_back_under_the_same_name() {
-        let world = Story::start().await;
+        let world = Fixture::start().await;
         world.upload("raw/hello", "from A").await;
         world.ceph.take_snapshot(Side::A, &world.plan.image(), true);
-        world.ceph.until_in_step(Side::B, &world.plan.image()).await;
+        world.ceph.until_in_sync(Side::B, &world.plan.image()).await;
         let bundle = world.bundle();
         world.a.kill().await;
         assert_eq!(world.download("raw/hello").await.0, 502);
@@ -365,8 +365,8 @@ mod tests {
 
     #[tokio::test]
     async fn nexus_does_not_start_at_b_before_its_image_is_primary() {
-        let world = Story::start().await;
-        world.ceph.until_in_step(Side::B, &world.plan.image()).await;
+        let world = Fixture::start().await;
+        world.ceph.until_in_sync(Side::B, &world.plan.image()).await;
         let bundle = world.bundle();
         world.a.kill().await;
         world.restore(&bundle);
@@ -383,7 +383,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_deleted_comes_back_while_the_custom_resource_is_there_and_goes_with_it() {
-        let world = Story::start().await;
+        let world = Fixture::start().await;
         let (kube, namespace) = (&world.a.kube, world.plan.namespace.as_str());
         let (set, pod) = (format!("{}-nxrm-ha", world.plan.name), format!("{}-nxrm-ha-0", world.plan.name));
         let attachment = format!("csi-{}-node-a", world.plan.volume());
@@ -405,7 +405,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_nexus_that_dies_comes_back_unless_it_is_held_down() {
-        let world = Story::start().await;
+        let world = Fixture::start().await;
         let conditions = |word: &'static str| {
             move |found: Option<&Value>| found.is_some_and(|found| found["status"]["conditions"][2]["status"] == word)
         };
@@ -421,9 +421,9 @@ mod tests {
 
     #[tokio::test]
     async fn an_old_primary_that_returns_serves_its_own_image_again() {
-        let world = Story::start().await;
+        let world = Fixture::start().await;
         world.upload("raw/hello", "from A").await;
-        world.ceph.until_in_step(Side::B, &world.plan.image()).await;
+        world.ceph.until_in_sync(Side::B, &world.plan.image()).await;
         world.a.kill().await;
         world.promote().await;
 
@@ -440,7 +440,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_frozen_site_is_silent_everywhere_and_goes_on_when_thawed() {
-        let world = Story::start().await;
+        let world = Fixture::start().await;
         world.a.freeze();
         let status = format!("{}/service/rest/v1/status", world.a.nexus.url());
         let asked = tokio::time::timeout(Duration::from_millis(100), client().get(&status).send()).await;
@@ -453,19 +453,19 @@ mod tests {
     }
 
     /// A world and the hands of the one who acts in it.
-    struct Story {
+    struct Fixture {
         world: World,
         _directory: tempfile::TempDir,
     }
 
-    impl std::ops::Deref for Story {
+    impl std::ops::Deref for Fixture {
         type Target = World;
         fn deref(&self) -> &World {
             &self.world
         }
     }
 
-    impl Story {
+    impl Fixture {
         async fn start() -> Self {
             let directory = tempfile::tempdir().unwrap();
             let world = World::start(directory.path(), Plan::default()).await.unwrap();

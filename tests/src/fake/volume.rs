@@ -172,8 +172,8 @@ impl Volume {
     }
 
     /// Reads without copying.
-    pub fn read<T>(&self, look: impl FnOnce(&Content) -> T) -> T {
-        look(&self.lock().content)
+    pub fn read<T>(&self, inspect: impl FnOnce(&Content) -> T) -> T {
+        inspect(&self.lock().content)
     }
 
     /// Writes, whatever the disk says: the caller has asked [`Volume::disk`].

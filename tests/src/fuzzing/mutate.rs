@@ -7,7 +7,7 @@ use super::LONGEST;
 
 /// Chance from a number: splitmix64.
 #[derive(Debug, Clone)]
-pub struct Chance(u64);
+pub struct Rng(u64);
 
 /// What parsers stumble over.
 const WORDS: [&[u8]; 38] = [
@@ -51,7 +51,7 @@ const WORDS: [&[u8]; 38] = [
     b"\n--8<--\n",
 ];
 
-impl Chance {
+impl Rng {
     /// Chance that begins with `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Self {

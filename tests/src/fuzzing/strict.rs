@@ -26,9 +26,9 @@ pub(super) fn may_be(world: &str, name: &str, bytes: &[u8], value: &str) -> Verd
         ("witness", "testimony") => only_the_signed(bytes),
         ("http", "witness") => Err("no answer in the corpus is signed over our nonce".into()),
         ("dns", "answer to an update") => Err("nobody but us has the key".into()),
-        ("journal", "segment") => every_line_is_whole(bytes),
-        ("bundle", "bundle") => nothing_of_a_life_at_a(value),
-        ("bundle", "deploy manifest") => nothing_of_a_life_at_a(value),
+        ("journal", "segment") => every_line_is_intact(bytes),
+        ("bundle", "bundle") => no_sign_of_life_at_a(value),
+        ("bundle", "deploy manifest") => no_sign_of_life_at_a(value),
         ("bundle", "volume handle") => handle(value),
         ("nexus", _) => is_json(bytes),
         // serde_json lets bytes that are no text pass in keys that are not used, and kube hands it the bytes.
@@ -108,13 +108,13 @@ fn only_empty_lists_follow(bytes: &[u8]) -> Verdict {
 fn one_copy(bytes: &[u8], value: &str) -> Verdict {
     let [_, _, snapshots] = parts(bytes);
     let Ok(snapshots) = json(snapshots) else { return Ok(()) };
-    let whole = |snapshot: &Value| {
+    let intact = |snapshot: &Value| {
         let namespace = &snapshot["namespace"];
         namespace["complete"] == true && namespace["primary_mirror_uuid"].as_str().is_some_and(|uuid| !uuid.is_empty())
     };
-    let any = snapshots.as_array().is_some_and(|all| all.iter().any(whole));
-    let told = !value.contains("source_time_ms: None");
-    if told && !any { Err("it tells the source time of no whole copy".into()) } else { Ok(()) }
+    let any = snapshots.as_array().is_some_and(|all| all.iter().any(intact));
+    let reported = !value.contains("source_time_ms: None");
+    if reported && !any { Err("it tells the source time of no whole copy".into()) } else { Ok(()) }
 }
 
 /// Neither the MAC nor the text is ours to make: only the recorded one is right, up to what base64 leaves open.
@@ -124,7 +124,7 @@ fn only_the_signed(bytes: &[u8]) -> Verdict {
     if body == parts::<2>(recorded)[1] { Ok(()) } else { Err("this was never signed".into()) }
 }
 
-fn every_line_is_whole(bytes: &[u8]) -> Verdict {
+fn every_line_is_intact(bytes: &[u8]) -> Verdict {
     const TAIL: usize = ",\"hash\":\"".len() + 64 + "\"}\n".len();
     for line in bytes.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
         let body = line.len().checked_sub(TAIL).ok_or("a line is too short")?;
@@ -137,7 +137,7 @@ fn every_line_is_whole(bytes: &[u8]) -> Verdict {
 }
 
 /// uid, resourceVersion, status, owners, finalizers and the uid of a claim belong to the object at A.
-fn nothing_of_a_life_at_a(value: &str) -> Verdict {
+fn no_sign_of_life_at_a(value: &str) -> Verdict {
     let objects: Vec<Value> = serde_json::from_str(value).map_err(|error| error.to_string())?;
     for object in &objects {
         let foreign = ["uid", "resourceVersion", "ownerReferences", "finalizers", "deletionTimestamp", "managedFields"];

@@ -131,7 +131,7 @@ impl Ceph {
     ///
     /// # Errors
     /// If it does not within a minute.
-    pub async fn in_step(&self, image: &str, id: u64) -> Result<()> {
+    pub async fn in_sync(&self, image: &str, id: u64) -> Result<()> {
         until(&format!("{image}: snapshot {id} at B"), Duration::from_secs(60), || async {
             let copies = self.snapshots(Side::B, image).await.ok()?;
             let newest = copies.last()?.namespace.clone();

@@ -1,7 +1,7 @@
 //! Real parts on loopback, for tests that compare a fake with them: Ceph, a Kubernetes control plane, a Nexus.
 //!
 //! In: the parts that `tests/lab/parts.sh` has installed. The shell scripts in `tests/lab` start and stop them; this module calls
-//! the scripts. Whole failovers run on the nodes of `tests/lab/lab` instead. Start at [`Ground::new`].
+//! the scripts. Whole failovers run on the nodes of `tests/lab/lab` instead. Start at [`Sandbox::new`].
 
 pub mod ceph;
 pub mod compare;
@@ -99,7 +99,7 @@ impl Parts {
 const PREFIX: &str = "ulab-";
 
 /// A directory of its own for what a test starts, all of which ends with it.
-pub struct Ground {
+pub struct Sandbox {
     /// Where the parts lie.
     pub parts: Parts,
     hosts: Hosts,
@@ -108,7 +108,7 @@ pub struct Ground {
     dir: tempfile::TempDir,
 }
 
-impl Ground {
+impl Sandbox {
     /// An empty one.
     ///
     /// # Errors
@@ -157,7 +157,7 @@ impl Ground {
     }
 }
 
-impl Drop for Ground {
+impl Drop for Sandbox {
     /// Ends everything that was started here, also after a failed test.
     fn drop(&mut self) {
         let mut end = std::process::Command::new(self.parts.scripts.join("end-lab.sh"));

@@ -34,11 +34,11 @@ pub async fn output(mut command: Command, limit: Duration) -> Result<String> {
     std::fs::read_to_string(out.path()).with_context(|| format!("{shown}: its output is no text"))
 }
 
-/// Waits until `look` finds something, asking again every 100 ms.
+/// Waits until `poll` finds something, asking again every 100 ms.
 ///
 /// # Errors
 /// If nothing is found within `limit`, with `what` in the message.
-pub async fn until<T, F>(what: &str, limit: Duration, mut look: impl FnMut() -> F) -> Result<T>
+pub async fn until<T, F>(what: &str, limit: Duration, mut poll: impl FnMut() -> F) -> Result<T>
 where
     F: Future<Output = Option<T>>,
 {
@@ -47,7 +47,7 @@ where
     grid.set_missed_tick_behavior(time::MissedTickBehavior::Delay);
     loop {
         grid.tick().await;
-        if let Some(found) = look().await {
+        if let Some(found) = poll().await {
             return Ok(found);
         }
         if Instant::now() >= end {

@@ -8,12 +8,12 @@ use understudy_words::tell::sentence;
 
 /// Where lines go.
 #[derive(Debug, Clone, Copy)]
-pub struct Show {
+pub struct Console {
     began: Instant,
     quiet: bool,
 }
 
-impl Show {
+impl Console {
     /// Shows on standard output, or nothing at all.
     #[must_use]
     pub fn new(quiet: bool) -> Self {

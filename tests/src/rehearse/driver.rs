@@ -22,12 +22,12 @@ use crate::fake::side::Side;
 use crate::fake::volume::{ADMIN_PASSWORD, Content};
 use crate::follow::Follower;
 use crate::proof::{Judged, judged_in};
-use crate::rehearse::console::Show;
+use crate::rehearse::console::Console;
 use crate::rehearse::moment::{self, After, Countdown, Moment};
-use crate::rehearse::testbed::{PUBLIC_NAME, Stage, Wishes};
+use crate::rehearse::testbed::{PUBLIC_NAME, Testbed, TestbedOptions};
 
 /// What takes longer before anything happens never comes; a healthy machine needs a few seconds.
-const PATIENCE: Duration = Duration::from_secs(45);
+const TIMEOUT: Duration = Duration::from_secs(45);
 
 /// What the user uploads before anything happens.
 pub const PAYLOAD: &[u8] = b"the bytes that must come back through the same public name";
@@ -35,13 +35,13 @@ pub const PAYLOAD: &[u8] = b"the bytes that must come back through the same publ
 pub const ARTIFACT: &str = "raw/rehearsal/payload.bin";
 
 /// One performance.
-pub struct Play {
+pub struct Rehearsal {
     /// The two sites and what is between them.
-    pub stage: Stage,
+    pub testbed: Testbed,
     /// The journal so far.
     pub journal: Follower,
     /// When A was hurt, on our clock.
-    pub hurt_at: Option<(Instant, i64)>,
+    pub fault_at: Option<(Instant, i64)>,
     program: PathBuf,
     daemon: Option<Child>,
     /// The daemon is killed then; once.
@@ -49,85 +49,86 @@ pub struct Play {
     /// Whose process the stand-ins end, if they are to.
     pid: Arc<AtomicU32>,
     witness: Option<Child>,
-    show: Show,
+    console: Console,
     /// How often each invariant was judged on the journal, when it was checked last.
     pub judged: Judged,
 }
 
-impl Play {
+impl Rehearsal {
     /// Sets the stage, starts the daemon and waits until it finds A alive.
-    pub async fn begin(directory: &Path, wishes: &Wishes, show: Show) -> anyhow::Result<Self> {
-        Self::begin_with(directory, wishes, None, show).await
+    pub async fn begin(directory: &Path, options: &TestbedOptions, console: Console) -> anyhow::Result<Self> {
+        Self::begin_with(directory, options, None, console).await
     }
 
     /// As [`begin`](Self::begin), unseen, with a daemon that is killed at this moment after the disaster.
-    pub async fn begin_killed_at(directory: &Path, wishes: &Wishes, moment: Moment) -> anyhow::Result<Self> {
-        Self::begin_with(directory, wishes, Some(moment), Show::new(true)).await
+    pub async fn begin_killed_at(directory: &Path, options: &TestbedOptions, moment: Moment) -> anyhow::Result<Self> {
+        Self::begin_with(directory, options, Some(moment), Console::new(true)).await
     }
 
     /// As [`begin`](Self::begin), by another program than this one: the `rehearse` that a test was built with.
     pub async fn begin_with_program(
         program: &Path,
         directory: &Path,
-        wishes: &Wishes,
-        show: Show,
+        options: &TestbedOptions,
+        console: Console,
     ) -> anyhow::Result<Self> {
-        Self::begin_by(program.to_owned(), directory, wishes, None, show).await
+        Self::begin_by(program.to_owned(), directory, options, None, console).await
     }
 
     async fn begin_with(
         directory: &Path,
-        wishes: &Wishes,
+        options: &TestbedOptions,
         killed_at: Option<Moment>,
-        show: Show,
+        console: Console,
     ) -> anyhow::Result<Self> {
-        Self::begin_by(std::env::current_exe()?, directory, wishes, killed_at, show).await
+        Self::begin_by(std::env::current_exe()?, directory, options, killed_at, console).await
     }
 
     async fn begin_by(
         program: PathBuf,
         directory: &Path,
-        wishes: &Wishes,
+        options: &TestbedOptions,
         killed_at: Option<Moment>,
-        show: Show,
+        console: Console,
     ) -> anyhow::Result<Self> {
-        show.say("two stand-in sites on loopback: Nexus, Kubernetes and Ceph at A, mirrored to B");
-        let stage = Stage::up(directory, &program, wishes).await?;
-        show.say(&format!("settings: {}", stage.settings().display()));
-        show.say(&format!(
+        console.say("two stand-in sites on loopback: Nexus, Kubernetes and Ceph at A, mirrored to B");
+        let testbed = Testbed::up(directory, &program, options).await?;
+        console.say(&format!("settings: {}", testbed.settings().display()));
+        console.say(&format!(
             "timers are shortened: hold-down {} (example.yaml: 90s), looks every 500ms to 1s (5s to 30s), a question stands {} (15m)",
-            wishes.hold_down, wishes.approval_ttl
+            options.hold_down, options.approval_ttl
         ));
         let pid = Arc::default();
         let (daemon, witness) = (None, None);
-        let journal = Follower::new(stage.state(), show);
+        let journal = Follower::new(testbed.state(), console);
         let judged = Judged::new();
-        let mut play = Self { stage, journal, hurt_at: None, program, daemon, killed_at, pid, witness, show, judged };
-        play.watch_for_the_moment();
-        if wishes.witness {
-            play.start_witness()?;
+        let mut rehearsal =
+            Self { testbed, journal, fault_at: None, program, daemon, killed_at, pid, witness, console, judged };
+        rehearsal.watch_for_the_moment();
+        if options.witness {
+            rehearsal.start_witness()?;
         }
-        play.upload(ARTIFACT, PAYLOAD).await.context("failed to upload through the public name")?;
-        play.show.say(&format!("user: uploaded {ARTIFACT} through http://{PUBLIC_NAME}"));
-        play.start_daemon()?;
+        rehearsal.upload(ARTIFACT, PAYLOAD).await.context("failed to upload through the public name")?;
+        rehearsal.console.say(&format!("user: uploaded {ARTIFACT} through http://{PUBLIC_NAME}"));
+        rehearsal.start_daemon()?;
         let alive = |r: &Record| matches!(r, Record::Verdict { to: Verdict::Up, .. });
-        play.until("the daemon finds A alive", PATIENCE, alive).await?;
-        play.settle().await?;
-        Ok(play)
+        rehearsal.until("the daemon finds A alive", TIMEOUT, alive).await?;
+        rehearsal.settle().await?;
+        Ok(rehearsal)
     }
 
     /// Waits until a mirror snapshot that holds the artifact is complete at B, and the source time of a later one journaled.
     async fn settle(&mut self) -> anyhow::Result<()> {
         let ours = |content: &Content| content.artifacts.contains_key(ARTIFACT);
-        let world = &self.stage.world;
+        let world = &self.testbed.world;
         let image = world.plan.image();
         let copied = world.ceph.until(Side::B, &image, |image| ours(&image.volume.content()));
-        tokio::time::timeout(PATIENCE, copied).await.context("the copy at B lacks the artifact")?;
+        tokio::time::timeout(TIMEOUT, copied).await.context("the copy at B lacks the artifact")?;
         let newest = |image: &Image| image.newest().map(|(_, mirror)| mirror.primary_snap_id);
-        let holds = self.stage.world.ceph.inspect(Side::B, &image, newest).flatten();
+        let holds = self.testbed.world.ceph.inspect(Side::B, &image, newest).flatten();
         // The one after it: who dies in the middle of a sync falls back by one.
         let next = move |r: &Record| matches!(r, Record::SourceTime { snapshot, .. } if Some(*snapshot) > holds);
-        self.until("the copy at B advances", PATIENCE, next).await?;
+        self.until("the copy at B advances", TIMEOUT, next).await?;
         Ok(())
     }
 
@@ -135,7 +136,7 @@ impl Play {
     fn watch_for_the_moment(&self) {
         let Some(moment) = self.killed_at.clone().filter(|moment| moment.after == After::Effect) else { return };
         let (countdown, pid) = (Countdown::new(moment, &self.armed()), self.pid.clone());
-        self.stage.world.ledger.watch(move |effect| {
+        self.testbed.world.ledger.watch(move |effect| {
             if countdown.is_there(&moment::effect_label(effect)) {
                 let pid = i32::try_from(pid.load(Ordering::SeqCst)).ok().and_then(rustix::process::Pid::from_raw);
                 pid.into_iter().for_each(moment::kill);
@@ -145,13 +146,13 @@ impl Play {
 
     /// Is there once A is hurt.
     fn armed(&self) -> PathBuf {
-        self.stage.directory.join("armed")
+        self.testbed.directory.join("armed")
     }
 
     /// Starts the daemon as a process of its own.
     pub fn start_daemon(&mut self) -> anyhow::Result<()> {
         let log =
-            std::fs::File::options().append(true).create(true).open(self.stage.directory.join("understudy.log"))?;
+            std::fs::File::options().append(true).create(true).open(self.testbed.directory.join("understudy.log"))?;
         let mut command = Command::new(&self.program);
         match self.killed_at.take().filter(|moment| moment.after == After::Record) {
             Some(moment) => command.args(moment::words(&moment, &self.armed())),
@@ -159,7 +160,7 @@ impl Play {
         };
         let child = command
             .args(["run", "--config"])
-            .arg(self.stage.settings())
+            .arg(self.testbed.settings())
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)
@@ -173,10 +174,10 @@ impl Play {
 
     /// Starts a witness at a third site: the same program, watching A from elsewhere.
     fn start_witness(&mut self) -> anyhow::Result<()> {
-        let log = std::fs::File::create(self.stage.directory.join("witness.log"))?;
+        let log = std::fs::File::create(self.testbed.directory.join("witness.log"))?;
         let child = Command::new(&self.program)
             .args(["understudy", "witness", "--config"])
-            .arg(self.stage.witness_settings())
+            .arg(self.testbed.witness_settings())
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)
@@ -211,7 +212,7 @@ impl Play {
     #[must_use]
     pub fn open_request(&self) -> Option<understudy_core::RequestId> {
         let mut open = None;
-        for entry in self.journal.story() {
+        for entry in self.journal.entries() {
             match &entry.record {
                 Record::Requested { request } => open = Some(request.id.clone()),
                 Record::Answered { .. } | Record::Voided { .. } => open = None,
@@ -223,7 +224,7 @@ impl Play {
 
     /// The run that was begun last.
     pub fn run_id(&self) -> anyhow::Result<String> {
-        let begun = self.journal.story().iter().rev().find_map(|entry| match &entry.record {
+        let begun = self.journal.entries().iter().rev().find_map(|entry| match &entry.record {
             Record::RunStarted { run, .. } => Some(run.id.to_string()),
             _ => None,
         });
@@ -253,8 +254,8 @@ impl Play {
 
     /// A dies whole.
     pub async fn kill_a(&mut self) {
-        self.hurt_now("power goes off at A: Nexus, API server and Ceph are gone");
-        self.stage.world.a.kill().await;
+        self.mark_fault("power goes off at A: Nexus, API server and Ceph are gone");
+        self.testbed.world.a.kill().await;
     }
 
     /// From now on the moment counts at which the daemon is killed.
@@ -263,14 +264,14 @@ impl Play {
     }
 
     /// Notes the moment from which detection is measured.
-    pub fn hurt_now(&mut self, what: &str) {
-        self.show.event(what);
-        self.hurt_at = Some((Instant::now(), jiff::Timestamp::now().as_millisecond()));
+    pub fn mark_fault(&mut self, what: &str) {
+        self.console.event(what);
+        self.fault_at = Some((Instant::now(), jiff::Timestamp::now().as_millisecond()));
     }
 
     /// Says something to whoever watches.
     pub fn say(&self, text: &str) {
-        self.show.say(text);
+        self.console.say(text);
     }
 
     /// Waits for a record, also among those that are there.
@@ -309,7 +310,7 @@ impl Play {
     /// The last lines that the daemon logged.
     #[must_use]
     pub fn log_tail(&self) -> String {
-        let log = std::fs::read_to_string(self.stage.directory.join("understudy.log")).unwrap_or_default();
+        let log = std::fs::read_to_string(self.testbed.directory.join("understudy.log")).unwrap_or_default();
         let lines: Vec<&str> = log.lines().collect();
         lines[lines.len().saturating_sub(25)..].join("\n")
     }
@@ -328,7 +329,7 @@ impl Play {
             .arg("understudy")
             .args(args)
             .arg("--config")
-            .arg(self.stage.settings())
+            .arg(self.testbed.settings())
             .stdin(Stdio::null())
             .output()
             .await?;
@@ -337,21 +338,21 @@ impl Play {
     }
 
     /// As [`command`](Self::command), shown, and an error if it is refused.
-    pub async fn human(&mut self, args: &[&str]) -> anyhow::Result<()> {
-        self.show.event(&format!("human: understudy {}", args.join(" ")));
+    pub async fn run_cli(&mut self, args: &[&str]) -> anyhow::Result<()> {
+        self.console.event(&format!("human: understudy {}", args.join(" ")));
         let (code, said) = self.command(args).await?;
         anyhow::ensure!(code == 0, "`understudy {}` ended with {code}: {said}", args.join(" "));
-        self.show.say(&said);
+        self.console.say(&said);
         Ok(())
     }
 
     fn public(&self) -> anyhow::Result<reqwest::Client> {
-        let builder = reqwest::Client::builder().resolve(PUBLIC_NAME, self.stage.world.balancer.public().address());
+        let builder = reqwest::Client::builder().resolve(PUBLIC_NAME, self.testbed.world.balancer.public().address());
         Ok(builder.pool_max_idle_per_host(0).timeout(Duration::from_secs(2)).build()?)
     }
 
     fn public_url(&self, path: &str) -> String {
-        format!("http://{PUBLIC_NAME}:{}/repository/{path}", self.stage.world.balancer.public().address().port())
+        format!("http://{PUBLIC_NAME}:{}/repository/{path}", self.testbed.world.balancer.public().address().port())
     }
 
     /// Uploads as a user does.
@@ -371,7 +372,7 @@ impl Play {
     /// Demands that everything that leads users leads them to `side`: the load balancer, and the name's record, which is
     /// looked at without asking the DNS.
     pub async fn route_is_at(&self, side: Side) -> anyhow::Result<()> {
-        let world = &self.stage.world;
+        let world = &self.testbed.world;
         let active = world.balancer.active();
         anyhow::ensure!(active == side.name(), "the load balancer leads to {active}");
         let record = world.zone.records().await.remove(&format!("{} A", world.plan.host()));
@@ -393,7 +394,7 @@ impl Play {
     /// The pages that arrived, by their kind.
     #[must_use]
     pub fn pages(&self) -> Vec<String> {
-        let deliveries = self.stage.world.notify.deliveries();
+        let deliveries = self.testbed.world.notify.deliveries();
         let kinds = deliveries.iter().filter_map(|d| find(&d.body, "kind").and_then(Value::as_str).map(str::to_owned));
         kinds.collect()
     }
@@ -401,22 +402,22 @@ impl Play {
     /// What a human is told of a question, as it arrives where notices go.
     pub async fn notice_of(&self, request: &Request) -> anyhow::Result<Value> {
         let asks = |delivery: &Delivery| find(&delivery.body, "request").is_some_and(|id| *id == request.id.as_str());
-        let told = tokio::time::timeout(PATIENCE, self.stage.world.notify.wait_for(asks)).await;
-        Ok(told.with_context(|| format!("nobody was told of request {}", request.id))?.body)
+        let reported = tokio::time::timeout(TIMEOUT, self.testbed.world.notify.wait_for(asks)).await;
+        Ok(reported.with_context(|| format!("nobody was told of request {}", request.id))?.body)
     }
 
     /// A human does what the notice of a question says, word for word.
-    pub async fn say_yes_as_told(&mut self, request: &Request) -> anyhow::Result<()> {
+    pub async fn approve_as_notified(&mut self, request: &Request) -> anyhow::Result<()> {
         let notice = self.notice_of(request).await?;
         let command = find(&notice, "approve").and_then(Value::as_str).context("the notice names no command")?;
         let words: Vec<&str> = command.split(' ').skip_while(|word| *word == "understudy").collect();
-        self.human(&words).await
+        self.run_cli(&words).await
     }
 
     /// Whether any record so far is like this.
     #[must_use]
     pub fn has(&self, wanted: impl Fn(&Record) -> bool) -> bool {
-        self.journal.story().iter().any(|entry| wanted(&entry.record))
+        self.journal.entries().iter().any(|entry| wanted(&entry.record))
     }
 
     /// Checks the chain and every rule of a plan, and plays what was recorded again, by the daemon's own commands.
@@ -428,7 +429,7 @@ impl Play {
 
     /// A command of the daemon's that judges its state directory.
     async fn judge(&self, words: &[&str], otherwise: &str) -> anyhow::Result<String> {
-        let state = self.stage.state();
+        let state = self.testbed.state();
         let output =
             Command::new(&self.program).arg("understudy").args(words).arg(&state).stdin(Stdio::null()).output().await?;
         let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
@@ -439,7 +440,7 @@ impl Play {
     /// The table at the end.
     #[must_use]
     pub fn table(&self) -> crate::rehearse::table::Table {
-        crate::rehearse::table::Table::of(self.journal.story(), self.hurt_at.map(|(_, wall)| wall))
+        crate::rehearse::table::Table::of(self.journal.entries(), self.fault_at.map(|(_, wall)| wall))
     }
 }
 

@@ -20,12 +20,12 @@ use anyhow::ensure;
 use understudy_core::{Question, Record, Role, Verdict};
 
 use crate::fake::side::Side;
-use crate::rehearse::console::Show;
-use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Play};
+use crate::rehearse::console::Console;
+use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;
 
 /// A scenario that is being played.
-pub type Playing = Pin<Box<dyn Future<Output = anyhow::Result<Table>> + Send>>;
+pub type ScenarioFuture = Pin<Box<dyn Future<Output = anyhow::Result<Table>> + Send>>;
 
 /// One scenario.
 pub struct Scenario {
@@ -34,22 +34,22 @@ pub struct Scenario {
     /// What must happen, in a sentence.
     pub states: &'static str,
     /// Plays it in a directory.
-    pub play: fn(PathBuf, Show) -> Playing,
+    pub run: fn(PathBuf, Console) -> ScenarioFuture,
 }
 
 macro_rules! scenarios {
-    ($($name:literal, $play:path, $states:literal;)*) => {
+    ($($name:literal, $run:path, $states:literal;)*) => {
         /// Every scenario; the first is the default.
         pub const ALL: &[Scenario] = &[$(Scenario {
             name: $name,
             states: $states,
-            play: |directory, show| Box::pin($play(directory, show)),
+            run: |directory, console| Box::pin($run(directory, console)),
         }),*];
     };
 }
 
 scenarios! {
-    "ready-before-the-yes", on_clone::ready_before_the_yes, "A dies whole; Nexus runs at B on a clone before anybody is asked; with the yes it serves";
+    "ready-before-the-yes", on_clone::ready_before_approval, "A dies whole; Nexus runs at B on a clone before anybody is asked; with the yes it serves";
     "there-and-back", on_clone::there_and_back, "the same, and once A is back what was uploaded at B is carried there, and users are led back";
     "false-alarm", on_clone::false_alarm, "A comes back before anybody has said yes: the clone and all that belongs to it are gone";
     "clone-killed-everywhere", killed::clone_killed_everywhere, "the daemon is killed after each record and each effect of a takeover on a clone: the same end each time";
@@ -104,20 +104,20 @@ fn asked(r: &Record) -> bool {
 }
 
 /// A dies whole, and a human says yes.
-async fn die_and_approve(play: &mut Play) -> anyhow::Result<()> {
-    play.kill_a().await;
-    play.until("the verdict is SiteDown", SOON, verdict(Verdict::SiteDown)).await?;
-    let request = play.question(Question::Failover, SOON).await?;
-    play.human(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await
+async fn kill_and_approve(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
+    rehearsal.kill_a().await;
+    rehearsal.until("the verdict is SiteDown", SOON, verdict(Verdict::SiteDown)).await?;
+    let request = rehearsal.question(Question::Failover, SOON).await?;
+    rehearsal.run_cli(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await
 }
 
 /// B is active and the artifact comes back through the public name.
-async fn b_serves(play: &mut Play) -> anyhow::Result<()> {
-    play.until("B is active", SOON, |r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })).await?;
-    let back = play.download(ARTIFACT).await?;
+async fn b_serves(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
+    rehearsal.until("B is active", SOON, |r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })).await?;
+    let back = rehearsal.download(ARTIFACT).await?;
     ensure!(back == PAYLOAD, "other bytes came back");
-    play.say(&format!("user: {ARTIFACT} came back whole through the same public name, from B"));
-    play.route_is_at(Side::B).await?;
-    play.say("the load balancer and the name's DNS record lead to B, and to B alone");
-    play.verify_journal().await
+    rehearsal.say(&format!("user: {ARTIFACT} came back whole through the same public name, from B"));
+    rehearsal.route_is_at(Side::B).await?;
+    rehearsal.say("the load balancer and the name's DNS record lead to B, and to B alone");
+    rehearsal.verify_journal().await
 }

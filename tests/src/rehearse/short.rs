@@ -14,11 +14,11 @@ use understudy_core::{Record, Verdict};
 
 use crate::fake::alertmanager::Alertmanager;
 use crate::follow::Follower;
-use crate::rehearse::console::Show;
+use crate::rehearse::console::Console;
 use crate::rehearse::table::Table;
 
 /// What takes longer never comes.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// In every short file.
 const RECEIVER: &str = "http://alertmanager.example.org:9093";
 
@@ -31,8 +31,8 @@ pub struct Short {
     directory: PathBuf,
     variables: Vec<(OsString, OsString)>,
     daemon: Child,
-    show: Show,
-    hurt_wall_ms: Option<i64>,
+    console: Console,
+    fault_wall_ms: Option<i64>,
 }
 
 impl Short {
@@ -46,7 +46,7 @@ impl Short {
         file: &str,
         places: &[(&str, String)],
         variables: &[(&str, &str)],
-        show: Show,
+        console: Console,
     ) -> anyhow::Result<Self> {
         std::fs::create_dir_all(directory)?;
         let directory = std::fs::canonicalize(directory)?;
@@ -60,14 +60,14 @@ impl Short {
         let state = format!("{{ file: {} }}", directory.join("state").display());
         let variables = variables.iter().copied().chain([("UNDERSTUDY__STATE", state.as_str())]);
         let variables: Vec<_> = variables.map(|(name, value)| (OsString::from(name), OsString::from(value))).collect();
-        show.say(&format!("settings: {}", settings(&directory).display()));
+        console.say(&format!("settings: {}", settings(&directory).display()));
         let daemon = daemon(&directory, &variables)?;
-        let journal = Follower::new(directory.join("state"), show);
-        let mut short = Self { pager, journal, directory, variables, daemon, show, hurt_wall_ms: None };
+        let journal = Follower::new(directory.join("state"), console);
+        let mut short = Self { pager, journal, directory, variables, daemon, console, fault_wall_ms: None };
         let pairs = file.lines().filter(|line| line.trim_start().starts_with("- ")).count();
         for n in 1..=pairs {
             let up = |record: &Record| matches!(record, Record::Verdict { to: Verdict::Up, .. });
-            let before = short.journal.story().iter().filter(|entry| up(&entry.record)).count();
+            let before = short.journal.entries().iter().filter(|entry| up(&entry.record)).count();
             if before < n {
                 short.until("every pair is found up", up).await?;
             }
@@ -76,9 +76,9 @@ impl Short {
     }
 
     /// Something breaks now.
-    pub fn hurt(&mut self, what: &str) {
-        self.show.event(what);
-        self.hurt_wall_ms = Some(jiff::Timestamp::now().as_millisecond());
+    pub fn mark_fault(&mut self, what: &str) {
+        self.console.event(what);
+        self.fault_wall_ms = Some(jiff::Timestamp::now().as_millisecond());
     }
 
     /// Waits for a new record.
@@ -86,22 +86,23 @@ impl Short {
         let (daemon, seen) = (&mut self.daemon, self.journal.newest());
         let ended = || daemon.try_wait().ok().flatten();
         let new = |entry: &understudy_agent::journal::Entry| entry.seq > seen && wanted(&entry.record);
-        let found = self.journal.until(what, PATIENCE, ended, new).await;
+        let found = self.journal.until(what, TIMEOUT, ended, new).await;
         let log = || std::fs::read_to_string(self.directory.join("understudy.log")).unwrap_or_default();
         Ok(found.with_context(log)?.record)
     }
 
     /// Waits until somebody is told this.
-    pub async fn told(&self, words: &str) -> anyhow::Result<()> {
-        let told = tokio::time::timeout(PATIENCE, self.pager.wait_for(words)).await;
-        let told = told.with_context(|| format!("nobody was told {words:?}, but {:?}", self.pager.summaries()))?;
-        self.show.event(&format!("told: {told}"));
+    pub async fn until_notified(&self, words: &str) -> anyhow::Result<()> {
+        let reported = tokio::time::timeout(TIMEOUT, self.pager.wait_for(words)).await;
+        let reported =
+            reported.with_context(|| format!("nobody was told {words:?}, but {:?}", self.pager.summaries()))?;
+        self.console.event(&format!("told: {reported}"));
         Ok(())
     }
 
     /// A human's command, by the real command line; what it says.
-    pub async fn human(&self, words: &[&str]) -> anyhow::Result<String> {
-        self.show.event(&format!("human: understudy {}", words.join(" ")));
+    pub async fn run_cli(&self, words: &[&str]) -> anyhow::Result<String> {
+        self.console.event(&format!("human: understudy {}", words.join(" ")));
         let mut command = understudy(&self.directory, &self.variables, words)?;
         let output = command.output().await?;
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).trim().to_owned();
@@ -122,7 +123,7 @@ impl Short {
     /// The table at the end.
     #[must_use]
     pub fn table(&self) -> Table {
-        Table::of(self.journal.story(), self.hurt_wall_ms)
+        Table::of(self.journal.entries(), self.fault_wall_ms)
     }
 }
 

@@ -29,32 +29,32 @@ pub struct Table {
 impl Table {
     /// Reads the journal of one rehearsal.
     #[must_use]
-    pub fn of(story: &[Entry], hurt_wall_ms: Option<i64>) -> Self {
+    pub fn of(entries: &[Entry], fault_wall_ms: Option<i64>) -> Self {
         let at = |wanted: &dyn Fn(&Record) -> bool| {
-            let after = |entry: &&Entry| hurt_wall_ms.is_none_or(|hurt| entry.at.wall_ms >= hurt);
-            story.iter().filter(after).find(|entry| wanted(&entry.record)).map(|entry| entry.at.wall_ms)
+            let after = |entry: &&Entry| fault_wall_ms.is_none_or(|fault| entry.at.wall_ms >= fault);
+            entries.iter().filter(after).find(|entry| wanted(&entry.record)).map(|entry| entry.at.wall_ms)
         };
-        let since_hurt = |moment: Option<i64>| Some(moment? - hurt_wall_ms?);
+        let since_fault = |moment: Option<i64>| Some(moment? - fault_wall_ms?);
         let asked = at(&|r| matches!(r, Record::Requested { .. }));
         let answered = at(&|r| matches!(r, Record::Answered { .. }));
         let started = at(&|r| matches!(r, Record::RunStarted { .. }));
         let ended = at(&|r| matches!(r, Record::RunEnded { .. }));
         Self {
-            detection_ms: since_hurt(at(&|r| matches!(r, Record::Signal { to, .. } if to.is_down()))),
-            decision_ms: since_hurt(at(&|r| matches!(r, Record::Verdict { to: Verdict::SiteDown, .. }))),
+            detection_ms: since_fault(at(&|r| matches!(r, Record::Signal { to, .. } if to.is_down()))),
+            decision_ms: since_fault(at(&|r| matches!(r, Record::Verdict { to: Verdict::SiteDown, .. }))),
             approval_ms: answered.zip(asked).map(|(answered, asked)| answered - asked),
-            steps_ms: steps(story),
+            steps_ms: steps(entries),
             run_ms: ended.zip(started).map(|(ended, started)| ended - started),
-            total_ms: since_hurt(ended),
-            loss_bound: bound(story).map(|bound| bound.to_string()),
+            total_ms: since_fault(ended),
+            loss_bound: bound(entries).map(|bound| bound.to_string()),
         }
     }
 }
 
-fn steps(story: &[Entry]) -> Vec<(String, i64)> {
+fn steps(entries: &[Entry]) -> Vec<(String, i64)> {
     let mut began: BTreeMap<Step, i64> = BTreeMap::new();
     let mut took = Vec::new();
-    for entry in story {
+    for entry in entries {
         match &entry.record {
             Record::Intent { step, .. } => {
                 began.entry(*step).or_insert(entry.at.wall_ms);
@@ -69,8 +69,8 @@ fn steps(story: &[Entry]) -> Vec<(String, i64)> {
 }
 
 /// The bound that the last question named at its expiry.
-fn bound(story: &[Entry]) -> Option<LossBound> {
-    story.iter().rev().find_map(|entry| match &entry.record {
+fn bound(entries: &[Entry]) -> Option<LossBound> {
+    entries.iter().rev().find_map(|entry| match &entry.record {
         Record::Requested { request } => Some(request.bound_at_expiry),
         Record::RunStarted { run, .. } => Some(run.accepted),
         _ => None,

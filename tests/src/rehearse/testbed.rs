@@ -1,6 +1,6 @@
 //! Two sites, a name in front of them, and the settings of the daemon that guards them.
 //!
-//! In: a directory. Out: a [`Stage`] on which everything answers, with A active and mirrored to B, and the ordinary file
+//! In: a directory. Out: a [`Testbed`] on which everything answers, with A active and mirrored to B, and the ordinary file
 //! `understudy.yaml` in the directory, left behind for reading.
 
 use std::net::SocketAddr;
@@ -17,7 +17,7 @@ use crate::fake::site::{Plan, World};
 use crate::fake::volume::ADMIN_PASSWORD;
 use crate::fake::web;
 
-/// The name that users know, in the zone of the [`Wishes`]' plan.
+/// The name that users know, in the zone of the [`TestbedOptions`]' plan.
 pub const PUBLIC_NAME: &str = "nexus.rehearse.test";
 /// The token of somebody who may answer.
 pub const APPROVER: &str = "maria-may-answer";
@@ -26,7 +26,7 @@ pub const VIEWER: &str = "victor-may-only-read";
 
 /// What differs from one scenario to the next.
 #[derive(Debug, Clone)]
-pub struct Wishes {
+pub struct TestbedOptions {
     /// `observe`, `confirm` or `auto`.
     pub mode: &'static str,
     /// Whether there is a witness at a third site.
@@ -49,7 +49,7 @@ pub struct Wishes {
     pub plan: Plan,
 }
 
-impl Default for Wishes {
+impl Default for TestbedOptions {
     fn default() -> Self {
         let ceph = ceph::Timing { force_promote: Duration::from_millis(800), ..ceph::Timing::default() };
         Self {
@@ -68,7 +68,7 @@ impl Default for Wishes {
 }
 
 /// Everything that the daemon meets.
-pub struct Stage {
+pub struct Testbed {
     /// Where settings, secrets and the daemon's state lie.
     pub directory: PathBuf,
     /// Both sites and what stands between them and the users.
@@ -81,33 +81,33 @@ pub struct Stage {
     pub page_at: SocketAddr,
 }
 
-impl Stage {
+impl Testbed {
     /// Builds the stage. `program` is run as the stand-ins of `rbd` and `ceph`.
-    pub async fn up(directory: &Path, program: &Path, wishes: &Wishes) -> anyhow::Result<Self> {
+    pub async fn up(directory: &Path, program: &Path, options: &TestbedOptions) -> anyhow::Result<Self> {
         crate::fake::install_crypto();
         std::fs::create_dir_all(directory)?;
         let directory = std::fs::canonicalize(directory)?;
         let left = directory.join("understudy.yaml");
         ensure!(!left.exists(), "{} is left of a rehearsal: name another directory, or remove it", directory.display());
-        let world = World::start(&directory, wishes.plan.clone()).await?;
+        let world = World::start(&directory, options.plan.clone()).await?;
         let answer = web::service(|_| async { web::empty(http::StatusCode::OK) });
         let neutral = Port::open(loopback(), web::handler(answer)).await?;
         let (witness_at, page_at) = (unused()?, unused()?);
-        let stage = Self { directory, world, neutral, witness_at, page_at };
-        stage.write_files(program, wishes)?;
-        if wishes.captures {
+        let testbed = Self { directory, world, neutral, witness_at, page_at };
+        testbed.write_files(program, options)?;
+        if options.captures {
             // As the daemon's rights at B bring it with them; without it nothing can be tried there.
-            let name = &stage.world.plan.namespace;
+            let name = &testbed.world.plan.namespace;
             let space = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } });
-            stage.world.b.kube.put(&space).map_err(|refusal| anyhow::anyhow!(refusal.message))?;
+            testbed.world.b.kube.put(&space).map_err(|refusal| anyhow::anyhow!(refusal.message))?;
         }
-        let image = stage.world.plan.image();
-        let synced = stage.world.ceph.until_in_step(Side::B, &image);
+        let image = testbed.world.plan.image();
+        let synced = testbed.world.ceph.until_in_sync(Side::B, &image);
         tokio::time::timeout(Duration::from_secs(10), synced).await?;
-        Ok(stage)
+        Ok(testbed)
     }
 
-    fn write_files(&self, program: &Path, wishes: &Wishes) -> anyhow::Result<()> {
+    fn write_files(&self, program: &Path, options: &TestbedOptions) -> anyhow::Result<()> {
         let programs = self.world.ceph.write_programs(program)?;
         for part in ["secrets", "bundle"] {
             std::fs::create_dir_all(self.directory.join(part))?;
@@ -121,7 +121,7 @@ impl Stage {
         self.write_private("secrets/exports", "what encrypts the exported objects")?;
         self.write_private("secrets/maria", APPROVER)?;
         self.write_private("secrets/victor", VIEWER)?;
-        if wishes.page {
+        if options.page {
             let made = rcgen::generate_simple_self_signed([self.page_at.ip().to_string()])?;
             self.write_private("page.crt", &made.cert.pem())?;
             self.write_private("page.key", &made.signing_key.serialize_pem())?;
@@ -132,8 +132,8 @@ impl Stage {
             let place = if kind == "nexus" { "nexus.json".to_owned() } else { format!("bundle/{kind}.json") };
             self.write_manifest(&place, &object)?;
         }
-        std::fs::write(self.settings(), self.settings_text(&programs, wishes))?;
-        if wishes.witness {
+        std::fs::write(self.settings(), self.settings_text(&programs, options))?;
+        if options.witness {
             std::fs::write(self.witness_settings(), self.filled(include_str!("witness.yaml.in"), &programs))?;
         }
         Ok(())
@@ -179,19 +179,19 @@ impl Stage {
         self.directory.join("witness.yaml")
     }
 
-    fn settings_text(&self, programs: &Path, wishes: &Wishes) -> String {
-        let witnesses = if wishes.witness { self.witness_text() } else { String::new() };
+    fn settings_text(&self, programs: &Path, options: &TestbedOptions) -> String {
+        let witnesses = if options.witness { self.witness_text() } else { String::new() };
         let capture = ", capture: { every: 1s, encryption_key: \"file:@DIR@/secrets/exports\" }";
         let template =
-            include_str!("understudy.yaml.in").replace("@CAPTURE@", if wishes.captures { capture } else { "" });
-        let site = if wishes.page { include_str!("page.yaml.in") } else { "site: standby-b\n" };
+            include_str!("understudy.yaml.in").replace("@CAPTURE@", if options.captures { capture } else { "" });
+        let site = if options.page { include_str!("page.yaml.in") } else { "site: standby-b\n" };
         self.filled(&template.replace("@SITE@\n", site), programs)
-            .replace("@MODE@", wishes.mode)
-            .replace("@RPO@", wishes.rpo_max)
-            .replace("@TTL@", wishes.approval_ttl)
-            .replace("@HOLD@", wishes.hold_down)
-            .replace("@REFUSED@", wishes.refused_for)
-            .replace("@TAKEOVER@", wishes.takeover)
+            .replace("@MODE@", options.mode)
+            .replace("@RPO@", options.rpo_max)
+            .replace("@TTL@", options.approval_ttl)
+            .replace("@HOLD@", options.hold_down)
+            .replace("@REFUSED@", options.refused_for)
+            .replace("@TAKEOVER@", options.takeover)
             .replace("    @WITNESSES@\n", &witnesses)
     }
 

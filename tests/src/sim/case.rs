@@ -1,10 +1,10 @@
 //! One seed, one plot: the pair's policy, the world as it is, the humans, and what goes wrong.
 //!
-//! In: a seed. Out: a [`Plot`]. Each seed draws first which kinds of faults exist at all, then faults of those kinds
+//! In: a seed. Out: a [`Case`]. Each seed draws first which kinds of faults exist at all, then faults of those kinds
 //! (swarm testing): rare pairs of kinds meet far more often than if every kind were always possible.
 //!
 //! What the world learnt later (clocks that drift, storage by hooks, late writes, an A that refuses its fence, a witness that is
-//! none) is drawn from dice of its own, behind everything else: [`Plot::narrow`] still is what a seed drew before, to the last number, so that a
+//! none) is drawn from dice of its own, behind everything else: [`Case::narrow`] still is what a seed drew before, to the last number, so that a
 //! seed that was kept keeps its story.
 
 use std::time::Duration;
@@ -16,7 +16,7 @@ use understudy_core::{
 
 use super::Ms;
 use super::fault::{Fault, Kind, Until, When};
-use super::rng::Dice;
+use super::rng::Rng;
 
 /// The latest beginning of a fault.
 const FAULTS_WITHIN: Ms = 90_000;
@@ -44,7 +44,7 @@ pub enum FenceBy {
 
 /// What the human at the pager is like.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Human {
+pub enum OperatorKind {
     /// Answers in time, and rightly.
     Prompt,
     /// Answers when it may be too late.
@@ -61,7 +61,7 @@ pub enum Human {
     Forces,
 }
 
-impl Human {
+impl OperatorKind {
     /// Every kind.
     pub const ALL: [Self; 7] =
         [Self::Prompt, Self::Late, Self::Twice, Self::Wrong, Self::Denies, Self::Never, Self::Forces];
@@ -83,7 +83,7 @@ impl Human {
 
 /// The world apart from what goes wrong.
 #[derive(Debug, Clone)]
-pub struct Setting {
+pub struct Environment {
     /// What a snapshot of the running Nexus lacks.
     pub writeback_ms: Ms,
     /// Time between two mirror snapshots of A.
@@ -110,7 +110,7 @@ pub struct Setting {
     /// Records in a segment of the journal.
     pub segment: usize,
     /// The human at the pager.
-    pub human: Human,
+    pub operator: OperatorKind,
     /// Whether the human goes on without a confirmed fence.
     pub accepts_unfenced: bool,
     /// How often stuck steps are tried again before the run is given up.
@@ -121,67 +121,67 @@ pub struct Setting {
 
 /// One story's plot.
 #[derive(Debug, Clone)]
-pub struct Plot {
+pub struct Case {
     /// Where it came from.
     pub seed: u64,
-    /// Whether it was drawn by [`Plot::narrow`]: only so does the seed tell it again.
+    /// Whether it was drawn by [`Case::narrow`]: only so does the seed tell it again.
     pub narrow: bool,
     /// What the core is told.
     pub policy: Policy,
     /// The world.
-    pub setting: Setting,
+    pub environment: Environment,
     /// What goes wrong.
     pub faults: Vec<Fault>,
 }
 
-impl Plot {
+impl Case {
     /// The plot of a seed.
     #[must_use]
     pub fn of(seed: u64) -> Self {
-        let (mut plot, mut dice) = (Self { narrow: false, ..Self::narrow(seed) }, Dice::new(seed, 3));
-        if dice.chance(20) {
-            plot.faults.extend(drifts(&mut dice));
+        let (mut case, mut rng) = (Self { narrow: false, ..Self::narrow(seed) }, Rng::new(seed, 3));
+        if rng.chance(20) {
+            case.faults.extend(drifts(&mut rng));
         }
-        if dice.chance(15) {
-            store_by_hooks(&mut plot, dice.chance(60));
+        if rng.chance(15) {
+            store_by_hooks(&mut case, rng.chance(60));
         }
-        if dice.chance(10) {
-            plot.faults.push(fault(&mut dice, &[Kind::LateWrites]));
+        if rng.chance(10) {
+            case.faults.push(fault(&mut rng, &[Kind::LateWrites]));
         }
-        if dice.chance(10) {
+        if rng.chance(10) {
             // Rights that are missing at A were never there.
-            plot.faults.push(Fault { kind: Kind::FenceFails, begins: When::At(0), ends: Until::Ever, amount: 0 });
+            case.faults.push(Fault { kind: Kind::FenceFails, begins: When::At(0), ends: Until::Ever, amount: 0 });
         }
-        if dice.chance(15) {
-            look_seldom_at_storage(&mut plot);
+        if rng.chance(15) {
+            probe_storage_seldom(&mut case);
         }
-        let steps = possible_steps(&plot.policy.pairs[0].plan);
-        if dice.chance(40) {
-            plot.faults.push(in_a_step(&mut dice, &steps));
+        let steps = possible_steps(&case.policy.pairs[0].plan);
+        if rng.chance(40) {
+            case.faults.push(in_a_step(&mut rng, &steps));
         }
-        if dice.chance(10)
-            && let Some(site) = plot.faults.first_mut()
+        if rng.chance(10)
+            && let Some(site) = case.faults.first_mut()
         {
             // A is back at the worst moment.
-            site.ends = Until::In(dice.pick(&steps), boundary_of(&mut dice));
+            site.ends = Until::In(rng.pick(&steps), boundary_of(&mut rng));
         }
-        if dice.chance(15) {
-            plot.faults.extend(no_third_site(&mut dice));
+        if rng.chance(15) {
+            case.faults.extend(no_third_site(&mut rng));
         }
-        if dice.chance(35) {
-            take_over_on_a_clone(&mut plot, &mut dice);
+        if rng.chance(35) {
+            take_over_on_a_clone(&mut case, &mut rng);
         }
-        plot
+        case
     }
 
     /// The plot of a seed, without what the world learnt later.
     #[must_use]
     pub fn narrow(seed: u64) -> Self {
-        let mut dice = Dice::new(seed, 1);
-        let setting = setting(&mut dice);
-        let policy = policy(&mut dice, &setting);
-        let faults = faults(&mut dice);
-        Self { seed, narrow: true, policy, setting, faults }
+        let mut rng = Rng::new(seed, 1);
+        let environment = environment(&mut rng);
+        let policy = policy(&mut rng, &environment);
+        let faults = faults(&mut rng);
+        Self { seed, narrow: true, policy, environment, faults }
     }
 
     /// Whether the pair's storage is promoted by hooks, and not images that `rbd` mirrors.
@@ -204,33 +204,33 @@ const STEPS_ON_A_CLONE: [Step; 7] =
 /// Every step that a story may have.
 #[must_use]
 pub fn steps() -> Vec<Step> {
-    let mut plan = Plot::narrow(0).policy.pairs.remove(0).plan;
+    let mut plan = Case::narrow(0).policy.pairs.remove(0).plan;
     (plan.kubernetes, plan.undo_point, plan.route_check) = (true, true, true);
     [possible_steps(&plan), STEPS_ON_A_CLONE.to_vec()].concat()
 }
 
-fn setting(dice: &mut Dice) -> Setting {
-    use Human::{Denies, Forces, Late, Never, Prompt, Twice, Wrong};
-    let humans =
+fn environment(rng: &mut Rng) -> Environment {
+    use OperatorKind::{Denies, Forces, Late, Never, Prompt, Twice, Wrong};
+    let operators =
         [Prompt, Prompt, Prompt, Prompt, Prompt, Prompt, Twice, Twice, Late, Late, Wrong, Wrong, Denies, Never, Forces];
-    let human = dice.pick(&humans);
-    Setting {
-        writeback_ms: dice.pick(&[0, 5_000, 20_000, 32_000]),
-        snapshot_every: dice.pick(&[5_000, 10_000, 30_000]),
-        sync_takes: dice.pick(&[500, 2_000, 8_000]),
-        latency: dice.pick(&[1, 5, 40]),
-        fence: dice.pick(&[FenceBy::Workload, FenceBy::Workload, FenceBy::Demote, FenceBy::Nothing]),
-        nexus_starts: dice.between(1_000, 12_000),
-        promote_takes: dice.between(300, 4_000),
-        ttl: dice.pick(&[2_000, 10_000]),
-        lease: dice.pick(&[15_000, 20_000]),
-        a_clock: i64::try_from(dice.below(4_000)).unwrap_or_default() - 2_000,
-        bytes: dice.chance(12),
-        segment: if dice.chance(25) { usize::try_from(dice.between(8, 60)).unwrap_or(60) } else { usize::MAX },
-        human,
-        accepts_unfenced: dice.chance(80),
-        retries: u32::try_from(dice.below(4)).unwrap_or_default(),
-        acts_after: dice.between(1_000, 20_000),
+    let operator = rng.pick(&operators);
+    Environment {
+        writeback_ms: rng.pick(&[0, 5_000, 20_000, 32_000]),
+        snapshot_every: rng.pick(&[5_000, 10_000, 30_000]),
+        sync_takes: rng.pick(&[500, 2_000, 8_000]),
+        latency: rng.pick(&[1, 5, 40]),
+        fence: rng.pick(&[FenceBy::Workload, FenceBy::Workload, FenceBy::Demote, FenceBy::Nothing]),
+        nexus_starts: rng.between(1_000, 12_000),
+        promote_takes: rng.between(300, 4_000),
+        ttl: rng.pick(&[2_000, 10_000]),
+        lease: rng.pick(&[15_000, 20_000]),
+        a_clock: i64::try_from(rng.below(4_000)).unwrap_or_default() - 2_000,
+        bytes: rng.chance(12),
+        segment: if rng.chance(25) { usize::try_from(rng.between(8, 60)).unwrap_or(60) } else { usize::MAX },
+        operator,
+        accepts_unfenced: rng.chance(80),
+        retries: u32::try_from(rng.below(4)).unwrap_or_default(),
+        acts_after: rng.between(1_000, 20_000),
     }
 }
 
@@ -242,8 +242,8 @@ fn probe(name: &str, site: Site, domain: Domain, votes: bool) -> ProbePolicy {
     ProbePolicy { name: name.into(), site, domain, votes, period: secs(2), timeout: secs(1), fall: 2, rise: 2 }
 }
 
-fn policy(dice: &mut Dice, setting: &Setting) -> Policy {
-    let mode = dice.pick(&[
+fn policy(rng: &mut Rng, environment: &Environment) -> Policy {
+    let mode = rng.pick(&[
         Mode::Confirm,
         Mode::Confirm,
         Mode::Confirm,
@@ -253,7 +253,7 @@ fn policy(dice: &mut Dice, setting: &Setting) -> Policy {
         Mode::Auto,
         Mode::Observe,
     ]);
-    let witnesses = match dice.below(5) {
+    let witnesses = match rng.below(5) {
         0 | 1 => vec![("third", WitnessKind::ThirdSite)],
         2 => vec![("beside", WitnessKind::PrimarySite)],
         3 => vec![("third", WitnessKind::ThirdSite), ("beside", WitnessKind::PrimarySite)],
@@ -265,9 +265,9 @@ fn policy(dice: &mut Dice, setting: &Setting) -> Policy {
         period: secs(2),
         timeout: secs(1),
     };
-    let images = if dice.chance(25) { vec!["rbd/data".into(), "rbd/blobs".into()] } else { vec!["rbd/data".into()] };
+    let images = if rng.chance(25) { vec!["rbd/data".into(), "rbd/blobs".into()] } else { vec!["rbd/data".into()] };
     let check = |name: &str| SelfCheck { name: name.into(), group: None, period: secs(2), timeout: secs(1) };
-    let kubernetes = dice.chance(85);
+    let kubernetes = rng.chance(85);
     Policy {
         config_digest: "digest".into(),
         site: "standby-b".into(),
@@ -291,16 +291,16 @@ fn policy(dice: &mut Dice, setting: &Setting) -> Policy {
             ],
             witnesses: witnesses.into_iter().map(witness).collect(),
             aims: String::new(),
-            at_least: if dice.chance(75) { 3 } else { 2 },
+            at_least: if rng.chance(75) { 3 } else { 2 },
             of: Domain::ALL.to_vec(),
-            hold_down: secs(dice.pick(&[7, 10, 20])),
-            veto_within: secs(dice.pick(&[4, 6])),
+            hold_down: secs(rng.pick(&[7, 10, 20])),
+            veto_within: secs(rng.pick(&[4, 6])),
             flap: Flap { changes: 4, window: secs(60), quiet: secs(10) },
-            rpo_max: secs(dice.pick(&[60, 120, 600])),
+            rpo_max: secs(rng.pick(&[60, 120, 600])),
             writeback_window: secs(35),
             skew_max: secs(60),
             rto_max: None,
-            approval_ttl: secs(dice.pick(&[20, 40])),
+            approval_ttl: secs(rng.pick(&[20, 40])),
             recovery_block: secs(3600),
             images,
             plan: PlanPolicy {
@@ -309,16 +309,16 @@ fn policy(dice: &mut Dice, setting: &Setting) -> Policy {
                 aged: false,
                 kubernetes,
                 demotes: false,
-                undo_point: dice.chance(70),
+                undo_point: rng.chance(70),
                 routes: vec!["webhook".into(), "dns".into()],
-                route_check: dice.chance(70),
+                route_check: rng.chance(70),
                 attempts: 3,
                 retry_after: secs(1),
                 step_overdue: secs(30),
                 ready_within: secs(20),
                 promote_overdue: secs(15),
                 verify_valid: secs(20),
-                lease_margin: secs(if setting.lease > 15_000 { 6 } else { 4 }),
+                lease_margin: secs(if environment.lease > 15_000 { 6 } else { 4 }),
                 standing_fence: true,
                 overlap: Some(secs(1)),
                 clone: None,
@@ -327,61 +327,61 @@ fn policy(dice: &mut Dice, setting: &Setting) -> Policy {
     }
 }
 
-fn faults(dice: &mut Dice) -> Vec<Fault> {
+fn faults(rng: &mut Rng) -> Vec<Fault> {
     let mut faults = Vec::new();
     // Most stories begin with an A that is gone or seems so.
-    if dice.chance(90) {
-        let kind = dice.pick(&[
-            Kind::SiteDies,
-            Kind::SiteDies,
-            Kind::SiteDies,
-            Kind::SiteDies,
+    if rng.chance(90) {
+        let kind = rng.pick(&[
+            Kind::SiteCrash,
+            Kind::SiteCrash,
+            Kind::SiteCrash,
+            Kind::SiteCrash,
             Kind::SiteCut,
             Kind::SiteCut,
             Kind::CutThere,
             Kind::CutBack,
             Kind::SiteFreezes,
-            Kind::CephDies,
+            Kind::CephCrash,
         ]);
-        let begins = dice.between(12_000, 25_000);
-        let ends = match dice.below(10) {
+        let begins = rng.between(12_000, 25_000);
+        let ends = match rng.below(10) {
             0..=5 => Until::Ever,
-            6 | 7 => Until::For(dice.between(10_000, 110_000)),
-            _ => Until::Boundary(boundary(dice)),
+            6 | 7 => Until::For(rng.between(10_000, 110_000)),
+            _ => Until::Boundary(boundary(rng)),
         };
         faults.push(Fault { kind, begins: When::At(begins), ends, amount: 0 });
         // A whole site that is cut off: nobody sees it.
-        if kind == Kind::SiteCut && dice.chance(50) {
+        if kind == Kind::SiteCut && rng.chance(50) {
             faults.push(Fault { kind: Kind::WitnessCut, begins: When::At(begins), ends, amount: 0 });
         }
     }
     let known = Kind::ALL.iter().copied().filter(|kind| !Kind::LATER.contains(kind));
-    let exist: Vec<Kind> = known.filter(|_| dice.chance(18)).collect();
+    let exist: Vec<Kind> = known.filter(|_| rng.chance(18)).collect();
     if exist.is_empty() {
         return faults;
     }
-    for _ in 0..dice.below(6) {
-        faults.push(fault(dice, &exist));
+    for _ in 0..rng.below(6) {
+        faults.push(fault(rng, &exist));
     }
     faults
 }
 
-fn fault(dice: &mut Dice, exist: &[Kind]) -> Fault {
-    let kind = dice.pick(exist);
+fn fault(rng: &mut Rng, exist: &[Kind]) -> Fault {
+    let kind = rng.pick(exist);
     let begins = match kind {
         // What is armed waits for the promote.
-        Kind::PromoteHangs | Kind::PromoteSlow | Kind::PromoteDies | Kind::PromoteHalf => When::At(0),
-        _ if dice.chance(55) => When::Boundary(boundary(dice)),
-        _ => When::At(dice.between(1_000, FAULTS_WITHIN)),
+        Kind::PromoteHangs | Kind::PromoteSlow | Kind::PromoteCrash | Kind::PromoteHalf => When::At(0),
+        _ if rng.chance(55) => When::Boundary(boundary(rng)),
+        _ => When::At(rng.between(1_000, FAULTS_WITHIN)),
     };
     let ends = match begins {
         When::At(0) => Until::For(FAULTS_END),
-        _ => Until::For(dice.between(1_000, FAULT_LASTS)),
+        _ => Until::For(rng.between(1_000, FAULT_LASTS)),
     };
     let amount = match kind {
         Kind::ClockStep | Kind::ClockStepA => {
-            let by: i64 = dice.pick(&[500, 3_000, 30_000, 600_000, 3_600_000]);
-            if dice.chance(50) { by } else { -by }
+            let by: i64 = rng.pick(&[500, 3_000, 30_000, 600_000, 3_600_000]);
+            if rng.chance(50) { by } else { -by }
         }
         _ => 0,
     };
@@ -390,74 +390,74 @@ fn fault(dice: &mut Dice, exist: &[Kind]) -> Fault {
 
 /// Ours, A's, or both. Of what a rate is off, 500 ppm is as much as a kernel corrects by itself; the rest are machines whose
 /// hypervisor counts badly.
-fn drifts(dice: &mut Dice) -> Vec<Fault> {
-    let which = dice.pick(&[&[Kind::ClockDrifts][..], &[Kind::ClockDriftsA], &[Kind::ClockDrifts, Kind::ClockDriftsA]]);
+fn drifts(rng: &mut Rng) -> Vec<Fault> {
+    let which = rng.pick(&[&[Kind::ClockDrifts][..], &[Kind::ClockDriftsA], &[Kind::ClockDrifts, Kind::ClockDriftsA]]);
     let drift = |&kind: &Kind| {
-        let by: i64 = dice.pick(&[500, 5_000, 20_000]);
+        let by: i64 = rng.pick(&[500, 5_000, 20_000]);
         Fault {
             kind,
-            begins: if dice.chance(40) { When::At(0) } else { When::At(dice.between(1_000, FAULTS_WITHIN)) },
-            ends: Until::For(dice.between(5_000, FAULTS_END)),
-            amount: if dice.chance(50) { by } else { -by },
+            begins: if rng.chance(40) { When::At(0) } else { When::At(rng.between(1_000, FAULTS_WITHIN)) },
+            ends: Until::For(rng.between(5_000, FAULTS_END)),
+            amount: if rng.chance(50) { by } else { -by },
         }
     };
     which.iter().map(drift).collect()
 }
 
 /// Behind the address of the witness somebody else answers, who stands at B. The true one is not heard then.
-fn no_third_site(dice: &mut Dice) -> [Fault; 2] {
-    let kind = dice.pick(&[Kind::WitnessIsUs, Kind::WitnessAtB]);
-    let begins = When::At(if dice.chance(60) { 0 } else { dice.between(1_000, FAULTS_WITHIN) });
-    let ends = Until::For(if dice.chance(60) { FAULTS_END } else { dice.between(5_000, FAULTS_END) });
+fn no_third_site(rng: &mut Rng) -> [Fault; 2] {
+    let kind = rng.pick(&[Kind::WitnessIsUs, Kind::WitnessAtB]);
+    let begins = When::At(if rng.chance(60) { 0 } else { rng.between(1_000, FAULTS_WITHIN) });
+    let ends = Until::For(if rng.chance(60) { FAULTS_END } else { rng.between(5_000, FAULTS_END) });
     [kind, Kind::WitnessSilent].map(|kind| Fault { kind, begins, ends, amount: 0 })
 }
 
 /// Storage that hooks promote: no images, no mirror to quiesce or to bring back, and a loss that is only bounded where a hook
 /// tells how old the copy is.
-fn store_by_hooks(plot: &mut Plot, aged: bool) {
-    let rules = &mut plot.policy.pairs[0];
+fn store_by_hooks(case: &mut Case, aged: bool) {
+    let rules = &mut case.policy.pairs[0];
     rules.images.clear();
     (rules.plan.mirrored, rules.plan.aged, rules.plan.undo_point) = (false, aged, false);
     rules.probes.retain(|probe| aged || probe.name.as_str() != MIRROR);
-    if plot.setting.fence == FenceBy::Demote {
-        plot.setting.fence = FenceBy::Workload;
+    if case.environment.fence == FenceBy::Demote {
+        case.environment.fence = FenceBy::Workload;
     }
 }
 
 /// A pair that takes recovery points, and starts Nexus on a clone of one. Another fault may hit one of its steps.
-fn take_over_on_a_clone(plot: &mut Plot, dice: &mut Dice) {
-    let rules = &mut plot.policy.pairs[0];
+fn take_over_on_a_clone(case: &mut Case, rng: &mut Rng) {
+    let rules = &mut case.policy.pairs[0];
     if !rules.plan.mirrored || !rules.plan.kubernetes {
         return;
     }
     rules.images.truncate(1);
     rules.plan.clone = Some(ClonePolicy {
         every: secs(10),
-        prepare: dice.chance(80),
+        prepare: rng.chance(80),
         drill_every: None,
         drills: understudy_core::DrillPolicy::default(),
     });
-    if dice.chance(50) {
-        plot.faults.push(in_a_step(dice, &STEPS_ON_A_CLONE));
+    if rng.chance(50) {
+        case.faults.push(in_a_step(rng, &STEPS_ON_A_CLONE));
     }
-    if dice.chance(20) {
-        let begins = When::At(dice.between(8_000, FAULTS_WITHIN));
-        plot.faults.push(Fault { kind: Kind::OperatorDrills, begins, ends: Until::Ever, amount: 0 });
+    if rng.chance(20) {
+        let begins = When::At(rng.between(8_000, FAULTS_WITHIN));
+        case.faults.push(Fault { kind: Kind::OperatorDrills, begins, ends: Until::Ever, amount: 0 });
     }
-    if dice.chance(20) {
-        let begins = When::At(dice.between(8_000, FAULTS_WITHIN));
-        plot.faults.push(Fault { kind: Kind::OperatorSwitches, begins, ends: Until::Ever, amount: 0 });
+    if rng.chance(20) {
+        let begins = When::At(rng.between(8_000, FAULTS_WITHIN));
+        case.faults.push(Fault { kind: Kind::OperatorSwitches, begins, ends: Until::Ever, amount: 0 });
     }
     // One drill at the first recovery point. No dice are thrown for it, so that the other stories keep their seeds.
-    if plot.faults.len().is_multiple_of(4) {
-        plot.policy.pairs[0].plan.clone.iter_mut().for_each(|clone| clone.drill_every = Some(secs(7 * 24 * 3600)));
+    if case.faults.len().is_multiple_of(4) {
+        case.policy.pairs[0].plan.clone.iter_mut().for_each(|clone| clone.drill_every = Some(secs(7 * 24 * 3600)));
     }
 }
 
 /// A quorum whose slowest probe looks each ten seconds: for as long a recheck holds, and so much may come between it and the
 /// promote. The rest is as `check` asks for it.
-fn look_seldom_at_storage(plot: &mut Plot) {
-    let rules = &mut plot.policy.pairs[0];
+fn probe_storage_seldom(case: &mut Case) {
+    let rules = &mut case.policy.pairs[0];
     for probe in rules.probes.iter_mut().filter(|probe| probe.name == "ceph") {
         probe.period = secs(10);
     }
@@ -465,8 +465,8 @@ fn look_seldom_at_storage(plot: &mut Plot) {
 }
 
 /// What hits the daemon, or what it needs, between any two effects of a step.
-fn in_a_step(dice: &mut Dice, steps: &[Step]) -> Fault {
-    let kind = dice.pick(&[
+fn in_a_step(rng: &mut Rng, steps: &[Step]) -> Fault {
+    let kind = rng.pick(&[
         Kind::Crash,
         Kind::Crash,
         Kind::Crash,
@@ -480,14 +480,14 @@ fn in_a_step(dice: &mut Dice, steps: &[Step]) -> Fault {
         Kind::Rival,
         Kind::OperatorPauses,
     ]);
-    let begins = When::In(dice.pick(steps), boundary_of(dice));
-    Fault { kind, begins, ends: Until::For(dice.between(1_000, FAULT_LASTS)), amount: 0 }
+    let begins = When::In(rng.pick(steps), boundary_of(rng));
+    Fault { kind, begins, ends: Until::For(rng.between(1_000, FAULT_LASTS)), amount: 0 }
 }
 
-fn boundary_of(dice: &mut Dice) -> u32 {
-    u32::try_from(dice.below(OF_A_STEP)).unwrap_or_default()
+fn boundary_of(rng: &mut Rng) -> u32 {
+    u32::try_from(rng.below(OF_A_STEP)).unwrap_or_default()
 }
 
-fn boundary(dice: &mut Dice) -> u32 {
-    u32::try_from(dice.below(BOUNDARIES)).unwrap_or_default()
+fn boundary(rng: &mut Rng) -> u32 {
+    u32::try_from(rng.below(BOUNDARIES)).unwrap_or_default()
 }

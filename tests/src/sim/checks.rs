@@ -13,22 +13,22 @@ use understudy_core::{
     StepResult, Verdict, WitnessKind, millis,
 };
 
-use super::case::Human;
+use super::case::OperatorKind;
 use super::fault::{Kind, Until, When};
 use super::shell::{PAIR, WE};
 use super::stats::DRILLED;
 use super::steps::{Process, Write};
-use super::world::{Image, Leads, WRITE_EVERY};
-use super::{Ms, Sim, UnderWay, Violation};
+use super::world::{Image, RouteTarget, WRITE_EVERY};
+use super::{Ms, RunningStep, Sim, Violation};
 
 /// A that any probe finds alive for this long has been seen: a look each 2 s, and the time until a promote is sent.
 const SURELY_SEEN: Ms = 5_000;
 /// A prompt human answers so long before the request expires.
 const ANSWERS_EARLY: Ms = 10_000;
 /// Between two looks.
-const ONE_LOOK: Ms = 2_000;
+const ONE_PROBE: Ms = 2_000;
 /// An A that serves beside an active B is told within this time.
-const TOLD_WITHIN: Ms = 12_000;
+const REPORTED_WITHIN: Ms = 12_000;
 /// A clock of A that is set forward by less than this between a snapshot and its copy can not be told from a late copy.
 pub const UNNOTICED: Ms = 60_000;
 /// A route may be under way this long after its step was allowed.
@@ -41,7 +41,7 @@ const CLOCKS_PART: Ms = 400;
 
 /// What the checks remember.
 #[derive(Debug)]
-pub struct Books {
+pub struct CheckState {
     /// The first violation.
     pub violation: Option<Violation>,
     /// Somebody else changed the route.
@@ -62,12 +62,12 @@ pub struct Books {
     accepts_unknown: bool,
     /// The bound ends where A was seen last, by word of a witness.
     ends_when_seen: bool,
-    unseen: Unseen,
+    unreachable: Unreachable,
     /// Since when nobody could see A, at the consistency point.
     seen_until: Option<Ms>,
     third_sees_since: Option<Ms>,
     /// Since when a witness at a third site has told us that A serves.
-    told_alive_since: Option<Ms>,
+    reported_alive_since: Option<Ms>,
     visible_since: Option<Ms>,
     serving_since: Option<Ms>,
     both: bool,
@@ -78,7 +78,7 @@ pub struct Books {
 
 /// What keeps the world from its rest: looked for behind every event, told seldom.
 #[derive(Debug)]
-pub enum Unrest<'a> {
+pub enum Unsettled<'a> {
     /// This.
     Of(&'static str),
     /// A run that neither waits for a human nor has ended.
@@ -87,7 +87,7 @@ pub enum Unrest<'a> {
     OfVerdict(Verdict),
 }
 
-impl fmt::Display for Unrest<'_> {
+impl fmt::Display for Unsettled<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Of(what) => f.write_str(what),
@@ -99,14 +99,14 @@ impl fmt::Display for Unrest<'_> {
 
 /// Since when nobody can see A. Who could be seen for less than surely enough was not.
 #[derive(Debug, Default)]
-struct Unseen {
+struct Unreachable {
     since: Option<Ms>,
     again: Option<Ms>,
 }
 
-impl Unseen {
-    fn set(&mut self, unseen: bool, t: Ms) {
-        if !unseen {
+impl Unreachable {
+    fn set(&mut self, unreachable: bool, t: Ms) {
+        if !unreachable {
             self.again = self.again.or(Some(t));
         } else {
             self.since = self.since_when(t).or(Some(t));
@@ -119,7 +119,7 @@ impl Unseen {
     }
 }
 
-impl Default for Books {
+impl Default for CheckState {
     fn default() -> Self {
         let names = [
             "world S1: writes within the lease",
@@ -169,10 +169,10 @@ impl Default for Books {
             promised: None,
             accepts_unknown: false,
             ends_when_seen: false,
-            unseen: Unseen::default(),
+            unreachable: Unreachable::default(),
             seen_until: None,
             third_sees_since: Some(0),
-            told_alive_since: None,
+            reported_alive_since: None,
             visible_since: None,
             serving_since: Some(0),
             both: false,
@@ -182,7 +182,7 @@ impl Default for Books {
     }
 }
 
-impl Books {
+impl CheckState {
     /// How often each check had something to judge.
     #[must_use]
     pub fn counts(&self) -> BTreeMap<String, u64> {
@@ -195,29 +195,30 @@ impl Books {
 impl Sim<'_> {
     /// Something was violated; the first one counts.
     pub fn violate(&mut self, invariant: &str, what: impl Into<String>) {
-        if self.books.violation.is_none() {
-            self.books.violation = Some(Violation { invariant: invariant.into(), at: self.world.t, what: what.into() });
+        if self.check_state.violation.is_none() {
+            self.check_state.violation =
+                Some(Violation { invariant: invariant.into(), at: self.world.t, what: what.into() });
         }
     }
 
     pub(super) fn judge_that(&mut self, check: &'static str, holds: bool, what: impl FnOnce() -> String) {
-        *self.books.counts.entry(check).or_default() += 1;
+        *self.check_state.counts.entry(check).or_default() += 1;
         if !holds {
             self.violate(check, what());
         }
     }
 
     /// Gives the checker what is on disk by now.
-    pub fn tell_checker(&mut self) {
+    pub fn feed_checker(&mut self) {
         let journal = &self.daemon.journal;
         let mut broken = None;
-        for kept in &journal.kept[self.books.fed..journal.flushed] {
-            if let Err(violation) = self.books.checker.see(kept) {
+        for kept in &journal.kept[self.check_state.fed..journal.flushed] {
+            if let Err(violation) = self.check_state.checker.see(kept) {
                 broken = Some(violation);
                 break;
             }
         }
-        self.books.fed = self.daemon.journal.flushed;
+        self.check_state.fed = self.daemon.journal.flushed;
         if let Some(violation) = broken {
             self.violate(&format!("checker {}", violation.invariant), violation.to_string());
         }
@@ -226,27 +227,29 @@ impl Sim<'_> {
     /// What the story follows of the records, as they are written.
     pub fn note_record(&mut self, record: &Record) {
         match record {
-            Record::Started { .. } => self.books.verdict = Verdict::Suspect,
-            Record::Verdict { to, .. } => self.books.verdict = *to,
-            Record::FenceProven { proof, .. } => self.books.proof = Some(proof.clone()),
+            Record::Started { .. } => self.check_state.verdict = Verdict::Suspect,
+            Record::Verdict { to, .. } => self.check_state.verdict = *to,
+            Record::FenceProven { proof, .. } => self.check_state.proof = Some(proof.clone()),
             Record::RunStarted { run, .. } => {
-                self.books.forced = run.authority.is_forced();
-                self.books.ends_when_seen = run.served_until_wall_ms.is_some();
-                self.books.accepts_unknown = run.accepted == LossBound::Infinite;
-                self.books.proof = None;
+                self.check_state.forced = run.authority.is_forced();
+                self.check_state.ends_when_seen = run.served_until_wall_ms.is_some();
+                self.check_state.accepts_unknown = run.accepted == LossBound::Infinite;
+                self.check_state.proof = None;
             }
             Record::UnfencedAccepted { accepted, .. } => {
-                self.books.accepts_unknown |= *accepted == LossBound::Infinite;
+                self.check_state.accepts_unknown |= *accepted == LossBound::Infinite;
             }
             Record::RunEnded { ending: Ending::Succeeded, .. }
                 if self.durable().and_then(|of| of.run.as_ref()).is_some_and(|run| run.kind == RunKind::Drill) =>
             {
-                self.tally.meet(DRILLED);
+                self.stats.meet(DRILLED);
             }
-            Record::Skipped { step, by, .. } if by == understudy_core::BY_OUTAGE => self.books.not_undone.push(*step),
-            Record::OldPrimaryReturned { .. } => self.books.returned = true,
+            Record::Skipped { step, by, .. } if by == understudy_core::BY_OUTAGE => {
+                self.check_state.not_undone.push(*step)
+            }
+            Record::OldPrimaryReturned { .. } => self.check_state.returned = true,
             Record::Intent { step, .. } => {
-                self.under_way = Some(UnderWay { step: *step, since: self.boundaries, landed: false });
+                self.under_way = Some(RunningStep { step: *step, since: self.boundaries, landed: false });
             }
             Record::Outcome { step: Step::Recheck, result: StepResult::Done { .. }, .. } if self.is_on_a_clone() => {
                 self.note_point();
@@ -270,18 +273,19 @@ impl Sim<'_> {
             format!("{} try {} runs without an intent on disk", order.step, order.attempt)
         });
         if matches!(order.step, Step::Promote | Step::Release) {
-            self.books.promised = order.bound;
+            self.check_state.promised = order.bound;
         }
     }
 
     /// A write is about to be sent.
     pub fn check_write(&mut self, order: &StepOrder, write: Write) {
         let (t, lease) = (self.world.t, self.lease);
-        let within = lease.holder == WE && lease.epoch == order.epoch && t < lease.renewed + self.plot.setting.lease;
+        let within =
+            lease.holder == WE && lease.epoch == order.epoch && t < lease.renewed + self.case.environment.lease;
         self.judge_that("world S1: writes within the lease", within, || {
             format!("{write:?} of epoch {} is sent under {lease:?}", order.epoch)
         });
-        let observes = self.plot.policy.pairs[0].mode == Mode::Observe;
+        let observes = self.case.policy.pairs[0].mode == Mode::Observe;
         self.judge_that("world S2: no write in observe", !observes, || format!("{write:?} is sent in observe"));
         match write {
             Write::Release => self.check_release_sent(),
@@ -292,7 +296,7 @@ impl Sim<'_> {
                 });
             }
             Write::Route(_) => {
-                let valid = millis(self.plot.policy.pairs[0].plan.verify_valid) + ROUTE_TRAVELS;
+                let valid = millis(self.case.policy.pairs[0].plan.verify_valid) + ROUTE_TRAVELS;
                 let verified = self.verified.is_some_and(|at| t - at <= valid);
                 self.judge_that("world S9: route to verified data", verified, || {
                     "the route is switched without a verify that is young".into()
@@ -312,28 +316,28 @@ impl Sim<'_> {
 
     /// A promote is about to run.
     pub fn check_promote(&mut self, image: usize, run: &str) {
-        let witness = self.plot.policy.pairs[0].witnesses.iter().any(|w| w.kind == WitnessKind::ThirdSite);
+        let witness = self.case.policy.pairs[0].witnesses.iter().any(|w| w.kind == WitnessKind::ThirdSite);
         // An A that was down when it counted may come back: nobody fenced it. So may one that the witness could not see.
-        let lately = |since: Option<Ms>| since.is_none_or(|since| self.world.t - since < SURELY_SEEN);
-        self.books.witness_was_blindfold =
-            witness && (lately(self.books.third_sees_since) || lately(self.world.taken_a.since));
-        self.books.promoted_with = self.books.proof.clone();
+        let recently = |since: Option<Ms>| since.is_none_or(|since| self.world.t - since < SURELY_SEEN);
+        self.check_state.witness_was_blindfold =
+            witness && (recently(self.check_state.third_sees_since) || recently(self.world.taken_a.since));
+        self.check_state.promoted_with = self.check_state.proof.clone();
         let earlier = self.promotes.iter().filter(|p| p.image == image);
         let alone = earlier.clone().all(|p| p.state != Process::Runs && (p.run != run || p.judged.is_some()));
         self.judge_that("world S10: one promote at a time", alone, || {
             format!("image {image} is promoted again, and nobody was told of the promote before")
         });
-        let proven = self.books.proof.is_some();
+        let proven = self.check_state.proof.is_some();
         self.judge_that("world S6: proof before a forced promote", proven, || "nothing allows this promote".into());
-        let seen_for = self.books.visible_since.map_or(0, |since| self.world.t - since);
-        let unseen = seen_for <= SURELY_SEEN || self.books.forced;
-        self.judge_that("world S2: no promote beside an A in sight", unseen, || {
+        let seen_for = self.check_state.visible_since.map_or(0, |since| self.world.t - since);
+        let unreachable = seen_for <= SURELY_SEEN || self.check_state.forced;
+        self.judge_that("world S2: no promote beside an A in sight", unreachable, || {
             format!("A is alive and in sight since {seen_for} ms")
         });
-        let told_for = self.books.told_alive_since.map_or(0, |since| self.world.t - since);
-        let untold = told_for <= SURELY_SEEN || self.books.forced;
+        let reported_for = self.check_state.reported_alive_since.map_or(0, |since| self.world.t - since);
+        let untold = reported_for <= SURELY_SEEN || self.check_state.forced;
         self.judge_that("world S4: no promote beside an A that a witness sees", untold, || {
-            format!("a witness has told for {told_for} ms that A serves")
+            format!("a witness has told for {reported_for} ms that A serves")
         });
     }
 
@@ -343,10 +347,11 @@ impl Sim<'_> {
 
     /// Nexus on the clone is told to take writes. Nobody can call back what is under way.
     fn check_release_sent(&mut self) {
-        let lately = |since: Option<Ms>| since.is_none_or(|since| self.world.t - since < SURELY_SEEN);
-        self.books.witness_was_blindfold = lately(self.books.third_sees_since) || lately(self.world.taken_a.since);
-        let seen_for = self.books.visible_since.map_or(0, |since| self.world.t - since);
-        let allowed = seen_for <= SURELY_SEEN || self.books.forced || self.world.a_frozen;
+        let recently = |since: Option<Ms>| since.is_none_or(|since| self.world.t - since < SURELY_SEEN);
+        self.check_state.witness_was_blindfold =
+            recently(self.check_state.third_sees_since) || recently(self.world.taken_a.since);
+        let seen_for = self.check_state.visible_since.map_or(0, |since| self.world.t - since);
+        let allowed = seen_for <= SURELY_SEEN || self.check_state.forced || self.world.a_frozen;
         self.judge_that("world X4: no release beside an A in sight", allowed, || {
             format!("A is alive and in sight since {seen_for} ms, and takes writes")
         });
@@ -354,21 +359,21 @@ impl Sim<'_> {
 
     /// Nexus on the clone takes writes from now on.
     pub fn check_release(&mut self, upto: Ms) {
-        self.books.promoted_with = self.books.proof.clone();
+        self.check_state.promoted_with = self.check_state.proof.clone();
         self.check_lost(upto);
     }
 
     /// The consistency point is read.
     pub fn note_point(&mut self) {
         self.point_read = self.world.t;
-        self.books.seen_until = self.books.unseen.since_when(self.world.t);
+        self.check_state.seen_until = self.check_state.unreachable.since_when(self.world.t);
     }
 
     /// A promote begins: on what?
     pub fn check_copy(&mut self, image: usize) {
         let Image { by_hooks, lacks_object, .. } = self.world.images[image];
-        let whole = !self.world.images[image].is_half_demoted() && (!lacks_object || self.books.accepts_unknown);
-        self.judge_that("world X5: only a whole copy is promoted unasked", by_hooks || whole, || {
+        let intact = !self.world.images[image].is_half_demoted() && (!lacks_object || self.check_state.accepts_unknown);
+        self.judge_that("world X5: only a whole copy is promoted unasked", by_hooks || intact, || {
             format!("image {image} is being promoted on a copy that is not whole")
         });
     }
@@ -382,30 +387,30 @@ impl Sim<'_> {
     fn check_lost(&mut self, content: Ms) {
         // An A that nobody could see any more may have gone on: that such an A is down is what its witness stands for, and
         // what it took afterwards is in no bound (S8).
-        let end = self.books.seen_until.filter(|_| self.books.ends_when_seen);
+        let end = self.check_state.seen_until.filter(|_| self.check_state.ends_when_seen);
         let end = end.unwrap_or(Ms::MAX).min(self.point_read);
         let taken = &self.world.taken_a;
         let first = taken.first_within(content, end);
-        let lives = taken.past.iter().copied().chain(taken.since.map(|since| (since, self.world.t)));
-        let mut lives: Vec<_> = lives.filter(|(since, _)| *since < end).collect();
+        let periods = taken.past.iter().copied().chain(taken.since.map(|since| (since, self.world.t)));
+        let mut periods: Vec<_> = periods.filter(|(since, _)| *since < end).collect();
         // Nor is what it took when it was back once more for less than a look, and nobody saw it.
-        if self.books.ends_when_seen {
-            let seen_at = self.books.a_seen_at;
-            lives.pop_if(|(since, until)| (*until).min(end) - *since < ONE_LOOK && seen_at < *since);
+        if self.check_state.ends_when_seen {
+            let seen_at = self.check_state.a_seen_at;
+            periods.pop_if(|(since, until)| (*until).min(end) - *since < ONE_PROBE && seen_at < *since);
         }
-        let last = lives.last().map_or(0, |(_, until)| (*until).min(end));
+        let last = periods.last().map_or(0, |(_, until)| (*until).min(end));
         let lost = first.map_or(0, |first| last.saturating_sub(first) + WRITE_EVERY);
         // What A's clock was set by and nobody could measure before A was gone is in no bound (S8).
         let unmeasured = self.world.a_clock_unmeasured.filter(|by| *by < UNNOTICED).unwrap_or(0);
         // Nor is how a clock that runs slow measures that time. Of a promote the write-back window covers it.
         let off = [self.daemon.drift, self.world.a_drift].map(|drift| drift.wall(self.world.t).unsigned_abs());
         let slow = if self.is_on_a_clone() { off.iter().sum() } else { 0 };
-        let within = match self.books.promised {
+        let within = match self.check_state.promised {
             Some(LossBound::AtMost(bound)) => lost <= bound + unmeasured + slow,
             // Where no hook tells the copy's age, a human has accepted any loss.
-            Some(LossBound::Infinite) | None => self.plot.by_hooks() || self.books.accepts_unknown,
+            Some(LossBound::Infinite) | None => self.case.by_hooks() || self.check_state.accepts_unknown,
         };
-        let promised = self.books.promised;
+        let promised = self.check_state.promised;
         self.judge_that("world S8: lost writes within the bound", within, || {
             format!("the writes of {lost} ms are lost, the bound was {promised:?}")
         });
@@ -415,36 +420,37 @@ impl Sim<'_> {
     pub fn check_data(&mut self) {
         let t = self.world.t;
         let visible = self.a_is_visible();
-        self.books.visible_since = if visible { self.books.visible_since.or(Some(t)) } else { None };
+        self.check_state.visible_since = if visible { self.check_state.visible_since.or(Some(t)) } else { None };
         let third = !self.world.faults.on(Kind::WitnessCut) && !self.world.a_is_still();
-        self.books.third_sees_since = if third { self.books.third_sees_since.or(Some(t)) } else { None };
-        self.books.unseen.set(!visible && !third, t);
-        let witnesses = &self.plot.policy.pairs[0].witnesses;
-        let tells = witnesses.iter().any(|w| w.kind == WitnessKind::ThirdSite)
+        self.check_state.third_sees_since = if third { self.check_state.third_sees_since.or(Some(t)) } else { None };
+        self.check_state.unreachable.set(!visible && !third, t);
+        let witnesses = &self.case.policy.pairs[0].witnesses;
+        let reports = witnesses.iter().any(|w| w.kind == WitnessKind::ThirdSite)
             && ![Kind::WitnessCut, Kind::WitnessSilent, Kind::WitnessBlind]
                 .iter()
                 .any(|kind| self.world.faults.on(*kind));
-        let told = tells && self.world.a_takes_writes();
-        self.books.told_alive_since = if told { self.books.told_alive_since.or(Some(t)) } else { None };
-        let serves = self.a_serves_in_sight();
-        self.books.serving_since = if serves { self.books.serving_since.or(Some(t)) } else { None };
+        let reported = reports && self.world.a_takes_writes();
+        self.check_state.reported_alive_since =
+            if reported { self.check_state.reported_alive_since.or(Some(t)) } else { None };
+        let serves = self.a_serves_visibly();
+        self.check_state.serving_since = if serves { self.check_state.serving_since.or(Some(t)) } else { None };
         let both = self.world.a_takes_writes() && self.world.nexus_b_serves();
-        if both && !self.books.both {
-            let allowed = match &self.books.promoted_with {
+        if both && !self.check_state.both {
+            let allowed = match &self.check_state.promoted_with {
                 Some(FenceProof::Accepted(_)) => true,
-                Some(FenceProof::Witnessed { .. }) => self.books.witness_was_blindfold,
+                Some(FenceProof::Witnessed { .. }) => self.check_state.witness_was_blindfold,
                 Some(FenceProof::Confirmed) => self.world.cr_put_back,
                 None => false,
             };
-            let proof = self.books.promoted_with.clone();
+            let proof = self.check_state.promoted_with.clone();
             self.judge_that("world S6: one writer of data", allowed, || {
                 format!("A and B take writes at the same time, although {proof:?}")
             });
         }
-        self.books.both = both;
+        self.check_state.both = both;
     }
 
-    fn in_sight(&self) -> bool {
+    fn is_reachable(&self) -> bool {
         let f = &self.world.faults;
         let cut = [Kind::SiteCut, Kind::CutThere, Kind::CutBack, Kind::ProbeErrors, Kind::SlowNetwork];
         !self.world.a_is_still() && !cut.into_iter().any(|kind| f.on(kind))
@@ -452,12 +458,16 @@ impl Sim<'_> {
 
     fn a_is_visible(&self) -> bool {
         let f = &self.world.faults;
-        self.in_sight() && (!f.on(Kind::ApiDies) || !f.on(Kind::CephDies))
+        self.is_reachable() && (!f.on(Kind::ApiCrash) || !f.on(Kind::CephCrash))
     }
 
-    fn a_serves_in_sight(&self) -> bool {
+    fn a_serves_visibly(&self) -> bool {
         let f = &self.world.faults;
-        self.in_sight() && self.world.cr_at_a && !self.world.a_frozen && !f.on(Kind::NexusDies) && !f.on(Kind::Flaps)
+        self.is_reachable()
+            && self.world.cr_at_a
+            && !self.world.a_frozen
+            && !f.on(Kind::NexusCrash)
+            && !f.on(Kind::Flaps)
     }
 
     pub(super) fn durable(&self) -> Option<&DurablePair> {
@@ -465,20 +475,20 @@ impl Sim<'_> {
     }
 
     /// What is still to happen before the world is at rest.
-    pub fn unsettled(&self) -> Option<Unrest<'_>> {
+    pub fn unsettled(&self) -> Option<Unsettled<'_>> {
         let daemon = &self.daemon;
         if daemon.refuses.is_some() {
             return None;
         }
         if !daemon.runs || self.world.t < daemon.hangs_until {
-            return Some(Unrest::Of("the daemon does not run"));
+            return Some(Unsettled::Of("the daemon does not run"));
         }
         if self.pager.pending > 0 {
-            return Some(Unrest::Of("a human is about to act"));
+            return Some(Unsettled::Of("a human is about to act"));
         }
         let durable = self.durable()?;
         if durable.pause.is_some() {
-            return Some(Unrest::Of("the pair is paused"));
+            return Some(Unsettled::Of("the pair is paused"));
         }
         match durable.open_run() {
             // It waits for a yes, like the question.
@@ -491,11 +501,13 @@ impl Sim<'_> {
                 let acts = run.running().any(|(step, ..)| !(step.is_recheck() && run.phase != Phase::Forward));
                 let still = !acts && self.daemon.tasks.is_empty();
                 let waits = matches!(run.phase, Phase::Forward | Phase::BringingBack { .. }) && stuck && paged;
-                (!(waits && still)).then_some(Unrest::OfRun(run))
+                (!(waits && still)).then_some(Unsettled::OfRun(run))
             }
             None => match durable.role {
-                Role::AtLocal if self.is_about_to_tell() => Some(Unrest::Of("an A that serves is about to be told")),
-                Role::AtLocal if self.exposure.since.is_some() => Some(Unrest::Of("A is about to be fenced again")),
+                Role::AtLocal if self.is_about_to_report() => {
+                    Some(Unsettled::Of("an A that serves is about to be told"))
+                }
+                Role::AtLocal if self.exposure.since.is_some() => Some(Unsettled::Of("A is about to be fenced again")),
                 Role::AtLocal | Role::Moving { .. } => None,
                 Role::AtRemote => self.unsettled_at_a(durable),
             },
@@ -503,14 +515,14 @@ impl Sim<'_> {
     }
 
     /// An A that serves is told once it was seen, by a daemon that runs.
-    fn is_about_to_tell(&self) -> bool {
-        let since = self.books.serving_since.map(|since| since.max(self.daemon.awake_since));
-        !self.books.returned && since.is_some_and(|since| self.world.t - since <= TOLD_WITHIN)
+    fn is_about_to_report(&self) -> bool {
+        let since = self.check_state.serving_since.map(|since| since.max(self.daemon.awake_since));
+        !self.check_state.returned && since.is_some_and(|since| self.world.t - since <= REPORTED_WITHIN)
     }
 
-    fn unsettled_at_a(&self, durable: &DurablePair) -> Option<Unrest<'_>> {
+    fn unsettled_at_a(&self, durable: &DurablePair) -> Option<Unsettled<'_>> {
         let paged = |kind| self.pager.pages.iter().any(|(_, of)| *of == kind);
-        let told = match self.books.verdict {
+        let reported = match self.check_state.verdict {
             Verdict::Up => true,
             Verdict::SiteDown => durable.request.is_some() || self.pager.asked.is_some() || paged(PageKind::SiteDown),
             Verdict::ServiceDown => paged(PageKind::ServiceDown),
@@ -519,12 +531,12 @@ impl Sim<'_> {
             Verdict::Suspect => self.world.t > self.quiet_since + 60_000 && self.a_is_disputed(),
             Verdict::Blind => false,
         };
-        (!told).then_some(Unrest::OfVerdict(self.books.verdict))
+        (!reported).then_some(Unsettled::OfVerdict(self.check_state.verdict))
     }
 
     fn a_is_disputed(&self) -> bool {
         let f = &self.world.faults;
-        let partly = [Kind::CutThere, Kind::CutBack, Kind::SiteCut, Kind::CephDies, Kind::ApiDies, Kind::NexusDies];
+        let partly = [Kind::CutThere, Kind::CutBack, Kind::SiteCut, Kind::CephCrash, Kind::ApiCrash, Kind::NexusCrash];
         partly.into_iter().any(|kind| f.on(kind))
             || !self.world.cr_at_a
             || self.world.images.iter().any(|i| !i.primary_a)
@@ -547,28 +559,29 @@ impl Sim<'_> {
             Role::AtLocal => self.ended("B is active"),
         }
         if role == Role::AtLocal {
-            let well = self.world.nexus_b_serves() && self.world.route == [Leads::ToB; 2];
-            let moved = self.books.route_moved;
+            let well = self.world.nexus_b_serves() && self.world.route == [RouteTarget::ToB; 2];
+            let moved = self.check_state.route_moved;
             self.judge_that("world S9: B serves at the end", well || moved, || "B is active and does not serve".into());
             // Who has moved away from a site that is up expects it to be.
-            let serves_again = self.books.serving_since.is_some_and(|since| self.world.t - since > TOLD_WITHIN);
+            let serves_again =
+                self.check_state.serving_since.is_some_and(|since| self.world.t - since > REPORTED_WITHIN);
             if serves_again && !planned {
-                let told = self.books.returned;
-                self.judge_that("world S12: a returned A is told", told, || {
+                let reported = self.check_state.returned;
+                self.judge_that("world S12: a returned A is told", reported, || {
                     "A serves again, and nobody is told".into()
                 });
             }
         }
         if role == Role::AtRemote && stopped && !open {
             let back = self.world.mirror_runs && !self.world.mirror_refused
-                || self.books.not_undone.contains(&Step::MirrorBack);
+                || self.check_state.not_undone.contains(&Step::MirrorBack);
             self.judge_that("world S6: the mirror is brought back", back, || "rbd-mirror at B was left stopped".into());
         }
         if role == Role::AtRemote && !open {
             // The next run removes a clone that the journal names as left.
             let is_left = self.durable().is_some_and(|pair| !pair.leftover.is_empty());
             let gone = (self.world.clone.is_none() || is_left)
-                && (!self.world.a_frozen || self.books.not_undone.contains(&Step::Unfence));
+                && (!self.world.a_frozen || self.check_state.not_undone.contains(&Step::Unfence));
             self.judge_that("world X3: what was prepared is gone", gone, || {
                 "A is active, and a clone is left at B, or A was left read-only".into()
             });
@@ -579,9 +592,9 @@ impl Sim<'_> {
             });
         }
         if self.is_plain_in_auto() {
-            let orders = self.tally.orders + self.tally.orders_refused;
+            let orders = self.stats.orders + self.stats.orders_refused;
             // This one answers the alert of the outage, which may come before the hold-down is complete.
-            let unaided = orders == 0 || self.plot.setting.human == Human::Forces;
+            let unaided = orders == 0 || self.case.environment.operator == OperatorKind::Forces;
             self.judge_that("world L2: in auto it needs no human", role == Role::AtLocal && unaided, || {
                 format!("A is dead, the witness says so, nothing else is wrong; {orders} orders, and now {role:?}")
             });
@@ -589,29 +602,29 @@ impl Sim<'_> {
     }
 
     fn ended(&mut self, how: &str) {
-        *self.tally.endings.entry(how.to_owned()).or_default() += 1;
+        *self.stats.endings.entry(how.to_owned()).or_default() += 1;
     }
 
     /// A dead site, a human who answers rightly, and nothing else.
     fn is_plain(&self) -> bool {
-        let (rules, setting) = (&self.plot.policy.pairs[0], &self.plot.setting);
+        let (rules, environment) = (&self.case.policy.pairs[0], &self.case.environment);
         // Who answers when the request has almost expired accepts a loss that the fence alone may exceed: he is asked anew.
         // What is not prepared yet has to start first.
-        let starts = if rules.plan.clone.is_some() { setting.nexus_starts } else { 0 };
-        let in_time = setting.acts_after + starts + ANSWERS_EARLY < millis(rules.approval_ttl);
-        let willing = setting.human == Human::Prompt && setting.accepts_unfenced && in_time;
+        let starts = if rules.plan.clone.is_some() { environment.nexus_starts } else { 0 };
+        let in_time = environment.acts_after + starts + ANSWERS_EARLY < millis(rules.approval_ttl);
+        let willing = environment.operator == OperatorKind::Prompt && environment.accepts_unfenced && in_time;
         rules.mode == Mode::Confirm && willing && self.is_only_dead()
     }
 
     /// A dead site that a third one sees dead, a loss that no gate minds, and nothing else.
     fn is_plain_in_auto(&self) -> bool {
-        let (rules, setting) = (&self.plot.policy.pairs[0], &self.plot.setting);
+        let (rules, environment) = (&self.case.policy.pairs[0], &self.case.environment);
         let witnessed = rules.witnesses.iter().any(|w| w.kind == WitnessKind::ThirdSite);
         // A promote beside a copy under way leaves the one before the newest whole one.
-        let copies = 3 * (setting.snapshot_every + setting.sync_takes * self.world.images.len() as Ms);
+        let copies = 3 * (environment.snapshot_every + environment.sync_takes * self.world.images.len() as Ms);
         // A may have lived for as long after it was last seen as the slowest probe takes to look again.
-        let unseen = rules.probes.iter().map(|probe| millis(probe.period)).max().unwrap_or_default();
-        let loss = copies + unseen + millis(rules.writeback_window) + CLOCKS_APART;
+        let unreachable = rules.probes.iter().map(|probe| millis(probe.period)).max().unwrap_or_default();
+        let loss = copies + unreachable + millis(rules.writeback_window) + CLOCKS_APART;
         let bounded = loss <= millis(rules.rpo_max) && (rules.plan.mirrored || rules.plan.aged);
         // Without a recovery point there is nothing to clone, and a promote instead is a human's.
         let prepared = rules.plan.clone.is_none() || self.durable().is_some_and(|pair| pair.point.is_some());
@@ -619,8 +632,8 @@ impl Sim<'_> {
     }
 
     fn is_only_dead(&self) -> bool {
-        let [fault] = self.plot.faults[..] else { return false };
-        let dead = fault.kind == Kind::SiteDies && fault.ends == Until::Ever && fault.begins != When::Boundary(0);
+        let [fault] = self.case.faults[..] else { return false };
+        let dead = fault.kind == Kind::SiteCrash && fault.ends == Until::Ever && fault.begins != When::Boundary(0);
         dead && !self.world.images.iter().any(Image::is_in_first_copy)
     }
 }

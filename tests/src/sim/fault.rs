@@ -68,7 +68,7 @@ macro_rules! kinds {
 
 kinds! {
     /// The whole primary site is off.
-    SiteDies = "site A is off",
+    SiteCrash = "site A is off",
     /// Nothing passes between A and B.
     SiteCut = "the link between A and B is cut",
     /// What B sends does not reach A.
@@ -78,11 +78,11 @@ kinds! {
     /// Every process at A hangs, and goes on later.
     SiteFreezes = "site A hangs",
     /// Nexus at A alone.
-    NexusDies = "Nexus at A is down",
+    NexusCrash = "Nexus at A is down",
     /// A's API server alone.
-    ApiDies = "A's API server is down",
+    ApiCrash = "A's API server is down",
     /// A's Ceph alone.
-    CephDies = "A's Ceph is down",
+    CephCrash = "A's Ceph is down",
     /// Nexus at A goes up and down.
     Flaps = "Nexus at A goes up and down",
     /// Answers of A come late or too late.
@@ -126,7 +126,7 @@ kinds! {
     /// A promote takes long.
     PromoteSlow = "the promote takes long",
     /// A promote dies and leaves nothing.
-    PromoteDies = "the promote dies",
+    PromoteCrash = "the promote dies",
     /// A promote dies and leaves its mark.
     PromoteHalf = "the promote dies half-way",
     /// Somebody puts the custom resource at A back.
@@ -241,6 +241,6 @@ impl Kind {
     /// Whether it only waits for something to be done.
     #[must_use]
     pub fn is_armed(self) -> bool {
-        matches!(self, Kind::PromoteHangs | Kind::PromoteSlow | Kind::PromoteDies | Kind::PromoteHalf)
+        matches!(self, Kind::PromoteHangs | Kind::PromoteSlow | Kind::PromoteCrash | Kind::PromoteHalf)
     }
 }

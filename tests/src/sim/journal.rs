@@ -3,14 +3,14 @@
 //! It keeps the rules of `understudy_agent::journal`: one line a record, chained; a flush only where asked for; a failed
 //! write or flush is final until the next start; a torn last line is cut off, any other damage refuses the start; a full
 //! segment is followed by one that begins with a snapshot. In most stories the lines are not made, since a line that is
-//! torn is a record that is gone; a part of them ([`Setting::bytes`](super::case::Setting::bytes)) writes, tears and reads
+//! torn is a record that is gone; a part of them ([`Environment::bytes`](super::case::Environment::bytes)) writes, tears and reads
 //! back every byte.
 
 use understudy_agent::journal::line::{self, BadLine, Link};
 use understudy_checker::Seen;
 use understudy_core::{Now, Record};
 
-use super::rng::Dice;
+use super::rng::Rng;
 
 /// The disk under the journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -140,16 +140,16 @@ impl Journal {
 
     /// The machine loses power: of what was not flushed, nothing, a part, or a part and a torn line is left; or later
     /// pages reached the disk and earlier ones did not.
-    pub fn lose_power(&mut self, dice: &mut Dice) -> Tail {
+    pub fn lose_power(&mut self, rng: &mut Rng) -> Tail {
         let before = self.kept.len();
         let unflushed = self.kept.len() - self.flushed;
-        let keep = self.flushed + usize::try_from(dice.below(unflushed as u64 + 1)).unwrap_or_default();
+        let keep = self.flushed + usize::try_from(rng.below(unflushed as u64 + 1)).unwrap_or_default();
         if let Some(lines) = &mut self.lines {
-            if dice.chance(10) && unflushed > 1 {
-                let hole = self.flushed + usize::try_from(dice.below(unflushed as u64 - 1)).unwrap_or_default();
+            if rng.chance(10) && unflushed > 1 {
+                let hole = self.flushed + usize::try_from(rng.below(unflushed as u64 - 1)).unwrap_or_default();
                 lines[hole].fill(0);
             } else if keep < self.kept.len() {
-                let cut = usize::try_from(dice.below(lines[keep].len() as u64)).unwrap_or_default();
+                let cut = usize::try_from(rng.below(lines[keep].len() as u64)).unwrap_or_default();
                 lines[keep].truncate(cut);
                 lines.truncate(keep + 1);
             }
@@ -175,8 +175,8 @@ impl Journal {
     fn tail(&self, before: usize) -> Tail {
         let (left, holed) = match &self.lines {
             Some(lines) => {
-                let whole = lines.iter().filter(|line| line.ends_with(b"\n")).count();
-                (whole, lines.iter().take(whole).any(|line| !line.ends_with(b"\n")))
+                let intact = lines.iter().filter(|line| line.ends_with(b"\n")).count();
+                (intact, lines.iter().take(intact).any(|line| !line.ends_with(b"\n")))
             }
             None => (self.kept.len(), self.damaged),
         };
@@ -214,8 +214,8 @@ fn read_back(lines: &[Vec<u8>]) -> Result<(Vec<Seen>, Link), JournalFails> {
     let (mut kept, mut end) = (Vec::with_capacity(lines.len()), Link::start());
     let refuse = |bad: BadLine| JournalFails(format!("{bad:?}"));
     // Without its line feed a line is torn, and nothing may follow it.
-    let whole = lines.iter().rposition(|bytes| bytes.ends_with(b"\n")).map_or(0, |last| last + 1);
-    for bytes in &lines[..whole] {
+    let intact = lines.iter().rposition(|bytes| bytes.ends_with(b"\n")).map_or(0, |last| last + 1);
+    for bytes in &lines[..intact] {
         let entry = line::decode(bytes).map_err(refuse)?;
         line::continues(&end, &entry).map_err(refuse)?;
         end = entry.link();

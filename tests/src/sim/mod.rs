@@ -1,13 +1,13 @@
 //! Stories of failovers in a world of its own time: the real core and its plan, the real journal lines, faults from a seed.
 //!
-//! In: a [`Plot`], which a seed draws. Out: a [`Story`]: what was violated, what went wrong and made a difference, how it
+//! In: a [`Case`], which a seed draws. Out: a [`CaseResult`]: what was violated, what went wrong and made a difference, how it
 //! ended. A story is one thread, one heap of things to come, one generator of numbers, no clock: the same seed always
 //! tells the same story. The shell around the core is a small copy of the real one, `shell` says of which rules; the
 //! steps are small copies of the actions (`steps`); the world holds data, so that lost writes and two writers are seen as
 //! such (`world`, `checks`). Every record that outlives the story's crashes goes through the checker of invariants, the
 //! same that reads real journals.
 //!
-//! Start reading at [`play`].
+//! Start reading at [`run_case`].
 
 pub mod case;
 pub mod checks;
@@ -31,18 +31,18 @@ use std::collections::BinaryHeap;
 use serde::{Deserialize, Serialize};
 use understudy_core::{Event, Observation, Order, Reading, Reason, RecoveryPoint, Step};
 
-use self::case::{FAULTS_END, Plot};
-use self::checks::{Books, UNNOTICED};
+use self::case::{Case, FAULTS_END};
+use self::checks::{CheckState, UNNOTICED};
 use self::fault::{Fault, Kind, Until, When};
 use self::journal::Journal;
 use self::never_silent::OnCall;
 use self::operator::{Act, Pager};
-use self::rng::Dice;
+use self::rng::Rng;
 use self::shell::{Daemon, LeaseAtB};
 use self::standing_fence::Exposure;
-use self::stats::Tally;
-use self::steps::{Input, Leave, Promote, Sent, Write};
-use self::world::{FLAP_EVERY, Leads, World};
+use self::stats::Stats;
+use self::steps::{Input, Promote, Sent, Write, WriteGrant};
+use self::world::{FLAP_EVERY, RouteTarget, World};
 
 /// Milliseconds since the story began.
 pub type Ms = u64;
@@ -69,82 +69,82 @@ pub struct Violation {
 
 /// What became of a plot.
 #[derive(Debug)]
-pub struct Story {
+pub struct CaseResult {
     /// The first violation.
     pub violation: Option<Violation>,
     /// What happened, counted.
-    pub tally: Tally,
+    pub stats: Stats,
     /// What happened, told; only where it was asked for.
-    pub told: Vec<String>,
+    pub trace: Vec<String>,
 }
 
-/// Plays a plot to its end. `tell`: whether it is told in words.
+/// Plays a plot to its end. `tracing_on`: whether it is told in words.
 #[must_use]
-pub fn play(plot: &Plot, tell: bool) -> Story {
-    let mut sim = Sim::new(plot, tell);
+pub fn run_case(case: &Case, tracing_on: bool) -> CaseResult {
+    let mut sim = Sim::new(case, tracing_on);
     sim.run();
     sim.end()
 }
 
 /// Something to come.
 #[derive(Debug)]
-enum What {
+enum SimEvent {
     Start,
-    Second { life: u32 },
-    LookNow { life: u32 },
-    Overlap { life: u32 },
-    Heard { life: u32, event: Box<Event> },
-    Go { life: u32, id: u32, input: Input },
-    Send { life: u32, id: u32, write: Write, leave: Leave },
-    Land { life: u32, id: u32, sent: Sent },
+    Second { generation: u32 },
+    ProbeNow { generation: u32 },
+    Overlap { generation: u32 },
+    Received { generation: u32, event: Box<Event> },
+    Go { generation: u32, id: u32, input: Input },
+    Send { generation: u32, id: u32, write: Write, grant: WriteGrant },
+    Land { generation: u32, id: u32, sent: Sent },
     PromoteEnds(usize),
     PutBack,
-    Reckon,
+    UpdateWriters,
     Flip,
     Snapshot,
-    Point { life: u32, point: RecoveryPoint, protected: Vec<RecoveryPoint>, upto: Ms },
+    Point { generation: u32, point: RecoveryPoint, protected: Vec<RecoveryPoint>, upto: Ms },
     Rival,
-    Human { act: Box<Act>, tries: u8 },
+    Operator { act: Box<Act>, tries: u8 },
     Begin(usize),
     End(usize),
 }
 
-impl What {
+impl SimEvent {
     /// Whether it needs the daemon's process to run, and in which life.
-    fn life(&self) -> Option<u32> {
+    fn generation(&self) -> Option<u32> {
         match self {
-            What::Second { life }
-            | What::LookNow { life }
-            | What::Overlap { life }
-            | What::Heard { life, .. }
-            | What::Go { life, .. }
-            | What::Send { life, .. } => Some(*life),
+            SimEvent::Second { generation }
+            | SimEvent::ProbeNow { generation }
+            | SimEvent::Overlap { generation }
+            | SimEvent::Received { generation, .. }
+            | SimEvent::Go { generation, .. }
+            | SimEvent::Send { generation, .. } => Some(*generation),
             _ => None,
         }
     }
 }
 
-struct ToCome {
+struct Scheduled {
     at: Ms,
     order: u64,
-    what: What,
+    what: SimEvent,
 }
 
-impl PartialEq for ToCome {
+impl PartialEq for Scheduled {
     fn eq(&self, other: &Self) -> bool {
         (self.at, self.order) == (other.at, other.order)
     }
 }
 
-impl Eq for ToCome {}
+impl Eq for Scheduled {}
 
-impl PartialOrd for ToCome {
+impl PartialOrd for Scheduled {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for ToCome {
+impl Ord for Scheduled {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         (self.at, self.order).cmp(&(other.at, other.order))
     }
@@ -152,15 +152,15 @@ impl Ord for ToCome {
 
 /// Where a fault stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stand {
-    ToCome,
+enum FaultState {
+    Scheduled,
     On,
     Over,
 }
 
 /// The step that was begun last, until its outcome is written down.
 #[derive(Debug, Clone, Copy)]
-struct UnderWay {
+struct RunningStep {
     step: Step,
     /// The boundaries that were passed before.
     since: u32,
@@ -170,9 +170,9 @@ struct UnderWay {
 
 /// A story that is being played.
 pub struct Sim<'p> {
-    plot: &'p Plot,
-    dice: Dice,
-    queue: BinaryHeap<Reverse<ToCome>>,
+    case: &'p Case,
+    rng: Rng,
+    queue: BinaryHeap<Reverse<Scheduled>>,
     ordered: u64,
     world: World,
     daemon: Daemon,
@@ -182,11 +182,11 @@ pub struct Sim<'p> {
     pager: Pager,
     on_call: OnCall,
     exposure: Exposure,
-    books: Books,
-    tally: Tally,
-    stands: Vec<Stand>,
+    check_state: CheckState,
+    stats: Stats,
+    stands: Vec<FaultState>,
     boundaries: u32,
-    under_way: Option<UnderWay>,
+    under_way: Option<RunningStep>,
     tasks: u32,
     events: u64,
     /// When the consistency point was read last.
@@ -196,28 +196,28 @@ pub struct Sim<'p> {
     settled_since: Option<Ms>,
     /// When the last fault that could begin or end did.
     quiet_since: Ms,
-    told: Option<Vec<String>>,
+    trace: Option<Vec<String>>,
 }
 
 impl<'p> Sim<'p> {
-    fn new(plot: &'p Plot, tell: bool) -> Self {
-        let setting = &plot.setting;
+    fn new(case: &'p Case, tracing_on: bool) -> Self {
+        let environment = &case.environment;
         Self {
-            plot,
-            dice: Dice::new(plot.seed, 2),
+            case,
+            rng: Rng::new(case.seed, 2),
             queue: BinaryHeap::with_capacity(64),
             ordered: 0,
-            world: World::new(&plot.policy.pairs[0].images, setting),
-            daemon: Daemon::new(Journal::new(setting.bytes, setting.segment)),
+            world: World::new(&case.policy.pairs[0].images, environment),
+            daemon: Daemon::new(Journal::new(environment.bytes, environment.segment)),
             lease: LeaseAtB { holder: 0, epoch: 0, version: 0, renewed: 0 },
             rival_seen: None,
             promotes: vec![],
             pager: Pager::default(),
-            on_call: OnCall::new(plot.seed),
+            on_call: OnCall::new(case.seed),
             exposure: Exposure::default(),
-            books: Books::default(),
-            tally: Tally::new(),
-            stands: vec![Stand::ToCome; plot.faults.len()],
+            check_state: CheckState::default(),
+            stats: Stats::new(),
+            stands: vec![FaultState::Scheduled; case.faults.len()],
             boundaries: 0,
             under_way: None,
             tasks: 0,
@@ -226,149 +226,151 @@ impl<'p> Sim<'p> {
             verified: None,
             settled_since: None,
             quiet_since: 0,
-            told: tell.then(Vec::new),
+            trace: tracing_on.then(Vec::new),
         }
     }
 
-    fn at(&mut self, at: Ms, what: What) {
+    fn at(&mut self, at: Ms, what: SimEvent) {
         self.ordered += 1;
-        self.queue.push(Reverse(ToCome { at, order: self.ordered, what }));
+        self.queue.push(Reverse(Scheduled { at, order: self.ordered, what }));
     }
 
     /// Tells what happens, where somebody listens.
     fn say(&mut self, what: impl FnOnce() -> String) {
-        if let Some(told) = &mut self.told {
+        if let Some(trace) = &mut self.trace {
             let said = what();
             if !said.is_empty() {
-                told.push(format!("{:>4}.{:03} {said}", self.world.t / 1000, self.world.t % 1000));
+                trace.push(format!("{:>4}.{:03} {said}", self.world.t / 1000, self.world.t % 1000));
             }
         }
     }
 
     fn run(&mut self) {
-        for n in 0..self.plot.faults.len() {
-            if let When::At(at) = self.plot.faults[n].begins {
-                self.at(at, What::Begin(n));
+        for n in 0..self.case.faults.len() {
+            if let When::At(at) = self.case.faults[n].begins {
+                self.at(at, SimEvent::Begin(n));
             }
         }
-        let every = self.plot.setting.snapshot_every;
-        self.at(every, What::Snapshot);
+        let every = self.case.environment.snapshot_every;
+        self.at(every, SimEvent::Snapshot);
         self.start();
         while let Some(Reverse(next)) = self.queue.pop() {
             self.world.t = next.at;
             self.dispatch(next.what);
-            if self.books.violation.is_some() {
+            if self.check_state.violation.is_some() {
                 return;
             }
             if self.world.t >= AT_LEAST && self.has_settled() {
                 return self.check_end();
             }
             if self.world.t > self.quiet_since.max(FAULTS_END) + SETTLES_WITHIN {
-                let why = self.unsettled().map_or_else(String::new, |unrest| unrest.to_string());
+                let why = self.unsettled().map_or_else(String::new, |unsettled_by| unsettled_by.to_string());
                 return self.violate("L2", format!("the world does not settle: {why}"));
             }
         }
     }
 
-    fn dispatch(&mut self, what: What) {
-        if let Some(life) = what.life() {
-            if life != self.daemon.life {
+    fn dispatch(&mut self, what: SimEvent) {
+        if let Some(generation) = what.generation() {
+            if generation != self.daemon.generation {
                 return;
             }
             if self.world.t < self.daemon.hangs_until {
-                self.world.faults.feel(Kind::Freeze);
+                self.world.faults.note_effect(Kind::Freeze);
                 return self.at(self.daemon.hangs_until, late(what));
             }
         }
         match what {
-            What::Start => self.start(),
-            What::Second { life } => self.second(life),
-            What::LookNow { life } => self.look_now(life),
-            What::Overlap { .. } => self.probe_a(),
-            What::Heard { event, .. } => self.take(*event),
-            What::Go { life, id, input } => self.go(life, id, input),
-            What::Send { life, id, write, leave } => self.send_now(life, id, write, leave),
-            What::Land { life, id, sent } => self.land(life, id, &sent),
-            What::PromoteEnds(n) => self.end_promote(n),
-            What::PutBack => {
+            SimEvent::Start => self.start(),
+            SimEvent::Second { generation } => self.second(generation),
+            SimEvent::ProbeNow { generation } => self.probe_now(generation),
+            SimEvent::Overlap { .. } => self.probe_a(),
+            SimEvent::Received { event, .. } => self.take(*event),
+            SimEvent::Go { generation, id, input } => self.go(generation, id, input),
+            SimEvent::Send { generation, id, write, grant } => self.send_now(generation, id, write, grant),
+            SimEvent::Land { generation, id, sent } => self.land(generation, id, &sent),
+            SimEvent::PromoteEnds(n) => self.end_promote(n),
+            SimEvent::PutBack => {
                 if self.world.faults.on(Kind::OperatorRecreates) {
                     self.say(|| "somebody puts the custom resource at A back".into());
                     (self.world.cr_at_a, self.world.cr_put_back) = (true, true);
-                    self.world.reckon();
+                    self.world.update_writers();
                     self.check_data();
                 }
             }
-            What::Reckon => {
-                self.world.reckon();
+            SimEvent::UpdateWriters => {
+                self.world.update_writers();
                 self.check_data();
             }
-            What::Flip => {
-                self.world.reckon();
+            SimEvent::Flip => {
+                self.world.update_writers();
                 if self.world.faults.on(Kind::Flaps) {
-                    self.at(self.world.t + FLAP_EVERY, What::Flip);
+                    self.at(self.world.t + FLAP_EVERY, SimEvent::Flip);
                 }
             }
-            What::Snapshot => {
+            SimEvent::Snapshot => {
                 let a_wall = self.a_wall();
-                self.world.snapshot(&self.plot.setting, a_wall);
-                self.at(self.world.t + self.plot.setting.snapshot_every, What::Snapshot);
+                self.world.snapshot(&self.case.environment, a_wall);
+                self.at(self.world.t + self.case.environment.snapshot_every, SimEvent::Snapshot);
             }
-            What::Point { life, point, protected, upto } => self.take_point(life, point, &protected, upto),
-            What::Rival => self.rival(),
-            What::Human { act, tries } => self.human(*act, tries),
-            What::Begin(n) => self.begin(n),
-            What::End(n) => self.end_fault(n),
+            SimEvent::Point { generation, point, protected, upto } => {
+                self.take_point(generation, point, &protected, upto)
+            }
+            SimEvent::Rival => self.rival(),
+            SimEvent::Operator { act, tries } => self.operator_acts(*act, tries),
+            SimEvent::Begin(n) => self.begin(n),
+            SimEvent::End(n) => self.end_fault(n),
         }
     }
 
     /// An effect has a boundary here: faults that wait for it come. True if the daemon's life is over by it.
-    fn boundary(&mut self, life: u32) -> bool {
+    fn boundary(&mut self, generation: u32) -> bool {
         let number = self.boundaries;
         self.boundaries += 1;
         let here = self.under_way.map(|begun| (begun.step, number - begun.since));
-        for n in 0..self.plot.faults.len() {
-            let Fault { begins, ends, .. } = self.plot.faults[n];
+        for n in 0..self.case.faults.len() {
+            let Fault { begins, ends, .. } = self.case.faults[n];
             let due = begins == When::Boundary(number) || here.is_some_and(|(step, n)| begins == When::In(step, n));
             let over = ends == Until::Boundary(number) || here.is_some_and(|(step, n)| ends == Until::In(step, n));
-            if due && self.stands[n] == Stand::ToCome {
+            if due && self.fault_states[n] == FaultState::Scheduled {
                 self.begin(n);
-            } else if over && self.stands[n] == Stand::On {
+            } else if over && self.fault_states[n] == FaultState::On {
                 self.end_fault(n);
             }
         }
-        self.daemon.life != life
+        self.daemon.generation != generation
     }
 
     fn begin(&mut self, n: usize) {
-        if self.stands[n] != Stand::ToCome {
+        if self.fault_states[n] != FaultState::Scheduled {
             return;
         }
-        let fault = self.plot.faults[n];
+        let fault = self.case.faults[n];
         self.say(|| format!("FAULT: {}", fault.kind));
         self.quiet_since = self.world.t;
         self.settled_since = None;
         if fault.kind.is_moment() {
-            self.stands[n] = Stand::Over;
+            self.fault_states[n] = FaultState::Over;
             return self.happen(fault);
         }
-        self.stands[n] = Stand::On;
+        self.fault_states[n] = FaultState::On;
         self.world.begin(fault.kind);
         match fault.ends {
             Until::For(ms) => {
                 let limit = FAULTS_END.max(self.world.t + 1_000);
-                self.at((self.world.t + ms).min(limit), What::End(n));
+                self.at((self.world.t + ms).min(limit), SimEvent::End(n));
                 if fault.kind == Kind::Freeze {
                     self.daemon.hangs_until = self.daemon.hangs_until.max(self.world.t + ms.min(15_000));
                     self.daemon.awake_since = self.daemon.hangs_until;
                 }
             }
-            Until::Boundary(_) | Until::In(..) => self.at(FAULTS_END.max(self.world.t + 1_000), What::End(n)),
+            Until::Boundary(_) | Until::In(..) => self.at(FAULTS_END.max(self.world.t + 1_000), SimEvent::End(n)),
             Until::Ever => {}
         }
         match fault.kind {
             Kind::ClockDrifts | Kind::ClockDriftsA => self.drift(fault.kind, fault.amount),
-            Kind::Flaps => self.at(self.world.t + FLAP_EVERY, What::Flip),
-            Kind::Rival => self.at(self.world.t, What::Rival),
+            Kind::Flaps => self.at(self.world.t + FLAP_EVERY, SimEvent::Flip),
+            Kind::Rival => self.at(self.world.t, SimEvent::Rival),
             Kind::OperatorPauses => self.pause(true),
             _ => {}
         }
@@ -376,11 +378,11 @@ impl<'p> Sim<'p> {
     }
 
     fn end_fault(&mut self, n: usize) {
-        if self.stands[n] != Stand::On {
+        if self.fault_states[n] != FaultState::On {
             return;
         }
-        self.stands[n] = Stand::Over;
-        let Fault { kind, amount, .. } = self.plot.faults[n];
+        self.fault_states[n] = FaultState::Over;
+        let Fault { kind, amount, .. } = self.case.faults[n];
         self.say(|| format!("OVER: {kind}"));
         self.quiet_since = self.world.t;
         self.settled_since = None;
@@ -389,7 +391,7 @@ impl<'p> Sim<'p> {
             Kind::ClockDrifts | Kind::ClockDriftsA => self.drift(kind, -amount),
             Kind::OperatorPauses => self.pause(false),
             Kind::PromoteHangs => self.wake_promotes(),
-            Kind::Rival => self.at(self.world.t, What::Rival),
+            Kind::Rival => self.at(self.world.t, SimEvent::Rival),
             _ => {}
         }
         self.check_data();
@@ -400,16 +402,16 @@ impl<'p> Sim<'p> {
         let kind = fault.kind;
         match kind {
             Kind::Crash | Kind::PowerLoss if self.daemon.runs => {
-                self.world.faults.feel(kind);
-                let back = self.dice.between(500, 20_000);
+                self.world.faults.note_effect(kind);
+                let back = self.rng.between(500, 20_000);
                 self.crash(kind == Kind::PowerLoss, back);
             }
             Kind::ClockStep if self.shows(fault.amount) => {
-                self.world.faults.feel(kind);
+                self.world.faults.note_effect(kind);
                 self.daemon.wall += fault.amount;
             }
             Kind::ClockStepA => {
-                self.world.faults.feel(kind);
+                self.world.faults.note_effect(kind);
                 self.world.a_clock += fault.amount;
                 // A step that can be told from a late copy hides none that can not.
                 let forward = u64::try_from(fault.amount).ok().filter(|by| *by < UNNOTICED).unwrap_or(0);
@@ -423,19 +425,19 @@ impl<'p> Sim<'p> {
                     _ => Order::Switchover { reason, at_wall_ms: None, promote: false },
                 };
                 let act = Box::new(Act::Give(order));
-                self.at(self.world.t, What::Human { act, tries: 0 });
-                self.world.faults.feel(kind);
+                self.at(self.world.t, SimEvent::Operator { act, tries: 0 });
+                self.world.faults.note_effect(kind);
             }
             Kind::OperatorMovesRoute => {
-                self.world.faults.feel(kind);
-                self.world.route[0] = Leads::Elsewhere;
-                self.books.route_moved = true;
+                self.world.faults.note_effect(kind);
+                self.world.route[0] = RouteTarget::Elsewhere;
+                self.check_state.route_moved = true;
             }
             Kind::MirrorRestarts => {
                 // It comes back under another number, so that nothing refuses it.
                 let stopped = !self.world.mirror_runs || self.world.mirror_refused;
                 if stopped {
-                    self.world.faults.feel(kind);
+                    self.world.faults.note_effect(kind);
                     (self.world.mirror_runs, self.world.mirror_refused) = (true, false);
                 }
             }
@@ -457,15 +459,15 @@ impl<'p> Sim<'p> {
         let t = self.world.t;
         let drift = if kind == Kind::ClockDrifts { &mut self.daemon.drift } else { &mut self.world.a_drift };
         if drift.change(t, ppm) {
-            self.world.faults.feel(kind);
+            self.world.faults.note_effect(kind);
         }
     }
 
     fn wake_promotes(&mut self) {
         for n in 0..self.promotes.len() {
-            if self.promotes[n].hangs && self.dice.chance(50) {
-                let after = self.dice.between(100, 5_000);
-                self.at(self.world.t + after, What::PromoteEnds(n));
+            if self.promotes[n].hangs && self.rng.chance(50) {
+                let after = self.rng.between(100, 5_000);
+                self.at(self.world.t + after, SimEvent::PromoteEnds(n));
             }
         }
     }
@@ -473,19 +475,19 @@ impl<'p> Sim<'p> {
     fn pause(&mut self, begins: bool) {
         let order = if begins { Order::Pause { for_ms: None, reason: "wait".into() } } else { Order::Resume };
         if begins {
-            self.world.faults.feel(Kind::OperatorPauses);
+            self.world.faults.note_effect(Kind::OperatorPauses);
         }
         self.pager.pending += 1;
-        self.at(self.world.t, What::Human { act: Box::new(Act::Give(order)), tries: 0 });
+        self.at(self.world.t, SimEvent::Operator { act: Box::new(Act::Give(order)), tries: 0 });
     }
 
     /// Whether everything is at rest.
     fn has_settled(&mut self) -> bool {
-        let on = self.stands.iter().zip(&self.plot.faults);
-        let coming = on.filter(|(stand, fault)| match stand {
-            Stand::ToCome => matches!(fault.begins, When::At(_)),
-            Stand::On => fault.ends != Until::Ever && !fault.kind.is_armed(),
-            Stand::Over => false,
+        let on = self.fault_states.iter().zip(&self.case.faults);
+        let coming = on.filter(|(fault_state, fault)| match fault_state {
+            FaultState::Scheduled => matches!(fault.begins, When::At(_)),
+            FaultState::On => fault.ends != Until::Ever && !fault.kind.is_armed(),
+            FaultState::Over => false,
         });
         if coming.count() > 0 || self.unsettled().is_some() {
             self.settled_since = None;
@@ -495,24 +497,24 @@ impl<'p> Sim<'p> {
         self.world.t >= since + SETTLED_FOR
     }
 
-    fn end(mut self) -> Story {
-        if let Some(violation) = self.books.violation.clone() {
+    fn end(mut self) -> CaseResult {
+        if let Some(violation) = self.check_state.violation.clone() {
             self.say(|| format!("VIOLATED {}: {}", violation.invariant, violation.what));
         }
-        self.tally.close(&self.world.faults.felt, self.events, self.books.counts());
-        Story { violation: self.books.violation, tally: self.tally, told: self.told.unwrap_or_default() }
+        self.stats.close(&self.world.faults.effective, self.events, self.check_state.counts());
+        CaseResult { violation: self.check_state.violation, stats: self.stats, trace: self.trace.unwrap_or_default() }
     }
 }
 
 /// What a process that hung hears too late proves nothing.
-fn late(what: What) -> What {
+fn late(what: SimEvent) -> SimEvent {
     match what {
-        What::Heard { life, event } => match *event {
+        SimEvent::Received { generation, event } => match *event {
             Event::Read { pair, probe, observation } => {
                 let observation = Observation { reading: Reading::Unknown(Reason::Late), ..observation };
-                What::Heard { life, event: Box::new(Event::Read { pair, probe, observation }) }
+                SimEvent::Received { generation, event: Box::new(Event::Read { pair, probe, observation }) }
             }
-            other => What::Heard { life, event: Box::new(other) },
+            other => SimEvent::Received { generation, event: Box::new(other) },
         },
         other => other,
     }

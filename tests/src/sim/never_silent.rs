@@ -6,8 +6,8 @@
 use understudy_core::{AlertKind, News, Outbox, Record, Role, Run, Step, millis};
 
 use super::fault::Kind;
-use super::rng::Dice;
-use super::world::Leads;
+use super::rng::Rng;
+use super::world::RouteTarget;
 use super::{Ms, Sim};
 
 /// What readings, the doubt after a start, a turn of a flapping service and the delivery add to `page_after`.
@@ -17,7 +17,7 @@ const CHECKS: usize = 8;
 /// The receiver, and since when each thing is true that it must know of.
 #[derive(Debug)]
 pub struct OnCall {
-    dice: Dice,
+    rng: Rng,
     /// It outlives the daemon, as its file does.
     outbox: Outbox<()>,
     open: Vec<(AlertKind, String)>,
@@ -29,13 +29,13 @@ impl OnCall {
     /// A receiver that knows of nothing.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let dice = Dice::new(seed, 43);
-        Self { dice, outbox: Outbox::default(), open: Vec::new(), is_away: false, since: [None; CHECKS] }
+        let rng = Rng::new(seed, 43);
+        Self { rng, outbox: Outbox::default(), open: Vec::new(), is_away: false, since: [None; CHECKS] }
     }
 
     /// One second of deliveries. Whether the receiver has everything then.
     fn deliver(&mut self) -> bool {
-        self.is_away ^= self.dice.chance(if self.is_away { 10 } else { 3 });
+        self.is_away ^= self.rng.chance(if self.is_away { 10 } else { 3 });
         while let Some(letter) = self.outbox.next_letter().filter(|_| !self.is_away) {
             if let Some(alert) = letter.its_alert() {
                 self.open.retain(|(kind, subject)| !alert.is_about(*kind, subject));
@@ -43,7 +43,7 @@ impl OnCall {
                     self.open.push((alert.kind, alert.subject.clone()));
                 }
             }
-            if self.dice.chance(20) {
+            if self.rng.chance(20) {
                 // It has arrived, and the answer is lost.
                 return false;
             }
@@ -71,12 +71,12 @@ impl Sim<'_> {
             return;
         };
         self.on_call.outbox.bring_up_to("", &durable.alerts, wall_ms);
-        let is_told = self.on_call.deliver();
-        let (t, within) = (self.world.t, millis(self.plot.policy.blind_page) + LEEWAY);
+        let is_delivered = self.on_call.deliver();
+        let (t, within) = (self.world.t, millis(self.case.policy.blind_page) + LEEWAY);
         for (n, (check, is_true, is_known)) in self.truths().into_iter().enumerate() {
             let since = &mut self.on_call.since[n];
             *since = is_true.then(|| since.unwrap_or(t).max(self.daemon.awake_since));
-            if is_told && since.is_some_and(|since| t.saturating_sub(since) > within) {
+            if is_delivered && since.is_some_and(|since| t.saturating_sub(since) > within) {
                 let open = if is_known { Vec::new() } else { self.on_call.open.clone() };
                 self.judge_that(check, is_known, || format!("after {within} ms the receiver has {open:?}"));
             }
@@ -89,17 +89,17 @@ impl Sim<'_> {
         let any = |kinds: &[Kind]| kinds.iter().any(|kind| world.faults.on(*kind));
         let sees = !any(&[Kind::OwnApiDown, Kind::NeutralDown]);
         let reaches_a = !any(&[Kind::SiteCut, Kind::CutThere, Kind::CutBack]);
-        let a_serves = reaches_a && world.nexus_a_runs() && !any(&[Kind::CephDies]);
-        let a_serves_well = a_serves && !any(&[Kind::Flaps, Kind::SlowNetwork, Kind::ProbeErrors]);
+        let a_serves = reaches_a && world.nexus_a_runs() && !any(&[Kind::CephCrash]);
+        let a_is_healthy = a_serves && !any(&[Kind::Flaps, Kind::SlowNetwork, Kind::ProbeErrors]);
         // Whoever changes the route behind the daemon's back is not followed in this world.
-        let leads = |to| sees && !self.books.route_moved && world.route == [to; 2];
-        let (at_a, at_b, b_serves) = (leads(Leads::ToA), leads(Leads::ToB), world.nexus_b_serves());
+        let routes_to = |to| sees && !self.check_state.route_moved && world.route == [to; 2];
+        let (at_a, at_b, b_serves) = (routes_to(RouteTarget::ToA), routes_to(RouteTarget::ToB), world.nexus_b_serves());
         let role = self.durable().map(|durable| &durable.role);
-        let rules = &self.plot.policy.pairs[0];
+        let rules = &self.case.policy.pairs[0];
         let is_old = |upto: Ms| world.t - upto > millis(rules.rpo_max);
         let is_stale = (rules.plan.mirrored || rules.plan.aged)
             && role == Some(&Role::AtRemote)
-            && world.images.iter().any(|image| image.whole.last().is_some_and(|copy| is_old(copy.upto)));
+            && world.images.iter().any(|image| image.intact.last().is_some_and(|copy| is_old(copy.upto)));
         let on_clone = world.clone.is_some_and(|clone| clone.released) && role == Some(&Role::AtLocal);
         // A switch of the route whose answer was lost does not end the alert.
         let run = self.durable().and_then(|durable| durable.run.as_ref());
@@ -110,7 +110,7 @@ impl Sim<'_> {
         let flaps = any(&[Kind::Flaps])
             && world.t > world.flap_since + 1_500
             && reaches_a
-            && !any(&[Kind::SiteDies, Kind::SiteFreezes, Kind::NexusDies]);
+            && !any(&[Kind::SiteCrash, Kind::SiteFreezes, Kind::NexusCrash]);
         let outage = has(&[AlertKind::Outage]);
         [
             (
@@ -120,15 +120,15 @@ impl Sim<'_> {
             ),
             ("world L4: an outage is alerted", at_a && flaps, outage),
             // Nexus answers its probe without Ceph. If that of Ceph is inconclusive, the alert is `blind`.
-            ("world L4: an outage is alerted", at_a && any(&[Kind::CephDies]) && !any(&[Kind::ProbeErrors]), outage),
-            ("world L4: its alert ends with it", at_a && a_serves_well && !b_serves || is_served_at_b, !outage),
+            ("world L4: an outage is alerted", at_a && any(&[Kind::CephCrash]) && !any(&[Kind::ProbeErrors]), outage),
+            ("world L4: its alert ends with it", at_a && a_is_healthy && !b_serves || is_served_at_b, !outage),
             (
                 "world L4: two writers are alerted",
-                sees && b_serves && a_serves_well && world.a_takes_writes(),
+                sees && b_serves && a_is_healthy && world.a_takes_writes(),
                 has(&[AlertKind::OldPrimaryReturned]),
             ),
             ("world L4: no standby is alerted", sees && on_clone, has(&[AlertKind::NoStandby])),
-            ("world L4: an old copy is alerted", at_a && a_serves_well && is_stale, has(&[AlertKind::StaleCopy])),
+            ("world L4: an old copy is alerted", at_a && a_is_healthy && is_stale, has(&[AlertKind::StaleCopy])),
             ("world L4: a failed self-check is alerted", !sees, has(&[AlertKind::SelfCheck])),
         ]
     }

@@ -4,9 +4,9 @@
 
 use understudy_core::{ANY_LOSS, Event, LossBound, Notice, Order, PageKind, Question, Request, RequestId, Ticket};
 
-use super::case::Human;
+use super::case::OperatorKind;
 use super::shell::PAIR;
-use super::{Ms, Sim, What};
+use super::{Ms, Sim, SimEvent};
 
 /// While the daemon does not answer, a human tries again after this time.
 const TRY_AGAIN: Ms = 3_000;
@@ -14,7 +14,7 @@ const TRY_AGAIN: Ms = 3_000;
 const TRIES: u8 = 30;
 
 /// How many questions a human answers before he has enough.
-const PATIENCE: u32 = 3;
+const MAX_TRIES: u32 = 3;
 
 /// What a human is about to do.
 #[derive(Debug, Clone)]
@@ -43,14 +43,14 @@ pub struct Pager {
 }
 
 impl Sim<'_> {
-    fn will(&mut self, after: Ms, act: Act) {
+    fn schedule_act(&mut self, after: Ms, act: Act) {
         self.pager.pending += 1;
-        self.at(self.world.t + after, What::Human { act: Box::new(act), tries: 0 });
+        self.at(self.world.t + after, SimEvent::Operator { act: Box::new(act), tries: 0 });
     }
 
     /// A notice reaches the humans.
-    pub fn tell_human(&mut self, notice: &Notice) {
-        let (t, after) = (self.world.t, self.plot.setting.acts_after);
+    pub fn notify_operator(&mut self, notice: &Notice) {
+        let (t, after) = (self.world.t, self.case.environment.acts_after);
         match notice {
             Notice::Request { escalated: true, .. } => {}
             Notice::Request { request, .. } => {
@@ -58,25 +58,25 @@ impl Sim<'_> {
                 self.consider(request);
             }
             Notice::Page { kind, .. } => {
-                let any = if self.plot.by_hooks() { ANY_LOSS } else { 600_000 };
+                let any = if self.case.by_hooks() { ANY_LOSS } else { 600_000 };
                 self.pager.pages.push((t, *kind));
                 match kind {
                     PageKind::Stuck if !self.pager.unsticking => {
                         self.pager.unsticking = true;
-                        self.will(after, Act::Unstick);
+                        self.schedule_act(after, Act::Unstick);
                     }
                     PageKind::SiteDown | PageKind::StorageDown | PageKind::ServiceDown
-                        if self.plot.setting.human == Human::Forces && !self.pager.forced =>
+                        if self.case.environment.operator == OperatorKind::Forces && !self.pager.forced =>
                     {
                         self.pager.forced = true;
-                        let accept_unfenced = self.plot.setting.accepts_unfenced.then(|| "by force".to_owned());
+                        let accept_unfenced = self.case.environment.accepts_unfenced.then(|| "by force".to_owned());
                         let order = Order::Failover {
                             force: true,
                             reason: "we know better".into(),
                             accept_unfenced,
                             accept_loss_ms: Some(any),
                         };
-                        self.will(after, Act::Give(order));
+                        self.schedule_act(after, Act::Give(order));
                     }
                     _ => {}
                 }
@@ -91,32 +91,32 @@ impl Sim<'_> {
 
     fn consider(&mut self, request: &Request) {
         self.pager.considered += 1;
-        self.tally.meet(self.plot.setting.human.words());
-        if self.pager.considered > PATIENCE {
+        self.stats.meet(self.case.environment.operator.words());
+        if self.pager.considered > MAX_TRIES {
             return;
         }
-        let setting = &self.plot.setting;
-        let after = setting.acts_after;
+        let environment = &self.case.environment;
+        let after = environment.acts_after;
         let deny = || Order::Deny { request: request.id.clone(), reason: "not now".into() };
-        let unwilling = request.question == Question::Unfenced && !setting.accepts_unfenced;
-        let right = approval(request, setting.accepts_unfenced, self.plot.by_hooks());
-        match setting.human {
-            Human::Never => {}
-            Human::Denies => self.will(after, Act::Give(deny())),
-            _ if unwilling => self.will(after, Act::Give(deny())),
-            Human::Prompt | Human::Forces => self.will(after, Act::Give(right)),
-            Human::Late => {
+        let unwilling = request.question == Question::Unfenced && !environment.accepts_unfenced;
+        let right = approval(request, environment.accepts_unfenced, self.case.by_hooks());
+        match environment.operator {
+            OperatorKind::Never => {}
+            OperatorKind::Denies => self.schedule_act(after, Act::Give(deny())),
+            _ if unwilling => self.schedule_act(after, Act::Give(deny())),
+            OperatorKind::Prompt | OperatorKind::Forces => self.schedule_act(after, Act::Give(right)),
+            OperatorKind::Late => {
                 let ttl = request.expires_ms - request.asked.boot_ms;
-                let late = ttl - 2_000 + self.dice.below(4_000);
-                self.will(late, Act::Give(right));
+                let late = ttl - 2_000 + self.rng.below(4_000);
+                self.schedule_act(late, Act::Give(right));
             }
-            Human::Twice => {
-                self.will(after, Act::Give(right.clone()));
-                self.will(after + 300, Act::Give(right));
+            OperatorKind::Twice => {
+                self.schedule_act(after, Act::Give(right.clone()));
+                self.schedule_act(after + 300, Act::Give(right));
             }
-            Human::Wrong => {
+            OperatorKind::Wrong => {
                 let id = RequestId::from("nexus-999");
-                self.will(
+                self.schedule_act(
                     after,
                     Act::Give(Order::Approve {
                         request: id,
@@ -132,20 +132,20 @@ impl Sim<'_> {
                     accept_loss_ms: None,
                     reason: None,
                 };
-                self.will(after + 1_000, Act::Give(bare));
-                self.will(after + 2_000, Act::Give(right));
+                self.schedule_act(after + 1_000, Act::Give(bare));
+                self.schedule_act(after + 2_000, Act::Give(right));
             }
         }
     }
 
     /// A human acts.
-    pub fn human(&mut self, act: Act, tries: u8) {
+    pub fn operator_acts(&mut self, act: Act, tries: u8) {
         let deaf = !self.daemon.runs || self.world.t < self.daemon.hangs_until;
         // Whoever has paused it knows that it waits for him.
         let patient = tries < TRIES || matches!(act, Act::Give(Order::Resume));
         if deaf && patient && self.daemon.refuses.is_none() {
             let tries = tries.saturating_add(1);
-            return self.at(self.world.t + TRY_AGAIN, What::Human { act: Box::new(act), tries });
+            return self.at(self.world.t + TRY_AGAIN, SimEvent::Operator { act: Box::new(act), tries });
         }
         self.pager.pending -= 1;
         if deaf {
@@ -157,12 +157,12 @@ impl Sim<'_> {
                 let again = Act::Give(order.clone());
                 if matches!(order, Order::Pause { .. }) && !self.world.faults.on(super::fault::Kind::OperatorPauses) {
                     // It was given late, and is not meant any more when it is heard.
-                    self.will(1_000, Act::Give(Order::Resume));
+                    self.schedule_act(1_000, Act::Give(Order::Resume));
                 }
                 if !self.order(order) && tries < TRIES {
                     // The daemon died over it: nobody knows, so it is given again.
                     self.pager.pending += 1;
-                    self.at(self.world.t + TRY_AGAIN, What::Human { act: Box::new(again), tries: tries + 1 });
+                    self.at(self.world.t + TRY_AGAIN, SimEvent::Operator { act: Box::new(again), tries: tries + 1 });
                 }
             }
             Act::Unstick => self.unstick(),
@@ -177,11 +177,11 @@ impl Sim<'_> {
             return;
         }
         let run = run.id.clone();
-        if self.pager.retried < self.plot.setting.retries {
+        if self.pager.retried < self.case.environment.retries {
             self.pager.retried += 1;
-            self.will(0, Act::Give(Order::Retry { run, step: None }));
+            self.schedule_act(0, Act::Give(Order::Retry { run, step: None }));
         } else {
-            self.will(0, Act::Give(Order::Abandon { run, reason: "it does not get on".into() }));
+            self.schedule_act(0, Act::Give(Order::Abandon { run, reason: "it does not get on".into() }));
         }
     }
 
@@ -193,8 +193,8 @@ impl Sim<'_> {
         self.pager.obeyed = None;
         self.take(Event::Ordered { pair: PAIR, by: "anna".into(), order, ticket });
         let obeyed = self.pager.obeyed;
-        self.tally.orders += u64::from(obeyed == Some(true));
-        self.tally.orders_refused += u64::from(obeyed == Some(false));
+        self.stats.orders += u64::from(obeyed == Some(true));
+        self.stats.orders_refused += u64::from(obeyed == Some(false));
         obeyed.is_some()
     }
 

@@ -1,6 +1,6 @@
 //! Many stories on all cores, resumable.
 //!
-//! In: the first seed, how many, on how many threads. Out: a [`Tally`] of all, and the seeds that failed. Threads take
+//! In: the first seed, how many, on how many threads. Out: a [`Stats`] of all, and the seeds that failed. Threads take
 //! blocks of seeds; a block that is over is added to the tally at once, and where a file is named, tally and next seed are
 //! written into it, so that a run that was stopped goes on where it was.
 
@@ -13,9 +13,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 
-use super::case::Plot;
-use super::stats::Tally;
-use super::{Story, Violation, play};
+use super::case::Case;
+use super::stats::Stats;
+use super::{CaseResult, Violation, run_case};
 use crate::proof::Built;
 
 /// Seeds that a thread takes at once.
@@ -25,17 +25,17 @@ const FAILURES: usize = 8;
 
 /// What is to be run.
 #[derive(Debug, Clone, Copy)]
-pub struct Order {
+pub struct Batch {
     /// The first seed.
     pub seed: u64,
     /// How many stories.
-    pub stories: u64,
+    pub cases: u64,
     /// No new block after this time.
     pub within: Option<Duration>,
     /// On how many threads.
     pub jobs: usize,
-    /// What a seed draws: [`Plot::of`], or [`Plot::narrow`].
-    pub draw: fn(u64) -> Plot,
+    /// What a seed draws: [`Case::of`], or [`Case::narrow`].
+    pub draw: fn(u64) -> Case,
 }
 
 /// What came of it; also what a file keeps of a run.
@@ -52,7 +52,7 @@ pub struct Results {
     /// Seconds of all runs so far.
     pub seconds: f64,
     /// The counts.
-    pub tally: Tally,
+    pub stats: Stats,
     /// Seeds that failed.
     pub failed: Vec<(u64, Violation)>,
 }
@@ -63,7 +63,7 @@ impl Results {
     /// # Errors
     /// As [`this_build`].
     pub fn none(seed: u64) -> anyhow::Result<Self> {
-        Ok(Self { build: this_build()?, built: Built::now(), seed, next: seed, tally: Tally::new(), ..Self::default() })
+        Ok(Self { build: this_build()?, built: Built::now(), seed, next: seed, stats: Stats::new(), ..Self::default() })
     }
 
     /// Results that a file holds, or none yet.
@@ -110,25 +110,25 @@ pub fn this_build() -> anyhow::Result<u64> {
 ///
 /// # Errors
 /// If the file can not be written.
-pub fn run(order: Order, before: Results, file: Option<&Path>) -> anyhow::Result<Results> {
+pub fn run(batch: Batch, before: Results, file: Option<&Path>) -> anyhow::Result<Results> {
     let began = Instant::now();
     let (next, stop) = (AtomicU64::new(before.next), AtomicBool::new(false));
-    let end = order.seed + order.stories;
+    let end = batch.seed + batch.cases;
     let earlier = before.seconds;
     let done = Mutex::new(Done { results: before, over: vec![] });
     let worked = std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..order.jobs.max(1))
+        let threads: Vec<_> = (0..batch.jobs.max(1))
             .map(|_| {
                 scope.spawn(|| -> anyhow::Result<()> {
-                    while !stop.load(Ordering::Relaxed) && order.within.is_none_or(|within| began.elapsed() < within) {
+                    while !stop.load(Ordering::Relaxed) && batch.within.is_none_or(|within| began.elapsed() < within) {
                         let first = next.fetch_add(BLOCK, Ordering::Relaxed);
                         if first >= end {
                             break;
                         }
                         let block = first..(first + BLOCK).min(end);
-                        let (tally, failed) = play_all(block.clone(), order.draw);
+                        let (stats, failed) = run_cases(block.clone(), batch.draw);
                         let mut done = done.lock().expect("no thread panics with the lock in its hands");
-                        done.take(block, &tally, failed);
+                        done.take(block, &stats, failed);
                         done.results.seconds = earlier + began.elapsed().as_secs_f64();
                         if done.results.failed.len() >= FAILURES {
                             stop.store(true, Ordering::Relaxed);
@@ -148,7 +148,7 @@ pub fn run(order: Order, before: Results, file: Option<&Path>) -> anyhow::Result
 }
 
 /// Seeds that are done, and what came of them.
-type Block = (std::ops::Range<u64>, Tally, Vec<(u64, Violation)>);
+type Block = (std::ops::Range<u64>, Stats, Vec<(u64, Violation)>);
 
 struct Done {
     results: Results,
@@ -157,35 +157,35 @@ struct Done {
 }
 
 impl Done {
-    fn take(&mut self, block: std::ops::Range<u64>, tally: &Tally, failed: Vec<(u64, Violation)>) {
-        self.over.push((block, tally.clone(), failed));
+    fn take(&mut self, block: std::ops::Range<u64>, stats: &Stats, failed: Vec<(u64, Violation)>) {
+        self.over.push((block, stats.clone(), failed));
         while let Some(at) = self.over.iter().position(|(block, ..)| block.start == self.results.next) {
-            let (block, tally, failed) = self.over.swap_remove(at);
+            let (block, stats, failed) = self.over.swap_remove(at);
             self.results.next = block.end;
-            self.results.tally.add(&tally);
+            self.results.stats.add(&stats);
             self.results.failed.extend(failed);
         }
     }
 }
 
 /// Plays what every seed of `seeds` draws.
-pub fn play_all(seeds: impl IntoIterator<Item = u64>, draw: fn(u64) -> Plot) -> (Tally, Vec<(u64, Violation)>) {
-    let (mut tally, mut failed) = (Tally::new(), vec![]);
+pub fn run_cases(seeds: impl IntoIterator<Item = u64>, draw: fn(u64) -> Case) -> (Stats, Vec<(u64, Violation)>) {
+    let (mut stats, mut failed) = (Stats::new(), vec![]);
     for seed in seeds {
-        let story = play_or_panic(&draw(seed), false);
-        tally.add(&story.tally);
-        failed.extend(story.violation.map(|violation| (seed, violation)));
+        let result = run_or_panic(&draw(seed), false);
+        stats.add(&result.stats);
+        failed.extend(result.violation.map(|violation| (seed, violation)));
     }
-    (tally, failed)
+    (stats, failed)
 }
 
-/// Plays a plot, and tells it where `tell`. A panic of the core is a violation like any other, but its story is not told.
+/// Plays a plot, and tells it where `tracing_on`. A panic of the core is a violation like any other, but its story is not told.
 #[must_use]
-pub fn play_or_panic(plot: &Plot, tell: bool) -> Story {
-    std::panic::catch_unwind(|| play(plot, tell)).unwrap_or_else(|why| {
+pub fn run_or_panic(case: &Case, tracing_on: bool) -> CaseResult {
+    std::panic::catch_unwind(|| run_case(case, tracing_on)).unwrap_or_else(|why| {
         let what = why.downcast_ref::<String>().cloned();
         let what = what.or_else(|| why.downcast_ref::<&str>().map(|s| (*s).to_owned())).unwrap_or_default();
         let violation = Some(Violation { invariant: "panic".into(), at: 0, what });
-        Story { violation, tally: Tally::new(), told: vec![] }
+        CaseResult { violation, stats: Stats::new(), trace: vec![] }
     })
 }

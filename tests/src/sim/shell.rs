@@ -25,7 +25,7 @@ use super::journal::{Disk, Journal};
 use super::never_silent::is_about_an_alert;
 use super::steps::Task;
 use super::world::Drift;
-use super::{Ms, Sim, WALL, What};
+use super::{Ms, Sim, SimEvent, WALL};
 
 /// The pair of the story.
 pub const PAIR: PairId = PairId(0);
@@ -49,7 +49,7 @@ pub struct LeaseAtB {
 
 /// What a keeper of the lease knows.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Keeper {
+pub struct LeaseHolder {
     /// Whether it is wanted.
     pub wanted: bool,
     /// Until when what it wrote last holds, by our clock.
@@ -63,7 +63,7 @@ pub struct Keeper {
 #[derive(Debug)]
 pub struct Daemon {
     /// Which life: what was begun in an earlier one does not reach this one.
-    pub life: u32,
+    pub generation: u32,
     /// Whether it runs.
     pub runs: bool,
     /// It does not run on before this.
@@ -89,7 +89,7 @@ pub struct Daemon {
     /// The steps that run.
     pub tasks: Vec<Task>,
     /// Its lease.
-    pub keeper: Keeper,
+    pub lease_holder: LeaseHolder,
     /// What the core said to whom waited, in the event that was taken last.
     pub acks: Vec<(Ticket, bool)>,
     /// Tickets given.
@@ -102,7 +102,7 @@ impl Daemon {
     #[must_use]
     pub fn new(journal: Journal) -> Self {
         Self {
-            life: 0,
+            generation: 0,
             runs: false,
             hangs_until: 0,
             awake_since: 0,
@@ -115,7 +115,7 @@ impl Daemon {
             state: None,
             journal,
             tasks: vec![],
-            keeper: Keeper::default(),
+            lease_holder: LeaseHolder::default(),
             acks: vec![],
             tickets: 0,
             seconds: 0,
@@ -143,35 +143,35 @@ impl Sim<'_> {
     pub fn start(&mut self) {
         let now = self.now();
         let opened = self.daemon.journal.open();
-        let state = match opened.map(|records| State::restore(&self.plot.policy, records, now)) {
+        let state = match opened.map(|records| State::restore(&self.case.policy, records, now)) {
             Ok(state) => state,
             Err(fails) => {
                 self.say(|| format!("the daemon refuses to start: {}", fails.0));
-                self.tally.refused_starts += 1;
+                self.stats.refused_starts += 1;
                 self.daemon.refuses = Some(fails.0);
                 return;
             }
         };
-        let life = self.daemon.life + 1;
-        self.daemon.life = life;
+        let generation = self.daemon.generation + 1;
+        self.daemon.generation = generation;
         self.daemon.runs = true;
         self.daemon.awake_since = self.world.t.max(self.daemon.hangs_until);
         self.daemon.halted = false;
-        self.daemon.keeper = Keeper::default();
+        self.daemon.lease_holder = LeaseHolder::default();
         self.daemon.copy_time = CopyTime::default();
-        self.daemon.seconds = self.dice.below(4);
+        self.daemon.seconds = self.rng.below(4);
         let started = Record::Started {
             version: env!("CARGO_PKG_VERSION").into(),
-            config_digest: self.plot.policy.config_digest.clone(),
+            config_digest: self.case.policy.config_digest.clone(),
         };
         // No segment ends by this record: a snapshot of now would not know yet what resuming finds out.
-        if !self.write_down(now, vec![started], true) {
+        if !self.persist(now, vec![started], true) {
             return;
         }
-        let (state, commands) = resume(&self.plot.policy, state, now);
+        let (state, commands) = resume(&self.case.policy, state, now);
         self.daemon.state = Some(state);
-        let first = self.world.t + 1 + self.dice.below(400);
-        self.at(first, What::Second { life });
+        let first = self.world.t + 1 + self.rng.below(400);
+        self.at(first, SimEvent::Second { generation });
         self.carry_out(now, commands);
     }
 
@@ -180,25 +180,25 @@ impl Sim<'_> {
         if !self.daemon.runs {
             return;
         }
-        self.tally.crashes += 1;
+        self.stats.crashes += 1;
         if let Some(begun) = self.under_way {
-            let [ends, after_effects] = self.tally.ended_in.entry(begun.step.to_string()).or_default();
+            let [ends, after_effects] = self.stats.ended_in.entry(begun.step.to_string()).or_default();
             *ends += 1;
             *after_effects += u64::from(begun.landed);
         }
-        self.daemon.life += 1;
+        self.daemon.generation += 1;
         self.daemon.runs = false;
         self.daemon.state = None;
         self.daemon.tasks.clear();
         let back = self.world.t + back_after;
         if power {
-            let tail = self.daemon.journal.lose_power(&mut self.dice);
-            self.tally.meet(tail.words());
+            let tail = self.daemon.journal.lose_power(&mut self.rng);
+            self.stats.meet(tail.words());
             self.daemon.boot = (self.daemon.boot.0 + 1, back.saturating_sub(500).max(self.world.t));
             self.daemon.drift.reboot(self.world.t, self.daemon.boot.1);
             self.lose_processes();
         }
-        self.at(back, What::Start);
+        self.at(back, SimEvent::Start);
     }
 
     /// An event is judged, and what follows from it is done.
@@ -206,7 +206,7 @@ impl Sim<'_> {
         let now = self.now();
         let Some(state) = self.daemon.state.take() else { return };
         self.events += 1;
-        let (state, commands) = step(&self.plot.policy, state, event, now);
+        let (state, commands) = step(&self.case.policy, state, event, now);
         self.daemon.state = Some(state);
         if !commands.is_empty() {
             self.carry_out(now, commands);
@@ -220,12 +220,12 @@ impl Sim<'_> {
             _ => None,
         });
         let records: Vec<Record> = records.collect();
-        let life = self.daemon.life;
-        if !records.is_empty() && !self.write_down(now, records, flush) {
+        let generation = self.daemon.generation;
+        if !records.is_empty() && !self.persist(now, records, flush) {
             return;
         }
         for command in commands {
-            if self.daemon.life != life {
+            if self.daemon.generation != generation {
                 return;
             }
             self.act(command);
@@ -233,12 +233,12 @@ impl Sim<'_> {
     }
 
     /// Whether every record is written, and flushed where it must be. The daemon may have ended meanwhile.
-    fn write_down(&mut self, now: Now, records: Vec<Record>, effect: bool) -> bool {
+    fn persist(&mut self, now: Now, records: Vec<Record>, effect: bool) -> bool {
         let flush = effect || records.iter().any(must_last);
-        let (life, last) = (self.daemon.life, records.len() - 1);
+        let (generation, last) = (self.daemon.generation, records.len() - 1);
         let has_boundary = flush && !records.iter().all(is_about_an_alert);
         for (n, record) in records.into_iter().enumerate() {
-            if flush && !is_about_an_alert(&record) && self.boundary(life) {
+            if flush && !is_about_an_alert(&record) && self.boundary(generation) {
                 return false;
             }
             self.say(|| {
@@ -253,10 +253,10 @@ impl Sim<'_> {
             }
         }
         if flush {
-            self.tell_checker();
+            self.feed_checker();
         }
         if self.daemon.journal.is_full() {
-            let snapshot = self.daemon.state.as_ref().map(|state| state.snapshot(&self.plot.policy));
+            let snapshot = self.daemon.state.as_ref().map(|state| state.snapshot(&self.case.policy));
             let disk = self.disk();
             if let Some(snapshot) = snapshot
                 && let Err(fails) = self.daemon.journal.rotate(now, snapshot, disk)
@@ -264,9 +264,9 @@ impl Sim<'_> {
                 self.halt(&fails.0);
                 return false;
             }
-            self.tell_checker();
+            self.feed_checker();
         }
-        !(has_boundary && self.boundary(life))
+        !(has_boundary && self.boundary(generation))
     }
 
     fn disk(&mut self) -> Disk {
@@ -293,18 +293,18 @@ impl Sim<'_> {
             Command::Journal(record) if is_about_an_alert(&record) => return,
             Command::Journal(_) => {}
             Command::ProbeNow { .. } => {
-                let life = self.daemon.life;
-                self.at(self.world.t + 2, What::LookNow { life });
+                let generation = self.daemon.generation;
+                self.at(self.world.t + 2, SimEvent::ProbeNow { generation });
             }
             Command::HoldLease { .. } => {
-                if !self.daemon.keeper.wanted {
-                    self.daemon.keeper.wanted = true;
+                if !self.daemon.lease_holder.wanted {
+                    self.daemon.lease_holder.wanted = true;
                     self.turn();
                 }
             }
             // These pass no boundary: faults that wait for one would come earlier than in the stories of kept seeds.
             Command::OverlapProbes { .. } => {
-                return self.at(self.world.t + 1, What::Overlap { life: self.daemon.life });
+                return self.at(self.world.t + 1, SimEvent::Overlap { generation: self.daemon.generation });
             }
             Command::ReadWriters { .. } => return self.read_writers(),
             Command::Refence { order, .. } => self.refence(&order),
@@ -315,58 +315,58 @@ impl Sim<'_> {
             Command::Ack { ticket, go_on } => self.daemon.acks.push((ticket, go_on)),
             Command::Answer { answer, .. } => self.answered(answer.is_ok()),
         }
-        let life = self.daemon.life;
-        self.boundary(life);
+        let generation = self.daemon.generation;
+        self.boundary(generation);
     }
 
     /// One second of the daemon: a tick, and the looks that are due.
-    pub fn second(&mut self, life: u32) {
+    pub fn second(&mut self, generation: u32) {
         self.daemon.seconds += 1;
-        self.at(self.world.t + 1_000, What::Second { life });
+        self.at(self.world.t + 1_000, SimEvent::Second { generation });
         self.take(Event::Tick);
         self.check_alerts();
         self.check_standing_fence();
-        let looks: [fn(&mut Self); 2] = [Self::look_at_a, Self::look_around];
+        let probe_rounds: [fn(&mut Self); 2] = [Self::probe_site_a, Self::probe_others];
         let due = usize::try_from(self.daemon.seconds % 2).unwrap_or_default();
-        if self.daemon.life == life {
-            looks[due](self);
+        if self.daemon.generation == generation {
+            probe_rounds[due](self);
         }
-        let keeper = self.daemon.keeper;
-        if self.daemon.life == life && keeper.wanted && self.now().boot_ms >= keeper.next_turn {
+        let lease_holder = self.daemon.lease_holder;
+        if self.daemon.generation == generation && lease_holder.wanted && self.now().boot_ms >= lease_holder.next_turn {
             self.turn();
         }
     }
 
     /// Every look at once, apart from the grid.
-    pub fn look_now(&mut self, life: u32) {
-        self.look_around();
-        if self.daemon.life == life {
-            self.look_at_a();
+    pub fn probe_now(&mut self, generation: u32) {
+        self.probe_others();
+        if self.daemon.generation == generation {
+            self.probe_site_a();
         }
     }
 
-    fn look_at_a(&mut self) {
-        let life = self.daemon.life;
+    fn probe_site_a(&mut self) {
+        let generation = self.daemon.generation;
         self.probe_a();
-        if self.daemon.life == life {
-            self.hear_witnesses();
+        if self.daemon.generation == generation {
+            self.poll_witnesses();
         }
     }
 
     /// The probes of the quorum.
     pub(super) fn probe_a(&mut self) {
-        let life = self.daemon.life;
+        let generation = self.daemon.generation;
         for (probe, domain) in [(0, Domain::Service), (1, Domain::ControlPlane), (2, Domain::Storage)] {
-            let (reading, takes) = self.world.look(domain, &mut self.dice);
+            let (reading, takes) = self.world.probe(domain, &mut self.rng);
             if reading.is_up() {
-                self.books.a_seen_at = self.world.t;
+                self.check_state.a_seen_at = self.world.t;
             }
             let started_ms = self.now().boot_ms;
             let latency_ms = u32::try_from(takes).unwrap_or(u32::MAX);
             let observation = Observation { latency_ms, ..seen(reading, started_ms) };
             let event = Event::Read { pair: PAIR, probe, observation };
-            self.hear(takes, event);
-            if self.daemon.life != life {
+            self.receive(takes, event);
+            if self.daemon.generation != generation {
                 return;
             }
             if probe == 1 && reading.is_up() && self.daemon.seconds % 8 < 2 {
@@ -376,19 +376,19 @@ impl Sim<'_> {
     }
 
     /// What a look says reaches the loop after a while.
-    fn hear(&mut self, takes: Ms, event: Event) {
+    fn receive(&mut self, takes: Ms, event: Event) {
         if takes < 50 {
             return self.take(event);
         }
-        let life = self.daemon.life;
-        self.at(self.world.t + takes, What::Heard { life, event: Box::new(event) });
+        let generation = self.daemon.generation;
+        self.at(self.world.t + takes, SimEvent::Received { generation, event: Box::new(event) });
     }
 
     fn compare_clocks(&mut self) {
         self.world.a_clock_unmeasured = None;
         let apart = self.a_wall().abs_diff(self.now().wall_ms);
         // The answer's date counts whole seconds.
-        let error_ms = apart + 1_000 + self.plot.setting.latency;
+        let error_ms = apart + 1_000 + self.case.environment.latency;
         self.take(Event::ClockCompared { pair: PAIR, error_ms });
     }
 
@@ -398,28 +398,28 @@ impl Sim<'_> {
         WALL + i64::try_from(t).unwrap_or(i64::MAX) + self.world.a_clock + self.world.a_drift.wall(t)
     }
 
-    fn look_around(&mut self) {
-        let life = self.daemon.life;
+    fn probe_others(&mut self) {
+        let generation = self.daemon.generation;
         let started_ms = self.now().boot_ms;
         let own = if self.world.faults.hit(Kind::OwnApiDown) { Reading::Down(Reason::Refused) } else { Reading::Up };
         let out = if self.world.faults.hit(Kind::NeutralDown) { Reading::Down(Reason::TimedOut) } else { Reading::Up };
         for (check, reading) in [(0, own), (1, out)] {
             self.take(Event::SelfRead { check, observation: seen(reading, started_ms) });
-            if self.daemon.life != life {
+            if self.daemon.generation != generation {
                 return;
             }
         }
         let standby = if self.world.nexus_b_serves() { Reading::Up } else { Reading::Down(Reason::Refused) };
-        let probe = u16::try_from(self.plot.policy.pairs[0].probes.len() - 1).unwrap_or(u16::MAX);
+        let probe = u16::try_from(self.case.policy.pairs[0].probes.len() - 1).unwrap_or(u16::MAX);
         self.take(Event::Read { pair: PAIR, probe, observation: seen(standby, started_ms) });
-        let tells = !self.world.faults.hit(Kind::StatusSilent);
+        let reports = !self.world.faults.hit(Kind::StatusSilent);
         self.world.sync();
-        if self.daemon.life == life
-            && let Some(facts) = self.look_at_copy(tells)
+        if self.daemon.generation == generation
+            && let Some(facts) = self.probe_copy(reports)
         {
             self.take(Event::MirrorRead { pair: PAIR, probe: 3, started_ms, facts });
         }
-        if self.daemon.life == life && self.daemon.seconds % 8 < 2 {
+        if self.daemon.generation == generation && self.daemon.seconds % 8 < 2 {
             let missing =
                 if self.world.faults.on(Kind::OwnApiDown) { vec!["B's API server is down".into()] } else { vec![] };
             self.take(Event::Readiness { pair: PAIR, missing });
@@ -427,15 +427,15 @@ impl Sim<'_> {
     }
 
     /// The images at B, or how old the copy is that hooks promote; none where no hook tells.
-    fn look_at_copy(&mut self, tells: bool) -> Option<MirrorFacts> {
-        let plan = &self.plot.policy.pairs[0].plan;
+    fn probe_copy(&mut self, reports: bool) -> Option<MirrorFacts> {
+        let plan = &self.case.policy.pairs[0].plan;
         if plan.mirrored {
-            return Some(MirrorFacts { images: self.world.images.iter().map(|i| i.facts(tells)).collect() });
+            return Some(MirrorFacts { images: self.world.images.iter().map(|i| i.facts(reports)).collect() });
         }
-        if !plan.aged || !tells {
+        if !plan.aged || !reports {
             return None;
         }
-        let mut facts = self.copy_facts(tells);
+        let mut facts = self.copy_facts(reports);
         facts.images.first()?.source_time_ms?;
         let at_ms = self.now().boot_ms;
         for image in &mut facts.images {
@@ -447,27 +447,27 @@ impl Sim<'_> {
     }
 
     /// What the age hook says.
-    pub fn copy_facts(&self, tells: bool) -> MirrorFacts {
+    pub fn copy_facts(&self, reports: bool) -> MirrorFacts {
         let wall_ms = self.now().wall_ms;
-        MirrorFacts { images: self.world.images.iter().map(|i| i.age_facts(wall_ms, tells)).collect() }
+        MirrorFacts { images: self.world.images.iter().map(|i| i.age_facts(wall_ms, reports)).collect() }
     }
 
     /// A turn of the keeper of the lease.
     fn turn(&mut self) {
-        let lasts = self.plot.setting.lease;
+        let lasts = self.case.environment.lease;
         let boot_ms = self.now().boot_ms;
-        self.daemon.keeper.next_turn = boot_ms + lasts / 4;
+        self.daemon.lease_holder.next_turn = boot_ms + lasts / 4;
         if self.world.faults.hit(Kind::OwnApiDown) {
             return;
         }
         let t = self.world.t;
         let lease = &mut self.lease;
-        let event = if !may_take(lease, WE, &mut self.daemon.keeper.seen, boot_ms, lasts) {
+        let event = if !may_take(lease, WE, &mut self.daemon.lease_holder.seen, boot_ms, lasts) {
             Event::Lease { pair: PAIR, until_ms: None, holder: Some("another".into()), epoch: None }
         } else {
             let epoch = if lease.holder == WE || lease.version == 0 { lease.epoch } else { lease.epoch + 1 };
             *lease = LeaseAtB { holder: WE, epoch, version: lease.version + 1, renewed: t };
-            self.daemon.keeper.until_boot_ms = Some(boot_ms + lasts);
+            self.daemon.lease_holder.until_boot_ms = Some(boot_ms + lasts);
             Event::Lease { pair: PAIR, until_ms: Some(boot_ms + lasts), holder: None, epoch: Some(epoch) }
         };
         self.take(event);
@@ -481,15 +481,15 @@ impl Sim<'_> {
         if self.daemon.halted {
             return Err("the journal takes no records".into());
         }
-        if self.daemon.keeper.until_boot_ms.is_none() {
+        if self.daemon.lease_holder.until_boot_ms.is_none() {
             return Err("the lease is not ours".into());
         }
         if self.world.faults.hit(Kind::OwnApiDown) {
             return Err("the lease can not be read".into());
         }
-        let (t, lasts, boot_ms) = (self.world.t, self.plot.setting.lease, self.now().boot_ms);
+        let (t, lasts, boot_ms) = (self.world.t, self.case.environment.lease, self.now().boot_ms);
         if self.lease.holder != WE {
-            self.daemon.keeper.until_boot_ms = None;
+            self.daemon.lease_holder.until_boot_ms = None;
             return Err("the lease is held by another".into());
         }
         if self.lease.epoch > epoch {
@@ -497,16 +497,16 @@ impl Sim<'_> {
         }
         if self.lease.epoch < epoch {
             self.lease = LeaseAtB { holder: WE, epoch, version: self.lease.version + 1, renewed: t };
-            self.daemon.keeper.until_boot_ms = Some(boot_ms + lasts);
+            self.daemon.lease_holder.until_boot_ms = Some(boot_ms + lasts);
         }
-        let left = self.daemon.keeper.until_boot_ms.unwrap_or(0).saturating_sub(boot_ms);
-        let margin = understudy_core::millis(self.plot.policy.pairs[0].plan.lease_margin);
+        let left = self.daemon.lease_holder.until_boot_ms.unwrap_or(0).saturating_sub(boot_ms);
+        let margin = understudy_core::millis(self.case.policy.pairs[0].plan.lease_margin);
         if left <= margin { Err("the lease ends too soon".into()) } else { Ok(left) }
     }
 
     /// The rival looks for the lease. It keeps every rule, and writes nothing.
     pub fn rival(&mut self) {
-        let (t, lasts) = (self.world.t, self.plot.setting.lease);
+        let (t, lasts) = (self.world.t, self.case.environment.lease);
         if !self.world.faults.on(Kind::Rival) {
             if self.lease.holder == THEY {
                 self.lease.holder = 0;
@@ -514,11 +514,11 @@ impl Sim<'_> {
             }
             return;
         }
-        self.at(t + lasts / 4, What::Rival);
+        self.at(t + lasts / 4, SimEvent::Rival);
         if may_take(&self.lease, THEY, &mut self.rival_seen, t, lasts) {
             let epoch = if self.lease.holder == THEY { self.lease.epoch } else { self.lease.epoch + 1 };
             if self.lease.holder != THEY {
-                self.world.faults.feel(Kind::Rival);
+                self.world.faults.note_effect(Kind::Rival);
                 self.say(|| format!("another daemon takes the lease, epoch {epoch}"));
             }
             self.lease = LeaseAtB { holder: THEY, epoch, version: self.lease.version + 1, renewed: t };
@@ -527,7 +527,7 @@ impl Sim<'_> {
 
     fn notify(&mut self, notice: Notice) {
         self.say(|| format!("  notice: {}", super::operator::words(&notice)));
-        self.tell_human(&notice);
+        self.notify_operator(&notice);
     }
 }
 

@@ -7,8 +7,8 @@ use understudy_core::{Event, FenceOutcome, Role, Routed, StepOrder, Writers, Wri
 use super::fault::Kind;
 use super::shell::PAIR;
 use super::steps::Write;
-use super::world::Leads;
-use super::{Ms, Sim, What};
+use super::world::RouteTarget;
+use super::{Ms, Sim, SimEvent};
 
 /// A site that does not answer is waited for so long.
 const TIMEOUT: Ms = 1_000;
@@ -34,7 +34,7 @@ impl Sim<'_> {
             (true, false) => Writes::Accepted,
         };
         let local = if self.world.nexus_b_serves() { Writes::Accepted } else { Writes::NoAnswer };
-        let route = match [Leads::ToA, Leads::ToB].map(|site| self.world.route.contains(&site)) {
+        let route = match [RouteTarget::ToA, RouteTarget::ToB].map(|site| self.world.route.contains(&site)) {
             [false, true] => Routed::Here,
             [true, false] => Routed::There,
             _ => Routed::Unknown,
@@ -58,7 +58,7 @@ impl Sim<'_> {
                     "A is active, and is fenced".into()
                 });
                 self.world.a_frozen = true;
-                self.world.reckon();
+                self.world.update_writers();
                 self.check_data();
                 FenceOutcome::Confirmed { how: "A is read-only".into(), at_wall_ms: self.now().wall_ms }
             }
@@ -68,20 +68,23 @@ impl Sim<'_> {
     }
 
     fn report_after(&mut self, takes: Ms, event: Event) {
-        self.at(self.world.t + takes, What::Heard { life: self.daemon.life, event: Box::new(event) });
+        self.at(
+            self.world.t + takes,
+            SimEvent::Received { generation: self.daemon.generation, event: Box::new(event) },
+        );
     }
 
     /// Called each second that the daemon runs.
     pub(super) fn check_standing_fence(&mut self) {
-        let (t, rules) = (self.world.t, &self.plot.policy.pairs[0]);
+        let (t, rules) = (self.world.t, &self.case.policy.pairs[0]);
         let in_the_way =
             [Kind::SiteCut, Kind::CutThere, Kind::CutBack, Kind::FenceFails, Kind::OwnApiDown, Kind::Rival];
         let lease_lasts = self.now().boot_ms + millis(rules.plan.lease_margin);
         let may_fence = self.durable().is_some_and(|pair| pair.role == Role::AtLocal && pair.pause.is_none())
-            && self.daemon.keeper.until_boot_ms.is_some_and(|until| until > lease_lasts)
+            && self.daemon.lease_holder.until_boot_ms.is_some_and(|until| until > lease_lasts)
             && !in_the_way.iter().any(|kind| self.world.faults.on(*kind));
         let has_two_writers =
-            self.world.a_takes_writes() && self.world.nexus_b_serves() && self.world.route == [Leads::ToB; 2];
+            self.world.a_takes_writes() && self.world.nexus_b_serves() && self.world.route == [RouteTarget::ToB; 2];
         let since =
             self.exposure.since.unwrap_or(t).max(self.daemon.awake_since).max(self.world.taken_a.since.unwrap_or(0));
         self.exposure.since = (may_fence && has_two_writers).then_some(since);

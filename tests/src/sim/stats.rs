@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use understudy_core::Step;
 
-use super::case::{self, Human};
+use super::case::{self, OperatorKind};
 use super::fault::Kind;
 use super::journal::Tail;
 
@@ -17,13 +17,13 @@ const MEETS_ALL: u64 = 50_000;
 
 /// Counts over one or many stories.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tally {
+pub struct Stats {
     /// Stories.
-    pub stories: u64,
+    pub cases: u64,
     /// Events that the core judged.
     pub events: u64,
     /// Stories in which a fault of this kind made a difference.
-    pub felt: Vec<u64>,
+    pub effective: Vec<u64>,
     /// How often an invariant or check had something to judge.
     pub judged: BTreeMap<String, u64>,
     /// Promotes that were started.
@@ -54,32 +54,32 @@ pub(super) const TAKEN_OVER: &str = "a takeover on a clone";
 /// One was thrown away again after it was found to be right.
 pub(super) const DRILLED: &str = "a drill that succeeded";
 
-impl Tally {
+impl Stats {
     /// Of nothing.
     #[must_use]
     pub fn new() -> Self {
-        Self { felt: vec![0; Kind::ALL.len()], ..Self::default() }
+        Self { effective: vec![0; Kind::ALL.len()], ..Self::default() }
     }
 
     /// One story is over.
-    pub(super) fn close(&mut self, felt: &[bool], events: u64, judged: BTreeMap<String, u64>) {
-        self.stories = 1;
+    pub(super) fn close(&mut self, effective: &[bool], events: u64, judged: BTreeMap<String, u64>) {
+        self.cases = 1;
         self.events = events;
-        self.felt = felt.iter().map(|felt| u64::from(*felt)).collect();
+        self.effective = effective.iter().map(|effective| u64::from(*effective)).collect();
         self.judged = judged;
     }
 
-    /// Something of [`Tally::met`] happened.
+    /// Something of [`Stats::met`] happened.
     pub(super) fn meet(&mut self, what: &str) {
         *self.met.entry(what.to_owned()).or_default() += 1;
     }
 
     /// Adds another's counts.
-    pub fn add(&mut self, other: &Tally) {
-        self.stories += other.stories;
+    pub fn add(&mut self, other: &Stats) {
+        self.cases += other.cases;
         self.events += other.events;
-        self.felt.resize(Kind::ALL.len(), 0);
-        for (mine, theirs) in self.felt.iter_mut().zip(&other.felt) {
+        self.effective.resize(Kind::ALL.len(), 0);
+        for (mine, theirs) in self.effective.iter_mut().zip(&other.effective) {
             *mine += theirs;
         }
         for (name, count) in &other.judged {
@@ -105,18 +105,22 @@ impl Tally {
 
     fn to_meet() -> impl Iterator<Item = &'static str> {
         let others = [TAKEN_OVER, DRILLED];
-        Human::ALL.into_iter().map(Human::words).chain(Tail::ALL.into_iter().map(Tail::words)).chain(others)
+        OperatorKind::ALL
+            .into_iter()
+            .map(OperatorKind::words)
+            .chain(Tail::ALL.into_iter().map(Tail::words))
+            .chain(others)
     }
 
     /// Invariants, checks and kinds of faults that never had anything to do, though there were stories enough for them.
     #[must_use]
     pub fn idle(&self) -> Vec<String> {
-        let (judges_all, meets_all) = (self.stories >= JUDGES_ALL, self.stories >= MEETS_ALL);
+        let (judges_all, meets_all) = (self.cases >= JUDGES_ALL, self.cases >= MEETS_ALL);
         let checks = self.judged.iter().filter(|(_, n)| judges_all && **n == 0).map(|(name, _)| name.clone());
-        let faults = Kind::ALL.iter().filter(|kind| meets_all && self.felt.get(kind.at()).is_none_or(|n| *n == 0));
+        let faults = Kind::ALL.iter().filter(|kind| meets_all && self.effective.get(kind.at()).is_none_or(|n| *n == 0));
         let hooks = (meets_all && self.promotes_by_hooks == 0).then(|| "a promote by hooks".to_owned());
-        let whole = |step: &Step| meets_all && !self.ended_in.contains_key(&step.to_string());
-        let steps = case::steps().into_iter().filter(whole);
+        let uninterrupted = |step: &Step| meets_all && !self.ended_in.contains_key(&step.to_string());
+        let steps = case::steps().into_iter().filter(uninterrupted);
         let steps = steps.map(|step| format!("an end of the daemon in the middle of {step}"));
         let met = Self::to_meet().filter(|what| meets_all && !self.met.contains_key(*what)).map(str::to_owned);
         checks.chain(faults.map(|kind| kind.words().to_owned())).chain(hooks).chain(steps).chain(met).collect()
@@ -124,7 +128,7 @@ impl Tally {
 }
 
 /// Tables in Markdown.
-impl fmt::Display for Tally {
+impl fmt::Display for Stats {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
@@ -132,11 +136,11 @@ impl fmt::Display for Tally {
         )?;
         writeln!(f, "|---|---|---|---|---|---|---|---|")?;
         let Self {
-            stories, events, promotes, promotes_by_hooks, crashes, refused_starts, orders, orders_refused, ..
+            cases, events, promotes, promotes_by_hooks, crashes, refused_starts, orders, orders_refused, ..
         } = self;
         writeln!(
             f,
-            "| {stories} | {events} | {promotes} | {promotes_by_hooks} | {crashes} | {refused_starts} | {orders} | {orders_refused} |\n"
+            "| {cases} | {events} | {promotes} | {promotes_by_hooks} | {crashes} | {refused_starts} | {orders} | {orders_refused} |\n"
         )?;
         let table = |f: &mut fmt::Formatter<'_>, head: &str, rows: Vec<(&str, u64)>| {
             writeln!(f, "| {head} | count |\n|---|---|")?;
@@ -144,8 +148,9 @@ impl fmt::Display for Tally {
             writeln!(f)
         };
         table(f, "how stories ended", self.endings.iter().map(|(k, n)| (k.as_str(), *n)).collect())?;
-        let felt = Kind::ALL.iter().map(|kind| (kind.words(), self.felt.get(kind.at()).copied().unwrap_or(0)));
-        table(f, "stories in which this made a difference", felt.collect())?;
+        let effective =
+            Kind::ALL.iter().map(|kind| (kind.words(), self.effective.get(kind.at()).copied().unwrap_or(0)));
+        table(f, "stories in which this made a difference", effective.collect())?;
         let met = Self::to_meet().map(|what| (what, self.met.get(what).copied().unwrap_or(0)));
         table(f, "also met", met.collect())?;
         writeln!(f, "| the daemon ended in the middle of | count | after an effect |\n|---|---|---|")?;
@@ -158,32 +163,32 @@ impl fmt::Display for Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::case::Plot;
-    use crate::sim::run::play_all;
+    use crate::sim::case::Case;
+    use crate::sim::run::run_cases;
 
     #[test]
     fn what_no_story_exercised_is_named_once_there_were_enough_of_them() {
-        let (mut tally, _) = play_all(1..=1, Plot::of);
-        assert_eq!(tally.idle(), Vec::<String>::new());
+        let (mut stats, _) = run_cases(1..=1, Case::of);
+        assert_eq!(stats.idle(), Vec::<String>::new());
 
-        tally.judged.values_mut().for_each(|n| *n = 1);
-        tally.judged.insert("checker S9".into(), 0);
-        tally.stories = JUDGES_ALL;
-        assert_eq!(tally.idle(), ["checker S9"]);
+        stats.judged.values_mut().for_each(|n| *n = 1);
+        stats.judged.insert("checker S9".into(), 0);
+        stats.cases = JUDGES_ALL;
+        assert_eq!(stats.idle(), ["checker S9"]);
 
-        tally.stories = MEETS_ALL;
+        stats.cases = MEETS_ALL;
         for what in ["a promote by hooks", Tail::Holed.words()] {
-            tally.met.remove(what);
-            assert!(tally.idle().contains(&what.to_owned()), "{what}: {:?}", tally.idle());
+            stats.met.remove(what);
+            assert!(stats.idle().contains(&what.to_owned()), "{what}: {:?}", stats.idle());
         }
     }
 
     #[test]
     fn every_invariant_is_counted_in_every_story_though_nothing_was_judged() {
-        let (tally, _) = play_all(1..=1, Plot::of);
+        let (stats, _) = run_cases(1..=1, Case::of);
 
         for invariant in understudy_checker::Invariant::ALL {
-            assert!(tally.judged.contains_key(&format!("checker {invariant}")), "{invariant}: {:?}", tally.judged);
+            assert!(stats.judged.contains_key(&format!("checker {invariant}")), "{invariant}: {:?}", stats.judged);
         }
     }
 }

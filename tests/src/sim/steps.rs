@@ -20,8 +20,8 @@ use understudy_core::{
 use super::case::FenceBy;
 use super::fault::Kind;
 use super::shell::PAIR;
-use super::world::{Image, Leads};
-use super::{Ms, Sim, What};
+use super::world::{Image, RouteTarget};
+use super::{Ms, Sim, SimEvent};
 
 pub use on_clone::Clone;
 pub use promote::{Process, Promote};
@@ -55,7 +55,7 @@ pub struct Task {
     left: Vec<usize>,
     /// What was noted last of each copy.
     copies: BTreeMap<usize, CopyNote>,
-    no_leave: bool,
+    no_grant: bool,
     /// It was called off: nothing more of it is sent.
     withdrawn: bool,
 }
@@ -117,7 +117,7 @@ impl Write {
 
 /// Leave for one write.
 #[derive(Debug, Clone, Copy)]
-pub struct Leave {
+pub struct WriteGrant {
     /// No write is sent after this, by our clock.
     until_boot_ms: Ms,
     /// When the lease ends that allows it.
@@ -129,7 +129,7 @@ pub struct Leave {
 pub struct Sent {
     write: Write,
     run: String,
-    leave: Leave,
+    grant: WriteGrant,
     /// From here on its sender does not wait for an answer any more.
     given_up: Ms,
 }
@@ -148,7 +148,7 @@ pub enum Input {
     /// An error answer.
     Failed(Failure),
     /// No permit.
-    NoLeave,
+    NoGrant,
 }
 
 enum Next {
@@ -186,12 +186,12 @@ impl Sim<'_> {
             sent: 0,
             left: vec![],
             copies: BTreeMap::new(),
-            no_leave: false,
+            no_grant: false,
             withdrawn: false,
         };
         self.daemon.tasks.push(task);
-        let life = self.daemon.life;
-        self.at(t + 1, What::Go { life, id, input: Input::Timer });
+        let generation = self.daemon.generation;
+        self.at(t + 1, SimEvent::Go { generation, id, input: Input::Timer });
     }
 
     /// Nothing more of the step's try is sent.
@@ -199,12 +199,12 @@ impl Sim<'_> {
         self.daemon.tasks.iter_mut().filter(|task| task.order.step == step).for_each(|task| task.withdrawn = true);
     }
 
-    fn leave(&mut self, task: &Task, write: Write) -> Result<Leave, String> {
+    fn grant(&mut self, task: &Task, write: Write) -> Result<WriteGrant, String> {
         if task.withdrawn {
             return Err("it was called off".into());
         }
         let until = self.now().boot_ms + self.permit(task.order.epoch)?;
-        let lease_ends = self.lease.renewed + self.plot.setting.lease;
+        let lease_ends = self.lease.renewed + self.case.environment.lease;
         let until_boot_ms = match write {
             // The keeper of a promote also knows until when what the order rests on holds, and that leave is taken up at once.
             Write::StartPromote(_) => {
@@ -217,11 +217,11 @@ impl Sim<'_> {
         if until_boot_ms <= self.now().boot_ms && !matches!(write, Write::StartPromote(_)) {
             return Err("it leaves no time".into());
         }
-        Ok(Leave { until_boot_ms, lease_ends })
+        Ok(WriteGrant { until_boot_ms, lease_ends })
     }
 
     /// A step goes on.
-    pub fn go(&mut self, life: u32, id: u32, input: Input) {
+    pub fn go(&mut self, generation: u32, id: u32, input: Input) {
         let mut input = input;
         loop {
             let Some(mut task) = self.task(id) else { return };
@@ -229,7 +229,7 @@ impl Sim<'_> {
             match next {
                 Next::Wait(ms) => {
                     self.daemon.tasks.push(task);
-                    self.at(self.world.t + ms, What::Go { life, id, input: Input::Timer });
+                    self.at(self.world.t + ms, SimEvent::Go { generation, id, input: Input::Timer });
                     return;
                 }
                 Next::Note(key, value) => {
@@ -238,7 +238,7 @@ impl Sim<'_> {
                     self.daemon.tickets += 1;
                     let ticket = Ticket(self.daemon.tickets);
                     self.take(Event::StepNoted { pair: PAIR, run, step, key, value, ticket });
-                    if self.daemon.life != life {
+                    if self.daemon.generation != generation {
                         return;
                     }
                     let acks = std::mem::take(&mut self.daemon.acks);
@@ -250,22 +250,22 @@ impl Sim<'_> {
                     self.daemon.tasks.push(task);
                     self.take(Event::Tick);
                     let Some(task) = self.task(id) else { return };
-                    let why = match self.leave(&task, write) {
-                        Ok(leave) => {
+                    let why = match self.grant(&task, write) {
+                        Ok(grant) => {
                             self.check_write(&task.order, write);
                             self.daemon.tasks.push(task);
-                            return self.send(life, id, write, leave);
+                            return self.send(generation, id, write, grant);
                         }
                         Err(why) => format!("no write permission: {why}"),
                     };
                     if task.order.step != Step::Promote {
-                        return self.end_task(life, &task, failed(Failure::Transient, why));
+                        return self.end_task(generation, &task, failed(Failure::Transient, why));
                     }
                     self.daemon.tasks.push(task);
                     self.say(|| format!("  {why}"));
-                    input = Input::NoLeave;
+                    input = Input::NoGrant;
                 }
-                next @ Next::End(_) => return self.end_task(life, &task, next),
+                next @ Next::End(_) => return self.end_task(generation, &task, next),
             }
         }
     }
@@ -276,83 +276,83 @@ impl Sim<'_> {
         Some(self.daemon.tasks.swap_remove(at))
     }
 
-    fn end_task(&mut self, life: u32, task: &Task, next: Next) {
+    fn end_task(&mut self, generation: u32, task: &Task, next: Next) {
         let Next::End(result) = next else { return };
         // The effect is there, and nobody has written down how it ended.
-        if self.boundary(life) {
+        if self.boundary(generation) {
             return;
         }
         let (run, step, attempt) = (task.order.run.clone(), task.order.step, task.order.attempt);
         self.take(Event::StepEnded { pair: PAIR, run, step, attempt, result });
     }
 
-    fn send(&mut self, life: u32, id: u32, write: Write, leave: Leave) {
+    fn send(&mut self, generation: u32, id: u32, write: Write, grant: WriteGrant) {
         // Leave was given and nothing is sent yet.
-        if self.boundary(life) {
+        if self.boundary(generation) {
             return;
         }
         if self.world.t < self.daemon.hangs_until {
-            self.world.faults.feel(Kind::Freeze);
-            return self.at(self.daemon.hangs_until, What::Send { life, id, write, leave });
+            self.world.faults.note_effect(Kind::Freeze);
+            return self.at(self.daemon.hangs_until, SimEvent::Send { generation, id, write, grant });
         }
-        self.send_now(life, id, write, leave);
+        self.send_now(generation, id, write, grant);
     }
 
     /// A write leaves us, unless what held it up has outlasted the leave.
-    pub fn send_now(&mut self, life: u32, id: u32, write: Write, leave: Leave) {
-        let left = leave.until_boot_ms.saturating_sub(self.now().boot_ms);
+    pub fn send_now(&mut self, generation: u32, id: u32, write: Write, grant: WriteGrant) {
+        let left = grant.until_boot_ms.saturating_sub(self.now().boot_ms);
         if left == 0 {
-            return self.go(life, id, Input::NoLeave);
+            return self.go(generation, id, Input::NoGrant);
         }
-        self.check_lease(write, leave.lease_ends, 0);
+        self.check_lease(write, grant.lease_ends, 0);
         let t = self.world.t;
         let arrives = if write.goes_to_a() { self.world.reaches_a() } else { true };
         let refused = write.needs_api_at_b() && self.world.faults.hit(Kind::OwnApiDown);
         if !arrives {
-            return self.at(t + CALL, What::Go { life, id, input: Input::Lost });
+            return self.at(t + CALL, SimEvent::Go { generation, id, input: Input::Lost });
         }
         if refused {
-            return self.at(t + 1, What::Go { life, id, input: Input::Failed(Failure::Transient) });
+            return self.at(t + 1, SimEvent::Go { generation, id, input: Input::Failed(Failure::Transient) });
         }
         let Some(task) = self.daemon.tasks.iter().find(|task| task.id == id) else { return };
         let run = task.order.run.as_str().to_owned();
-        let travels = if write.goes_to_a() { self.plot.setting.latency } else { 1 };
+        let travels = if write.goes_to_a() { self.case.environment.latency } else { 1 };
         let given_up = t + travels + CALL.min(left);
         let lands = t + self.delay(write).unwrap_or(travels);
         if lands > given_up {
-            self.at(given_up, What::Go { life, id, input: Input::Lost });
+            self.at(given_up, SimEvent::Go { generation, id, input: Input::Lost });
         }
-        self.at(lands, What::Land { life, id, sent: Sent { write, run, leave, given_up } });
+        self.at(lands, SimEvent::Land { generation, id, sent: Sent { write, run, grant, given_up } });
     }
 
     /// How long a late write is under way: `config` allows no call that lasts longer than the lease's margin.
     fn delay(&mut self, write: Write) -> Option<Ms> {
         let remote = !matches!(write, Write::StartPromote(_));
-        if !remote || !self.world.faults.on(Kind::LateWrites) || !self.dice.chance(60) {
+        if !remote || !self.world.faults.on(Kind::LateWrites) || !self.rng.chance(60) {
             return None;
         }
-        self.world.faults.feel(Kind::LateWrites);
-        Some(self.dice.between(100, millis(self.plot.policy.pairs[0].plan.lease_margin)))
+        self.world.faults.note_effect(Kind::LateWrites);
+        Some(self.rng.between(100, millis(self.case.policy.pairs[0].plan.lease_margin)))
     }
 
     /// A write reaches its target, whether or not who sent it lives.
-    pub fn land(&mut self, life: u32, id: u32, sent: &Sent) {
-        let Sent { write, ref run, leave, given_up } = *sent;
+    pub fn land(&mut self, generation: u32, id: u32, sent: &Sent) {
+        let Sent { write, ref run, grant, given_up } = *sent;
         let t = self.world.t;
-        self.check_lease(write, leave.lease_ends, millis(self.plot.policy.pairs[0].plan.lease_margin));
+        self.check_lease(write, grant.lease_ends, millis(self.case.policy.pairs[0].plan.lease_margin));
         let local = matches!(write, Write::StartPromote(_));
         let error = if local { None } else { self.error_answer(write) };
         let mut answer = error.map_or(Input::Landed, Input::Failed);
-        let lands = error.is_none_or(|failure| failure == Failure::Unknown && self.dice.chance(50));
+        let lands = error.is_none_or(|failure| failure == Failure::Unknown && self.rng.chance(50));
         if lands {
             if let Err(failure) = self.effect(write, run) {
                 answer = Input::Failed(failure);
             }
-            self.world.reckon();
+            self.world.update_writers();
             self.check_data();
         }
         let lost = (write.goes_to_a() && !self.world.heard_of_a())
-            || (!local && self.world.faults.on(Kind::LostAnswers) && self.dice.chance(60));
+            || (!local && self.world.faults.on(Kind::LostAnswers) && self.rng.chance(60));
         if lost && lands {
             self.world.faults.hit(Kind::LostAnswers);
         }
@@ -360,13 +360,13 @@ impl Sim<'_> {
             begun.landed = true;
         }
         // The effect has landed, and who sent it does not know.
-        if self.daemon.life == life && self.boundary(life) {
+        if self.daemon.generation == generation && self.boundary(generation) {
             return;
         }
         // Who has given up does not listen any more.
         if t <= given_up {
             let (input, at) = if lost { (Input::Lost, given_up) } else { (answer, t + 1) };
-            self.at(at, What::Go { life, id, input });
+            self.at(at, SimEvent::Go { generation, id, input });
         }
     }
 
@@ -377,12 +377,12 @@ impl Sim<'_> {
             (Kind::ErrorPermanent, Failure::Permanent),
         ];
         let (kind, failure) = if write.goes_to_a() {
-            let fails = self.world.faults.on(Kind::FenceFails) && self.dice.chance(80);
-            fails.then(|| (Kind::FenceFails, self.dice.pick(&AT_B).1))
+            let fails = self.world.faults.on(Kind::FenceFails) && self.rng.chance(80);
+            fails.then(|| (Kind::FenceFails, self.rng.pick(&AT_B).1))
         } else {
-            AT_B.into_iter().find(|(kind, _)| self.world.faults.on(*kind) && self.dice.chance(60))
+            AT_B.into_iter().find(|(kind, _)| self.world.faults.on(*kind) && self.rng.chance(60))
         }?;
-        self.world.faults.feel(kind);
+        self.world.faults.note_effect(kind);
         Some(failure)
     }
 
@@ -394,10 +394,10 @@ impl Sim<'_> {
             Write::DeleteAtA => {
                 world.cr_at_a = false;
                 if world.faults.hit(Kind::OperatorRecreates) {
-                    self.at(self.world.t + 1_500, What::PutBack);
+                    self.at(self.world.t + 1_500, SimEvent::PutBack);
                 }
             }
-            Write::DemoteAtA => world.demote(&self.plot.setting, a_wall_ms),
+            Write::DemoteAtA => world.demote(&self.case.environment, a_wall_ms),
             Write::StopMirror => {
                 world.interrupt();
                 world.mirror_runs = false;
@@ -412,20 +412,20 @@ impl Sim<'_> {
             Write::Restore => world.restored = true,
             Write::Undo => world.images.iter_mut().for_each(|image| image.undo = true),
             Write::ApplyAtB => {
-                let up_at = world.t + self.plot.setting.nexus_starts;
+                let up_at = world.t + self.case.environment.nexus_starts;
                 if world.nexus_b_up_at.is_none() {
                     world.nexus_b_up_at = Some(up_at);
-                    self.at(up_at, What::Reckon);
+                    self.at(up_at, SimEvent::UpdateWriters);
                 }
             }
             Write::Nonce => world.nonce = world.nexus_b_serves(),
             Write::Route(n) => {
                 let target = &mut world.route[usize::from(n)];
                 // Compare-and-set: somebody may have been here since we read.
-                if *target != Leads::ToA {
+                if *target != RouteTarget::ToA {
                     return Err(Failure::Transient);
                 }
-                *target = Leads::ToB;
+                *target = RouteTarget::ToB;
             }
             Write::StartPromote(image) => self.start_promote(image, run),
             Write::FreezeA
@@ -448,7 +448,7 @@ impl Sim<'_> {
             Input::Noted(false) if step != Step::Promote => {
                 return failed(Failure::Transient, "failed to journal a note: the run is paused or was stopped");
             }
-            Input::NoLeave if step != Step::Promote => {
+            Input::NoGrant if step != Step::Promote => {
                 return failed(Failure::Transient, "no write permission: the lease leaves no time");
             }
             // What A refuses or fails is no failure of ours: it is looked at again, and asked again.
@@ -510,11 +510,11 @@ impl Sim<'_> {
         if task.deadline == 0 {
             (task.deadline, task.answered) = (t + FENCE_WITHIN, t);
         }
-        let by = self.plot.setting.fence;
+        let by = self.case.environment.fence;
         let (dead, domain) = match by {
             FenceBy::Nothing => return unconfirmed("the pair's settings name no fence"),
-            FenceBy::Workload => (Kind::ApiDies, Domain::ControlPlane),
-            FenceBy::Demote => (Kind::CephDies, Domain::Storage),
+            FenceBy::Workload => (Kind::ApiCrash, Domain::ControlPlane),
+            FenceBy::Demote => (Kind::CephCrash, Domain::Storage),
         };
         let answers = self.world.reaches_a() && self.world.heard_of_a() && !self.world.faults.hit(dead);
         if !answers {
@@ -553,12 +553,12 @@ impl Sim<'_> {
         if self.world.images.iter().any(|image| image.orphan) {
             return failed(Failure::Permanent, "a forced promote of an image did not finish");
         }
-        let tells = !self.world.faults.hit(Kind::StatusSilent);
+        let reports = !self.world.faults.hit(Kind::StatusSilent);
         self.note_point();
-        let facts = if self.plot.by_hooks() {
-            self.copy_facts(tells)
+        let facts = if self.case.by_hooks() {
+            self.copy_facts(reports)
         } else {
-            MirrorFacts { images: self.world.images.iter().map(|image| image.facts(tells)).collect() }
+            MirrorFacts { images: self.world.images.iter().map(|image| image.facts(reports)).collect() }
         };
         found("read", Finding::Mirror(facts))
     }
@@ -591,7 +591,7 @@ impl Sim<'_> {
         }
         let t = self.world.t;
         if task.deadline == 0 {
-            task.deadline = t + millis(self.plot.policy.pairs[0].plan.ready_within);
+            task.deadline = t + millis(self.case.policy.pairs[0].plan.ready_within);
             return Next::Send(Write::ApplyAtB);
         }
         if self.world.nexus_b_serves() {
@@ -620,10 +620,10 @@ impl Sim<'_> {
 
     fn route(&mut self, n: u8, input: Input) -> Next {
         match (self.world.route[usize::from(n)], input) {
-            (Leads::ToB, _) => done("leads to B"),
-            (Leads::Elsewhere, _) => failed(Failure::Permanent, "it leads to neither A nor B"),
-            (Leads::ToA, Input::Landed) => failed(Failure::Unknown, "it took the switch and leads to A"),
-            (Leads::ToA, _) => Next::Send(Write::Route(n)),
+            (RouteTarget::ToB, _) => done("leads to B"),
+            (RouteTarget::Elsewhere, _) => failed(Failure::Permanent, "it leads to neither A nor B"),
+            (RouteTarget::ToA, Input::Landed) => failed(Failure::Unknown, "it took the switch and leads to A"),
+            (RouteTarget::ToA, _) => Next::Send(Write::Route(n)),
         }
     }
 
@@ -636,10 +636,11 @@ impl Sim<'_> {
         let (cached, until) = world.cached;
         // A resolver asks anew when its answer is too old.
         if t >= until && !world.faults.hit(Kind::StaleResolver) {
-            world.cached = (world.route[1], t + self.plot.setting.ttl);
+            world.cached = (world.route[1], t + self.case.environment.ttl);
         }
-        let forgotten = cached == Leads::ToB || world.cached.0 == Leads::ToB;
-        let proven = world.route.iter().all(|leads| *leads == Leads::ToB) && world.nonce && world.nexus_b_serves();
+        let forgotten = cached == RouteTarget::ToB || world.cached.0 == RouteTarget::ToB;
+        let proven =
+            world.route.iter().all(|target| *target == RouteTarget::ToB) && world.nonce && world.nexus_b_serves();
         if proven && forgotten {
             return done("proven from outside");
         }

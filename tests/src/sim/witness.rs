@@ -1,6 +1,6 @@
 //! Who looks at A from elsewhere, and who answers in a witness' place: the daemon itself, or somebody beside it.
 //!
-//! Start reading at [`Sim::hear_witnesses`].
+//! Start reading at [`Sim::poll_witnesses`].
 
 use understudy_core::{Domain, DomainState, Event, Reading, Reason, Speaker, WitnessKind, WitnessReport};
 
@@ -10,9 +10,9 @@ use super::shell::PAIR;
 
 impl Sim<'_> {
     /// Each witness once.
-    pub fn hear_witnesses(&mut self) {
-        let life = self.daemon.life;
-        for (n, witness) in self.plot.policy.pairs[0].witnesses.iter().enumerate() {
+    pub fn poll_witnesses(&mut self) {
+        let generation = self.daemon.generation;
+        for (n, witness) in self.case.policy.pairs[0].witnesses.iter().enumerate() {
             let started_ms = self.now().boot_ms;
             let answer = self.answer_from_b(witness.kind);
             let (report, who) =
@@ -20,7 +20,7 @@ impl Sim<'_> {
             let speaker = (!matches!(report, WitnessReport::Absent { .. })).then_some(who);
             let witness = u16::try_from(n).unwrap_or(u16::MAX);
             self.take(Event::WitnessRead { pair: PAIR, witness, started_ms, report, speaker });
-            if self.daemon.life != life {
+            if self.daemon.generation != generation {
                 return;
             }
         }
@@ -35,7 +35,7 @@ impl Sim<'_> {
         if !is_us && !self.world.faults.hit(Kind::WitnessAtB) {
             return None;
         }
-        let view = self.daemon.state.as_ref()?.view(&self.plot.policy, self.now());
+        let view = self.daemon.state.as_ref()?.view(&self.case.policy, self.now());
         let sees = |state: DomainState| match state {
             DomainState::NoVoter => None,
             DomainState::Up | DomainState::Partly => Some(Reading::Up),
@@ -47,7 +47,7 @@ impl Sim<'_> {
             Some(_) => WitnessReport::Blind,
             None => WitnessReport::Sees { domains: domains.collect() },
         };
-        Some((report, Speaker { is_asker: is_us, ..speaker("at-b", &self.plot.policy.site) }))
+        Some((report, Speaker { is_asker: is_us, ..speaker("at-b", &self.case.policy.site) }))
     }
 
     fn report_of(&mut self, kind: WitnessKind) -> WitnessReport {
@@ -67,7 +67,7 @@ impl Sim<'_> {
         }
         let domains = self.witness_sees(kind);
         if domains.iter().any(|(_, reading)| reading.is_up()) {
-            self.books.a_seen_at = self.world.t;
+            self.check_state.a_seen_at = self.world.t;
         }
         WitnessReport::Sees { domains }
     }
@@ -80,7 +80,7 @@ impl Sim<'_> {
             return vec![(Domain::Service, down), (Domain::ControlPlane, down)];
         }
         let service = if self.world.a_takes_writes() { Reading::Up } else { Reading::Down(Reason::Refused) };
-        let control = if self.world.faults.on(Kind::ApiDies) { down } else { Reading::Up };
+        let control = if self.world.faults.on(Kind::ApiCrash) { down } else { Reading::Up };
         vec![(Domain::Service, service), (Domain::ControlPlane, control)]
     }
 }

@@ -9,9 +9,9 @@ use understudy_core::{
 };
 
 use super::Ms;
-use super::case::Setting;
+use super::case::Environment;
 use super::fault::Kind;
-use super::rng::Dice;
+use super::rng::Rng;
 use super::steps::Clone as Cloned;
 
 /// Time between two numbered writes of the clients of a site.
@@ -21,7 +21,7 @@ pub const FLAP_EVERY: Ms = 4_000;
 
 /// Where the route leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Leads {
+pub enum RouteTarget {
     /// To A.
     ToA,
     /// To B.
@@ -32,15 +32,15 @@ pub enum Leads {
 
 /// Which faults are in force.
 #[derive(Debug, Clone)]
-pub struct InForce {
+pub struct ActiveFaults {
     count: Vec<u8>,
     /// Which of them made a difference.
-    pub felt: Vec<bool>,
+    pub effective: Vec<bool>,
 }
 
-impl InForce {
+impl ActiveFaults {
     fn new() -> Self {
-        Self { count: vec![0; Kind::ALL.len()], felt: vec![false; Kind::ALL.len()] }
+        Self { count: vec![0; Kind::ALL.len()], effective: vec![false; Kind::ALL.len()] }
     }
 
     /// Whether it is in force, without saying that it made a difference.
@@ -52,13 +52,13 @@ impl InForce {
     /// Whether it is in force; then it made a difference.
     pub fn hit(&mut self, kind: Kind) -> bool {
         let on = self.on(kind);
-        self.felt[kind.at()] |= on;
+        self.effective[kind.at()] |= on;
         on
     }
 
     /// A moment's fault came about.
-    pub fn feel(&mut self, kind: Kind) {
-        self.felt[kind.at()] = true;
+    pub fn note_effect(&mut self, kind: Kind) {
+        self.effective[kind.at()] = true;
     }
 
     pub(super) fn begin(&mut self, kind: Kind) {
@@ -93,7 +93,7 @@ pub struct Image {
     /// Whether it is primary at B.
     pub primary_b: bool,
     /// Whole copies at B, the oldest first.
-    pub whole: Vec<Snapshot>,
+    pub intact: Vec<Snapshot>,
     /// The copy under way, and when it will be whole.
     pub syncing: Option<(Snapshot, Ms)>,
     /// The newest recovery point that is whole at B, and the writes in it.
@@ -128,7 +128,7 @@ impl Image {
             name,
             primary_a: true,
             primary_b: false,
-            whole: vec![first],
+            intact: vec![first],
             syncing: None,
             point: None,
             orphan: false,
@@ -146,8 +146,8 @@ impl Image {
 
     /// What `rbd` at B says of it. A primary has no copies: what was copied before says nothing of it any more.
     #[must_use]
-    pub fn facts(&self, tells_time: bool) -> ImageFacts {
-        let newest = self.whole.last().filter(|_| !self.primary_b);
+    pub fn facts(&self, reports_time: bool) -> ImageFacts {
+        let newest = self.intact.last().filter(|_| !self.primary_b);
         ImageFacts {
             image: self.name.clone(),
             primary: self.primary_b,
@@ -156,7 +156,7 @@ impl Image {
             progress: self.syncing.map(|_| (self.copied, 256)),
             // Whole seconds, as Ceph tells them; of a demoted image it tells none.
             source_time_ms: newest
-                .filter(|_| tells_time && self.primary_a)
+                .filter(|_| reports_time && self.primary_a)
                 .map(|s| s.taken_wall_ms.div_euclid(1000) * 1000),
             orphan: self.orphan,
             peer_primary: false,
@@ -181,7 +181,7 @@ impl Image {
             None if !self.lacks_object => CopyNote::Whole,
             syncing => CopyNote::Interrupted(InterruptedCopy {
                 image_id: String::new(),
-                snapshot: syncing.map(|(s, _)| s).or(self.whole.last().copied()).map_or(0, |s| s.id),
+                snapshot: syncing.map(|(s, _)| s).or(self.intact.last().copied()).map_or(0, |s| s.id),
                 object: self.copied,
                 resumed: self.lacks_object,
             }),
@@ -191,18 +191,18 @@ impl Image {
     /// What the age hook at B says of it, by B's wall clock: whole seconds, and one more, since the last may be cut off. What
     /// would be taken in the future has no age.
     #[must_use]
-    pub fn age_facts(&self, wall_ms: i64, tells: bool) -> ImageFacts {
-        let age_ms = self.whole.last().filter(|_| tells).map(|s| wall_ms - s.taken_wall_ms);
+    pub fn age_facts(&self, wall_ms: i64, reports: bool) -> ImageFacts {
+        let age_ms = self.intact.last().filter(|_| reports).map(|s| wall_ms - s.taken_wall_ms);
         let as_of_ms = age_ms.filter(|age| *age >= 0).map(|age| wall_ms - age / 1000 * 1000 - 1000);
         let newest_complete = as_of_ms.and_then(|ms| u64::try_from(ms).ok());
-        let facts = self.facts(tells);
+        let facts = self.facts(reports);
         ImageFacts { newest_complete, source_time_ms: as_of_ms, primary: false, orphan: false, syncing: None, ..facts }
     }
 
     /// Whether the copy is the one that was read at the consistency point.
     #[must_use]
     pub fn is_copy_of(&self, points: &[ImagePoint]) -> bool {
-        let now = (self.whole.last().map(|s| s.id), self.syncing.is_some());
+        let now = (self.intact.last().map(|s| s.id), self.syncing.is_some());
         points.iter().any(|point| point.image == self.name && (point.newest_complete, point.mid_sync) == now)
     }
 
@@ -213,21 +213,21 @@ impl Image {
     }
 
     fn lacks_last(&self) -> bool {
-        self.last.is_some_and(|(last, _)| self.whole.last().is_none_or(|newest| newest.id < last.id))
+        self.last.is_some_and(|(last, _)| self.intact.last().is_none_or(|newest| newest.id < last.id))
     }
 
     /// What a forced promote leaves: in the middle of a sync the generation before the newest whole one (CEPH).
     fn promoted_content(&self) -> Ms {
         let back = if self.syncing.is_some() && !self.by_hooks { 2 } else { 1 };
-        let at = self.whole.len().saturating_sub(back);
-        self.whole.get(at).map_or(0, |s| if self.whole.len() < back { 0 } else { s.upto })
+        let at = self.intact.len().saturating_sub(back);
+        self.intact.get(at).map_or(0, |s| if self.intact.len() < back { 0 } else { s.upto })
     }
 
     /// Whether the first copy after the initial one is or was under way at the end: nobody knows when what a promote leaves
     /// was written.
     #[must_use]
     pub fn is_in_first_copy(&self) -> bool {
-        self.was_in_first_copy || (self.syncing.is_some() && self.whole.len() <= 1)
+        self.was_in_first_copy || (self.syncing.is_some() && self.intact.len() <= 1)
     }
 
     /// The promote ends well.
@@ -247,7 +247,7 @@ pub struct World {
     /// Now.
     pub t: Ms,
     /// What goes wrong.
-    pub faults: InForce,
+    pub faults: ActiveFaults,
     /// The images.
     pub images: Vec<Image>,
     /// Whether the custom resource is at A.
@@ -279,9 +279,9 @@ pub struct World {
     /// Whether the nonce artifact is at B.
     pub nonce: bool,
     /// The targets of the route.
-    pub route: [Leads; 2],
+    pub route: [RouteTarget; 2],
     /// What a resolver has in its cache, and until when.
-    pub cached: (Leads, Ms),
+    pub cached: (RouteTarget, Ms),
     /// When A took writes.
     pub taken_a: Taken,
     /// When B took writes.
@@ -292,8 +292,8 @@ pub struct World {
 }
 
 /// Images of a pair are not copied in step.
-fn copy_takes(setting: &Setting, image: usize) -> Ms {
-    setting.sync_takes * (1 + image as Ms)
+fn copy_takes(environment: &Environment, image: usize) -> Ms {
+    environment.sync_takes * (1 + image as Ms)
 }
 
 /// Clocks whose rate is off.
@@ -376,15 +376,15 @@ impl Taken {
 impl World {
     /// A world in which all is well and A is the active site. Without images there is a copy that hooks promote.
     #[must_use]
-    pub fn new(images: &[ImageName], setting: &Setting) -> Self {
+    pub fn new(images: &[ImageName], environment: &Environment) -> Self {
         let by_hooks = images.is_empty().then(|| ImageName::from(COPY));
         Self {
             t: 0,
-            faults: InForce::new(),
+            faults: ActiveFaults::new(),
             images: images.iter().cloned().chain(by_hooks).map(Image::new).collect(),
             cr_at_a: true,
             cr_put_back: false,
-            a_clock: setting.a_clock,
+            a_clock: environment.a_clock,
             a_drift: Drift::default(),
             a_clock_unmeasured: None,
             mirror_runs: true,
@@ -396,8 +396,8 @@ impl World {
             restored: false,
             nexus_b_up_at: None,
             nonce: false,
-            route: [Leads::ToA, Leads::ToA],
-            cached: (Leads::ToA, 0),
+            route: [RouteTarget::ToA, RouteTarget::ToA],
+            cached: (RouteTarget::ToA, 0),
             taken_a: Taken { past: vec![], since: Some(0) },
             taken_b: Taken::default(),
             flap_since: 0,
@@ -408,14 +408,14 @@ impl World {
     /// Whether A is off or hangs as a whole.
     #[must_use]
     pub fn a_is_still(&self) -> bool {
-        self.faults.on(Kind::SiteDies) || self.faults.on(Kind::SiteFreezes)
+        self.faults.on(Kind::SiteCrash) || self.faults.on(Kind::SiteFreezes)
     }
 
     /// Whether Nexus at A answers.
     #[must_use]
     pub fn nexus_a_runs(&self) -> bool {
         let flapped = self.faults.on(Kind::Flaps) && !((self.t - self.flap_since) / FLAP_EVERY).is_multiple_of(2);
-        self.cr_at_a && !self.a_is_still() && !self.faults.on(Kind::NexusDies) && !flapped
+        self.cr_at_a && !self.a_is_still() && !self.faults.on(Kind::NexusCrash) && !flapped
     }
 
     /// Whether Nexus at A acknowledges writes.
@@ -423,7 +423,7 @@ impl World {
     pub fn a_takes_writes(&self) -> bool {
         self.nexus_a_runs()
             && !self.a_frozen
-            && !self.faults.on(Kind::CephDies)
+            && !self.faults.on(Kind::CephCrash)
             && self.images.iter().all(|i| i.primary_a)
     }
 
@@ -437,7 +437,7 @@ impl World {
     }
 
     /// Brings the account of who takes writes up to date.
-    pub fn reckon(&mut self) {
+    pub fn update_writers(&mut self) {
         let (a, b) = (self.a_takes_writes(), self.nexus_b_serves());
         self.taken_a.set(a, self.t);
         self.taken_b.set(b, self.t);
@@ -449,19 +449,19 @@ impl World {
             self.flap_since = self.t;
         }
         self.faults.begin(kind);
-        self.reckon();
+        self.update_writers();
     }
 
     /// A fault ends.
     pub fn end(&mut self, kind: Kind) {
         self.faults.end(kind);
-        self.reckon();
+        self.update_writers();
     }
 
     /// Whether a request of ours reaches A. If not, who tries waits in vain.
     pub fn reaches_a(&mut self) -> bool {
         let f = &mut self.faults;
-        let dead = f.hit(Kind::SiteDies) | f.hit(Kind::SiteFreezes);
+        let dead = f.hit(Kind::SiteCrash) | f.hit(Kind::SiteFreezes);
         !(dead | f.hit(Kind::SiteCut) | f.hit(Kind::CutThere))
     }
 
@@ -471,44 +471,44 @@ impl World {
     }
 
     /// One look at A, and how long it takes.
-    pub fn look(&mut self, domain: understudy_core::Domain, dice: &mut Dice) -> (Reading, Ms) {
+    pub fn probe(&mut self, domain: understudy_core::Domain, rng: &mut Rng) -> (Reading, Ms) {
         use understudy_core::Domain;
         const IN_VAIN: Ms = 1_000;
-        if self.faults.on(Kind::ProbeErrors) && dice.chance(60) {
-            self.faults.feel(Kind::ProbeErrors);
+        if self.faults.on(Kind::ProbeErrors) && rng.chance(60) {
+            self.faults.note_effect(Kind::ProbeErrors);
             let why = [Reason::Unauthorized, Reason::Forbidden, Reason::Tls, Reason::LocalDns, Reason::Unparsable];
-            return (Reading::Unknown(dice.pick(&why)), 5);
+            return (Reading::Unknown(rng.pick(&why)), 5);
         }
         let silent = if domain == Domain::Storage { Reason::StorageSilent } else { Reason::TimedOut };
         if !self.reaches_a() || !self.heard_of_a() {
             return (Reading::Down(silent), IN_VAIN);
         }
-        if self.faults.on(Kind::SlowNetwork) && dice.chance(70) {
-            self.faults.feel(Kind::SlowNetwork);
+        if self.faults.on(Kind::SlowNetwork) && rng.chance(70) {
+            self.faults.note_effect(Kind::SlowNetwork);
             return (Reading::Down(silent), IN_VAIN);
         }
         match domain {
             Domain::Service if !self.nexus_a_runs() => {
-                self.faults.hit(Kind::NexusDies);
+                self.faults.hit(Kind::NexusCrash);
                 self.faults.hit(Kind::Flaps);
                 (Reading::Down(Reason::Refused), 1)
             }
-            Domain::ControlPlane if self.faults.hit(Kind::ApiDies) => (Reading::Down(Reason::Refused), 1),
-            Domain::Storage if self.faults.hit(Kind::CephDies) => (Reading::Down(silent), IN_VAIN),
+            Domain::ControlPlane if self.faults.hit(Kind::ApiCrash) => (Reading::Down(Reason::Refused), 1),
+            Domain::Storage if self.faults.hit(Kind::CephCrash) => (Reading::Down(silent), IN_VAIN),
             _ => (Reading::Up, 1),
         }
     }
 
     /// A takes a mirror snapshot, if it lives, and B begins to copy it, if it can.
-    pub fn snapshot(&mut self, setting: &Setting, a_wall_ms: i64) -> Option<Snapshot> {
-        let lives = !self.a_is_still() && !self.faults.on(Kind::CephDies);
-        if !lives {
+    pub fn snapshot(&mut self, environment: &Environment, a_wall_ms: i64) -> Option<Snapshot> {
+        let is_up = !self.a_is_still() && !self.faults.on(Kind::CephCrash);
+        if !is_up {
             return None;
         }
         let taken = Snapshot {
             id: self.next_snapshot,
             taken_wall_ms: a_wall_ms,
-            upto: self.t.saturating_sub(setting.writeback_ms),
+            upto: self.t.saturating_sub(environment.writeback_ms),
             point: self.points_at_a.last().copied(),
         };
         self.next_snapshot += 1;
@@ -516,18 +516,18 @@ impl World {
         let t = self.t;
         for (n, image) in self.images.iter_mut().enumerate() {
             if image.primary_a && !image.primary_b && image.syncing.is_none() && copies {
-                image.syncing = Some((taken, t + copy_takes(setting, n)));
+                image.syncing = Some((taken, t + copy_takes(environment, n)));
             }
         }
         Some(taken)
     }
 
     /// A takes a recovery point, and a mirror snapshot behind it. Whether it lives.
-    pub fn point(&mut self, point: RecoveryPoint, upto: Ms, setting: &Setting, a_wall_ms: i64) -> bool {
-        if !self.a_is_still() && !self.faults.on(Kind::CephDies) {
+    pub fn point(&mut self, point: RecoveryPoint, upto: Ms, environment: &Environment, a_wall_ms: i64) -> bool {
+        if !self.a_is_still() && !self.faults.on(Kind::CephCrash) {
             self.points_at_a.push((point, upto));
         }
-        self.snapshot(setting, a_wall_ms).is_some()
+        self.snapshot(environment, a_wall_ms).is_some()
     }
 
     /// How far each recovery point at A has come.
@@ -539,10 +539,10 @@ impl World {
     }
 
     /// A's images are demoted, which takes one last snapshot.
-    pub fn demote(&mut self, setting: &Setting, a_wall_ms: i64) {
-        let last = self.snapshot(setting, a_wall_ms);
+    pub fn demote(&mut self, environment: &Environment, a_wall_ms: i64) {
+        let last = self.snapshot(environment, a_wall_ms);
         for (n, image) in self.images.iter_mut().enumerate().filter(|(_, image)| image.primary_a) {
-            image.last = last.map(|last| (last, copy_takes(setting, n)));
+            image.last = last.map(|last| (last, copy_takes(environment, n)));
             image.primary_a = false;
         }
     }
@@ -552,7 +552,7 @@ impl World {
     pub fn copies(&self) -> bool {
         let f = &self.faults;
         let linked = !f.on(Kind::SiteCut) && !f.on(Kind::CutThere) && !f.on(Kind::CutBack);
-        self.mirror_runs && !self.mirror_refused && linked && !self.a_is_still() && !f.on(Kind::CephDies)
+        self.mirror_runs && !self.mirror_refused && linked && !self.a_is_still() && !f.on(Kind::CephCrash)
     }
 
     /// rbd-mirror at B is stopped or refused, in the middle of whatever it copies.
@@ -577,11 +577,11 @@ impl World {
                 image.lacks_object = true;
                 image.copied += 1;
             }
-            if let Some((taken, _)) = image.syncing.filter(|(_, whole_at)| *whole_at <= t) {
-                image.whole.push(taken);
+            if let Some((taken, _)) = image.syncing.filter(|(_, complete_at)| *complete_at <= t) {
+                image.intact.push(taken);
                 image.point = taken.point;
-                if image.whole.len() > 4 {
-                    image.whole.remove(0);
+                if image.intact.len() > 4 {
+                    image.intact.remove(0);
                 }
                 image.syncing = None;
             }

@@ -14,4 +14,4 @@ mod world;
 
 pub use moves::Move;
 pub use scope::Scope;
-pub use search::{Found, HEAD, search, table, tell, unjudged};
+pub use search::{Found, HEAD, describe, search, table, unjudged};

@@ -4,7 +4,7 @@ use understudy_core::{Failure, Step};
 
 /// What is read in one second, beside what is so anyway.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Air {
+pub enum Condition {
     /// Nothing unusual.
     Calm,
     /// The primary site dies: from here on all of it is Down.
@@ -34,7 +34,7 @@ pub enum Air {
     /// The lease can not be renewed, once.
     LeaseLost,
     /// Another held the lease meanwhile: ours again, at a higher epoch.
-    LeaseLed,
+    LeaseAcquired,
     /// B is not ready, once.
     NotReady,
     /// The site that the service has left takes writes, once.
@@ -45,7 +45,7 @@ pub enum Air {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Act {
     /// A second goes by, and everything is read.
-    Second(Air),
+    Second(Condition),
     /// A second goes by and nobody looks.
     Moment,
     /// A human says yes, and that he accepts an unconfirmed fence, or not.
@@ -93,28 +93,32 @@ pub struct Move {
     /// What happens.
     pub act: Act,
     /// The daemon dies once this many of the records are on disk, and starts again.
-    pub dies_after: Option<u8>,
+    pub crashes_after: Option<u8>,
 }
 
 impl Act {
     /// Its place in the set of what went wrong; none = it belongs to every story.
     pub fn fault(self) -> Option<u32> {
         Some(match self {
-            Act::Second(Air::Calm | Air::Dies) | Act::Approve { .. } | Act::Done(_) | Act::Resume | Act::Retry => {
+            Act::Second(Condition::Calm | Condition::Dies)
+            | Act::Approve { .. }
+            | Act::Done(_)
+            | Act::Resume
+            | Act::Retry => {
                 return None;
             }
-            Act::Second(Air::Returns) => 0,
-            Act::Second(Air::Blip) => 1,
-            Act::Second(Air::Unsure) => 2,
-            Act::Second(Air::Advance) => 3,
-            Act::Second(Air::WitnessAlive) => 4,
-            Act::Second(Air::WitnessSilent) => 5,
-            Act::Second(Air::Doubt) => 6,
-            Act::Second(Air::Stall) => 7,
-            Act::Second(Air::Jump) => 8,
-            Act::Second(Air::LeaseLost) => 9,
-            Act::Second(Air::LeaseLed) => 10,
-            Act::Second(Air::NotReady) => 11,
+            Act::Second(Condition::Returns) => 0,
+            Act::Second(Condition::Blip) => 1,
+            Act::Second(Condition::Unsure) => 2,
+            Act::Second(Condition::Advance) => 3,
+            Act::Second(Condition::WitnessAlive) => 4,
+            Act::Second(Condition::WitnessSilent) => 5,
+            Act::Second(Condition::Doubt) => 6,
+            Act::Second(Condition::Stall) => 7,
+            Act::Second(Condition::Jump) => 8,
+            Act::Second(Condition::LeaseLost) => 9,
+            Act::Second(Condition::LeaseAcquired) => 10,
+            Act::Second(Condition::NotReady) => 11,
             Act::Moment => 12,
             Act::Deny => 13,
             Act::Force => 14,
@@ -123,19 +127,19 @@ impl Act {
             Act::Unblock => 17,
             Act::Fenced => 18,
             Act::Failed(..) => 19,
-            Act::Restart => DEATH,
+            Act::Restart => CRASH,
             Act::Reload => RELOAD,
-            Act::Second(Air::Syncs) => 21,
-            Act::Second(Air::Unfit) => 22,
+            Act::Second(Condition::Syncs) => 21,
+            Act::Second(Condition::Unfit) => 22,
             Act::Failover => 23,
             Act::Rest => 24,
             Act::Skip(_) => 25,
-            Act::Second(Air::Writable) => 27,
+            Act::Second(Condition::Writable) => 27,
         })
     }
 }
 
 /// The place of the daemon's death in the set of what went wrong.
-pub const DEATH: u32 = 20;
+pub const CRASH: u32 = 20;
 /// The place of [`Act::Reload`] in the set of what went wrong.
 pub const RELOAD: u32 = 26;

@@ -64,7 +64,7 @@ pub fn search(scope: &Scope, limit: usize) -> Found {
                     *found.judged.entry(invariant).or_default() += count;
                 }
                 if let Some(violation) = after.violation.clone() {
-                    found.broken = Some((violation, story(&known, digest, one)));
+                    found.broken = Some((violation, path_to(&known, digest, one)));
                     found.states = known.len();
                     return found;
                 }
@@ -98,14 +98,14 @@ fn successors(world: &World, scope: &Scope) -> Vec<(Move, World)> {
             continue;
         }
         for written in 0..records {
-            let dying = Move { dies_after: Some(written), ..one };
+            let dying = Move { crashes_after: Some(written), ..one };
             all.push((dying, world.after(scope, dying)));
         }
     }
     all
 }
 
-fn story(known: &HashMap<u128, Option<(u128, Move)>>, mut digest: u128, last: Move) -> Vec<Move> {
+fn path_to(known: &HashMap<u128, Option<(u128, Move)>>, mut digest: u128, last: Move) -> Vec<Move> {
     let mut moves = vec![last];
     while let Some(Some((before, one))) = known.get(&digest) {
         moves.push(*one);
@@ -119,16 +119,16 @@ fn story(known: &HashMap<u128, Option<(u128, Move)>>, mut digest: u128, last: Mo
 fn name_of(one: Move) -> String {
     let name = format!("{:?}", one.act).to_lowercase();
     let name = name.split(['(', ' ']).next().unwrap_or_default().to_owned();
-    match (one.act, one.dies_after) {
+    match (one.act, one.crashes_after) {
         (_, Some(_)) => "killed between two records".into(),
-        (super::moves::Act::Second(air), None) => format!("{air:?}").to_lowercase(),
+        (super::moves::Act::Second(condition), None) => format!("{condition:?}").to_lowercase(),
         (_, None) => name,
     }
 }
 
 /// A story in words: each move with what it made the journal say.
 #[must_use]
-pub fn tell(scope: &Scope, moves: &[Move]) -> String {
+pub fn describe(scope: &Scope, moves: &[Move]) -> String {
     let mut world = World::new(scope);
     let mut text = String::new();
     for one in moves {
@@ -155,7 +155,7 @@ impl Found {
 
     /// Whether every state within the scope was looked at, and each kept every rule.
     #[must_use]
-    pub fn is_whole(&self) -> bool {
+    pub fn is_exhaustive(&self) -> bool {
         self.broken.is_none() && !self.cut
     }
 }

@@ -10,7 +10,7 @@ use understudy_core::{
 };
 
 use super::digest::{START, digest};
-use super::moves::{Act, Air, DEATH, Move, RELOAD};
+use super::moves::{Act, CRASH, Condition, Move, RELOAD};
 use super::scope::Scope;
 
 const DOWN: Reading = Reading::Down(Reason::Refused);
@@ -19,7 +19,7 @@ const LEASE_MS: u64 = 6000;
 
 /// What is around the core, and how much has gone wrong so far.
 #[derive(Debug, Clone, PartialEq)]
-struct Around {
+struct Surroundings {
     dead: bool,
     died: bool,
     heard: bool,
@@ -45,7 +45,7 @@ pub struct World {
     state: State,
     checker: Checker,
     pub now: Now,
-    around: Around,
+    around: Surroundings,
     /// What was journaled by the last move.
     pub records: Vec<(Now, Record)>,
     /// What was broken by it.
@@ -55,7 +55,7 @@ pub struct World {
 impl World {
     /// A healthy world, looked at for a few seconds.
     pub fn new(scope: &Scope) -> Self {
-        let around = Around {
+        let around = Surroundings {
             dead: false,
             died: false,
             heard: scope.witnessed,
@@ -74,9 +74,9 @@ impl World {
         for pair in 0..count(scope) {
             world.event(scope, Event::ClockCompared { pair: PairId(pair), error_ms: 500 });
         }
-        (0..5).for_each(|_| world.second(scope, Air::Calm));
+        (0..5).for_each(|_| world.second(scope, Condition::Calm));
         // A second snapshot, so that there is one before the newest.
-        world.second(scope, Air::Advance);
+        world.second(scope, Condition::Advance);
         world.judge();
         world
     }
@@ -107,14 +107,14 @@ impl World {
     /// What may happen next.
     pub fn moves(&self, scope: &Scope) -> Vec<Move> {
         let mut moves = Vec::new();
-        for act in self.airs(scope).into_iter().map(Act::Second).chain([Act::Moment, Act::Restart, Act::Reload]) {
-            moves.push(Move { pair: 0, act, dies_after: None });
+        for act in self.conditions(scope).into_iter().map(Act::Second).chain([Act::Moment, Act::Restart, Act::Reload]) {
+            moves.push(Move { pair: 0, act, crashes_after: None });
         }
         for pair in 0..count(scope) {
-            moves.extend(self.acts(pair).into_iter().map(|act| Move { pair, act, dies_after: None }));
+            moves.extend(self.acts(pair).into_iter().map(|act| Move { pair, act, crashes_after: None }));
         }
         let patient = self.around.waited < scope.patience || !self.others_turn();
-        moves.retain(|one| self.may(scope, *one) && (patient || !is_patience(one.act)));
+        moves.retain(|one| self.may(scope, *one) && (patient || !is_waiting(one.act)));
         moves
     }
 
@@ -142,28 +142,36 @@ impl World {
 
     /// Whether the daemon may die here.
     pub fn may_die(&self, scope: &Scope) -> bool {
-        self.may_happen(scope, DEATH)
+        self.may_happen(scope, CRASH)
     }
 
-    fn airs(&self, scope: &Scope) -> Vec<Air> {
-        let mut airs = vec![Air::Calm, Air::Unsure, Air::Doubt, Air::Stall, Air::Jump, Air::LeaseLost, Air::LeaseLed];
-        airs.extend([Air::NotReady, Air::Unfit]);
+    fn conditions(&self, scope: &Scope) -> Vec<Condition> {
+        let mut conditions = vec![
+            Condition::Calm,
+            Condition::Unsure,
+            Condition::Doubt,
+            Condition::Stall,
+            Condition::Jump,
+            Condition::LeaseLost,
+            Condition::LeaseAcquired,
+        ];
+        conditions.extend([Condition::NotReady, Condition::Unfit]);
         if self.around.dead {
-            airs.extend([Air::Returns, Air::Blip]);
+            conditions.extend([Condition::Returns, Condition::Blip]);
         } else if !self.around.died {
-            airs.push(Air::Dies);
+            conditions.push(Condition::Dies);
         }
         if scope.policy.pairs[0].plan.mirrored {
-            airs.push(Air::Syncs);
-            airs.extend(self.around.dead.then_some(Air::Advance));
+            conditions.push(Condition::Syncs);
+            conditions.extend(self.around.dead.then_some(Condition::Advance));
         }
         if scope.policy.pairs[0].plan.standing_fence && self.durable(0).role != Role::AtRemote {
-            airs.push(Air::Writable);
+            conditions.push(Condition::Writable);
         }
         if self.around.heard {
-            airs.extend([Air::WitnessAlive, Air::WitnessSilent]);
+            conditions.extend([Condition::WitnessAlive, Condition::WitnessSilent]);
         }
-        airs
+        conditions
     }
 
     fn acts(&self, pair: u32) -> Vec<Act> {
@@ -205,16 +213,16 @@ impl World {
         let mut world = self.clone();
         world.checker = world.checker.knowledge();
         world.records.clear();
-        if is_patience(one.act) && self.others_turn() {
+        if is_waiting(one.act) && self.others_turn() {
             world.around.waited += 1;
         }
-        let faults = one.act.fault().into_iter().chain(one.dies_after.map(|_| DEATH));
+        let faults = one.act.fault().into_iter().chain(one.crashes_after.map(|_| CRASH));
         world.around.faults |= faults.fold(0, |set, fault| set | 1 << fault);
         if let Act::Failed(step, _) = one.act {
             world.around.failing = Some((one.pair, step));
         }
         world.act(scope, one);
-        if let Some(written) = one.dies_after {
+        if let Some(written) = one.crashes_after {
             world.die(scope, self, usize::from(written));
         }
         world.judge();
@@ -227,7 +235,7 @@ impl World {
         let run = self.durable(one.pair).open_run().map(|run| run.id.clone());
         let reason = || "so".to_owned();
         let order = match (one.act, request, run) {
-            (Act::Second(air), ..) => return self.second(scope, air),
+            (Act::Second(condition), ..) => return self.second(scope, condition),
             (Act::Moment, ..) => {
                 self.now = self.now + Duration::from_secs(1);
                 return;
@@ -287,41 +295,41 @@ impl World {
         self.event(scope, Event::StepEnded { pair: PairId(pair), run, step, attempt, result });
     }
 
-    fn second(&mut self, scope: &Scope, air: Air) {
-        match air {
-            Air::Dies => (self.around.dead, self.around.died) = (true, true),
-            Air::Returns => self.around.dead = false,
-            Air::Advance => self.around.newest += 1,
-            Air::WitnessSilent => self.around.heard = false,
-            Air::Syncs => self.around.syncing = true,
-            Air::Unfit => self.around.unfit = true,
+    fn second(&mut self, scope: &Scope, condition: Condition) {
+        match condition {
+            Condition::Dies => (self.around.dead, self.around.died) = (true, true),
+            Condition::Returns => self.around.dead = false,
+            Condition::Advance => self.around.newest += 1,
+            Condition::WitnessSilent => self.around.heard = false,
+            Condition::Syncs => self.around.syncing = true,
+            Condition::Unfit => self.around.unfit = true,
             _ => {}
         }
-        self.now = self.now + Duration::from_secs(if air == Air::Stall { 3 } else { 1 });
-        if air == Air::Jump {
+        self.now = self.now + Duration::from_secs(if condition == Condition::Stall { 3 } else { 1 });
+        if condition == Condition::Jump {
             self.now.wall_ms += 10_000;
         }
         self.event(scope, Event::Tick);
-        let fit = if self.around.unfit || air == Air::Doubt { DOWN } else { Reading::Up };
+        let fit = if self.around.unfit || condition == Condition::Doubt { DOWN } else { Reading::Up };
         self.event(scope, Event::SelfRead { check: 0, observation: self.observe(fit) });
         for pair in 0..count(scope) {
-            self.look(scope, pair, air);
+            self.probe(scope, pair, condition);
         }
         self.event(scope, Event::Tick);
     }
 
-    fn look(&mut self, scope: &Scope, n: u32, air: Air) {
+    fn probe(&mut self, scope: &Scope, n: u32, condition: Condition) {
         let (pair, started_ms) = (PairId(n), self.now.boot_ms);
-        let until_ms = (air != Air::LeaseLost).then_some(started_ms + LEASE_MS);
-        let epoch = (air == Air::LeaseLed).then(|| self.durable(n).epoch + 1);
+        let until_ms = (condition != Condition::LeaseLost).then_some(started_ms + LEASE_MS);
+        let epoch = (condition == Condition::LeaseAcquired).then(|| self.durable(n).epoch + 1);
         self.event(scope, Event::Lease { pair, until_ms, holder: None, epoch });
-        let missing = if air == Air::NotReady { vec!["a Secret".to_owned()] } else { vec![] };
+        let missing = if condition == Condition::NotReady { vec!["a Secret".to_owned()] } else { vec![] };
         self.event(scope, Event::Readiness { pair, missing });
         let rules = &scope.policy.pairs[n as usize];
         for (probe, known) in (0..).zip(&rules.probes).filter(|(_, known)| known.votes) {
-            let reading = match air {
-                Air::Blip if known.name == "disk" => Reading::Up,
-                Air::Unsure if known.name == "disk" => Reading::Unknown(Reason::Tls),
+            let reading = match condition {
+                Condition::Blip if known.name == "disk" => Reading::Up,
+                Condition::Unsure if known.name == "disk" => Reading::Unknown(Reason::Tls),
                 _ if self.around.dead && known.site == Site::Remote => DOWN,
                 _ => Reading::Up,
             };
@@ -331,9 +339,9 @@ impl World {
         if let Some(probe) = mirror {
             self.event(scope, Event::MirrorRead { pair, probe, started_ms, facts: self.facts() });
         }
-        let report = self.report(air);
+        let report = self.report(condition);
         self.event(scope, Event::WitnessRead { pair, witness: 0, started_ms, report, speaker: None });
-        if air == Air::Writable {
+        if condition == Condition::Writable {
             self.read_second_writer(scope, pair);
         }
     }
@@ -348,15 +356,15 @@ impl World {
         }
     }
 
-    fn report(&self, air: Air) -> WitnessReport {
+    fn report(&self, condition: Condition) -> WitnessReport {
         let sees = |reading| WitnessReport::Sees {
             domains: vec![(Domain::Service, reading), (Domain::ControlPlane, reading)],
         };
         match self.around {
-            _ if air == Air::WitnessAlive => sees(Reading::Up),
-            Around { heard: false, .. } => WitnessReport::Absent { why: "silent".into() },
-            Around { dead: true, .. } => sees(DOWN),
-            Around { .. } => sees(Reading::Up),
+            _ if condition == Condition::WitnessAlive => sees(Reading::Up),
+            Surroundings { heard: false, .. } => WitnessReport::Absent { why: "silent".into() },
+            Surroundings { dead: true, .. } => sees(DOWN),
+            Surroundings { .. } => sees(Reading::Up),
         }
     }
 
@@ -460,7 +468,7 @@ impl World {
     fn judge_idleness(&mut self, scope: &Scope, before: &World, one: Move) {
         // In `observe`, an open run waits for an operator to change the mode.
         let is_held = self.rules(scope).pairs.iter().all(|rules| rules.mode == Mode::Observe);
-        if one.act != Act::Second(Air::Calm) || !self.records.is_empty() || self.violation.is_some() || is_held {
+        if one.act != Act::Second(Condition::Calm) || !self.records.is_empty() || self.violation.is_some() || is_held {
             return;
         }
         let pairs = (0..).map_while(|n| self.state.durable(PairId(n)).zip(before.state.durable(PairId(n))));
@@ -483,7 +491,7 @@ impl World {
         let goes_on = |(_, record): &(Now, Record)| matches!(record, Record::Intent { .. } | Record::RunEnded { .. });
         goes_back
             && (0..=margin.as_secs()).any(|_| {
-                later.second(scope, Air::Calm);
+                later.second(scope, Condition::Calm);
                 later.records.iter().any(goes_on)
             })
     }
@@ -491,8 +499,8 @@ impl World {
 
 /// Time that goes by, beside the second in which A dies, which every story has, and the one in which nobody looks, which comes
 /// once at most: what is decided right after a limit must be met by the most impatient story.
-fn is_patience(act: Act) -> bool {
-    matches!(act, Act::Second(_)) && act != Act::Second(Air::Dies)
+fn is_waiting(act: Act) -> bool {
+    matches!(act, Act::Second(_)) && act != Act::Second(Condition::Dies)
 }
 
 /// Whether the rbd-mirror that all pairs share is stopped for this one, or brought back: the others wait for it.

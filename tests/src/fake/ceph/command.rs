@@ -185,7 +185,7 @@ impl Session<'_> {
     pub(super) async fn open<T>(
         &self,
         place: usize,
-        look: impl FnOnce(&View<'_>, &Image) -> T,
+        inspect: impl FnOnce(&View<'_>, &Image) -> T,
     ) -> Result<(String, T), Output> {
         let (pool, name, _) = self.line.image(place);
         self.pool(&pool)?;
@@ -195,7 +195,7 @@ impl Session<'_> {
         let Some(image) = view.cluster.images.get(&name) else {
             return Err(no_image(&name));
         };
-        let seen = look(&view, image);
+        let seen = inspect(&view, image);
         Ok((name, seen))
     }
 
@@ -203,9 +203,9 @@ impl Session<'_> {
     async fn open_mirrored<T>(
         &self,
         place: usize,
-        look: impl FnOnce(&View<'_>, &Image) -> T,
+        inspect: impl FnOnce(&View<'_>, &Image) -> T,
     ) -> Result<(String, T), Output> {
-        let (name, (mirrored, seen)) = self.open(place, |view, image| (image.mirrored, look(view, image))).await?;
+        let (name, (mirrored, seen)) = self.open(place, |view, image| (image.mirrored, inspect(view, image))).await?;
         if mirrored { Ok((name, seen)) } else { Err(fail(22, "rbd: mirroring not enabled on the image\n")) }
     }
 

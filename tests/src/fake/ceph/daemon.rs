@@ -252,8 +252,8 @@ fn words(mine: &Image, theirs: Option<&Image>, reach: bool) -> (&'static str, St
     if mine.resync.is_some() {
         return ("stopped", "resync requested".to_owned());
     }
-    let in_step = mine.newest().is_some_and(|(_, mirror)| mirror.complete);
-    if reach && in_step && theirs.is_some_and(|theirs| !theirs.primary()) {
+    let in_sync = mine.newest().is_some_and(|(_, mirror)| mirror.complete);
+    if reach && in_sync && theirs.is_some_and(|theirs| !theirs.primary()) {
         return ("unknown", "remote image is not primary".to_owned());
     }
     ("replaying", format!("replaying, {}", progress(mine)))

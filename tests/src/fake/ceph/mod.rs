@@ -382,8 +382,8 @@ impl Ceph {
     }
 
     /// Looks at an image as nobody in that world can: without asking a cluster.
-    pub fn inspect<T>(&self, side: Side, name: &str, look: impl FnOnce(&Image) -> T) -> Option<T> {
-        self.shared.lock().model.at(side).images.get(name).map(look)
+    pub fn inspect<T>(&self, side: Side, name: &str, inspect: impl FnOnce(&Image) -> T) -> Option<T> {
+        self.shared.lock().model.at(side).images.get(name).map(inspect)
     }
 
     /// Waits until an image at `side` satisfies `wanted`, looking each tick.
@@ -394,7 +394,7 @@ impl Ceph {
     }
 
     /// Waits until `side` holds a complete copy of the newest snapshot of the other site.
-    pub async fn until_in_step(&self, side: Side, name: &str) {
+    pub async fn until_in_sync(&self, side: Side, name: &str) {
         loop {
             let newest = self.inspect(side.other(), name, |image| image.newest().map(|(snap, _)| snap.id));
             let copied = self.inspect(side, name, |image| {

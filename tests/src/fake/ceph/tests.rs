@@ -17,7 +17,7 @@ const SPEC: &str = "myblock/nexus-data";
 
 #[tokio::test]
 async fn healthy_sites_show_the_states_and_keys_of_the_fixtures() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
 
     let primary = lab.status(Side::A).await;
     assert_eq!(primary["state"], "up+stopped");
@@ -48,7 +48,7 @@ async fn healthy_sites_show_the_states_and_keys_of_the_fixtures() {
 
 #[tokio::test]
 async fn the_daemons_watch_is_the_one_whose_client_is_its_instance_id() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
 
     let watchers = lab.json(Side::B, "status myblock/nexus-data --format json").await;
 
@@ -63,7 +63,7 @@ async fn the_daemons_watch_is_the_one_whose_client_is_its_instance_id() {
 
 #[tokio::test]
 async fn the_errors_have_the_exit_codes_and_texts_of_the_fixtures() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     let none = "rbd: error opening image nope: (2) No such file or directory\n";
     let pool = "rbd: error opening pool 'nopool': (2) No such file or directory\n";
     let table = [
@@ -93,7 +93,7 @@ async fn the_errors_have_the_exit_codes_and_texts_of_the_fixtures() {
 
 #[tokio::test]
 async fn a_promote_is_refused_while_the_peer_is_primary_and_where_it_is_primary_already() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
 
     let standby = lab.rbd(Side::B, "mirror image promote myblock/nexus-data").await;
     let primary = lab.rbd(Side::A, "mirror image promote --force myblock/nexus-data").await;
@@ -106,7 +106,7 @@ async fn a_promote_is_refused_while_the_peer_is_primary_and_where_it_is_primary_
 
 #[tokio::test]
 async fn a_dead_site_answers_110_after_the_mount_timeout_and_a_stranger_13_at_once() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     let stranger = lab.rbd(Side::B, "--id nobody ls myblock").await;
     assert_eq!(stranger.code, 13);
     assert!(text(&stranger.stderr).contains("(13) Permission denied"));
@@ -126,7 +126,7 @@ async fn a_dead_site_answers_110_after_the_mount_timeout_and_a_stranger_13_at_on
 
 #[tokio::test]
 async fn a_dead_osd_is_seen_only_by_an_operation_on_it() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.set_osd(Side::A, false);
 
     let health = lab.ceph(Side::A, "health --format json").await;
@@ -140,7 +140,7 @@ async fn a_dead_osd_is_seen_only_by_an_operation_on_it() {
 
 #[tokio::test]
 async fn without_the_manager_daemons_are_invisible_and_schedules_unreadable() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.set_mgr(Side::B, false);
 
     let pool = lab.rbd(Side::B, "--rados-mon-op-timeout 0.02 mirror pool status myblock --verbose --format json").await;
@@ -155,7 +155,7 @@ async fn without_the_manager_daemons_are_invisible_and_schedules_unreadable() {
 
 #[tokio::test]
 async fn an_agent_without_the_right_to_read_the_monitor_sees_no_daemon() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     for (name, caps, health) in [("blind", Caps::AgentWithoutMonRead, "UNKNOWN"), ("agent", Caps::Agent, "OK")] {
         let keyring = lab.ceph.add_user(Side::B, name, caps).unwrap();
         let who = format!("--id {name} --keyring {}", keyring.display());
@@ -168,7 +168,7 @@ async fn an_agent_without_the_right_to_read_the_monitor_sees_no_daemon() {
 
 #[tokio::test]
 async fn a_dead_primary_leaves_the_standby_green_and_the_peers_row_down() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.kill(Side::A);
 
     lab.until_status(Side::B, |status| status["peer_sites"][0]["state"] == "down+stopped").await;
@@ -182,20 +182,20 @@ async fn a_dead_primary_leaves_the_standby_green_and_the_peers_row_down() {
 
 #[tokio::test]
 async fn a_dead_mirror_daemon_at_the_primary_looks_the_same_as_a_dead_site() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.signal_daemon(Side::A, Signal::Kill);
 
     lab.until_status(Side::B, |status| status["peer_sites"][0]["state"] == "down+stopped").await;
 
     lab.write(2);
     lab.ceph.take_snapshot(Side::A, IMAGE, true);
-    lab.ceph.until_in_step(Side::B, IMAGE).await;
+    lab.ceph.until_in_sync(Side::B, IMAGE).await;
     assert_eq!(lab.head(Side::B), 2, "its own daemon pulls on");
 }
 
 #[tokio::test]
 async fn a_forced_promote_in_step_keeps_the_head() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.kill(Side::A);
 
     let output = lab.rbd(Side::B, "mirror image promote --force myblock/nexus-data").await;
@@ -211,7 +211,7 @@ async fn a_forced_promote_in_step_keeps_the_head() {
 
 #[tokio::test]
 async fn a_forced_promote_in_the_middle_of_a_sync_never_returns_and_leaves_an_orphan_when_killed() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.freeze_mid_sync().await;
 
     assert!(hangs(lab.rbd(Side::B, "mirror image promote --force myblock/nexus-data")).await);
@@ -230,7 +230,7 @@ async fn a_forced_promote_in_the_middle_of_a_sync_never_returns_and_leaves_an_or
 
 #[tokio::test]
 async fn after_a_blocklist_in_the_middle_of_a_sync_one_more_generation_is_lost() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.freeze_mid_sync().await;
     assert_eq!(lab.head(Side::B), 2, "G2 was synced and is shown complete");
     let before = lab.daemon_watchers(Side::B).await;
@@ -246,7 +246,7 @@ async fn after_a_blocklist_in_the_middle_of_a_sync_one_more_generation_is_lost()
 
 #[tokio::test]
 async fn a_killed_daemon_holds_its_watch_until_it_times_out() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.kill(Side::A);
     lab.ceph.signal_daemon(Side::B, Signal::Kill);
     assert_eq!(lab.daemon_watchers(Side::B).await, 1);
@@ -259,7 +259,7 @@ async fn a_killed_daemon_holds_its_watch_until_it_times_out() {
 
 #[tokio::test]
 async fn a_daemon_does_not_end_on_sigterm_while_its_peer_is_away() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.freeze(Side::A);
 
     lab.ceph.signal_daemon(Side::B, Signal::Term);
@@ -273,7 +273,7 @@ async fn a_daemon_does_not_end_on_sigterm_while_its_peer_is_away() {
 
 #[tokio::test]
 async fn a_blocklisted_daemon_comes_back_with_another_instance_id_when_its_peer_answers() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.kill(Side::A);
     let instance = lab.status(Side::B).await["daemon_service"]["instance_id"].clone();
     lab.blocklist_daemon(Side::B).await;
@@ -287,7 +287,7 @@ async fn a_blocklisted_daemon_comes_back_with_another_instance_id_when_its_peer_
 
 #[tokio::test]
 async fn a_blocklist_entry_hits_one_process_and_can_be_listed_and_taken_off() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     let bad = lab.ceph(Side::B, "osd blocklist add nonsense 60").await;
     assert_eq!(bad.code, 22);
 
@@ -303,7 +303,7 @@ async fn a_blocklist_entry_hits_one_process_and_can_be_listed_and_taken_off() {
 
 #[tokio::test]
 async fn a_planned_switch_goes_through_refusals_and_needs_no_force() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.write(2);
 
     let demoted = lab.rbd(Side::A, "mirror image demote myblock/nexus-data").await;
@@ -325,7 +325,7 @@ async fn a_planned_switch_goes_through_refusals_and_needs_no_force() {
 
 #[tokio::test]
 async fn a_promote_without_force_is_no_protection_for_a_site_that_was_demoted_itself() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.cut_link(true);
     lab.rbd(Side::A, "mirror image demote myblock/nexus-data").await;
     lab.rbd(Side::B, "mirror image promote --force myblock/nexus-data").await;
@@ -341,7 +341,7 @@ async fn a_promote_without_force_is_no_protection_for_a_site_that_was_demoted_it
 
 #[tokio::test]
 async fn two_primaries_look_healthy_until_one_is_demoted_and_a_resync_heals_them() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.kill(Side::A);
     lab.rbd(Side::B, "mirror image promote --force myblock/nexus-data").await;
     lab.ceph.thaw(Side::A);
@@ -362,12 +362,12 @@ async fn two_primaries_look_healthy_until_one_is_demoted_and_a_resync_heals_them
     let flagged = lab.rbd(Side::A, "mirror image resync myblock/nexus-data").await;
     assert_eq!(text(&flagged.stdout), "Flagged image for resync from primary\n");
     lab.ceph.until(Side::A, IMAGE, |image| old != *image.id && !image.mid_sync()).await;
-    lab.ceph.until_in_step(Side::A, IMAGE).await;
+    lab.ceph.until_in_sync(Side::A, IMAGE).await;
 }
 
 #[tokio::test]
 async fn a_schedule_takes_snapshots_only_where_the_image_is_primary() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     Side::BOTH.into_iter().for_each(|side| lab.ceph.add_schedule(side, 1));
     let first = lab.status(Side::A).await["snapshots"].clone();
 
@@ -383,7 +383,7 @@ async fn a_schedule_takes_snapshots_only_where_the_image_is_primary() {
 
 #[tokio::test]
 async fn a_schedule_is_kept_for_its_own_level_and_added_once() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     let image = "--pool myblock --image nexus-data";
     // words, exit code, how many schedules there are then
     let table = [
@@ -407,7 +407,7 @@ async fn a_schedule_is_kept_for_its_own_level_and_added_once() {
 #[tokio::test]
 async fn what_the_daemon_reads_of_an_image_is_what_the_model_holds() {
     use understudy_clients::rbd_output as said;
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.freeze_mid_sync().await;
     let line = async |words: &str| lab.rbd(Side::B, &format!("{words} --format json")).await.stdout;
 
@@ -426,7 +426,7 @@ async fn what_the_daemon_reads_of_an_image_is_what_the_model_holds() {
 
 #[tokio::test]
 async fn a_user_snapshot_stands_beside_the_mirror_snapshots() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.kill(Side::A);
     let refused = lab.rbd(Side::B, "snap create myblock/nexus-data@undo").await;
     assert_eq!(refused.code, 30);
@@ -443,7 +443,7 @@ async fn a_user_snapshot_stands_beside_the_mirror_snapshots() {
 
 #[tokio::test]
 async fn only_a_primary_image_can_be_mounted_and_a_demote_takes_the_disk_away() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     let refused = lab.ceph.mount(Side::B, IMAGE).err();
     assert_eq!(refused, Some(MountError::NotPrimary(IMAGE.to_owned())));
     let volume = lab.ceph.mount(Side::A, IMAGE).unwrap();
@@ -455,7 +455,7 @@ async fn only_a_primary_image_can_be_mounted_and_a_demote_takes_the_disk_away() 
 
 #[tokio::test]
 async fn a_program_gets_its_answer_through_the_socket() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     let args = lab.program("mirror image promote myblock/nexus-data");
 
     let reply = tokio::task::spawn_blocking(move || client::call(&args).unwrap()).await.unwrap();
@@ -465,7 +465,7 @@ async fn a_program_gets_its_answer_through_the_socket() {
 
 #[tokio::test]
 async fn the_programs_hand_their_words_to_the_binary_they_were_written_for() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     let programs = lab.ceph.write_programs(std::path::Path::new("/bin/echo")).unwrap();
 
     for tool in ["rbd", "ceph"] {
@@ -478,7 +478,7 @@ async fn the_programs_hand_their_words_to_the_binary_they_were_written_for() {
 #[tokio::test]
 async fn a_program_killed_in_the_middle_of_a_promote_leaves_an_orphan_and_no_primary() {
     use std::io::Write;
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.ceph.kill(Side::A);
     let args = lab.program("mirror image promote --force myblock/nexus-data").split_off(3);
     let call = Call { tool: "rbd".to_owned(), args, ceph_args: String::new(), input: Vec::new() };
@@ -505,7 +505,7 @@ struct Lab {
 }
 
 impl Lab {
-    async fn in_step() -> Self {
+    async fn in_sync() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let ledger = Ledger::default();
         let ceph = Ceph::start(directory.path(), "myblock", Timing::default(), ledger.clone()).await.unwrap();
@@ -513,7 +513,7 @@ impl Lab {
         lab.ceph.create_image(Side::A, IMAGE, Volume::default(), 16);
         lab.write(1);
         lab.ceph.take_snapshot(Side::A, IMAGE, true);
-        lab.ceph.until_in_step(Side::B, IMAGE).await;
+        lab.ceph.until_in_sync(Side::B, IMAGE).await;
         lab.until_status(Side::B, |status| {
             let progress = progress(status);
             progress["local_snapshot_timestamp"] == progress["remote_snapshot_timestamp"]
@@ -539,7 +539,7 @@ impl Lab {
     async fn freeze_mid_sync(&self) {
         self.write(2);
         self.ceph.take_snapshot(Side::A, IMAGE, true);
-        self.ceph.until_in_step(Side::B, IMAGE).await;
+        self.ceph.until_in_sync(Side::B, IMAGE).await;
         let shown = self.head(Side::B);
         self.ceph.hold_sync(Some(0));
         self.write(3);

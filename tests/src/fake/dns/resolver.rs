@@ -17,7 +17,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::bind;
 
 /// How long the authoritative server may take.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 /// The longest datagram taken. Source: the usual EDNS buffer size is below it.
 const DATAGRAM: usize = 4096;
 
@@ -105,7 +105,7 @@ impl Cache {
         let key = query.queries.first().map(ToString::to_string)?;
         let mut answer = match self.remembered(&key) {
             Some(answer) => answer,
-            None => match tokio::time::timeout(PATIENCE, self.ask(&query)).await {
+            None => match tokio::time::timeout(TIMEOUT, self.ask(&query)).await {
                 Ok(Some(answer)) => {
                     self.remember(key, &answer);
                     answer

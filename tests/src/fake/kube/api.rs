@@ -12,7 +12,7 @@ use hyper::body::Incoming;
 use serde_json::{Value, json};
 
 use super::access::Identity;
-use super::change::{self, Manner, Outcome, PatchKind};
+use super::change::{self, Outcome, PatchKind, WriteOptions};
 use super::resource::Target;
 use super::select::Selector;
 use super::status::Refusal;
@@ -45,11 +45,11 @@ impl Call {
         matches!(self.query(name).as_deref(), Some("true" | "1"))
     }
 
-    fn manner(&self) -> Manner {
+    fn write_options(&self) -> WriteOptions {
         let agent = self.user_agent.split('/').next().unwrap_or_default().to_owned();
         let named = self.query("fieldManager");
         let apply = PatchKind::of(&self.content_type) == Some(PatchKind::Apply);
-        Manner {
+        WriteOptions {
             manager: named.unwrap_or(if apply { String::new() } else { agent }),
             dry_run: self.query("dryRun").as_deref() == Some("All"),
             force: self.flag("force"),
@@ -324,9 +324,9 @@ async fn write(server: Arc<Server>, call: Call, target: Target, user: String) ->
 }
 
 fn change(server: &Server, call: &Call, mut target: Target, user: &str) -> Result<(StatusCode, Value), Refusal> {
-    let mut manner = call.manner();
-    if manner.manager.is_empty() && call.method != Method::PATCH {
-        user.clone_into(&mut manner.manager);
+    let mut write_options = call.write_options();
+    if write_options.manager.is_empty() && call.method != Method::PATCH {
+        user.clone_into(&mut write_options.manager);
     }
     let parse = || -> Result<Value, Refusal> {
         if call.body.is_empty() {
@@ -342,36 +342,36 @@ fn change(server: &Server, call: &Call, mut target: Target, user: &str) -> Resul
     };
     let store = &mut server.lock();
     if call.method == Method::DELETE {
-        let body = delete(server, store, call, &target, &parse()?, &manner)?;
+        let body = delete(server, store, call, &target, &parse()?, &write_options)?;
         return Ok((StatusCode::OK, body));
     }
     let body = parse()?;
     if target.subresource.as_deref() == Some("scale") {
-        return rescale(server, store, call, target, &body, &manner);
+        return rescale(server, store, call, target, &body, &write_options);
     }
     let outcome = match call.method {
-        Method::POST => change::create(store, &target, body, &manner)?,
-        Method::PUT => change::replace(store, &target, body, &manner)?,
+        Method::POST => change::create(store, &target, body, &write_options)?,
+        Method::PUT => change::replace(store, &target, body, &write_options)?,
         Method::PATCH => {
             let kind = PatchKind::of(&call.content_type).ok_or_else(|| Refusal::unsupported(&call.content_type))?;
-            change::patch(store, &target, kind, &body, &manner)?
+            change::patch(store, &target, kind, &body, &write_options)?
         }
         _ => return Err(Refusal::not_allowed()),
     };
     target.name = outcome.object["metadata"]["name"].as_str().map(str::to_owned);
-    record(server, &target, &manner, &outcome);
+    record(server, &target, &write_options, &outcome);
     let status = if outcome.created { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, outcome.object))
 }
 
 /// Writes an effect down. Leases and events are noise: they are renewed and repeated at will.
-fn record(server: &Server, target: &Target, manner: &Manner, outcome: &Outcome) {
+fn record(server: &Server, target: &Target, write_options: &WriteOptions, outcome: &Outcome) {
     let noise = ["leases", "events"].contains(&target.resource.plural.as_str());
-    if manner.dry_run || !outcome.effective || noise {
+    if write_options.dry_run || !outcome.effective || noise {
         return;
     }
     let detail = if outcome.created { "created" } else { "changed" };
-    server.ledger.record(Kind::Apply, &server.name, &path(target), Some(&manner.manager), detail);
+    server.ledger.record(Kind::Apply, &server.name, &path(target), Some(&write_options.manager), detail);
 }
 
 fn path(target: &Target) -> String {
@@ -385,17 +385,17 @@ fn delete(
     call: &Call,
     target: &Target,
     options: &Value,
-    manner: &Manner,
+    write_options: &WriteOptions,
 ) -> Result<Value, Refusal> {
-    let mut manner = manner.clone();
-    manner.dry_run |= options["dryRun"][0] == "All";
+    let mut write_options = write_options.clone();
+    write_options.dry_run |= options["dryRun"][0] == "All";
     let note = |target: &Target| {
-        if !manner.dry_run {
-            server.ledger.record(Kind::Delete, &server.name, &path(target), Some(&manner.manager), "");
+        if !write_options.dry_run {
+            server.ledger.record(Kind::Delete, &server.name, &path(target), Some(&write_options.manager), "");
         }
     };
     if target.name.is_some() {
-        let body = change::delete(store, target, options, &manner)?;
+        let body = change::delete(store, target, options, &write_options)?;
         note(target);
         return Ok(body);
     }
@@ -408,7 +408,7 @@ fn delete(
         .collect();
     for key in doomed {
         let one = Target { namespace: key.namespace, name: Some(key.name), ..target.clone() };
-        change::delete(store, &one, options, &manner)?;
+        change::delete(store, &one, options, &write_options)?;
         note(&one);
     }
     Ok(json!({ "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success" }))
@@ -437,7 +437,7 @@ fn rescale(
     call: &Call,
     target: Target,
     body: &Value,
-    manner: &Manner,
+    write_options: &WriteOptions,
 ) -> Result<(StatusCode, Value), Refusal> {
     let replicas = match (PatchKind::of(&call.content_type), body.as_array()) {
         (Some(PatchKind::Json), Some(operations)) => operations
@@ -456,7 +456,7 @@ fn rescale(
     if version.is_null() {
         wanted["metadata"] = json!({});
     }
-    let outcome = change::patch(store, &target, PatchKind::Merge, &wanted, manner)?;
-    record(server, &target, manner, &outcome);
+    let outcome = change::patch(store, &target, PatchKind::Merge, &wanted, write_options)?;
+    record(server, &target, write_options, &outcome);
     Ok((StatusCode::OK, scale(&outcome.object)))
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::Server;
-use super::change::{self, Manner};
+use super::change::{self, WriteOptions};
 use super::store::{Key, Store, now};
 
 /// The field manager of everything done here.
@@ -32,7 +32,7 @@ pub(super) async fn run(server: Arc<Server>) {
             _ = changes.changed() => {}
             _ = sync.tick() => {
                 server.until_working().await;
-                look_at_everything(&server);
+                reconcile_all(&server);
             }
         }
     }
@@ -56,7 +56,7 @@ fn follow(server: &Server, version: u64) -> u64 {
     until
 }
 
-fn look_at_everything(server: &Server) {
+fn reconcile_all(server: &Server) {
     let mut store = server.lock();
     let keys: Vec<Key> = store.all().map(|(key, _)| key.clone()).collect();
     let binder = Binder { server };
@@ -240,7 +240,7 @@ impl Binder<'_> {
         });
         let target = super::resource::Target { name: None, ..target };
         // It is there already: nothing new to say.
-        let _ = change::create(store, &target, event, &Manner::of(MANAGER));
+        let _ = change::create(store, &target, event, &WriteOptions::of(MANAGER));
     }
 }
 

@@ -9,21 +9,21 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::fields;
-use super::patch::{self, Misfit};
+use super::patch::{self, PatchError};
 use super::resource::{Resource, Target};
 use super::status::{Refusal, deleted};
 use super::store::{Key, Store, now};
 
 /// How a client wants its change made.
 #[derive(Debug, Clone, Default)]
-pub struct Manner {
+pub struct WriteOptions {
     pub manager: String,
     pub dry_run: bool,
     /// Server-side apply takes fields over.
     pub force: bool,
 }
 
-impl Manner {
+impl WriteOptions {
     /// A controller's own way.
     pub fn of(manager: &str) -> Self {
         Self { manager: manager.to_owned(), ..Self::default() }
@@ -61,7 +61,12 @@ pub struct Outcome {
 }
 
 /// Creates an object.
-pub fn create(store: &mut Store, target: &Target, mut object: Value, manner: &Manner) -> Result<Outcome, Refusal> {
+pub fn create(
+    store: &mut Store,
+    target: &Target,
+    mut object: Value,
+    write_options: &WriteOptions,
+) -> Result<Outcome, Refusal> {
     let resource = &target.resource;
     shape(target, &mut object)?;
     if object["metadata"]["resourceVersion"].as_str().is_some_and(|version| !version.is_empty()) {
@@ -77,16 +82,21 @@ pub fn create(store: &mut Store, target: &Target, mut object: Value, manner: &Ma
     scrub(&mut object);
     defaults(resource, &mut object);
     validate(resource, &name, None, &object)?;
-    fields::updated(None, &mut object, &manner.manager);
-    let object = finish(store, &key, resource, object, manner);
+    fields::updated(None, &mut object, &write_options.manager);
+    let object = finish(store, &key, resource, object, write_options);
     Ok(Outcome { object, created: true, effective: true })
 }
 
 /// Replaces an object, or its status.
-pub fn replace(store: &mut Store, target: &Target, mut object: Value, manner: &Manner) -> Result<Outcome, Refusal> {
+pub fn replace(
+    store: &mut Store,
+    target: &Target,
+    mut object: Value,
+    write_options: &WriteOptions,
+) -> Result<Outcome, Refusal> {
     shape(target, &mut object)?;
     let (key, old) = existing(store, target)?;
-    update(store, target, &key, &old, object, manner)
+    update(store, target, &key, &old, object, write_options)
 }
 
 /// Patches an object, its status, or creates it by apply.
@@ -95,10 +105,10 @@ pub fn patch(
     target: &Target,
     kind: PatchKind,
     body: &Value,
-    manner: &Manner,
+    write_options: &WriteOptions,
 ) -> Result<Outcome, Refusal> {
     if kind == PatchKind::Apply {
-        return apply(store, target, body, manner);
+        return apply(store, target, body, write_options);
     }
     let (key, old) = existing(store, target)?;
     let mut object = old.clone();
@@ -106,9 +116,9 @@ pub fn patch(
         PatchKind::Merge => patch::merge(&mut object, body),
         PatchKind::Strategic => patch::strategic(&mut object, body),
         PatchKind::Json | PatchKind::Apply => {
-            patch::json(&mut object, body).map_err(|misfit| match misfit {
-                Misfit::Malformed(why) => Refusal::bad_request(why),
-                Misfit::Test(why) => Refusal {
+            patch::json(&mut object, body).map_err(|patch_error| match patch_error {
+                PatchError::Malformed(why) => Refusal::bad_request(why),
+                PatchError::Test(why) => Refusal {
                     code: StatusCode::UNPROCESSABLE_ENTITY,
                     reason: "Invalid",
                     message: format!("the server rejected our request due to an error in our request: {why}"),
@@ -118,11 +128,11 @@ pub fn patch(
         }
     }
     shape(target, &mut object)?;
-    update(store, target, &key, &old, object, manner)
+    update(store, target, &key, &old, object, write_options)
 }
 
-fn apply(store: &mut Store, target: &Target, body: &Value, manner: &Manner) -> Result<Outcome, Refusal> {
-    if manner.manager.is_empty() {
+fn apply(store: &mut Store, target: &Target, body: &Value, write_options: &WriteOptions) -> Result<Outcome, Refusal> {
+    if write_options.manager.is_empty() {
         return Err(Refusal::bad_request(
             "PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is required for apply patch",
         ));
@@ -141,7 +151,7 @@ fn apply(store: &mut Store, target: &Target, body: &Value, manner: &Manner) -> R
     if resource.status && target.subresource.is_none() {
         wanted.as_object_mut().map(|wanted| wanted.remove("status"));
     }
-    let mut merged = fields::apply(old.as_ref(), &wanted, &manner.manager, manner.force)
+    let mut merged = fields::apply(old.as_ref(), &wanted, &write_options.manager, write_options.force)
         .map_err(|conflicts| Refusal::manager_conflict(&conflicts))?;
     encode_string_data(&mut merged);
     let Some(old) = old else {
@@ -149,12 +159,12 @@ fn apply(store: &mut Store, target: &Target, body: &Value, manner: &Manner) -> R
         let mut object = merged;
         defaults(resource, &mut object);
         validate(resource, &name, None, &object)?;
-        let object = finish(store, &key, resource, object, manner);
+        let object = finish(store, &key, resource, object, write_options);
         return Ok(Outcome { object, created: true, effective: true });
     };
     validate(resource, &name, Some(&old), &merged)?;
     let effective = content(&old) != content(&merged);
-    let object = finish(store, &key, resource, merged, manner);
+    let object = finish(store, &key, resource, merged, write_options);
     Ok(Outcome { object, created: false, effective })
 }
 
@@ -164,7 +174,7 @@ fn update(
     key: &Key,
     old: &Value,
     wanted: Value,
-    manner: &Manner,
+    write_options: &WriteOptions,
 ) -> Result<Outcome, Refusal> {
     let resource = &target.resource;
     check_preconditions(resource, &key.name, Some(old), &wanted)?;
@@ -188,14 +198,19 @@ fn update(
     drop_nulls(&mut object);
     encode_string_data(&mut object);
     validate(resource, &key.name, Some(old), &object)?;
-    fields::updated(Some(old), &mut object, &manner.manager);
+    fields::updated(Some(old), &mut object, &write_options.manager);
     let effective = content(old) != content(&object);
-    let object = finish(store, key, resource, object, manner);
+    let object = finish(store, key, resource, object, write_options);
     Ok(Outcome { object, created: false, effective })
 }
 
 /// Deletes an object, or marks it as to be deleted while finalizers hold it.
-pub fn delete(store: &mut Store, target: &Target, options: &Value, manner: &Manner) -> Result<Value, Refusal> {
+pub fn delete(
+    store: &mut Store,
+    target: &Target,
+    options: &Value,
+    write_options: &WriteOptions,
+) -> Result<Value, Refusal> {
     let resource = &target.resource;
     let (key, old) = existing(store, target)?;
     let preconditions = &options["preconditions"];
@@ -219,7 +234,7 @@ pub fn delete(store: &mut Store, target: &Target, options: &Value, manner: &Mann
     } else {
         deleted(&resource.group, &resource.plural, &key.name, &old["metadata"]["uid"])
     };
-    if manner.dry_run {
+    if write_options.dry_run {
         return Ok(done);
     }
     let held = old["metadata"]["finalizers"].as_array().is_some_and(|list| !list.is_empty());
@@ -246,8 +261,8 @@ fn existing(store: &Store, target: &Target) -> Result<(Key, Value), Refusal> {
     }
 }
 
-fn finish(store: &mut Store, key: &Key, resource: &Resource, object: Value, manner: &Manner) -> Value {
-    if manner.dry_run {
+fn finish(store: &mut Store, key: &Key, resource: &Resource, object: Value, write_options: &WriteOptions) -> Value {
+    if write_options.dry_run {
         return object;
     }
     let object = store.put(key, resource, object);

@@ -34,7 +34,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use uuid::Uuid;
 
 use self::access::{Identity, Rule, Tokens};
-use self::change::{Manner, PatchKind};
+use self::change::{PatchKind, WriteOptions};
 use self::resource::{Registry, Resource, Target};
 use self::status::Refusal;
 use self::store::Store;
@@ -249,8 +249,8 @@ impl Kube {
             .server
             .target(kind, namespace, name)
             .ok_or_else(|| Refusal::bad_request(format!("no type of kind {kind}")))?;
-        let manner = Manner { force: true, ..Manner::of("setup") };
-        let outcome = change::patch(&mut self.server.lock(), &target, PatchKind::Apply, object, &manner)?;
+        let write_options = WriteOptions { force: true, ..WriteOptions::of("setup") };
+        let outcome = change::patch(&mut self.server.lock(), &target, PatchKind::Apply, object, &write_options)?;
         Ok(outcome.object)
     }
 

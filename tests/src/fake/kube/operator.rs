@@ -3,7 +3,7 @@
 //! In: Nexus custom resources, and the state of the site's Ceph. Out: a StatefulSet, a pod, a
 //! VolumeAttachment and conditions, and a real (stand-in) Nexus on the image that the bound volume
 //! names, if that image can be mounted. What is deleted while the custom resource exists comes back;
-//! when the custom resource goes, everything goes. Start at [`Operator::run`].
+//! when the custom resource goes, everything goes. Start at [`NexusOperator::run`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::change::{self, Manner, PatchKind};
+use super::change::{self, PatchKind, WriteOptions};
 use super::resource::Target;
 use super::store::{Key, Store, now};
 use super::{Kube, Server, provisioner};
@@ -52,7 +52,7 @@ struct State {
 }
 
 /// One site's operator and node.
-pub struct Operator {
+pub struct NexusOperator {
     side: Side,
     server: Arc<Server>,
     ceph: Arc<Ceph>,
@@ -61,7 +61,7 @@ pub struct Operator {
     state: Mutex<State>,
 }
 
-impl Operator {
+impl NexusOperator {
     pub fn new(side: Side, kube: &Kube, ceph: Arc<Ceph>, instances: BTreeMap<String, Arc<Nexus>>) -> Self {
         Self { side, server: kube.server.clone(), ceph, instances, state: Mutex::default() }
     }
@@ -129,16 +129,16 @@ impl Operator {
     ) {
         let Some(target) = self.server.target(kind, namespace, name) else { return };
         let target = Target { subresource: subresource.map(str::to_owned), ..target };
-        let manner = Manner { force: true, ..Manner::of(MANAGER) };
+        let write_options = WriteOptions { force: true, ..WriteOptions::of(MANAGER) };
         let kind = if subresource.is_some() { PatchKind::Merge } else { PatchKind::Apply };
         // A refusal means that the object or its namespace has just gone; the next turn sees that.
-        let _ = change::patch(store, &target, kind, object, &manner);
+        let _ = change::patch(store, &target, kind, object, &write_options);
     }
 
     fn delete(&self, store: &mut Store, kind: &str, key: &Key) {
         let Some(target) = self.server.target(kind, &key.namespace, &key.name) else { return };
         // Gone already is as good.
-        let _ = change::delete(store, &target, &Value::Null, &Manner::of(MANAGER));
+        let _ = change::delete(store, &target, &Value::Null, &WriteOptions::of(MANAGER));
     }
 
     /// Each custom resource has its StatefulSet.

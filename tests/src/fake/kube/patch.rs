@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 /// Why a JSON patch could not be applied.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Misfit {
+pub enum PatchError {
     /// Not a patch at all: 400.
     Malformed(String),
     /// A `test` failed, or a path is not there: 422.
@@ -57,15 +57,15 @@ fn named(list: &[Value]) -> Option<&'static str> {
 }
 
 /// Applies the operations of a JSON patch in order.
-pub fn json(target: &mut Value, patch: &Value) -> Result<(), Misfit> {
-    let operations = patch.as_array().ok_or_else(|| Misfit::Malformed("not a list".to_owned()))?;
+pub fn json(target: &mut Value, patch: &Value) -> Result<(), PatchError> {
+    let operations = patch.as_array().ok_or_else(|| PatchError::Malformed("not a list".to_owned()))?;
     for operation in operations {
         let path = operation["path"].as_str().unwrap_or_default();
-        let missing = || Misfit::Test(format!("path {path} does not exist"));
+        let missing = || PatchError::Test(format!("path {path} does not exist"));
         match operation["op"].as_str() {
             Some("test") => {
                 if target.pointer(path).unwrap_or(&Value::Null) != &operation["value"] {
-                    return Err(Misfit::Test(format!("testing value {path} failed")));
+                    return Err(PatchError::Test(format!("testing value {path} failed")));
                 }
             }
             Some("add") => add(target, path, &operation["value"]).ok_or_else(missing)?,
@@ -73,7 +73,7 @@ pub fn json(target: &mut Value, patch: &Value) -> Result<(), Misfit> {
                 *target.pointer_mut(path).ok_or_else(missing)? = operation["value"].clone();
             }
             Some("remove") => remove(target, path).ok_or_else(missing)?,
-            other => return Err(Misfit::Malformed(format!("unknown operation {other:?}"))),
+            other => return Err(PatchError::Malformed(format!("unknown operation {other:?}"))),
         }
     }
     Ok(())
@@ -148,6 +148,6 @@ mod tests {
         assert_eq!(target, value!({ "m": { "c": 2 } }));
 
         let failing = value!([{ "op": "test", "path": "/m/c", "value": 3 }]);
-        assert!(matches!(json(&mut target, &failing), Err(Misfit::Test(_))));
+        assert!(matches!(json(&mut target, &failing), Err(PatchError::Test(_))));
     }
 }

@@ -6,7 +6,7 @@
 use serde_json::{Value, json};
 
 use super::Server;
-use super::change::{self, Manner, PatchKind};
+use super::change::{self, PatchKind, WriteOptions};
 use super::store::Store;
 use crate::fake::ceph::Ceph;
 use crate::fake::side::Side;
@@ -37,7 +37,7 @@ pub(super) fn turn(server: &Server, store: &mut Store, ceph: &Ceph, side: Side) 
             ceph.deprovision(side, text(&volume["spec"]["csi"]["volumeAttributes"]["imageName"]));
             let target =
                 server.target("PersistentVolume", "", text(&volume["metadata"]["name"])).expect("a built-in kind");
-            change::delete(store, &target, &Value::Null, &Manner::of(MANAGER)).expect("it was just read");
+            change::delete(store, &target, &Value::Null, &WriteOptions::of(MANAGER)).expect("it was just read");
         }
     }
 }
@@ -64,8 +64,9 @@ fn volume(name: &str, claim: &Value, class: &Value, uuid: &str) -> Value {
 fn put(server: &Server, store: &mut Store, object: &Value) {
     let metadata = &object["metadata"];
     let target = server.target(text(&object["kind"]), text(&metadata["namespace"]), text(&metadata["name"]));
-    let manner = Manner { force: true, ..Manner::of(MANAGER) };
-    change::patch(store, &target.expect("a built-in kind"), PatchKind::Apply, object, &manner).expect("a valid object");
+    let write_options = WriteOptions { force: true, ..WriteOptions::of(MANAGER) };
+    change::patch(store, &target.expect("a built-in kind"), PatchKind::Apply, object, &write_options)
+        .expect("a valid object");
 }
 
 fn text(value: &Value) -> &str {

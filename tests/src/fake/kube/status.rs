@@ -54,9 +54,9 @@ impl Refusal {
         let message = match conflicts {
             [(manager, field)] => format!("Apply failed with 1 conflict: conflict with \"{manager}\": {field}"),
             several => {
-                let told: Vec<String> =
+                let reported: Vec<String> =
                     several.iter().map(|(manager, field)| format!("conflict with \"{manager}\": {field}")).collect();
-                format!("Apply failed with {} conflicts: {}", several.len(), told.join(", "))
+                format!("Apply failed with {} conflicts: {}", several.len(), reported.join(", "))
             }
         };
         Self::new(StatusCode::CONFLICT, "Conflict", message, json!({ "causes": causes }))

@@ -58,7 +58,7 @@ pub(super) fn open(stream: Stream, connection: OnUpgrade, headers: &HeaderMap, n
         let mut socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, None).await;
         // An error is the other side's leaving.
         let _ = match stream {
-            Stream::Program => end_well(&mut socket).await,
+            Stream::Program => end_with_success(&mut socket).await,
             Stream::Port(port) => carry(&mut socket, port, nexus).await,
         };
         let _ = socket.close(None).await;
@@ -68,7 +68,7 @@ pub(super) fn open(stream: Stream, connection: OnUpgrade, headers: &HeaderMap, n
 
 type Socket = WebSocketStream<TokioIo<hyper::upgrade::Upgraded>>;
 
-async fn end_well(socket: &mut Socket) -> anyhow::Result<()> {
+async fn end_with_success(socket: &mut Socket) -> anyhow::Result<()> {
     let status = json!({ "metadata": {}, "status": "Success" }).to_string();
     Ok(socket.send(message(STATUS, status.as_bytes())).await?)
 }

@@ -353,8 +353,8 @@ async fn a_stale_claim_ref_is_released_until_it_is_nulled_and_the_claim_touched(
     site.claim(json!({})).await;
     let events = site.api::<Event>();
     site.kube.until("Event", "nexus", "pvc-a.failedbinding", |event| event.is_some()).await;
-    let told = events.get("pvc-a.failedbinding").await.unwrap();
-    assert_eq!(told.message.unwrap(), "volume \"pv-a\" already bound to a different claim.");
+    let reported = events.get("pvc-a.failedbinding").await.unwrap();
+    assert_eq!(reported.message.unwrap(), "volume \"pv-a\" already bound to a different claim.");
 
     let null = Patch::Merge(json!({ "spec": { "claimRef": null } }));
     site.volumes().patch("pv-a", &PatchParams::default(), &null).await.unwrap();

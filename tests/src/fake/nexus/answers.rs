@@ -19,7 +19,7 @@ use hyper::ext::ReasonPhrase;
 use serde_json::{Value, json};
 use understudy_clients::nexus::paths;
 
-use super::{Header, Process, Twist, Version};
+use super::{AnswerFault, Header, Process, Version};
 use crate::fake::effects::Kind;
 use crate::fake::volume::{Artifact, Content, Disk};
 use crate::fake::web::{self, Answer, cut_short, empty, full, typed};
@@ -41,26 +41,26 @@ enum Caller {
 
 /// Answers one request as the process's state demands.
 pub(super) async fn answer(process: Arc<Process>, request: Request<Incoming>) -> Answer {
-    let (twist, stopping, version, header) = {
+    let (answer_fault, stopping, version, header) = {
         let state = process.lock();
-        (state.twist, state.stopping, state.version, state.header)
+        (state.answer_fault, state.stopping, state.version, state.header)
     };
     let (number, edition) = version.release();
     let nexus = format!("Nexus/{number} ({edition})");
-    if let (Twist::Slow(delay), false) = (twist, stopping) {
+    if let (AnswerFault::Slow(delay), false) = (answer_fault, stopping) {
         tokio::time::sleep(delay).await;
     }
-    let (mut answer, server) = match twist {
+    let (mut answer, server) = match answer_fault {
         // A stopping Nexus is answered for by its web server alone.
         _ if stopping => (empty(StatusCode::SERVICE_UNAVAILABLE), version.jetty()),
-        Twist::ProxyError(status) => (proxy_error(status), "nginx"),
-        Twist::Garbage => (typed(StatusCode::OK, "application/json", &b"\xff\x00{{"[..]), nexus.as_str()),
-        Twist::Endless => (endless(), nexus.as_str()),
+        AnswerFault::ProxyError(status) => (proxy_error(status), "nginx"),
+        AnswerFault::Garbage => (typed(StatusCode::OK, "application/json", &b"\xff\x00{{"[..]), nexus.as_str()),
+        AnswerFault::Endless => (endless(), nexus.as_str()),
         _ if version.has_jetty_12() && request.uri().path().contains(['[', ']', '^', '|']) => {
             let page = "<html><title>Error 400 Illegal Path Character</title></html>";
             (typed(StatusCode::BAD_REQUEST, "text/html", page), version.jetty())
         }
-        Twist::None | Twist::Slow(_) => (route(&process, version, request).await, nexus.as_str()),
+        AnswerFault::None | AnswerFault::Slow(_) => (route(&process, version, request).await, nexus.as_str()),
     };
     if version.has_jetty_12() {
         answer.extensions_mut().remove::<ReasonPhrase>();
@@ -241,8 +241,8 @@ fn check(process: &Process) -> Answer {
 
 fn read_only(process: &Process, caller: Caller) -> Answer {
     let frozen = process.lock().is_frozen();
-    let told = frozen && caller == Caller::Admin;
-    let reason = if told { "activated by an administrator" } else { "" };
+    let reported = frozen && caller == Caller::Admin;
+    let reason = if reported { "activated by an administrator" } else { "" };
     let body = json!({ "summaryReason": reason, "systemInitiated": false, "frozen": frozen });
     web::json(StatusCode::OK, &body)
 }

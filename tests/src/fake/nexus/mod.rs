@@ -1,4 +1,4 @@
-//! A Nexus Repository on loopback, as far as a failover meets it: version 3.71.0-06, or another by [`Nexus::play`].
+//! A Nexus Repository on loopback, as far as a failover meets it: version 3.71.0-06, or another by [`Nexus::set_version`].
 //!
 //! In: a [`Volume`] that holds its data directory, and HTTP requests. Out: the answers that a real one
 //! was measured to give when it is healthy, starting, stopping, frozen, hung, or on a bad disk. The
@@ -52,7 +52,7 @@ impl Default for Timing {
 
 /// How every answer is spoilt, for scenarios in which something else answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Twist {
+pub enum AnswerFault {
     #[default]
     None,
     /// A proxy in front answers with its own error page.
@@ -96,7 +96,7 @@ struct State {
     stopping: bool,
     /// Read-only by REST or by the marker.
     frozen: bool,
-    twist: Twist,
+    answer_fault: AnswerFault,
     /// Every thread that logs hangs, until the process ends.
     deadlocked: bool,
     version: Version,
@@ -118,7 +118,7 @@ impl Nexus {
             volume: Volume::default(),
             stopping: false,
             frozen: false,
-            twist: Twist::None,
+            answer_fault: AnswerFault::None,
             deadlocked: false,
             version: Version::default(),
             header: Header::default(),
@@ -203,7 +203,7 @@ impl Nexus {
     }
 
     /// Answers as another version from now on.
-    pub fn play(&self, version: Version, header: Header) {
+    pub fn set_version(&self, version: Version, header: Header) {
         let mut state = self.process.lock();
         (state.version, state.header) = (version, header);
     }
@@ -214,8 +214,8 @@ impl Nexus {
     }
 
     /// Spoils every answer until it is set back.
-    pub fn twist(&self, twist: Twist) {
-        self.process.lock().twist = twist;
+    pub fn set_answer_fault(&self, answer_fault: AnswerFault) {
+        self.process.lock().answer_fault = answer_fault;
     }
 
     /// The volume it runs on, or ran on last.

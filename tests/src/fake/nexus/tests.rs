@@ -224,7 +224,7 @@ async fn a_frozen_process_accepts_and_stays_silent() {
 #[tokio::test]
 async fn a_proxy_error_page_does_not_look_like_a_nexus() {
     let nexus = running().await;
-    nexus.twist(Twist::ProxyError(StatusCode::BAD_GATEWAY));
+    nexus.set_answer_fault(AnswerFault::ProxyError(StatusCode::BAD_GATEWAY));
 
     let answer = ask(&nexus, "GET", "/service/rest/v1/status", None).await;
 

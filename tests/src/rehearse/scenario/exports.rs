@@ -8,43 +8,47 @@ use serde_json::json;
 use tokio::time::Instant;
 use understudy_core::Record;
 
-use super::{RUN, SOON, b_serves, die_and_approve};
-use crate::rehearse::console::Show;
-use crate::rehearse::driver::Play;
+use super::{RUN, SOON, b_serves, kill_and_approve};
+use crate::rehearse::console::Console;
+use crate::rehearse::driver::Rehearsal;
 use crate::rehearse::table::Table;
-use crate::rehearse::testbed::Wishes;
+use crate::rehearse::testbed::TestbedOptions;
 
 const SECRET: &str = "nexus-root-password";
 
-pub async fn exports_follow(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    let mut play = Play::begin(&directory, &Wishes { captures: true, ..Wishes::default() }, show).await?;
-    let (pair, namespace) = (play.stage.world.plan.name.clone(), play.stage.world.plan.namespace.clone());
-    until_said(&play, &["status"], ", proven").await?;
+pub async fn exports_follow(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal =
+        Rehearsal::begin(&directory, &TestbedOptions { captures: true, ..TestbedOptions::default() }, console).await?;
+    let (pair, namespace) = (rehearsal.testbed.world.plan.name.clone(), rehearsal.testbed.world.plan.namespace.clone());
+    until_said(&rehearsal, &["status"], ", proven").await?;
 
-    play.say("somebody gives Nexus at A a licence");
-    let mut secret = play.stage.world.a.kube.object("Secret", &namespace, SECRET).unwrap_or_default();
+    rehearsal.say("somebody gives Nexus at A a licence");
+    let mut secret = rehearsal.testbed.world.a.kube.object("Secret", &namespace, SECRET).unwrap_or_default();
     secret["data"]["licence"] = json!("bmV3");
     secret["metadata"].as_object_mut().into_iter().for_each(|metadata| {
         metadata.retain(|key, _| ["name", "namespace"].contains(&key.as_str()));
     });
-    play.stage.world.a.kube.put(&secret).map_err(|refusal| anyhow::anyhow!(refusal.message))?;
-    until_said(&play, &["capture", &pair, "--list"], "key licence is new").await?;
-    until_said(&play, &["capture", &pair], "nothing has changed since the last export").await?;
-    die_and_approve(&mut play).await?;
+    rehearsal.testbed.world.a.kube.put(&secret).map_err(|refusal| anyhow::anyhow!(refusal.message))?;
+    until_said(&rehearsal, &["capture", &pair, "--list"], "key licence is new").await?;
+    until_said(&rehearsal, &["capture", &pair], "nothing has changed since the last export").await?;
+    kill_and_approve(&mut rehearsal).await?;
 
-    ensure!(play.run_ends(RUN).await?, "the run did not succeed");
-    let restored = play.stage.world.b.kube.object("Secret", &namespace, SECRET).unwrap_or_default();
+    ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");
+    let restored = rehearsal.testbed.world.b.kube.object("Secret", &namespace, SECRET).unwrap_or_default();
     ensure!(restored["data"]["licence"] == "bmV3", "B has an older Secret");
-    ensure!(play.has(|r| matches!(r, Record::Noted { key, .. } if key == "exports")), "the choice was not journaled");
-    b_serves(&mut play).await?;
-    Ok(play.table())
+    ensure!(
+        rehearsal.has(|r| matches!(r, Record::Noted { key, .. } if key == "exports")),
+        "the choice was not journaled"
+    );
+    b_serves(&mut rehearsal).await?;
+    Ok(rehearsal.table())
 }
 
 /// Gives a command again and again, until it says what is wanted.
-async fn until_said(play: &Play, command: &[&str], wanted: &str) -> anyhow::Result<()> {
+async fn until_said(rehearsal: &Rehearsal, command: &[&str], wanted: &str) -> anyhow::Result<()> {
     let end = Instant::now() + SOON;
     loop {
-        let (_, said) = play.command(command).await?;
+        let (_, said) = rehearsal.command(command).await?;
         if said.contains(wanted) {
             return Ok(());
         }

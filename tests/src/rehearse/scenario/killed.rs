@@ -13,12 +13,12 @@ use understudy_core::{Record, RequestId, Role};
 use super::{WORD, b_serves};
 use crate::fake::effects::Kind;
 use crate::proof::{self, Account, Built, Judged, Source};
-use crate::rehearse::console::Show;
-use crate::rehearse::driver::Play;
+use crate::rehearse::console::Console;
+use crate::rehearse::driver::Rehearsal;
 use crate::rehearse::end::End;
 use crate::rehearse::moment::Moment;
 use crate::rehearse::table::Table;
-use crate::rehearse::testbed::Wishes;
+use crate::rehearse::testbed::TestbedOptions;
 
 /// Runs side by side: enough to keep two cores busy, few enough that nobody is starved into doubting himself. What is not
 /// optimised needs three times the work.
@@ -37,16 +37,16 @@ const ONE_IN: &str = "REHEARSE_ONE_IN";
 /// After B is active nothing more is done; what is still written down is written by then.
 const LAST_WORDS: Duration = Duration::from_secs(3);
 
-pub async fn killed_everywhere(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    everywhere(directory, show, Way::Promote).await
+pub async fn killed_everywhere(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    everywhere(directory, console, Way::Promote).await
 }
 
-pub async fn clone_killed_everywhere(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    everywhere(directory, show, Way::Clone).await
+pub async fn clone_killed_everywhere(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    everywhere(directory, console, Way::Clone).await
 }
 
-pub async fn switchover_killed_everywhere(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    everywhere(directory, show, Way::Switchover).await
+pub async fn switchover_killed_everywhere(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    everywhere(directory, console, Way::Switchover).await
 }
 
 /// How the service gets to B.
@@ -58,8 +58,8 @@ enum Way {
 }
 
 impl Way {
-    fn wishes(self) -> Wishes {
-        Wishes { takeover: if self == Way::Clone { "clone" } else { "promote" }, ..Wishes::default() }
+    fn options(self) -> TestbedOptions {
+        TestbedOptions { takeover: if self == Way::Clone { "clone" } else { "promote" }, ..TestbedOptions::default() }
     }
 
     fn always_comes_to(self, moment: &Moment) -> bool {
@@ -69,22 +69,22 @@ impl Way {
             && (self != Way::Switchover || of_the_run.iter().any(|word| moment.label.starts_with(word)))
     }
 
-    async fn begin(self, play: &mut Play) -> anyhow::Result<()> {
+    async fn begin(self, rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
         match self {
             // The daemon may be killed before it answers.
-            Way::Switchover => drop(play.command(&["switchover", &play.stage.world.plan.name]).await?),
-            Way::Promote | Way::Clone => play.kill_a().await,
+            Way::Switchover => drop(rehearsal.command(&["switchover", &rehearsal.testbed.world.plan.name]).await?),
+            Way::Promote | Way::Clone => rehearsal.kill_a().await,
         }
         Ok(())
     }
 }
 
-async fn everywhere(directory: PathBuf, show: Show, way: Way) -> anyhow::Result<Table> {
+async fn everywhere(directory: PathBuf, console: Console, way: Way) -> anyhow::Result<Table> {
     let began = Instant::now();
-    let Undisturbed { moments, wanted, table } = undisturbed(&directory.join("undisturbed"), way, show).await?;
+    let Undisturbed { moments, wanted, table } = undisturbed(&directory.join("undisturbed"), way, console).await?;
     let moments = todays(moments, std::env::var(ONE_IN).ok().and_then(|n| n.parse().ok()).unwrap_or(1));
-    let mut account = Tried::of(way, moments.len(), show);
-    show.say(&format!(
+    let mut account = Tried::of(way, moments.len(), console);
+    console.say(&format!(
         "undisturbed: {} moments; the daemon is killed at each of them now, in a failover of its own, whose end and effects \
          must be the same in {} things",
         account.total,
@@ -106,7 +106,7 @@ async fn everywhere(directory: PathBuf, show: Show, way: Way) -> anyhow::Result<
     account.close()?;
     let took = began.elapsed();
     let judged = if took <= ALL_WITHIN { "within" } else { "OVER, which only a busy machine excuses:" };
-    show.say(&format!("all of it took {} s, {judged} the limit of {} s", took.as_secs(), ALL_WITHIN.as_secs()));
+    console.say(&format!("all of it took {} s, {judged} the limit of {} s", took.as_secs(), ALL_WITHIN.as_secs()));
     Ok(table)
 }
 
@@ -139,7 +139,7 @@ async fn one(
 struct Tried {
     way: Way,
     built: Built,
-    show: Show,
+    console: Console,
     total: usize,
     over: usize,
     missed: Vec<Moment>,
@@ -147,8 +147,8 @@ struct Tried {
 }
 
 impl Tried {
-    fn of(way: Way, total: usize, show: Show) -> Self {
-        Self { way, built: Built::now(), show, total, over: 0, missed: Vec::new(), judged: Judged::new() }
+    fn of(way: Way, total: usize, console: Console) -> Self {
+        Self { way, built: Built::now(), console, total, over: 0, missed: Vec::new(), judged: Judged::new() }
     }
 
     fn enter(&mut self, (moment, was_killed, judged, took): Killed) {
@@ -156,7 +156,7 @@ impl Tried {
         proof::add(&mut self.judged, &judged);
         let end = if was_killed { "same end, same effects" } else { "it did not come this time" };
         let (over, total) = (self.over, self.total);
-        self.show.say(&format!("{over} of {total}: {moment}: {end}, {:.1} s", took.as_secs_f64()));
+        self.console.say(&format!("{over} of {total}: {moment}: {end}, {:.1} s", took.as_secs_f64()));
         self.missed.extend((!was_killed).then_some(moment));
     }
 
@@ -166,7 +166,7 @@ impl Tried {
         let in_vain: Vec<String> = always.map(ToString::to_string).collect();
         ensure!(in_vain.is_empty(), "nobody was killed at {}", in_vain.join(", "));
         let what = format!("killed at {} moments of {}", self.total - self.missed.len(), self.total);
-        self.show.say(&what);
+        self.console.say(&what);
         let account = Account::now(self.built, what, self.judged, None);
         let name = if std::env::var_os(ONE_IN).is_some() { "killed-here-and-there" } else { "killed-everywhere" };
         let name = match self.way {
@@ -185,85 +185,87 @@ struct Undisturbed {
     table: Table,
 }
 
-async fn undisturbed(directory: &Path, way: Way, show: Show) -> anyhow::Result<Undisturbed> {
-    let mut play = Play::begin(directory, &way.wishes(), show).await?;
-    ready(&mut play, way).await?;
-    play.journal.look()?;
-    let (records, effects) = (play.journal.story().len(), play.stage.world.ledger.all().len());
-    way.begin(&mut play).await?;
-    to_the_end(&mut play).await?;
-    b_serves(&mut play).await?;
-    let wanted = end_of(&mut play).await?;
-    let done = play.stage.world.ledger.all();
+async fn undisturbed(directory: &Path, way: Way, console: Console) -> anyhow::Result<Undisturbed> {
+    let mut rehearsal = Rehearsal::begin(directory, &way.options(), console).await?;
+    ready(&mut rehearsal, way).await?;
+    rehearsal.journal.refresh()?;
+    let (records, effects) = (rehearsal.journal.entries().len(), rehearsal.testbed.world.ledger.all().len());
+    way.begin(&mut rehearsal).await?;
+    to_the_end(&mut rehearsal).await?;
+    b_serves(&mut rehearsal).await?;
+    let wanted = end_of(&mut rehearsal).await?;
+    let done = rehearsal.testbed.world.ledger.all();
     ensure!(!done.iter().any(|effect| effect.kind == Kind::Objection), "a stand-in objects: {done:?}");
-    let mut moments = Moment::of_records(play.journal.story()[records..].iter().map(|entry| &entry.record));
+    let mut moments = Moment::of_records(rehearsal.journal.entries()[records..].iter().map(|entry| &entry.record));
     moments.extend(Moment::of_effects(done[effects..].iter()));
-    Ok(Undisturbed { moments, wanted, table: play.table() })
+    Ok(Undisturbed { moments, wanted, table: rehearsal.table() })
 }
 
 /// A clone needs a recovery point.
-async fn ready(play: &mut Play, way: Way) -> anyhow::Result<()> {
+async fn ready(rehearsal: &mut Rehearsal, way: Way) -> anyhow::Result<()> {
     if way == Way::Clone {
-        play.until("a recovery point is complete at B", LIMIT, |r| matches!(r, Record::PointArrived { .. })).await?;
+        rehearsal
+            .until("a recovery point is complete at B", LIMIT, |r| matches!(r, Record::PointArrived { .. }))
+            .await?;
     }
     Ok(())
 }
 
 /// What is there once the run is over.
-async fn end_of(play: &mut Play) -> anyhow::Result<End> {
-    play.until("the run is over", LAST_WORDS, |r| matches!(r, Record::RunEnded { .. })).await?;
-    Ok(End::of(&play.stage.world, &play.run_id()?).await)
+async fn end_of(rehearsal: &mut Rehearsal) -> anyhow::Result<End> {
+    rehearsal.until("the run is over", LAST_WORDS, |r| matches!(r, Record::RunEnded { .. })).await?;
+    Ok(End::of(&rehearsal.testbed.world, &rehearsal.run_id()?).await)
 }
 
 /// Whether the moment came, and what was judged on the journal.
 async fn killed_once(directory: &Path, way: Way, moment: &Moment, wanted: &End) -> anyhow::Result<(bool, Judged)> {
-    let wishes = way.wishes();
-    let mut play = Play::begin_killed_at(directory, &wishes, moment.clone()).await?;
-    ready(&mut play, way).await?;
-    play.arm()?;
-    way.begin(&mut play).await?;
-    let mut was_killed = to_the_end(&mut play).await?;
+    let options = way.options();
+    let mut rehearsal = Rehearsal::begin_killed_at(directory, &options, moment.clone()).await?;
+    ready(&mut rehearsal, way).await?;
+    rehearsal.arm()?;
+    way.begin(&mut rehearsal).await?;
+    let mut was_killed = to_the_end(&mut rehearsal).await?;
     if !was_killed {
-        was_killed = last_words(&mut play).await?;
+        was_killed = last_words(&mut rehearsal).await?;
     }
-    b_serves(&mut play).await?;
-    let otherwise = end_of(&mut play).await?.otherwise_than(wanted);
+    b_serves(&mut rehearsal).await?;
+    let otherwise = end_of(&mut rehearsal).await?.otherwise_than(wanted);
     ensure!(otherwise.is_empty(), "the end is another than undisturbed: {otherwise}");
-    Ok((was_killed, play.judged))
+    Ok((was_killed, rehearsal.judged))
 }
 
 /// Answers every question with yes and starts the daemon again when it was killed, until B is active. Whether it was.
-async fn to_the_end(play: &mut Play) -> anyhow::Result<bool> {
+async fn to_the_end(rehearsal: &mut Rehearsal) -> anyhow::Result<bool> {
     let end = Instant::now() + ACTIVE_WITHIN;
     let mut answered: Option<RequestId> = None;
     let mut was_killed = false;
     loop {
-        was_killed |= revived(play, was_killed)?;
-        play.journal.look()?;
-        if play.has(|r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })) {
+        was_killed |= restarted(rehearsal, was_killed)?;
+        rehearsal.journal.refresh()?;
+        if rehearsal.has(|r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })) {
             return Ok(was_killed);
         }
-        if let Some(open) = play.open_request()
+        if let Some(open) = rehearsal.open_request()
             && answered.as_ref() != Some(&open)
         {
             // The daemon may be killed in the middle of it; then it is asked anew.
-            let (code, _) = play.command(&["approve", open.as_str(), "--accept-unfenced", WORD]).await?;
+            let (code, _) = rehearsal.command(&["approve", open.as_str(), "--accept-unfenced", WORD]).await?;
             if code == 0 {
                 answered = Some(open);
             }
         }
         if Instant::now() > end {
-            bail!("B is not active after {ACTIVE_WITHIN:?}\n{}", play.log_tail());
+            bail!("B is not active after {ACTIVE_WITHIN:?}\n{}", rehearsal.log_tail());
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
 /// Waits for a moment among the last records. Whether it came.
-async fn last_words(play: &mut Play) -> anyhow::Result<bool> {
+async fn last_words(rehearsal: &mut Rehearsal) -> anyhow::Result<bool> {
     let end = Instant::now() + LAST_WORDS;
     while Instant::now() < end {
-        if revived(play, false)? {
+        if restarted(rehearsal, false)? {
             return Ok(true);
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -272,11 +274,11 @@ async fn last_words(play: &mut Play) -> anyhow::Result<bool> {
 }
 
 /// Starts the daemon again if it is gone. Whether it was; by itself it must never go.
-fn revived(play: &mut Play, was_killed: bool) -> anyhow::Result<bool> {
-    if !play.daemon_is_gone() {
+fn restarted(rehearsal: &mut Rehearsal, was_killed: bool) -> anyhow::Result<bool> {
+    if !rehearsal.daemon_is_gone() {
         return Ok(false);
     }
-    ensure!(!was_killed && play.was_killed(), "the daemon ended by itself\n{}", play.log_tail());
-    play.start_daemon()?;
+    ensure!(!was_killed && rehearsal.was_killed(), "the daemon ended by itself\n{}", rehearsal.log_tail());
+    rehearsal.start_daemon()?;
     Ok(true)
 }

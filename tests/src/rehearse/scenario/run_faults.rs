@@ -9,21 +9,21 @@ use understudy_core::{
     AlertKind, Ending, ImagePoint, LossBound, Question, Record, Role, Step, StepResult, Verdict, Writes,
 };
 
-use super::{RUN, SOON, WORD, b_serves, die_and_approve, verdict};
+use super::{RUN, SOON, WORD, b_serves, kill_and_approve, verdict};
 use crate::fake::ceph::PromoteFault;
 use crate::fake::dns;
 use crate::fake::effects::Kind;
 use crate::fake::lb::Fault;
 use crate::fake::side::Side;
-use crate::rehearse::console::Show;
-use crate::rehearse::driver::Play;
+use crate::rehearse::console::Console;
+use crate::rehearse::driver::Rehearsal;
 use crate::rehearse::table::Table;
-use crate::rehearse::testbed::Wishes;
+use crate::rehearse::testbed::TestbedOptions;
 
 /// The exit code of a command whose run has failed or needs a human.
 const FAILED: i32 = 1;
 /// The exit code of `status --exit-code` while not all is well.
-const NOT_WELL: i32 = 5;
+const EXIT_UNHEALTHY: i32 = 5;
 
 fn intent(wanted: Step) -> impl Fn(&Record) -> bool {
     move |r| matches!(r, Record::Intent { step, .. } if *step == wanted)
@@ -37,44 +37,45 @@ fn stuck(wanted: Step) -> impl Fn(&Record) -> bool {
     }
 }
 
-pub async fn promote_hangs(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    let mut play = Play::begin(&directory, &Wishes::default(), show).await?;
-    play.stage.world.ceph.set_promote_fault(PromoteFault::Hang);
+pub async fn promote_hangs(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
+    rehearsal.testbed.world.ceph.set_promote_fault(PromoteFault::Hang);
 
-    die_and_approve(&mut play).await?;
+    kill_and_approve(&mut rehearsal).await?;
     let overdue = |r: &Record| matches!(r, Record::Stuck { step: Step::Promote, .. });
-    play.until("the promote is stuck", RUN, overdue).await?;
-    let run = play.run_id()?;
-    let begun = promotes(&play, &run)?;
+    rehearsal.until("the promote is stuck", RUN, overdue).await?;
+    let run = rehearsal.run_id()?;
+    let begun = promotes(&rehearsal, &run)?;
     let [Some(process)] = begun.as_slice() else { bail!("not one promote that runs: {begun:?}") };
 
-    play.say("a human retries, which must not start another one beside it; then the daemon is killed and starts anew");
-    play.command(&["retry", &run]).await?;
-    play.kill_daemon().await?;
-    play.start_daemon()?;
+    rehearsal
+        .say("a human retries, which must not start another one beside it; then the daemon is killed and starts anew");
+    rehearsal.command(&["retry", &run]).await?;
+    rehearsal.kill_daemon().await?;
+    rehearsal.start_daemon()?;
     let onward = |r: &Record| intent(Step::Deploy)(r) || intent(Step::Verify)(r) || intent(Step::Route(0))(r);
     let ended = |r: &Record| matches!(r, Record::Outcome { step: Step::Promote, .. } | Record::RunEnded { .. });
-    play.never("anything after a promote that hangs", Duration::from_secs(6), |r| onward(r) || ended(r)).await?;
-    let (same, lives) = (promotes(&play, &run)?, process.lives());
+    rehearsal.never("anything after a promote that hangs", Duration::from_secs(6), |r| onward(r) || ended(r)).await?;
+    let (same, lives) = (promotes(&rehearsal, &run)?, process.lives());
     ensure!(lives, "the promote was killed");
     ensure!(same == begun, "it was repeated: {same:?}");
-    ensure!(play.pages().contains(&"stuck".to_owned()), "paged: {:?}", play.pages());
-    play.route_is_at(Side::A).await.context("the route was moved")?;
-    ensure!(play.stage.world.ledger.of(Kind::Promote).is_empty(), "something was promoted");
+    ensure!(rehearsal.pages().contains(&"stuck".to_owned()), "paged: {:?}", rehearsal.pages());
+    rehearsal.route_is_at(Side::A).await.context("the route was moved")?;
+    ensure!(rehearsal.testbed.world.ledger.of(Kind::Promote).is_empty(), "something was promoted");
 
-    play.say("what the promote has waited for is mended");
-    play.stage.world.ceph.set_promote_fault(PromoteFault::None);
-    play.until("the run ends", RUN, |r| matches!(r, Record::RunEnded { ending: Ending::Succeeded, .. })).await?;
-    b_serves(&mut play).await?;
-    let promoted = play.stage.world.ledger.of(Kind::Promote).len();
+    rehearsal.say("what the promote has waited for is mended");
+    rehearsal.testbed.world.ceph.set_promote_fault(PromoteFault::None);
+    rehearsal.until("the run ends", RUN, |r| matches!(r, Record::RunEnded { ending: Ending::Succeeded, .. })).await?;
+    b_serves(&mut rehearsal).await?;
+    let promoted = rehearsal.testbed.world.ledger.of(Kind::Promote).len();
     ensure!(promoted == 1, "promoted {promoted} times");
-    Ok(play.table())
+    Ok(rehearsal.table())
 }
 
 /// The promotes that a run has begun, each with its process if that is under way.
-fn promotes(play: &Play, run: &str) -> anyhow::Result<Vec<Option<Process>>> {
+fn promotes(rehearsal: &Rehearsal, run: &str) -> anyhow::Result<Vec<Option<Process>>> {
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(play.stage.state().join("runs").join(run))? {
+    for entry in std::fs::read_dir(rehearsal.testbed.state().join("runs").join(run))? {
         let path = entry?.path();
         if path.is_dir() {
             let running = Folder::at(path).state()?;
@@ -84,97 +85,103 @@ fn promotes(play: &Play, run: &str) -> anyhow::Result<Vec<Option<Process>>> {
     Ok(found)
 }
 
-pub async fn returns_before_promote(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    let mut wishes = Wishes::default();
+pub async fn returns_before_promote(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut options = TestbedOptions::default();
     // The quiesce takes long enough for A to come back meanwhile.
-    wishes.plan.ceph.blocklist = Duration::from_secs(2);
-    let mut play = Play::begin(&directory, &wishes, show).await?;
+    options.plan.ceph.blocklist = Duration::from_secs(2);
+    let mut rehearsal = Rehearsal::begin(&directory, &options, console).await?;
 
-    die_and_approve(&mut play).await?;
-    play.until("the quiesce begins", RUN, intent(Step::Quiesce)).await?;
-    play.say("A lives again");
-    play.stage.world.a.restart().await?;
+    kill_and_approve(&mut rehearsal).await?;
+    rehearsal.until("the quiesce begins", RUN, intent(Step::Quiesce)).await?;
+    rehearsal.say("A lives again");
+    rehearsal.testbed.world.a.restart().await?;
 
     let stopped = |r: &Record| matches!(r, Record::RunEnded { ending: Ending::Stopped { .. }, .. });
-    play.until("the run is stopped", RUN, stopped).await?;
-    ensure!(!play.has(intent(Step::Promote)), "a promote was begun beside a living A");
-    ensure!(play.has(intent(Step::MirrorBack)), "the mirror was not brought back");
-    play.until("A is the active site", SOON, |r| matches!(r, Record::RoleChanged { role: Role::AtRemote, .. })).await?;
-    ensure!(play.stage.world.ledger.of(Kind::Promote).is_empty(), "something was promoted");
-    play.route_is_at(Side::A).await.context("the route was moved")?;
-    let (world, image) = (&play.stage.world, play.stage.world.plan.image());
-    let resumed = world.ceph.until_in_step(Side::B, &image);
+    rehearsal.until("the run is stopped", RUN, stopped).await?;
+    ensure!(!rehearsal.has(intent(Step::Promote)), "a promote was begun beside a living A");
+    ensure!(rehearsal.has(intent(Step::MirrorBack)), "the mirror was not brought back");
+    rehearsal
+        .until("A is the active site", SOON, |r| matches!(r, Record::RoleChanged { role: Role::AtRemote, .. }))
+        .await?;
+    ensure!(rehearsal.testbed.world.ledger.of(Kind::Promote).is_empty(), "something was promoted");
+    rehearsal.route_is_at(Side::A).await.context("the route was moved")?;
+    let (world, image) = (&rehearsal.testbed.world, rehearsal.testbed.world.plan.image());
+    let resumed = world.ceph.until_in_sync(Side::B, &image);
     tokio::time::timeout(SOON, resumed).await.map_err(|_| anyhow::anyhow!("the mirror does not replay again"))?;
-    play.verify_journal().await?;
-    Ok(play.table())
+    rehearsal.verify_journal().await?;
+    Ok(rehearsal.table())
 }
 
-pub async fn mid_sync(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    let mut wishes = Wishes::default();
-    wishes.plan.ceph.minute = Duration::from_secs(2);
-    let mut play = Play::begin(&directory, &wishes, show).await?;
+pub async fn mid_sync(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut options = TestbedOptions::default();
+    options.plan.ceph.minute = Duration::from_secs(2);
+    let mut rehearsal = Rehearsal::begin(&directory, &options, console).await?;
 
     // ARTIFACT is the first generation, in a complete snapshot whose source time is known. The second one comes in the
     // next snapshot; the one after that stands still half-way.
     let second = "raw/rehearsal/second.bin";
-    play.upload(second, b"the second generation").await?;
-    let (world, name) = (&play.stage.world, play.stage.world.plan.image());
+    rehearsal.upload(second, b"the second generation").await?;
+    let (world, name) = (&rehearsal.testbed.world, rehearsal.testbed.world.plan.image());
     // A copy under way shows parts of the new generation already.
     let arrived = world.ceph.until(Side::B, &name, |image| {
         !image.mid_sync() && image.volume.read(|content| content.artifacts.contains_key(second))
     });
     tokio::time::timeout(SOON, arrived).await?;
     world.ceph.hold_sync(Some(20));
-    play.say("the second generation is complete at B; the next copy stands still half-way");
-    play.upload("raw/rehearsal/third.bin", b"the third generation").await?;
-    let under_way = play.stage.world.ceph.until(Side::B, &name, |image| image.mid_sync());
+    rehearsal.say("the second generation is complete at B; the next copy stands still half-way");
+    rehearsal.upload("raw/rehearsal/third.bin", b"the third generation").await?;
+    let under_way = rehearsal.testbed.world.ceph.until(Side::B, &name, |image| image.mid_sync());
     tokio::time::timeout(SOON, under_way).await?;
-    let known = play.journal.newest();
-    play.until_entry("the daemon has looked since", SOON, move |entry| entry.seq > known).await.ok();
+    let known = rehearsal.journal.newest();
+    rehearsal.until_entry("the daemon has looked since", SOON, move |entry| entry.seq > known).await.ok();
 
-    play.kill_a().await;
-    play.until("the verdict is SiteDown", SOON, verdict(Verdict::SiteDown)).await?;
-    let request = play.question(Question::Failover, SOON).await?;
+    rehearsal.kill_a().await;
+    rehearsal.until("the verdict is SiteDown", SOON, verdict(Verdict::SiteDown)).await?;
+    let request = rehearsal.question(Question::Failover, SOON).await?;
     let older =
         |point: &ImagePoint| point.mid_sync && point.snapshot.is_some() && point.snapshot < point.newest_complete;
     ensure!(request.evidence.points.iter().all(older), "the bound does not rest on the snapshot before the newest");
     let LossBound::AtMost(bound_ms) = request.bound else { anyhow::bail!("the bound is not known") };
-    play.human(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await?;
-    ensure!(play.run_ends(RUN).await?, "the run did not succeed");
+    rehearsal.run_cli(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await?;
+    ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");
 
-    b_serves(&mut play).await?;
-    ensure!(play.download(second).await.is_err(), "the second generation is there: the bound named too old a snapshot");
-    let age_ms = request.asked.wall_ms - play.hurt_at.map_or(0, |(_, wall)| wall);
+    b_serves(&mut rehearsal).await?;
+    ensure!(
+        rehearsal.download(second).await.is_err(),
+        "the second generation is there: the bound named too old a snapshot"
+    );
+    let age_ms = request.asked.wall_ms - rehearsal.fault_at.map_or(0, |(_, wall)| wall);
     ensure!(i128::from(bound_ms) >= i128::from(age_ms), "the bound is shorter than the outage");
-    play.say("the second generation is gone, as the bound had named; no mixture");
-    Ok(play.table())
+    rehearsal.say("the second generation is gone, as the bound had named; no mixture");
+    Ok(rehearsal.table())
 }
 
-pub async fn route_refused(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    let mut play = Play::begin(&directory, &Wishes::default(), show).await?;
-    play.stage.world.balancer.set_fault(Fault::Refuse);
+pub async fn route_refused(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
+    rehearsal.testbed.world.balancer.set_fault(Fault::Refuse);
 
-    play.kill_a().await;
-    let request = play.question(Question::Failover, SOON).await?;
-    let waited = play.command(&["approve", request.id.as_str(), "--accept-unfenced", WORD, "--wait"]).await?;
+    rehearsal.kill_a().await;
+    let request = rehearsal.question(Question::Failover, SOON).await?;
+    let waited = rehearsal.command(&["approve", request.id.as_str(), "--accept-unfenced", WORD, "--wait"]).await?;
     says(&waited, FAILED, "route-0 is stuck")?;
-    play.until("the route step needs a human", RUN, stuck(Step::Route(0))).await?;
+    rehearsal.until("the route step needs a human", RUN, stuck(Step::Route(0))).await?;
 
     let onward = |r: &Record| intent(Step::Route(1))(r) || intent(Step::RouteCheck)(r) || at_b(r);
     let over = |r: &Record| matches!(r, Record::RunEnded { .. });
-    play.never("success without a route", Duration::from_secs(3), |r| onward(r) || over(r)).await?;
-    ensure!(play.pages().contains(&"stuck".to_owned()), "paged: {:?}", play.pages());
-    play.route_is_at(Side::A).await.context("the route was moved")?;
-    let run = play.run_id()?;
-    says(&play.command(&["status", "--exit-code"]).await?, NOT_WELL, "STUCK")?;
-    says(&play.command(&["report", &run]).await?, FAILED, "STUCK, an operator must act")?;
-    play.say("`status --exit-code` ended with 5, `approve --wait` and `report` with 1; the hook takes the call again");
-    play.stage.world.balancer.set_fault(Fault::None);
-    play.human(&["retry", &run, "--wait"]).await?;
-    play.until("B is active", RUN, at_b).await?;
-    b_serves(&mut play).await?;
-    says(&play.command(&["report", &run]).await?, 0, "succeeded")?;
-    Ok(play.table())
+    rehearsal.never("success without a route", Duration::from_secs(3), |r| onward(r) || over(r)).await?;
+    ensure!(rehearsal.pages().contains(&"stuck".to_owned()), "paged: {:?}", rehearsal.pages());
+    rehearsal.route_is_at(Side::A).await.context("the route was moved")?;
+    let run = rehearsal.run_id()?;
+    says(&rehearsal.command(&["status", "--exit-code"]).await?, EXIT_UNHEALTHY, "STUCK")?;
+    says(&rehearsal.command(&["report", &run]).await?, FAILED, "STUCK, an operator must act")?;
+    rehearsal
+        .say("`status --exit-code` ended with 5, `approve --wait` and `report` with 1; the hook takes the call again");
+    rehearsal.testbed.world.balancer.set_fault(Fault::None);
+    rehearsal.run_cli(&["retry", &run, "--wait"]).await?;
+    rehearsal.until("B is active", RUN, at_b).await?;
+    b_serves(&mut rehearsal).await?;
+    says(&rehearsal.command(&["report", &run]).await?, 0, "succeeded")?;
+    Ok(rehearsal.table())
 }
 
 fn at_b(r: &Record) -> bool {
@@ -187,47 +194,49 @@ fn says((code, said): &(i32, String), wanted: i32, words: &str) -> anyhow::Resul
     Ok(())
 }
 
-pub async fn answer_lost(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    let mut play = Play::begin(&directory, &Wishes::default(), show).await?;
-    play.stage.world.balancer.set_fault(Fault::AnswerLost);
-    play.stage.world.zone.set_fault(dns::Fault::AnswerLost);
+pub async fn answer_lost(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
+    rehearsal.testbed.world.balancer.set_fault(Fault::AnswerLost);
+    rehearsal.testbed.world.zone.set_fault(dns::Fault::AnswerLost);
 
-    die_and_approve(&mut play).await?;
+    kill_and_approve(&mut rehearsal).await?;
 
-    ensure!(play.run_ends(RUN).await?, "the run did not succeed");
-    b_serves(&mut play).await?;
+    ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");
+    b_serves(&mut rehearsal).await?;
     for kind in [Kind::Route, Kind::DnsUpdate] {
-        let moved = play.stage.world.ledger.of(kind).len();
+        let moved = rehearsal.testbed.world.ledger.of(kind).len();
         ensure!(moved == 1, "the route was moved {moved} times: {kind:?}");
     }
-    Ok(play.table())
+    Ok(rehearsal.table())
 }
 
-pub async fn old_primary_returns(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    let mut play = Play::begin(&directory, &Wishes::default(), show).await?;
-    die_and_approve(&mut play).await?;
-    ensure!(play.run_ends(RUN).await?, "the run did not succeed");
-    b_serves(&mut play).await?;
+pub async fn old_primary_returns(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
+    kill_and_approve(&mut rehearsal).await?;
+    ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");
+    b_serves(&mut rehearsal).await?;
     let kinds = [Kind::Promote, Kind::Demote, Kind::Route, Kind::DnsUpdate, Kind::Resync];
-    let before = play.stage.world.ledger.tally(&kinds);
+    let before = rehearsal.testbed.world.ledger.tally(&kinds);
 
-    play.say("A returns by itself and serves");
-    play.stage.world.a.restart().await?;
-    play.until("the alarm", SOON, |r| matches!(r, Record::OldPrimaryReturned { .. })).await?;
-    play.until("it is read-only", SOON, |r| matches!(r, Record::OldSiteRead { writes: Writes::Refused, .. })).await?;
+    rehearsal.say("A returns by itself and serves");
+    rehearsal.testbed.world.a.restart().await?;
+    rehearsal.until("the alarm", SOON, |r| matches!(r, Record::OldPrimaryReturned { .. })).await?;
+    rehearsal
+        .until("it is read-only", SOON, |r| matches!(r, Record::OldSiteRead { writes: Writes::Refused, .. }))
+        .await?;
     let is_over = |r: &Record| matches!(r, Record::AlertResolved { kind: AlertKind::OldPrimaryReturned, .. });
-    play.until("the alert ends", SOON, is_over).await?;
-    let (_, report) = play.command(&["report"]).await?;
+    rehearsal.until("the alert ends", SOON, is_over).await?;
+    let (_, report) = rehearsal.command(&["report"]).await?;
     ensure!(report.contains("two writers") && report.contains("for at most"), "{report}");
 
     let back = |r: &Record| matches!(r, Record::RoleChanged { role: Role::AtRemote, .. });
-    play.never("a return by itself", Duration::from_secs(5), back).await?;
+    rehearsal.never("a return by itself", Duration::from_secs(5), back).await?;
     ensure!(
-        play.stage.world.ledger.tally(&kinds) == before,
+        rehearsal.testbed.world.ledger.tally(&kinds) == before,
         "something was written: {:?}",
-        play.stage.world.ledger.tally(&kinds)
+        rehearsal.testbed.world.ledger.tally(&kinds)
     );
-    play.route_is_at(Side::B).await.context("the route went back")?;
-    ensure!(play.pages().contains(&"old_primary_returned".to_owned()), "paged: {:?}", play.pages());
-    Ok(play.table())
+    rehearsal.route_is_at(Side::B).await.context("the route went back")?;
+    ensure!(rehearsal.pages().contains(&"old_primary_returned".to_owned()), "paged: {:?}", rehearsal.pages());
+    Ok(rehearsal.table())
 }

@@ -11,14 +11,14 @@ use crate::fake::dns::Zone;
 use crate::fake::effects::Ledger;
 use crate::fake::port::{Port, loopback};
 use crate::fake::web;
-use crate::rehearse::console::Show;
+use crate::rehearse::console::Console;
 use crate::rehearse::short::Short;
 use crate::rehearse::table::Table;
 
 const FILE: &str = include_str!("../../../../config/switch.yaml");
 const NAME: &str = "nexus.example.net.";
 
-pub async fn switch(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
+pub async fn switch(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
     let answers = || web::handler(web::service(|_| async { web::empty(StatusCode::OK) }));
     let (gz, sh) = (Port::open(loopback(), answers()).await?, Port::open(loopback(), answers()).await?);
     let IpAddr::V4(address) = gz.address().ip() else { bail!("loopback addresses are of IPv4") };
@@ -41,29 +41,29 @@ pub async fn switch(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
         ("UNDERSTUDY__PAIRS__0__STANDBY_PROBES", of_sh.as_str()),
         ("UNDERSTUDY__PAIRS__0__HOLD_DOWN", "1500ms"),
     ];
-    let mut short = Short::begin(&directory, FILE, &places, &quick, show).await?;
+    let mut short = Short::begin(&directory, FILE, &places, &quick, console).await?;
 
     sh.kill().await;
-    short.told("The standby sh would not serve").await?;
-    let found = short.human(&["preflight"]).await.err().context("preflight passes without a standby")?;
+    short.until_notified("The standby sh would not serve").await?;
+    let found = short.run_cli(&["preflight"]).await.err().context("preflight passes without a standby")?;
     ensure!(found.to_string().contains("sh would not serve: the connection is refused"), "{found}");
     sh.restart().await?;
-    short.told("resolved: The standby sh").await?;
+    short.until_notified("resolved: The standby sh").await?;
 
-    short.hurt("the service at gz dies");
+    short.mark_fault("the service at gz dies");
     gz.kill().await;
     let asked = short.until("an operator is asked", |record| matches!(record, Record::Requested { .. })).await?;
     let Record::Requested { request } = asked else { bail!("not a question") };
-    leads_to(&zone, &gz).await.context("before anybody has said yes")?;
-    short.human(&["approve", request.id.as_str()]).await?;
+    routes_to(&zone, &gz).await.context("before anybody has said yes")?;
+    short.run_cli(&["approve", request.id.as_str()]).await?;
     short.until("sh is active", |r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })).await?;
-    leads_to(&zone, &sh).await?;
+    routes_to(&zone, &sh).await?;
 
     gz.restart().await?;
-    short.told("leads them back").await?;
-    short.human(&["return", "nexus-example-net", "--reason", "gz is repaired"]).await?;
+    short.until_notified("leads them back").await?;
+    short.run_cli(&["return", "nexus-example-net", "--reason", "gz is repaired"]).await?;
     short.until("gz is active again", |r| matches!(r, Record::RoleChanged { role: Role::AtRemote, .. })).await?;
-    leads_to(&zone, &gz).await?;
+    routes_to(&zone, &gz).await?;
     short.verify_journal().await?;
     Ok(short.table())
 }
@@ -78,7 +78,7 @@ fn write_key(directory: &std::path::Path, text: &str) -> anyhow::Result<PathBuf>
 }
 
 /// Demands that the name has the address of `site`, and no other.
-async fn leads_to(zone: &Zone, site: &Port) -> anyhow::Result<()> {
+async fn routes_to(zone: &Zone, site: &Port) -> anyhow::Result<()> {
     let record = zone.records().await.remove(&format!("{NAME} A"));
     let wanted = vec![site.address().ip().to_string()];
     ensure!(record.as_ref() == Some(&wanted), "{NAME} leads to {record:?}, not to {wanted:?}");

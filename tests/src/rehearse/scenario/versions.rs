@@ -8,95 +8,106 @@ use understudy_core::{FenceOutcome, Question, Record, Step, StepResult};
 use super::{RUN, SOON, WORD, b_serves};
 use crate::fake::nexus::{Header, Version};
 use crate::fake::side::Side;
-use crate::rehearse::console::Show;
-use crate::rehearse::driver::{PAYLOAD, Play};
+use crate::rehearse::console::Console;
+use crate::rehearse::driver::{PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;
-use crate::rehearse::testbed::Wishes;
+use crate::rehearse::testbed::TestbedOptions;
 
 /// What a user uploads right before a move: no recovery point holds it yet.
 const LAST: &str = "raw/rehearsal/last.bin";
 
-pub async fn takeover_on_3_91(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    let mut play = with_a_point(directory, Version::V3_91, Header::Dropped, show).await?;
+pub async fn takeover_on_3_91(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = with_a_point(directory, Version::V3_91, Header::Dropped, console).await?;
 
-    play.kill_a().await;
-    let request = play.question(Question::Failover, SOON).await?;
-    play.until("the clone is checked", SOON, says(Step::Check, "only its isolation")).await?;
-    play.human(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await?;
-    ensure!(play.run_ends(RUN).await?, "the run did not succeed");
-    b_serves(&mut play).await?;
-    let table = play.table();
+    rehearsal.kill_a().await;
+    let request = rehearsal.question(Question::Failover, SOON).await?;
+    rehearsal.until("the clone is checked", SOON, says(Step::Check, "only its isolation")).await?;
+    rehearsal.run_cli(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await?;
+    ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");
+    b_serves(&mut rehearsal).await?;
+    let table = rehearsal.table();
 
-    play.upload(LAST, PAYLOAD).await?;
-    play.stage.world.a.restart().await?;
+    rehearsal.upload(LAST, PAYLOAD).await?;
+    rehearsal.testbed.world.a.restart().await?;
     let is_fenced = |r: &Record| matches!(r, Record::RefenceEnded { outcome: FenceOutcome::Confirmed { .. }, .. });
-    play.until("A is fenced again", SOON, is_fenced).await?;
-    ensure!(!play.stage.world.a.nexus.is_running().await, "Nexus at A still runs");
-    let pair = play.stage.world.plan.name.clone();
-    play.human(&["return", &pair, "--reason", "A is repaired", "--wait"]).await?;
-    play.route_is_at(Side::A).await?;
-    ensure!(play.download(LAST).await? == PAYLOAD, "{LAST} did not come back");
-    ensure!(!play.stage.world.b.nexus.is_running().await, "Nexus at B still runs");
+    rehearsal.until("A is fenced again", SOON, is_fenced).await?;
+    ensure!(!rehearsal.testbed.world.a.nexus.is_running().await, "Nexus at A still runs");
+    let pair = rehearsal.testbed.world.plan.name.clone();
+    rehearsal.run_cli(&["return", &pair, "--reason", "A is repaired", "--wait"]).await?;
+    rehearsal.route_is_at(Side::A).await?;
+    ensure!(rehearsal.download(LAST).await? == PAYLOAD, "{LAST} did not come back");
+    ensure!(!rehearsal.testbed.world.b.nexus.is_running().await, "Nexus at B still runs");
     Ok(table)
 }
 
-pub async fn switchover_of_each(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
+pub async fn switchover_of_each(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
     // One after the other: four daemons with these short timers suspect themselves on a busy machine.
-    let one = |version: Version, header| switchover(directory.join(format!("{version:?}")), version, header, show);
+    let one = |version: Version, header| switchover(directory.join(format!("{version:?}")), version, header, console);
     one(Version::V3_71, Header::Replaced).await?;
     one(Version::V3_76, Header::Shown).await?;
     one(Version::V3_81, Header::Dropped).await?;
     one(Version::V3_91, Header::Replaced).await
 }
 
-async fn switchover(directory: PathBuf, version: Version, header: Header, show: Show) -> anyhow::Result<Table> {
-    let mut play = with_a_point(directory, version, header, show).await?;
-    let pair = play.stage.world.plan.name.clone();
+async fn switchover(directory: PathBuf, version: Version, header: Header, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = with_a_point(directory, version, header, console).await?;
+    let pair = rehearsal.testbed.world.plan.name.clone();
 
-    play.upload(LAST, PAYLOAD).await?;
-    play.human(&["switchover", &pair, "--wait"]).await?;
+    rehearsal.upload(LAST, PAYLOAD).await?;
+    rehearsal.run_cli(&["switchover", &pair, "--wait"]).await?;
 
-    b_serves(&mut play).await?;
-    ensure!(play.download(LAST).await? == PAYLOAD, "{version:?}: the last upload is lost");
+    b_serves(&mut rehearsal).await?;
+    ensure!(rehearsal.download(LAST).await? == PAYLOAD, "{version:?}: the last upload is lost");
     let fence = if version.has_read_only_mode() { "is read-only" } else { "no volume attached" };
-    ensure!(play.has(says(Step::Fence, fence)), "{version:?}: the fence did not report {fence:?}");
-    ensure!(play.stage.world.a.nexus.is_running().await == version.has_read_only_mode(), "{version:?}: Nexus at A");
-    play.upload("raw/rehearsal/at-b.bin", PAYLOAD).await?;
-    ensure!(play.pages().is_empty(), "{version:?}: somebody was paged: {:?}", play.pages());
-    Ok(play.table())
+    ensure!(rehearsal.has(says(Step::Fence, fence)), "{version:?}: the fence did not report {fence:?}");
+    ensure!(
+        rehearsal.testbed.world.a.nexus.is_running().await == version.has_read_only_mode(),
+        "{version:?}: Nexus at A"
+    );
+    rehearsal.upload("raw/rehearsal/at-b.bin", PAYLOAD).await?;
+    ensure!(rehearsal.pages().is_empty(), "{version:?}: somebody was paged: {:?}", rehearsal.pages());
+    Ok(rehearsal.table())
 }
 
-pub async fn cancelled_on_3_91(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
-    let mut play = with_a_point(directory, Version::V3_91, Header::Replaced, show).await?;
-    let pair = play.stage.world.plan.name.clone();
-    play.stage.world.b.nexus.move_blobs("/mnt/shared");
+pub async fn cancelled_on_3_91(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = with_a_point(directory, Version::V3_91, Header::Replaced, console).await?;
+    let pair = rehearsal.testbed.world.plan.name.clone();
+    rehearsal.testbed.world.b.nexus.move_blobs("/mnt/shared");
 
-    play.upload(LAST, PAYLOAD).await?;
-    play.human(&["switchover", &pair]).await?;
+    rehearsal.upload(LAST, PAYLOAD).await?;
+    rehearsal.run_cli(&["switchover", &pair]).await?;
 
-    play.until("Nexus at A is started again", RUN + SOON, says(Step::Unfence, "takes writes again")).await?;
-    play.until("the run has ended", RUN, |r| matches!(r, Record::RunEnded { .. })).await?;
-    ensure!(play.has(says(Step::Fence, "no volume attached")), "Nexus at A was never stopped");
-    play.route_is_at(Side::A).await?;
-    ensure!(play.download(LAST).await? == PAYLOAD, "the last upload is lost");
-    play.upload("raw/rehearsal/afterwards.bin", PAYLOAD).await?;
-    play.verify_journal().await?;
-    Ok(play.table())
+    rehearsal.until("Nexus at A is started again", RUN + SOON, says(Step::Unfence, "takes writes again")).await?;
+    rehearsal.until("the run has ended", RUN, |r| matches!(r, Record::RunEnded { .. })).await?;
+    ensure!(rehearsal.has(says(Step::Fence, "no volume attached")), "Nexus at A was never stopped");
+    rehearsal.route_is_at(Side::A).await?;
+    ensure!(rehearsal.download(LAST).await? == PAYLOAD, "the last upload is lost");
+    rehearsal.upload("raw/rehearsal/afterwards.bin", PAYLOAD).await?;
+    rehearsal.verify_journal().await?;
+    Ok(rehearsal.table())
 }
 
 /// Both sites have this Nexus, and a recovery point of it is complete at B.
-async fn with_a_point(directory: PathBuf, version: Version, header: Header, show: Show) -> anyhow::Result<Play> {
-    let mut play = Play::begin(&directory, &Wishes { takeover: "clone", ..Wishes::default() }, show).await?;
+async fn with_a_point(
+    directory: PathBuf,
+    version: Version,
+    header: Header,
+    console: Console,
+) -> anyhow::Result<Rehearsal> {
+    let mut rehearsal =
+        Rehearsal::begin(&directory, &TestbedOptions { takeover: "clone", ..TestbedOptions::default() }, console)
+            .await?;
     for side in [Side::A, Side::B] {
-        play.stage.world.site(side).nexus.play(version, header);
+        rehearsal.testbed.world.site(side).nexus.set_version(version, header);
     }
-    play.journal.look()?;
-    let before = play.journal.newest();
-    play.until_entry("a recovery point is complete at B", SOON, |entry| {
-        entry.seq > before && matches!(entry.record, Record::PointArrived { .. })
-    })
-    .await?;
-    Ok(play)
+    rehearsal.journal.refresh()?;
+    let before = rehearsal.journal.newest();
+    rehearsal
+        .until_entry("a recovery point is complete at B", SOON, |entry| {
+            entry.seq > before && matches!(entry.record, Record::PointArrived { .. })
+        })
+        .await?;
+    Ok(rehearsal)
 }
 
 /// The step is done, and its result has these words.

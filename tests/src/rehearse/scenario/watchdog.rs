@@ -7,12 +7,12 @@ use http::StatusCode;
 
 use crate::fake::port::{Port, loopback};
 use crate::fake::web;
-use crate::rehearse::console::Show;
+use crate::rehearse::console::Console;
 use crate::rehearse::short::Short;
 use crate::rehearse::table::Table;
 
 const FILE: &str = include_str!("../../../../config/watchdog.yaml");
-pub async fn watchdog(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
+pub async fn watchdog(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
     let answers = || web::handler(web::service(|_| async { web::empty(StatusCode::OK) }));
     let (nexus, other) = (Port::open(loopback(), answers()).await?, Port::open(loopback(), answers()).await?);
     let places = [
@@ -23,20 +23,20 @@ pub async fn watchdog(directory: PathBuf, show: Show) -> anyhow::Result<Table> {
     let probe =
         format!("[{{ name: web, http: {{ url: 'http://{}' }}, period: 500ms, timeout: 450ms }}]", nexus.address());
     let quick = [("UNDERSTUDY__PAIRS__0__PROBES", probe.as_str()), ("UNDERSTUDY__PAIRS__0__HOLD_DOWN", "1500ms")];
-    let mut short = Short::begin(&directory, FILE, &places, &quick, show).await?;
+    let mut short = Short::begin(&directory, FILE, &places, &quick, console).await?;
 
-    short.hurt("Nexus dies");
+    short.mark_fault("Nexus dies");
     nexus.kill().await;
-    short.told(" is down: the connection is refused (probe web").await?;
-    let status = short.human(&["status"]).await?;
+    short.until_notified(" is down: the connection is refused (probe web").await?;
+    let status = short.run_cli(&["status"]).await?;
     for word in ["failover", "gate", "loss", "standby"] {
         ensure!(!status.contains(word), "{word:?} is shown, and nothing can be moved:\n{status}");
     }
 
     nexus.restart().await?;
-    short.told("resolved: ").await?;
+    short.until_notified("resolved: ").await?;
 
-    let told = short.pager.summaries();
-    ensure!(told.len() == 2, "more was told than the outage and its end: {told:?}");
+    let reported = short.pager.summaries();
+    ensure!(reported.len() == 2, "more was told than the outage and its end: {reported:?}");
     Ok(short.table())
 }

@@ -9,7 +9,7 @@ use super::{Input, Next, Task, Write, done, failed, found};
 use crate::sim::fault::Kind;
 use crate::sim::shell::PAIR;
 use crate::sim::stats::TAKEN_OVER;
-use crate::sim::{Ms, Sim, What};
+use crate::sim::{Ms, Sim, SimEvent};
 
 /// From the begin of the sync to the mirror snapshot.
 const POINT_TAKES: Ms = 1_500;
@@ -49,18 +49,18 @@ impl Sim<'_> {
             Ok(_) if !self.world.reaches_a() || !self.world.heard_of_a() => Some("A does not answer".into()),
             Ok(_) => None,
         };
-        let (life, upto, t) = (self.daemon.life, self.world.t, self.world.t);
+        let (generation, upto, t) = (self.daemon.generation, self.world.t, self.world.t);
         match problem {
             Some(problem) => {
                 let event = Box::new(Event::PointTaken { pair: PAIR, problem: Some(problem) });
-                self.at(t + POINT_TAKES, What::Heard { life, event });
+                self.at(t + POINT_TAKES, SimEvent::Received { generation, event });
             }
-            None => self.at(t + POINT_TAKES, What::Point { life, point, protected, upto }),
+            None => self.at(t + POINT_TAKES, SimEvent::Point { generation, point, protected, upto }),
         }
     }
 
     /// It is taken, whether or not who ordered it lives.
-    pub fn take_point(&mut self, life: u32, point: RecoveryPoint, protected: &[RecoveryPoint], upto: Ms) {
+    pub fn take_point(&mut self, generation: u32, point: RecoveryPoint, protected: &[RecoveryPoint], upto: Ms) {
         let Retention { expired, may_take } = retention(&self.world.point_states(), KEEP, protected);
         let newest = self.world.images[0].point.map(|(newest, _)| newest);
         self.judge_that(
@@ -72,14 +72,14 @@ impl Sim<'_> {
         let piled = self.world.points_at_a.len();
         self.judge_that("world X8: points do not pile up", piled <= MOST_POINTS, || format!("A has {piled}"));
         // Without its API server the pod is not synced.
-        let lacks = if self.world.faults.hit(Kind::ApiDies) { self.plot.setting.writeback_ms } else { 0 };
-        let window = if lacks > 0 { millis(self.plot.policy.pairs[0].writeback_window) } else { 0 };
+        let lacks = if self.world.faults.hit(Kind::ApiCrash) { self.case.environment.writeback_ms } else { 0 };
+        let window = if lacks > 0 { millis(self.case.policy.pairs[0].writeback_window) } else { 0 };
         let (point, a_wall) = (RecoveryPoint { taken_ms: point.taken_ms - signed(window) }, self.a_wall());
-        let taken = may_take && self.world.point(point, upto.saturating_sub(lacks), &self.plot.setting, a_wall);
-        if self.daemon.life == life {
+        let taken = may_take && self.world.point(point, upto.saturating_sub(lacks), &self.case.environment, a_wall);
+        if self.daemon.generation == generation {
             let problem = (!taken).then(|| "the mirror lags, or A went down".to_owned());
             let event = Box::new(Event::PointTaken { pair: PAIR, problem });
-            self.at(self.world.t + 1, What::Heard { life, event });
+            self.at(self.world.t + 1, SimEvent::Received { generation, event });
         }
     }
 
@@ -106,7 +106,7 @@ impl Sim<'_> {
             }
             (Step::Start, Some(clone)) if clone.is_up(t) => done("Nexus runs on the clone"),
             (Step::Start, _) if task.deadline == 0 => {
-                task.deadline = t + millis(self.plot.policy.pairs[0].plan.ready_within);
+                task.deadline = t + millis(self.case.policy.pairs[0].plan.ready_within);
                 Next::Send(Write::StartClone)
             }
             (Step::Start, _) if t >= task.deadline => failed(Failure::Permanent, "Nexus is not ready in time"),
@@ -163,7 +163,7 @@ impl Sim<'_> {
     }
 
     pub(super) fn effect_on_clone(&mut self, write: Write) -> Result<(), Failure> {
-        let (t, starts) = (self.world.t, self.plot.setting.nexus_starts);
+        let (t, starts) = (self.world.t, self.case.environment.nexus_starts);
         match write {
             Write::Clone => {
                 let Some((point, upto)) = self.world.images[0].point else { return Err(Failure::Permanent) };
@@ -177,7 +177,7 @@ impl Sim<'_> {
                 let Some(clone) = &mut self.world.clone else { return Err(Failure::Permanent) };
                 if !std::mem::replace(&mut clone.released, true) {
                     let upto = clone.upto;
-                    self.tally.meet(TAKEN_OVER);
+                    self.stats.meet(TAKEN_OVER);
                     self.check_release(upto);
                 }
             }
@@ -186,7 +186,7 @@ impl Sim<'_> {
             Write::ThawA => self.world.a_frozen = false,
             Write::LastPoint => {
                 let (point, a_wall) = (RecoveryPoint { taken_ms: self.now().wall_ms }, self.a_wall());
-                if !self.world.point(point, t, &self.plot.setting, a_wall) {
+                if !self.world.point(point, t, &self.case.environment, a_wall) {
                     return Err(Failure::Transient);
                 }
             }

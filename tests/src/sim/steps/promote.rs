@@ -5,7 +5,7 @@ use understudy_core::{Failure, StepOrder, StepResult};
 use super::{Input, Next, Task, Write, done, failed};
 use crate::sim::fault::Kind;
 use crate::sim::world::Image;
-use crate::sim::{Ms, Sim, What};
+use crate::sim::{Ms, Sim, SimEvent};
 
 /// A promote, which lives apart from us.
 #[derive(Debug)]
@@ -37,16 +37,16 @@ impl Sim<'_> {
     pub(super) fn start_promote(&mut self, image: usize, run: &str) {
         self.check_copy(image);
         self.check_promote(image, run);
-        self.tally.promotes += 1;
-        self.tally.promotes_by_hooks += u64::from(self.plot.by_hooks());
-        let hangs = self.world.faults.hit(Kind::PromoteHangs) || (!self.plot.by_hooks() && self.world.is_open());
+        self.stats.promotes += 1;
+        self.stats.promotes_by_hooks += u64::from(self.case.by_hooks());
+        let hangs = self.world.faults.hit(Kind::PromoteHangs) || (!self.case.by_hooks() && self.world.is_open());
         let promote = Promote { image, run: run.into(), state: Process::Runs, judged: None, hangs };
         self.promotes.push(promote);
         let n = self.promotes.len() - 1;
         if !hangs {
-            let slow = if self.world.faults.hit(Kind::PromoteSlow) { self.dice.between(8_000, 30_000) } else { 0 };
-            let ends = self.world.t + self.plot.setting.promote_takes + slow;
-            self.at(ends, What::PromoteEnds(n));
+            let slow = if self.world.faults.hit(Kind::PromoteSlow) { self.rng.between(8_000, 30_000) } else { 0 };
+            let ends = self.world.t + self.case.environment.promote_takes + slow;
+            self.at(ends, SimEvent::PromoteEnds(n));
         }
     }
 
@@ -58,11 +58,11 @@ impl Sim<'_> {
         }
         promote.state = Process::Ended;
         let image = promote.image;
-        if self.world.faults.hit(Kind::PromoteDies) {
+        if self.world.faults.hit(Kind::PromoteCrash) {
             return self.say(|| format!("  world: the promote of image {image} ends, and nothing happened"));
         }
         if self.world.faults.hit(Kind::PromoteHalf) {
-            let by_name = self.dice.chance(50);
+            let by_name = self.rng.chance(50);
             self.say(|| format!("  world: the promote of image {image} dies half-way"));
             return self.leave_half(image, by_name);
         }
@@ -72,13 +72,13 @@ impl Sim<'_> {
     fn finish_promote(&mut self, image: usize) {
         self.say(|| format!("  world: image {image} is primary at B"));
         self.world.images[image].promote();
-        if !self.plot.policy.pairs[0].plan.kubernetes && self.world.nexus_b_up_at.is_none() {
+        if !self.case.policy.pairs[0].plan.kubernetes && self.world.nexus_b_up_at.is_none() {
             // Somebody else starts Nexus as soon as it has its volume.
-            let up_at = self.world.t + self.plot.setting.nexus_starts;
+            let up_at = self.world.t + self.case.environment.nexus_starts;
             self.world.nexus_b_up_at = Some(up_at);
-            self.at(up_at, What::Reckon);
+            self.at(up_at, SimEvent::UpdateWriters);
         }
-        self.world.reckon();
+        self.world.update_writers();
         self.check_loss(image);
         self.check_data();
     }
@@ -101,7 +101,7 @@ impl Sim<'_> {
             if self.promotes[n].state == Process::Runs {
                 self.promotes[n].state = Process::Died;
                 let image = self.promotes[n].image;
-                match self.dice.below(4) {
+                match self.rng.below(4) {
                     0 => self.finish_promote(image),
                     1 => self.leave_half(image, false),
                     2 => self.leave_half(image, true),
@@ -157,7 +157,7 @@ impl Sim<'_> {
                 self.try_promote(task, Input::Timer)
             }
             1 => {
-                task.no_leave |= input == Input::NoLeave;
+                task.no_grant |= input == Input::NoGrant;
                 match task.left.pop() {
                     Some(image) => Next::Send(Write::StartPromote(image)),
                     None => {
@@ -170,7 +170,7 @@ impl Sim<'_> {
             _ if self.promotes.iter().any(|p| ours(p) && p.state == Process::Runs) => Next::Wait(PAUSE),
             _ => match self.judge(&task.order) {
                 Some(why) => failed(Failure::Permanent, why),
-                None if task.no_leave => failed(Failure::Transient, "no leave to promote every image"),
+                None if task.no_grant => failed(Failure::Transient, "no leave to promote every image"),
                 None => done("every image is primary"),
             },
         }
@@ -202,7 +202,7 @@ impl Sim<'_> {
 
     fn may_not_promote(&mut self, task: &Task) -> Option<String> {
         // What else is at a copy that hooks promote is theirs to see to.
-        if task.left.is_empty() || self.plot.by_hooks() {
+        if task.left.is_empty() || self.case.by_hooks() {
             return None;
         }
         self.world.sync();

@@ -61,9 +61,9 @@ impl Sim<'_> {
     /// Notes the next copy that a stop has interrupted whose answer was lost.
     pub(super) fn note_late(&self, task: &mut Task) -> Option<Next> {
         let known = |image: &Image| task.order.notes.get(&format!("quiesce/{}", CopyNote::key(&image.name)));
-        let whole = |image: &Image| known(image).is_none_or(|note| *note == CopyNote::Whole.to_string());
+        let intact = |image: &Image| known(image).is_none_or(|note| *note == CopyNote::Whole.to_string());
         let late =
-            |(n, image): &(usize, &Image)| image.syncing.is_some() && whole(image) && !task.copies.contains_key(n);
+            |(n, image): &(usize, &Image)| image.syncing.is_some() && intact(image) && !task.copies.contains_key(n);
         let (n, image) = self.world.images.iter().enumerate().find(late)?;
         let note = image.copy_note();
         task.copies.insert(n, note.clone());

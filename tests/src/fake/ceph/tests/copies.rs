@@ -7,24 +7,24 @@ const OBJECT: u64 = 10;
 
 #[tokio::test]
 async fn a_copy_that_is_interrupted_and_resumed_lacks_an_object_and_is_called_complete() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.copy_up_to(OBJECT, 2).await;
 
     lab.blocklist_daemon(Side::B).await;
     lab.ceph.hold_sync(None);
-    lab.ceph.until_in_step(Side::B, IMAGE).await;
+    lab.ceph.until_in_sync(Side::B, IMAGE).await;
 
     assert_eq!(lab.generations(Side::B), [1, 2]);
     lab.rbd(Side::B, "mirror image resync myblock/nexus-data").await;
     lab.ceph.until(Side::B, IMAGE, |image| image.resync.is_some()).await;
     lab.ceph.until(Side::B, IMAGE, |image| image.resync.is_none() && image.newest().is_some()).await;
-    lab.ceph.until_in_step(Side::B, IMAGE).await;
+    lab.ceph.until_in_sync(Side::B, IMAGE).await;
     assert_eq!(lab.generations(Side::B), [2]);
 }
 
 #[tokio::test]
 async fn a_daemon_that_is_told_to_end_ends_its_copy_first() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
     lab.copy_up_to(OBJECT, 2).await;
 
     lab.ceph.signal_daemon(Side::B, Signal::Term);
@@ -37,7 +37,7 @@ async fn a_daemon_that_is_told_to_end_ends_its_copy_first() {
 #[tokio::test]
 async fn a_promote_keeps_half_of_a_demotion_with_force_and_without() {
     for force in ["", "--force "] {
-        let lab = Lab::in_step().await;
+        let lab = Lab::in_sync().await;
         lab.ceph.hold_sync(Some(OBJECT));
         lab.write(2);
         lab.rbd(Side::A, "mirror image demote myblock/nexus-data").await;
@@ -57,11 +57,11 @@ async fn a_promote_keeps_half_of_a_demotion_with_force_and_without() {
 #[tokio::test]
 async fn a_snapshot_of_a_user_in_the_copy_under_way_crashes_each_forced_promote() {
     for (of_copy, code) in [("new", 139), ("old", 0)] {
-        let lab = Lab::in_step().await;
+        let lab = Lab::in_sync().await;
         lab.rbd(Side::A, "snap create myblock/nexus-data@drill").await;
         if of_copy == "old" {
             lab.ceph.take_snapshot(Side::A, IMAGE, true);
-            lab.ceph.until_in_step(Side::B, IMAGE).await;
+            lab.ceph.until_in_sync(Side::B, IMAGE).await;
         }
         lab.copy_up_to(OBJECT, 2).await;
         lab.ceph.freeze(Side::A);
@@ -77,7 +77,7 @@ async fn a_snapshot_of_a_user_in_the_copy_under_way_crashes_each_forced_promote(
 
 #[tokio::test]
 async fn ranges_stand_in_a_list_of_their_own() {
-    let lab = Lab::in_step().await;
+    let lab = Lab::in_sync().await;
 
     lab.ceph(Side::B, "osd blocklist range add 10.9.0.0/24 3600").await;
 
