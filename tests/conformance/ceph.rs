@@ -1,4 +1,4 @@
-//! What the stand-ins of `rbd` and `ceph` answer, held to two real clusters in the same situation.
+//! Compares the answers of the fake `rbd` and `ceph` with those of two real clusters in the same state.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -17,9 +17,9 @@ use understudy_tests::lab::run::until;
 use understudy_tests::lab::{Sandbox, Side};
 
 const IMAGE: &str = "nexus-data";
-/// What runs the stand-in programs.
+/// The binary that runs the fake programs.
 const PROGRAM: &str = env!("CARGO_BIN_EXE_rehearse");
-/// As the daemon calls both programs: bounded in every way, without librbd's own log on standard error.
+/// The options that the daemon passes to both programs: every timeout set, and no librbd log on standard error.
 const BOUNDED: [&str; 5] = [
     "--client-mount-timeout=3",
     "--rados-mon-op-timeout=3",
@@ -92,9 +92,9 @@ async fn rbd_crashes_on_a_users_snapshot_in_the_copy_under_way_and_the_stand_in_
     both.findings.finish();
 }
 
-/// The real clusters and the stand-in's, led into the same situations.
+/// The real clusters and the fake ones, kept in the same state.
 struct Both {
-    // Dropped after `real`, which lives in it.
+    // Dropped after `real`, whose files are in it.
     sandbox: Sandbox,
     real: Ceph,
     fake: fake::ceph::Ceph,
@@ -103,7 +103,7 @@ struct Both {
     _dir: tempfile::TempDir,
 }
 
-/// How a program ended and what it said.
+/// The exit code and output of a program.
 #[derive(Debug)]
 struct Answer {
     code: Option<i32>,
@@ -130,7 +130,7 @@ impl Both {
         let first = self.real.snapshots(Side::A, IMAGE).await.unwrap().last().unwrap().id;
         self.real.in_sync(IMAGE, first).await.unwrap();
         self.fake.until_in_sync(fake::side::Side::B, IMAGE).await;
-        // The daemons report every 30 s what they do; only then does the status say so.
+        // The mirror daemons report every 30 s, so the status lags behind.
         for side in [Side::A, Side::B] {
             until("both daemons' reports", Duration::from_secs(90), || async {
                 let status = self.real.rbd_json(side, &["mirror", "image", "status", "rbd/nexus-data"]).await.ok()?;
@@ -233,7 +233,7 @@ impl Both {
         self.compare_failback().await;
     }
 
-    /// What `mirror-back` asks for, and a fence of a promoted image.
+    /// The commands of `mirror-back`, and the fence of a promoted image.
     async fn compare_failback(&self) {
         let list = "ceph osd blocklist ls --format json";
         let refused =
@@ -254,7 +254,7 @@ impl Both {
         }
     }
 
-    /// A freezes while an image of a gigabyte is on its way; the stand-in holds the copy at some object.
+    /// Freezes A while an image of 1 GB is being copied. The fake holds the copy at a fixed object.
     async fn stop_in_the_middle_of_a_sync(&self) {
         self.write("1G").await;
         self.real.snapshot(IMAGE).await.unwrap();
@@ -280,7 +280,7 @@ impl Both {
         .unwrap();
     }
 
-    /// B has a part of what `changes` make at A when A freezes and B's mirror daemon dies.
+    /// Freezes A and kills B's mirror daemon when B has only a part of `changes`.
     async fn stop_half_way(&self, changes: &[&str]) {
         self.write("128M").await;
         self.signal("freeze-one", Side::B, "rbd-mirror").await;
@@ -333,7 +333,7 @@ impl Both {
         self.compare_all("ceph osd blocklist add", &answers.0, &answers.1);
     }
 
-    /// Both must answer with the same exit code, the same shape and the same words.
+    /// Both must answer with the same exit code, structure and text.
     async fn same(&self, side: Side, question: &str) {
         let real = self.ask_real(side, question).await;
         let fake = self.ask_fake(side, question).await;

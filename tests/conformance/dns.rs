@@ -1,4 +1,4 @@
-//! What the stand-in of a name server answers, held to BIND asked the same questions.
+//! Compares the answers of the fake name server with those of BIND.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::process::Stdio;
@@ -71,7 +71,7 @@ impl Both {
         }
     }
 
-    /// What may switch a route, and what may not.
+    /// Which updates are accepted and which are refused.
     async fn updates(&self) {
         let key = self.fake.key();
         let signed = |name: &str, secret: &str| format!("key hmac-sha256:{name} {secret}\n");
@@ -97,7 +97,7 @@ impl Both {
     }
 }
 
-/// BIND, with the zone as the stand-in has it.
+/// Starts BIND with the same zone as the fake.
 fn named(directory: &std::path::Path, address: SocketAddr, key: &Key) -> Child {
     let zone = format!("$TTL {TTL}\n@ SOA ns {ZONE}. 1 3600 600 86400 {TTL}\n@ NS ns\nns A 127.0.0.1\nnexus A {A}\n");
     std::fs::write(directory.join("zone"), zone).unwrap();
@@ -135,7 +135,7 @@ async fn ask(server: SocketAddr, question: &[&str]) -> String {
     format!("{:?} {:?} {answers:?}", between("status: ", ','), between(";; flags:", ';'))
 }
 
-/// What comes of an update, as `nsupdate` says it; nothing if it was taken.
+/// The result of an update as `nsupdate` prints it; empty if the update was accepted.
 async fn send(server: SocketAddr, signature: &str, update: &str) -> String {
     let mut nsupdate = Command::new("nsupdate");
     nsupdate.args(["-t", "5"]).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());

@@ -1,4 +1,4 @@
-//! What the stand-in of the API server answers, held to a real control plane asked the same questions.
+//! Compares the answers of the fake API server with those of a real control plane.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -62,7 +62,7 @@ struct Answer {
 }
 
 impl Answer {
-    /// Who manages which field is the server's own business.
+    /// Field managers are internal to the server and are not compared.
     fn json(&self) -> Option<Value> {
         let mut body: Value = serde_json::from_str(&self.body).ok()?;
         forget_managers(&mut body);
@@ -185,7 +185,7 @@ impl Both {
             "spec": { "externalURL": "http://x" }, "status": { "conditions": [] },
         });
         let made = self.object_of("a resource", Method::POST, NEXUSES, JSON, &nexus).await;
-        // The status is no part of a POST.
+        // A POST ignores the status.
         self.says(&made, "/status", None);
         self.says(&made, "/metadata/generation", Some(json!(1)));
         let status = json!({ "status": { "conditions": [{ "type": "Running", "status": "True" }] } });
@@ -204,7 +204,7 @@ impl Both {
         self.refused(&format!("{NEXUSES}/n")).await;
     }
 
-    /// As the quiesce stops the Deployment of rbd-mirror, and brings it back.
+    /// Scales a Deployment down and up, as the quiesce does with rbd-mirror.
     async fn scales(&self) {
         let labels = json!({ "app": "mirror" });
         let deployment = json!({
@@ -219,7 +219,7 @@ impl Both {
         let path = "/apis/apps/v1/namespaces/alike/deployments";
         self.write("a workload", Method::POST, path, JSON, &deployment).await;
         let scale = format!("{path}/mirror/scale");
-        // None at all are not said.
+        // Zero replicas are omitted.
         for (replicas, said) in [(0, None), (2, Some(json!(2)))] {
             let wanted = json!({ "spec": { "replicas": replicas } });
             let reported = self.write("a scale", Method::PATCH, &scale, MERGE, &wanted).await;
@@ -265,7 +265,7 @@ impl Both {
         }
     }
 
-    /// What the fence reads to tell whether anything at A still writes: pods, attachments, and the nodes below them.
+    /// What the fence reads to find writers at A: pods, volume attachments and their nodes.
     async fn workloads(&self) {
         let running = json!({ "status": { "phase": "Running" } });
         let ready = json!({ "status": { "conditions": [{ "type": "Ready", "status": "True" }] } });
@@ -300,7 +300,7 @@ impl Both {
             let reported = format!("{path}/{name}/status");
             self.object_of(&format!("{what}: status"), Method::PATCH, &reported, MERGE, status).await;
         }
-        // The real one runs the workload of the scales as well.
+        // The real server also runs the workload of `scales`.
         for path in [format!("{pods}?fieldSelector=metadata.name%3Dwriter"), attachments.to_owned()] {
             let [real, fake] = self.read(&path).await;
             self.object(&path, &real, &fake);
@@ -308,7 +308,7 @@ impl Both {
         let writer = format!("{pods}/writer");
         let gone = self.both(Method::DELETE, &writer, JSON, None).await;
         self.object("a polite deletion", &gone[0], &gone[1]);
-        // Its node is to end it first.
+        // The pod stays until its node has stopped it.
         for answer in self.read(&writer).await {
             assert!(answer.json().unwrap()["metadata"]["deletionTimestamp"].is_string(), "it stays: {answer:?}");
         }
@@ -381,7 +381,7 @@ impl Both {
         answers
     }
 
-    /// A GET that is refused, by both in the same words.
+    /// A GET that both must refuse with the same message.
     async fn refused(&self, path: &str) {
         let [real, fake] = self.read(path).await;
         self.refusal(&format!("GET {path}"), &real, &fake);
@@ -393,7 +393,7 @@ impl Both {
         self.refusal(what, &real, &fake);
     }
 
-    /// A write whose refusal nobody reads beyond its code and reason.
+    /// A refused write of which only code and reason are compared.
     async fn code_only(&self, what: &str, method: Method, path: &str, kind: &str, body: &Value) {
         let [real, fake] = self.both(method, path, kind, Some(body)).await;
         let brief = |answer: &Answer| (answer.code, answer.json().map(|json| json["reason"].clone()));
@@ -413,7 +413,7 @@ impl Both {
         [real, fake].map(|answer| answer.json().unwrap())
     }
 
-    /// Two answers with an object: the stand-in may leave out what nobody reads, and invents nothing.
+    /// Compares two objects. The fake may omit fields that nobody reads, but must not add any.
     fn object(&self, what: &str, real: &Answer, fake: &Answer) {
         self.findings.values(&format!("{what}: code"), &real.code, &fake.code);
         match (real.json(), fake.json()) {
@@ -422,7 +422,7 @@ impl Both {
         }
     }
 
-    /// Two refusals: the same words, the same shape.
+    /// Compares the message and structure of two refusals.
     fn refusal(&self, what: &str, real: &Answer, fake: &Answer) {
         self.findings.values(&format!("{what}: code"), &real.code, &fake.code);
         match (real.json(), fake.json()) {
@@ -470,7 +470,7 @@ async fn client(kubeconfig: &str) -> kube::Client {
     kube::Client::try_from(config).unwrap()
 }
 
-/// The same cluster with a token that nobody gave.
+/// The same cluster with an unknown token.
 fn with_token(kubeconfig: &str) -> String {
     let begin = kubeconfig.find("{token: ").unwrap();
     let end = begin + kubeconfig[begin..].find('}').unwrap();

@@ -1,4 +1,4 @@
-//! The answers of the stand-ins compared with those of the real parts: `tests/run conformance`.
+//! The answers of the fakes compared with those of the real parts: `tests/run conformance`.
 
 mod ceph;
 mod dns;

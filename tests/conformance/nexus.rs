@@ -1,4 +1,4 @@
-//! What the stand-in of Nexus answers, held to a real one asked the same questions.
+//! Compares the answers of the fake Nexus with those of a real one.
 
 use std::time::Duration;
 
@@ -62,7 +62,7 @@ impl Both {
         install_crypto();
         let sandbox = Sandbox::new().unwrap();
         let site = sandbox.site(Side::A);
-        // No image below it here: Nexus finds a directory.
+        // This test uses a plain directory instead of an image.
         site.start_nexus().await.unwrap();
         let fake = Nexus::new("alike", [127, 0, 0, 1].into(), Timing::default(), Ledger::default()).await.unwrap();
         fake.start(Volume::new(Content::default())).await.unwrap();
@@ -163,7 +163,7 @@ impl Both {
             names
         };
         self.findings.values("the names of the checks", &names(&real), &names(&fake));
-        // What the machine decides, such as its number of processors, may differ.
+        // Values that depend on the machine, such as the number of processors, may differ.
         for name in ["Lifecycle Phase", "Read-Only Detector", "Blob Stores Ready", "File Blob Stores Path", "Scheduler"]
         {
             self.findings.values(name, &real[name]["healthy"], &fake[name]["healthy"]);
@@ -191,7 +191,7 @@ impl Both {
         }
     }
 
-    /// Asked to end, its web server answers for it for a moment, and then nobody does.
+    /// After SIGTERM only the web server answers for a moment; then connections are refused.
     async fn ended(&self) {
         let site = self.sandbox.site(Side::A);
         let mut stop = tokio::process::Command::new(self.sandbox.parts.scripts.join("nexus-lab.sh"));
@@ -204,7 +204,8 @@ impl Both {
         self.findings.values("the last answer: code and server", &real, &fake);
     }
 
-    /// Code and server of the last answer before it refuses. (A real one says 503 by itself first, which is read the same.)
+    /// Status and `Server` header of the last answer before connections are refused. A real Nexus first answers 503
+    /// itself, which the daemon reads the same way.
     async fn last_words(&self, url: &str) -> Option<(u16, Option<String>)> {
         let mut last = None;
         loop {
@@ -214,7 +215,7 @@ impl Both {
                     last = Some((answer.status().as_u16(), server.map(String::from)));
                 }
                 Err(error) if error.is_connect() => return last,
-                // Its end met a connection that was open.
+                // The shutdown closed an open connection.
                 Err(_) => {}
             }
         }

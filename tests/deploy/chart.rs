@@ -1,4 +1,4 @@
-//! The Helm chart in `deploy/`: it makes the plain manifests, refuses wrong values, and leaves behind what must not be lost.
+//! The Helm chart in `deploy/`: it renders the plain manifests, rejects wrong values, and keeps data on uninstall.
 
 use std::fs;
 use std::path::Path;

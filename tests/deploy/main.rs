@@ -1,4 +1,4 @@
-//! What `deploy/` installs, judged by systemd, Helm and an API server: `tests/run deploy`.
+//! Checks `deploy/` with systemd, Helm and an API server: `tests/run deploy`.
 
 mod chart;
 mod unit;

@@ -1,4 +1,4 @@
-//! What systemd's own tool says of the unit in `deploy/`, and what the unit promises to the code.
+//! Checks the unit in `deploy/` with `systemd-analyze`, and that it has the settings that the code relies on.
 
 use std::fs;
 use std::process::Command;
@@ -7,8 +7,8 @@ const UNIT: &str = include_str!("../../deploy/understudy.service");
 const CONTAINERFILE: &str = include_str!("../../deploy/Containerfile");
 const PROGRAM: &str = "/usr/bin/understudy";
 
-/// In tenths, as the tool's own threshold is. What is left is the network, which is what the daemon is for, and files that
-/// its group may read, which is how a human without root asks it.
+/// In tenths, like the tool's threshold. The remaining exposure is network access, and group-readable files, which let
+/// an operator query the daemon without root.
 const MOST_EXPOSURE: u32 = 20;
 
 #[test]
@@ -49,14 +49,14 @@ fn the_unit_leaves_an_attacker_little() {
     assert!(accepted, "more than {MOST_EXPOSURE} tenths: {reported}");
 }
 
-/// What `systemd-analyze verify` has to say about a unit.
+/// The warnings of `systemd-analyze verify` about a unit.
 fn complaints(unit: &str) -> String {
     // The program need not be installed here.
     let here = std::env::current_exe().unwrap();
     let unit = unit.replace(PROGRAM, here.to_str().unwrap());
     let output = analyze(&unit, &["verify", "--man=no"]);
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    // Of other units of this machine it may say what it likes.
+    // Ignore warnings about other units of this machine.
     said.lines().filter(|line| line.contains("understudy")).collect::<Vec<_>>().join("\n")
 }
 

@@ -1,4 +1,4 @@
-//! `.ci/run` as it stands, with stand-ins for all that it calls.
+//! Runs `.ci/run` with fakes of all programs that it calls.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -14,7 +14,8 @@ const CHECKS: [&str; 4] = [
     "cargo-deny --locked check bans licenses sources",
 ];
 
-/// A checkout of nothing but that script. Whatever it calls writes down how it was called, and fails if the file `fails` says so.
+/// A checkout that holds only that script. Each fake program logs its arguments, and fails if the file `fails` names
+/// it.
 struct Checkout(TempDir);
 
 impl Checkout {
@@ -45,12 +46,12 @@ impl Checkout {
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("it is ours");
     }
 
-    /// Whether it ends well when `fails` does not, and what it called.
+    /// Runs the script with `fails` failing. Returns whether it succeeded, and what it called.
     fn run(&self, fails: &str) -> (bool, Vec<String>) {
         let place = self.place();
         fs::write(place.join("fails"), fails).expect("it can be written");
         fs::write(place.join("said"), "").expect("it can be written");
-        // Nothing of ours: it deletes builds in CARGO_TARGET_DIR.
+        // Clear the environment: the script deletes builds in CARGO_TARGET_DIR.
         let ended = Command::new("bash")
             .arg(place.join(".ci/run"))
             .env_clear()

@@ -1,4 +1,4 @@
-//! The container in `deploy/`: a promote outlives the daemon there too, the settings load, and what ends a container is far away.
+//! The container in `deploy/`: a promote outlives the daemon, the settings load, and nothing stops the container early.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,7 +17,7 @@ const MANIFESTS: &str = include_str!("../../deploy/kubernetes/understudy.yaml");
 const CONFIGURATION: &str = include_str!("../../deploy/kubernetes/configuration.yaml");
 const MANUAL: &str = include_str!("../../docs/container.md");
 const ENTRY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/container-entry");
-/// It is a keeper, too.
+/// This binary also runs as the supervisor of a promote.
 const KEEPER: &str = env!("CARGO_BIN_EXE_rehearse");
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -91,7 +91,7 @@ fn the_pod_has_every_file_that_its_settings_name() {
     }
 }
 
-/// The volume that `path` lies in, and what it is called there.
+/// The volume that contains `path`, and the path within it.
 fn place_of(pod: &Value, path: &Path) -> Option<(Value, String)> {
     let mounts = pod["containers"][0]["volumeMounts"].as_array()?.iter();
     let below =
@@ -117,7 +117,7 @@ fn settings() -> understudy_config::Loaded {
     Config::from_text("/etc/understudy/understudy.yaml", text, []).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// A state directory, a program in the daemon's place, and a promote that lasts until it is told to end.
+/// A state directory, a fake daemon, and a promote that runs until the test ends it.
 struct Container {
     directory: TempDir,
 }
@@ -161,7 +161,7 @@ impl Container {
         entry
     }
 
-    /// How often the entry point has looked whether a promote runs.
+    /// How often the entry point has checked for a running promote.
     fn polls(&self) -> usize {
         fs::read_to_string(self.path("looks")).unwrap_or_default().lines().count()
     }
@@ -175,7 +175,7 @@ impl Container {
     }
 }
 
-/// Begins a promote as the daemon does, and goes on once it runs.
+/// Starts a promote as the daemon does, and continues once it runs.
 const BEGIN: &str = r#"
 begin() {
   "$KEEPER" promote-keeper --dir "$PROMOTE" --start-before 18446744073709551615 -- sh -c 'read -r word <"$PLACE/end"' &

@@ -8,7 +8,7 @@ use understudy_core::{ClonePolicy, PlanPolicy, RunKind, Step, StepLimit};
 
 const STATES: &str = include_str!("../../docs/states.md");
 
-/// The first cells of the table under `heading`, without their ticks.
+/// The first cell of each row of the table under `heading`, without backticks.
 fn rows(heading: &str) -> Vec<Vec<String>> {
     let section =
         STATES.split("\n## ").find(|s| s.starts_with(heading)).unwrap_or_else(|| panic!("no section {heading}"));
@@ -21,7 +21,7 @@ fn names(heading: &str) -> BTreeSet<String> {
     rows(heading).into_iter().map(|row| row[0].trim_matches('`').to_owned()).collect()
 }
 
-/// The variants of an enum, from its source: the shell of a `pub enum NAME {` at the start of a line.
+/// The variants of an enum, read from the source after `pub enum NAME {` at the start of a line.
 fn variants(source: &str, name: &str) -> BTreeSet<String> {
     let start = source.find(&format!("pub enum {name} {{")).unwrap_or_else(|| panic!("no enum {name}"));
     let body = &source[start..][..source[start..].find("\n}").expect("it ends")];
@@ -151,7 +151,7 @@ fn every_link_of_the_manual_leads_to_a_file_and_its_heading() {
     assert!(followed > 50, "only {followed} links were found");
 }
 
-/// The headings of a page, as links name them.
+/// The link anchors of a document's headings.
 fn anchors(page: &Path) -> BTreeSet<String> {
     let text = fs::read_to_string(page).unwrap().to_lowercase();
     let headings = text.lines().filter_map(|line| line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' '));

@@ -1,4 +1,4 @@
-//! The table of invariants says what was judged by what, and names everything that it lacks.
+//! The table of invariants shows which source checked what, and lists everything that is missing.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -58,7 +58,7 @@ impl Kept {
         std::fs::write(self.patches().join(format!("{name}.patch")), "# test: x y\n").unwrap();
     }
 
-    /// A verdict on the mutant as it is now.
+    /// A verdict on the current version of the mutant.
     fn verdict(&self, line: &str) {
         let name = line.split('\t').next().unwrap();
         let digest = concat!(env!("CARGO_MANIFEST_DIR"), "/mutants/digest.sh");

@@ -1,4 +1,4 @@
-//! One writer, also where two daemons have directories of their own: the lease against the stand-in API server.
+//! Tests the lease against the fake API server: of two daemons with separate state directories, only one may write.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What needs only cargo, and is over within a minute.
+//! Tests that need only cargo and finish within a minute.
 
 mod ci;
 mod container;

@@ -1,4 +1,5 @@
-//! The fake Nexus compared with recorded answers of a real 3.81.1, and our probes and client against each version that it plays.
+//! Compares the fake Nexus with recorded answers of a real 3.81.1, and runs the probes and the client against each
+//! version of the fake.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

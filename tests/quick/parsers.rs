@@ -1,9 +1,9 @@
-//! Every parser that reads something from outside, fed with real answers and with what chance makes of them.
+//! Feeds every parser of external input with real answers and random mutations of them.
 //!
-//! Three runs: the seeds as they are, so many inputs from a fixed seed, and as many from a fresh one as fit into some
-//! seconds (`UNDERSTUDY_FUZZ_SECONDS`). A failure prints its seed; `UNDERSTUDY_FUZZ_SEED` runs it again. The inputs that ever
-//! broke a promise lie in `tests/fuzz/cases`. The same checks run for as long as one likes under `cargo fuzz`: see
-//! `tests/fuzz/README.md`.
+//! There are three runs: the seeds unchanged, a fixed number of inputs from a fixed seed, and inputs from a fresh seed
+//! for some seconds (`UNDERSTUDY_FUZZ_SECONDS`). A failure prints its seed; `UNDERSTUDY_FUZZ_SEED` repeats it. Inputs
+//! that failed in the past are in `tests/fuzz/cases`. `tests/fuzz/README.md` shows how to run the same checks under
+//! `cargo fuzz`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +17,7 @@ use understudy_tests::fuzzing::{Counts, all, check_parsers, one, worlds};
 const FIXED: usize = 100;
 /// How long the fresh seed runs, all worlds together, unless `UNDERSTUDY_FUZZ_SECONDS` says otherwise.
 const FRESH: Duration = Duration::from_secs(6);
-/// What the whole run may hold, far more than it needs: an answer of 64 KiB must not become gigabytes.
+/// A generous memory limit for the run: an answer of 64 KiB must not grow to gigabytes.
 const MOST_MEMORY_KIB: u64 = 1024 * 1024;
 
 #[test]
@@ -30,7 +30,7 @@ fn every_real_answer_is_read_and_every_case_of_the_past_keeps_its_promise() {
             }
         }
     }
-    // What no seed reaches is not tested at all. Four are refusals whatever they say.
+    // A parser that accepts no seed is not tested. Four parsers return a refusal for every input.
     let never = ["witness", "answer to an update", "refusal", "exit of rbd"];
     let untouched: Vec<_> = all().map(|b| b.name).filter(|name| !never.contains(name) && taken[name] == 0).collect();
     assert!(untouched.is_empty(), "no seed is taken for a value by {untouched:?}");
@@ -44,7 +44,7 @@ fn what_chance_makes_of_real_answers_breaks_no_promise() {
         let mut rng = Rng::new(1);
         for _ in 0..FIXED {
             let input = rng.input(&seeds);
-            // All that are broken are told at once: a build takes longer than this run.
+            // Report all failures at once: a build takes longer than this run.
             broken.extend(std::panic::catch_unwind(|| check_parsers(world, &input)).err().map(|_| world));
         }
     }
@@ -57,7 +57,7 @@ fn what_chance_makes_of_them_today_breaks_none_either() {
     let seed = std::env::var("UNDERSTUDY_FUZZ_SEED").ok().and_then(|seed| seed.parse().ok());
     let seconds = std::env::var("UNDERSTUDY_FUZZ_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
     let share = seconds.map_or(FRESH, Duration::from_secs) / u32::try_from(worlds().len()).unwrap();
-    // In CI the same each time, so that it fails only for what was changed.
+    // CI uses a fixed seed, so that it fails only because of a change.
     let in_ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
     let seed = seed.unwrap_or_else(|| if in_ci { 2 } else { jiff::Timestamp::now().as_millisecond().unsigned_abs() });
     println!("UNDERSTUDY_FUZZ_SEED={seed}");
@@ -82,7 +82,7 @@ fn what_chance_makes_of_them_today_breaks_none_either() {
     assert!(broken.is_empty(), "broken in {broken:?}, see above; UNDERSTUDY_FUZZ_SEED={seed}");
 }
 
-/// What is misspelt must not be taken for what is not said.
+/// A misspelt key must not be treated as an absent one.
 #[test]
 fn an_order_with_a_key_that_nobody_knows_is_refused() {
     let order = all().find(|boundary| boundary.name == "order").unwrap();
@@ -97,7 +97,7 @@ fn an_order_with_a_key_that_nobody_knows_is_refused() {
         let said = (order.read)(changed.to_string().as_bytes());
 
         if changed["order"].as_object().is_some_and(|order| order.len() == 2) {
-            // It has no key but its name, so that none can be misspelt.
+            // This one has no keys that could be misspelt.
             continue;
         }
         assert!(said.is_err_and(|why| why.contains("accept_los_ms")), "{}", path.display());
@@ -131,7 +131,7 @@ fn a_setting_that_nobody_knows_is_refused_wherever_it_stands() {
     let lines: Vec<&str> = text.lines().collect();
     let mut tried = 0;
     for (number, line) in lines.iter().enumerate() {
-        // A key of a map that is written in lines.
+        // A key of a map in block style.
         let key = line.trim_start().trim_start_matches("- ");
         let is_key =
             key.split_once(':').is_some_and(|(name, _)| name.bytes().all(|b| b.is_ascii_lowercase() || b == b'_'));
@@ -141,7 +141,7 @@ fn a_setting_that_nobody_knows_is_refused_wherever_it_stands() {
         let column = line.len() - key.len();
         let mut changed = lines.clone();
         let unknown = format!("{}levitation: 7", " ".repeat(column));
-        // Behind what belongs to this key.
+        // Skip the value of this key.
         let next = (number + 1..lines.len())
             .find(|at| {
                 let other = lines[*at];
@@ -161,7 +161,7 @@ fn a_setting_that_nobody_knows_is_refused_wherever_it_stands() {
     assert!(tried > 60, "{tried}");
 }
 
-/// Whether any name may stand beside this key.
+/// Whether the map of this key accepts arbitrary names.
 fn open_map(lines: &[&str], number: usize) -> bool {
     let column = |line: &str| line.len() - line.trim_start().len();
     let parent =
@@ -173,7 +173,7 @@ fn open_map(lines: &[&str], number: usize) -> bool {
     })
 }
 
-/// The seeds of a world with their files, the cases of the past among them.
+/// The seeds of a world and their files, including past failures.
 fn seeds(world: &str) -> Vec<(PathBuf, Vec<u8>)> {
     let mut folders = vec![format!("tests/fuzz/corpus/{world}"), format!("tests/fuzz/cases/{world}")];
     match world {
@@ -196,7 +196,7 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
 }
 
-/// The most that this process ever held.
+/// The peak memory of this process.
 fn most_memory_kib() -> u64 {
     let status = fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();

@@ -1,4 +1,4 @@
-//! The format of scenarios: what it refuses, and that a story can fail.
+//! The scenario file format: what is rejected, and that a scenario can fail.
 
 use std::path::Path;
 

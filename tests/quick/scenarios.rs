@@ -1,11 +1,11 @@
-//! Every scenario of `tests/scenarios` is as expected, short, and says what it is about.
+//! Every scenario in `tests/scenarios` passes, is short, and has a description.
 
 use std::path::PathBuf;
 
 use understudy_agent::orders_in_words;
 use understudy_scenario::{load, picture, play};
 
-/// A platform engineer reads a scenario without scrolling.
+/// A scenario must fit on one screen.
 const LINES: usize = 30;
 
 fn files() -> Vec<PathBuf> {
@@ -45,7 +45,7 @@ fn there_are_at_least_sixty_each_short_and_with_its_story() {
 fn every_scenario_fails_when_what_it_expects_is_turned_round() {
     for path in files() {
         let mut scenario = load(&path, orders_in_words).unwrap_or_else(|error| panic!("{error}"));
-        // What is expected at each moment must never be, and what must never be is left out: at least one must be told.
+        // Turn each expectation into a `never` and drop the original ones: at least one must fail.
         scenario.never = scenario.moments.iter_mut().filter_map(|moment| moment.expect.take()).collect();
         scenario.moments.iter_mut().for_each(|moment| moment.said.iter_mut().for_each(|said| said.refused = None));
 

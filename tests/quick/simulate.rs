@@ -1,4 +1,4 @@
-//! Stories of failovers in a simulated world, a bounded number of them: `simulate --stories` plays more.
+//! A bounded number of simulated failovers. `simulate --stories` runs more.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ fn no_seed_that_ever_failed_fails_again() {
     }
 }
 
-/// Drawn faults are too short for a copy to stay older than `rpo_max`.
+/// Random faults are too short to keep a copy older than `rpo_max`.
 #[test]
 fn a_mirror_that_stalls_for_minutes_is_alerted() {
     let stalling = |seed| {
@@ -75,7 +75,7 @@ fn journals_kept_as_bytes_tell_the_story_that_is_told_without_them() {
 
 #[test]
 fn a_story_is_shortened_to_what_it_takes_to_fail() {
-    // A promise that is too good: the policy knows nothing of what a snapshot of a running Nexus lacks.
+    // Provoke a violation: the policy ignores the writes that a snapshot of a running Nexus lacks.
     let failing = (1..2_000).map(|seed| {
         let mut case = Case::of(seed);
         case.environment.writeback_ms = 32_000;

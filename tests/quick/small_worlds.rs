@@ -1,11 +1,11 @@
-//! Every small world within a scope that a test has time for keeps every rule; `small_worlds` searches larger ones.
+//! Searches the small worlds that fit into a test run for violations. `small_worlds` searches larger ones.
 
 use understudy_checker::Invariant;
 use understudy_tests::small::{Found, HEAD, Scope, describe, search, table, unjudged};
 
 const PROOF: &str = include_str!("../../docs/proof.md");
 
-/// Searches a scope with one thing that goes wrong in each story, and tells the story if one breaks a rule.
+/// Searches a scope with one fault per case, and prints any case that violates a rule.
 fn searched(name: &str, patience: u8, depth: u32) -> Found {
     let scope = Scope { faults: 1, patience, depth, ..Scope::named(name).expect("there is such a scope") };
     let found = search(&scope, usize::MAX);
@@ -82,7 +82,7 @@ fn every_kind_of_fault_happens_and_every_rule_is_judged_in_one_of_them() {
     assert_eq!((found.judged.len(), unjudged), (Invariant::ALL.len(), vec![]));
 }
 
-/// The first four cells of the rows below the head of the table of searches.
+/// The first four cells of each row in the table of searches.
 fn claimed(text: &str) -> Vec<Vec<&str>> {
     let below = text.split_once(HEAD).expect("the table has this head").1;
     let rows = below.lines().skip(2).take_while(|line| line.starts_with('|'));

@@ -1,11 +1,12 @@
-//! The workspace is as `docs/architecture.md` draws it: who imports whom, what all packages share, and what the core never does.
+//! The workspace matches `docs/architecture.md`: dependencies between packages, shared settings, and the lints of the
+//! core.
 
 use std::collections::BTreeSet;
 use std::process::Command;
 
 use serde_json::{Value, json};
 
-/// Each room, and the others that it imports.
+/// Each package, and the packages that it may import.
 const ROOMS: [(&str, &[&str]); 11] = [
     ("core", &[]),
     ("checker", &["core"]),

@@ -1,6 +1,6 @@
-//! The step `verify`, the nonce's way through the public address, and the probes, on a real Nexus.
+//! The step `verify`, the nonce check through the public address, and the probes, on a real Nexus.
 //!
-//! Needs the part that `tests/lab/parts.sh get nexus` gets; `tests/run real` says where it lies.
+//! Needs `tests/lab/parts.sh get nexus`; `tests/run real` passes its location.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -35,7 +35,7 @@ async fn verify_tells_a_sound_real_nexus_from_an_empty_a_frozen_and_a_foreign_on
     nexus.fill().await;
     let node = nexus.node().await;
 
-    // A sound one: all its words are understood, and the nonce is found again behind the "public" address.
+    // A healthy Nexus: every answer parses, and the nonce is found behind the "public" address.
     let notes = Notes::default();
     let done = nexus.step(Step::Verify, &nexus.settings(&node, "admin123"), &notes).await;
     let StepResult::Done { detail, finding: Finding::Nonce(path) } = done else { panic!("{done:?}") };
@@ -58,7 +58,7 @@ async fn verify_tells_a_sound_real_nexus_from_an_empty_a_frozen_and_a_foreign_on
         "404 Not Found",
     );
 
-    // A foreign one, and one that does not let us in.
+    // A different Nexus, and one that rejects our login.
     let foreign = nexus.settings("NOT-THIS-NODE", "admin123");
     fails(nexus.step(Step::Verify, &foreign, &Notes::default()).await, Failure::Permanent, "not NOT-THIS-NODE");
     let locked_out = nexus.settings(&node, "another");
@@ -68,13 +68,13 @@ async fn verify_tells_a_sound_real_nexus_from_an_empty_a_frozen_and_a_foreign_on
         "the password of \"admin\" is wrong",
     );
 
-    // One that was frozen by a human, as a copy of a frozen A is.
+    // A Nexus that an operator froze, like a copy of a frozen A.
     nexus.send(Method::POST, "service/rest/v1/read-only/freeze", None).await;
     let frozen = nexus.step(Step::Verify, &nexus.settings(&node, "admin123"), &Notes::default()).await;
     fails(frozen, Failure::Permanent, "the read-only state of gz was replicated");
     nexus.send(Method::POST, "service/rest/v1/read-only/release", None).await;
 
-    // One whose blobs are gone, as a block snapshot leaves it: 200, the right length, no body.
+    // A Nexus without its blobs, as after a block snapshot: 200, the right length, no body.
     nexus.empty_blobs_with(CONTENT);
     let empty = nexus.step(Step::Verify, &nexus.settings(&node, "admin123"), &Notes::default()).await;
     fails(empty, Failure::Permanent, "came back with 0 bytes and then ended early: its content is lost");
@@ -101,7 +101,7 @@ async fn each_look_tells_a_sound_real_nexus_from_a_frozen_a_locked_and_a_dead_on
     assert_eq!(readings("admin123").await, [Down(Reason::Refused); 4]);
 }
 
-/// The commands are those of the manual, but for address and password.
+/// Runs the manual's commands, with only address and password replaced.
 #[tokio::test]
 #[ignore = "needs a real Nexus: tests/run real"]
 async fn the_user_that_the_manual_creates_has_every_right_of_a_failover_and_no_other() {
@@ -210,7 +210,7 @@ impl RealNexus {
         text
     }
 
-    /// Takes the content of each blob that holds these bytes, as data that never reached the disk.
+    /// Empties each blob that holds these bytes, as if the data never reached the disk.
     fn empty_blobs_with(&self, content: &str) {
         let mut emptied = 0;
         each_file(&self.data().join("blobs"), &mut |path| {
@@ -224,7 +224,7 @@ impl RealNexus {
         assert_eq!(emptied, 1);
     }
 
-    /// The settings of a pair whose B, and whose public address, is this Nexus.
+    /// The settings of a pair that uses this Nexus as B and as its public address.
     fn settings(&self, node: &str, password: &str) -> String {
         use std::os::unix::fs::PermissionsExt;
 
@@ -246,7 +246,7 @@ impl RealNexus {
         )
     }
 
-    /// What each kind of look finds, this Nexus being A's.
+    /// The reading of each kind of probe, with this Nexus as A.
     async fn readings(&self, node: &str, password: &str) -> [Reading; 4] {
         let pair = self.settings(node, password).replace("http://a.invalid", &self.url);
         let read = async |kind: &str| {

@@ -1,4 +1,4 @@
-//! The real daemon with Debian's Alertmanager and Prometheus: what the receiver behind them gets (L4).
+//! Runs the real daemon with Debian's Alertmanager and Prometheus, and checks what the receiver gets (L4).
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use tokio::process::{Child, Command};
 use understudy_tests::fake::port::{Port, loopback, unused};
 use understudy_tests::fake::web;
 
-/// What takes longer never comes.
+/// The limit for every wait.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const RESOLVE_TIMEOUT: SignedDuration = SignedDuration::from_secs(3);
 const RULES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/alerts.yaml");
@@ -43,7 +43,7 @@ async fn each_alert_fires_once_and_is_resolved_once_across_restarts_of_daemon_an
     let _daemon = stack.daemon();
     stack.outlast_the_timeout().await;
 
-    // It stores what it has sent only when it is asked to stop. Alerts it never stores.
+    // Alertmanager stores its notification log only on a graceful stop. It never stores alerts.
     kill_process(Pid::from_raw(alertmanager.id().unwrap().cast_signed()).unwrap(), Signal::TERM).unwrap();
     alertmanager.wait().await.unwrap();
     let _alertmanager = stack.alertmanager();

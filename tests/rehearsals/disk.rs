@@ -1,7 +1,7 @@
-//! The real daemon on a disk that fails under its journal: full, read-only, dead, damaged. What it can not remember it does
-//! not do (S10): the stand-ins count what was done to the world, and nothing may be.
+//! Runs the real daemon with its journal on a disk that is full, read-only, dead or damaged. The daemon must not do
+//! what it cannot record (S10), so the fakes must see no effect.
 //!
-//! Needs root, for its disks are mounted: small file systems in files.
+//! Needs root: the disks are small file systems in mounted files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::driver::Rehearsal;
 use understudy_tests::rehearse::testbed::TestbedOptions;
 
-/// Far longer than the daemon takes to find out.
+/// Far longer than the daemon needs to notice.
 const TIMEOUT: Duration = Duration::from_secs(40);
 const YES: &str = "the power is off";
 
@@ -47,7 +47,8 @@ async fn a_dead_disk_under_an_open_question_lets_nothing_happen() {
     during_an_open_request(Fault::Dead).await;
 }
 
-/// A is dead, a human is asked, the disk fails, the human says yes. Once the disk is repaired, a new daemon does the rest.
+/// A goes down, approval is requested, the disk fails, and the operator approves. After the repair a new daemon
+/// completes the failover.
 async fn during_an_open_request(fault: Fault) {
     let place = tempfile::tempdir().unwrap();
     let disk = Disk::mount(place.path());
@@ -61,7 +62,7 @@ async fn during_an_open_request(fault: Fault) {
 
     let after = done_to_the_world(&rehearsal);
     match fault {
-        // What the last block still held was remembered; a promote is further away than a block.
+        // A few records may still fit into the last block, but not enough to reach the promote.
         Fault::Full => assert_eq!(decisive(&after), [] as [&Effect; 0], "{said:?}"),
         Fault::ReadOnly | Fault::Dead => assert_eq!(after[before..], [], "{said:?}"),
     }
@@ -81,7 +82,7 @@ async fn during_an_open_request(fault: Fault) {
     assert_eq!(rehearsal.testbed.world.ledger.of(Kind::Promote).len(), 1);
 }
 
-/// Recordings are for later; the journal is what the daemon works with.
+/// The journal takes priority over recordings.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
 async fn recordings_that_filled_the_disk_make_room_for_the_next_start() {
@@ -137,7 +138,7 @@ async fn begin(directory: &Path) -> Rehearsal {
     Rehearsal::begin_with_program(program, directory, &TestbedOptions::default(), Console::new(true)).await.unwrap()
 }
 
-/// A dies whole, and a human is asked.
+/// Kills site A and waits for the approval request.
 async fn asked(rehearsal: &mut Rehearsal) -> String {
     rehearsal.kill_a().await;
     let down = |r: &Record| matches!(r, Record::Verdict { to: Verdict::SiteDown, .. });
@@ -145,15 +146,15 @@ async fn asked(rehearsal: &mut Rehearsal) -> String {
     rehearsal.question(Question::Failover, TIMEOUT).await.unwrap().id.to_string()
 }
 
-/// Says yes to whatever is asked until B is active, and finds the user's artifact there.
+/// Approves every request until B is active, then checks that B has the user's artifact.
 async fn to_b(rehearsal: &mut Rehearsal) {
     let end = Instant::now() + TIMEOUT;
     rehearsal.journal.refresh().unwrap();
     while !rehearsal.has(|r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })) {
         assert!(Instant::now() < end, "B is not active\n{}", rehearsal.log_tail());
         if let Some(open) = rehearsal.open_request() {
-            // One that has become void meanwhile is refused, and asked anew. On a slow machine a run may have been cancelled
-            // before, and have left a copy in doubt.
+            // A request that became void is refused and made again. On a slow machine an earlier run may have been
+            // cancelled and left a copy in an unknown state.
             let loss = ["--accept-loss", "unknown", "--reason", YES];
             let yes = [&["approve", open.as_str(), "--accept-unfenced", YES][..], &loss].concat();
             rehearsal.command(&yes).await.unwrap();
@@ -170,7 +171,7 @@ async fn ended(rehearsal: &mut Rehearsal) {
     assert!(ended.is_ok(), "the daemon goes on\n{}", rehearsal.log_tail());
 }
 
-/// Everything but pages, and but the canaries that a probe writes at a living A.
+/// All effects except notifications and the canaries that a probe writes at A.
 fn done_to_the_world(rehearsal: &Rehearsal) -> Vec<Effect> {
     let all = rehearsal.testbed.world.ledger.all();
     all.into_iter().filter(|effect| !matches!(effect.kind, Kind::Notify | Kind::Artifact)).collect()
@@ -217,7 +218,7 @@ impl Disk {
             Fault::Full => fs::remove_file(&self.filler).unwrap(),
             Fault::ReadOnly | Fault::Dead => {
                 sh(&format!("umount {}", self.state.display())).unwrap();
-                // What was on the disk is on the disk.
+                // Keep the contents of the disk.
                 sh(&format!("e2fsck -p {} >/dev/null; test $? -le 1", self.image.display())).unwrap();
                 self.attach().unwrap();
             }

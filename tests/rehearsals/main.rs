@@ -1,4 +1,4 @@
-//! The daemon as a user runs it, between stand-in sites in real time. The long ones are for `tests/run rehearse`.
+//! Runs the daemon as a user does, between fake sites in real time. `tests/run rehearse` runs the long tests.
 
 mod alerts;
 mod disk;

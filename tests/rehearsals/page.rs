@@ -1,4 +1,4 @@
-//! An outage as an operator sees it on the page: the real daemon between two stand-in sites, and a browser that reads, answers once,
+//! An outage in the web UI: the real daemon runs between two fake sites, and a browser reads the request, approves it,
 //! and reads the report.
 
 use std::path::Path;
@@ -42,7 +42,7 @@ async fn an_outage_is_read_answered_and_followed_on_the_page() {
     assert_eq!(browser.post(&format!("{path}/answer"), &answer).await, StatusCode::CONFLICT, "it was answered");
 }
 
-/// Keeps its cookie, and the field of the last form that it was shown.
+/// Keeps its cookie and the token of the last form.
 struct Browser {
     client: Client,
     cookie: String,

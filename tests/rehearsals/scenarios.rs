@@ -1,11 +1,11 @@
-//! The rehearsal itself, by the program that a user runs: one test a scenario, each with the real daemon as its own process.
+//! Runs the `rehearse` program: one test per scenario, each with the real daemon in its own process.
 //!
-//! `killed-everywhere` takes minutes: here it has a tenth of its moments, others each day, and all of them with
+//! `killed-everywhere` takes minutes, so it runs a tenth of its moments here, a different tenth each day. To run all:
 //! `cargo run --release --bin rehearse -- killed-everywhere`.
 
 use std::process::Command;
 
-/// Plays one scenario and demands that everything was as it states.
+/// Runs one scenario and asserts that it passes.
 fn passes(scenario: &str) {
     let directory = tempfile::tempdir().expect("there is a place");
     let output = Command::new(env!("CARGO_BIN_EXE_rehearse"))
@@ -22,7 +22,7 @@ fn passes(scenario: &str) {
 #[test]
 fn a_scenario_that_does_not_go_as_stated_fails_loudly() {
     let directory = tempfile::tempdir().expect("there is a place");
-    // What another rehearsal has left stops this one at once.
+    // Files left by another rehearsal make this one fail at once.
     let left = directory.path().join("site-down");
     std::fs::create_dir(&left).expect("it can be made");
     std::fs::write(left.join("understudy.yaml"), "").expect("it can be written");

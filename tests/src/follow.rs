@@ -1,7 +1,7 @@
-//! Follows the journal of a daemon that runs as a process of its own.
+//! Follows the journal of a daemon that runs in another process.
 //!
-//! In: its state directory. Out: its records, shown as they come, and waits for them. Another process writes them, so that a
-//! wait looks at the files again and again, and has an end. Start reading at [`Follower::until`].
+//! In: its state directory. Out: its records, printed as they arrive, and waits with a timeout, which poll the files.
+//! Start reading at [`Follower::until`].
 
 use std::path::PathBuf;
 use std::process::ExitStatus;
@@ -13,7 +13,7 @@ use understudy_agent::journal::{self, Entry};
 
 use crate::rehearse::console::Console;
 
-/// Between two looks at the journal.
+/// How often the journal is read.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// The journal so far.
@@ -24,7 +24,7 @@ pub struct Follower {
 }
 
 impl Follower {
-    /// Nothing yet of the journal in `state`, which need not be there.
+    /// A follower of the journal in `state`, which need not exist yet.
     #[must_use]
     pub fn new(state: PathBuf, console: Console) -> Self {
         Self { state, entries: Vec::new(), console }
@@ -42,10 +42,10 @@ impl Follower {
         self.entries.last().map_or(0, |entry| entry.seq)
     }
 
-    /// Takes over what the journal has gained, and shows it.
+    /// Reads and prints the new records.
     ///
     /// # Errors
-    /// If the journal can not be read.
+    /// If the journal cannot be read.
     pub fn refresh(&mut self) -> Result<()> {
         if !self.state.exists() {
             return Ok(());
@@ -57,7 +57,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Waits for a record, also among those that are there.
+    /// Waits for a record; earlier records count too.
     ///
     /// - `ended`: how the daemon ended, if it did.
     ///
@@ -87,10 +87,10 @@ impl Follower {
         }
     }
 
-    /// Lets time pass, and demands that nothing of this is there or comes.
+    /// Waits, and checks that no matching record exists or arrives.
     ///
     /// # Errors
-    /// If it is, or does.
+    /// If one does.
     pub async fn never(&mut self, what: &str, during: Duration, unwanted: impl Fn(&Entry) -> bool) -> Result<()> {
         let (end, mut ticks) = (Instant::now() + during, ticks());
         while Instant::now() < end {

@@ -1,10 +1,9 @@
-//! What must hold for every parser that reads something from outside, whatever it is fed.
+//! The properties that every parser of external input must have, for any input.
 //!
-//! In: one input and the world that it claims to come from (`ceph`, `journal`, …). Out: nothing; a promise that is broken is
-//! a panic. The same function stands behind the fuzz targets (`tests/fuzz`) and the smoke run on stable
-//! (`tests/quick/parsers.rs`). The promises: no panic, an answer in bounded time and of bounded length, the same answer
-//! twice, and no value from bytes that do not hold it; what that means for a parser is in `strict` beside it. Start reading at
-//! [`check_parsers`].
+//! In: one input and its world, which is the kind of source (`ceph`, `journal`, …). A violated property panics. The
+//! fuzz targets (`tests/fuzz`) and the smoke test on stable (`tests/quick/parsers.rs`) call the same function. The
+//! properties: no panic, a result in bounded time and of bounded length, the same result twice, and no value that the
+//! input does not contain. `strict` defines the last one for each parser. Start reading at [`check_parsers`].
 
 pub mod mutate;
 mod strict;
@@ -13,16 +12,16 @@ use std::time::{Duration, Instant};
 
 pub use understudy_config::fuzzing::Boundary;
 
-/// An input longer than this is not tried: every parser has a limit of its own, and these are known.
+/// Longer inputs are skipped: every parser has its own known limit.
 pub const LONGEST: usize = 64 * 1024;
 
 /// For an input of [`LONGEST`] bytes, in a build without optimisations on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The longest refusal, in characters: it goes into logs, pages and the journal.
+/// The longest error message, in characters. It goes into logs, alerts and the journal.
 const LONGEST_REFUSAL: usize = 4000;
 
-/// Every boundary of the product.
+/// Every parser of the product.
 pub fn all() -> impl Iterator<Item = &'static Boundary> {
     let [config, clients] = [understudy_config::fuzzing::ALL, understudy_clients::fuzzing::ALL];
     let probes = understudy_probes::fuzzing::ALL;
@@ -42,16 +41,16 @@ pub fn worlds() -> Vec<&'static str> {
 /// How often an input was accepted and refused.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// It was taken for a value.
+    /// Accepted inputs.
     pub taken: u64,
-    /// It was not.
+    /// Refused inputs.
     pub refused: u64,
 }
 
 /// Feeds `bytes` to every parser of `world`.
 ///
 /// # Panics
-/// If a promise is broken; the message names the parser and shows the input.
+/// If a property is violated. The message names the parser and shows the input.
 pub fn check_parsers(world: &str, bytes: &[u8]) -> Counts {
     let bytes = &bytes[..bytes.len().min(LONGEST)];
     let mut counts = Counts::default();

@@ -1,10 +1,10 @@
-//! What the rehearsal and the checks share: stand-in sites, and real ones.
+//! Shared test code: fake sites, real sites, the rehearsal and the simulation.
 //!
 //! Start at [`fake`] or [`lab`].
 
 pub mod bench;
 pub mod browser;
-/// The world that the core's own tests play in.
+/// The world of the core's own tests.
 #[path = "../../agent/core/tests/decisions/common/mod.rs"]
 mod core_world;
 pub mod fake;

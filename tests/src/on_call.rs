@@ -1,4 +1,4 @@
-//! People who get the link to a question, in a real browser: the same between stand-in sites and in the lab.
+//! On-call users who open the link of an approval request in a real browser. Used with fake sites and in the lab.
 //!
 //! Start reading at [`Person::opens`].
 
@@ -9,7 +9,7 @@ use anyhow::ensure;
 
 use crate::browser::{Browser, DESKTOP, ENTER, PHONE, SPACE};
 
-/// What is there, or comes with the next answer.
+/// The wait for content that is already shown or arrives with the next response.
 const NOW: Duration = Duration::from_secs(30);
 /// A real Nexus may still have to start.
 const RUN: Duration = Duration::from_secs(240);
@@ -17,19 +17,19 @@ const RUN: Duration = Duration::from_secs(240);
 /// Who opens the link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Person {
-    /// Reads the question on a phone, and can not answer.
+    /// Reads the request on a phone, without the right to approve.
     Viewer,
-    /// Says yes on a phone, watches the run to its end, and opens its report.
+    /// Approves on a phone, follows the run to its end, and opens its report.
     Phone,
-    /// The same at a desk, in Chinese, by keyboard alone.
+    /// The same on a desktop, in Chinese, with the keyboard only.
     Keyboard,
 }
 
 impl Person {
-    /// Opens `link`, logs in with `token`, and goes on from there.
+    /// Opens `link`, logs in with `token`, and acts as this user.
     ///
     /// # Errors
-    /// What the page does not show, with what it shows instead.
+    /// If expected content is missing. The message has what the page shows instead.
     pub async fn opens(self, link: &str, token: &str) -> anyhow::Result<()> {
         let (screen, language, [log_in, reason, accepted, ended]) = match self {
             Person::Keyboard => (DESKTOP, "zh-CN", ["请登录后答复", "已断电", "答复已被接受", "最近一次运行"]),
@@ -86,7 +86,7 @@ fn has(css: &str) -> String {
     format!("return document.querySelector('{css}') !== null")
 }
 
-/// Where pictures of the screens are wanted, if they are.
+/// The directory for screenshots, if they are wanted.
 #[must_use]
 pub fn pictures() -> Option<PathBuf> {
     std::env::var_os("UNDERSTUDY_PICTURES").map(PathBuf::from)

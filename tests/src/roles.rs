@@ -1,5 +1,5 @@
-//! What the programs here are besides themselves: the daemon that they guard sites with, the keeper of its promotes, and the
-//! stand-ins of rbd and ceph that it calls. So nothing has to be found or installed.
+//! The other roles of the test programs: the daemon, the promote supervisor, and the fake rbd and ceph. So nothing has
+//! to be installed.
 
 use std::process::ExitCode;
 
@@ -7,7 +7,7 @@ use understudy_agent::{Watcher, main_with};
 
 use crate::fake::ceph::client;
 
-/// Plays the role that the first argument names, if it names one. `words` begin with the program.
+/// Runs the role that the first argument names, if any. `words` begins with the program name.
 #[must_use]
 pub fn dispatch(words: &[String]) -> Option<ExitCode> {
     Some(match words.get(1)?.as_str() {

@@ -1,4 +1,4 @@
-//! Of the package `understudy-tests` what the simulation and the small worlds are, and where they keep their counts.
+//! The part of `understudy-tests` that mutants need: the simulation, the small worlds, and their stored counts.
 
 #[path = "../../../agent/core/tests/decisions/common/mod.rs"]
 mod core_world;

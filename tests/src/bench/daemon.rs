@@ -11,10 +11,10 @@ use tokio::process::{Child, Command};
 use understudy_agent::journal::{self, Entry};
 use understudy_probes::clock;
 
-/// Between two looks at the journal; what is measured is read from the times in it.
+/// How often the journal is read. Measurements use the times in its records.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// What one probe looks at.
+/// The target of one probe.
 pub struct Target {
     address: SocketAddr,
     /// `service` or `control_plane`.
@@ -24,19 +24,19 @@ pub struct Target {
 }
 
 impl Target {
-    /// A web server, looked at each second; three in a row count.
+    /// A web server, probed each second; three results in a row change the signal.
     #[must_use]
     pub fn each_second(address: SocketAddr, domain: &'static str) -> Self {
         Self { address, domain, grid: "period: 1s, timeout: 900ms, fall: 3, rise: 2" }
     }
 
-    /// A web server, looked at every other second.
+    /// A web server, probed every other second.
     #[must_use]
     pub fn every_two_seconds(address: SocketAddr, domain: &'static str) -> Self {
         Self { address, domain, grid: "period: 2s, timeout: 1800ms, fall: 3, rise: 2" }
     }
 
-    /// A web server, looked at as often as the defaults say.
+    /// A web server, probed at the default period.
     #[must_use]
     pub fn by_default(address: SocketAddr, domain: &'static str) -> Self {
         Self { address, domain, grid: "timeout: 3s" }
@@ -54,7 +54,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// As they are written.
+    /// The settings as YAML.
     #[must_use]
     pub fn text(&self) -> String {
         let mut text = format!(
@@ -76,7 +76,7 @@ impl Settings {
     }
 }
 
-/// Nothing of it but the probes is ever asked in `observe`.
+/// In `observe`, only the probes of the pair are used.
 const PAIR: &str = "  - name: pair-@N@
     site_down_when: { at_least: 2, of: [service, control_plane] }
     rpo_max: 20m
@@ -102,7 +102,7 @@ pub struct Daemon {
 }
 
 impl Daemon {
-    /// Starts it with `settings`, which are left in `directory`.
+    /// Writes `settings` into `directory` and starts the daemon.
     pub fn start(directory: &Path, settings: &Settings) -> anyhow::Result<Self> {
         let path = directory.join("understudy.yaml");
         std::fs::write(&path, settings.text())?;
@@ -149,7 +149,7 @@ impl Daemon {
         }
     }
 
-    /// An error if it has ended.
+    /// Fails if the daemon has exited.
     pub fn check_alive(&mut self) -> anyhow::Result<()> {
         match self.process.try_wait()? {
             None => Ok(()),
@@ -162,7 +162,7 @@ impl Daemon {
         resident_mib(self.id()?)
     }
 
-    /// Its process.
+    /// Its process id.
     pub fn id(&self) -> anyhow::Result<u32> {
         self.process.id().context("the daemon has ended")
     }
@@ -174,7 +174,7 @@ impl Daemon {
     }
 }
 
-/// What process `id` holds in memory, in MiB.
+/// The resident memory of process `id`, in MiB.
 ///
 /// # Errors
 /// If it is gone.
@@ -183,7 +183,7 @@ pub fn resident_mib(id: u32) -> anyhow::Result<f64> {
     Ok(kib(&status, "VmRSS:").context("no VmRSS")? / 1024.0)
 }
 
-/// What a line of `/proc/ID/status` says.
+/// The value of a line in `/proc/ID/status`.
 pub(super) fn kib(status: &str, key: &str) -> Option<f64> {
     status.lines().find_map(|line| line.strip_prefix(key))?.trim().trim_end_matches(" kB").trim().parse().ok()
 }

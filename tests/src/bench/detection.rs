@@ -9,9 +9,9 @@ use super::Row;
 use super::daemon::{Daemon, Settings, Target};
 use super::serve::Servers;
 
-/// Each is a process of its own; their places are scattered over the second.
+/// Each target is a separate process. Their probes are spread over the second.
 const TARGETS: usize = 12;
-/// Three looks, a second apart, the first at most a second after the kill.
+/// Three probes, a second apart, the first at most a second after the kill.
 const THEORY_S: f64 = 3.0;
 const ALLOWED_S: f64 = 0.05;
 

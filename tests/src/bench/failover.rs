@@ -1,4 +1,4 @@
-//! From a human's yes to the report, with stand-ins that answer at once: what the daemon itself takes.
+//! The daemon's own time from approval to report, with fakes that answer at once.
 
 use std::path::Path;
 use std::time::Duration;
@@ -44,10 +44,10 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
 }
 
 struct Measured {
-    /// From the yes to the end of the run, in seconds.
+    /// From the approval to the end of the run, in seconds.
     took: f64,
     steps: String,
-    /// Of the daemon before A died, in MiB.
+    /// Resident memory of the daemon before the outage, in MiB.
     resident: f64,
 }
 
@@ -70,7 +70,7 @@ async fn one(directory: &Path) -> anyhow::Result<Measured> {
     Ok(Measured { took, steps: steps(&rehearsal.table()), resident })
 }
 
-/// Nothing in the world takes time of its own.
+/// Fakes that answer without delay.
 fn at_once() -> TestbedOptions {
     let zero = Duration::ZERO;
     let plan = Plan {

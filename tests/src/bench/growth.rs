@@ -1,4 +1,4 @@
-//! Whether reading and checking settings costs no more than their size: full pairs, ten times as many.
+//! Checks that the time to load settings grows linearly: complete pairs, then ten times as many.
 
 use std::fmt::Write as _;
 use std::path::Path;

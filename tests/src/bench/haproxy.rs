@@ -1,7 +1,8 @@
-//! The whole daemon with 1,000 pairs beside HAProxy: each makes 1,000 HTTP checks a second of the same servers, in turns.
+//! Compares the daemon with 1,000 pairs to HAProxy. They take turns, and each makes 1,000 HTTP checks a second of the
+//! same servers.
 //!
-//! The servers count the checks, and the kernel the time of the whole process: for the daemon that includes decisions, recording,
-//! metrics, readiness and the reading of each route.
+//! The servers count the checks, and the kernel counts the CPU time of the process. For the daemon this includes
+//! decisions, recording, metrics, readiness and reading each route.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -21,7 +22,7 @@ const PAIRS: usize = 1000;
 const TURNS: usize = 3;
 /// Every pair's route is read once within this, and its readiness twice.
 const TURN: Duration = Duration::from_secs(20);
-/// Until a start has no part in what is measured.
+/// Time to wait so that startup does not affect the measurement.
 const SETTLE: Duration = Duration::from_secs(3);
 /// 0.12 s of CPU for 1,000 checks where HAProxy needs 0.09 s.
 const LIMIT: f64 = 1.33;
@@ -34,7 +35,7 @@ struct Cost {
     mib: f64,
 }
 
-/// CPU for each check, beside HAProxy's.
+/// CPU time per check, compared with HAProxy.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let servers = Servers::start("127.0.0.1", PAIRS).await?;
     let neutral = Servers::start("127.0.9.9", 1).await?;

@@ -1,7 +1,7 @@
-//! How long it takes to tell what a long journal holds.
+//! The time to render the history of a long journal.
 //!
-//! In: records of the core's own tests, repeated for many pairs. Out: seconds of processor time, beside those of reading
-//! the same records once from JSON, which no account of them can do without.
+//! In: records from the core's tests, repeated for many pairs. Out: CPU seconds, compared with the minimum: parsing the
+//! same records once from JSON.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use understudy_core::{Now, PairName, Record, Request, RequestId};
 use super::Row;
 use crate::core_world::{World, policy};
 
-/// Times the cost of reading the records: more means that it grows faster than the journal.
+/// A multiple of the time to parse the records. More means that the cost grows faster than the journal.
 const LIMIT: f64 = 1.0;
 const PAIRS: u32 = 1_000;
-/// Questions of each pair that nobody answered.
+/// Unanswered approval requests per pair.
 const QUESTIONS: u32 = 20;
 
 /// History of all pairs, and the report of one failover among them.
@@ -66,7 +66,7 @@ fn numbered(records: impl Iterator<Item = (Now, Record)>) -> Vec<Entry> {
     (1..).zip(records).map(unchained).collect()
 }
 
-/// Time on a processor: what others do on this machine is no fault of ours.
+/// Measures CPU time, so that other load on the machine does not count.
 fn timed<T>(work: impl FnOnce() -> T) -> (Duration, T) {
     let spent = || {
         let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);

@@ -1,6 +1,6 @@
-//! Whether an operator gets in beside a crowd of clients, and whether the event loop goes on during a reload.
+//! Measures API latency under load from many clients, and event loop pauses during a reload.
 //!
-//! In: the real daemon in a process of its own, asked as its users ask it. Out: the slowest answer. Start at [`rows`].
+//! In: the real daemon in its own process, queried as users do. Out: the slowest answer. Start at [`rows`].
 
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
@@ -24,26 +24,26 @@ use super::Row;
 use super::daemon::{Settings, Target};
 use super::serve::Servers;
 
-/// Clients at one door. There are fewer places than idle ones.
+/// Idle clients per listener: more than it has connection slots.
 const IDLE: usize = 300;
 const BUSY: usize = 200;
-/// Answers of which the slowest counts, and the time after which no further one is asked for.
+/// The number of requests (the slowest counts), and the time after which no more are sent.
 const ANSWERS: usize = 30;
 const ASKED_FOR: Duration = Duration::from_secs(20);
-/// No answer takes longer: whoever did not get one by then got none.
+/// A request without an answer after this time counts as failed.
 const NO_ANSWER: Duration = Duration::from_secs(60);
-/// From the process to the first readings.
+/// From process start to the first readings.
 const START: Duration = Duration::from_secs(120);
-/// A client whose connection was closed comes back after this, and one that was answered asks again.
+/// The delay before a client reconnects or sends its next request.
 const COMES_BACK: Duration = Duration::from_millis(100);
 const ASKS_AGAIN: Duration = Duration::from_millis(500);
-/// What a reload leaves behind is done by then.
+/// Time for the work that follows a reload.
 const AFTERWARDS: Duration = Duration::from_secs(3);
 
 const APPROVAL_LIMIT_MS: f64 = 200.0;
 const PAUSE_LIMIT_MS: f64 = 250.0;
 
-/// Who else is at the door.
+/// The other clients of the listener.
 #[derive(Debug, Clone, Copy)]
 enum Load {
     Nobody,
@@ -53,7 +53,7 @@ enum Load {
     Busy,
 }
 
-/// A yes beside a crowd, and the loop's longest pause in a reload.
+/// The latency of an approval under load, and the longest pause of the event loop in a reload.
 pub async fn rows() -> Vec<Row> {
     let mut rows = Vec::new();
     for (what, crowd) in [
@@ -85,12 +85,13 @@ async fn beside(what: &'static str, crowd: Load) -> anyhow::Result<Row> {
     Ok(Row::at_most(what, slowest_approval, APPROVAL_LIMIT_MS, "ms", note))
 }
 
-/// Nobody is asked in `observe`: the answer is a refusal, which is judged, journaled and flushed as a yes is.
+/// In `observe` there is no request, so the approval is refused. The refusal is decided, journaled and flushed like an
+/// approval.
 const APPROVAL: &str = r#"{"pair":"pair-0","order":{"order":"approve","request":"pair-0-1"}}"#;
 /// No body.
 const LIVE: &str = "";
 
-/// The slowest of some answers, in milliseconds; asked from a thread of its own, which the crowd's tasks do not hold up.
+/// The slowest of several answers, in milliseconds. Uses its own thread, so that the load does not delay the client.
 async fn slowest(endpoint: &Endpoint, body: &'static str) -> anyhow::Result<f64> {
     let endpoint = endpoint.clone();
     let asking = spawn_blocking(move || {
@@ -117,7 +118,7 @@ async fn slowest(endpoint: &Endpoint, body: &'static str) -> anyhow::Result<f64>
     asking.await?
 }
 
-/// The clients; they go when this is dropped.
+/// Starts the clients. They stop when the result is dropped.
 async fn gather(endpoint: &Endpoint, crowd: Load) -> JoinSet<()> {
     let mut clients = JoinSet::new();
     let size = match crowd {
@@ -129,7 +130,7 @@ async fn gather(endpoint: &Endpoint, crowd: Load) -> JoinSet<()> {
         let endpoint = endpoint.clone();
         clients.spawn(async move {
             loop {
-                // One that is turned away comes back.
+                // A rejected client reconnects.
                 let _ = match crowd {
                     Load::Busy => endpoint.ask("GET /v1/status", "look", "").await.map(drop),
                     _ => endpoint.stay_connected().await,
@@ -145,7 +146,7 @@ async fn gather(endpoint: &Endpoint, crowd: Load) -> JoinSet<()> {
 async fn reload(what: &'static str, pairs: usize) -> anyhow::Result<Row> {
     let daemon = Daemon::start(pairs).await?;
     let endpoint = daemon.local();
-    // Every probe has looked.
+    // Every probe has run.
     sleep(Duration::from_secs(6)).await;
     let (done, mut stop) = tokio::sync::oneshot::channel::<()>();
     let pauses = spawn_blocking(move || {
@@ -236,7 +237,7 @@ impl Daemon {
         Endpoint::Local(self.directory.path().join("state/understudy.sock"))
     }
 
-    /// Where it listens is a port of the system's choice, which its log tells.
+    /// The daemon listens on an ephemeral port, which it logs.
     pub(super) fn remote(&self) -> anyhow::Result<Endpoint> {
         let log = self.log();
         let line = log.lines().find(|line| line.contains("the API listens")).context("it does not listen")?;
@@ -270,7 +271,7 @@ const LISTEN: &str = "listen:
     - { subject: annie, role: approver, token: 'file:DIR/answer' }
 ";
 
-/// A way to the daemon's API.
+/// An address of the daemon's API.
 #[derive(Clone)]
 pub(super) enum Endpoint {
     Local(PathBuf),
@@ -278,7 +279,7 @@ pub(super) enum Endpoint {
 }
 
 impl Endpoint {
-    /// One request on a connection of its own; the whole answer.
+    /// Sends one request on a new connection and returns the complete answer.
     pub(super) async fn ask(&self, what: &str, token: &str, body: &str) -> anyhow::Result<String> {
         let request = format!(
             "{what} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\ncontent-length: {}\r\n\r\n{body}",
@@ -293,7 +294,7 @@ impl Endpoint {
         }
     }
 
-    /// Connects and says nothing, until the daemon has enough of it.
+    /// Connects and stays idle until the daemon closes the connection.
     async fn stay_connected(&self) -> anyhow::Result<()> {
         let mut nothing = [0; 1];
         match self {

@@ -9,16 +9,16 @@ use super::Row;
 use super::daemon::{Daemon, Settings, Target};
 use super::serve::Servers;
 
-/// Every probe has looked at least twice by then.
+/// Every probe has run at least twice by then.
 const SETTLE: Duration = Duration::from_secs(12);
 
-/// Until all are Up; far more than the bar.
+/// The timeout until all probes are Up; far above the limit.
 const START: Duration = Duration::from_secs(120);
 
 /// Pairs of a large daemon.
 const MANY: usize = 1000;
 
-/// Settings read, checked, posted and journaled.
+/// Covers reading, checking, applying and journaling the settings.
 const START_LIMIT_S: f64 = 5.0;
 
 /// With one pair, and with a thousand.

@@ -1,7 +1,7 @@
-//! How fast, how late and how large: each figure with the bar that it must clear.
+//! Benchmarks of speed, latency and size, each with a limit that it must meet.
 //!
-//! In: this machine. Out: [`Row`]s; a floor that a figure is compared with is measured in the same run. The program
-//! `bench` prints them; docs/performance.md keeps one run. Start at [`Row`].
+//! Out: [`Row`]s. A baseline is measured in the same run as the figure that is compared with it. The program `bench`
+//! prints the rows; docs/performance.md records one run. Start at [`Row`].
 
 pub mod daemon;
 pub mod detection;
@@ -22,13 +22,13 @@ use std::fmt;
 
 use serde::Serialize;
 
-/// On which side of the bar a figure must lie.
+/// Whether the limit is a maximum or a minimum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Limit {
-    /// Not above it.
+    /// A maximum.
     AtMost,
-    /// Not below it.
+    /// A minimum.
     AtLeast,
 }
 
@@ -37,15 +37,15 @@ pub enum Limit {
 pub struct Row {
     /// What was measured.
     pub what: &'static str,
-    /// The figure; none if it could not be taken, which misses every bar.
+    /// The figure. `None` if the measurement failed, which misses every limit.
     pub figure: Option<f64>,
-    /// The bar.
+    /// The limit.
     pub bar: f64,
-    /// Its side.
+    /// The kind of limit.
     pub side: Limit,
-    /// Of both.
+    /// The unit of figure and limit.
     pub unit: &'static str,
-    /// How it came about, and what it was compared with.
+    /// How it was measured, and what it was compared with.
     pub note: String,
 }
 
@@ -68,7 +68,7 @@ impl Row {
         Self { what, figure: None, bar: 0.0, side: Limit::AtMost, unit: "", note: format!("{error:#}") }
     }
 
-    /// Whether the bar is cleared.
+    /// Whether the limit is met.
     #[must_use]
     pub fn is_met(&self) -> bool {
         self.figure.is_some_and(|figure| match self.side {

@@ -1,7 +1,7 @@
-//! Whether the web page answers at once with many pairs and many viewers, and whether they delay decisions.
+//! Measures the latency of the web UI with many pairs and viewers, and whether viewers delay decisions.
 //!
-//! In: the real daemon in a process of its own, and viewers who leave a page open, as `agent/src/http/page/live.js` reads it again. Out: how
-//! long one more visitor waits, and the event loop's longest pause. Start at [`rows`].
+//! In: the real daemon in its own process, and viewers that poll as `agent/src/http/page/live.js` does. Out: how long
+//! one more visitor waits, and the longest pause of the event loop. Start at [`rows`].
 
 use std::time::{Duration, Instant};
 
@@ -14,17 +14,17 @@ use super::{Row, quantile};
 
 const PAIRS: usize = 1000;
 const VIEWERS: usize = 100;
-/// Each page is asked for so often, and `/live` ten times as often.
+/// Requests per page. `/live` gets ten times as many.
 const ANSWERS: usize = 100;
-/// Every probe has read, and every viewer has come.
+/// By then every probe has run and every viewer has connected.
 const SETTLE: Duration = Duration::from_secs(15);
-/// Between two questions, so that they meet the viewers at all moments.
+/// The time between two requests, so that they hit every phase of the viewers' polling.
 const APART: Duration = Duration::from_millis(37);
 
 const PAGE_LIMIT_MS: f64 = 50.0;
 const PAUSE_LIMIT_MS: f64 = 50.0;
 
-/// Both pages and the loop's pause, with the same without viewers beside them.
+/// The latency of both pages and the event loop's pause, with and without viewers.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let daemon = Daemon::start(PAIRS).await?;
     let endpoint = daemon.remote()?;
@@ -56,7 +56,7 @@ struct Waits {
 }
 
 impl Waits {
-    /// Asked from a thread of its own, which the viewers' tasks do not hold up.
+    /// Uses its own thread, so that the viewers' tasks do not delay the client.
     async fn of(endpoint: &Endpoint) -> anyhow::Result<Self> {
         let endpoint = endpoint.clone();
         let asking = spawn_blocking(move || {
@@ -84,7 +84,7 @@ async fn waits(endpoint: &Endpoint, what: &str, count: usize, apart: Duration) -
     Ok([quantile(&took, 0.5), quantile(&took, 0.95), quantile(&took, 1.0)])
 }
 
-/// Half of them have the overview open, the others a pair each; they go when this is dropped.
+/// Half of the viewers have the overview open, the others one pair each. They stop when the result is dropped.
 fn open(endpoint: &Endpoint) -> JoinSet<()> {
     let mut viewers = JoinSet::new();
     for n in 0..VIEWERS {

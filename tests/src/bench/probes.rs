@@ -1,6 +1,7 @@
-//! A thousand HTTP targets each second on new connections: what our probes cost beside a bare loop, and how late they are.
+//! Compares the cost and lateness of the probes with a bare loop: 1,000 HTTP targets each second, on new connections.
 //!
-//! Both make the same requests from the same places of the second, one task for each target, in turns, in one process.
+//! Both make the same requests at the same offsets within the second, with one task per target. They take turns in one
+//! process.
 
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
@@ -23,22 +24,23 @@ use super::{Row, quantile};
 
 const TARGETS: usize = 1000;
 const PERIOD: Duration = Duration::from_secs(1);
-/// Seconds of each turn, and turns of each of the two: short and many, since what a look costs drifts with the machine.
+/// Seconds per turn, and turns per side. Turns are short and many, because the cost of a probe varies with the
+/// machine's state.
 const ROUNDS: usize = 4;
 const TURNS: usize = 11;
 const CPU_LIMIT: f64 = 1.25;
 const LATE_LIMIT_MS: f64 = 5.0;
 
-/// What all turns of one of the two took together.
+/// The totals of all turns of one side.
 #[derive(Default)]
 struct Turns {
-    /// Of each turn, in seconds.
+    /// CPU seconds of each turn.
     cpu_s: Vec<f64>,
     late_ms: Vec<f64>,
     without_answer: usize,
 }
 
-/// CPU seconds beside the bare loop's, and lateness against the grid.
+/// CPU seconds compared with the bare loop, and lateness against the schedule.
 pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let servers = Servers::start("127.0.0.1", TARGETS).await?;
     let probes = probes(&servers.addresses).await?;
@@ -61,7 +63,7 @@ pub async fn rows() -> anyhow::Result<Vec<Row>> {
     let late = format!(
         "p50 {p50:.2} ms, worst {worst:.1} ms; the bare loop: p50 {bare_p50:.2} ms, p99 {bare_p99:.2} ms, worst {bare_worst:.1} ms"
     );
-    // A look that was given up costs less than one that was answered, so that the ratio is worth nothing then.
+    // A probe that timed out costs less than an answered one, which would distort the ratio.
     let without_answer = f64::from(u32::try_from(ours.without_answer + bare.without_answer).unwrap_or(u32::MAX));
     let lost = format!("{} of ours, {} of the bare loop's", ours.without_answer, bare.without_answer);
     Ok(vec![
@@ -150,7 +152,7 @@ fn bare_turn(addresses: &[SocketAddr]) -> JoinSet<(Vec<f64>, usize)> {
     tasks.collect()
 }
 
-/// Whether the head of an answer with 200 came.
+/// Whether the answer had status 200.
 async fn bare_probe(address: SocketAddr, request: &[u8]) -> std::io::Result<bool> {
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(request).await?;

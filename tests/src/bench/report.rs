@@ -1,8 +1,8 @@
-//! What the account of one run costs behind a long journal: the memory is that of the account, and only the time grows.
+//! The cost of one report with a long journal: memory must stay constant, and only the time may grow.
 //!
-//! In: a journal on disk with one failover behind many records of the same pair. Out: peak memory and processor time with ten times
-//! as many records, beside those with as many. A process of its own makes each account, as `understudy report` does: the peak of a
-//! process says nothing of one part of its work. Start reading at [`rows`].
+//! In: a journal on disk with one failover after many records of the same pair. Out: peak memory and CPU time for two
+//! journal sizes, one ten times the other. Each report is made in its own process, as by `understudy report`, because
+//! peak memory is measured per process. Start reading at [`rows`].
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -19,28 +19,28 @@ use super::Row;
 use super::daemon::kib;
 use crate::core_world::{World, policy};
 
-/// The first argument of the process that makes an account.
+/// The first argument of the process that makes a report.
 pub const ROLE: &str = "account";
 
 /// Records before the failover, at 1 × and at 10 ×.
 const RECORDS: [u32; 2] = [100_000, 1_000_000];
 /// A segment of the journal, as by default.
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
-/// The account and one record at a time, however many there are.
+/// Enough for the report and one record at a time.
 const PEAK_LIMIT_MIB: f64 = 10.0;
-/// Ten times the records are read once each; the rest is for the moods of the machine.
+/// Ten times the records, each read once, plus a margin for noise.
 const TIME_LIMIT: f64 = 12.0;
-/// Between two looks at the memory.
+/// How often the memory is sampled.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// What an account has cost its process.
+/// What a report cost its process.
 struct Cost {
     peak_mib: f64,
     cpu_s: f64,
     moments: usize,
 }
 
-/// What the process itself says.
+/// What the process reports about itself.
 #[derive(Serialize, Deserialize)]
 struct SelfReport {
     cpu_s: f64,
@@ -70,7 +70,7 @@ fn cost(records: u32) -> anyhow::Result<Cost> {
         Command::new(std::env::current_exe()?).arg(ROLE).arg(directory.path()).stdout(Stdio::piped()).spawn()?;
     let (status, mut peak_kib) = (format!("/proc/{}/status", process.id()), 0.0_f64);
     while process.try_wait()?.is_none() {
-        // Only what it holds: how much of the program is in memory is a matter of its build and of the page cache.
+        // Anonymous memory only: the resident part of the binary depends on the build and the page cache.
         peak_kib =
             std::fs::read_to_string(&status).ok().and_then(|text| kib(&text, "RssAnon:")).unwrap_or(0.0).max(peak_kib);
         std::thread::sleep(POLL_INTERVAL);
@@ -106,7 +106,7 @@ fn flap(pair: &PairName, n: u32) -> (Now, Record) {
     (at, Record::Signal { pair: pair.clone(), probe: "web".into(), from, to })
 }
 
-/// Makes the account of the last run from the journal in `directory`, and prints what it cost.
+/// Makes the report of the last run from the journal in `directory`, and prints what it cost.
 ///
 /// # Errors
 /// If there is none.

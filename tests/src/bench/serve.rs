@@ -69,7 +69,7 @@ pub async fn run(host: &str, count: usize) -> anyhow::Result<()> {
     std::future::pending().await
 }
 
-/// A client that goes away early is his own affair.
+/// A client that disconnects early is ignored.
 async fn answer(mut stream: TcpStream) {
     let (mut request, mut length) = ([0; 1024], 0);
     while !request[..length].ends_with(b"\r\n\r\n") {

@@ -1,7 +1,7 @@
-//! Simulated stories each second, on one thread.
+//! Simulated cases per second, on one thread.
 //!
-//! In: the first seeds, and the program that plays them in a long run. Out: stories a second, its start counted in. Every story is
-//! a whole one: world, core, journal, checker, checks of data.
+//! In: the first seeds, and the `simulate` program. Out: cases per second, including startup. Every case is complete:
+//! world, core, journal, checker and data checks.
 
 use std::process::Command;
 use std::time::Instant;
@@ -15,10 +15,10 @@ const CASES: u32 = 20_000;
 /// Names the program, which `tests/bench/run` builds as `tests/run simulate` does.
 const PROGRAM: &str = "SIMULATE";
 
-/// Plays them.
+/// Runs the cases.
 ///
 /// # Errors
-/// If there is no program, or a story is violated: a figure of a world that stops early is none.
+/// If the program is missing or a case has a violation: a run that stops early gives no valid figure.
 pub fn rows() -> anyhow::Result<Vec<Row>> {
     let program = std::env::var_os(PROGRAM).with_context(|| format!("no {PROGRAM}: run it by tests/bench/run"))?;
     let stories = CASES.to_string();

@@ -13,15 +13,15 @@ use super::Row;
 use crate::core_world::{ALIVE, DEAD, PAIR, Sees, World, policy};
 
 const LIMIT: f64 = 1.0;
-/// Rounds of one second of the world that are made at once.
+/// Simulated seconds whose events are generated in one batch.
 const BATCH: usize = 500;
 const BATCHES: usize = 200;
 
-/// With nothing the matter, and while a human is asked.
+/// With healthy sites, and with an open approval request.
 pub fn rows() -> anyhow::Result<Vec<Row>> {
     let healthy = World::healthy(policy());
     let mut policy = policy();
-    // The question stays open for as long as is measured.
+    // The request stays open during the measurement.
     policy.pairs[0].approval_ttl = Duration::from_secs(1_000_000);
     let mut asking = World::healthy(policy);
     asking.sees = DEAD;
@@ -65,7 +65,7 @@ fn through(policy: &Policy, mut state: State, batch: Vec<(Now, Event)>) -> State
     state
 }
 
-/// What the loop takes in during one second: four ticks, and every look once.
+/// The events of one second: four ticks, and each probe once.
 fn second(world: &mut World, sees: Sees) -> Vec<(Now, Event)> {
     let mut events = Vec::with_capacity(13);
     for _ in 0..4 {

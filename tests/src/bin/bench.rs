@@ -1,4 +1,4 @@
-//! `bench`: the figures of docs/performance.md, each with its bar.
+//! `bench`: the figures of docs/performance.md, each with its limit.
 
 use std::process::ExitCode;
 
@@ -23,7 +23,7 @@ const PARTS: [&str; 12] = [
     "failover",
 ];
 
-/// Measures, compares with the bars, and fails if one is missed.
+/// Measures, compares with the limits, and fails if one is missed.
 #[derive(Debug, Parser)]
 #[command(
     name = "bench",
@@ -39,7 +39,7 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
-    // This program is also the daemon, the keeper of promotes, the stand-ins of rbd and ceph, and its own web servers.
+    // This program also runs as the daemon, the promote supervisor, the fake rbd and ceph, and the web servers.
     let words: Vec<String> = std::env::args().collect();
     if let Some(code) = roles::dispatch(&words) {
         return code;

@@ -1,9 +1,12 @@
-//! Prints how often each invariant was judged by simulation, small worlds, crash test and real journals, and the mutants.
+//! Prints how often the simulation, the small worlds, the crash test and real journals checked each invariant, and the
+//! results of the mutants.
 //!
-//! Each of them leaves an account when it has run; this joins them. Exit code 1: one was not run, an invariant was judged
-//! nowhere or violated, or a mutant was not caught; what is missing is named with the command that makes it.
+//! Each source stores an account when it runs; this program joins them. Exit code 1: a source was not run, an invariant
+//! was never checked or was violated, or a mutant was not caught. Each missing item is listed with the command that
+//! produces it.
 //!
-//! `invariants NAME` instead keeps the account of a story of the lab: it reads the answer of `understudy journal verify --json`.
+//! `invariants NAME` stores the account of a lab scenario instead. It reads the output of `understudy journal verify
+//! --json`.
 
 use std::path::Path;
 use std::process::ExitCode;

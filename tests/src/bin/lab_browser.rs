@@ -1,4 +1,4 @@
-//! Somebody who opens the link to a question in the lab. See [`understudy_tests::on_call`].
+//! Opens the link of an approval request in the lab. See [`understudy_tests::on_call`].
 
 use clap::Parser;
 use understudy_tests::on_call::Person;

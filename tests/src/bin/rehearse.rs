@@ -1,4 +1,4 @@
-//! `rehearse`: a whole failover on a machine with nothing but Rust.
+//! `rehearse`: a complete failover on a machine that has only Rust.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -9,22 +9,22 @@ use understudy_tests::rehearse::moment;
 use understudy_tests::rehearse::scenario::{ALL, Scenario};
 use understudy_tests::roles;
 
-/// Plays a failover before your eyes: two stand-in sites on loopback, the real daemon between them.
+/// Runs a failover live: two fake sites on loopback, with the real daemon between them.
 ///
-/// Timers are shortened, and the table's times with them: hold-down 3 s instead of the 90 s of config/example.yaml, looks
-/// every 0.5 to 1 s instead of 5 to 30 s. The settings, which say all of it, are left in the directory for reading.
+/// Timers are shortened, and so are the times in the table: hold-down is 3 s instead of the 90 s of
+/// config/example.yaml, and probes run every 0.5 to 1 s instead of 5 to 30 s. The settings are left in the directory.
 #[derive(Debug, Parser)]
 #[command(
     name = "rehearse",
     after_help = "Examples:\n  rehearse                 the default scenario\n  rehearse --list\n  rehearse --all --json"
 )]
 struct Arguments {
-    /// The scenario to play.
+    /// The scenario to run.
     name: Option<String>,
-    /// Lists every scenario and what it states.
+    /// Lists every scenario and what it expects.
     #[arg(long)]
     list: bool,
-    /// Plays every scenario.
+    /// Runs every scenario.
     #[arg(long, conflicts_with = "name")]
     all: bool,
     /// Prints the result as JSON, one line a scenario.
@@ -36,7 +36,7 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
-    // This program is also the daemon, the keeper of promotes, and the stand-ins of rbd and ceph.
+    // This program also runs as the daemon, the promote supervisor, and the fake rbd and ceph.
     let words: Vec<String> = std::env::args().collect();
     if let Some(code) = roles::dispatch(&words) {
         return code;
@@ -80,11 +80,11 @@ fn main() -> ExitCode {
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// The daemon, with SIGKILL for itself at a [`moment`]; the words behind those of the moment are its own.
+/// Runs the daemon and kills it at a [`moment`]. The arguments after those of the moment go to the daemon.
 fn killed_after(words: &[String]) -> ExitCode {
     const OF_THE_MOMENT: usize = 3;
     match moment::killer(words) {
-        // The first word is taken for the program's name.
+        // The first argument is the program's name.
         Some(watcher) => understudy_agent::main_with(&words[OF_THE_MOMENT - 1..], watcher),
         None => ExitCode::from(2),
     }

@@ -1,8 +1,8 @@
-//! Stories of failovers by the thousand: the real core in a simulated world, with faults from a seed.
+//! Simulates failovers by the thousand: the real core in a simulated world, with faults from a seed.
 //!
-//! `simulate --stories 100000` plays so many from a fresh seed, on all cores, and prints what was exercised; one that
-//! fails is shortened and told. `simulate --seed N` tells one. Exit code 1: something was violated, or something that is
-//! to be exercised never was.
+//! `simulate --stories 100000` runs that many cases from a fresh seed, on all cores, and prints the coverage. A failing
+//! case is shrunk and printed. `simulate --seed N` prints one case. Exit code 1: there was a violation, or something
+//! was never exercised.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -16,38 +16,38 @@ use understudy_tests::sim::case::Case;
 use understudy_tests::sim::run::{Batch, Results, run, run_cases, run_or_panic};
 use understudy_tests::sim::shrink::shrink;
 
-/// Small records come and go by the million: a sixth more stories than with the system's own.
+/// The simulation allocates millions of small records. This allocator runs a sixth more cases than the system's.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 #[derive(Parser)]
 #[command(name = "simulate", about = "Plays stories of failovers in a simulated world")]
 struct Args {
-    /// How many stories to play
+    /// How many cases to run
     #[arg(long)]
     stories: Option<u64>,
-    /// The first seed; without --stories or --seconds the one story that is told
+    /// The first seed; without --stories or --seconds, the one case to print
     #[arg(long)]
     seed: Option<u64>,
-    /// Play for so many seconds
+    /// Run for this many seconds
     #[arg(long)]
     seconds: Option<u64>,
-    /// On how many threads; default all cores
+    /// The number of threads; default all cores
     #[arg(long)]
     jobs: Option<usize>,
-    /// A file that keeps how far the run is; if it exists the run goes on from there
+    /// A file that stores the progress; if it exists, the run resumes from it
     #[arg(long)]
     resume: Option<PathBuf>,
-    /// Seeds, one a line, that are played first; what follows a `#` is a comment
+    /// A file of seeds to run first, one per line; `#` starts a comment
     #[arg(long)]
     also: Option<PathBuf>,
-    /// Keep how often each invariant was judged, under this name, for `tests/run invariants`
+    /// Store how often each invariant was checked, under this name, for `tests/run invariants`
     #[arg(long, value_name = "NAME")]
     account: Option<String>,
-    /// Draw as seeds did before clocks drifted and hooks promoted; `--also` plays its seeds both ways anyway
+    /// Generate cases without the newer faults (clock drift, storage hooks); `--also` always runs its seeds both ways
     #[arg(long)]
     narrow: bool,
-    /// Do not shorten a story that fails
+    /// Do not shrink a failing case
     #[arg(long)]
     whole: bool,
 }
@@ -112,7 +112,7 @@ fn main() -> anyhow::Result<ExitCode> {
     Ok(if failed.is_empty() && idle.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Keeps how often each invariant was judged.
+/// Stores how often each invariant was checked.
 fn keep(name: &str, results: &Results, failed: &[(Case, Violation)]) -> anyhow::Result<()> {
     let what = format!("{} stories from seed {}", results.stats.cases, results.seed);
     let broken: Vec<String> =
@@ -122,7 +122,7 @@ fn keep(name: &str, results: &Results, failed: &[(Case, Violation)]) -> anyhow::
     proof::keep(&proof::place(), Source::Simulation, name, &account)
 }
 
-/// Tells one story; one that fails is shortened first.
+/// Prints the trace of one case. A failing case is shrunk first.
 fn print_trace(mut case: Case, unshrunk: bool) -> ExitCode {
     let seed = case.seed;
     let mut result = run_or_panic(&case, true);

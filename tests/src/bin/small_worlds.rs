@@ -1,6 +1,8 @@
-//! Searches every small world: `cargo run --release -p understudy-tests --bin small_worlds -- [--scope NAME] [--faults N]
-//! [--depth N] [--patience N] [--states N] [--account]`. The first table that it prints is the one of `docs/proof.md`. Ends with 1
-//! and the shortest story if one of them breaks an invariant; with 1 too if a search was cut off, or none judged an invariant.
+//! Searches every small world: `cargo run --release -p understudy-tests --bin small_worlds -- [--scope NAME] [--faults
+//! N] [--depth N] [--patience N] [--states N] [--account]`.
+//!
+//! The first table is the one in `docs/proof.md`. Exit code 1: an invariant was violated (the shortest case is
+//! printed), a search was cut off, or an invariant was never checked.
 
 use std::process::ExitCode;
 use std::time::Instant;
@@ -14,25 +16,25 @@ struct Arguments {
     /// Only the searches of this scope.
     #[arg(long)]
     scope: Option<String>,
-    /// How many things may go wrong in one story; instead of what the first search of the scope has.
+    /// The number of faults per case; overrides the scope's first search.
     #[arg(long, requires = "scope")]
     faults: Option<u32>,
-    /// How many moves a story has at most; likewise.
+    /// The most moves per case; overrides the scope's first search.
     #[arg(long, requires = "scope")]
     depth: Option<u32>,
-    /// For how many seconds in all others may let us wait; likewise.
+    /// The total seconds that operators and steps may delay; overrides the scope's first search.
     #[arg(long, requires = "scope")]
     patience: Option<u8>,
-    /// Keeps how often each invariant was judged, for `tests/run invariants`.
+    /// Stores how often each invariant was checked, for `tests/run invariants`.
     #[arg(long)]
     account: bool,
-    /// Stops once this many states are known, for they are all held in memory.
+    /// Stops at this many states, because all are held in memory.
     #[arg(long, default_value_t = 3_000_000)]
     states: usize,
 }
 
 impl Arguments {
-    /// What is to be searched; nothing if there is no such scope.
+    /// The searches to run; empty if there is no such scope.
     fn scopes(&self) -> Vec<Scope> {
         let mut scopes = Scope::searched();
         let Some(name) = &self.scope else { return scopes };
@@ -49,7 +51,7 @@ impl Arguments {
     }
 }
 
-/// Keeps how often each invariant was judged.
+/// Stores how often each invariant was checked.
 fn keep(built: Built, found: &Found) -> anyhow::Result<()> {
     let Scope { faults, depth, patience, .. } = &found.scope;
     let what = format!(

@@ -1,4 +1,4 @@
-//! An Alertmanager as far as senders see it.
+//! A fake Alertmanager, as senders see it.
 //!
 //! In: lists of alerts, unsigned. Out: the summary of each alert that begins, changes or ends, in the order of arrival, and a way to wait for one. Start at
 //! [`Alertmanager`].
@@ -18,7 +18,7 @@ use super::web;
 /// Where it takes alerts.
 const ALERTS: &str = "/api/v2/alerts";
 
-/// Takes alerts and keeps what they say.
+/// Accepts alerts and stores their summaries.
 pub struct Alertmanager {
     port: Port,
     inbox: Arc<Inbox>,
@@ -33,7 +33,7 @@ struct Inbox {
 }
 
 impl Inbox {
-    /// Labels identify an alert. One that is repeated as it was is no news.
+    /// Labels identify an alert. An unchanged repeat is ignored.
     fn take(&self, alert: &Value) {
         let (mut open, labels) = (self.open.lock().expect("no panic while held"), alert["labels"].to_string());
         let summary = alert["annotations"]["summary"].as_str().unwrap_or_default().to_owned();
@@ -75,13 +75,13 @@ impl Alertmanager {
         format!("http://{}", self.port.address())
     }
 
-    /// What came so far, the oldest first.
+    /// The summaries so far, oldest first.
     #[must_use]
     pub fn summaries(&self) -> Vec<String> {
         self.inbox.summaries.lock().expect("no panic while held").clone()
     }
 
-    /// Waits for an alert that says this, also among those that are there.
+    /// Waits for an alert that contains this text; earlier alerts count too.
     pub async fn wait_for(&self, words: &str) -> String {
         let mut count = self.inbox.count.subscribe();
         loop {

@@ -1,8 +1,8 @@
-//! The ledger of outside effects: what the stand-ins were really made to do.
+//! The ledger of effects: every change that was made to the fakes.
 //!
-//! In: each stand-in writes one [`Effect`] when its state has changed. Out: the list, and counts by
-//! kind, so that a run in which the daemon was killed can be compared with one in which it was not.
-//! A refused, repeated-without-change or dry-run request is no effect. Start at [`Ledger`].
+//! In: each fake records one [`Effect`] when its state changes. Out: the list, and counts by kind, to compare a run in
+//! which the daemon was killed with one in which it was not. Refused requests, dry runs and repeats without a change
+//! are not effects. Start at [`Ledger`].
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -40,10 +40,10 @@ pub enum Kind {
     DnsUpdate,
     /// An artifact was stored or removed.
     Artifact,
-    /// A page or a request for approval arrived.
+    /// An alert or an approval request arrived.
     Notify,
-    /// No change, but a call that must never come: a promote of what is primary, a switch that was made already under another
-    /// key, a switch back.
+    /// A call that must never be made, although it changes nothing: a promote of a primary image, a repeated route
+    /// switch under another key, or a switch back.
     Objection,
 }
 
@@ -59,11 +59,11 @@ pub struct Effect {
     pub target: String,
     /// The idempotency key or field manager it came with.
     pub key: Option<String>,
-    /// What it became.
+    /// The new value.
     pub detail: String,
 }
 
-/// Sees an effect when it has happened and before whoever caused it has an answer.
+/// Is called after an effect, before its caller gets an answer.
 type Observer = dyn Fn(&Effect) + Send + Sync;
 
 /// A shared, append-only list of effects.
@@ -81,7 +81,7 @@ impl Default for Ledger {
 }
 
 impl Ledger {
-    /// Writes one effect down.
+    /// Records one effect.
     pub fn record(&self, kind: Kind, place: &str, target: &str, key: Option<&str>, detail: &str) {
         let effect = Effect {
             at: self.opened.elapsed(),
@@ -98,7 +98,7 @@ impl Ledger {
         }
     }
 
-    /// `inspect` sees every effect from now on. The stand-in waits for it.
+    /// `inspect` sees every effect from now on. The fake waits for it.
     pub fn watch(&self, inspect: impl Fn(&Effect) + Send + Sync + 'static) {
         *self.watcher.lock().expect("no panic while held") = Some(Arc::new(inspect));
     }
@@ -113,7 +113,7 @@ impl Ledger {
         self.all().into_iter().filter(|effect| effect.kind == kind).collect()
     }
 
-    /// How often each `kind place target` was changed: what two runs must have in common.
+    /// How often each `kind place target` was changed. Two runs must agree on this.
     pub fn tally(&self, kinds: &[Kind]) -> BTreeMap<String, usize> {
         let mut tally = BTreeMap::new();
         for effect in self.all().iter().filter(|effect| kinds.contains(&effect.kind)) {

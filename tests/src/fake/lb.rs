@@ -1,10 +1,10 @@
-//! A load balancer that follows webhooks.
+//! A fake load balancer that is switched by webhooks.
 //!
-//! In: HTTP at its public address, forwarded byte for byte to the active site; signed webhooks at its
-//! own address. `POST /hooks/route` with `{"target": "b"}` moves the route; `expected`, if given, must
-//! be what is active now (compare-and-set); the same idempotency key again is answered and has no
-//! second effect. `GET /hooks/route` tells what is active. Out: `{"ok":true,"active":"b"}`, and a line in the
-//! ledger for each effect, and for each call that a careful caller never makes. Start at [`LoadBalancer`].
+//! In: HTTP at its public address, forwarded unchanged to the active site, and signed webhooks at its hook address.
+//! `POST /hooks/route` with `{"target": "b"}` switches the route. `expected`, if given, must be the active site
+//! (compare-and-set). A repeated idempotency key is answered and has no second effect. `GET /hooks/route` returns the
+//! active site. Out: `{"ok":true,"active":"b"}`, and a ledger entry for each effect and each call that must never be
+//! made. Start at [`LoadBalancer`].
 
 use std::collections::BTreeMap;
 use std::io;
@@ -32,13 +32,13 @@ pub enum Fault {
     None,
     /// 403 to everything; no effect.
     Refuse,
-    /// The next effect lands and the connection ends without an answer; the call after it is sound.
+    /// The next call takes effect, and its connection closes without an answer. Later calls work.
     AnswerLost,
     /// The effect lands, the answer comes after this time.
     Slow(Duration),
     /// 200 with `{"ok":false}`; no effect.
     Rejects,
-    /// 200 and `{"ok":true}` without any effect: only a look from outside finds out.
+    /// 200 and `{"ok":true}` without any effect. Only a check from outside detects it.
     Lies,
 }
 
@@ -61,7 +61,7 @@ struct State {
     fault: Fault,
     /// What was answered to each idempotency key.
     answered: BTreeMap<String, (StatusCode, Value)>,
-    /// The route was switched: it is not to go back.
+    /// The route was switched and must not be switched back.
     moved: bool,
 }
 
@@ -101,7 +101,7 @@ impl LoadBalancer {
         })
     }
 
-    /// Where users come in.
+    /// The address for users.
     pub fn public(&self) -> &Port {
         &self.public
     }
@@ -110,7 +110,7 @@ impl LoadBalancer {
         format!("http://{}", self.public.address())
     }
 
-    /// Where webhooks are taken.
+    /// The address for webhooks.
     pub fn hooks(&self) -> &Port {
         &self.hooks
     }
@@ -119,12 +119,12 @@ impl LoadBalancer {
         format!("http://{}/hooks/route", self.hooks.address())
     }
 
-    /// The site that the public address leads to.
+    /// The site that the public address forwards to.
     pub fn active(&self) -> String {
         self.state.lock().active.clone()
     }
 
-    /// As its administrator would.
+    /// Switches the route as an administrator would.
     pub fn switch_by_hand(&self, site: &str) {
         self.state.lock().active = site.to_owned();
     }

@@ -1,9 +1,7 @@
-//! Stand-ins of everything a failover touches, in one process, on loopback sockets.
+//! Fakes of everything that a failover touches, in one process, on loopback sockets.
 //!
-//! They speak the real protocols and behave as the real parts were measured to, so that the daemon
-//! needs no switch to work against them. Each part can be killed, frozen, thawed and restarted, and
-//! writes what it was made to do into the [`effects::Ledger`]. Nothing here decides anything about a
-//! failover.
+//! They speak the real protocols and behave as the real components did when measured, so the daemon needs no test mode.
+//! Each can be killed, frozen, thawed and restarted, and records its changes in the [`effects::Ledger`].
 
 pub mod alertmanager;
 pub mod ceph;
@@ -23,6 +21,6 @@ pub mod webhook;
 
 /// Makes ring the process's TLS provider. Safe to repeat.
 pub fn install_crypto() {
-    // An error says that one is installed already, which is all that is wanted.
+    // An error means that a provider is installed already.
     let _ = rustls::crypto::ring::default_provider().install_default();
 }

@@ -1,8 +1,7 @@
-//! A receiver of `notify` webhooks: pages, requests for approval, heartbeats.
+//! A receiver of `notify` webhooks: alerts, approval requests and heartbeats.
 //!
-//! In: signed JSON at any path. Out: the list of what came, each with its path and id, and a way to
-//! wait for the next one that fits. A delivery repeated under the same id is kept once and counted.
-//! Start at [`Receiver`].
+//! In: signed JSON at any path. Out: the list of deliveries, each with its path and id, and a way to wait for a
+//! matching one. A delivery repeated under the same id is stored once and counted. Start at [`Receiver`].
 
 use std::io;
 use std::net::IpAddr;
@@ -30,7 +29,7 @@ pub struct Delivery {
     pub times: usize,
 }
 
-/// A webhook receiver that writes down what it gets.
+/// A webhook receiver that records its deliveries.
 pub struct Receiver {
     port: Port,
     inbox: Arc<Inbox>,
@@ -67,17 +66,17 @@ impl Receiver {
         format!("http://{}/{path}", self.port.address())
     }
 
-    /// Answers 500 to everything from now on, or no longer.
+    /// Sets whether every request is answered with 500.
     pub fn set_broken(&self, broken: bool) {
         self.inbox.broken.store(broken, Ordering::Relaxed);
     }
 
-    /// All that came so far, oldest first.
+    /// All deliveries so far, oldest first.
     pub fn deliveries(&self) -> Vec<Delivery> {
         self.inbox.deliveries.lock().expect("no panic while held").clone()
     }
 
-    /// Waits for a delivery that fits, also among those that are there.
+    /// Waits for a matching delivery; earlier ones count too.
     pub async fn wait_for(&self, fits: impl Fn(&Delivery) -> bool) -> Delivery {
         let mut count = self.inbox.count.subscribe();
         loop {

@@ -1,9 +1,8 @@
-//! A listening address that can die, hang and come back, as a process behind it would.
+//! A listening address whose process can be killed, frozen and restarted.
 //!
-//! In: a handler for one accepted connection. Out: an address, and the four things that may happen
-//! to the process behind it: [`Port::kill`], [`Port::freeze`], [`Port::thaw`], [`Port::restart`].
-//! A killed port refuses connections; a frozen one lets the kernel accept them and answers nobody,
-//! neither on new connections nor on those already open. Start at [`Port::open`].
+//! In: a handler for one accepted connection. Out: an address, with [`Port::kill`], [`Port::freeze`], [`Port::thaw`]
+//! and [`Port::restart`]. A killed port refuses connections. On a frozen port the kernel accepts them, but neither new
+//! nor open connections get an answer. Start at [`Port::open`].
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -21,16 +20,16 @@ use tokio_util::task::TaskTracker;
 /// Serves one accepted connection to its end.
 pub type Handler = Arc<dyn Fn(Wire) -> BoxFuture<'static, ()> + Send + Sync>;
 
-/// A loopback address of its own, so that a killed port is not taken by a neighbour meanwhile.
+/// A separate loopback address, so that another test cannot take the port while it is killed.
 pub fn loopback() -> IpAddr {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let turn = std::process::id().wrapping_mul(31).wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed));
-    // 127.0.0.1 stays with the machine's own services.
+    // 127.0.0.1 is left to the machine's own services.
     let host = u8::try_from(2 + turn % 250).expect("2..=251 fits in a byte");
     IpAddr::V4(Ipv4Addr::new(127, 0, 0, host))
 }
 
-/// An address on which nobody listens until the caller's own program does: nobody else binds this loopback address.
+/// A free address for the caller's program to listen on. Nothing else binds this loopback address.
 ///
 /// # Errors
 /// If the machine has none left.
@@ -55,7 +54,7 @@ struct Running {
 impl Port {
     /// Listens on an ephemeral port of `ip` and serves each connection with `handler`.
     pub async fn open(ip: IpAddr, handler: Handler) -> io::Result<Self> {
-        // Served as it was bound: between two binds somebody else may take the number.
+        // Keep the first listener: between two binds another process could take the port.
         let listener = TcpListener::bind((ip, 0)).await?;
         let port = Self::at(listener.local_addr()?, handler);
         *port.running.lock().await = Some(port.serve(listener));
@@ -71,7 +70,7 @@ impl Port {
         Self { address, handler, freezer: Arc::default(), running: tokio::sync::Mutex::new(None) }
     }
 
-    /// Where it listens; the same through all its lives.
+    /// The address, which stays the same across restarts.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -139,7 +138,7 @@ async fn accept(
     loop {
         std::future::poll_fn(|context| freezer.poll_thawed(context)).await;
         let Ok((stream, _peer)) = listener.accept().await else {
-            // The peer gave up before we came to it.
+            // The peer disconnected before the accept.
             continue;
         };
         // Answers are small and the peers measure latency.
@@ -149,7 +148,7 @@ async fn accept(
     }
 }
 
-/// Whether the process behind a port is stopped, and who waits for it to go on.
+/// Whether the process behind a port is stopped, and the tasks that wait for it to continue.
 #[derive(Default)]
 struct Freezer(Mutex<FreezerState>);
 
@@ -183,7 +182,7 @@ impl Freezer {
     }
 }
 
-/// An accepted connection; it stands still while its port is frozen.
+/// An accepted connection. It blocks while its port is frozen.
 pub struct Wire {
     stream: TcpStream,
     freezer: Arc<Freezer>,

@@ -1,4 +1,4 @@
-//! The two places of every stand-in world.
+//! The names of the two fake sites.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! One site, and both of them together: what dies, hangs and comes back as a whole.
+//! A fake site, which can be killed, frozen and restarted as a unit, and the world of both sites.
 //!
 //! In: a directory and a [`Plan`] of the world. Out: two sites with Kubernetes, Ceph, a Nexus and its
 //! operator each, a load balancer, a notify receiver and a DNS zone between them, and one ledger of
@@ -26,7 +26,7 @@ use super::side::Side;
 use super::volume::{Content, Volume};
 use super::webhook::Secret;
 
-/// What the world holds before the story begins.
+/// The initial content of the world.
 #[derive(Debug, Clone)]
 pub struct Plan {
     pub pool: String,
@@ -41,7 +41,7 @@ pub struct Plan {
     pub zone: String,
     /// Seconds that a resolver may keep its address.
     pub ttl: u32,
-    /// Minutes of the stand-in between two mirror snapshots; `None`: no schedule.
+    /// Minutes of the fake between two mirror snapshots; `None`: no schedule.
     pub schedule: Option<u32>,
     pub nexus: nexus::Timing,
     pub ceph: ceph::Timing,
@@ -100,7 +100,7 @@ pub enum WorldError {
     Zone(#[from] ZoneError),
 }
 
-/// One place: a control plane, a Nexus and its operator. Its Ceph is one side of the pair.
+/// One site: a control plane, a Nexus and its operator. Its Ceph is one side of the mirrored pair.
 pub struct Site {
     pub side: Side,
     pub kube: Kube,
@@ -139,7 +139,7 @@ impl Site {
         self.ceph.freeze(self.side);
     }
 
-    /// Every process goes on.
+    /// Every process continues.
     pub fn thaw(&self) {
         self.ceph.thaw(self.side);
         self.nexus.thaw();
@@ -165,7 +165,7 @@ impl Site {
     }
 }
 
-/// Both sites and what stands between them and the users.
+/// Both sites, and the route between them and the users.
 pub struct World {
     pub plan: Plan,
     pub ledger: Ledger,
@@ -176,15 +176,15 @@ pub struct World {
     pub notify: Receiver,
     /// The address of the public name, at first that of A's Nexus.
     pub zone: Zone,
-    /// What users' machines ask.
+    /// The resolver of the users' machines.
     pub resolver: Resolver,
     pub secret: Secret,
     directory: PathBuf,
 }
 
 impl World {
-    /// A world in which A serves, B stands by in step, and the public name leads to A. Files that a
-    /// configuration refers to are put into `directory`.
+    /// A world in which A serves, B is a standby in sync, and the public name points to A. Files that the settings
+    /// refer to are written into `directory`.
     pub async fn start(directory: &Path, plan: Plan) -> Result<Self, WorldError> {
         let ledger = Ledger::default();
         let ceph = Ceph::start(directory, &plan.pool, plan.ceph, ledger.clone()).await?;
@@ -452,7 +452,7 @@ mod tests {
         assert_eq!(client().get(&status).send().await.unwrap().status(), 200);
     }
 
-    /// A world and the hands of the one who acts in it.
+    /// A world, with helpers that perform a failover by hand.
     struct Fixture {
         world: World,
         _directory: tempfile::TempDir,

@@ -1,8 +1,8 @@
-//! What lies on a block image: the data directory of a Nexus.
+//! The content of a block image: the data directory of a Nexus.
 //!
-//! In: the writes of a running Nexus. Out: [`Content`], a value that can be copied, compared, lost in
-//! part and copied back, as snapshots and mirrors do. A [`Volume`] is the image's head as one site
-//! sees it; its [`Disk`] says what is wrong with it. Start at [`Volume`].
+//! In: the writes of a running Nexus. Out: [`Content`], a value that can be copied, compared and partly lost, as with
+//! snapshots and mirrors. A [`Volume`] is the image's head at one site; its [`Disk`] holds the current fault. Start at
+//! [`Volume`].
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -16,8 +16,8 @@ use uuid::Uuid;
 /// The password of a Nexus that was started with `nexus.security.randompassword=false`.
 pub const ADMIN_PASSWORD: &str = "admin123";
 
-/// Of the youngest data that a block snapshot misses, this part (7 of 10) is missing whole; the rest
-/// is listed with its length and has no bytes. Source: `NEXUS.md` measured 21.9 s of 31.4 s.
+/// Of the newest data that a block snapshot misses, 7 tenths are absent entirely; the rest is listed with its length
+/// but has no bytes. Measured: 21.9 s of 31.4 s.
 const MISSING_TENTHS: u32 = 7;
 
 /// One stored file of a repository.
@@ -30,11 +30,11 @@ pub struct Artifact {
     pub digests: Digests,
     /// When the upload was acknowledged.
     pub written: Instant,
-    /// The same for a client's eyes, in seconds of the epoch.
+    /// The same time as clients see it, in seconds since the epoch.
     pub modified: i64,
 }
 
-/// What Nexus tells about a file's bytes.
+/// The checksums that Nexus reports for a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Digests {
     pub sha1: String,
@@ -64,7 +64,7 @@ impl Artifact {
 /// Everything a data directory holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Content {
-    /// Name to format, hosted all of them.
+    /// The format of each repository, by name. All are hosted.
     pub repositories: BTreeMap<String, String>,
     /// By `REPOSITORY/PATH`.
     pub artifacts: BTreeMap<String, Artifact>,
@@ -72,7 +72,7 @@ pub struct Content {
     /// `db/frozen.marker` is there: the next start is read-only.
     pub frozen_marker: bool,
     pub admin_password: String,
-    /// Raised by whoever wants to tell one state of the data from another.
+    /// A counter that tests raise to distinguish states of the data.
     pub generation: u64,
 }
 
@@ -108,7 +108,7 @@ impl Content {
         self.artifacts.retain(|_, artifact| artifact.written.elapsed() >= unsaved);
     }
 
-    /// Not all of a copy: of `all` parts those of `newer` that are `there`, the others still of `older`.
+    /// A partial copy: of `all` parts, those that are `there` come from `newer`, the others from `older`.
     pub fn mixture(older: &Self, newer: &Self, all: u64, there: impl Fn(u64) -> bool) -> Self {
         let copied = |key: &str| {
             let place: u64 = key.bytes().map(u64::from).sum();
@@ -176,7 +176,7 @@ impl Volume {
         inspect(&self.lock().content)
     }
 
-    /// Writes, whatever the disk says: the caller has asked [`Volume::disk`].
+    /// Writes regardless of disk faults: the caller has checked [`Volume::disk`].
     pub fn write<T>(&self, change: impl FnOnce(&mut Content) -> T) -> T {
         change(&mut self.lock().content)
     }
@@ -185,7 +185,7 @@ impl Volume {
         self.lock().disk
     }
 
-    /// Breaks or heals the disk; whoever hangs on it looks again.
+    /// Breaks or repairs the disk, and wakes the tasks that wait for it.
     pub fn set_disk(&self, disk: Disk) {
         self.lock().disk = disk;
         self.changed.notify_waiters();

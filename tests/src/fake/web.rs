@@ -1,4 +1,4 @@
-//! The few words of HTTP that all stand-ins speak: one connection served, answers built.
+//! HTTP helpers for all fakes: serving a connection and building answers.
 //!
 //! In: a `Wire` or any stream, and a function from request to answer. Out: HTTP/1.1 with a `Date`
 //! header and canonical header names, as the real servers send. Start at [`service`].
@@ -20,12 +20,12 @@ use super::port::Handler;
 
 /// A body that may also be a stream without end.
 pub type Body = BoxBody<Bytes, io::Error>;
-/// What a stand-in answers.
+/// What a fake answers.
 pub type Answer = Response<Body>;
 /// From one request to one answer.
 pub type Service = Arc<dyn Fn(Request<Incoming>) -> BoxFuture<'static, Answer> + Send + Sync>;
 
-/// The longest request body a stand-in takes: an artifact of a rehearsal is far smaller.
+/// The longest request body a fake takes: an artifact of a rehearsal is far smaller.
 const LONGEST_REQUEST: usize = 64 << 20;
 
 /// A port handler that speaks plain HTTP/1.1 with `service`.
@@ -51,7 +51,7 @@ where
         let answer = service(request);
         async move { Ok::<_, Infallible>(answer.await) }
     });
-    // An error here is the client's leaving, or a body that was cut short on purpose.
+    // An error means that the client disconnected, or that a body was truncated on purpose.
     let _ = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())
         .title_case_headers(true)
@@ -60,12 +60,12 @@ where
         .await;
 }
 
-/// The whole body of a request.
+/// The entire body of a request.
 pub async fn collect(body: Incoming) -> Result<Bytes, io::Error> {
     Limited::new(body, LONGEST_REQUEST).collect().await.map(|collected| collected.to_bytes()).map_err(io::Error::other)
 }
 
-/// A body that is all there.
+/// A complete body.
 pub fn full(bytes: impl Into<Bytes>) -> Body {
     Full::new(bytes.into()).map_err(|never| match never {}).boxed()
 }
@@ -73,7 +73,7 @@ pub fn full(bytes: impl Into<Bytes>) -> Body {
 /// A body that sends nothing and ends: with a `Content-Length` it is a truncated one.
 pub fn cut_short() -> Body {
     let end = futures::stream::once(async {
-        // A body that has nothing yet lets the headers out, before the connection is closed on the client.
+        // A pending body lets the headers be sent before the connection closes.
         tokio::task::yield_now().await;
         Err::<Frame<Bytes>, _>(io::Error::other("the blob is gone"))
     });

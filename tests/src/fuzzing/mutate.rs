@@ -1,15 +1,15 @@
-//! Makes of a real answer one that nobody foresaw.
+//! Mutates real answers into unexpected inputs.
 //!
-//! In: seeds and a source of chance that begins with a number, so that a failure is found again. Out: inputs: changed,
-//! cut, doubled, crossed with another seed, with numbers and words in them that parsers stumble over.
+//! In: seeds, and a seeded random generator, so that a failure can be reproduced. Out: inputs that are changed,
+//! truncated, duplicated, or crossed with another seed, and that contain numbers and tokens which often break parsers.
 
 use super::LONGEST;
 
-/// Chance from a number: splitmix64.
+/// A seeded random generator: splitmix64.
 #[derive(Debug, Clone)]
 pub struct Rng(u64);
 
-/// What parsers stumble over.
+/// Tokens that often break parsers.
 const WORDS: [&[u8]; 38] = [
     b"null",
     b"true",
@@ -52,7 +52,7 @@ const WORDS: [&[u8]; 38] = [
 ];
 
 impl Rng {
-    /// Chance that begins with `seed`.
+    /// A generator that starts from `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self(seed)
@@ -133,7 +133,7 @@ impl Rng {
         WORDS[self.below(WORDS.len())].to_vec()
     }
 
-    /// One of the numbers in it becomes another.
+    /// Replaces one of the numbers in the input.
     fn replace_number(&mut self, input: &mut Vec<u8>) {
         let from = self.below(input.len());
         let Some(start) = (from..input.len()).find(|at| input[*at].is_ascii_digit()) else { return };

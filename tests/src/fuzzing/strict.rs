@@ -1,6 +1,7 @@
-//! What an input must hold before a parser may take it for a value, written down a second time and as simply as possible.
+//! What an input must contain for a parser to accept it: an independent and minimal second implementation.
 //!
-//! In: the input and what it was taken for. Out: why it may not be, if so. Nothing here calls a parser of the product.
+//! In: the input and the parsed value. Out: the reason why the value is not justified, if any. Nothing here calls a
+//! parser of the product.
 
 use data_encoding::HEXLOWER;
 use serde::de::IgnoredAny;
@@ -10,7 +11,7 @@ use understudy_config::fuzzing::parts;
 
 type Verdict = Result<(), String>;
 
-/// Whether `bytes` may be taken for `value` by the parser `name` of `world`.
+/// Whether the parser `name` of `world` may return `value` for `bytes`.
 pub(super) fn may_be(world: &str, name: &str, bytes: &[u8], value: &str) -> Verdict {
     match (world, name) {
         ("ceph", "rbd info") => all_of(bytes, &[("/objects", 'n'), ("/features", 'l')]),
@@ -31,7 +32,7 @@ pub(super) fn may_be(world: &str, name: &str, bytes: &[u8], value: &str) -> Verd
         ("bundle", "deploy manifest") => no_sign_of_life_at_a(value),
         ("bundle", "volume handle") => handle(value),
         ("nexus", _) => is_json(bytes),
-        // serde_json lets bytes that are no text pass in keys that are not used, and kube hands it the bytes.
+        // serde_json accepts invalid UTF-8 in unused keys, and kube passes it raw bytes.
         ("kubernetes", _) | ("orders", "status at the command line") => {
             is_json(String::from_utf8_lossy(bytes).as_bytes())
         }
@@ -48,7 +49,7 @@ fn json(bytes: &[u8]) -> Result<Value, String> {
     serde_json::from_slice(bytes).map_err(|error| format!("it is not one JSON text: {error}"))
 }
 
-/// Also where a number is too large for any type of ours, in a key that is not used.
+/// Also accepts a number in an unused key that is too large for any of our types.
 fn is_json(bytes: &[u8]) -> Verdict {
     let text = std::str::from_utf8(bytes).map_err(|error| error.to_string())?;
     serde_json::from_str::<IgnoredAny>(text).map(drop).map_err(|error| format!("it is not one JSON text: {error}"))
@@ -63,7 +64,7 @@ type Field<'a> = (&'a str, char);
 
 fn all_of(bytes: &[u8], fields: &[Field<'_>]) -> Verdict {
     is_json(bytes)?;
-    // What no value can hold stands in a key that is not used; the rest can not be looked at then.
+    // An unused key holds something that `Value` cannot represent, so the rest cannot be checked.
     json(bytes).map_or(Ok(()), |value| has(&value, fields))
 }
 
@@ -104,7 +105,7 @@ fn only_empty_lists_follow(bytes: &[u8]) -> Verdict {
         .ok_or_else(|| "more follows".into())
 }
 
-/// A source time may be told only of a copy that is whole.
+/// Only a complete copy may report a source time.
 fn one_copy(bytes: &[u8], value: &str) -> Verdict {
     let [_, _, snapshots] = parts(bytes);
     let Ok(snapshots) = json(snapshots) else { return Ok(()) };
@@ -117,7 +118,7 @@ fn one_copy(bytes: &[u8], value: &str) -> Verdict {
     if reported && !any { Err("it tells the source time of no whole copy".into()) } else { Ok(()) }
 }
 
-/// Neither the MAC nor the text is ours to make: only the recorded one is right, up to what base64 leaves open.
+/// A mutation cannot forge the MAC, so only the recorded message is valid, apart from the slack in base64.
 fn only_the_signed(bytes: &[u8]) -> Verdict {
     let [_, body] = parts(bytes);
     let recorded = include_bytes!("../../fuzz/corpus/witness/signed");
@@ -162,14 +163,14 @@ fn handle(value: &str) -> Verdict {
     if fits { Ok(()) } else { Err("the parts do not say what they were to say".into()) }
 }
 
-/// The example wants 200 or 202, and `status` to be `accepted`.
+/// The example requires 200 or 202, and `status` equal to `accepted`.
 fn accepted(bytes: &[u8]) -> Verdict {
     let end = bytes.iter().position(|byte| *byte == b'\n').ok_or("no status")?;
     let fits = matches!(&bytes[..end], b"200" | b"202") && at(&bytes[end + 1..], "/status")? == "accepted";
     if fits { Ok(()) } else { Err("nothing says that it was done".into()) }
 }
 
-/// Digits alone, and the number that they are.
+/// Only digits, and the value must be their number.
 fn seconds(bytes: &[u8], value: &str) -> Verdict {
     let text = String::from_utf8_lossy(bytes);
     let digits = text.trim().trim_matches('"').trim_start_matches('0');

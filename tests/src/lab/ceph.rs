@@ -75,7 +75,7 @@ impl Ceph {
     /// SIGSTOP to every daemon of a site: ports accept, nobody answers.
     ///
     /// # Errors
-    /// If a signal can not be sent.
+    /// If a signal cannot be sent.
     pub async fn freeze(&self, side: Side) -> Result<()> {
         self.verb("freeze", side, 30).await
     }
@@ -97,7 +97,7 @@ impl Ceph {
         serde_json::from_str(&said).with_context(|| format!("rbd {args:?} said {said:?}"))
     }
 
-    /// Makes an image at A and has it mirrored.
+    /// Creates a mirrored image at A.
     ///
     /// # Errors
     /// If a command fails.
@@ -121,7 +121,7 @@ impl Ceph {
     /// Every snapshot of an image, oldest first.
     ///
     /// # Errors
-    /// If they can not be read.
+    /// If they cannot be read.
     pub async fn snapshots(&self, side: Side, image: &str) -> Result<Vec<Snapshot>> {
         let listed = self.rbd_json(side, &["snap", "ls", "--all", &spec(image)]).await?;
         serde_json::from_value(listed).context("snap ls has another shape")
@@ -140,7 +140,7 @@ impl Ceph {
         .await
     }
 
-    /// The words of a command that does something to one daemon of a site, for whoever is to run it.
+    /// The command line that applies a verb to one daemon of a site, for the caller to run.
     #[must_use]
     pub fn verb_words(&self, verb: &str, side: Side, daemon: &str) -> Vec<String> {
         let script = self.parts.scripts.join("ceph-lab.sh");

@@ -1,14 +1,13 @@
-//! Compares what a real part says with what its stand-in says.
+//! Compares the answer of a real component with that of its fake.
 //!
-//! In: two answers to one question. Out: every difference that a reader of the answers could stumble over: other keys,
-//! other types, another number of elements, other texts. Numbers, names that a part chose for itself and times differ
-//! always; they are compared by their type alone. Start at [`Findings`].
+//! In: two answers to one request. Out: every difference that could affect a parser: keys, types, numbers of elements,
+//! texts. Numbers, generated names and times always differ, so only their types are compared. Start at [`Findings`].
 
 use std::sync::Mutex;
 
 use serde_json::Value;
 
-/// Every difference that a test has seen, so that one run tells them all.
+/// Collects the differences, so that one run reports them all.
 #[derive(Debug, Default)]
 pub struct Findings(Mutex<Vec<String>>);
 
@@ -19,14 +18,14 @@ impl Findings {
         self.0.lock().expect("no panic while held").push(difference);
     }
 
-    /// Two JSON answers of one shape?
+    /// Compares the structure of two JSON answers.
     pub fn shapes(&self, question: &str, real: &Value, fake: &Value) {
         for difference in differences(real, fake) {
             self.note(format!("{question}: {difference}"));
         }
     }
 
-    /// Does the stand-in invent anything? What only the real part has may be left out: nobody reads it.
+    /// Checks that the fake adds nothing. It may omit fields, which the daemon then does not read.
     pub fn no_inventions(&self, question: &str, real: &Value, fake: &Value) {
         let invented = differences(real, fake).into_iter().filter(|line| !line.contains(ONLY_REAL));
         for difference in invented {
@@ -34,21 +33,21 @@ impl Findings {
         }
     }
 
-    /// Two texts that say the same?
+    /// Compares two texts.
     pub fn texts(&self, question: &str, real: &str, fake: &str) {
         if plain(real) != plain(fake) {
             self.note(format!("{question}: {real:?}, the stand-in says {fake:?}"));
         }
     }
 
-    /// Two values that are equal?
+    /// Compares two values.
     pub fn values<T: PartialEq + std::fmt::Debug>(&self, question: &str, real: &T, fake: &T) {
         if real != fake {
             self.note(format!("{question}: {real:?}, the stand-in says {fake:?}"));
         }
     }
 
-    /// The end of the test.
+    /// Ends the test.
     ///
     /// # Panics
     /// If there was any difference.
@@ -60,7 +59,7 @@ impl Findings {
 
 const ONLY_REAL: &str = ": only the real part has it: ";
 
-/// Every place at which two answers are not of one shape.
+/// Every place where the structures of two answers differ.
 #[must_use]
 pub fn differences(real: &Value, fake: &Value) -> Vec<String> {
     let mut found = Vec::new();
@@ -127,7 +126,7 @@ fn kind(value: &Value) -> u8 {
     }
 }
 
-/// A text without what differs from run to run: every number is `#`, and every word that a part chose for itself too.
+/// Masks what differs from run to run: every number and every generated name becomes `#`.
 #[must_use]
 pub fn plain(text: &str) -> String {
     text.split_inclusive(char::is_whitespace)

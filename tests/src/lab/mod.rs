@@ -44,7 +44,7 @@ impl Side {
 pub struct Hosts(u8);
 
 impl Hosts {
-    /// The port of a Ceph monitor, which is the one that can not be chosen freely.
+    /// The port of a Ceph monitor, the only one that is fixed.
     const MONITOR: u16 = 3300;
 
     fn free() -> Result<Self> {
@@ -56,7 +56,7 @@ impl Hosts {
         nets.into_iter().find(free).context("every loopback network has a monitor")
     }
 
-    /// The address of everything at this site that is ours to place.
+    /// The address of this site's services.
     #[must_use]
     pub fn of(self, side: Side) -> IpAddr {
         let host = match side {
@@ -67,7 +67,7 @@ impl Hosts {
     }
 }
 
-/// Where the real parts lie; `tests/run` says so in the environment.
+/// The locations of the real components. `tests/run` passes them in the environment.
 #[derive(Debug, Clone)]
 pub struct Parts {
     /// Our own scripts.
@@ -95,12 +95,12 @@ impl Parts {
     }
 }
 
-/// A lab's directory begins with it: `tests/run` ends labs whose test was killed.
+/// The prefix of a lab's directory. `tests/run` uses it to stop labs whose test was killed.
 const PREFIX: &str = "ulab-";
 
-/// A directory of its own for what a test starts, all of which ends with it.
+/// A temporary directory for the processes that a test starts. Dropping it stops them.
 pub struct Sandbox {
-    /// Where the parts lie.
+    /// The locations of the real components.
     pub parts: Parts,
     hosts: Hosts,
     began: Instant,
@@ -115,7 +115,7 @@ impl Sandbox {
     /// If the test was not started by `tests/run`, or no directory can be made.
     pub fn new() -> Result<Self> {
         let parts = Parts::from_env()?;
-        // Ceph's sockets lie below it, and their paths are limited to 107 bytes.
+        // Ceph's sockets are below it, and their paths are limited to 107 bytes.
         let dir = tempfile::Builder::new().prefix(PREFIX).tempdir().context("no temporary directory")?;
         std::fs::write(dir.path().join("owner"), std::process::id().to_string())?;
         Ok(Self { parts, hosts: Hosts::free()?, began: Instant::now(), dir })
@@ -127,7 +127,7 @@ impl Sandbox {
         self.dir.path()
     }
 
-    /// Tells whoever watches the test how far it is.
+    /// Prints the progress of the test.
     pub fn say(&self, what: &str) {
         eprintln!("lab {:6.1} s: {what}", self.began.elapsed().as_secs_f64());
     }

@@ -21,7 +21,7 @@ pub fn script(parts: &Parts, name: &str) -> Command {
 /// Its output goes through files, since a daemon that it leaves behind would hold a pipe open.
 ///
 /// # Errors
-/// If it can not be started, fails, or takes longer than `limit`; its standard error is part of the message.
+/// If it cannot be started, fails, or takes longer than `limit`; its standard error is part of the message.
 pub async fn output(mut command: Command, limit: Duration) -> Result<String> {
     let shown = format!("{:?}", command.as_std());
     let (out, err) = (tempfile::NamedTempFile::new()?, tempfile::NamedTempFile::new()?);

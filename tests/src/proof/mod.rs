@@ -1,8 +1,8 @@
-//! How often each invariant was judged and by what, and which of the builds without a guard were caught.
+//! How often each source checked each invariant, and which mutants were caught.
 //!
-//! In: the [`Account`] that each [`Source`] leaves in the cache when it has run ([`keep`]), the mutants' patches, and the
-//! verdicts on them that `tests/run mutants` leaves. Out: [`Proof`], the table of invariants and sources, and what it lacks:
-//! a source that has not been run or judged another core, an invariant that it never judged, a mutant that was not caught. Start reading at
+//! In: the [`Account`] that each [`Source`] stores in the cache ([`keep`]), the mutants' patches, and the verdicts of
+//! `tests/run mutants`. Out: [`Proof`], the table of invariants and sources, and its gaps: a source that was not run or
+//! ran on another core, an invariant that it never checked, a mutant that was not caught. Start reading at
 //! [`Proof::collect`].
 
 use std::collections::BTreeMap;
@@ -21,10 +21,10 @@ mod mutants;
 
 pub use mutants::Mutant;
 
-/// What judges.
+/// A kind of test that checks invariants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Source {
-    /// Stories in the simulated world.
+    /// Cases in the simulated world.
     Simulation,
     /// Every small world.
     SmallWorlds,
@@ -56,12 +56,12 @@ impl Source {
         }
     }
 
-    /// Whether it is to judge every invariant. The others see what one way of failing over shows.
+    /// Whether it must check every invariant. The others cover only one kind of failover.
     fn judges_all(self) -> bool {
         matches!(self, Source::Simulation | Source::SmallWorlds)
     }
 
-    /// The accounts that must be there; where none is named, any will do.
+    /// The required accounts. If none is named, any account is enough.
     #[must_use]
     pub fn demands(self) -> Vec<String> {
         match self {
@@ -72,7 +72,7 @@ impl Source {
         }
     }
 
-    /// What makes the account `name`.
+    /// The command that produces the account `name`.
     fn command(self, name: &str) -> String {
         match self {
             Source::Simulation if name == LONG_RUN => {
@@ -87,16 +87,16 @@ impl Source {
     }
 }
 
-/// The account of the simulation's long run ...
+/// The name of the account of the long simulation run.
 pub const LONG_RUN: &str = "ten-million";
 
-/// ... which is of so many stories.
+/// The number of cases in the long run.
 pub const LONG_RUN_STORIES: u64 = 10_000_000;
 
-/// How often each invariant was judged, by its name.
+/// How often each invariant was checked, by its name.
 pub type Judged = BTreeMap<String, u64>;
 
-/// What a program was built from. Asked when it begins, since the tree may change before it ends.
+/// What a program was built from. It is read at the start, because the tree may change during the run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Built {
     /// The commit, as far as git can tell.
@@ -114,7 +114,7 @@ impl Built {
     }
 }
 
-/// What one run of a source has judged.
+/// What one run of a source has checked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Account {
     /// What was run, in words.
@@ -148,7 +148,7 @@ pub fn place() -> PathBuf {
 /// Keeps `account` in `place`; a later one of the same source and name replaces it.
 ///
 /// # Errors
-/// If it can not be written.
+/// If it cannot be written.
 pub fn keep(place: &Path, source: Source, name: &str, account: &Account) -> anyhow::Result<()> {
     let folder = place.join(source.folder());
     let (file, unnamed) = (folder.join(format!("{name}.json")), folder.join(format!("{name}.new")));
@@ -158,10 +158,10 @@ pub fn keep(place: &Path, source: Source, name: &str, account: &Account) -> anyh
         .with_context(|| format!("failed to keep the account {}", file.display()))
 }
 
-/// Forgets every account of `source` in `place`, as before a run that makes all of them anew.
+/// Removes every account of `source` in `place`, before a run that recreates them.
 ///
 /// # Errors
-/// If they can not be removed.
+/// If they cannot be removed.
 pub fn forget(place: &Path, source: Source) -> anyhow::Result<()> {
     let folder = place.join(source.folder());
     match std::fs::remove_dir_all(&folder) {
@@ -181,7 +181,7 @@ pub fn judged_in(answer: &str) -> anyhow::Result<Judged> {
     struct Verified {
         judged: Judged,
     }
-    // What the command says to stderr may follow.
+    // The command's standard error may follow.
     let verified = serde_json::Deserializer::from_str(answer).into_iter::<Verified>().next();
     let verified = verified.context("`journal verify --json` answers nothing")?;
     Ok(verified.context("`journal verify --json` answers without counts")?.judged)
@@ -214,14 +214,14 @@ impl Proof {
     /// Joins the accounts in `place`, the patches in `patches` and the verdicts in the file `verdicts`.
     ///
     /// # Errors
-    /// If one of them can not be read; what was never written is not an error.
+    /// If one of them cannot be read; what was never written is not an error.
     pub fn collect(place: &Path, patches: &Path, verdicts: &Path) -> anyhow::Result<Self> {
         let accounts =
             Source::ALL.into_iter().map(|source| anyhow::Ok((source, accounts_in(&place.join(source.folder()))?)));
         Ok(Self { accounts: accounts.collect::<anyhow::Result<_>>()?, mutants: mutants::collect(patches, verdicts)? })
     }
 
-    /// What is missing for the proof to be whole.
+    /// What is missing for the proof to be complete.
     #[must_use]
     pub fn lacks(&self) -> Vec<String> {
         let (mut lacks, now) = (Vec::new(), digest(None));
@@ -312,7 +312,7 @@ fn seconds() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
 
-/// A name for the mutant `patch` with the code that it changes, or else for the core and the checker, as they are now.
+/// A digest of the mutant `patch` and the code that it changes, or, without a patch, of the core and the checker.
 fn digest(patch: Option<&Path>) -> String {
     // This module is also built in the package tests/mutants/simulate, which stands deeper in the tree.
     let above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().map(|folder| folder.join("tests/mutants/digest.sh"));

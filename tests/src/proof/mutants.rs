@@ -1,4 +1,4 @@
-//! The builds without a guard, and what became of them.
+//! Mutants, which are builds with one guard removed, and their results.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,7 +11,7 @@ use super::digest;
 
 /// The verdict on a mutant whose test has failed, as it must.
 const CAUGHT: &str = "caught";
-/// What stands for the violated invariant where the simulation was to violate one, and did not.
+/// Replaces the invariant's name if the simulation did not find the expected violation.
 const NOT_MET: [&str; 2] = ["NOT MET", "NO VERDICT"];
 
 /// A build from which one guard is taken away.
@@ -20,11 +20,11 @@ pub struct Mutant {
     /// Such as `s02-observe-writes`.
     name: String,
     verdict: Option<Verdict>,
-    /// The patch and the code that it changes are others than they were then.
+    /// The patch or the code that it changes differs from the last trial.
     changed: bool,
 }
 
-/// What its last trial has shown.
+/// The result of its last trial.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Verdict {
     says: String,
@@ -43,7 +43,7 @@ impl Mutant {
         self.verdict.as_ref().is_some_and(Verdict::is_caught)
     }
 
-    /// The invariant that the guard holds, by the name: of `s02-observe-writes` S2.
+    /// The invariant that the guard protects, from the name: S2 for `s02-observe-writes`.
     fn about(&self) -> String {
         let (word, _) = self.name.split_once('-').unwrap_or((&self.name, ""));
         let (letter, number) = word.split_at_checked(1).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Shows a rehearsal as it happens: one line a thing, with the time since the curtain rose.
+//! Prints a rehearsal as it runs: one line per event, with the time since the start.
 
 use std::time::Instant;
 
@@ -14,23 +14,23 @@ pub struct Console {
 }
 
 impl Console {
-    /// Shows on standard output, or nothing at all.
+    /// Prints to standard output, or not at all.
     #[must_use]
     pub fn new(quiet: bool) -> Self {
         Self { began: Instant::now(), quiet }
     }
 
-    /// Something about the stage.
+    /// Prints a note about the testbed.
     pub fn say(&self, text: &str) {
         self.line(' ', text);
     }
 
-    /// Something that a scenario or a human does.
+    /// Prints an action of the scenario or an operator.
     pub fn event(&self, text: &str) {
         self.line('*', text);
     }
 
-    /// Something that the daemon wrote down.
+    /// Prints a journal record.
     pub fn record(&self, entry: &Entry) {
         if let Some(text) = sentence(&entry.record, &SiteNames::default()) {
             self.line('>', &text);

@@ -1,8 +1,8 @@
-//! One performance: the stage, the real daemon as a process of its own, a human with the real command line, and the
-//! daemon's journal as it grows.
+//! Drives one rehearsal: the testbed, the real daemon in its own process, the real command line, and the daemon's
+//! journal.
 //!
-//! In: what a scenario does and waits for. Out: the journal's records, shown as they come, and errors that say what was
-//! waited for in vain.
+//! In: the actions and waits of a scenario. Out: the journal's records, printed as they arrive, and errors that name
+//! the wait that timed out.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -26,46 +26,46 @@ use crate::rehearse::console::Console;
 use crate::rehearse::moment::{self, After, Countdown, Moment};
 use crate::rehearse::testbed::{PUBLIC_NAME, Testbed, TestbedOptions};
 
-/// What takes longer before anything happens never comes; a healthy machine needs a few seconds.
+/// The limit for waits during setup. A healthy machine needs a few seconds.
 const TIMEOUT: Duration = Duration::from_secs(45);
 
 /// What the user uploads before anything happens.
 pub const PAYLOAD: &[u8] = b"the bytes that must come back through the same public name";
-/// Where it lies.
+/// The path of the upload.
 pub const ARTIFACT: &str = "raw/rehearsal/payload.bin";
 
-/// One performance.
+/// One running rehearsal.
 pub struct Rehearsal {
     /// The two sites and what is between them.
     pub testbed: Testbed,
     /// The journal so far.
     pub journal: Follower,
-    /// When A was hurt, on our clock.
+    /// When the fault at A began, by our clock.
     pub fault_at: Option<(Instant, i64)>,
     program: PathBuf,
     daemon: Option<Child>,
-    /// The daemon is killed then; once.
+    /// The moment at which the daemon is killed, once.
     killed_at: Option<Moment>,
-    /// Whose process the stand-ins end, if they are to.
+    /// The process that the fakes kill at that moment.
     pid: Arc<AtomicU32>,
     witness: Option<Child>,
     console: Console,
-    /// How often each invariant was judged on the journal, when it was checked last.
+    /// How often each invariant was checked on the journal, when it was checked last.
     pub judged: Judged,
 }
 
 impl Rehearsal {
-    /// Sets the stage, starts the daemon and waits until it finds A alive.
+    /// Builds the testbed, starts the daemon and waits until it finds A healthy.
     pub async fn begin(directory: &Path, options: &TestbedOptions, console: Console) -> anyhow::Result<Self> {
         Self::begin_with(directory, options, None, console).await
     }
 
-    /// As [`begin`](Self::begin), unseen, with a daemon that is killed at this moment after the disaster.
+    /// As [`begin`](Self::begin), without output. The daemon is killed at this moment after the outage.
     pub async fn begin_killed_at(directory: &Path, options: &TestbedOptions, moment: Moment) -> anyhow::Result<Self> {
         Self::begin_with(directory, options, Some(moment), Console::new(true)).await
     }
 
-    /// As [`begin`](Self::begin), by another program than this one: the `rehearse` that a test was built with.
+    /// As [`begin`](Self::begin), with another program: the `rehearse` that was built for the test.
     pub async fn begin_with_program(
         program: &Path,
         directory: &Path,
@@ -126,13 +126,13 @@ impl Rehearsal {
         tokio::time::timeout(TIMEOUT, copied).await.context("the copy at B lacks the artifact")?;
         let newest = |image: &Image| image.newest().map(|(_, mirror)| mirror.primary_snap_id);
         let holds = self.testbed.world.ceph.inspect(Side::B, &image, newest).flatten();
-        // The one after it: who dies in the middle of a sync falls back by one.
+        // Wait for one more: an outage during a sync loses one generation.
         let next = move |r: &Record| matches!(r, Record::SourceTime { snapshot, .. } if Some(*snapshot) > holds);
         self.until("the copy at B advances", TIMEOUT, next).await?;
         Ok(())
     }
 
-    /// Has the stand-ins end the daemon when they have done what the moment names, before they answer.
+    /// Makes the fakes kill the daemon after the moment's effect, before they answer.
     fn watch_for_the_moment(&self) {
         let Some(moment) = self.killed_at.clone().filter(|moment| moment.after == After::Effect) else { return };
         let (countdown, pid) = (Countdown::new(moment, &self.armed()), self.pid.clone());
@@ -144,7 +144,7 @@ impl Rehearsal {
         });
     }
 
-    /// Is there once A is hurt.
+    /// A file that exists once the fault at A has begun.
     fn armed(&self) -> PathBuf {
         self.testbed.directory.join("armed")
     }
@@ -196,7 +196,7 @@ impl Rehearsal {
     /// Waits until the daemon is gone.
     pub async fn daemon_ends(&mut self) {
         if let Some(daemon) = &mut self.daemon {
-            // One that can not be waited for is gone.
+            // If it cannot be waited for, it is gone.
             drop(daemon.wait().await);
         }
     }
@@ -208,7 +208,7 @@ impl Rehearsal {
         ended.is_some_and(|status| status.signal() == Some(rustix::process::Signal::KILL.as_raw()))
     }
 
-    /// The question that is open by the journal.
+    /// The open approval request, according to the journal.
     #[must_use]
     pub fn open_request(&self) -> Option<understudy_core::RequestId> {
         let mut open = None;
@@ -237,7 +237,7 @@ impl Rehearsal {
         self.daemon.as_ref().and_then(Child::id)
     }
 
-    /// SIGKILL to the daemon alone; what it started in processes of their own lives on.
+    /// Sends SIGKILL to the daemon only. Its child processes keep running.
     pub async fn kill_daemon(&mut self) -> anyhow::Result<()> {
         if let Some(mut daemon) = self.daemon.take() {
             daemon.kill().await?;
@@ -252,13 +252,13 @@ impl Rehearsal {
         Ok(())
     }
 
-    /// A dies whole.
+    /// Kills all of site A.
     pub async fn kill_a(&mut self) {
         self.mark_fault("power goes off at A: Nexus, API server and Ceph are gone");
         self.testbed.world.a.kill().await;
     }
 
-    /// From now on the moment counts at which the daemon is killed.
+    /// Starts the countdown to the moment at which the daemon is killed.
     pub fn arm(&self) -> anyhow::Result<()> {
         std::fs::write(self.armed(), b"").context("failed to arm the moment")
     }
@@ -269,12 +269,12 @@ impl Rehearsal {
         self.fault_at = Some((Instant::now(), jiff::Timestamp::now().as_millisecond()));
     }
 
-    /// Says something to whoever watches.
+    /// Prints a line on the console.
     pub fn say(&self, text: &str) {
         self.console.say(text);
     }
 
-    /// Waits for a record, also among those that are there.
+    /// Waits for a record; earlier records count too.
     pub async fn until(
         &mut self,
         what: &str,
@@ -284,7 +284,7 @@ impl Rehearsal {
         self.until_entry(what, within, |entry| wanted(&entry.record)).await
     }
 
-    /// As [`until`](Self::until), by the whole entry.
+    /// As [`until`](Self::until), with a condition on the entry.
     pub async fn until_entry(
         &mut self,
         what: &str,
@@ -297,7 +297,7 @@ impl Rehearsal {
         found.map_err(|error| anyhow!("{error:#}\n{}", self.log_tail()))
     }
 
-    /// Lets time pass, and demands that nothing of this comes meanwhile.
+    /// Waits, and checks that no matching record arrives.
     pub async fn never(
         &mut self,
         what: &str,
@@ -315,7 +315,7 @@ impl Rehearsal {
         lines[lines.len().saturating_sub(25)..].join("\n")
     }
 
-    /// Waits for the open question of this kind.
+    /// Waits for an open approval request of this kind.
     pub async fn question(&mut self, question: Question, within: Duration) -> anyhow::Result<Request> {
         let asked = move |r: &Record| matches!(r, Record::Requested { request } if request.question == question);
         let entry = self.until("a human is asked", within, asked).await?;
@@ -323,7 +323,7 @@ impl Rehearsal {
         Ok(*request)
     }
 
-    /// A human's command, by the real command line; its exit code and what it said.
+    /// Runs an operator's command with the real command line. Returns its exit code and output.
     pub async fn command(&self, args: &[&str]) -> anyhow::Result<(i32, String)> {
         let output = Command::new(&self.program)
             .arg("understudy")
@@ -337,7 +337,7 @@ impl Rehearsal {
         Ok((output.status.code().unwrap_or(-1), String::from_utf8_lossy(&text).trim().to_owned()))
     }
 
-    /// As [`command`](Self::command), shown, and an error if it is refused.
+    /// As [`command`](Self::command), but prints the command and fails if it is refused.
     pub async fn run_cli(&mut self, args: &[&str]) -> anyhow::Result<()> {
         self.console.event(&format!("human: understudy {}", args.join(" ")));
         let (code, said) = self.command(args).await?;
@@ -369,8 +369,7 @@ impl Rehearsal {
         Ok(answer.bytes().await?.to_vec())
     }
 
-    /// Demands that everything that leads users leads them to `side`: the load balancer, and the name's record, which is
-    /// looked at without asking the DNS.
+    /// Checks that the load balancer and the DNS record both route to `side`. The record is read without a DNS query.
     pub async fn route_is_at(&self, side: Side) -> anyhow::Result<()> {
         let world = &self.testbed.world;
         let active = world.balancer.active();
@@ -391,7 +390,7 @@ impl Rehearsal {
         Ok(matches!(entry.record, Record::RunEnded { ending: understudy_core::Ending::Succeeded, .. }))
     }
 
-    /// The pages that arrived, by their kind.
+    /// The kinds of the alerts that arrived.
     #[must_use]
     pub fn pages(&self) -> Vec<String> {
         let deliveries = self.testbed.world.notify.deliveries();
@@ -399,14 +398,14 @@ impl Rehearsal {
         kinds.collect()
     }
 
-    /// What a human is told of a question, as it arrives where notices go.
+    /// The notification about an approval request, as the receiver got it.
     pub async fn notice_of(&self, request: &Request) -> anyhow::Result<Value> {
         let asks = |delivery: &Delivery| find(&delivery.body, "request").is_some_and(|id| *id == request.id.as_str());
         let reported = tokio::time::timeout(TIMEOUT, self.testbed.world.notify.wait_for(asks)).await;
         Ok(reported.with_context(|| format!("nobody was told of request {}", request.id))?.body)
     }
 
-    /// A human does what the notice of a question says, word for word.
+    /// Runs the command from the notification about a request, verbatim.
     pub async fn approve_as_notified(&mut self, request: &Request) -> anyhow::Result<()> {
         let notice = self.notice_of(request).await?;
         let command = find(&notice, "approve").and_then(Value::as_str).context("the notice names no command")?;
@@ -414,20 +413,20 @@ impl Rehearsal {
         self.run_cli(&words).await
     }
 
-    /// Whether any record so far is like this.
+    /// Whether any record so far matches.
     #[must_use]
     pub fn has(&self, wanted: impl Fn(&Record) -> bool) -> bool {
         self.journal.entries().iter().any(|entry| wanted(&entry.record))
     }
 
-    /// Checks the chain and every rule of a plan, and plays what was recorded again, by the daemon's own commands.
+    /// Verifies the journal's chain and rules, and replays the recording, with the daemon's own commands.
     pub async fn verify_journal(&mut self) -> anyhow::Result<()> {
         let said = self.judge(&["journal", "verify", "--json"], "the journal breaks a rule").await?;
         self.judged = judged_in(&said)?;
         self.judge(&["replay"], "the core decides otherwise on what the daemon has recorded").await.map(|_| ())
     }
 
-    /// A command of the daemon's that judges its state directory.
+    /// Runs a command of the daemon that checks its state directory.
     async fn judge(&self, words: &[&str], otherwise: &str) -> anyhow::Result<String> {
         let state = self.testbed.state();
         let output =

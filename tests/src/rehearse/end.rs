@@ -1,7 +1,7 @@
-//! What a failover leaves behind, as nobody in the stage's world can see it: without asking a server.
+//! The final state after a failover, read directly from the fakes.
 //!
-//! In: the world after a failover. Out: one line for each thing that two failovers must have in common, whatever happened
-//! to the daemon on the way. Start reading at [`End::of`].
+//! In: the world after a failover. Out: one line for each thing that two failovers must have in common, even if the
+//! daemon crashed. Start reading at [`End::of`].
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use crate::fake::effects::Kind;
 use crate::fake::side::Side;
 use crate::fake::site::World;
 
-/// Effects of which none is repeated. Objects at B and the blocklist are written until they are as wanted, so that only what
-/// they became is compared.
+/// Effects that must not be repeated. Objects at B and the blocklist are written until they converge, so only their
+/// final state is compared.
 const COUNTED: [Kind; 9] = [
     Kind::Objection,
     Kind::Promote,
@@ -32,7 +32,7 @@ const POINT: &str = "understudy-point-";
 /// What the name of the first snapshot of a clone begins with.
 const BASE: &str = "understudy-base-";
 
-/// What the server sets by itself, or what says when and by whom.
+/// Fields that the server sets, or that record a time or an author.
 const VOLATILE: [&str; 8] = [
     "uid",
     "resourceVersion",
@@ -49,11 +49,11 @@ const VOLATILE: [&str; 8] = [
 pub struct End(BTreeMap<String, String>);
 
 impl End {
-    /// Of this world, by this run, whose number differs where a question was asked anew.
+    /// The final state of this world. The run's number differs if approval was requested again.
     pub async fn of(world: &World, run: &str) -> Self {
         let mut lines = BTreeMap::new();
         for (effect, count) in world.ledger.tally(&COUNTED) {
-            // Recovery points: as many as there is time for.
+            // The number of recovery points depends on timing.
             if effect.starts_with("Snapshot a ") {
                 continue;
             }
@@ -72,7 +72,7 @@ impl End {
         }
         for object in world.b.kube.objects() {
             if let Some((name, text)) = lasting(object) {
-                // Ports differ from stage to stage.
+                // Ports differ from run to run.
                 lines.insert(
                     format!("object at b: {name}"),
                     text.replace(&world.balancer.public_url(), "the public URL"),
@@ -83,7 +83,7 @@ impl End {
             lines.insert(format!("record {name}"), values.iter().map(|value| place(world, value)).collect());
         }
         lines.insert("load balancer".to_owned(), world.balancer.active());
-        // One that doubted itself on a busy machine may have stopped, and another one gone on where it was.
+        // On a busy machine a failed self-check may have cancelled a run, which another run continued.
         let pair = run.trim_end_matches(|c: char| c.is_ascii_digit());
         // A provisioned volume is named after the uid of its claim.
         let claim = world.b.kube.object("PersistentVolumeClaim", &world.plan.namespace, &world.plan.claim());
@@ -94,7 +94,7 @@ impl End {
         Self(lines.iter().map(|(key, value)| (of_any_run(key), of_any_run(value))).collect())
     }
 
-    /// Where `self` is otherwise than `wanted`, in words; empty if nowhere.
+    /// The differences between `self` and `wanted`, as text.
     #[must_use]
     pub fn otherwise_than(&self, wanted: &Self) -> String {
         let keys: std::collections::BTreeSet<&String> = self.0.keys().chain(wanted.0.keys()).collect();
@@ -120,7 +120,7 @@ fn image(image: &Image) -> String {
     let orphans = image.mirror_snaps().map(|(_, mirror)| mirror).filter(orphan).count();
     let own = image.snaps.iter().filter(|snap| snap.mirror.is_none()).map(|snap| snap.name.as_str());
     let own = own.filter(|name| !name.starts_with(POINT));
-    // Whether a copy was under way when its source died is left to chance.
+    // Whether a copy was under way at the outage depends on timing.
     let torn = image.primary() && image.mid_sync();
     format!(
         "primary {}, mid-sync {torn}, split-brain {}, {orphans} orphans, snapshots [{}], opened by {}",
@@ -131,7 +131,7 @@ fn image(image: &Image) -> String {
     )
 }
 
-/// An object without what differs from run to run; none if it does so as a whole.
+/// An object without the fields that differ from run to run; `None` if the entire object does.
 fn lasting(mut object: Value) -> Option<(String, String)> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let kind = text(&object["kind"]);
@@ -154,7 +154,7 @@ fn strip(value: &mut Value) {
     }
 }
 
-/// The site whose Nexus has this address; addresses differ from stage to stage.
+/// The site whose Nexus has this address; addresses differ from run to run.
 fn place(world: &World, address: &str) -> String {
     let of = |side: &Side| world.site(*side).nexus.address().ip().to_string() == address;
     Side::BOTH.into_iter().find(of).map_or_else(|| address.to_owned(), |side| side.to_string())

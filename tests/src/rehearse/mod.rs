@@ -1,7 +1,7 @@
-//! A failover before your eyes: two stand-in sites, the real daemon as a process of its own between them.
+//! A live failover: two fake sites, and the real daemon in its own process between them.
 //!
-//! In: the name of a [`scenario`]. Out: what the daemon sees and does, live, and a table; an error if anything was not as
-//! the scenario states. Start reading at [`scenario::ALL`].
+//! In: the name of a [`scenario`]. Out: what the daemon sees and does, and a table of times; an error if an expectation
+//! of the scenario fails. Start reading at [`scenario::ALL`].
 
 pub mod console;
 pub mod driver;

@@ -1,8 +1,8 @@
 //! The moments at which a rehearsal kills the daemon.
 //!
-//! In: what a failover without any crash wrote down and did to the world. Out: a [`Moment`] for each record, which is on
-//! disk and nothing is done about it yet, and one for each effect, which has happened and nobody knows of it yet. A moment is
-//! told by what it is, not by its place: readings come in another order each time. Start reading at [`Moment::of_records`].
+//! In: the records and effects of a failover without a crash. Out: a [`Moment`] after each record (on disk, not yet
+//! acted on) and after each effect (done, not yet reported). A moment is identified by its content, not its position,
+//! because the order of readings varies. Start reading at [`Moment::of_records`].
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,9 +17,9 @@ use crate::fake::effects::Effect;
 /// What the daemon is killed after.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum After {
-    /// A record of its own: the intent is known, the effect is not begun.
+    /// A journal record: the intent is known, and the effect has not started.
     Record,
-    /// An effect at a stand-in, before its answer: the effect is there, its outcome is not known.
+    /// An effect at a fake, before its answer: the daemon does not know the outcome.
     Effect,
 }
 
@@ -28,9 +28,9 @@ pub enum After {
 pub struct Moment {
     /// What it comes after.
     pub after: After,
-    /// What that is.
+    /// The label of that record or effect.
     pub label: String,
-    /// The how many'th of these, from 1.
+    /// The occurrence of that label, from 1.
     pub nth: usize,
 }
 
@@ -56,8 +56,8 @@ impl Moment {
         numbered(After::Effect, effects.map(effect_label))
     }
 
-    /// Whether every failover comes to it. A second try of the same, a reading, a page while a site falls part by part, or a copy
-    /// that was under way just then, may be missing in another run.
+    /// Whether every failover reaches this moment. Retries, readings, alerts about a partial outage, and copies under
+    /// way may be missing in another run.
     #[must_use]
     pub fn always_comes(&self) -> bool {
         let readings = [
@@ -125,7 +125,7 @@ pub fn effect_label(effect: &Effect) -> String {
     }
 }
 
-/// Counts towards a moment, from when it is armed; says when it is there.
+/// Once armed, counts records or effects until a moment is reached.
 #[derive(Debug)]
 pub struct Countdown {
     moment: Moment,
@@ -134,13 +134,13 @@ pub struct Countdown {
 }
 
 impl Countdown {
-    /// Counts once there is a file at `armed`: what comes before the disaster is no moment of the failover.
+    /// Counts once the file `armed` exists. Earlier events are not part of the failover.
     #[must_use]
     pub fn new(moment: Moment, armed: &Path) -> Self {
         Self { moment, armed: armed.to_owned(), seen: AtomicUsize::new(0) }
     }
 
-    /// Whether this is it.
+    /// Whether the moment is reached.
     pub fn is_there(&self, label: &str) -> bool {
         label == self.moment.label
             && self.armed.exists()
@@ -148,7 +148,7 @@ impl Countdown {
     }
 }
 
-/// The words by which the program runs the daemon so that it kills itself.
+/// The arguments that make the program run a daemon that kills itself.
 #[must_use]
 pub fn words(moment: &Moment, armed: &Path) -> Vec<String> {
     vec!["understudy-killed-after".into(), armed.display().to_string(), moment.nth.to_string(), moment.label.clone()]
@@ -170,7 +170,7 @@ pub fn killer(words: &[String]) -> Option<Watcher> {
 
 /// SIGKILL.
 pub fn kill(pid: rustix::process::Pid) {
-    // A process that is gone already needs no killing.
+    // The process may be gone already.
     let _ = rustix::process::kill_process(pid, rustix::process::Signal::KILL);
 }
 

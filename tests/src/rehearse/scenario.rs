@@ -1,4 +1,4 @@
-//! The scenarios: each states what must happen, and fails loudly if it does not.
+//! The scenarios. Each states what must happen, and fails if it does not.
 
 mod approval;
 mod exports;
@@ -24,7 +24,7 @@ use crate::rehearse::console::Console;
 use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
 use crate::rehearse::table::Table;
 
-/// A scenario that is being played.
+/// A running scenario.
 pub type ScenarioFuture = Pin<Box<dyn Future<Output = anyhow::Result<Table>> + Send>>;
 
 /// One scenario.
@@ -33,7 +33,7 @@ pub struct Scenario {
     pub name: &'static str,
     /// What must happen, in a sentence.
     pub states: &'static str,
-    /// Plays it in a directory.
+    /// Runs it in a directory.
     pub run: fn(PathBuf, Console) -> ScenarioFuture,
 }
 
@@ -85,7 +85,7 @@ scenarios! {
 
 const SOON: Duration = Duration::from_secs(25);
 const RUN: Duration = Duration::from_secs(45);
-/// What a human says who accepts that A could not be fenced.
+/// The reason that an operator gives to accept that A is not fenced.
 const WORD: &str = "the power company confirms the outage";
 
 /// The verdict became this.
@@ -98,12 +98,12 @@ fn run_started(r: &Record) -> bool {
     matches!(r, Record::RunStarted { .. })
 }
 
-/// A human was asked.
+/// Approval was requested.
 fn asked(r: &Record) -> bool {
     matches!(r, Record::Requested { .. })
 }
 
-/// A dies whole, and a human says yes.
+/// Kills site A and approves the failover.
 async fn kill_and_approve(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
     rehearsal.kill_a().await;
     rehearsal.until("the verdict is SiteDown", SOON, verdict(Verdict::SiteDown)).await?;

@@ -1,6 +1,6 @@
 //! The real daemon with one of the short files of `config/`: only addresses are replaced, and timers shortened by variables.
 //!
-//! In: the shipped file, and what takes the place of its addresses. Out: the journal, the alerts, and a human's commands. Start
+//! In: the shipped file, and what takes the place of its addresses. Out: the journal, the alerts, and an operator's commands. Start
 //! reading at [`Short::begin`].
 
 use std::ffi::OsString;
@@ -17,14 +17,14 @@ use crate::follow::Follower;
 use crate::rehearse::console::Console;
 use crate::rehearse::table::Table;
 
-/// What takes longer never comes.
+/// The limit for every wait.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// In every short file.
+/// The receiver address in every short file.
 const RECEIVER: &str = "http://alertmanager.example.org:9093";
 
-/// One performance.
+/// One running rehearsal.
 pub struct Short {
-    /// Who is paged.
+    /// The receiver of alerts.
     pub pager: Alertmanager,
     /// The journal so far.
     pub journal: Follower,
@@ -39,8 +39,8 @@ impl Short {
     /// Starts the daemon and waits until it finds every pair up.
     ///
     /// - `file`: the shipped file.
-    /// - `places`: what stands in it, and what to write instead.
-    /// - `variables`: settings that lie over the file.
+    /// - `places`: texts in the file, and their replacements.
+    /// - `variables`: settings that override the file.
     pub async fn begin(
         directory: &Path,
         file: &str,
@@ -75,7 +75,7 @@ impl Short {
         Ok(short)
     }
 
-    /// Something breaks now.
+    /// Notes that a fault begins now.
     pub fn mark_fault(&mut self, what: &str) {
         self.console.event(what);
         self.fault_wall_ms = Some(jiff::Timestamp::now().as_millisecond());
@@ -91,7 +91,7 @@ impl Short {
         Ok(found.with_context(log)?.record)
     }
 
-    /// Waits until somebody is told this.
+    /// Waits for an alert that contains this text.
     pub async fn until_notified(&self, words: &str) -> anyhow::Result<()> {
         let reported = tokio::time::timeout(TIMEOUT, self.pager.wait_for(words)).await;
         let reported =
@@ -100,7 +100,7 @@ impl Short {
         Ok(())
     }
 
-    /// A human's command, by the real command line; what it says.
+    /// Runs an operator's command with the real command line, and returns its output.
     pub async fn run_cli(&self, words: &[&str]) -> anyhow::Result<String> {
         self.console.event(&format!("human: understudy {}", words.join(" ")));
         let mut command = understudy(&self.directory, &self.variables, words)?;
@@ -110,7 +110,7 @@ impl Short {
         Ok(said)
     }
 
-    /// Has the daemon's own checker judge the journal.
+    /// Verifies the journal with the daemon's checker.
     pub async fn verify_journal(&self) -> anyhow::Result<()> {
         let state = self.directory.join("state");
         let mut command = Command::new(std::env::current_exe()?);

@@ -1,4 +1,4 @@
-//! What a failover took, from the daemon's own journal.
+//! The durations of a failover, from the daemon's journal.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,22 +7,22 @@ use serde::Serialize;
 use understudy_agent::journal::Entry;
 use understudy_core::{LossBound, Record, Step, StepResult, Verdict};
 
-/// Times in milliseconds; none where it did not come to that.
+/// Times in milliseconds; `None` for a phase that was not reached.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Table {
-    /// From the hurt to the first signal that fell.
+    /// From the fault to the first Down signal.
     pub detection_ms: Option<i64>,
-    /// From the hurt to the verdict `SiteDown`.
+    /// From the fault to the verdict `SiteDown`.
     pub decision_ms: Option<i64>,
-    /// From the question to the answer.
+    /// From the approval request to the approval.
     pub approval_ms: Option<i64>,
-    /// From its first intent to its last outcome, each step.
+    /// For each step, from its first intent to its last outcome.
     pub steps_ms: Vec<(String, i64)>,
     /// From the start of the run to its end.
     pub run_ms: Option<i64>,
-    /// From the hurt to the end of the run.
+    /// From the fault to the end of the run.
     pub total_ms: Option<i64>,
-    /// The bound that was named.
+    /// The reported loss bound.
     pub loss_bound: Option<String>,
 }
 
@@ -68,7 +68,7 @@ fn steps(entries: &[Entry]) -> Vec<(String, i64)> {
     took
 }
 
-/// The bound that the last question named at its expiry.
+/// The loss bound of the last approval request at its expiry.
 fn bound(entries: &[Entry]) -> Option<LossBound> {
     entries.iter().rev().find_map(|entry| match &entry.record {
         Record::Requested { request } => Some(request.bound_at_expiry),

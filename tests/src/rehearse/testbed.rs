@@ -1,7 +1,7 @@
-//! Two sites, a name in front of them, and the settings of the daemon that guards them.
+//! Two fake sites, a public name, and the settings of the daemon that monitors them.
 //!
-//! In: a directory. Out: a [`Testbed`] on which everything answers, with A active and mirrored to B, and the ordinary file
-//! `understudy.yaml` in the directory, left behind for reading.
+//! In: a directory. Out: a running [`Testbed`] with A active and mirrored to B, and an ordinary `understudy.yaml`,
+//! which is left in the directory.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -19,9 +19,9 @@ use crate::fake::web;
 
 /// The name that users know, in the zone of the [`TestbedOptions`]' plan.
 pub const PUBLIC_NAME: &str = "nexus.rehearse.test";
-/// The token of somebody who may answer.
+/// The token of a user who may approve.
 pub const APPROVER: &str = "maria-may-answer";
-/// The token of somebody who may only read.
+/// The token of a user who may only read.
 pub const VIEWER: &str = "victor-may-only-read";
 
 /// What differs from one scenario to the next.
@@ -33,13 +33,13 @@ pub struct TestbedOptions {
     pub witness: bool,
     /// The greatest loss bound without an override.
     pub rpo_max: &'static str,
-    /// How long a question stands.
+    /// How long an approval request is valid.
     pub approval_ttl: &'static str,
     /// Continuous witnessed time before `SiteDown`.
     pub hold_down: &'static str,
     /// How the standby site takes over: `promote` or `clone`.
     pub takeover: &'static str,
-    /// How long an API server of A that refuses the connection is asked again by the fence.
+    /// How long the fence retries an API server at A that refuses connections.
     pub refused_for: &'static str,
     /// Whether the daemon exports the objects of A by itself.
     pub captures: bool,
@@ -67,11 +67,11 @@ impl Default for TestbedOptions {
     }
 }
 
-/// Everything that the daemon meets.
+/// Everything that the daemon talks to.
 pub struct Testbed {
-    /// Where settings, secrets and the daemon's state lie.
+    /// The directory of settings, secrets and the daemon's state.
     pub directory: PathBuf,
-    /// Both sites and what stands between them and the users.
+    /// Both sites, and the route between them and the users.
     pub world: World,
     /// An address that belongs to neither site.
     pub neutral: Port,
@@ -82,7 +82,7 @@ pub struct Testbed {
 }
 
 impl Testbed {
-    /// Builds the stage. `program` is run as the stand-ins of `rbd` and `ceph`.
+    /// Builds the testbed. `program` is run as the fakes of `rbd` and `ceph`.
     pub async fn up(directory: &Path, program: &Path, options: &TestbedOptions) -> anyhow::Result<Self> {
         crate::fake::install_crypto();
         std::fs::create_dir_all(directory)?;
@@ -96,7 +96,7 @@ impl Testbed {
         let testbed = Self { directory, world, neutral, witness_at, page_at };
         testbed.write_files(program, options)?;
         if options.captures {
-            // As the daemon's rights at B bring it with them; without it nothing can be tried there.
+            // The manifests for the daemon's rights at B include this. Dry runs at B need it.
             let name = &testbed.world.plan.namespace;
             let space = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } });
             testbed.world.b.kube.put(&space).map_err(|refusal| anyhow::anyhow!(refusal.message))?;
@@ -195,7 +195,7 @@ impl Testbed {
             .replace("    @WITNESSES@\n", &witnesses)
     }
 
-    /// `template` with every address and path of this stage.
+    /// `template` with every address and path of this testbed.
     fn filled(&self, template: &str, programs: &Path) -> String {
         let world = &self.world;
         let conf = |side| world.ceph.conf(side).display().to_string();

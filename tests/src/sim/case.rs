@@ -1,11 +1,10 @@
-//! One seed, one plot: the pair's policy, the world as it is, the humans, and what goes wrong.
+//! Generates a case from a seed: the pair's policy, the environment, the operator, and the faults.
 //!
-//! In: a seed. Out: a [`Case`]. Each seed draws first which kinds of faults exist at all, then faults of those kinds
-//! (swarm testing): rare pairs of kinds meet far more often than if every kind were always possible.
+//! In: a seed. Out: a [`Case`]. Each seed first selects which kinds of faults can occur, then faults of those kinds
+//! (swarm testing). Rare combinations thus occur far more often than if every kind were always possible.
 //!
-//! What the world learnt later (clocks that drift, storage by hooks, late writes, an A that refuses its fence, a witness that is
-//! none) is drawn from dice of its own, behind everything else: [`Case::narrow`] still is what a seed drew before, to the last number, so that a
-//! seed that was kept keeps its story.
+//! Newer features (clock drift, storage hooks, late writes, a failing fence, a false witness) use separate generators
+//! and are drawn last. [`Case::narrow`] omits them, so a stored seed still produces its original case.
 
 use std::time::Duration;
 
@@ -22,11 +21,11 @@ use super::rng::Rng;
 const FAULTS_WITHIN: Ms = 90_000;
 /// The longest fault that ends.
 const FAULT_LASTS: Ms = 45_000;
-/// From here on nothing goes wrong any more.
+/// No fault is active after this time, except permanent ones.
 pub const FAULTS_END: Ms = 140_000;
-/// The look at the copy at B.
+/// The probe of the copy at B.
 const MIRROR: &str = "peer";
-/// Boundaries of a story's first half, about: what is to hit a step names it ([`in_a_step`]).
+/// The approximate number of boundaries in the first half of a case. Faults that target a step use [`in_a_step`].
 const BOUNDARIES: u64 = 110;
 /// Boundaries that a step passes.
 const OF_A_STEP: u64 = 8;
@@ -34,7 +33,7 @@ const OF_A_STEP: u64 = 8;
 /// How the fence is made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FenceBy {
-    /// The custom resource at A goes.
+    /// The custom resource at A is deleted.
     Workload,
     /// A's images are demoted.
     Demote,
@@ -42,22 +41,22 @@ pub enum FenceBy {
     Nothing,
 }
 
-/// What the human at the pager is like.
+/// How the on-call operator behaves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OperatorKind {
-    /// Answers in time, and rightly.
+    /// Answers correctly and in time.
     Prompt,
     /// Answers when it may be too late.
     Late,
-    /// Says everything twice.
+    /// Sends every command twice.
     Twice,
-    /// Names another request, leaves the consents out, then tries again.
+    /// Names the wrong request, omits the consents, then tries again.
     Wrong,
-    /// Says no.
+    /// Denies the request.
     Denies,
     /// Does nothing.
     Never,
-    /// Forces what is not asked.
+    /// Forces a failover without a request.
     Forces,
 }
 
@@ -66,7 +65,7 @@ impl OperatorKind {
     pub const ALL: [Self; 7] =
         [Self::Prompt, Self::Late, Self::Twice, Self::Wrong, Self::Denies, Self::Never, Self::Forces];
 
-    /// Whom a question met, in words.
+    /// A description for the statistics.
     #[must_use]
     pub fn words(self) -> &'static str {
         match self {
@@ -81,7 +80,7 @@ impl OperatorKind {
     }
 }
 
-/// The world apart from what goes wrong.
+/// The parameters of the world, apart from faults.
 #[derive(Debug, Clone)]
 pub struct Environment {
     /// What a snapshot of the running Nexus lacks.
@@ -90,7 +89,7 @@ pub struct Environment {
     pub snapshot_every: Ms,
     /// How long one takes to be copied.
     pub sync_takes: Ms,
-    /// One way to A.
+    /// The one-way latency to A.
     pub latency: Ms,
     /// How the fence is made.
     pub fence: FenceBy,
@@ -102,31 +101,31 @@ pub struct Environment {
     pub ttl: Ms,
     /// How long the lease lasts.
     pub lease: Ms,
-    /// A's clock less ours.
+    /// A's clock minus ours.
     pub a_clock: i64,
-    /// Whether the journal is kept as bytes, so that torn lines are seen. Without, a torn line is just gone: it makes a
-    /// story three times as fast.
+    /// Whether the journal is stored as bytes, so that torn lines are parsed. Otherwise a torn line is dropped, which
+    /// is three times as fast.
     pub bytes: bool,
     /// Records in a segment of the journal.
     pub segment: usize,
-    /// The human at the pager.
+    /// The on-call operator.
     pub operator: OperatorKind,
-    /// Whether the human goes on without a confirmed fence.
+    /// Whether the operator continues without a confirmed fence.
     pub accepts_unfenced: bool,
     /// How often stuck steps are tried again before the run is given up.
     pub retries: u32,
-    /// How long until the human acts.
+    /// How long until the operator acts.
     pub acts_after: Ms,
 }
 
-/// One story's plot.
+/// The input of one simulation.
 #[derive(Debug, Clone)]
 pub struct Case {
-    /// Where it came from.
+    /// The seed that generated it.
     pub seed: u64,
-    /// Whether it was drawn by [`Case::narrow`]: only so does the seed tell it again.
+    /// Whether [`Case::narrow`] generated it. The seed reproduces it only with the same function.
     pub narrow: bool,
-    /// What the core is told.
+    /// The policy of the core.
     pub policy: Policy,
     /// The world.
     pub environment: Environment,
@@ -135,7 +134,7 @@ pub struct Case {
 }
 
 impl Case {
-    /// The plot of a seed.
+    /// The case of a seed.
     #[must_use]
     pub fn of(seed: u64) -> Self {
         let (mut case, mut rng) = (Self { narrow: false, ..Self::narrow(seed) }, Rng::new(seed, 3));
@@ -149,7 +148,7 @@ impl Case {
             case.faults.push(fault(&mut rng, &[Kind::LateWrites]));
         }
         if rng.chance(10) {
-            // Rights that are missing at A were never there.
+            // Missing rights at A are missing from the start.
             case.faults.push(Fault { kind: Kind::FenceFails, begins: When::At(0), ends: Until::Ever, amount: 0 });
         }
         if rng.chance(15) {
@@ -174,7 +173,7 @@ impl Case {
         case
     }
 
-    /// The plot of a seed, without what the world learnt later.
+    /// The case of a seed, without the newer features.
     #[must_use]
     pub fn narrow(seed: u64) -> Self {
         let mut rng = Rng::new(seed, 1);
@@ -201,7 +200,7 @@ impl Case {
 const STEPS_ON_A_CLONE: [Step; 7] =
     [Step::Clone, Step::Start, Step::Check, Step::Release, Step::Discard, Step::Unfence, Step::LastPoint];
 
-/// Every step that a story may have.
+/// Every step that a case may have.
 #[must_use]
 pub fn steps() -> Vec<Step> {
     let mut plan = Case::narrow(0).policy.pairs.remove(0).plan;
@@ -329,7 +328,7 @@ fn policy(rng: &mut Rng, environment: &Environment) -> Policy {
 
 fn faults(rng: &mut Rng) -> Vec<Fault> {
     let mut faults = Vec::new();
-    // Most stories begin with an A that is gone or seems so.
+    // Most cases begin with a real or apparent outage of A.
     if rng.chance(90) {
         let kind = rng.pick(&[
             Kind::SiteCrash,
@@ -350,7 +349,7 @@ fn faults(rng: &mut Rng) -> Vec<Fault> {
             _ => Until::Boundary(boundary(rng)),
         };
         faults.push(Fault { kind, begins: When::At(begins), ends, amount: 0 });
-        // A whole site that is cut off: nobody sees it.
+        // The entire site is cut off, also from the witness.
         if kind == Kind::SiteCut && rng.chance(50) {
             faults.push(Fault { kind: Kind::WitnessCut, begins: When::At(begins), ends, amount: 0 });
         }
@@ -369,7 +368,7 @@ fn faults(rng: &mut Rng) -> Vec<Fault> {
 fn fault(rng: &mut Rng, exist: &[Kind]) -> Fault {
     let kind = rng.pick(exist);
     let begins = match kind {
-        // What is armed waits for the promote.
+        // An armed fault waits for the promote.
         Kind::PromoteHangs | Kind::PromoteSlow | Kind::PromoteCrash | Kind::PromoteHalf => When::At(0),
         _ if rng.chance(55) => When::Boundary(boundary(rng)),
         _ => When::At(rng.between(1_000, FAULTS_WITHIN)),
@@ -388,8 +387,7 @@ fn fault(rng: &mut Rng, exist: &[Kind]) -> Fault {
     Fault { kind, begins, ends, amount }
 }
 
-/// Ours, A's, or both. Of what a rate is off, 500 ppm is as much as a kernel corrects by itself; the rest are machines whose
-/// hypervisor counts badly.
+/// Drift of our clock, A's, or both. A kernel corrects up to 500 ppm; larger values model a faulty hypervisor.
 fn drifts(rng: &mut Rng) -> Vec<Fault> {
     let which = rng.pick(&[&[Kind::ClockDrifts][..], &[Kind::ClockDriftsA], &[Kind::ClockDrifts, Kind::ClockDriftsA]]);
     let drift = |&kind: &Kind| {
@@ -404,7 +402,7 @@ fn drifts(rng: &mut Rng) -> Vec<Fault> {
     which.iter().map(drift).collect()
 }
 
-/// Behind the address of the witness somebody else answers, who stands at B. The true one is not heard then.
+/// A host at B answers at the witness's address, in place of the real witness.
 fn no_third_site(rng: &mut Rng) -> [Fault; 2] {
     let kind = rng.pick(&[Kind::WitnessIsUs, Kind::WitnessAtB]);
     let begins = When::At(if rng.chance(60) { 0 } else { rng.between(1_000, FAULTS_WITHIN) });
@@ -412,8 +410,8 @@ fn no_third_site(rng: &mut Rng) -> [Fault; 2] {
     [kind, Kind::WitnessSilent].map(|kind| Fault { kind, begins, ends, amount: 0 })
 }
 
-/// Storage that hooks promote: no images, no mirror to quiesce or to bring back, and a loss that is only bounded where a hook
-/// tells how old the copy is.
+/// Storage that hooks promote: there are no images and no mirror, and the loss is bounded only if a hook reports the
+/// age of the copy.
 fn store_by_hooks(case: &mut Case, aged: bool) {
     let rules = &mut case.policy.pairs[0];
     rules.images.clear();
@@ -448,14 +446,14 @@ fn take_over_on_a_clone(case: &mut Case, rng: &mut Rng) {
         let begins = When::At(rng.between(8_000, FAULTS_WITHIN));
         case.faults.push(Fault { kind: Kind::OperatorSwitches, begins, ends: Until::Ever, amount: 0 });
     }
-    // One drill at the first recovery point. No dice are thrown for it, so that the other stories keep their seeds.
+    // One drill at the first recovery point. It draws no random numbers, so that other seeds keep their cases.
     if case.faults.len().is_multiple_of(4) {
         case.policy.pairs[0].plan.clone.iter_mut().for_each(|clone| clone.drill_every = Some(secs(7 * 24 * 3600)));
     }
 }
 
-/// A quorum whose slowest probe looks each ten seconds: for as long a recheck holds, and so much may come between it and the
-/// promote. The rest is as `check` asks for it.
+/// The slowest probe of the quorum runs every ten seconds. A recheck is valid for that long, so more can happen between
+/// it and the promote. The other values satisfy `check`.
 fn probe_storage_seldom(case: &mut Case) {
     let rules = &mut case.policy.pairs[0];
     for probe in rules.probes.iter_mut().filter(|probe| probe.name == "ceph") {
@@ -464,7 +462,7 @@ fn probe_storage_seldom(case: &mut Case) {
     (rules.hold_down, rules.veto_within) = (secs(30), secs(21));
 }
 
-/// What hits the daemon, or what it needs, between any two effects of a step.
+/// A fault of the daemon or its dependencies between any two effects of a step.
 fn in_a_step(rng: &mut Rng, steps: &[Step]) -> Fault {
     let kind = rng.pick(&[
         Kind::Crash,

@@ -1,8 +1,8 @@
-//! What must hold in the world, whatever the journal says; and the checker of invariants, fed with what the journal keeps.
+//! Checks of the simulated world that do not rely on the journal, and the invariant checker, which is fed the journal.
 //!
-//! The checker knows records alone. The checks here know what the records can not: where each write really landed, who took
-//! writes at the same time, which numbered writes are gone, whether A could be seen when a promote was sent, whether the
-//! world came to rest. Start reading at [`Sim::check_data`].
+//! The checker sees only records. The checks here also know where each write landed, which sites accepted writes at the
+//! same time, which writes were lost, whether A was reachable when a promote was sent, and whether the world settled.
+//! Start reading at [`Sim::check_data`].
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,22 +21,22 @@ use super::steps::{Process, Write};
 use super::world::{Image, RouteTarget, WRITE_EVERY};
 use super::{Ms, RunningStep, Sim, Violation};
 
-/// A that any probe finds alive for this long has been seen: a look each 2 s, and the time until a promote is sent.
+/// If A is up for this long, the daemon must have seen it: a probe every 2 s, plus the time to send a promote.
 const SURELY_SEEN: Ms = 5_000;
-/// A prompt human answers so long before the request expires.
+/// A prompt operator answers so long before the request expires.
 const ANSWERS_EARLY: Ms = 10_000;
-/// Between two looks.
+/// The time between two probes.
 const ONE_PROBE: Ms = 2_000;
-/// An A that serves beside an active B is told within this time.
+/// If A serves while B is active, that must be reported within this time.
 const REPORTED_WITHIN: Ms = 12_000;
-/// A clock of A that is set forward by less than this between a snapshot and its copy can not be told from a late copy.
+/// A smaller forward step of A's clock between a snapshot and its copy is indistinguishable from a late copy.
 pub const UNNOTICED: Ms = 60_000;
 /// A route may be under way this long after its step was allowed.
 const ROUTE_TRAVELS: Ms = 4_000;
 
-/// What A's clock and ours may be apart by, and what a comparison adds.
+/// The allowed offset between A's clock and ours, plus the error of measuring it.
 const CLOCKS_APART: Ms = 4_000;
-/// What a lease of 20 s is off by where the clock that measures it is off by 2 %.
+/// The error of a 20 s lease on a clock that is off by 2 %.
 const CLOCKS_PART: Ms = 400;
 
 /// What the checks remember.
@@ -46,7 +46,7 @@ pub struct CheckState {
     pub violation: Option<Violation>,
     /// Somebody else changed the route.
     pub route_moved: bool,
-    /// When we or a witness saw something of A alive last.
+    /// When the daemon or a witness last saw a sign of life from A.
     pub a_seen_at: Ms,
     checker: Checker,
     fed: usize,
@@ -58,32 +58,32 @@ pub struct CheckState {
     forced: bool,
     witness_was_blindfold: bool,
     promised: Option<LossBound>,
-    /// A human has accepted that nobody can tell the loss.
+    /// An operator has accepted an unknown loss.
     accepts_unknown: bool,
-    /// The bound ends where A was seen last, by word of a witness.
+    /// The bound ends when a witness last saw A.
     ends_when_seen: bool,
     unreachable: Unreachable,
-    /// Since when nobody could see A, at the consistency point.
+    /// Since when A was unreachable, as of the consistency point.
     seen_until: Option<Ms>,
     third_sees_since: Option<Ms>,
-    /// Since when a witness at a third site has told us that A serves.
+    /// Since when a witness at a third site has reported that A serves.
     reported_alive_since: Option<Ms>,
     visible_since: Option<Ms>,
     serving_since: Option<Ms>,
     both: bool,
     returned: bool,
-    /// The undo steps that were skipped for an outage. Operators were told what is left.
+    /// The undo steps that were skipped because of an outage. Operators were notified of what is left.
     not_undone: Vec<Step>,
 }
 
-/// What keeps the world from its rest: looked for behind every event, told seldom.
+/// Why the world has not settled. It is computed after every event but seldom printed.
 #[derive(Debug)]
 pub enum Unsettled<'a> {
-    /// This.
+    /// A fixed reason.
     Of(&'static str),
-    /// A run that neither waits for a human nor has ended.
+    /// A run that neither waits for an operator nor has ended.
     OfRun(&'a Run),
-    /// A verdict that somebody is still to be told of.
+    /// A verdict that is not yet reported.
     OfVerdict(Verdict),
 }
 
@@ -97,7 +97,7 @@ impl fmt::Display for Unsettled<'_> {
     }
 }
 
-/// Since when nobody can see A. Who could be seen for less than surely enough was not.
+/// Since when A is unreachable. A return too short to be seen for certain does not count.
 #[derive(Debug, Default)]
 struct Unreachable {
     since: Option<Ms>,
@@ -183,7 +183,7 @@ impl Default for CheckState {
 }
 
 impl CheckState {
-    /// How often each check had something to judge.
+    /// How often each check applied.
     #[must_use]
     pub fn counts(&self) -> BTreeMap<String, u64> {
         let own = self.counts.iter().map(|(name, n)| ((*name).to_owned(), *n));
@@ -224,7 +224,7 @@ impl Sim<'_> {
         }
     }
 
-    /// What the story follows of the records, as they are written.
+    /// Tracks the records as they are written.
     pub fn note_record(&mut self, record: &Record) {
         match record {
             Record::Started { .. } => self.check_state.verdict = Verdict::Suspect,
@@ -306,7 +306,7 @@ impl Sim<'_> {
         }
     }
 
-    /// A write leaves us before the lease ends that allows it, and lands at most one call later.
+    /// A write must be sent before its lease ends, and lands at most one call timeout later.
     pub fn check_lease(&mut self, write: Write, ends: Ms, call: Ms) {
         let late = self.world.t.saturating_sub(ends);
         self.judge_that("world S1: writes sent and landed in time", late <= call + CLOCKS_PART, || {
@@ -317,7 +317,8 @@ impl Sim<'_> {
     /// A promote is about to run.
     pub fn check_promote(&mut self, image: usize, run: &str) {
         let witness = self.case.policy.pairs[0].witnesses.iter().any(|w| w.kind == WitnessKind::ThirdSite);
-        // An A that was down when it counted may come back: nobody fenced it. So may one that the witness could not see.
+        // If A was down at the decision, it may come back, because it was not fenced. The same holds if the witness
+        // could not see it.
         let recently = |since: Option<Ms>| since.is_none_or(|since| self.world.t - since < SURELY_SEEN);
         self.check_state.witness_was_blindfold =
             witness && (recently(self.check_state.third_sees_since) || recently(self.world.taken_a.since));
@@ -345,7 +346,7 @@ impl Sim<'_> {
         self.durable().and_then(DurablePair::open_run).is_some_and(|run| run.kind == RunKind::Takeover)
     }
 
-    /// Nexus on the clone is told to take writes. Nobody can call back what is under way.
+    /// The release is sent to Nexus on the clone. It cannot be recalled.
     fn check_release_sent(&mut self) {
         let recently = |since: Option<Ms>| since.is_none_or(|since| self.world.t - since < SURELY_SEEN);
         self.check_state.witness_was_blindfold =
@@ -369,7 +370,7 @@ impl Sim<'_> {
         self.check_state.seen_until = self.check_state.unreachable.since_when(self.world.t);
     }
 
-    /// A promote begins: on what?
+    /// Checks the copy on which a promote starts.
     pub fn check_copy(&mut self, image: usize) {
         let Image { by_hooks, lacks_object, .. } = self.world.images[image];
         let intact = !self.world.images[image].is_half_demoted() && (!lacks_object || self.check_state.accepts_unknown);
@@ -378,36 +379,36 @@ impl Sim<'_> {
         });
     }
 
-    /// A promote has ended well: what is gone?
+    /// Checks the lost writes after a successful promote.
     pub fn check_loss(&mut self, image: usize) {
         self.check_lost(self.world.images[image].content.unwrap_or_default());
     }
 
     /// - `content`: every write before this time is there.
     fn check_lost(&mut self, content: Ms) {
-        // An A that nobody could see any more may have gone on: that such an A is down is what its witness stands for, and
-        // what it took afterwards is in no bound (S8).
+        // A may have kept running after it became unreachable. The witness vouches that such a site is down, so later
+        // writes are outside the bound (S8).
         let end = self.check_state.seen_until.filter(|_| self.check_state.ends_when_seen);
         let end = end.unwrap_or(Ms::MAX).min(self.point_read);
         let taken = &self.world.taken_a;
         let first = taken.first_within(content, end);
         let periods = taken.past.iter().copied().chain(taken.since.map(|since| (since, self.world.t)));
         let mut periods: Vec<_> = periods.filter(|(since, _)| *since < end).collect();
-        // Nor is what it took when it was back once more for less than a look, and nobody saw it.
+        // So are writes during a return that was shorter than one probe period and went unseen.
         if self.check_state.ends_when_seen {
             let seen_at = self.check_state.a_seen_at;
             periods.pop_if(|(since, until)| (*until).min(end) - *since < ONE_PROBE && seen_at < *since);
         }
         let last = periods.last().map_or(0, |(_, until)| (*until).min(end));
         let lost = first.map_or(0, |first| last.saturating_sub(first) + WRITE_EVERY);
-        // What A's clock was set by and nobody could measure before A was gone is in no bound (S8).
+        // A step of A's clock that could not be measured before the outage is outside the bound (S8).
         let unmeasured = self.world.a_clock_unmeasured.filter(|by| *by < UNNOTICED).unwrap_or(0);
-        // Nor is how a clock that runs slow measures that time. Of a promote the write-back window covers it.
+        // So is the error of a slow clock over that time. For a promote the write-back window covers it.
         let off = [self.daemon.drift, self.world.a_drift].map(|drift| drift.wall(self.world.t).unsigned_abs());
         let slow = if self.is_on_a_clone() { off.iter().sum() } else { 0 };
         let within = match self.check_state.promised {
             Some(LossBound::AtMost(bound)) => lost <= bound + unmeasured + slow,
-            // Where no hook tells the copy's age, a human has accepted any loss.
+            // If no hook reports the copy's age, an operator has accepted any loss.
             Some(LossBound::Infinite) | None => self.case.by_hooks() || self.check_state.accepts_unknown,
         };
         let promised = self.check_state.promised;
@@ -474,7 +475,7 @@ impl Sim<'_> {
         self.daemon.state.as_ref().and_then(|state| state.durable(PAIR))
     }
 
-    /// What is still to happen before the world is at rest.
+    /// What must still happen before the world has settled.
     pub fn unsettled(&self) -> Option<Unsettled<'_>> {
         let daemon = &self.daemon;
         if daemon.refuses.is_some() {
@@ -491,7 +492,7 @@ impl Sim<'_> {
             return Some(Unsettled::Of("the pair is paused"));
         }
         match durable.open_run() {
-            // It waits for a yes, like the question.
+            // It waits for an approval, like the request.
             Some(run) if run.is_preparing() && run.running().next().is_none() && run.stuck().next().is_none() => {
                 self.unsettled_at_a(durable)
             }
@@ -514,7 +515,7 @@ impl Sim<'_> {
         }
     }
 
-    /// An A that serves is told once it was seen, by a daemon that runs.
+    /// A running daemon reports that A serves once it has seen it.
     fn is_about_to_report(&self) -> bool {
         let since = self.check_state.serving_since.map(|since| since.max(self.daemon.awake_since));
         !self.check_state.returned && since.is_some_and(|since| self.world.t - since <= REPORTED_WITHIN)
@@ -527,7 +528,7 @@ impl Sim<'_> {
             Verdict::SiteDown => durable.request.is_some() || self.pager.asked.is_some() || paged(PageKind::SiteDown),
             Verdict::ServiceDown => paged(PageKind::ServiceDown),
             Verdict::StorageDown => paged(PageKind::StorageDown),
-            // A that some see and others do not is nobody's decision.
+            // If only some probes see A, no decision is due.
             Verdict::Suspect => self.world.t > self.quiet_since + 60_000 && self.a_is_disputed(),
             Verdict::Blind => false,
         };
@@ -542,7 +543,7 @@ impl Sim<'_> {
             || self.world.images.iter().any(|i| !i.primary_a)
     }
 
-    /// The world is at rest: is it well?
+    /// Checks the final state once the world has settled.
     pub fn check_end(&mut self) {
         self.judge_that("world L2: the world settles", true, String::new);
         let Some(durable) = self.durable() else {
@@ -562,7 +563,7 @@ impl Sim<'_> {
             let well = self.world.nexus_b_serves() && self.world.route == [RouteTarget::ToB; 2];
             let moved = self.check_state.route_moved;
             self.judge_that("world S9: B serves at the end", well || moved, || "B is active and does not serve".into());
-            // Who has moved away from a site that is up expects it to be.
+            // After a switchover the old site is expected to be up.
             let serves_again =
                 self.check_state.serving_since.is_some_and(|since| self.world.t - since > REPORTED_WITHIN);
             if serves_again && !planned {
@@ -605,28 +606,28 @@ impl Sim<'_> {
         *self.stats.endings.entry(how.to_owned()).or_default() += 1;
     }
 
-    /// A dead site, a human who answers rightly, and nothing else.
+    /// Whether the case has only a site outage and an operator who answers correctly.
     fn is_plain(&self) -> bool {
         let (rules, environment) = (&self.case.policy.pairs[0], &self.case.environment);
-        // Who answers when the request has almost expired accepts a loss that the fence alone may exceed: he is asked anew.
-        // What is not prepared yet has to start first.
+        // If the operator answers just before the expiry, the fence alone may exceed the accepted loss, and approval is
+        // requested again. A standby that is not prepared must start first.
         let starts = if rules.plan.clone.is_some() { environment.nexus_starts } else { 0 };
         let in_time = environment.acts_after + starts + ANSWERS_EARLY < millis(rules.approval_ttl);
         let willing = environment.operator == OperatorKind::Prompt && environment.accepts_unfenced && in_time;
         rules.mode == Mode::Confirm && willing && self.is_only_dead()
     }
 
-    /// A dead site that a third one sees dead, a loss that no gate minds, and nothing else.
+    /// Whether the case has only a site outage that a witness confirms, with a loss that passes every gate.
     fn is_plain_in_auto(&self) -> bool {
         let (rules, environment) = (&self.case.policy.pairs[0], &self.case.environment);
         let witnessed = rules.witnesses.iter().any(|w| w.kind == WitnessKind::ThirdSite);
-        // A promote beside a copy under way leaves the one before the newest whole one.
+        // A promote during a copy falls back to the generation before the newest complete one.
         let copies = 3 * (environment.snapshot_every + environment.sync_takes * self.world.images.len() as Ms);
-        // A may have lived for as long after it was last seen as the slowest probe takes to look again.
+        // A may have stayed up for one period of the slowest probe after it was last seen.
         let unreachable = rules.probes.iter().map(|probe| millis(probe.period)).max().unwrap_or_default();
         let loss = copies + unreachable + millis(rules.writeback_window) + CLOCKS_APART;
         let bounded = loss <= millis(rules.rpo_max) && (rules.plan.mirrored || rules.plan.aged);
-        // Without a recovery point there is nothing to clone, and a promote instead is a human's.
+        // Without a recovery point there is nothing to clone, and only an operator may choose a promote instead.
         let prepared = rules.plan.clone.is_none() || self.durable().is_some_and(|pair| pair.point.is_some());
         rules.mode == Mode::Auto && witnessed && bounded && prepared && self.is_only_dead()
     }

@@ -1,4 +1,4 @@
-//! What can go wrong, by name.
+//! The kinds of faults.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ pub enum When {
     In(Step, u32),
 }
 
-/// How long something goes wrong.
+/// How long a fault lasts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Until {
     /// For so long.
@@ -26,20 +26,20 @@ pub enum Until {
     Boundary(u32),
     /// Until this boundary after the intent of a step, or the end of all faults.
     In(Step, u32),
-    /// It stays.
+    /// Permanently.
     Ever,
 }
 
-/// Something that goes wrong.
+/// One fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fault {
-    /// What.
+    /// Its kind.
     pub kind: Kind,
-    /// When.
+    /// Its start.
     pub begins: When,
-    /// Until when.
+    /// Its end.
     pub ends: Until,
-    /// How much, where the kind has a measure.
+    /// Its size, if the kind has one.
     pub amount: i64,
 }
 
@@ -67,7 +67,7 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// The whole primary site is off.
+    /// The entire primary site is off.
     SiteCrash = "site A is off",
     /// Nothing passes between A and B.
     SiteCut = "the link between A and B is cut",
@@ -75,19 +75,19 @@ kinds! {
     CutThere = "what B sends does not reach A",
     /// What A answers does not reach B.
     CutBack = "what A answers does not reach B",
-    /// Every process at A hangs, and goes on later.
+    /// Every process at A hangs, and continues later.
     SiteFreezes = "site A hangs",
-    /// Nexus at A alone.
+    /// Only Nexus at A is down.
     NexusCrash = "Nexus at A is down",
-    /// A's API server alone.
+    /// Only A's API server is down.
     ApiCrash = "A's API server is down",
-    /// A's Ceph alone.
+    /// Only A's Ceph is down.
     CephCrash = "A's Ceph is down",
     /// Nexus at A goes up and down.
     Flaps = "Nexus at A goes up and down",
     /// Answers of A come late or too late.
     SlowNetwork = "answers of A come late",
-    /// Probes get answers that prove nothing.
+    /// Probes get inconclusive answers.
     ProbeErrors = "probes of A get 401, 403, broken TLS",
     /// The daemon is killed.
     Crash = "the daemon is killed",
@@ -99,35 +99,35 @@ kinds! {
     ClockStep = "the daemon's wall clock is set",
     /// A's wall clock is set.
     ClockStepA = "A's wall clock is set",
-    /// The journal can not be written.
+    /// The journal cannot be written.
     DiskFull = "the disk of the journal is full",
-    /// The journal can not be flushed.
+    /// The journal cannot be flushed.
     DiskError = "the disk of the journal fails to flush",
     /// B's API server is down.
     OwnApiDown = "B's API server is down",
-    /// B's own way out is down.
+    /// B's outbound network is down.
     NeutralDown = "B's own uplink is down",
     /// The witness does not answer.
     WitnessSilent = "the witness does not answer",
-    /// The witness can not see A.
+    /// The witness cannot see A.
     WitnessCut = "the link between A and the witness is cut",
-    /// The witness doubts itself.
+    /// The witness fails its self-check.
     WitnessBlind = "the witness doubts itself",
-    /// Calls fail, and nothing happened.
+    /// Calls fail without an effect.
     ErrorTransient = "calls at B fail with 503",
-    /// Calls fail, and it may have happened.
+    /// Calls fail, possibly after their effect.
     ErrorUnknown = "calls at B fail with 500, after the effect or not",
     /// Calls are refused.
     ErrorPermanent = "calls at B are refused",
-    /// Effects land, and nobody is told.
+    /// Calls take effect, but their answers are lost.
     LostAnswers = "answers of writes are lost",
     /// A promote does not end.
     PromoteHangs = "the promote hangs",
     /// A promote takes long.
     PromoteSlow = "the promote takes long",
-    /// A promote dies and leaves nothing.
+    /// A promote crashes without an effect.
     PromoteCrash = "the promote dies",
-    /// A promote dies and leaves its mark.
+    /// A promote crashes and leaves an orphan snapshot.
     PromoteHalf = "the promote dies half-way",
     /// Somebody puts the custom resource at A back.
     OperatorRecreates = "somebody puts the custom resource at A back",
@@ -139,7 +139,7 @@ kinds! {
     MirrorRestarts = "somebody starts rbd-mirror at B",
     /// Somebody has an image at B open.
     StrangerOpens = "somebody has the image at B open",
-    /// Another daemon is after the lease.
+    /// Another daemon competes for the lease.
     Rival = "another daemon is after the lease",
     /// Nexus at B dies.
     NexusBDies = "Nexus at B is down",
@@ -147,28 +147,28 @@ kinds! {
     StaleResolver = "a resolver keeps the old answer",
     /// The sync of snapshots hangs in the middle.
     SyncStalls = "the sync of snapshots hangs",
-    /// The mirror's status tells no times.
+    /// The mirror status has no timestamps.
     StatusSilent = "the mirror's status tells no times",
-    /// Both clocks of the daemon's machine, whose oscillator they share.
+    /// Both clocks of the daemon's machine drift, because they share an oscillator.
     ClockDrifts = "the daemon's clocks run too fast or too slow",
-    /// A's wall clock is off its rate.
+    /// A's wall clock drifts.
     ClockDriftsA = "A's wall clock runs too fast or too slow",
-    /// Writes are under way for as long as a call may last, and their sender may have given up by then.
+    /// Writes are delayed for up to the call timeout, so their sender may have given up.
     LateWrites = "writes arrive late",
     /// A answers the fence's writes with 403, 500 or 503.
     FenceFails = "A refuses or fails the fence's writes",
-    /// Its address leads to the daemon's own door.
+    /// The witness's address points to the daemon itself.
     WitnessIsUs = "the daemon is its own witness",
-    /// Its address leads to somebody else at B, who sees what the daemon sees.
+    /// The witness's address points to another host at B, which sees what the daemon sees.
     WitnessAtB = "the witness stands at B",
-    /// Somebody orders a drill.
+    /// An operator starts a drill.
     OperatorDrills = "somebody orders a drill",
-    /// Somebody orders that the service moves while A is up.
+    /// An operator starts a switchover while A is up.
     OperatorSwitches = "somebody orders a switchover",
 }
 
 impl Kind {
-    /// What came later: a seed draws it apart from the others, so that what it drew before stays.
+    /// The newer kinds. They are drawn separately, so that stored seeds keep their cases.
     pub const LATER: &[Kind] = &[
         Kind::ClockDrifts,
         Kind::ClockDriftsA,
@@ -186,7 +186,7 @@ impl Kind {
         self as usize
     }
 
-    /// Whether it is a moment and not a while.
+    /// Whether it is instantaneous.
     #[must_use]
     pub fn is_moment(self) -> bool {
         matches!(
@@ -238,7 +238,7 @@ impl fmt::Display for Fault {
 }
 
 impl Kind {
-    /// Whether it only waits for something to be done.
+    /// Whether it takes effect only when a certain operation runs.
     #[must_use]
     pub fn is_armed(self) -> bool {
         matches!(self, Kind::PromoteHangs | Kind::PromoteSlow | Kind::PromoteCrash | Kind::PromoteHalf)

@@ -1,10 +1,9 @@
 //! The journal in memory: the real lines, on a disk that loses what was not flushed.
 //!
-//! It keeps the rules of `understudy_agent::journal`: one line a record, chained; a flush only where asked for; a failed
-//! write or flush is final until the next start; a torn last line is cut off, any other damage refuses the start; a full
-//! segment is followed by one that begins with a snapshot. In most stories the lines are not made, since a line that is
-//! torn is a record that is gone; a part of them ([`Environment::bytes`](super::case::Environment::bytes)) writes, tears and reads
-//! back every byte.
+//! It follows the rules of the real journal. Each record is one chained line, flushed only on request. A failed write
+//! or flush is final until the next start. A torn last line is cut off, and any other damage prevents the start. After
+//! a full segment, the next begins with a snapshot. Most cases do not encode the lines, because a torn line is just a
+//! lost record; some ([`Environment::bytes`](super::case::Environment::bytes)) write, tear and read back every byte.
 
 use understudy_agent::journal::line::{self, BadLine, Link};
 use understudy_checker::Seen;
@@ -17,9 +16,9 @@ use super::rng::Rng;
 pub enum Disk {
     /// It works.
     Good,
-    /// It takes no more bytes.
+    /// Writes fail.
     Full,
-    /// It takes bytes, and can not say that they are safe.
+    /// Writes succeed, and flushes fail.
     NoFlush,
 }
 
@@ -49,7 +48,7 @@ impl Tail {
     }
 }
 
-/// The journal could not be written, or can not be read.
+/// The journal could not be written, or cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JournalFails(pub String);
 
@@ -88,10 +87,10 @@ impl Journal {
         }
     }
 
-    /// Writes a record behind the last one, and flushes if `flush`.
+    /// Appends a record, and flushes if `flush`.
     ///
     /// # Errors
-    /// If the disk does not take it; then it takes nothing more.
+    /// If the disk fails. All later writes fail too.
     pub fn append(&mut self, now: Now, record: Record, flush: bool, disk: Disk) -> Result<(), JournalFails> {
         if self.broken || disk == Disk::Full {
             self.broken = true;
@@ -138,8 +137,8 @@ impl Journal {
         Ok(())
     }
 
-    /// The machine loses power: of what was not flushed, nothing, a part, or a part and a torn line is left; or later
-    /// pages reached the disk and earlier ones did not.
+    /// Simulates a power loss. Of the unflushed records, none, some, or some and a torn line remain; or later pages
+    /// reach the disk without earlier ones.
     pub fn lose_power(&mut self, rng: &mut Rng) -> Tail {
         let before = self.kept.len();
         let unflushed = self.kept.len() - self.flushed;
@@ -171,7 +170,7 @@ impl Journal {
         self.tail(before)
     }
 
-    /// What is left of so many records.
+    /// What remains of this many unflushed records.
     fn tail(&self, before: usize) -> Tail {
         let (left, holed) = match &self.lines {
             Some(lines) => {
@@ -189,7 +188,7 @@ impl Journal {
         }
     }
 
-    /// Reads it all back, as a daemon that starts: the records since the last snapshot.
+    /// Reads the journal as a starting daemon does, and returns the records since the last snapshot.
     ///
     /// # Errors
     /// Damage other than a torn last line.

@@ -1,11 +1,13 @@
-//! Stories of failovers in a world of its own time: the real core and its plan, the real journal lines, faults from a seed.
+//! A deterministic simulation of failovers: the real core, plans and journal lines, with simulated time and faults from
+//! a seed.
 //!
-//! In: a [`Case`], which a seed draws. Out: a [`CaseResult`]: what was violated, what went wrong and made a difference, how it
-//! ended. A story is one thread, one heap of things to come, one generator of numbers, no clock: the same seed always
-//! tells the same story. The shell around the core is a small copy of the real one, `shell` says of which rules; the
-//! steps are small copies of the actions (`steps`); the world holds data, so that lost writes and two writers are seen as
-//! such (`world`, `checks`). Every record that outlives the story's crashes goes through the checker of invariants, the
-//! same that reads real journals.
+//! In: a [`Case`], generated from a seed. Out: a [`CaseResult`] with the violation, the faults that had an effect, and
+//! the ending. A case has one thread, one event queue, seeded random numbers and no real clock, so a seed always gives
+//! the same result.
+//!
+//! `shell` is a small copy of the real shell, and `steps` are small copies of the actions. The world holds data, so
+//! that lost writes and two writers are detected (`world`, `checks`). Every record that survives the crashes goes
+//! through the invariant checker that also reads real journals.
 //!
 //! Start reading at [`run_case`].
 
@@ -44,16 +46,16 @@ use self::stats::Stats;
 use self::steps::{Input, Promote, Sent, Write, WriteGrant};
 use self::world::{FLAP_EVERY, RouteTarget, World};
 
-/// Milliseconds since the story began.
+/// Milliseconds since the case began.
 pub type Ms = u64;
 
-/// The wall clock when a story begins.
+/// The wall clock when a case begins.
 pub const WALL: i64 = 1_800_000_000_000;
-/// No story ends before this: until then A may die.
+/// No case ends before this: until then A may die.
 const AT_LEAST: Ms = 30_000;
-/// When nothing goes wrong any more, the world settles within this time, or it is a violation (L2).
+/// After the last fault the world must settle within this time (L2).
 pub const SETTLES_WITHIN: Ms = 300_000;
-/// It counts as settled when it has been for so long.
+/// The world counts as settled after being at rest for this long.
 const SETTLED_FOR: Ms = 3_000;
 
 /// What was violated.
@@ -67,18 +69,18 @@ pub struct Violation {
     pub what: String,
 }
 
-/// What became of a plot.
+/// The result of a case.
 #[derive(Debug)]
 pub struct CaseResult {
     /// The first violation.
     pub violation: Option<Violation>,
-    /// What happened, counted.
+    /// The statistics.
     pub stats: Stats,
-    /// What happened, told; only where it was asked for.
+    /// The trace, if it was requested.
     pub trace: Vec<String>,
 }
 
-/// Plays a plot to its end. `tracing_on`: whether it is told in words.
+/// Runs a case to its end, with a trace if `tracing_on`.
 #[must_use]
 pub fn run_case(case: &Case, tracing_on: bool) -> CaseResult {
     let mut sim = Sim::new(case, tracing_on);
@@ -86,7 +88,7 @@ pub fn run_case(case: &Case, tracing_on: bool) -> CaseResult {
     sim.end()
 }
 
-/// Something to come.
+/// An event in the queue.
 #[derive(Debug)]
 enum SimEvent {
     Start,
@@ -110,7 +112,7 @@ enum SimEvent {
 }
 
 impl SimEvent {
-    /// Whether it needs the daemon's process to run, and in which life.
+    /// The generation of the daemon's process that the event needs, if it needs one.
     fn generation(&self) -> Option<u32> {
         match self {
             SimEvent::Second { generation }
@@ -150,7 +152,7 @@ impl Ord for Scheduled {
     }
 }
 
-/// Where a fault stands.
+/// The state of a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum FaultState {
     Scheduled,
@@ -158,7 +160,7 @@ enum FaultState {
     Over,
 }
 
-/// The step that was begun last, until its outcome is written down.
+/// The step that was started last, until its outcome is journaled.
 #[derive(Debug, Clone, Copy)]
 struct RunningStep {
     step: Step,
@@ -168,7 +170,7 @@ struct RunningStep {
     landed: bool,
 }
 
-/// A story that is being played.
+/// A running simulation.
 pub struct Sim<'p> {
     case: &'p Case,
     rng: Rng,
@@ -194,7 +196,7 @@ pub struct Sim<'p> {
     /// When verify passed last.
     verified: Option<Ms>,
     settled_since: Option<Ms>,
-    /// When the last fault that could begin or end did.
+    /// When the last fault began or ended.
     quiet_since: Ms,
     trace: Option<Vec<String>>,
 }
@@ -235,7 +237,7 @@ impl<'p> Sim<'p> {
         self.queue.push(Reverse(Scheduled { at, order: self.ordered, what }));
     }
 
-    /// Tells what happens, where somebody listens.
+    /// Adds a line to the trace, if it is on.
     fn say(&mut self, what: impl FnOnce() -> String) {
         if let Some(trace) = &mut self.trace {
             let said = what();
@@ -323,7 +325,8 @@ impl<'p> Sim<'p> {
         }
     }
 
-    /// An effect has a boundary here: faults that wait for it come. True if the daemon's life is over by it.
+    /// Passes a boundary of an effect and triggers the faults that wait for it. Returns true if that ended the daemon's
+    /// process.
     fn boundary(&mut self, generation: u32) -> bool {
         let number = self.boundaries;
         self.boundaries += 1;
@@ -397,7 +400,7 @@ impl<'p> Sim<'p> {
         self.check_data();
     }
 
-    /// A moment's fault comes about.
+    /// Applies an instantaneous fault.
     fn happen(&mut self, fault: Fault) {
         let kind = fault.kind;
         match kind {
@@ -413,7 +416,7 @@ impl<'p> Sim<'p> {
             Kind::ClockStepA => {
                 self.world.faults.note_effect(kind);
                 self.world.a_clock += fault.amount;
-                // A step that can be told from a late copy hides none that can not.
+                // A clock step that is large enough to be noticed must not mask a smaller one.
                 let forward = u64::try_from(fault.amount).ok().filter(|by| *by < UNNOTICED).unwrap_or(0);
                 self.world.a_clock_unmeasured = Some(self.world.a_clock_unmeasured.unwrap_or(0) + forward);
             }
@@ -434,7 +437,7 @@ impl<'p> Sim<'p> {
                 self.check_state.route_moved = true;
             }
             Kind::MirrorRestarts => {
-                // It comes back under another number, so that nothing refuses it.
+                // It returns with a new instance id, which is not blocklisted.
                 let stopped = !self.world.mirror_runs || self.world.mirror_refused;
                 if stopped {
                     self.world.faults.note_effect(kind);
@@ -445,8 +448,8 @@ impl<'p> Sim<'p> {
         }
     }
 
-    /// Whether the daemon can notice that its wall clock is set by `amount`: over a reboot only if that makes the new boot
-    /// seem older than its last record. What is set less than that is not told from time off: not promised (S8).
+    /// Whether the daemon can notice a step of its wall clock by `amount`. Across a reboot it can only if the new boot
+    /// seems older than its last record. A smaller step looks like downtime, and S8 does not cover it.
     fn shows(&self, amount: i64) -> bool {
         let Some(last) = self.daemon.journal.kept.last() else { return true };
         let booted = self.daemon.now(self.daemon.boot.1.max(self.world.t));
@@ -506,7 +509,7 @@ impl<'p> Sim<'p> {
     }
 }
 
-/// What a process that hung hears too late proves nothing.
+/// A result that arrives late because the process hung is inconclusive.
 fn late(what: SimEvent) -> SimEvent {
     match what {
         SimEvent::Received { generation, event } => match *event {

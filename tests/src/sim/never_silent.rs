@@ -1,7 +1,8 @@
-//! L4: what is wrong in the world for longer than `page_after` is an open alert at the receiver, and ends there.
+//! L4: a problem that lasts longer than `page_after` must be an open alert at the receiver, and must be resolved there
+//! afterwards.
 //!
-//! The receiver is behind the real outbox, and is away now and then by dice of its own, so that a seed keeps its story. Start
-//! reading at `Sim::check_alerts`.
+//! The receiver is behind the real outbox. Its random outages use a separate generator, so that stored seeds keep their
+//! cases. Start reading at `Sim::check_alerts`.
 
 use understudy_core::{AlertKind, News, Outbox, Record, Role, Run, Step, millis};
 
@@ -10,15 +11,15 @@ use super::rng::Rng;
 use super::world::RouteTarget;
 use super::{Ms, Sim};
 
-/// What readings, the doubt after a start, a turn of a flapping service and the delivery add to `page_after`.
+/// The delay that readings, the self-check after a start, one flap of a service and the delivery add to `page_after`.
 const LEEWAY: Ms = 16_000;
 const CHECKS: usize = 8;
 
-/// The receiver, and since when each thing is true that it must know of.
+/// The receiver, and since when each problem exists that it must know about.
 #[derive(Debug)]
 pub struct OnCall {
     rng: Rng,
-    /// It outlives the daemon, as its file does.
+    /// It survives a restart of the daemon, like the real file.
     outbox: Outbox<()>,
     open: Vec<(AlertKind, String)>,
     is_away: bool,
@@ -26,14 +27,14 @@ pub struct OnCall {
 }
 
 impl OnCall {
-    /// A receiver that knows of nothing.
+    /// A receiver without alerts.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let rng = Rng::new(seed, 43);
         Self { rng, outbox: Outbox::default(), open: Vec::new(), is_away: false, since: [None; CHECKS] }
     }
 
-    /// One second of deliveries. Whether the receiver has everything then.
+    /// Runs one second of deliveries. Returns whether the receiver is then up to date.
     fn deliver(&mut self) -> bool {
         self.is_away ^= self.rng.chance(if self.is_away { 10 } else { 3 });
         while let Some(letter) = self.outbox.next_letter().filter(|_| !self.is_away) {
@@ -57,7 +58,7 @@ impl OnCall {
     }
 }
 
-/// These records pass no boundary: faults that wait for one would come earlier than in the stories of kept seeds.
+/// These records pass no boundary. Otherwise faults would trigger earlier, and stored seeds would change their cases.
 #[must_use]
 pub fn is_about_an_alert(record: &Record) -> bool {
     matches!(record, Record::Alerted { .. } | Record::AlertResolved { .. })
@@ -83,7 +84,7 @@ impl Sim<'_> {
         }
     }
 
-    /// For each check: whether the world is so, and whether the receiver knows.
+    /// For each check: whether the problem exists, and whether the receiver knows.
     fn truths(&self) -> [(&'static str, bool, bool); CHECKS] {
         let (world, has) = (&self.world, |kinds: &[AlertKind]| self.on_call.has(kinds));
         let any = |kinds: &[Kind]| kinds.iter().any(|kind| world.faults.on(*kind));
@@ -91,7 +92,7 @@ impl Sim<'_> {
         let reaches_a = !any(&[Kind::SiteCut, Kind::CutThere, Kind::CutBack]);
         let a_serves = reaches_a && world.nexus_a_runs() && !any(&[Kind::CephCrash]);
         let a_is_healthy = a_serves && !any(&[Kind::Flaps, Kind::SlowNetwork, Kind::ProbeErrors]);
-        // Whoever changes the route behind the daemon's back is not followed in this world.
+        // The simulated daemon does not detect route changes by others.
         let routes_to = |to| sees && !self.check_state.route_moved && world.route == [to; 2];
         let (at_a, at_b, b_serves) = (routes_to(RouteTarget::ToA), routes_to(RouteTarget::ToB), world.nexus_b_serves());
         let role = self.durable().map(|durable| &durable.role);
@@ -106,7 +107,7 @@ impl Sim<'_> {
         let is_switched =
             |run: &Run| run.steps.iter().all(|one| !matches!(one.step, Step::Route(_)) || one.status.is_over());
         let is_served_at_b = at_b && b_serves && (role == Some(&Role::AtLocal) || run.is_some_and(is_switched));
-        // Behind another outage nobody can see that Nexus goes up and down. Each new fault of this kind has its own rhythm.
+        // Another outage hides that Nexus flaps. Each new fault of this kind has its own phase.
         let flaps = any(&[Kind::Flaps])
             && world.t > world.flap_since + 1_500
             && reaches_a

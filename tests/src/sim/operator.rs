@@ -1,6 +1,6 @@
-//! The human at the pager, and those who interfere.
+//! The on-call operator, and other people who interfere.
 //!
-//! In: notices. Out: orders, each some time later. What a human knows is what a notice or a look at the status says.
+//! In: notifications. Out: delayed commands. An operator knows only what notifications and the status show.
 
 use understudy_core::{ANY_LOSS, Event, LossBound, Notice, Order, PageKind, Question, Request, RequestId, Ticket};
 
@@ -8,37 +8,37 @@ use super::case::OperatorKind;
 use super::shell::PAIR;
 use super::{Ms, Sim, SimEvent};
 
-/// While the daemon does not answer, a human tries again after this time.
+/// While the daemon does not answer, an operator tries again after this time.
 const TRY_AGAIN: Ms = 3_000;
-/// How often.
+/// The number of such attempts.
 const TRIES: u8 = 30;
 
-/// How many questions a human answers before he has enough.
+/// The most requests that an operator answers.
 const MAX_TRIES: u32 = 3;
 
-/// What a human is about to do.
+/// What an operator is about to do.
 #[derive(Debug, Clone)]
 pub enum Act {
-    /// Give an order.
+    /// Send a command.
     Give(Order),
-    /// Look which steps are stuck, and try them again, or give up.
+    /// Retry the stuck steps, or abandon the run.
     Unstick,
 }
 
-/// What the humans were told, and what they are about to do.
+/// The notifications that operators got, and their pending actions.
 #[derive(Debug, Default)]
 pub struct Pager {
-    /// Acts that are still to come.
+    /// The number of pending actions.
     pub pending: u32,
-    /// Pages, in order.
+    /// Alerts, in order.
     pub pages: Vec<(Ms, PageKind)>,
-    /// When a question was put last.
+    /// When approval was last requested.
     pub asked: Option<Ms>,
     retried: u32,
     forced: bool,
     unsticking: bool,
     considered: u32,
-    /// What became of the last order; none = nobody answered.
+    /// The result of the last command; `None` if there was no answer.
     obeyed: Option<bool>,
 }
 
@@ -48,7 +48,7 @@ impl Sim<'_> {
         self.at(self.world.t + after, SimEvent::Operator { act: Box::new(act), tries: 0 });
     }
 
-    /// A notice reaches the humans.
+    /// A notification reaches the operators.
     pub fn notify_operator(&mut self, notice: &Notice) {
         let (t, after) = (self.world.t, self.case.environment.acts_after);
         match notice {
@@ -125,7 +125,7 @@ impl Sim<'_> {
                         reason: None,
                     }),
                 );
-                // He forgets the loss.
+                // The operator forgets to accept the loss.
                 let bare = Order::Approve {
                     request: request.id.clone(),
                     accept_unfenced: (request.question == Question::Unfenced).then(|| "power is cut".to_owned()),
@@ -138,10 +138,10 @@ impl Sim<'_> {
         }
     }
 
-    /// A human acts.
+    /// An operator acts.
     pub fn operator_acts(&mut self, act: Act, tries: u8) {
         let deaf = !self.daemon.runs || self.world.t < self.daemon.hangs_until;
-        // Whoever has paused it knows that it waits for him.
+        // The operator who paused the pair knows that it is waiting.
         let patient = tries < TRIES || matches!(act, Act::Give(Order::Resume));
         if deaf && patient && self.daemon.refuses.is_none() {
             let tries = tries.saturating_add(1);
@@ -156,11 +156,11 @@ impl Sim<'_> {
             Act::Give(order) => {
                 let again = Act::Give(order.clone());
                 if matches!(order, Order::Pause { .. }) && !self.world.faults.on(super::fault::Kind::OperatorPauses) {
-                    // It was given late, and is not meant any more when it is heard.
+                    // The command is late and no longer intended when it arrives.
                     self.schedule_act(1_000, Act::Give(Order::Resume));
                 }
                 if !self.order(order) && tries < TRIES {
-                    // The daemon died over it: nobody knows, so it is given again.
+                    // The daemon crashed and the result is unknown, so the command is repeated.
                     self.pager.pending += 1;
                     self.at(self.world.t + TRY_AGAIN, SimEvent::Operator { act: Box::new(again), tries: tries + 1 });
                 }
@@ -185,7 +185,7 @@ impl Sim<'_> {
         }
     }
 
-    /// Gives an order. Whether it was answered.
+    /// Sends a command. Returns whether it was answered.
     pub fn order(&mut self, order: Order) -> bool {
         self.say(|| format!("a human orders {order:?}"));
         self.daemon.tickets += 1;
@@ -198,7 +198,7 @@ impl Sim<'_> {
         obeyed.is_some()
     }
 
-    /// What became of the last order.
+    /// The result of the last command.
     pub fn answered(&mut self, obeyed: bool) {
         self.pager.obeyed = Some(obeyed);
     }
@@ -207,7 +207,7 @@ impl Sim<'_> {
 fn approval(request: &Request, accepts_unfenced: bool, by_hooks: bool) -> Order {
     let accept_loss_ms = match request.bound_at_expiry {
         LossBound::AtMost(ms) if request.needs_loss_consent => Some(ms),
-        // Who answers for a power that is cut also answers for what nobody can tell.
+        // An operator who accepts an unfenced site also accepts an unknown loss.
         LossBound::Infinite if (by_hooks || accepts_unfenced) && request.needs_loss_consent => Some(ANY_LOSS),
         LossBound::AtMost(_) | LossBound::Infinite => None,
     };
@@ -216,7 +216,7 @@ fn approval(request: &Request, accepts_unfenced: bool, by_hooks: bool) -> Order 
     Order::Approve { request: request.id.clone(), accept_unfenced, accept_loss_ms, reason }
 }
 
-/// A notice in words.
+/// A notification as text.
 #[must_use]
 pub fn words(notice: &Notice) -> String {
     match notice {

@@ -1,7 +1,6 @@
-//! Chance that can be repeated: the same seed rolls the same numbers on every machine and in every version.
+//! Reproducible random numbers: a seed gives the same sequence on every machine and in every version.
 //!
-//! Of our own rather than from `rand`, whose generators may change between versions: a seed that failed once must fail
-//! again next year.
+//! `rand` is not used, because its generators may change between versions, and a failing seed must stay reproducible.
 
 /// A generator of numbers (SplitMix64).
 ///
@@ -11,7 +10,7 @@
 pub struct Rng(u64);
 
 impl Rng {
-    /// Dice that begin at `seed`. `stream` tells apart what must not depend on each other.
+    /// A generator that starts from `seed`. Different values of `stream` give independent sequences.
     #[must_use]
     pub fn new(seed: u64, stream: u64) -> Self {
         let mut rng = Self(seed ^ stream.wrapping_mul(0xD1B5_4A32_D192_ED03));
@@ -38,7 +37,7 @@ impl Rng {
         low + self.below(high - low + 1)
     }
 
-    /// Whether a thing of `percent` happens.
+    /// True with a probability of `percent`.
     pub fn chance(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }

@@ -1,8 +1,8 @@
-//! Many stories on all cores, resumable.
+//! Runs many cases on all cores, and can resume.
 //!
-//! In: the first seed, how many, on how many threads. Out: a [`Stats`] of all, and the seeds that failed. Threads take
-//! blocks of seeds; a block that is over is added to the tally at once, and where a file is named, tally and next seed are
-//! written into it, so that a run that was stopped goes on where it was.
+//! In: the first seed, the number of cases and of threads. Out: the total [`Stats`] and the failed seeds. Threads take
+//! blocks of seeds, and each finished block is added to the statistics. If a file is given, the statistics and the next
+//! seed are saved in it, so that a stopped run can resume.
 
 use std::hash::{DefaultHasher, Hasher};
 use std::path::Path;
@@ -28,7 +28,7 @@ const FAILURES: usize = 8;
 pub struct Batch {
     /// The first seed.
     pub seed: u64,
-    /// How many stories.
+    /// How many cases.
     pub cases: u64,
     /// No new block after this time.
     pub within: Option<Duration>,
@@ -38,10 +38,10 @@ pub struct Batch {
     pub draw: fn(u64) -> Case,
 }
 
-/// What came of it; also what a file keeps of a run.
+/// The results of a run; also the content of the resume file.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Results {
-    /// The build that has played them, as [`this_build`] tells it.
+    /// The build that ran them; see [`this_build`].
     pub build: u64,
     /// What that was built from.
     pub built: Built,
@@ -58,7 +58,7 @@ pub struct Results {
 }
 
 impl Results {
-    /// Nothing played yet.
+    /// Empty results.
     ///
     /// # Errors
     /// As [`this_build`].
@@ -66,10 +66,10 @@ impl Results {
         Ok(Self { build: this_build()?, built: Built::now(), seed, next: seed, stats: Stats::new(), ..Self::default() })
     }
 
-    /// Results that a file holds, or none yet.
+    /// Loads the results from a file, or returns empty ones.
     ///
     /// # Errors
-    /// If there is a file and it can not be read, or another build has begun it: what two programs did is no result of either.
+    /// If the file cannot be read, or another build wrote it: results of different builds must not be mixed.
     pub fn load(path: &Path, seed: u64) -> anyhow::Result<Self> {
         let none = Self::none(seed)?;
         let bytes = match std::fs::read(path) {
@@ -95,10 +95,10 @@ impl Results {
     }
 }
 
-/// A number that another build of this program does not have.
+/// A number that identifies this build of the program.
 ///
 /// # Errors
-/// If the program's own file can not be read.
+/// If the program's own file cannot be read.
 pub fn this_build() -> anyhow::Result<u64> {
     let mut hasher = DefaultHasher::new();
     let program = std::env::current_exe().and_then(std::fs::read).context("failed to read this program's own file")?;
@@ -106,10 +106,10 @@ pub fn this_build() -> anyhow::Result<u64> {
     Ok(hasher.finish())
 }
 
-/// Runs what is ordered and not done yet.
+/// Runs the cases of the batch that are not done yet.
 ///
 /// # Errors
-/// If the file can not be written.
+/// If the file cannot be written.
 pub fn run(batch: Batch, before: Results, file: Option<&Path>) -> anyhow::Result<Results> {
     let began = Instant::now();
     let (next, stop) = (AtomicU64::new(before.next), AtomicBool::new(false));
@@ -147,12 +147,12 @@ pub fn run(batch: Batch, before: Results, file: Option<&Path>) -> anyhow::Result
     Ok(done.into_inner().expect("no thread panics with the lock in its hands").results)
 }
 
-/// Seeds that are done, and what came of them.
+/// Finished seeds and their results.
 type Block = (std::ops::Range<u64>, Stats, Vec<(u64, Violation)>);
 
 struct Done {
     results: Results,
-    /// Blocks that are over although an earlier one is not: counted only when they follow on.
+    /// Blocks that finished before an earlier one. They are counted once the gap is closed.
     over: Vec<Block>,
 }
 
@@ -168,7 +168,7 @@ impl Done {
     }
 }
 
-/// Plays what every seed of `seeds` draws.
+/// Runs the case of every seed in `seeds`.
 pub fn run_cases(seeds: impl IntoIterator<Item = u64>, draw: fn(u64) -> Case) -> (Stats, Vec<(u64, Violation)>) {
     let (mut stats, mut failed) = (Stats::new(), vec![]);
     for seed in seeds {
@@ -179,7 +179,7 @@ pub fn run_cases(seeds: impl IntoIterator<Item = u64>, draw: fn(u64) -> Case) ->
     (stats, failed)
 }
 
-/// Plays a plot, and tells it where `tracing_on`. A panic of the core is a violation like any other, but its story is not told.
+/// Runs a case, with a trace if `tracing_on`. A panic of the core counts as a violation, without a trace.
 #[must_use]
 pub fn run_or_panic(case: &Case, tracing_on: bool) -> CaseResult {
     std::panic::catch_unwind(|| run_case(case, tracing_on)).unwrap_or_else(|why| {

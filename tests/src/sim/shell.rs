@@ -1,19 +1,19 @@
-//! The daemon: a small copy of the real shell around the real core.
+//! The simulated daemon: a small copy of the real shell around the real core.
 //!
-//! What it copies, rule by rule, of `agent/src`:
+//! It copies these rules of `agent/src`:
 //!
-//! - `daemon.rs`: each event is judged at one time; all records of its commands are written in order before any command is
-//!   carried out, with one flush behind the last if a command has an effect or a record must last; if that fails, no
-//!   command is carried out, every permit is refused, the humans are told, and the daemon ends. A start journals `Started`,
-//!   restores the state from the records since the last snapshot, and takes up what was under way.
-//! - `runner.rs`: a new try of a step ends the old one; a step that ends is told with its run, step and attempt; a step of
-//!   an earlier life is heard of no more, but what it had sent still lands.
-//! - `guard.rs`: looks on a grid, started and told apart; `ProbeNow` looks at everything 2 ms later; a look that was under
-//!   way while the process hung is `Late`.
-//! - `lease.rs` (agent and actions): a turn each quarter of the lease; taken by compare-and-swap, from another only when it
-//!   was seen unchanged for its whole duration; the epoch is raised then; a permit reads it again, demands our name and the
-//!   order's epoch, writes a newer epoch into it, and leaves the margin.
-//! - `copy_age.rs`: what the age hook says of the copy, without what rounding makes of it.
+//! - Event loop: each event is handled at one point in time. All records of its commands are written in order before
+//!   any command runs, with one flush at the end if a command has an effect or a record must be durable. If that fails,
+//!   no command runs, every permit is refused, operators are notified, and the daemon exits. A start journals
+//!   `Started`, restores the state from the records since the last snapshot, and resumes what was under way.
+//! - Step runner: a new attempt of a step ends the old one. A result names its run, step and attempt. A step of an
+//!   earlier process reports nothing, but the writes that it had sent still land.
+//! - Probes: they run on a fixed schedule, and start and result are separate events. `ProbeNow` runs all probes 2 ms
+//!   later. A probe that was under way while the process hung is `Late`.
+//! - Lease: it is renewed every quarter of its duration, by compare-and-swap. It is taken from another holder only
+//!   after it was seen unchanged for its full duration, which raises the epoch. A permit reads the lease again,
+//!   requires our name and the order's epoch, writes a newer epoch into it, and keeps the margin.
+//! - Copy age: the age hook's answer, without rounding.
 
 use understudy_core::{
     Command, CopyTime, Domain, Event, MirrorFacts, Notice, Now, Observation, PairId, Reading, Reason, Record,
@@ -27,11 +27,11 @@ use super::steps::Task;
 use super::world::Drift;
 use super::{Ms, Sim, SimEvent, WALL};
 
-/// The pair of the story.
+/// The pair of the case.
 pub const PAIR: PairId = PairId(0);
-/// Who we are for other daemons.
+/// Our identity as a lease holder.
 pub const WE: u8 = 1;
-/// Somebody else.
+/// Another holder.
 pub const THEY: u8 = 2;
 
 /// The lease at B.
@@ -47,14 +47,14 @@ pub struct LeaseAtB {
     pub renewed: Ms,
 }
 
-/// What a keeper of the lease knows.
+/// The state of the lease holder.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct LeaseHolder {
     /// Whether it is wanted.
     pub wanted: bool,
-    /// Until when what it wrote last holds, by our clock.
+    /// When our last renewal expires, by our clock.
     pub until_boot_ms: Option<Ms>,
-    /// Another's lease as first seen.
+    /// Another holder's lease, and when it was first seen.
     seen: Option<(u64, Ms)>,
     next_turn: Ms,
 }
@@ -62,37 +62,37 @@ pub struct LeaseHolder {
 /// The daemon's process and machine.
 #[derive(Debug)]
 pub struct Daemon {
-    /// Which life: what was begun in an earlier one does not reach this one.
+    /// Counts starts and crashes. Events of an earlier generation are dropped.
     pub generation: u32,
     /// Whether it runs.
     pub runs: bool,
-    /// It does not run on before this.
+    /// The process hangs until this time.
     pub hangs_until: Ms,
     /// Since when it runs without a gap.
     pub awake_since: Ms,
     /// It refuses to start: its journal is damaged.
     pub refuses: Option<String>,
-    /// No write any more.
+    /// Writes are no longer allowed.
     pub halted: bool,
     /// Which boot of its machine, and when that was.
     pub boot: (u64, Ms),
-    /// How far its wall clock is set apart.
+    /// The offset of its wall clock.
     pub wall: i64,
-    /// How far its clocks have gone wrong by their rate.
+    /// The drift of its clocks.
     pub drift: Drift,
-    /// As of when the copy is that hooks promote.
+    /// The source time of the copy that hooks promote.
     pub copy_time: CopyTime,
     /// The core.
     pub state: Option<State>,
-    /// Its memory.
+    /// Its journal.
     pub journal: Journal,
     /// The steps that run.
     pub tasks: Vec<Task>,
     /// Its lease.
     pub lease_holder: LeaseHolder,
-    /// What the core said to whom waited, in the event that was taken last.
+    /// The core's answers to waiting callers, from the last event.
     pub acks: Vec<(Ticket, bool)>,
-    /// Tickets given.
+    /// The number of tickets issued.
     pub tickets: u64,
     seconds: u64,
 }
@@ -164,7 +164,7 @@ impl Sim<'_> {
             version: env!("CARGO_PKG_VERSION").into(),
             config_digest: self.case.policy.config_digest.clone(),
         };
-        // No segment ends by this record: a snapshot of now would not know yet what resuming finds out.
+        // Do not rotate at this record: a snapshot now would lack what resuming finds out.
         if !self.persist(now, vec![started], true) {
             return;
         }
@@ -175,7 +175,7 @@ impl Sim<'_> {
         self.carry_out(now, commands);
     }
 
-    /// The daemon ends, now. `power`: its machine does, too.
+    /// Kills the daemon now. With `power`, its machine loses power too.
     pub fn crash(&mut self, power: bool, back_after: Ms) {
         if !self.daemon.runs {
             return;
@@ -201,7 +201,7 @@ impl Sim<'_> {
         self.at(back, SimEvent::Start);
     }
 
-    /// An event is judged, and what follows from it is done.
+    /// Passes an event to the core and runs the resulting commands.
     pub fn take(&mut self, event: Event) {
         let now = self.now();
         let Some(state) = self.daemon.state.take() else { return };
@@ -279,7 +279,7 @@ impl Sim<'_> {
         }
     }
 
-    /// The journal takes no more: nothing is written to the world, and the process ends.
+    /// The journal has failed: all writes stop, and the process exits.
     fn halt(&mut self, why: &str) {
         self.world.faults.hit(Kind::DiskFull);
         self.world.faults.hit(Kind::DiskError);
@@ -302,7 +302,8 @@ impl Sim<'_> {
                     self.turn();
                 }
             }
-            // These pass no boundary: faults that wait for one would come earlier than in the stories of kept seeds.
+            // These pass no boundary. Otherwise faults would trigger earlier, and stored seeds would change their
+            // cases.
             Command::OverlapProbes { .. } => {
                 return self.at(self.world.t + 1, SimEvent::Overlap { generation: self.daemon.generation });
             }
@@ -319,7 +320,7 @@ impl Sim<'_> {
         self.boundary(generation);
     }
 
-    /// One second of the daemon: a tick, and the looks that are due.
+    /// One second of the daemon: a tick, and the probes that are due.
     pub fn second(&mut self, generation: u32) {
         self.daemon.seconds += 1;
         self.at(self.world.t + 1_000, SimEvent::Second { generation });
@@ -337,7 +338,7 @@ impl Sim<'_> {
         }
     }
 
-    /// Every look at once, apart from the grid.
+    /// Runs every probe now, outside the schedule.
     pub fn probe_now(&mut self, generation: u32) {
         self.probe_others();
         if self.daemon.generation == generation {
@@ -375,7 +376,7 @@ impl Sim<'_> {
         }
     }
 
-    /// What a look says reaches the loop after a while.
+    /// Delivers a probe's result to the event loop after a delay.
     fn receive(&mut self, takes: Ms, event: Event) {
         if takes < 50 {
             return self.take(event);
@@ -426,7 +427,7 @@ impl Sim<'_> {
         }
     }
 
-    /// The images at B, or how old the copy is that hooks promote; none where no hook tells.
+    /// The images at B, or the age of the copy that hooks promote; `None` if no hook reports it.
     fn probe_copy(&mut self, reports: bool) -> Option<MirrorFacts> {
         let plan = &self.case.policy.pairs[0].plan;
         if plan.mirrored {
@@ -452,7 +453,7 @@ impl Sim<'_> {
         MirrorFacts { images: self.world.images.iter().map(|i| i.age_facts(wall_ms, reports)).collect() }
     }
 
-    /// A turn of the keeper of the lease.
+    /// One attempt to acquire or renew the lease.
     fn turn(&mut self) {
         let lasts = self.case.environment.lease;
         let boot_ms = self.now().boot_ms;
@@ -473,10 +474,10 @@ impl Sim<'_> {
         self.take(event);
     }
 
-    /// Leave for one write of `epoch`.
+    /// Grants one write in `epoch`.
     ///
     /// # Errors
-    /// Why not.
+    /// The reason for the refusal.
     pub fn permit(&mut self, epoch: u64) -> Result<Ms, String> {
         if self.daemon.halted {
             return Err("the journal takes no records".into());
@@ -504,7 +505,7 @@ impl Sim<'_> {
         if left <= margin { Err("the lease ends too soon".into()) } else { Ok(left) }
     }
 
-    /// The rival looks for the lease. It keeps every rule, and writes nothing.
+    /// The rival tries to take the lease. It follows every rule and makes no other writes.
     pub fn rival(&mut self) {
         let (t, lasts) = (self.world.t, self.case.environment.lease);
         if !self.world.faults.on(Kind::Rival) {
@@ -531,7 +532,7 @@ impl Sim<'_> {
     }
 }
 
-/// Ours, nobody's, or seen unchanged for its whole duration.
+/// Whether the lease is ours, free, or was seen unchanged for its full duration.
 fn may_take(lease: &LeaseAtB, who: u8, seen: &mut Option<(u64, Ms)>, t: Ms, lasts: Ms) -> bool {
     if lease.holder == who || lease.holder == 0 {
         return true;

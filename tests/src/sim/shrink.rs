@@ -1,11 +1,11 @@
-//! From a story that fails to the shortest one that fails in the same way.
+//! Shrinks a failing case to the smallest one that fails in the same way.
 
 use super::Violation;
 use super::case::{Case, OperatorKind};
 use super::fault::{Fault, Until, When};
 use super::run::run_or_panic;
 
-/// A plot whose story is violated in the same invariant, and from which nothing can be taken away.
+/// A minimal case that violates the same invariant.
 #[must_use]
 pub fn shrink(case: &Case, violation: &Violation) -> Case {
     let fails = |case: &Case| run_or_panic(case, false).violation.is_some_and(|v| v.invariant == violation.invariant);
@@ -34,7 +34,7 @@ fn keep_if(case: &mut Case, change: impl FnOnce(&Case) -> Case, fails: &impl Fn(
     }
 }
 
-/// Everything that only adds noise is off.
+/// Turns off everything that only adds noise.
 fn plain(case: &Case) -> Case {
     let mut plain = case.clone();
     plain.environment.operator = OperatorKind::Prompt;
@@ -43,7 +43,7 @@ fn plain(case: &Case) -> Case {
     plain
 }
 
-/// A fault that lasts for a round time.
+/// The fault with a rounded duration.
 fn simpler(case: &Case, n: usize) -> Case {
     let mut faults = case.faults.clone();
     let Fault { begins, ends, .. } = &mut faults[n];

@@ -10,7 +10,7 @@ use super::steps::Write;
 use super::world::RouteTarget;
 use super::{Ms, Sim, SimEvent};
 
-/// A site that does not answer is waited for so long.
+/// The timeout for a site that does not answer.
 const TIMEOUT: Ms = 1_000;
 /// After attempts that have failed, the next one waits for up to a minute.
 const AFTER_FAILURES: Ms = 62_000;

@@ -1,4 +1,4 @@
-//! What happened in many stories, counted.
+//! Statistics over many cases.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,58 +10,58 @@ use super::case::{self, OperatorKind};
 use super::fault::Kind;
 use super::journal::Tail;
 
-/// So many stories give every check something to judge.
+/// With this many cases, every check must have applied.
 const JUDGES_ALL: u64 = 10_000;
-/// So many stories meet every fault.
+/// With this many cases, every kind of fault must have had an effect.
 const MEETS_ALL: u64 = 50_000;
 
-/// Counts over one or many stories.
+/// Counts over one or many cases.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stats {
-    /// Stories.
+    /// Cases.
     pub cases: u64,
     /// Events that the core judged.
     pub events: u64,
-    /// Stories in which a fault of this kind made a difference.
+    /// Cases in which a fault of this kind made a difference.
     pub effective: Vec<u64>,
-    /// How often an invariant or check had something to judge.
+    /// How often each invariant or check applied.
     pub judged: BTreeMap<String, u64>,
     /// Promotes that were started.
     pub promotes: u64,
-    /// Those of storage by hooks.
+    /// Promotes by storage hooks.
     #[serde(default)]
     pub promotes_by_hooks: u64,
-    /// Ends of the daemon, of whichever kind.
+    /// Exits of the daemon, of any kind.
     pub crashes: u64,
-    /// Those in the middle of a step, by its name; and of these, those after an effect, before the outcome was written down.
+    /// Exits during a step, by its name: all of them, and those between an effect and the record of its outcome.
     #[serde(default)]
     pub ended_in: BTreeMap<String, [u64; 2]>,
     /// Starts that were refused for a damaged journal.
     pub refused_starts: u64,
-    /// Orders of humans that were carried out.
+    /// Operator commands that were accepted.
     pub orders: u64,
-    /// And those that were refused.
+    /// Operator commands that were refused.
     pub orders_refused: u64,
-    /// How stories ended.
+    /// How cases ended.
     pub endings: BTreeMap<String, u64>,
-    /// What humans were like who were asked, and what losses of power left of the journal.
+    /// The kinds of operators who got a request, and what power losses left of the journal.
     #[serde(default)]
     pub met: BTreeMap<String, u64>,
 }
 
 /// Nexus on a clone was released.
 pub(super) const TAKEN_OVER: &str = "a takeover on a clone";
-/// One was thrown away again after it was found to be right.
+/// A clone was verified and then discarded.
 pub(super) const DRILLED: &str = "a drill that succeeded";
 
 impl Stats {
-    /// Of nothing.
+    /// Empty statistics.
     #[must_use]
     pub fn new() -> Self {
         Self { effective: vec![0; Kind::ALL.len()], ..Self::default() }
     }
 
-    /// One story is over.
+    /// One case is over.
     pub(super) fn close(&mut self, effective: &[bool], events: u64, judged: BTreeMap<String, u64>) {
         self.cases = 1;
         self.events = events;
@@ -69,7 +69,7 @@ impl Stats {
         self.judged = judged;
     }
 
-    /// Something of [`Stats::met`] happened.
+    /// Counts one item of [`Stats::met`].
     pub(super) fn meet(&mut self, what: &str) {
         *self.met.entry(what.to_owned()).or_default() += 1;
     }
@@ -112,7 +112,7 @@ impl Stats {
             .chain(others)
     }
 
-    /// Invariants, checks and kinds of faults that never had anything to do, though there were stories enough for them.
+    /// Invariants, checks and kinds of faults that were never exercised, although there were enough cases.
     #[must_use]
     pub fn idle(&self) -> Vec<String> {
         let (judges_all, meets_all) = (self.cases >= JUDGES_ALL, self.cases >= MEETS_ALL);

@@ -1,10 +1,10 @@
-//! The steps: small copies of `actions/src`, one operation at a time, so that a crash or a lost answer can fall between any
-//! two of them.
+//! The simulated steps: small copies of `actions/src`. They run one operation at a time, so that a crash or a lost
+//! answer can fall between any two.
 //!
-//! In: an order of the core. Out: writes that travel and land in the [`World`](super::world::World), and the step's result.
-//! Each step keeps the shape of its original: what it reads first, what it notes before it writes, which failure it calls
-//! transient, unknown or permanent. A write asks for a permit, travels, lands whether we live or not, and its answer comes
-//! back or is lost. Start reading at `Sim::advance`.
+//! In: an order of the core. Out: writes that land in the [`World`](super::world::World) after a delay, and the step's
+//! result. Each step follows its original: what it reads first, what it journals before it writes, and which failures
+//! are transient, unknown or permanent. A write needs a permit, lands even if the daemon has crashed, and its answer
+//! may be lost. Start reading at `Sim::advance`.
 
 mod on_clone;
 mod promote;
@@ -28,17 +28,17 @@ pub use promote::{Process, Promote};
 
 /// A call that is not answered is given up after this.
 const CALL: Ms = 3_000;
-/// A that gives no answer for this long is not asked any more.
+/// The fence gives up if A does not answer for this long.
 const GIVE_UP: Ms = 4_000;
-/// A promote begins so soon after it got leave, or not at all.
+/// A promote must start within this time after its grant.
 const PROMPTLY: Ms = 2_000;
-/// The whole fence.
+/// The timeout of the fence.
 const FENCE_WITHIN: Ms = 8_000;
-/// How long a stranger may have an image open.
+/// How long another client may have an image open.
 const STRANGER: Ms = 8_000;
 /// How long Nexus at B may take to answer a verify.
 const VERIFY_WITHIN: Ms = 8_000;
-/// How long the proof from outside may take.
+/// How long the route check may take.
 const ROUTE_CHECK_WITHIN: Ms = 15_000;
 
 /// A step under way.
@@ -46,7 +46,7 @@ const ROUTE_CHECK_WITHIN: Ms = 15_000;
 pub struct Task {
     /// Its number.
     pub id: u32,
-    /// What it was told.
+    /// Its order.
     pub order: StepOrder,
     stage: u8,
     deadline: Ms,
@@ -56,22 +56,22 @@ pub struct Task {
     /// What was noted last of each copy.
     copies: BTreeMap<usize, CopyNote>,
     no_grant: bool,
-    /// It was called off: nothing more of it is sent.
+    /// It was cancelled and sends nothing more.
     withdrawn: bool,
 }
 
 /// A write under way to the world.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Write {
-    /// The custom resource at A goes.
+    /// Deletes the custom resource at A.
     DeleteAtA,
     /// A's images are demoted.
     DemoteAtA,
     /// rbd-mirror at B stops.
     StopMirror,
-    /// rbd-mirror at B is refused.
+    /// rbd-mirror at B is blocklisted.
     Blocklist,
-    /// It is let in again.
+    /// The blocklist entry is removed.
     LiftBlocklist,
     /// rbd-mirror at B starts.
     StartMirror,
@@ -91,17 +91,17 @@ pub enum Write {
     Route(u8),
     /// Nexus at A becomes read-only.
     FreezeA,
-    /// It takes writes again.
+    /// Nexus at A accepts writes again.
     ThawA,
-    /// A recovery point of a Nexus that takes none.
+    /// A recovery point of a read-only Nexus.
     LastPoint,
     /// A clone of the newest recovery point.
     Clone,
     /// Nexus on the clone.
     StartClone,
-    /// It takes writes.
+    /// Nexus on the clone accepts writes.
     Release,
-    /// It goes, with the clone.
+    /// Nexus and its clone are removed.
     Discard,
 }
 
@@ -115,12 +115,12 @@ impl Write {
     }
 }
 
-/// Leave for one write.
+/// Permission for one write.
 #[derive(Debug, Clone, Copy)]
 pub struct WriteGrant {
     /// No write is sent after this, by our clock.
     until_boot_ms: Ms,
-    /// When the lease ends that allows it.
+    /// When the lease that allows it ends.
     lease_ends: Ms,
 }
 
@@ -130,18 +130,18 @@ pub struct Sent {
     write: Write,
     run: String,
     grant: WriteGrant,
-    /// From here on its sender does not wait for an answer any more.
+    /// When its sender stops waiting for an answer.
     given_up: Ms,
 }
 
-/// What a step hears.
+/// An input of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Input {
     /// Time went by.
     Timer,
-    /// What it asked to remember is on disk, or is not.
+    /// Whether its note reached the disk.
     Noted(bool),
-    /// Its write landed, and it was told.
+    /// Its write landed and was acknowledged.
     Landed,
     /// No answer.
     Lost,
@@ -171,7 +171,7 @@ fn failed(failure: Failure, message: impl Into<String>) -> Next {
 }
 
 impl Sim<'_> {
-    /// Begins a try of a step; an earlier one ends.
+    /// Starts an attempt of a step, and ends any earlier one.
     pub fn start_task(&mut self, order: StepOrder) {
         self.daemon.tasks.retain(|task| task.order.step != order.step);
         self.check_order(&order);
@@ -194,7 +194,7 @@ impl Sim<'_> {
         self.at(t + 1, SimEvent::Go { generation, id, input: Input::Timer });
     }
 
-    /// Nothing more of the step's try is sent.
+    /// Cancels the step's attempt: it sends nothing more.
     pub fn withdraw(&mut self, step: Step) {
         self.daemon.tasks.iter_mut().filter(|task| task.order.step == step).for_each(|task| task.withdrawn = true);
     }
@@ -206,21 +206,22 @@ impl Sim<'_> {
         let until = self.now().boot_ms + self.permit(task.order.epoch)?;
         let lease_ends = self.lease.renewed + self.case.environment.lease;
         let until_boot_ms = match write {
-            // The keeper of a promote also knows until when what the order rests on holds, and that leave is taken up at once.
+            // The supervisor of a promote also enforces when the order's checks expire, and that the grant is used at
+            // once.
             Write::StartPromote(_) => {
                 let begins = self.now().boot_ms + PROMPTLY;
                 until.min(begins).min(task.order.start_before_ms.unwrap_or(Ms::MAX))
             }
             _ => until.min(task.order.start_before_ms.unwrap_or(Ms::MAX)),
         };
-        // A step sends nothing by leave that is over. Of a promote its keeper sees to that.
+        // A step sends nothing with an expired grant. For a promote, its supervisor enforces this.
         if until_boot_ms <= self.now().boot_ms && !matches!(write, Write::StartPromote(_)) {
             return Err("it leaves no time".into());
         }
         Ok(WriteGrant { until_boot_ms, lease_ends })
     }
 
-    /// A step goes on.
+    /// A step continues.
     pub fn go(&mut self, generation: u32, id: u32, input: Input) {
         let mut input = input;
         loop {
@@ -246,7 +247,7 @@ impl Sim<'_> {
                     input = Input::Noted(go_on);
                 }
                 Next::Send(write) => {
-                    // Whatever was seen by now is judged before leave is given, and may call off this try.
+                    // Pending readings are handled before the grant, and may cancel this attempt.
                     self.daemon.tasks.push(task);
                     self.take(Event::Tick);
                     let Some(task) = self.task(id) else { return };
@@ -270,7 +271,7 @@ impl Sim<'_> {
         }
     }
 
-    /// Takes a try that is under way into the hand.
+    /// Takes a running attempt out of the task list.
     fn task(&mut self, id: u32) -> Option<Task> {
         let at = self.daemon.tasks.iter().position(|task| task.id == id)?;
         Some(self.daemon.tasks.swap_remove(at))
@@ -278,7 +279,7 @@ impl Sim<'_> {
 
     fn end_task(&mut self, generation: u32, task: &Task, next: Next) {
         let Next::End(result) = next else { return };
-        // The effect is there, and nobody has written down how it ended.
+        // The effect has happened, and its outcome is not journaled.
         if self.boundary(generation) {
             return;
         }
@@ -287,7 +288,7 @@ impl Sim<'_> {
     }
 
     fn send(&mut self, generation: u32, id: u32, write: Write, grant: WriteGrant) {
-        // Leave was given and nothing is sent yet.
+        // The write is granted but not yet sent.
         if self.boundary(generation) {
             return;
         }
@@ -298,7 +299,7 @@ impl Sim<'_> {
         self.send_now(generation, id, write, grant);
     }
 
-    /// A write leaves us, unless what held it up has outlasted the leave.
+    /// Sends a write, unless its grant expired during the delay.
     pub fn send_now(&mut self, generation: u32, id: u32, write: Write, grant: WriteGrant) {
         let left = grant.until_boot_ms.saturating_sub(self.now().boot_ms);
         if left == 0 {
@@ -335,7 +336,7 @@ impl Sim<'_> {
         Some(self.rng.between(100, millis(self.case.policy.pairs[0].plan.lease_margin)))
     }
 
-    /// A write reaches its target, whether or not who sent it lives.
+    /// A write reaches its target, even if its sender has crashed.
     pub fn land(&mut self, generation: u32, id: u32, sent: &Sent) {
         let Sent { write, ref run, grant, given_up } = *sent;
         let t = self.world.t;
@@ -359,11 +360,11 @@ impl Sim<'_> {
         if let Some(begun) = self.under_way.as_mut().filter(|_| lands) {
             begun.landed = true;
         }
-        // The effect has landed, and who sent it does not know.
+        // The effect has landed, and its sender does not know.
         if self.daemon.generation == generation && self.boundary(generation) {
             return;
         }
-        // Who has given up does not listen any more.
+        // A sender that has given up gets no answer.
         if t <= given_up {
             let (input, at) = if lost { (Input::Lost, given_up) } else { (answer, t + 1) };
             self.at(at, SimEvent::Go { generation, id, input });
@@ -421,7 +422,7 @@ impl Sim<'_> {
             Write::Nonce => world.nonce = world.nexus_b_serves(),
             Write::Route(n) => {
                 let target = &mut world.route[usize::from(n)];
-                // Compare-and-set: somebody may have been here since we read.
+                // Compare-and-set: the route may have changed since it was read.
                 if *target != RouteTarget::ToA {
                     return Err(Failure::Transient);
                 }
@@ -451,7 +452,7 @@ impl Sim<'_> {
             Input::NoGrant if step != Step::Promote => {
                 return failed(Failure::Transient, "no write permission: the lease leaves no time");
             }
-            // What A refuses or fails is no failure of ours: it is looked at again, and asked again.
+            // An error from A does not fail the step: it reads the state again and retries.
             Input::Failed(_) if step == Step::Fence => return Next::Wait(1_000),
             Input::Lost if step != Step::Fence => return failed(Failure::Unknown, format!("{step}: no answer")),
             Input::Failed(failure) => return failed(failure, format!("{step}: an error answer")),
@@ -634,7 +635,7 @@ impl Sim<'_> {
         }
         let world = &mut self.world;
         let (cached, until) = world.cached;
-        // A resolver asks anew when its answer is too old.
+        // A resolver queries again when its answer has expired.
         if t >= until && !world.faults.hit(Kind::StaleResolver) {
             world.cached = (world.route[1], t + self.case.environment.ttl);
         }

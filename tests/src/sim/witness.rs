@@ -1,4 +1,4 @@
-//! Who looks at A from elsewhere, and who answers in a witness' place: the daemon itself, or somebody beside it.
+//! The witnesses, including false ones: the daemon itself or another host at B.
 //!
 //! Start reading at [`Sim::poll_witnesses`].
 
@@ -9,7 +9,7 @@ use super::fault::Kind;
 use super::shell::PAIR;
 
 impl Sim<'_> {
-    /// Each witness once.
+    /// Polls each witness once.
     pub fn poll_witnesses(&mut self) {
         let generation = self.daemon.generation;
         for (n, witness) in self.case.policy.pairs[0].witnesses.iter().enumerate() {
@@ -26,7 +26,7 @@ impl Sim<'_> {
         }
     }
 
-    /// What somebody at B says who answers in the place of a witness at a third site: what we see ourselves.
+    /// The report of a host at B that answers in place of the witness. It sees what the daemon sees.
     fn answer_from_b(&mut self, kind: WitnessKind) -> Option<(WitnessReport, Speaker)> {
         if kind != WitnessKind::ThirdSite {
             return None;
@@ -57,7 +57,7 @@ impl Sim<'_> {
             return absent("no answer");
         }
         if kind == WitnessKind::PrimarySite {
-            // It stands beside A: what cuts A off cuts it off, too.
+            // This witness is at A, so it is cut off whenever A is.
             let cut = faults.on(Kind::SiteCut) || faults.on(Kind::CutThere) || faults.on(Kind::CutBack);
             if cut || self.world.a_is_still() {
                 return absent("no answer");

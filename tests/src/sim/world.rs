@@ -1,8 +1,8 @@
 //! The world around the daemon: two sites, their links, the images and their mirror, the route, and the data.
 //!
-//! In: time, faults, writes that land. Out: what a look at it says, and what of the data is lost or written twice. Data are
-//! numbered writes, one each [`WRITE_EVERY`], at whichever Nexus takes them: a write is known by its time, so that a
-//! site's data are the times at which it took writes, and nothing has to happen for each of them.
+//! In: time, faults, and writes that land. Out: probe results, and which data are lost or written twice. The data are
+//! writes, one each [`WRITE_EVERY`], at whichever Nexus accepts them. A write is identified by its time, so a site's
+//! data are the periods in which it accepted writes, and single writes need no events.
 
 use understudy_core::{
     COPY, CopyNote, ImageFacts, ImageName, ImagePoint, InterruptedCopy, PointState, Reading, Reason, RecoveryPoint,
@@ -19,7 +19,7 @@ pub const WRITE_EVERY: Ms = 100;
 /// Flapping goes from up to down, or back, after this time.
 pub const FLAP_EVERY: Ms = 4_000;
 
-/// Where the route leads.
+/// Where the route points.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RouteTarget {
     /// To A.
@@ -30,11 +30,11 @@ pub enum RouteTarget {
     Elsewhere,
 }
 
-/// Which faults are in force.
+/// The active faults.
 #[derive(Debug, Clone)]
 pub struct ActiveFaults {
     count: Vec<u8>,
-    /// Which of them made a difference.
+    /// Which of them had an effect.
     pub effective: Vec<bool>,
 }
 
@@ -43,20 +43,20 @@ impl ActiveFaults {
         Self { count: vec![0; Kind::ALL.len()], effective: vec![false; Kind::ALL.len()] }
     }
 
-    /// Whether it is in force, without saying that it made a difference.
+    /// Whether the fault is active. This does not mark it as effective.
     #[must_use]
     pub fn on(&self, kind: Kind) -> bool {
         self.count[kind.at()] > 0
     }
 
-    /// Whether it is in force; then it made a difference.
+    /// Whether the fault is active. If so, it is marked as effective.
     pub fn hit(&mut self, kind: Kind) -> bool {
         let on = self.on(kind);
         self.effective[kind.at()] |= on;
         on
     }
 
-    /// A moment's fault came about.
+    /// Marks an instantaneous fault as effective.
     pub fn note_effect(&mut self, kind: Kind) {
         self.effective[kind.at()] = true;
     }
@@ -92,11 +92,11 @@ pub struct Image {
     pub primary_a: bool,
     /// Whether it is primary at B.
     pub primary_b: bool,
-    /// Whole copies at B, the oldest first.
+    /// Complete copies at B, oldest first.
     pub intact: Vec<Snapshot>,
-    /// The copy under way, and when it will be whole.
+    /// The copy under way, and when it will be complete.
     pub syncing: Option<(Snapshot, Ms)>,
-    /// The newest recovery point that is whole at B, and the writes in it.
+    /// The newest complete recovery point at B, and the writes in it.
     pub point: Option<(RecoveryPoint, Ms)>,
     /// The mark of a promote that did not finish.
     pub orphan: bool,
@@ -106,13 +106,13 @@ pub struct Image {
     pub content: Option<Ms>,
     /// Whether the undo snapshot is there.
     pub undo: bool,
-    /// Whether hooks promote it: what they keep is always one whole copy.
+    /// Whether hooks promote it. Such storage always holds one complete copy.
     pub by_hooks: bool,
     /// What a demotion at A has left, and how long it takes to copy it.
     last: Option<(Snapshot, Ms)>,
     /// rbd-mirror was stopped in the middle of the copy under way.
     interrupted: bool,
-    /// It went on with such a copy since, one object too late: nothing that B says shows it.
+    /// It resumed such a copy and skipped an object. No status at B shows this.
     pub lacks_object: bool,
     /// How many objects of the copy under way are said to be copied.
     copied: u64,
@@ -144,7 +144,7 @@ impl Image {
         }
     }
 
-    /// What `rbd` at B says of it. A primary has no copies: what was copied before says nothing of it any more.
+    /// What `rbd` at B reports. A primary image reports no copies.
     #[must_use]
     pub fn facts(&self, reports_time: bool) -> ImageFacts {
         let newest = self.intact.last().filter(|_| !self.primary_b);
@@ -154,7 +154,7 @@ impl Image {
             newest_complete: newest.map(|s| s.id),
             syncing: self.syncing.map(|(s, _)| s.id),
             progress: self.syncing.map(|_| (self.copied, 256)),
-            // Whole seconds, as Ceph tells them; of a demoted image it tells none.
+            // Ceph reports whole seconds, and no time for a demoted image.
             source_time_ms: newest
                 .filter(|_| reports_time && self.primary_a)
                 .map(|s| s.taken_wall_ms.div_euclid(1000) * 1000),
@@ -188,8 +188,8 @@ impl Image {
         }
     }
 
-    /// What the age hook at B says of it, by B's wall clock: whole seconds, and one more, since the last may be cut off. What
-    /// would be taken in the future has no age.
+    /// What the age hook at B reports, by B's wall clock: whole seconds plus one for the truncation. A snapshot from
+    /// the future has no age.
     #[must_use]
     pub fn age_facts(&self, wall_ms: i64, reports: bool) -> ImageFacts {
         let age_ms = self.intact.last().filter(|_| reports).map(|s| wall_ms - s.taken_wall_ms);
@@ -206,7 +206,7 @@ impl Image {
         points.iter().any(|point| point.image == self.name && (point.newest_complete, point.mid_sync) == now)
     }
 
-    /// Whether the copy is all that A had when it was demoted; what is primary by now was promoted as such.
+    /// Whether the copy has everything that A had at its demotion. A primary image was promoted from such a copy.
     #[must_use]
     pub fn is_left_by_a_demotion(&self) -> bool {
         self.primary_b || self.last.is_some() && !self.lacks_last()
@@ -216,21 +216,22 @@ impl Image {
         self.last.is_some_and(|(last, _)| self.intact.last().is_none_or(|newest| newest.id < last.id))
     }
 
-    /// What a forced promote leaves: in the middle of a sync the generation before the newest whole one (CEPH).
+    /// The content after a forced promote. During a sync this is the generation before the newest complete one, as
+    /// measured on Ceph.
     fn promoted_content(&self) -> Ms {
         let back = if self.syncing.is_some() && !self.by_hooks { 2 } else { 1 };
         let at = self.intact.len().saturating_sub(back);
         self.intact.get(at).map_or(0, |s| if self.intact.len() < back { 0 } else { s.upto })
     }
 
-    /// Whether the first copy after the initial one is or was under way at the end: nobody knows when what a promote leaves
-    /// was written.
+    /// Whether the first copy after the initial one is, or was last, under way. The age of the promoted content is then
+    /// unknown.
     #[must_use]
     pub fn is_in_first_copy(&self) -> bool {
         self.was_in_first_copy || (self.syncing.is_some() && self.intact.len() <= 1)
     }
 
-    /// The promote ends well.
+    /// The promote succeeds.
     pub fn promote(&mut self) {
         let content = self.promoted_content();
         self.content = Some(content);
@@ -254,9 +255,9 @@ pub struct World {
     pub cr_at_a: bool,
     /// Somebody put it back after it was deleted.
     pub cr_put_back: bool,
-    /// How far A's wall clock is set apart.
+    /// The offset of A's wall clock.
     pub a_clock: i64,
-    /// How far it has gone wrong by its rate.
+    /// The drift of A's wall clock.
     pub a_drift: Drift,
     /// How far it was set forward since it was compared with ours.
     pub a_clock_unmeasured: Option<Ms>,
@@ -264,7 +265,7 @@ pub struct World {
     pub mirror_runs: bool,
     /// Whether rbd-mirror at B is refused by its cluster.
     pub mirror_refused: bool,
-    /// Whether the schedule of the way back is there.
+    /// Whether the snapshot schedule for mirroring back exists.
     pub schedule: bool,
     /// The recovery points at A, oldest first, and the writes in each.
     pub points_at_a: Vec<(RecoveryPoint, Ms)>,
@@ -291,20 +292,20 @@ pub struct World {
     next_snapshot: u64,
 }
 
-/// Images of a pair are not copied in step.
+/// The images of a pair take different times to copy.
 fn copy_takes(environment: &Environment, image: usize) -> Ms {
     environment.sync_takes * (1 + image as Ms)
 }
 
-/// Clocks whose rate is off.
+/// Clocks that drift.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Drift {
     /// How much, in milliseconds within 1000 s.
     ppm: i64,
     since: Ms,
-    /// What the wall clock is off by, up to `since`.
+    /// The error of the wall clock, up to `since`.
     wall: i64,
-    /// What the clock that counts from the boot is off by, up to `since`.
+    /// The error of the boot clock, up to `since`.
     boot: i64,
 }
 
@@ -313,19 +314,19 @@ impl Drift {
         i64::try_from(t.saturating_sub(self.since)).unwrap_or(0) * self.ppm / 1_000_000
     }
 
-    /// What the wall clock is off by, now.
+    /// The current error of the wall clock.
     #[must_use]
     pub fn wall(&self, t: Ms) -> i64 {
         self.wall + self.of_late(t)
     }
 
-    /// What the clock that counts from the boot is off by, now.
+    /// The current error of the boot clock.
     #[must_use]
     pub fn boot(&self, t: Ms) -> i64 {
         self.boot + self.of_late(t)
     }
 
-    /// From now on the rate is off by so much more. Whether the clocks went wrong meanwhile.
+    /// Adds to the drift rate. Returns whether the clocks have drifted since the last change.
     pub fn change(&mut self, t: Ms, ppm: i64) -> bool {
         let of_late = self.of_late(t);
         (self.wall, self.boot, self.since) = (self.wall + of_late, self.boot + of_late, self.since.max(t));
@@ -343,9 +344,9 @@ impl Drift {
 /// When a site took writes.
 #[derive(Debug, Clone, Default)]
 pub struct Taken {
-    /// The times that are over.
+    /// The past periods.
     pub past: Vec<(Ms, Ms)>,
-    /// Since when it does.
+    /// The start of the current period.
     pub since: Option<Ms>,
 }
 
@@ -374,7 +375,7 @@ impl Taken {
 }
 
 impl World {
-    /// A world in which all is well and A is the active site. Without images there is a copy that hooks promote.
+    /// A healthy world in which A is the active site. Without images there is a copy that hooks promote.
     #[must_use]
     pub fn new(images: &[ImageName], environment: &Environment) -> Self {
         let by_hooks = images.is_empty().then(|| ImageName::from(COPY));
@@ -405,7 +406,7 @@ impl World {
         }
     }
 
-    /// Whether A is off or hangs as a whole.
+    /// Whether all of A is off or frozen.
     #[must_use]
     pub fn a_is_still(&self) -> bool {
         self.faults.on(Kind::SiteCrash) || self.faults.on(Kind::SiteFreezes)
@@ -436,7 +437,7 @@ impl World {
         (promoted || cloned) && !self.faults.on(Kind::NexusBDies)
     }
 
-    /// Brings the account of who takes writes up to date.
+    /// Updates the record of which sites accept writes.
     pub fn update_writers(&mut self) {
         let (a, b) = (self.a_takes_writes(), self.nexus_b_serves());
         self.taken_a.set(a, self.t);
@@ -458,7 +459,7 @@ impl World {
         self.update_writers();
     }
 
-    /// Whether a request of ours reaches A. If not, who tries waits in vain.
+    /// Whether our requests reach A. If not, they time out.
     pub fn reaches_a(&mut self) -> bool {
         let f = &mut self.faults;
         let dead = f.hit(Kind::SiteCrash) | f.hit(Kind::SiteFreezes);
@@ -470,7 +471,7 @@ impl World {
         !(self.faults.hit(Kind::SiteCut) | self.faults.hit(Kind::CutBack))
     }
 
-    /// One look at A, and how long it takes.
+    /// One probe of A, and how long it takes.
     pub fn probe(&mut self, domain: understudy_core::Domain, rng: &mut Rng) -> (Reading, Ms) {
         use understudy_core::Domain;
         const IN_VAIN: Ms = 1_000;
@@ -499,7 +500,7 @@ impl World {
         }
     }
 
-    /// A takes a mirror snapshot, if it lives, and B begins to copy it, if it can.
+    /// If A is up, it takes a mirror snapshot, and B starts to copy it if it can.
     pub fn snapshot(&mut self, environment: &Environment, a_wall_ms: i64) -> Option<Snapshot> {
         let is_up = !self.a_is_still() && !self.faults.on(Kind::CephCrash);
         if !is_up {
@@ -522,7 +523,7 @@ impl World {
         Some(taken)
     }
 
-    /// A takes a recovery point, and a mirror snapshot behind it. Whether it lives.
+    /// A takes a recovery point and then a mirror snapshot. Returns whether A is up.
     pub fn point(&mut self, point: RecoveryPoint, upto: Ms, environment: &Environment, a_wall_ms: i64) -> bool {
         if !self.a_is_still() && !self.faults.on(Kind::CephCrash) {
             self.points_at_a.push((point, upto));
@@ -563,7 +564,7 @@ impl World {
         }
     }
 
-    /// Copies that have become whole.
+    /// Finishes the copies that are due.
     pub fn sync(&mut self) {
         if self.images.iter().all(|i| i.syncing.is_none() && !i.lacks_last()) {
             return;

@@ -1,15 +1,15 @@
-//! What makes two states the same: everything that can be seen of them, with each time as an age.
+//! The identity of a state: a digest of everything observable, with each time replaced by its age.
 
 use std::fmt::{self, Debug, Write};
 use std::hash::{DefaultHasher, Hasher};
 
 use understudy_core::Now;
 
-/// Where the clocks of a small world begin. No other number in a state is as large as these but below `BEYOND`.
+/// The initial time of a small world. Every number in a state between this and `BEYOND` is a time.
 pub const START: Now = Now { boot_ms: 1_000_000_000_000, wall_ms: 2_000_000_000_000, boot_id: 7 };
 const BEYOND: u64 = 3_000_000_000_000;
 
-/// 128 bits of `things`, seen at `now`: among a billion states two that differ share them with a chance below 1e-20.
+/// A 128-bit digest of `things` at `now`. Among a billion states, the chance of a collision is below 1e-20.
 pub fn digest(now: Now, things: &[&dyn Debug]) -> u128 {
     let mut ages = Ages::new(now);
     for thing in things {
@@ -18,7 +18,7 @@ pub fn digest(now: Now, things: &[&dyn Debug]) -> u128 {
     ages.end()
 }
 
-/// Takes a text in which each time is taken as its age.
+/// Hashes a text, with each time replaced by its age.
 struct Ages {
     now: Now,
     number: Option<u64>,

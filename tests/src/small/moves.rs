@@ -2,36 +2,36 @@
 
 use understudy_core::{Failure, Step};
 
-/// What is read in one second, beside what is so anyway.
+/// What changes in the readings of one second.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Condition {
     /// Nothing unusual.
     Calm,
     /// The primary site dies: from here on all of it is Down.
     Dies,
-    /// It lives again.
+    /// The primary site recovers.
     Returns,
     /// One probe of the dead site answers once.
     Blip,
-    /// One probe can not tell, once.
+    /// One probe is inconclusive, once.
     Unsure,
     /// A new mirror snapshot of the primary arrives.
     Advance,
-    /// From here on a copy is under way that never comes to its end.
+    /// From here on a copy is under way that never completes.
     Syncs,
     /// The witness sees A alive, once.
     WitnessAlive,
-    /// The witness is not heard any more.
+    /// The witness no longer answers.
     WitnessSilent,
     /// A self-check fails, once.
     Doubt,
     /// A self-check fails from here on.
     Unfit,
-    /// We stand still for longer than a stall, but not for so long that a reading grows stale.
+    /// The daemon pauses for longer than the stall limit, but no reading becomes stale.
     Stall,
     /// The wall clock jumps.
     Jump,
-    /// The lease can not be renewed, once.
+    /// The lease cannot be renewed, once.
     LeaseLost,
     /// Another held the lease meanwhile: ours again, at a higher epoch.
     LeaseAcquired,
@@ -46,49 +46,49 @@ pub enum Condition {
 pub enum Act {
     /// A second goes by, and everything is read.
     Second(Condition),
-    /// A second goes by and nobody looks.
+    /// A second passes without readings.
     Moment,
-    /// A human says yes, and that he accepts an unconfirmed fence, or not.
+    /// An operator approves.
     Approve {
-        /// Whether he accepts it.
+        /// Whether the operator accepts an unconfirmed fence.
         unfenced: bool,
     },
-    /// A human says no.
+    /// An operator denies the request.
     Deny,
-    /// A human orders a failover, without being asked.
+    /// An operator starts a failover without a request.
     Failover,
-    /// A human orders a failover by force.
+    /// An operator forces a failover.
     Force,
-    /// A human pauses the pair.
+    /// An operator pauses the pair.
     Pause,
-    /// A human pauses the pair for two seconds.
+    /// An operator pauses the pair for two seconds.
     Rest,
-    /// A human ends the pause.
+    /// An operator ends the pause.
     Resume,
-    /// A human gives the run up.
+    /// An operator abandons the run.
     Abandon,
-    /// A human orders another try of what is stuck.
+    /// An operator retries the stuck step.
     Retry,
-    /// A human leaves out what is stuck.
+    /// An operator skips the stuck step.
     Skip(Step),
-    /// A human lifts the block.
+    /// An operator lifts the block.
     Unblock,
-    /// A try of a step ends well.
+    /// An attempt of a step succeeds.
     Done(Step),
     /// The fence is confirmed.
     Fenced,
-    /// A try of a step fails.
+    /// An attempt of a step fails.
     Failed(Step, Failure),
     /// The daemon stops and starts again.
     Restart,
-    /// It reads its file in again, which says `observe` from here on.
+    /// The daemon reloads its settings, which now say `observe`.
     Reload,
 }
 
 /// What happens to which pair, and whether the daemon dies in the middle of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Move {
-    /// The pair's place.
+    /// The pair's index.
     pub pair: u32,
     /// What happens.
     pub act: Act,
@@ -97,7 +97,7 @@ pub struct Move {
 }
 
 impl Act {
-    /// Its place in the set of what went wrong; none = it belongs to every story.
+    /// Its index in the set of faults; `None` if it is not a fault.
     pub fn fault(self) -> Option<u32> {
         Some(match self {
             Act::Second(Condition::Calm | Condition::Dies)
@@ -139,7 +139,7 @@ impl Act {
     }
 }
 
-/// The place of the daemon's death in the set of what went wrong.
+/// The index of a daemon crash in the set of faults.
 pub const CRASH: u32 = 20;
-/// The place of [`Act::Reload`] in the set of what went wrong.
+/// The index of [`Act::Reload`] in the set of faults.
 pub const RELOAD: u32 = 26;

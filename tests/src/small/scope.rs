@@ -1,4 +1,4 @@
-//! How large a small world is: its policy, and how much may go wrong in one story.
+//! The size of a small world: its policy, and the limit on faults per case.
 
 use understudy_core::{ClonePolicy, Domain, Flap, Mode, PairPolicy, PlanPolicy, Policy, ProbePolicy, Purpose};
 
@@ -15,16 +15,16 @@ pub struct Scope {
     pub observing: Policy,
     /// Whether the witness sees A.
     pub witnessed: bool,
-    /// How many things may go wrong in one story, each kind at most once.
+    /// The most faults per case, each kind at most once.
     pub faults: u32,
-    /// For how many seconds in all others may let us wait.
+    /// The total seconds that operators and steps may delay.
     pub patience: u8,
-    /// How many moves a story has at most.
+    /// How many moves a case has at most.
     pub depth: u32,
 }
 
-/// Every search that is made and claimed: scope, things that go wrong, depth, seconds of waiting. `small_worlds` makes them,
-/// and the table of `docs/proof.md` has a row for each.
+/// Every search: scope, faults, depth, seconds of waiting. `small_worlds` runs them, and the table in `docs/proof.md`
+/// has a row for each.
 const SEARCHED: [(&str, u32, u32, u8); 16] = [
     ("observe", 2, 24, 2),
     ("confirm", 1, 24, 2),
@@ -108,8 +108,8 @@ impl Scope {
     }
 }
 
-/// Two voters a domain in all three, read each second. What is limited in time is over after two seconds, so that a story of
-/// little patience outlasts each of the limits.
+/// Two voters in each of the three domains, read each second. Every time limit is two seconds, so that a case with
+/// little waiting can exceed each.
 fn policy(mode: Mode, mirrored: bool, kubernetes: bool, pairs: usize) -> Policy {
     let names = ["nexus", "other"];
     Policy {

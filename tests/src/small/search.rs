@@ -1,4 +1,4 @@
-//! The search itself: breadth first, so that the first story found is the shortest.
+//! The search itself: breadth first, so that the first case found is the shortest.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
@@ -24,15 +24,15 @@ pub struct Found {
     pub exhausted: bool,
     /// Whether the search ended because of its limit.
     pub cut: bool,
-    /// How often each invariant was judged.
+    /// How often each invariant was checked.
     pub judged: Counts,
     /// How often each move was made, by its name.
     pub moves: BTreeMap<String, u64>,
-    /// The shortest story that breaks an invariant.
+    /// The shortest case that breaks an invariant.
     pub broken: Option<(Violation, Vec<Move>)>,
 }
 
-/// Looks at every state of `scope` within its depth, or until `limit` states are known.
+/// Visits every state of `scope` within its depth, or until `limit` states are known.
 #[must_use]
 pub fn search(scope: &Scope, limit: usize) -> Found {
     let first = World::new(scope);
@@ -93,7 +93,7 @@ fn successors(world: &World, scope: &Scope) -> Vec<(Move, World)> {
         let after = world.after(scope, one);
         let records = u8::try_from(after.records.len()).unwrap_or(u8::MAX);
         all.push((one, after.clone()));
-        // One more thing goes wrong than the move itself may be.
+        // The crash counts as one more fault.
         if !after.may_die(scope) {
             continue;
         }
@@ -126,7 +126,7 @@ fn name_of(one: Move) -> String {
     }
 }
 
-/// A story in words: each move with what it made the journal say.
+/// A case as text: each move with the records that it journaled.
 #[must_use]
 pub fn describe(scope: &Scope, moves: &[Move]) -> String {
     let mut world = World::new(scope);
@@ -153,14 +153,14 @@ impl Found {
         }
     }
 
-    /// Whether every state within the scope was looked at, and each kept every rule.
+    /// Whether every state within the scope was visited without a violation.
     #[must_use]
     pub fn is_exhaustive(&self) -> bool {
         self.broken.is_none() && !self.cut
     }
 }
 
-/// The invariants that none of them has judged.
+/// The invariants that none of them has checked.
 #[must_use]
 pub fn unjudged(found: &[Found]) -> Vec<Invariant> {
     Invariant::ALL.into_iter().filter(|invariant| times(found, *invariant) == 0).collect()

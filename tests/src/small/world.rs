@@ -23,19 +23,18 @@ struct Surroundings {
     dead: bool,
     died: bool,
     heard: bool,
-    /// Our own check fails.
+    /// The self-check fails.
     unfit: bool,
     newest: u64,
     /// A copy is under way.
     syncing: bool,
-    /// Steps that this daemon has had begun, and whose end it has not heard of: what was under way when the one before it died
-    /// tells nobody.
+    /// Steps that this daemon has started and whose result is pending. Steps of a crashed daemon report nothing.
     sent: Vec<(u32, Step)>,
-    /// The pair and step that failed first: it may go on failing.
+    /// The pair and step that failed first: it may continue failing.
     failing: Option<(u32, Step)>,
     /// Seconds that went by while somebody else was to make the next move.
     waited: u8,
-    /// The set of what went wrong.
+    /// The set of faults so far.
     faults: u32,
 }
 
@@ -53,7 +52,7 @@ pub struct World {
 }
 
 impl World {
-    /// A healthy world, looked at for a few seconds.
+    /// A healthy world after a few seconds of probing.
     pub fn new(scope: &Scope) -> Self {
         let around = Surroundings {
             dead: false,
@@ -81,12 +80,12 @@ impl World {
         world
     }
 
-    /// What makes it the same as another.
+    /// The digest that identifies this state.
     pub fn digest(&self) -> u128 {
         digest(self.now, &[&self.state.without_alerts(), &self.checker.knowledge(), &self.around])
     }
 
-    /// The invariants that were judged by the last move, and how often.
+    /// The invariants that were checked by the last move, and how often.
     pub fn judged(&self) -> understudy_checker::Counts {
         self.checker.counts()
     }
@@ -118,7 +117,7 @@ impl World {
         moves
     }
 
-    /// Whether nothing will happen by itself: each pair waits for a step's end, for a human, or for A to die.
+    /// Whether nothing will happen by itself: each pair waits for a step's end, for an operator, or for A to die.
     fn others_turn(&self) -> bool {
         let mut pairs = (0..).map_while(|n| Some((n, self.state.durable(PairId(n))?)));
         pairs.all(|(n, pair)| match pair.open_run() {
@@ -130,7 +129,7 @@ impl World {
         })
     }
 
-    /// Each kind of fault once in a story, and no more of them than the scope has. A step that has failed may go on failing.
+    /// Each kind of fault once in a case, and no more of them than the scope has. A step that has failed may continue failing.
     fn may(&self, scope: &Scope, one: Move) -> bool {
         let again = matches!(one.act, Act::Failed(step, _) if self.around.failing == Some((one.pair, step)));
         one.act.fault().is_none_or(|fault| again || self.may_happen(scope, fault))
@@ -369,7 +368,7 @@ impl World {
     }
 
     fn facts(&self) -> MirrorFacts {
-        // A takes a snapshot each second, and the first that are seen are of before this world.
+        // A takes a snapshot each second. The first ones seen predate this world.
         let source_ms = 1000 * i64::try_from(self.around.newest).unwrap_or(0) - 20_000;
         let image = ImageFacts {
             image: "rbd/data".into(),
@@ -409,7 +408,7 @@ impl World {
         self.keep(commands);
     }
 
-    /// The rules by now.
+    /// The current policy.
     fn rules<'a>(&self, scope: &'a Scope) -> &'a Policy {
         if self.around.faults & (1 << RELOAD) == 0 { &scope.policy } else { &scope.observing }
     }
@@ -428,7 +427,7 @@ impl World {
         let mut records = vec![(before.now, before.state.snapshot(before.rules(scope)))];
         records.extend(self.records.iter().cloned());
         self.start_from(scope, records);
-        // The lease may be the first of all that is heard after a start; after `Act::Restart` a tick is.
+        // After this start the lease is the first event; after `Act::Restart` a tick is.
         for n in 0..count(scope) {
             let until_ms = Some(self.now.boot_ms + LEASE_MS);
             self.event(scope, Event::Lease { pair: PairId(n), until_ms, holder: None, epoch: None });
@@ -464,7 +463,7 @@ impl World {
         }
     }
 
-    /// A run for which time goes by without anything to wait for has been forgotten (L2).
+    /// A run that waits for nothing while time passes is stuck (L2).
     fn judge_idleness(&mut self, scope: &Scope, before: &World, one: Move) {
         // In `observe`, an open run waits for an operator to change the mode.
         let is_held = self.rules(scope).pairs.iter().all(|rules| rules.mode == Mode::Observe);
@@ -483,7 +482,7 @@ impl World {
         }
     }
 
-    /// A run that goes back waits one margin of the lease for a quiesce that may still land, and then goes on by itself (S6).
+    /// A rollback waits one lease margin for a quiesce that may still land, and then continues by itself (S6).
     fn brings_back_soon(&self, scope: &Scope, pair: &DurablePair) -> bool {
         let goes_back = pair.open_run().is_some_and(|run| matches!(run.phase, Phase::BringingBack { .. }));
         let margin = scope.policy.pairs.iter().map(|rules| rules.plan.lease_margin).max().unwrap_or_default();
@@ -497,20 +496,20 @@ impl World {
     }
 }
 
-/// Time that goes by, beside the second in which A dies, which every story has, and the one in which nobody looks, which comes
-/// once at most: what is decided right after a limit must be met by the most impatient story.
+/// Whether the move counts as waiting. The second in which A goes down and the one without readings do not count, so
+/// that even a case without waiting covers decisions right after a limit.
 fn is_waiting(act: Act) -> bool {
     matches!(act, Act::Second(_)) && act != Act::Second(Condition::Dies)
 }
 
-/// Whether the rbd-mirror that all pairs share is stopped for this one, or brought back: the others wait for it.
+/// Whether the shared rbd-mirror is stopped or being restarted for this pair. The other pairs wait for it.
 fn has_the_mirror(pair: &DurablePair) -> bool {
     pair.open_run().is_some_and(|run| run.was_begun(Step::Quiesce) && !run.is_over(Step::MirrorBack))
 }
 
 fn waits_for_nothing(pair: &DurablePair) -> bool {
     let Some(run) = pair.open_run() else { return false };
-    // What is ready waits for a yes, or for the other site.
+    // A prepared standby waits for an approval, or for the other site.
     if run.is_preparing() && run.ready_at().is_some() {
         return false;
     }

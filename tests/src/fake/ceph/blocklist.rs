@@ -1,6 +1,7 @@
-//! `ceph osd blocklist`: whom the OSDs refuse.
+//! `ceph osd blocklist`: the clients that the OSDs refuse.
 //!
-//! In: the words of one command line. Out: what the real program prints, and a mirror daemon or a workload that is cut off.
+//! In: the arguments of one command. Out: what the real program prints. A blocklisted mirror daemon or workload is cut
+//! off.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -62,7 +63,7 @@ impl Session<'_> {
                 cluster.images.values_mut().for_each(|image| image.stop_copying());
             }
             for image in cluster.images.values_mut() {
-                // A workload that is shut out gets write errors for ever.
+                // A blocklisted workload gets write errors permanently.
                 if image.workloads.iter().any(|watcher| watcher.address == address) {
                     image.workloads.clear();
                     image.volume.set_disk(Disk::ReadOnly(Instant::now()));

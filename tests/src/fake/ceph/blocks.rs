@@ -19,7 +19,7 @@ use crate::fake::volume::{Artifact, Content};
 /// The unit of changes, in bytes.
 const BLOCK: usize = 512;
 
-/// An export ends after so many bytes. No test has more data.
+/// The size limit of an export. No test has more data.
 const EXPORTED: usize = 512 * 1024;
 
 const HEADER: &[u8] = b"rbd diff v1\n";
@@ -119,7 +119,7 @@ fn encoded(content: &Content) -> Vec<u8> {
 fn decoded(bytes: &[u8]) -> Option<Content> {
     let Stored { repositories, artifacts, node_id, frozen_marker, admin_password, generation } =
         serde_json::from_slice(bytes.split(|byte| *byte == 0).next()?).ok()?;
-    // What comes in a diff is on the device.
+    // Imported data are written through to the device.
     let written = Instant::now().checked_sub(Duration::from_secs(60))?;
     let artifact = |(text, content_type, length, modified): (Option<String>, String, usize, i64)| {
         let bytes = text.and_then(|text| STANDARD.decode(text).ok()).map(bytes::Bytes::from);

@@ -1,8 +1,8 @@
-//! The programs `rbd` and `ceph`, as far as the daemon can tell.
+//! The fake programs `rbd` and `ceph`.
 //!
-//! In: `standin-rbd --socket S ARGS…` or `standin-ceph --socket S ARGS…`. The words are sent to the
-//! model and its answer is printed; while there is none, this process waits, and when it is killed the
-//! model sees the connection end. Out: an exit code. Start at [`cli_main`].
+//! In: `standin-rbd --socket S ARGS…` or `standin-ceph --socket S ARGS…`. The process sends its arguments to the model,
+//! waits for the answer and prints it. If it is killed, the model sees the connection close. Out: an exit code. Start
+//! at [`cli_main`].
 
 use std::io::{self, Read, Write};
 use std::os::unix::net::UnixStream;
@@ -12,7 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 
-/// The exit code by which a shell tells of a segmentation fault.
+/// The exit code that a shell reports for a segmentation fault.
 pub(super) const CRASHED: u8 = 139;
 
 /// What a program was called with.
@@ -26,7 +26,7 @@ pub struct Call {
     pub input: Vec<u8>,
 }
 
-/// What it says and how it ends.
+/// The output and exit code of a program.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Output {
     pub code: u8,
@@ -34,7 +34,7 @@ pub struct Output {
     pub stderr: Vec<u8>,
 }
 
-/// An [`Output`] as it travels.
+/// The wire form of an [`Output`].
 #[derive(Serialize, Deserialize)]
 pub(super) struct Reply {
     pub(super) code: u8,

@@ -57,7 +57,7 @@ fn log(level: i8, text: &str) -> String {
     format!("{now} 7f2e8528d380 {level:2} {text}\n\n")
 }
 
-/// Finds the cluster and proves who asks, as `global_init` and the monitor do.
+/// Finds the cluster and authenticates, as `global_init` and the monitor do.
 async fn connect<'a>(shared: &'a Shared, tool: &str, line: Line) -> Result<Session<'a>, Output> {
     let conf = line.option("conf").unwrap_or("/etc/ceph/ceph.conf").to_owned();
     let found = Side::BOTH.into_iter().find(|side| {
@@ -93,7 +93,7 @@ impl Session<'_> {
         self.shared.lock().model.at(self.side).condition == Condition::Away
     }
 
-    /// Nobody answers: refused and frozen look the same and cost the same.
+    /// The cluster does not answer. A refused and a frozen connection give the same error after the same time.
     async fn unreachable(&self) -> Output {
         let hunt = |limit: Duration| tokio::time::sleep(self.shared.timing.hunt.map_or(limit, |most| most.min(limit)));
         if self.tool == "ceph" {
@@ -150,7 +150,7 @@ impl Session<'_> {
         fail(13, &stderr)
     }
 
-    /// Hands an answer out, unless the cluster died under the command: then there is none.
+    /// Returns the answer, unless the cluster went down during the command.
     async fn deliver(&self, answer: Answer) -> Output {
         if self.away() {
             match self.line.seconds("rados-osd-op-timeout") {
@@ -181,7 +181,7 @@ impl Session<'_> {
         Err(fail(2, &format!("rbd: error opening pool '{pool}': (2) No such file or directory\n")))
     }
 
-    /// Opens the image named at `place` and looks at it.
+    /// Opens the image named at `place` and inspects it.
     pub(super) async fn open<T>(
         &self,
         place: usize,
@@ -220,7 +220,7 @@ impl Session<'_> {
         }
     }
 
-    /// Only whoever may write goes on. The text was not measured.
+    /// Fails without write permission. The text was not measured.
     pub(super) fn may_write(&self) -> Result<(), Output> {
         if self.caps == Caps::ReadOnly {
             return Err(fail(1, "rbd: error opening image: (1) Operation not permitted\n"));
@@ -573,7 +573,8 @@ impl Session<'_> {
         }
         if newest.state == MirrorState::NonPrimaryDemoted {
             let fresh = settled.is_some_and(|at| at.elapsed() < self.shared.timing.settle);
-            // Whoever copies has the image's lock. A dead one's is waited for, and then half of the demotion is kept.
+            // The copying daemon holds the image's lock. If it is dead, the promote waits for the lock and then keeps
+            // half of the demotion.
             if fresh || (!newest.complete && self.is_being_copied(&name)) {
                 let why = "failed to promote image: (30) Read-only file system";
                 return Err(self.promote_refused(30, why));
@@ -582,7 +583,7 @@ impl Session<'_> {
                 tokio::time::sleep(self.shared.timing.tick).await;
             }
         }
-        // Also where this site itself was demoted and the peer has gone on: no protection at all.
+        // This also succeeds if this site was demoted and the peer has since continued, so it protects nothing.
         tokio::time::sleep(self.shared.timing.promote).await;
         Ok(self.become_primary(&name, None, false))
     }
@@ -592,8 +593,8 @@ impl Session<'_> {
         state.model.at(self.side).images.get(name).is_some_and(|image| image.sync.is_some())
     }
 
-    /// Begins with an orphan snapshot, waits until the mirror daemon lets go, then rolls back what was
-    /// half copied. Killed in between, the orphan stays, and hides the half copy from the next try.
+    /// Creates an orphan snapshot, waits until the mirror daemon releases the image, then rolls back the partial copy.
+    /// If the command is killed in between, the orphan stays and hides the partial copy from the next attempt.
     async fn promote_by_force(&self, name: &str) -> Answer {
         if self.change(name, |image| image.crashes_a_promote()) == Some(true) {
             return Err(fail(CRASHED, "*** Caught signal (Segmentation fault) **\n"));
@@ -612,8 +613,8 @@ impl Session<'_> {
         Ok(self.become_primary(name, rollback, true))
     }
 
-    /// A daemon in the middle of a copy waits for its peer and never lets go; a killed one holds its
-    /// watch until that times out; one that is idle lets go at once.
+    /// A daemon that is copying waits for its peer and never releases the image. A killed one holds its watch until it
+    /// times out. An idle one releases the image at once.
     fn daemon_holds(&self, name: &str, half: bool) -> bool {
         let state = self.shared.lock();
         let cluster = state.model.at(self.side);

@@ -1,6 +1,6 @@
-//! What happens in a pair of clusters by itself: mirroring, status reports, snapshot schedules.
+//! The background work of a pair of clusters: mirroring, status reports, snapshot schedules.
 //!
-//! In: the model and the time. Out: one turn of everything, called again each tick. Start at [`turn`].
+//! In: the model and the time. Out: one round of that work, on each tick. Start at [`turn`].
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use super::model::{Cluster, Condition, Image, MirrorState, Model, Process, Row, 
 use crate::fake::side::Side;
 use crate::fake::volume::Volume;
 
-/// Where a scenario wants a copy to stand still.
+/// Where a scenario pauses a copy.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Hold {
     pub(super) at_object: Option<u64>,
@@ -29,7 +29,7 @@ pub(super) fn turn(model: &mut Model, timing: &Timing, hold: &Hold) {
     }
 }
 
-/// Takes the snapshots that the schedules want now.
+/// Takes the scheduled snapshots that are due.
 pub(super) fn scheduled(model: &mut Model, timing: &Timing, minute: u64) {
     for side in Side::BOTH {
         let cluster = model.at_mut(side);
@@ -58,13 +58,13 @@ fn works(cluster: &Cluster) -> bool {
         && cluster.daemon.blocklisted.is_none()
 }
 
-/// The life of one daemon: heartbeats, the end it was asked for, the way back from the blocklist.
+/// The lifecycle of one daemon: heartbeats, termination, and reconnecting after a blocklist entry.
 fn live(model: &mut Model, side: Side, timing: &Timing) {
     let reach = model.peers_reach();
     if model.at(side).condition != Condition::Up {
         return;
     }
-    // Told to end, it ends its copies first, and does not end while its peer is away.
+    // On SIGTERM it finishes its copies first, and does not exit while its peer is unreachable.
     let copying = model.at(side).images.values().any(|image| image.sync.is_some());
     if model.at(side).daemon.process == Process::Terminating && reach && !copying {
         model.at_mut(side).daemon.process = Process::Dead;
@@ -115,7 +115,7 @@ fn mirror(model: &mut Model, side: Side, timing: &Timing, hold: &Hold) {
             continue;
         };
         if !mine.mirrored || !theirs.mirrored || mine.primary() {
-            // The peer answers again: a forced promote is finished for the status text too.
+            // The peer answers again, so the status text also shows the forced promote as finished.
             mine.force_promoted &= !mine.primary();
             continue;
         }
@@ -150,7 +150,7 @@ fn create_copy(model: &mut Model, side: Side, name: &str) {
     model.at_mut(side).images.insert(name.to_owned(), image);
 }
 
-/// A flagged image is deleted and made anew by the next turn.
+/// A flagged image is deleted, and the next turn recreates it.
 fn finish_resync(model: &mut Model, side: Side, name: &str, timing: &Timing) {
     let cluster = model.at_mut(side);
     let flagged = cluster.images.get(name).and_then(|image| image.resync);
@@ -159,7 +159,7 @@ fn finish_resync(model: &mut Model, side: Side, name: &str, timing: &Timing) {
     }
 }
 
-/// Whether the peer went on from another point than this site's own last snapshot.
+/// Whether the peer continued from a point other than this site's last snapshot.
 fn diverged(mine: &Image, theirs: &Image, own_uuid: &str) -> bool {
     match mine.newest() {
         Some((snap, mirror)) if mirror.state == MirrorState::Demoted => {
@@ -169,8 +169,8 @@ fn diverged(mine: &Image, theirs: &Image, own_uuid: &str) -> bool {
     }
 }
 
-/// The peer's snapshot that is to be copied: the one a stopped copy stood in, as long as the peer has
-/// it, else the newest that is not here yet.
+/// The peer's snapshot to copy: that of an interrupted copy if the peer still has it, otherwise the newest that is
+/// missing here.
 fn next_to_copy(mine: &Image, theirs: &Image, peer_uuid: &str) -> Option<Snap> {
     let copies = || {
         mine.mirror_snaps()

@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Options that stand alone.
+/// Options without a value.
 const FLAGS: [&str; 10] =
     ["all", "verbose", "force", "recursive", "no-progress", "pretty-format", "version", "status", "help", "debug"];
-/// Options that take a value. What is in neither list is not recognised, as the real programs do it.
+/// Options with a value. Like the real programs, the fake rejects options that are in neither list.
 const VALUES: [&str; 27] = [
     "from-snap",
     "sparse-size",
@@ -40,7 +40,7 @@ const VALUES: [&str; 27] = [
     "rbd-default-clone-format",
 ];
 
-/// A command line, taken apart.
+/// A parsed command line.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Line {
     pub(super) words: Vec<String>,
@@ -52,7 +52,7 @@ pub(super) struct Line {
 pub(super) struct Unrecognised(pub(super) String);
 
 impl Line {
-    /// Takes `args` apart; what `ceph_args` sets comes first and is overridden.
+    /// Parses `args`, which override the options in `ceph_args`.
     pub(super) fn parse(tool: &str, args: &[String], ceph_args: &str) -> Result<Self, Unrecognised> {
         let mut line = Self::default();
         let environment = ceph_args.split_whitespace().map(str::to_owned);
@@ -63,7 +63,7 @@ impl Line {
                 continue;
             };
             let known = VALUES.contains(&name.as_str());
-            // rbd has no --connect-timeout: it ends with exit 1, which looks like something else.
+            // rbd has no --connect-timeout: it exits with 1, which is easy to mistake for another error.
             if tool == "rbd" && name == "connect-timeout" {
                 return Err(Unrecognised(word));
             }
@@ -90,7 +90,7 @@ impl Line {
         Duration::try_from_secs_f64(seconds).ok()
     }
 
-    /// Whether librbd's own log lines go to standard error, as they do unless told otherwise.
+    /// Whether librbd logs to standard error, which is the default.
     pub(super) fn logs(&self) -> bool {
         self.option("log-to-stderr") != Some("false") && self.option("err-to-stderr") != Some("false")
     }
@@ -105,7 +105,7 @@ impl Line {
         self.option("id").or(self.option("user")).or(full).unwrap_or("admin")
     }
 
-    /// `IMAGE`, `POOL/IMAGE` or `POOL/IMAGE@SNAP` at a place among the words, or by options.
+    /// `IMAGE`, `POOL/IMAGE` or `POOL/IMAGE@SNAP`, from a positional argument or from options.
     pub(super) fn image(&self, place: usize) -> (String, String, Option<String>) {
         let spec = self.words.get(place).map_or("", String::as_str);
         let (spec, snap) = match spec.split_once('@') {

@@ -1,8 +1,7 @@
-//! Two Ceph clusters with RBD snapshot mirroring, behind stand-ins of the programs `rbd` and `ceph`.
+//! Two fake Ceph clusters with RBD snapshot mirroring, used through fake `rbd` and `ceph` programs.
 //!
-//! In: command lines, sent by [`client::cli_main`] over a Unix socket, so that a hanging promote is a
-//! real process that hangs and can be killed; and what a scenario does to the sites. Out: the standard
-//! output, standard error and exit code that Ceph 16.2.15 was measured to give, and images whose
+//! In: faults from a scenario, and command lines that [`client::cli_main`] sends over a Unix socket. A hanging promote
+//! is thus a real process that can be killed. Out: the output and exit codes measured on Ceph 16.2.15, and images whose
 //! content is mirrored, rolled back and lost as measured. Start at [`Ceph`].
 
 mod blocklist;
@@ -36,7 +35,7 @@ use super::volume::{Disk, Volume};
 /// How long things take. The defaults are shortened; the measured times are in the comments.
 #[derive(Debug, Clone, Copy)]
 pub struct Timing {
-    /// How often the daemons look around.
+    /// How often the daemons run.
     pub tick: Duration,
     /// Between two reports of the same state; measured 30 s.
     pub status_interval: Duration,
@@ -44,7 +43,7 @@ pub struct Timing {
     pub watch: Duration,
     /// Silence after which a daemon is no longer listed; measured about 60 s.
     pub service: Duration,
-    /// A whole copy; measured 0.7 s for a small change.
+    /// A complete copy; measured 0.7 s for a small change.
     pub sync: Duration,
     /// A command that only reads; measured 0.05 to 0.13 s.
     pub read: Duration,
@@ -64,11 +63,12 @@ pub struct Timing {
     pub daemon_returns: Duration,
     /// The minute of the snapshot schedules.
     pub minute: Duration,
-    /// How much of the youngest writes a block snapshot misses; measured 31.4 s.
+    /// The age of the newest writes that a block snapshot misses; measured 31.4 s.
     pub unwritten: Duration,
     /// Without `--client-mount-timeout`; measured 300 s.
     pub mount_timeout: Duration,
-    /// At most so long a program looks for a cluster that is away; none: for as long as it was told, as Ceph does.
+    /// The longest time that a program tries to reach an unreachable cluster. `None`: its own timeout applies, as in
+    /// Ceph.
     pub hunt: Option<Duration>,
 }
 
@@ -116,12 +116,12 @@ impl Timing {
     }
 }
 
-/// How a promote misbehaves, besides what the state of the image makes it do.
+/// An injected fault of a promote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum PromoteFault {
     #[default]
     None,
-    /// It does not return for as long as this lasts.
+    /// It hangs while this fault is set.
     Hang,
     /// It fails at once with this exit code, without an effect.
     Fail(i32),
@@ -130,13 +130,13 @@ pub enum PromoteFault {
 /// A signal to a mirror daemon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Signal {
-    /// It does not end while its peer is away.
+    /// The daemon does not exit while its peer is unreachable.
     Term,
     /// Gone at once; its watch lasts until it times out.
     Kill,
 }
 
-/// Why an image can not be mounted.
+/// Why an image cannot be mounted.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum MountError {
     #[error("the cluster of site {0} does not answer")]
@@ -147,7 +147,7 @@ pub enum MountError {
     NotPrimary(String),
 }
 
-/// Both clusters and the socket that the stand-in programs talk to.
+/// Both clusters and the socket that the fake programs talk to.
 pub struct Ceph {
     shared: Arc<Shared>,
     socket: PathBuf,
@@ -237,7 +237,7 @@ impl Ceph {
         cluster.images.insert(name.to_owned(), image);
     }
 
-    /// A snapshot of every primary image of the pool at `side`, each `minutes` of the stand-in's time.
+    /// A snapshot of every primary image of the pool at `side`, each `minutes` of the fake's time.
     pub fn add_schedule(&self, side: Side, minutes: u32) {
         let schedule = Schedule { image: None, minutes };
         self.shared.lock().model.at_mut(side).schedules.push(schedule);
@@ -253,7 +253,7 @@ impl Ceph {
         Some(image.snap_primary(MirrorState::Primary, &peer, unwritten))
     }
 
-    /// Adds an identity; its key is the same word in the keyring of `side`.
+    /// Kills every daemon of the site, and every workload that had an image mounted there.
     pub fn add_user(&self, side: Side, name: &str, caps: Caps) -> io::Result<PathBuf> {
         let key = Uuid::new_v4().simple().to_string();
         let path = self.directory.join(format!("{side}.{name}.keyring"));
@@ -281,7 +281,7 @@ impl Ceph {
         self.shared.lock().model.at_mut(side).condition = Condition::Away;
     }
 
-    /// The site goes on; after a kill it is started anew with its data kept.
+    /// Resumes the site. After a kill it restarts with its data.
     pub fn thaw(&self, side: Side) {
         let mut state = self.shared.lock();
         state.model.at_mut(side).condition = Condition::Up;
@@ -332,7 +332,7 @@ impl Ceph {
         self.shared.lock().model.link_cut = cut;
     }
 
-    /// Kills or starts the only OSD of a site; its monitor lives.
+    /// Kills or starts the only OSD of a site. The monitor keeps running.
     pub fn set_osd(&self, side: Side, up: bool) {
         self.shared.lock().model.at_mut(side).osd_up = up;
     }
@@ -342,12 +342,12 @@ impl Ceph {
         self.shared.lock().model.at_mut(side).mgr_up = up;
     }
 
-    /// Lets every copy stand still when this many objects are copied; `None` lets it go on.
+    /// Pauses every copy after this many objects; `None` resumes.
     pub fn hold_sync(&self, at_object: Option<u64>) {
         self.shared.lock().hold = Hold { at_object };
     }
 
-    /// Spoils the promotes from now on.
+    /// Sets a fault for all following promotes.
     pub fn set_promote_fault(&self, fault: PromoteFault) {
         self.shared.lock().promote_fault = fault;
     }
@@ -381,12 +381,12 @@ impl Ceph {
         }
     }
 
-    /// Looks at an image as nobody in that world can: without asking a cluster.
+    /// Inspects an image directly, bypassing the cluster.
     pub fn inspect<T>(&self, side: Side, name: &str, inspect: impl FnOnce(&Image) -> T) -> Option<T> {
         self.shared.lock().model.at(side).images.get(name).map(inspect)
     }
 
-    /// Waits until an image at `side` satisfies `wanted`, looking each tick.
+    /// Waits until an image at `side` satisfies `wanted`, checking on each tick.
     pub async fn until(&self, side: Side, name: &str, wanted: impl Fn(&Image) -> bool) {
         while !self.inspect(side, name, &wanted).unwrap_or(false) {
             tokio::time::sleep(self.shared.timing.tick).await;

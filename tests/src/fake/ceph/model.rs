@@ -1,9 +1,8 @@
 //! The state of two Ceph clusters that mirror RBD images to each other by snapshots.
 //!
-//! In: transitions, each of them what one command or one turn of a daemon does. Out: the new state.
-//! Nothing here waits; time is what the caller says it is. What is surprising was measured on
-//! 16.2.15: a standby's mirror snapshot holds the content from *before* its sync, so a rollback lands
-//! one generation earlier. Start at [`Image`].
+//! In: transitions, each the effect of one command or one turn of a daemon. Out: the new state. Nothing here waits; the
+//! caller passes the time. The surprising parts were measured on 16.2.15: a standby's mirror snapshot holds the content
+//! from *before* its sync, so a rollback lands one generation earlier. Start at [`Image`].
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -63,11 +62,11 @@ pub struct Sync {
     pub source: Content,
     pub older: Content,
     pub began: Instant,
-    /// The object that a resumed copy leaves as it was: the first one that was not finished when it was interrupted.
+    /// The object that a resumed copy skips: the first unfinished one at the interruption.
     pub skipped: Option<u64>,
 }
 
-/// What one mirror daemon last said about an image.
+/// The last status that one mirror daemon reported for an image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
     pub state: &'static str,
@@ -98,15 +97,15 @@ pub struct Image {
     /// The blocks that `import-diff` has written, each after the number of the next snapshot.
     pub imported: Vec<(u64, usize)>,
     pub sync: Option<Sync>,
-    /// What this site's daemon says of it, and what the peer's daemon pushed here.
+    /// The status from this site's daemon, and the one that the peer's daemon pushed here.
     pub own_row: Option<Row>,
     pub peer_row: Option<Row>,
     /// A forced promote was done and the peer has not been reached since.
     pub force_promoted: bool,
-    /// The peer's demotion that this image was promoted from: whose history goes on here.
+    /// The peer's demotion snapshot from which this image was promoted.
     pub based_on: Option<(String, u64)>,
     pub split_brain: bool,
-    /// Whoever mounted it.
+    /// The workloads that have it mounted.
     pub workloads: Vec<Watcher>,
     /// When the newest complete copy was finished.
     pub settled: Option<Instant>,
@@ -154,7 +153,7 @@ impl Image {
         self.mirror_snaps().next_back()
     }
 
-    /// `mirroring.primary` of `rbd info`: the truth about the role, at once.
+    /// `mirroring.primary` of `rbd info`, which shows the role without delay.
     pub fn primary(&self) -> bool {
         self.newest().is_some_and(|(_, mirror)| mirror.state == MirrorState::Primary)
     }
@@ -206,7 +205,7 @@ impl Image {
         self.add_snap("non_primary", mirror, head);
     }
 
-    /// Begins to copy `source`, a snapshot of the peer's, or goes on with it. With it come the `users`' snapshots before it.
+    /// Starts or resumes copying `source`, a snapshot of the peer, together with the earlier `users` snapshots.
     pub fn begin_sync(&mut self, source: &Snap, users: &[Snap], peer_mirror_uuid: &str, own_peer: &str) {
         let Some(theirs) = &source.mirror else { return };
         let (source_content, began) = (source.content.clone(), Instant::now());
@@ -220,7 +219,7 @@ impl Image {
             _ => (MirrorState::NonPrimary, Vec::new()),
         };
         let older = self.volume.content();
-        // What is left of another copy that was stopped is of no use.
+        // Discard the rest of another interrupted copy.
         self.snaps.retain(|snap| snap.mirror.as_ref().is_none_or(|mirror| mirror.complete));
         let mirror = Mirror {
             state,
@@ -250,7 +249,7 @@ impl Image {
     /// Copies up to `objects` of all objects; true when that was the last one.
     pub fn copy_up_to(&mut self, objects: u64) -> bool {
         let (all, Some(sync)) = (self.objects, self.sync.clone()) else { return false };
-        // One that was resumed goes on where it was interrupted.
+        // One that was resumed continues where it was interrupted.
         let copied = objects.max(sync.skipped.unwrap_or_default()).min(all);
         let head = if copied == all && sync.skipped.is_none() {
             sync.source
@@ -306,7 +305,7 @@ impl Image {
         complete.map(|(snap, _)| snap.content.clone())
     }
 
-    /// Whether a user's snapshot lies where a forced promote looks for the copy that it goes back to.
+    /// Whether a user snapshot is at the position where a forced promote expects its rollback target.
     pub fn crashes_a_promote(&self) -> bool {
         let passed = |mirror: &Mirror| mirror.state == MirrorState::NonPrimary && !mirror.complete;
         let newest = self.snaps.iter().rev().skip_while(|snap| snap.mirror.is_none());
@@ -315,7 +314,7 @@ impl Image {
             && older.next().is_some_and(|snap| snap.mirror.is_none())
     }
 
-    /// Ends a copy where it stands: what is half copied stays so.
+    /// Stops a copy and leaves the partial data.
     pub fn stop_copying(&mut self) {
         self.sync = None;
     }
@@ -335,7 +334,7 @@ impl Image {
         self.volume.set_disk(Disk::Sound);
         self.snap_primary(MirrorState::Primary, peer, Duration::ZERO);
         self.snaps.retain(|snap| match &snap.mirror {
-            // Half of a demotion stays, and holds the last whole generation.
+            // A partly copied demotion snapshot stays, and holds the last complete generation.
             Some(mirror) if mirror.state == MirrorState::NonPrimaryDemoted => !mirror.complete,
             Some(mirror) => mirror.state != MirrorState::NonPrimary,
             None => true,
@@ -343,8 +342,8 @@ impl Image {
         self.written = Timestamp::now();
     }
 
-    /// Makes it non-primary: the last snapshot that the peer will copy. Whoever had it mounted gets
-    /// write errors from now on.
+    /// Makes the image non-primary with a last snapshot for the peer to copy. Workloads that have it mounted get write
+    /// errors from now on.
     pub fn demote(&mut self, peer: &str) {
         self.snap_primary(MirrorState::Demoted, peer, Duration::ZERO);
         self.force_promoted = false;
@@ -358,7 +357,7 @@ impl Image {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Process {
     Running,
-    /// Told to end; it does not while its peer is away.
+    /// It got SIGTERM, and does not exit while its peer is unreachable.
     Terminating,
     Dead,
 }
@@ -397,11 +396,11 @@ pub struct User {
     pub caps: Caps,
 }
 
-/// What is wrong with a whole cluster.
+/// What is wrong with an entire cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Condition {
     Up,
-    /// Every process killed, or every process stopped: to a client both are silence.
+    /// Every process is killed or stopped. A client gets no answer in either case.
     Away,
 }
 
@@ -434,7 +433,7 @@ pub struct Cluster {
     pub heard_own: Option<Instant>,
     pub heard_peer: Option<Instant>,
     pub blocklist: BTreeMap<String, Timestamp>,
-    /// Whole ranges of addresses. They are listed, and cut nobody off.
+    /// Address ranges. They are listed but have no effect.
     pub blocked_ranges: BTreeMap<String, Timestamp>,
     pub schedules: Vec<Schedule>,
 }
@@ -498,7 +497,7 @@ impl Model {
         !self.link_cut && self.clusters.iter().all(|cluster| cluster.condition == Condition::Up)
     }
 
-    /// A client number that nobody had before, and the address of its process.
+    /// A new client number, and the address of its process.
     pub fn new_client(&mut self, side: Side) -> (u64, String) {
         self.next_client += 7;
         let nonce = self.next_client.wrapping_mul(2_654_435_761) % 4_294_967_291;

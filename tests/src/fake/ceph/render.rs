@@ -1,7 +1,7 @@
 //! Prints the state of a cluster as `rbd` and `ceph` do with `--format json`.
 //!
-//! In: a [`View`] of one cluster. Out: JSON with the keys and the quirks of 16.2.15. The plain form is
-//! close to the real one where people read it and is not meant for machines.
+//! In: a [`View`] of one cluster. Out: JSON with the keys and quirks of 16.2.15. The plain format only approximates the
+//! real one and must not be parsed.
 
 use std::time::{Duration, Instant};
 
@@ -126,7 +126,7 @@ fn peer_alive(view: &View<'_>) -> bool {
     within(view.cluster.heard_peer, view.timing.watch)
 }
 
-/// The mirror uuid of the peer is known to this cluster by the rows it pushes; here by the caller.
+/// A real cluster learns the peer's mirror uuid from the rows that the peer pushes; here the caller passes it.
 pub(super) fn status(view: &View<'_>, name: &str, image: &Image) -> Value {
     let (state, description, last_update) = row(image.own_row.as_ref(), own_alive(view));
     let mut status = json!({
@@ -190,7 +190,7 @@ fn counted(view: &View<'_>, image: &Image) -> &'static str {
     if own == Some("error") || peer == Some("error") {
         return "error";
     }
-    // The row of whoever is not primary tells how the copy is; a primary's row says nothing of it.
+    // Only the row of the non-primary side shows the state of the copy.
     let (state, alive) = match (own, peer) {
         (Some("stopped"), Some("stopped")) => return "stopped",
         (Some("stopped"), Some(peer)) => (peer, peer_alive(view)),
@@ -291,7 +291,7 @@ pub(super) fn schedule_status(view: &View<'_>) -> Value {
         .collect()
 }
 
-/// Of what a real one says about a pool, what we read: nothing here is ever full.
+/// Only the pool fields that the daemon reads. A fake pool is never full.
 pub(super) fn pools(pool: &str) -> Value {
     json!([{ "pool_id": 2, "pool_name": pool, "flags_names": "hashpspool,selfmanaged_snaps" }])
 }
@@ -300,7 +300,7 @@ pub(super) fn health() -> Value {
     json!({ "status": "HEALTH_OK", "checks": {}, "mutes": [] })
 }
 
-/// With one OSD nothing here tells that it is dead: a lone OSD has no peer to report it.
+/// A single OSD is never shown as down, because it has no peer to report it.
 pub(super) fn cluster_status(view: &View<'_>) -> Value {
     json!({
         "fsid": view.cluster.fsid, "health": health(), "election_epoch": 5, "quorum": [0],
@@ -314,7 +314,7 @@ pub(super) fn cluster_status(view: &View<'_>) -> Value {
     })
 }
 
-/// `rbd mirror image status` as people read it.
+/// `rbd mirror image status` in the plain format.
 pub(super) fn status_plain(status: &Value) -> String {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut plain = format!(
@@ -340,7 +340,7 @@ pub(super) fn status_plain(status: &Value) -> String {
     plain
 }
 
-/// Anything else, for a person's eyes.
+/// The plain format of everything else.
 pub(super) fn plain(value: &Value) -> String {
     format!("{value:#}\n")
 }

@@ -1,4 +1,4 @@
-//! The socket through which the stand-in programs reach the model.
+//! The socket through which the fake programs reach the model.
 //!
 //! In: one JSON line per connection. Out: one JSON reply. When the other end closes before that, its
 //! process was killed, and the command stops where it stands. Start at [`serve`].
@@ -14,7 +14,7 @@ use super::{Shared, command};
 pub(super) async fn serve(listener: UnixListener, shared: Arc<Shared>) {
     let mut commands = tokio::task::JoinSet::new();
     loop {
-        // An error here is a client that left while it waited.
+        // An error means that the client disconnected.
         if let Ok((stream, _)) = listener.accept().await {
             commands.spawn(answer(stream, shared.clone()));
         }
@@ -30,7 +30,7 @@ async fn answer(stream: UnixStream, shared: Arc<Shared>) -> Option<()> {
     let mut nothing = [0; 1];
     let output = tokio::select! {
         output = command::run(&shared, call) => output,
-        // The process is dead; what it had begun stays begun.
+        // The process is dead. Its partial effects remain.
         _ = stream.read(&mut nothing) => return None,
     };
     let reply = serde_json::to_vec(&Reply::from(output)).ok()?;

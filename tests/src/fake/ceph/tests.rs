@@ -1,4 +1,4 @@
-//! Each measured behaviour, through the same command lines that the daemon uses.
+//! Tests each measured behaviour with the command lines that the daemon uses.
 
 mod copies;
 
@@ -553,7 +553,7 @@ impl Lab {
         self.ceph.freeze(Side::A);
     }
 
-    /// The words with which a program at B is called.
+    /// The arguments to call a program at B.
     fn program(&self, line: &str) -> Vec<String> {
         let (socket, conf) = (self.ceph.socket().display(), self.ceph.conf(Side::B));
         format!("standin-rbd --socket {socket} -c {} {line}", conf.display()).split(' ').map(str::to_owned).collect()

@@ -1,8 +1,8 @@
-//! DNS: a zone that takes signed updates, and a resolver that remembers answers.
+//! Fake DNS: a zone that accepts signed updates, and a caching resolver.
 //!
-//! In: queries over UDP and TCP; RFC 2136 updates with prerequisites, signed with TSIG. Out: answers,
-//! and a line in the ledger for each record set that changed. The protocol is hickory's; kept here are
-//! the faults and the ledger. Start at [`Zone`]; the cache is [`Resolver`].
+//! In: queries over UDP and TCP; RFC 2136 updates with prerequisites, signed with TSIG. Out: answers, and a ledger
+//! entry for each record set that changed. hickory implements the protocol; this module adds faults and the ledger.
+//! Start at [`Zone`]; the cache is [`Resolver`].
 
 mod resolver;
 #[cfg(test)]
@@ -46,9 +46,9 @@ pub enum Fault {
     None,
     /// Updates are refused; queries are answered.
     Refuse,
-    /// The next update takes effect and is not answered; the request after it is.
+    /// The next update takes effect but gets no answer. Later requests are answered.
     AnswerLost,
-    /// Nobody answers anything.
+    /// No request is answered.
     Silent,
 }
 
@@ -165,7 +165,7 @@ impl Zone {
         Ok(())
     }
 
-    /// What the zone holds, as `NAME TYPE` to its sorted values: asked without DNS.
+    /// The records of the zone, from `NAME TYPE` to sorted values, read without DNS.
     pub async fn records(&self) -> BTreeMap<String, Vec<String>> {
         self.handler.0.records().await
     }
@@ -224,7 +224,7 @@ fn catalog(origin: &str, zone: Arc<Store>) -> Result<Catalog, ZoneError> {
 
 struct Shared {
     catalog: Catalog,
-    /// The same zone as it was at first, closed to updates.
+    /// The initial zone, closed to updates.
     sealed: Catalog,
     zone: Arc<Store>,
     ledger: Ledger,
@@ -240,12 +240,12 @@ impl Shared {
             values.sort_unstable();
             found.insert(format!("{} {}", set.name(), set.record_type()), values);
         }
-        // The serial of the SOA moves with every update and says nothing of its own.
+        // The SOA serial changes with every update, so it is not recorded.
         found.retain(|key, _| !key.ends_with(" SOA"));
         found
     }
 
-    /// Writes down what an update has changed.
+    /// Records what an update has changed.
     async fn note(&self, before: &BTreeMap<String, Vec<String>>) {
         let after = self.records().await;
         let names: std::collections::BTreeSet<&String> = before.keys().chain(after.keys()).collect();
@@ -258,7 +258,7 @@ impl Shared {
     }
 }
 
-/// The catalog, with faults before it and the ledger after it.
+/// Wraps the catalog with faults and the ledger.
 #[derive(Clone)]
 struct Handler(Arc<Shared>);
 
@@ -276,7 +276,7 @@ impl Handler {
         let before = shared.records().await;
         if fault == Fault::AnswerLost {
             *shared.fault.lock().expect("no panic while held") = Fault::None;
-            // Whatever it would have answered is lost with the answer.
+            // The answer is dropped.
             let _ = shared.zone.update(request, T::current_time()).await;
             shared.note(&before).await;
             return std::future::pending().await;
@@ -287,7 +287,7 @@ impl Handler {
     }
 }
 
-// Written out, since the trait is made by a macro that is not ours to depend on.
+// The expansion of `async_trait`, written out to avoid the dependency.
 impl RequestHandler for Handler {
     fn handle_request<'life0, 'life1, 'async_trait, R, T>(
         &'life0 self,

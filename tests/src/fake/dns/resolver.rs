@@ -1,7 +1,7 @@
-//! A caching resolver: what users' machines ask, and what keeps leading them to the old site.
+//! A caching resolver, which keeps sending users to the old site until the TTL ends.
 //!
-//! In: queries over UDP and TCP. Out: the authoritative server's answer, or the remembered one with
-//! what is left of its TTL; SERVFAIL when there is neither. Start at [`Resolver`].
+//! In: queries over UDP and TCP. Out: the authoritative answer, or the cached one with its remaining TTL; SERVFAIL if
+//! there is neither. Start at [`Resolver`].
 
 use std::collections::BTreeMap;
 use std::io;
@@ -51,7 +51,7 @@ impl Resolver {
             let (cache, stop) = (cache.clone(), stop.clone());
             async move {
                 loop {
-                    // An error here is a client that left while it waited.
+                    // An error means that the client disconnected.
                     if let Ok((stream, _)) = tcp.accept().await {
                         let serving = serve_stream(stream, cache.clone());
                         tokio::spawn(stop.clone().run_until_cancelled_owned(serving));

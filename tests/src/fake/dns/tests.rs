@@ -55,7 +55,7 @@ async fn an_update_without_a_key_or_with_a_wrong_one_has_no_effect() {
 async fn each_fault_answers_and_acts_as_it_is_named() {
     // fault, answer, address afterwards
     let table = [
-        // The refusal is not signed, so a client that signs does not take it for an answer.
+        // The refusal is not signed, so a signing client ignores it.
         (Fault::Refuse, None, A_SITE),
         (Fault::AnswerLost, None, B_SITE),
         (Fault::Silent, None, A_SITE),

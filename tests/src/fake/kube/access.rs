@@ -1,4 +1,4 @@
-//! Who asks the API server, and what they may do.
+//! Authentication and authorization of the API server.
 //!
 //! In: a bearer token. Out: an [`Identity`]; whether a rule of it allows a request.
 
@@ -32,12 +32,12 @@ impl Rule {
         has(&self.verbs, verb)
             && has(&self.groups, group)
             && has(&self.resources, resource)
-            // A rule by name can not allow what has no name yet.
+            // A rule with names cannot allow a request without a name.
             && (self.names.is_empty() || self.names.iter().any(|one| one == name))
     }
 }
 
-/// Who asks.
+/// An authenticated client.
 #[derive(Debug, Clone)]
 pub struct Identity {
     pub user: String,
@@ -79,7 +79,7 @@ impl Identity {
     }
 }
 
-/// Tokens and whose they are.
+/// Identities by token.
 pub type Tokens = BTreeMap<String, Identity>;
 
 #[cfg(test)]

@@ -1,8 +1,7 @@
-//! One HTTP request to the API server, and its answer.
+//! Handles one HTTP request to the API server.
 //!
-//! In: method, path, query, token, body. Out: what a real one answers, in the same order of checks:
-//! health, identity, does the path name anything, may this identity, is etcd there, then the change.
-//! Start at [`answer`].
+//! In: method, path, query, token, body. Out: the answer of a real server, with the checks in the same order: health,
+//! authentication, path, authorization, etcd, then the change. Start at [`answer`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +21,7 @@ use super::{Server, watching};
 use crate::fake::effects::Kind;
 use crate::fake::web::{self, Answer};
 
-/// When a watch ends that did not say so. Source: `--min-request-timeout`.
+/// The default timeout of a watch. Source: `--min-request-timeout`.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(1800);
 /// The longest body taken. Source: the API server's own limit.
 const LONGEST_BODY: usize = 3 << 20;
@@ -96,7 +95,7 @@ pub(super) async fn answer(server: Arc<Server>, mut request: Request<Incoming>) 
     resources(server, call, &path, &identity).await
 }
 
-/// A program or a port of a pod.
+/// An exec or port-forward request for a pod.
 fn stream(server: &Server, request: &mut Request<Incoming>) -> Answer {
     let header = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let identity = match identify(server, header.unwrap_or_default()) {
@@ -309,7 +308,7 @@ async fn read(server: &Server, call: &Call, target: &Target) -> Answer {
     web::json(StatusCode::OK, &list)
 }
 
-/// A write goes on when its client has given up: it may land after all.
+/// A write continues when its client has given up: it may land after all.
 async fn write(server: Arc<Server>, call: Call, target: Target, user: String) -> Answer {
     let writing = tokio::spawn(async move {
         if !etcd_answers(&server).await {
@@ -364,7 +363,7 @@ fn change(server: &Server, call: &Call, mut target: Target, user: &str) -> Resul
     Ok((status, outcome.object))
 }
 
-/// Writes an effect down. Leases and events are noise: they are renewed and repeated at will.
+/// Records an effect. Leases and events are ignored, because they are renewed and repeated all the time.
 fn record(server: &Server, target: &Target, write_options: &WriteOptions, outcome: &Outcome) {
     let noise = ["leases", "events"].contains(&target.resource.plural.as_str());
     if write_options.dry_run || !outcome.effective || noise {
@@ -417,7 +416,7 @@ fn delete(
 /// The Scale view of a workload.
 fn scale(object: &Value) -> Value {
     let metadata = &object["metadata"];
-    // None at all are left out.
+    // Zero replicas are omitted.
     let replicas = object["spec"]["replicas"].as_u64().filter(|replicas| *replicas > 0);
     json!({
         "kind": "Scale", "apiVersion": "autoscaling/v1",

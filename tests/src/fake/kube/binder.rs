@@ -1,4 +1,4 @@
-//! The controller that binds volumes to claims, and sleeps as the real one does.
+//! The controller that binds volumes to claims, with the same delays as the real one.
 //!
 //! In: changes of PersistentVolumes and PersistentVolumeClaims. Out: their phases, `claimRef`, bind
 //! annotations and events. An event of a *claim* is acted on at once; an event of a *volume* only sets
@@ -224,7 +224,7 @@ impl Binder<'_> {
         self.sync_volume(store, &key);
     }
 
-    /// One event of a kind for each claim and reason; a repeat is not written again.
+    /// Writes one event per claim and reason.
     fn event(&self, store: &mut Store, key: &Key, reason: &str, message: &str) {
         let Some(target) = self.server.target("Event", &key.namespace, "") else { return };
         let name = format!("{}.{}", key.name, reason.to_lowercase());
@@ -239,7 +239,7 @@ impl Binder<'_> {
             "source": { "component": "persistentvolume-controller" },
         });
         let target = super::resource::Target { name: None, ..target };
-        // It is there already: nothing new to say.
+        // The event exists already.
         let _ = change::create(store, &target, event, &WriteOptions::of(MANAGER));
     }
 }
@@ -276,7 +276,7 @@ fn used_by_a_pod(store: &Store, claim: &Key) -> bool {
     })
 }
 
-/// Why this volume can not be bound to this claim: an event's reason and message.
+/// Why this volume cannot be bound to this claim: an event's reason and message.
 fn obstacle(claim: &Value, volume: &Value) -> Option<(&'static str, String)> {
     let name = volume["metadata"]["name"].as_str().unwrap_or_default();
     let reference = &volume["spec"]["claimRef"];
@@ -305,7 +305,7 @@ fn obstacle(claim: &Value, volume: &Value) -> Option<(&'static str, String)> {
     None
 }
 
-/// A quantity such as `10Gi`; what can not be read is nothing.
+/// Parses a quantity such as `10Gi`. An invalid one counts as nothing.
 fn bytes(quantity: &Value) -> u64 {
     let text = quantity.as_str().unwrap_or_default();
     let digits = text.trim_end_matches(|letter: char| !letter.is_ascii_digit());

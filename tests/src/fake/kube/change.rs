@@ -1,4 +1,4 @@
-//! Every way to change an object, with the checks that stand before it.
+//! Every way to change an object, and the checks before it.
 //!
 //! In: the store, a target and a body. Out: the object as stored (or as it would be, in a dry run), or
 //! a refusal. Clients and controllers both come through here. Start at [`create`].
@@ -14,7 +14,7 @@ use super::resource::{Resource, Target};
 use super::status::{Refusal, deleted};
 use super::store::{Key, Store, now};
 
-/// How a client wants its change made.
+/// The options of a write request.
 #[derive(Debug, Clone, Default)]
 pub struct WriteOptions {
     pub manager: String,
@@ -24,7 +24,7 @@ pub struct WriteOptions {
 }
 
 impl WriteOptions {
-    /// A controller's own way.
+    /// The options of a controller.
     pub fn of(manager: &str) -> Self {
         Self { manager: manager.to_owned(), ..Self::default() }
     }
@@ -51,7 +51,7 @@ impl PatchKind {
     }
 }
 
-/// What a change led to.
+/// The result of a change.
 #[derive(Debug, Clone)]
 pub struct Outcome {
     pub object: Value,
@@ -274,7 +274,7 @@ fn finish(store: &mut Store, key: &Key, resource: &Resource, object: Value, writ
     object
 }
 
-/// The body is an object of the target's type and place.
+/// Checks that the body matches the target's type, namespace and name.
 fn shape(target: &Target, object: &mut Value) -> Result<(), Refusal> {
     if !object.is_object() {
         return Err(Refusal::bad_request("the body of the request is no object"));
@@ -363,7 +363,7 @@ fn check_preconditions(resource: &Resource, name: &str, old: Option<&Value>, wan
     Ok(())
 }
 
-/// What an apply may carry along from a copy and the server sets itself.
+/// Removes server-set fields that an apply may carry over from a copy.
 fn scrub(object: &mut Value) {
     if let Some(metadata) = object["metadata"].as_object_mut() {
         for field in ["uid", "resourceVersion", "creationTimestamp", "generation", "managedFields"] {
@@ -426,7 +426,7 @@ fn defaults(resource: &Resource, object: &mut Value) {
     }
 }
 
-/// What of a Secret is written in plain text is kept encoded; no other kind has the field.
+/// Encodes the `stringData` of a Secret. No other kind has this field.
 fn encode_string_data(object: &mut Value) {
     use base64::Engine;
     if object["kind"] != "Secret" {

@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use super::store::now;
 
-/// A field, by the names on the way to it.
+/// The path of a field.
 type Path = Vec<String>;
 /// The fields of one manager.
 type Fields = BTreeSet<Path>;
@@ -72,7 +72,7 @@ pub fn apply(live: Option<&Value>, wanted: &Value, manager: &str, force: bool) -
     Ok(object)
 }
 
-/// Notes that `manager` changed `old` into `new` by another way than apply.
+/// Records that `manager` changed `old` into `new` without apply.
 pub fn updated(old: Option<&Value>, new: &mut Value, manager: &str) {
     let empty = Value::Null;
     let before = old.unwrap_or(&empty);
@@ -110,7 +110,7 @@ fn collect(value: &Value, path: &mut Path, found: &mut Fields) {
             }
         }
         Value::Null => {}
-        // An empty `metadata` is no field of anybody's.
+        // Nobody owns an empty `metadata`.
         _ if path.as_slice() == ["metadata"] => {}
         _ => {
             found.insert(path.clone());

@@ -1,9 +1,8 @@
-//! A small Kubernetes API server over TLS, good enough for a real client.
+//! A small fake Kubernetes API server over TLS that works with a real client.
 //!
-//! In: REST requests with a bearer token. Out: objects, lists, watches, server-side apply, optimistic
-//! locks, dry runs and refusals as an API server of 1.32 to 1.36 was measured to give them; a binder of
-//! volumes that sleeps as the real one does ([`binder`]); an operator that runs a Nexus ([`operator`]).
-//! It can be killed, frozen, and lose its etcd. Start at [`Kube`].
+//! In: REST requests with a bearer token. Out: objects, lists, watches, server-side apply, optimistic locks, dry runs
+//! and errors, as measured on 1.32 to 1.36. It includes a volume binder ([`binder`]) and an operator that runs a Nexus
+//! ([`operator`]). It can be killed or frozen, and can lose its etcd. Start at [`Kube`].
 
 pub mod access;
 mod api;
@@ -56,9 +55,9 @@ pub struct Timing {
     pub etcd: Duration,
     /// Between two bookmarks of a watch; about 60 s.
     pub bookmark: Duration,
-    /// `--pvclaimbinder-sync-period`: when the binder looks at what it missed; 15 s.
+    /// `--pvclaimbinder-sync-period`: the time between two full syncs of the binder; 15 s.
     pub binder: Duration,
-    /// How often the operator and the kubelet look around.
+    /// How often the operator and the kubelet reconcile.
     pub operator: Duration,
 }
 
@@ -105,15 +104,15 @@ pub(super) struct Server {
     tokens: Mutex<Tokens>,
     /// etcd does not answer.
     etcd_frozen: watch::Sender<bool>,
-    /// The process is there and not stopped; controllers stop with it.
+    /// The process exists and is not stopped. Controllers stop with it.
     running: watch::Sender<bool>,
     booted: Mutex<Instant>,
-    /// Where the ports of every pod lead.
+    /// The target of every port-forward.
     nexus: Mutex<Option<SocketAddr>>,
 }
 
 impl Server {
-    /// The store, for a moment.
+    /// Locks the store.
     pub(super) fn lock(&self) -> MutexGuard<'_, Store> {
         self.store.lock().expect("no panic while held")
     }
@@ -128,7 +127,7 @@ impl Server {
         Some(Target { resource, namespace: namespace.to_owned(), name: Some(name.to_owned()), subresource: None })
     }
 
-    /// Waits while controllers may not work: the process is away, or etcd is.
+    /// Waits until controllers can work: both the process and etcd are up.
     async fn until_working(&self) {
         // The senders live in self.
         let _ = self.running.subscribe().wait_for(|running| *running).await;
@@ -168,7 +167,7 @@ impl Kube {
         self.port.address()
     }
 
-    /// Has the ports of every pod lead to this Nexus.
+    /// Forwards the ports of every pod to this Nexus.
     pub fn forward_to(&self, nexus: SocketAddr) {
         *self.server.nexus.lock().expect("no panic while held") = Some(nexus);
     }
@@ -231,7 +230,7 @@ impl Kube {
         Ok(())
     }
 
-    /// Stops or continues etcd alone: cached reads go on, nothing else does.
+    /// Stops or continues etcd alone: cached reads continue, nothing else does.
     pub fn freeze_etcd(&self, frozen: bool) {
         self.server.etcd_frozen.send_replace(frozen);
     }
@@ -241,7 +240,7 @@ impl Kube {
         self.server.lock().compact();
     }
 
-    /// Applies an object as the cluster's own administrator did before the story begins.
+    /// Applies an object as the cluster's administrator, to set up a test.
     pub fn put(&self, object: &Value) -> Result<Value, Refusal> {
         let word = |place: &str| object.pointer(place).and_then(Value::as_str).unwrap_or_default();
         let (kind, namespace, name) = (word("/kind"), word("/metadata/namespace"), word("/metadata/name"));
@@ -254,7 +253,7 @@ impl Kube {
         Ok(outcome.object)
     }
 
-    /// Looks at an object as nobody in that world can: without asking the API server.
+    /// Reads an object directly, bypassing the API server.
     pub fn object(&self, kind: &str, namespace: &str, name: &str) -> Option<Value> {
         let target = self.server.target(kind, namespace, name)?;
         let key = store::Key::new(&target.resource, &target.namespace, name);
@@ -283,7 +282,7 @@ fn handler(authority: &Authority, server: Arc<Server>) -> Handler {
     Arc::new(move |wire| {
         let (acceptor, service) = (acceptor.clone(), service.clone());
         Box::pin(async move {
-            // A handshake that fails is the client's to report.
+            // The client reports a failed handshake.
             if let Ok(stream) = acceptor.accept(wire).await {
                 web::serve(stream, service).await;
             }

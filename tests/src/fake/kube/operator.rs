@@ -1,7 +1,7 @@
 //! The operator of Nexus, the controllers of its workload, and the kubelet that runs it.
 //!
 //! In: Nexus custom resources, and the state of the site's Ceph. Out: a StatefulSet, a pod, a
-//! VolumeAttachment and conditions, and a real (stand-in) Nexus on the image that the bound volume
+//! VolumeAttachment and conditions, and a real (fake) Nexus on the image that the bound volume
 //! names, if that image can be mounted. What is deleted while the custom resource exists comes back;
 //! when the custom resource goes, everything goes. Start at [`NexusOperator::run`].
 
@@ -25,7 +25,7 @@ const INSTANCE: &str = "app.kubernetes.io/instance";
 /// How long a pod may take to end before it is killed; 30 s in a real cluster.
 const GRACE: Duration = Duration::from_millis(1000);
 
-/// Where the process of one pod stands.
+/// The state of a pod's process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Phase {
     Starting,
@@ -66,7 +66,7 @@ impl NexusOperator {
         Self { side, server: kube.server.clone(), ceph, instances, state: Mutex::default() }
     }
 
-    /// Looks around for ever.
+    /// Reconciles in an endless loop.
     pub async fn run(self: Arc<Self>) {
         let mut changes = self.server.lock().changes();
         loop {
@@ -77,7 +77,7 @@ impl NexusOperator {
         }
     }
 
-    /// Keeps an instance's process dead, as one that crashes at every start; or lets it come up again.
+    /// Keeps an instance's process down, as in a crash loop, or lets it start again.
     pub fn hold_down(&self, instance: &str, held: bool) {
         let mut state = self.lock();
         if held {
@@ -137,7 +137,7 @@ impl NexusOperator {
 
     fn delete(&self, store: &mut Store, kind: &str, key: &Key) {
         let Some(target) = self.server.target(kind, &key.namespace, &key.name) else { return };
-        // Gone already is as good.
+        // An object that is already gone is fine.
         let _ = change::delete(store, &target, &Value::Null, &WriteOptions::of(MANAGER));
     }
 
@@ -173,7 +173,7 @@ impl NexusOperator {
         }
     }
 
-    /// Each StatefulSet whose owner lives has its pods, and no other pod does.
+    /// Each StatefulSet whose owner exists has its pods. Other pods are deleted.
     fn stateful_sets(&self, store: &mut Store) {
         let owners: BTreeSet<String> =
             store.all().filter_map(|(_, object)| object["metadata"]["uid"].as_str().map(str::to_owned)).collect();
@@ -277,7 +277,7 @@ impl NexusOperator {
         }
     }
 
-    /// Stops the process of every pod that is to go or is gone.
+    /// Stops the process of every pod that is terminating or deleted.
     async fn end_processes(self: &Arc<Self>) {
         let pods = {
             let store = self.server.lock();
@@ -412,7 +412,7 @@ impl NexusOperator {
                 }
                 // The node died while it started.
                 Ok(()) => nexus.kill().await,
-                // Not the last try: the next turn starts it again.
+                // The next turn tries again.
                 Err(_) => {
                     operator.lock().processes.remove(&key);
                 }
@@ -467,7 +467,7 @@ impl NexusOperator {
         }
     }
 
-    /// Tells the truth about the processes in the status of pods, sets and custom resources.
+    /// Writes the state of the processes into the status of pods, StatefulSets and custom resources.
     async fn report(&self) {
         let processes: Vec<(Key, Process)> =
             self.lock().processes.iter().map(|(key, process)| (key.clone(), process.clone())).collect();

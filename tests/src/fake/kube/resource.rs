@@ -13,12 +13,12 @@ pub struct Resource {
     pub plural: String,
     pub kind: String,
     pub namespaced: bool,
-    /// Status is a subresource of its own: other writes leave it alone.
+    /// Status is a subresource: other writes do not change it.
     pub status: bool,
     /// `metadata.generation` counts changes of everything but metadata and status.
     pub generation: bool,
     pub scale: bool,
-    /// A DELETE answers with the last of the object, not with a Status.
+    /// A DELETE answers with the object's last state, not with a Status.
     pub last_seen: bool,
     /// Defined by a CRD: list items carry their kind.
     pub custom: bool,

@@ -1,6 +1,6 @@
-//! The API server's way of saying no: a `Status` object.
+//! Errors of the API server, as `Status` objects.
 //!
-//! In: what went wrong. Out: JSON with the reason, the code and the details that clients look at.
+//! In: what went wrong. Out: JSON with the reason, the code and the details that clients read.
 
 use http::StatusCode;
 use serde_json::{Value, json};
@@ -95,7 +95,7 @@ impl Refusal {
         Self::new(code, "UnsupportedMediaType", message, json!({}))
     }
 
-    /// A watch wants to begin before what is still known.
+    /// A watch starts from a version that has been compacted.
     pub fn too_old(wanted: u64, oldest: u64) -> Self {
         let message = format!("too old resource version: {wanted} ({oldest})");
         Self::new(StatusCode::GONE, "Expired", message, Value::Null)
@@ -107,7 +107,7 @@ impl Refusal {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, "InternalError", message, json!({}))
     }
 
-    /// A write of which nobody knows whether it landed.
+    /// A write with an unknown outcome.
     pub fn etcd_write() -> Self {
         let message = "Timeout: request did not complete within requested timeout - context \
                        deadline exceeded";

@@ -1,4 +1,4 @@
-//! What etcd and the watch cache hold: objects, one counter of versions, and what changed lately.
+//! The content of etcd and the watch cache: objects, a version counter, and recent changes.
 //!
 //! In: finished objects. Out: the same with uid, creation time, version and generation, and a log that
 //! watches read. Nothing here knows HTTP. Start at [`Store::put`].
@@ -15,7 +15,7 @@ use super::resource::Resource;
 /// How many changes a watch may lag behind. Source: the watch cache's smallest size.
 const LOG_LENGTH: usize = 1000;
 
-/// Where one object lies.
+/// The address of one object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key {
     pub group: String,
@@ -94,7 +94,7 @@ impl Store {
         self.oldest
     }
 
-    /// Tells of each new version.
+    /// Announces each new version.
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.changed.subscribe()
     }

@@ -1,7 +1,7 @@
-//! Programs and ports of pods, as `kubectl exec` and `kubectl port-forward` reach them: over a WebSocket.
+//! `kubectl exec` and `kubectl port-forward` for pods, over a WebSocket.
 //!
-//! In: a request to upgrade. Out: every program ends well, at once; a port leads to the site's Nexus. Each message begins with the number
-//! of its channel. Start at [`open`].
+//! In: an upgrade request. Out: every program succeeds at once, and every port forwards to the site's Nexus. Each
+//! message begins with its channel number. Start at [`open`].
 
 use std::net::SocketAddr;
 
@@ -19,9 +19,9 @@ use tokio_tungstenite::tungstenite::protocol::{Message, Role};
 
 use crate::fake::web::{self, Answer};
 
-/// With JSON in the channel of the status.
+/// This version has JSON in the status channel.
 const PROTOCOL: &str = "v4.channel.k8s.io";
-/// The channel in which a program's end is told.
+/// The channel that reports a program's exit status.
 const STATUS: u8 = 3;
 
 /// What a pod is asked for.
@@ -31,17 +31,17 @@ pub(super) enum Stream {
     Port(u16),
 }
 
-/// Whether `request` wants to go on as a WebSocket.
+/// Whether `request` asks for a WebSocket upgrade.
 pub(super) fn is_wanted(headers: &HeaderMap) -> bool {
     headers.get(header::UPGRADE).is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"websocket"))
 }
 
-/// Takes the connection out of `request`, before its parts are.
+/// Takes the upgrade handle out of `request`. Call it before splitting the request into parts.
 pub(super) fn connection(request: &mut Request<Incoming>) -> OnUpgrade {
     hyper::upgrade::on(request)
 }
 
-/// Answers the handshake; what follows is served beside it.
+/// Answers the handshake and serves the stream in another task.
 pub(super) fn open(stream: Stream, connection: OnUpgrade, headers: &HeaderMap, nexus: SocketAddr) -> Answer {
     let key = headers.get(header::SEC_WEBSOCKET_KEY).map_or(&b""[..], |key| key.as_bytes());
     let mut answer = web::empty(StatusCode::SWITCHING_PROTOCOLS);
@@ -56,7 +56,7 @@ pub(super) fn open(stream: Stream, connection: OnUpgrade, headers: &HeaderMap, n
     tokio::spawn(async move {
         let Ok(upgraded) = connection.await else { return };
         let mut socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, None).await;
-        // An error is the other side's leaving.
+        // An error means that the client disconnected.
         let _ = match stream {
             Stream::Program => end_with_success(&mut socket).await,
             Stream::Port(port) => carry(&mut socket, port, nexus).await,

@@ -1,4 +1,4 @@
-//! Each measured behaviour, asked for by a real client over TLS.
+//! Tests each measured behaviour with a real client over TLS.
 
 use std::collections::BTreeMap;
 
@@ -300,7 +300,7 @@ async fn without_etcd_the_cache_answers_and_nothing_else_does() {
 
 #[tokio::test]
 async fn a_starting_server_says_403_then_500_then_200() {
-    // Long enough that a look falls into each part of it on a busy machine too.
+    // Long enough for a request to hit each phase, also on a busy machine.
     let timing = Timing { boot: Duration::from_secs(2), ..Timing::default() };
     let kube = Kube::start("a", loopback(), timing, Ledger::default()).await.unwrap();
     let mut seen = Vec::new();

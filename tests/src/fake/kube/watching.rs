@@ -30,10 +30,10 @@ const QUEUE: usize = 64;
 pub(super) struct Request {
     pub(super) target: Target,
     pub(super) selector: Selector,
-    /// `None`: begin with what is there.
+    /// `None`: start with the existing objects.
     pub(super) since: Option<u64>,
     pub(super) bookmarks: bool,
-    /// A streaming list: a bookmark marks the end of what was there.
+    /// A streaming list: a bookmark follows the existing objects.
     pub(super) initial_events: bool,
     pub(super) timeout: Duration,
 }
@@ -64,7 +64,7 @@ struct Follower {
     server: Arc<Server>,
     request: Request,
     sender: mpsc::Sender<Bytes>,
-    /// What the client knows, so that leaving a selection is told as a deletion.
+    /// The objects that the client knows. One that leaves the selection is reported as deleted.
     seen: BTreeSet<Key>,
 }
 
@@ -95,7 +95,7 @@ impl Follower {
         }
     }
 
-    /// Sends what is there, if that was asked for. Returns the version to go on from.
+    /// Sends the existing objects, if requested. Returns the version to continue from.
     async fn begin(&mut self) -> Option<u64> {
         if let Some(since) = self.request.since {
             return Some(since);
@@ -137,7 +137,7 @@ impl Follower {
             let change = match entry.change {
                 Change::Deleted if known || fits => Change::Deleted,
                 Change::Modified if known && !fits => Change::Deleted,
-                // Known or not: a watch from a version cannot tell, and the client sorts it out.
+                // A watch from a version cannot know whether the client has the object. The client handles both cases.
                 Change::Added | Change::Modified if fits => entry.change,
                 _ => continue,
             };

@@ -1,7 +1,7 @@
-//! Every path of the stand-in Nexus and what it answers.
+//! The endpoints of the fake Nexus.
 //!
-//! In: one request. Out: one answer, by the table "Endpoints" and the table "States" of what a real
-//! 3.71 was seen to do, and by [`Version`] for the others. Start at [`answer`].
+//! In: one request. Out: the answer observed on a real 3.71 in the same state, adjusted by [`Version`] for other
+//! versions. Start at [`answer`].
 
 use std::collections::BTreeMap;
 use std::io;
@@ -35,7 +35,7 @@ enum Caller {
     Admin,
     /// `understudy`, with the same password: may read, and see the checks.
     Reader,
-    /// Credentials that nobody has: refused even where anybody may look.
+    /// Unknown credentials. They are refused even where anonymous access is allowed.
     Wrong,
 }
 
@@ -51,7 +51,7 @@ pub(super) async fn answer(process: Arc<Process>, request: Request<Incoming>) ->
         tokio::time::sleep(delay).await;
     }
     let (mut answer, server) = match answer_fault {
-        // A stopping Nexus is answered for by its web server alone.
+        // While Nexus stops, only its web server answers.
         _ if stopping => (empty(StatusCode::SERVICE_UNAVAILABLE), version.jetty()),
         AnswerFault::ProxyError(status) => (proxy_error(status), "nginx"),
         AnswerFault::Garbage => (typed(StatusCode::OK, "application/json", &b"\xff\x00{{"[..]), nexus.as_str()),
@@ -145,7 +145,7 @@ async fn route(process: &Process, version: Version, request: Request<Incoming>) 
             _ => forbidden(),
         },
         ("GET", "metrics/ping") => metrics(caller, StatusCode::OK, "pong\n"),
-        // Always so: at least one of the checks is false on any small machine.
+        // At least one check always fails on a small machine.
         ("GET", "metrics/healthcheck") => metrics(caller, StatusCode::INTERNAL_SERVER_ERROR, "{}"),
         _ => typed(StatusCode::NOT_FOUND, "text/html", "<html><body>Not Found</body></html>"),
     }
@@ -196,7 +196,7 @@ fn metrics(caller: Caller, status: StatusCode, body: &'static str) -> Answer {
 }
 
 fn writable(process: &Process) -> Answer {
-    // Of the disk it knows nothing: full, hung and read-only are all writable to it.
+    // This endpoint ignores the disk: it reports writable when the disk is full, hung or read-only.
     let frozen = process.lock().is_frozen();
     empty(if frozen { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK })
 }
@@ -384,7 +384,7 @@ async fn repository(process: &Process, caller: Caller, path: &str, request: Requ
                 Disk::Sound => {}
                 Disk::Full(_) => return empty(StatusCode::INTERNAL_SERVER_ERROR),
                 Disk::ReadOnly(_) => {
-                    // The first failed write is logged, and the logger never comes back.
+                    // The first failed write is logged, and the logger deadlocks.
                     process.lock().deadlocked = true;
                     return empty(StatusCode::INTERNAL_SERVER_ERROR);
                 }

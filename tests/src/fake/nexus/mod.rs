@@ -1,4 +1,5 @@
-//! A Nexus Repository on loopback, as far as a failover meets it: version 3.71.0-06, or another by [`Nexus::set_version`].
+//! A fake Nexus Repository on loopback with the endpoints that a failover uses. It is version 3.71.0-06 unless
+//! [`Nexus::set_version`] is called.
 //!
 //! In: a [`Volume`] that holds its data directory, and HTTP requests. Out: the answers that a real one
 //! was measured to give when it is healthy, starting, stopping, frozen, hung, or on a bad disk. The
@@ -50,16 +51,16 @@ impl Default for Timing {
     }
 }
 
-/// How every answer is spoilt, for scenarios in which something else answers.
+/// A fault that affects every answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum AnswerFault {
     #[default]
     None,
     /// A proxy in front answers with its own error page.
     ProxyError(StatusCode),
-    /// Right, but late.
+    /// The correct answer, but late.
     Slow(Duration),
-    /// Headers of a Nexus, bytes of nobody.
+    /// The headers of Nexus with a garbage body.
     Garbage,
     /// A body that never ends.
     Endless,
@@ -68,7 +69,7 @@ pub enum AnswerFault {
 /// Why a Nexus did not come up.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The process exits by itself; start again when the disk is sound.
+    /// The process exits. Start it again when the disk is repaired.
     #[error("unable to update instance pid: the disk is full or read-only")]
     Disk,
     #[error("failed to listen on {address}")]
@@ -213,7 +214,7 @@ impl Nexus {
         path.clone_into(&mut self.process.lock().blobs);
     }
 
-    /// Spoils every answer until it is set back.
+    /// Applies the fault to every answer until it is reset.
     pub fn set_answer_fault(&self, answer_fault: AnswerFault) {
         self.process.lock().answer_fault = answer_fault;
     }
@@ -223,8 +224,8 @@ impl Nexus {
         self.process.lock().volume.clone()
     }
 
-    /// Breaks the disk under it, or makes room again: a Nexus whose disk was full or read-only stays
-    /// deadlocked until it is restarted, one whose disk hung goes on.
+    /// Breaks or repairs the disk. After a full or read-only disk Nexus stays deadlocked until it is restarted; after a
+    /// hung disk it continues.
     pub fn set_disk(&self, disk: Disk) {
         let mut state = self.process.lock();
         let was_bad = matches!(state.volume.disk(), Disk::Full(_) | Disk::ReadOnly(_));
@@ -238,7 +239,7 @@ impl Process {
         self.state.lock().expect("no panic while held")
     }
 
-    /// Waits as a thread does that must write a log line or ask the database under a bad disk.
+    /// Blocks like a thread that must log or query the database on a bad disk.
     async fn login(&self) {
         let (volume, deadlocked) = {
             let state = self.lock();
@@ -260,7 +261,7 @@ impl Process {
     }
 }
 
-/// A bad disk that begins now.
+/// A disk that is full from now on.
 pub fn full_now() -> Disk {
     Disk::Full(Instant::now())
 }

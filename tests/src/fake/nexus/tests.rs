@@ -1,4 +1,4 @@
-//! Each measured answer, asked for through a real socket.
+//! Tests each measured answer through a real socket.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What differs between versions of Nexus, and what may stand in front of one.
+//! The differences between Nexus versions, and proxies in front of Nexus.
 //!
 //! 3.71 is compared with a real one, and 3.81 with recorded answers. 3.76 and 3.91 follow Sonatype's source and API description. Start at
 //! [`Version`].

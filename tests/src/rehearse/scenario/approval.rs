@@ -1,4 +1,4 @@
-//! Who says yes, and what becomes of a no.
+//! Scenarios in which a failover is approved, denied, or starts automatically.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::rehearse::driver::Rehearsal;
 use crate::rehearse::table::Table;
 use crate::rehearse::testbed::TestbedOptions;
 
-/// The exit code of an order that the daemon refuses.
+/// The exit code of a command that the daemon refuses.
 const REFUSED: i32 = 3;
 
 pub async fn site_down(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
@@ -95,7 +95,7 @@ pub async fn expired(directory: PathBuf, console: Console) -> anyhow::Result<Tab
 }
 
 pub async fn stale_mirror(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    // What a promote would lose of a copy that is kept up is within it, of one that stands still for a while is not.
+    // A copy that is kept in sync stays within this limit; a stalled one exceeds it.
     let options = TestbedOptions { rpo_max: "60s", approval_ttl: "10s", ..TestbedOptions::default() };
     let mut rehearsal = Rehearsal::begin(&directory, &options, console).await?;
 

@@ -44,7 +44,7 @@ pub async fn exports_follow(directory: PathBuf, console: Console) -> anyhow::Res
     Ok(rehearsal.table())
 }
 
-/// Gives a command again and again, until it says what is wanted.
+/// Repeats a command until its output has the wanted text.
 async fn until_said(rehearsal: &Rehearsal, command: &[&str], wanted: &str) -> anyhow::Result<()> {
     let end = Instant::now() + SOON;
     loop {

@@ -1,5 +1,5 @@
-//! SIGKILL after every single record and after every single effect: resuming leads to the same end, by the same effects
-//! (S10).
+//! Kills the daemon after each record and each effect in turn. The resumed run must have the same effects and the same
+//! final state (S10).
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,21 +20,20 @@ use crate::rehearse::moment::Moment;
 use crate::rehearse::table::Table;
 use crate::rehearse::testbed::TestbedOptions;
 
-/// Runs side by side: enough to keep two cores busy, few enough that nobody is starved into doubting himself. What is not
-/// optimised needs three times the work.
+/// Parallel runs: enough to use two cores, and few enough that no daemon fails its self-check for lack of CPU. A debug
+/// build needs three times the CPU.
 const SIDE_BY_SIDE: usize = if cfg!(debug_assertions) { 4 } else { 12 };
-/// From one start to the next: a start costs more than anything after it, and many at once starve each other.
+/// The time between two starts. Startup is the most expensive phase, and simultaneous starts starve each other.
 const APART: Duration = Duration::from_millis(1500);
 /// A run that was killed once must be over by then.
 const LIMIT: Duration = Duration::from_secs(90);
-/// B must be active by then: sooner than `LIMIT`, so that a failure tells what the daemon said last.
+/// B must be active by then. It is shorter than `LIMIT`, so that a failure shows the daemon's last log lines.
 const ACTIVE_WITHIN: Duration = Duration::from_secs(75);
-/// What all of it may take on a machine that does nothing else. One that is busy is told of, not failed: what is demanded
-/// is the same end.
+/// The expected total time on an idle machine. Exceeding it is reported but does not fail the test.
 const ALL_WITHIN: Duration = Duration::from_secs(180);
-/// Where this variable is set, the daemon is killed at one moment in so many, at others each day: what CI has time for.
+/// If this variable is N, only every Nth moment is tested, with a different offset each day. CI sets it.
 const ONE_IN: &str = "REHEARSE_ONE_IN";
-/// After B is active nothing more is done; what is still written down is written by then.
+/// The time for the last records after B is active.
 const LAST_WORDS: Duration = Duration::from_secs(3);
 
 pub async fn killed_everywhere(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
@@ -63,7 +62,7 @@ impl Way {
     }
 
     fn always_comes_to(self, moment: &Moment) -> bool {
-        // A switchover is over so soon that what the probes see and write meanwhile is left to chance.
+        // A switchover is so short that the probes' readings and writes during it depend on timing.
         let of_the_run = ["Run", "Intent", "Outcome", "Apply", "Delete", "Demote", "Promote", "Route", "DnsUpdate"];
         moment.always_comes()
             && (self != Way::Switchover || of_the_run.iter().any(|word| moment.label.starts_with(word)))
@@ -118,7 +117,7 @@ fn todays(moments: Vec<Moment>, one_in: usize) -> Vec<Moment> {
     moments.into_iter().skip(first).step_by(one_in).collect()
 }
 
-/// A moment, whether the daemon was killed at it, what was judged on its journal, and how long the failover took.
+/// A moment, whether the daemon was killed at it, what was checked on its journal, and how long the failover took.
 type Killed = (Moment, bool, Judged, Duration);
 
 async fn one(
@@ -135,7 +134,7 @@ async fn one(
     Ok((moment, was_killed, judged, began.elapsed()))
 }
 
-/// What came of each moment.
+/// The result of each moment.
 struct Tried {
     way: Way,
     built: Built,
@@ -160,7 +159,7 @@ impl Tried {
         self.missed.extend((!was_killed).then_some(moment));
     }
 
-    /// Demands that nothing was missed that comes always, and keeps how often each invariant was judged.
+    /// Checks that every mandatory moment was reached, and stores how often each invariant was checked.
     fn close(self) -> anyhow::Result<()> {
         let always = self.missed.iter().filter(|moment| self.way.always_comes_to(moment));
         let in_vain: Vec<String> = always.map(ToString::to_string).collect();
@@ -211,13 +210,13 @@ async fn ready(rehearsal: &mut Rehearsal, way: Way) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What is there once the run is over.
+/// The final state after the run.
 async fn end_of(rehearsal: &mut Rehearsal) -> anyhow::Result<End> {
     rehearsal.until("the run is over", LAST_WORDS, |r| matches!(r, Record::RunEnded { .. })).await?;
     Ok(End::of(&rehearsal.testbed.world, &rehearsal.run_id()?).await)
 }
 
-/// Whether the moment came, and what was judged on the journal.
+/// Returns whether the moment was reached, and what was checked in the journal.
 async fn killed_once(directory: &Path, way: Way, moment: &Moment, wanted: &End) -> anyhow::Result<(bool, Judged)> {
     let options = way.options();
     let mut rehearsal = Rehearsal::begin_killed_at(directory, &options, moment.clone()).await?;
@@ -234,7 +233,7 @@ async fn killed_once(directory: &Path, way: Way, moment: &Moment, wanted: &End) 
     Ok((was_killed, rehearsal.judged))
 }
 
-/// Answers every question with yes and starts the daemon again when it was killed, until B is active. Whether it was.
+/// Approves every request and restarts the killed daemon until B is active. Returns whether the daemon was killed.
 async fn to_the_end(rehearsal: &mut Rehearsal) -> anyhow::Result<bool> {
     let end = Instant::now() + ACTIVE_WITHIN;
     let mut answered: Option<RequestId> = None;
@@ -248,7 +247,7 @@ async fn to_the_end(rehearsal: &mut Rehearsal) -> anyhow::Result<bool> {
         if let Some(open) = rehearsal.open_request()
             && answered.as_ref() != Some(&open)
         {
-            // The daemon may be killed in the middle of it; then it is asked anew.
+            // The daemon may be killed during the command. It then requests approval again.
             let (code, _) = rehearsal.command(&["approve", open.as_str(), "--accept-unfenced", WORD]).await?;
             if code == 0 {
                 answered = Some(open);
@@ -261,7 +260,7 @@ async fn to_the_end(rehearsal: &mut Rehearsal) -> anyhow::Result<bool> {
     }
 }
 
-/// Waits for a moment among the last records. Whether it came.
+/// Waits for a moment among the last records. Returns whether it was reached.
 async fn last_words(rehearsal: &mut Rehearsal) -> anyhow::Result<bool> {
     let end = Instant::now() + LAST_WORDS;
     while Instant::now() < end {
@@ -273,7 +272,7 @@ async fn last_words(rehearsal: &mut Rehearsal) -> anyhow::Result<bool> {
     Ok(false)
 }
 
-/// Starts the daemon again if it is gone. Whether it was; by itself it must never go.
+/// Restarts the daemon if it was killed, and returns whether it was. It must never exit by itself.
 fn restarted(rehearsal: &mut Rehearsal, was_killed: bool) -> anyhow::Result<bool> {
     if !rehearsal.daemon_is_gone() {
         return Ok(false);

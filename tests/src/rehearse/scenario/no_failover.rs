@@ -1,4 +1,4 @@
-//! What is not the death of a site.
+//! Scenarios that are not a site outage and must not start a failover.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::rehearse::testbed::TestbedOptions;
 
 /// Far longer than detection and hold-down take here.
 const LONG: Duration = Duration::from_secs(10);
-/// Longer than every part of A needs to be Down, shorter than the quiet time after which A no longer flaps.
+/// Longer than all of A's signals need to go Down, and shorter than the quiet time that ends flapping.
 const DOWN_AND_RESTLESS: Duration = Duration::from_secs(4);
 
 fn is_declared_down(r: &Record) -> bool {
@@ -65,7 +65,7 @@ pub async fn flapping(directory: PathBuf, console: Console) -> anyhow::Result<Ta
     Ok(rehearsal.table())
 }
 
-/// A comes back or goes, and its Nexus is seen to.
+/// Starts or kills A, and waits until the probe of its Nexus shows it.
 async fn come_or_go(rehearsal: &mut Rehearsal, comes: bool) -> anyhow::Result<()> {
     rehearsal.journal.refresh()?;
     let before = rehearsal.journal.newest();

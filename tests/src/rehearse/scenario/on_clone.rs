@@ -28,7 +28,7 @@ async fn with_a_point(directory: PathBuf, console: Console) -> anyhow::Result<Re
     Ok(rehearsal)
 }
 
-/// A dies, and Nexus serves on a clone as soon as a human has said yes.
+/// A goes down, and Nexus serves on a clone right after the approval.
 async fn taken_over(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
     rehearsal.kill_a().await;
     let request = rehearsal.question(Question::Failover, SOON).await?;
@@ -109,7 +109,7 @@ pub async fn drill(directory: PathBuf, console: Console) -> anyhow::Result<Table
     Ok(rehearsal.table())
 }
 
-/// No object at B bears the mark of a run, but the namespace, in which others may have something by now.
+/// No object at B has the label of a run, except the namespace, which others may use by now.
 fn nothing_is_left(rehearsal: &Rehearsal) -> anyhow::Result<()> {
     let objects = rehearsal.testbed.world.b.kube.objects();
     let is_ours = |object: &&serde_json::Value| !object["metadata"]["annotations"]["understudy/run"].is_null();

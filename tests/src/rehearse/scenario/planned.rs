@@ -84,7 +84,7 @@ fn stall_once_nexus_is_stopped(rehearsal: &Rehearsal) {
     });
 }
 
-/// Nexus at B takes too long for the daemon, and somebody leads users there by hand.
+/// Nexus at B is too slow for the daemon, and an operator switches the route by hand.
 async fn routed_by_hand(directory: PathBuf, console: Console) -> anyhow::Result<()> {
     let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
     let pair = rehearsal.testbed.world.plan.name.clone();
@@ -135,7 +135,7 @@ async fn a_serves_alone(rehearsal: &mut Rehearsal, uploads: &[&str]) -> anyhow::
     let is_a_copy = |image: &Image| !image.primary() && !image.split_brain;
     ensure!(world.ceph.inspect(Side::B, &world.plan.image(), is_a_copy) == Some(true), "B has no copy");
     ensure!(!world.b.kube.objects().iter().any(|object| object["kind"] == "Nexus"), "a Nexus is left at B");
-    // The load balancer objects to every way back.
+    // The load balancer records every switch back as an objection.
     let mut at_the_sites = world.ledger.all().into_iter().filter(|effect| effect.place != "lb");
     let wrong = at_the_sites.find(|effect| effect.kind == Kind::Objection || effect.detail == "force");
     ensure!(wrong.is_none(), "{wrong:?}");

@@ -1,4 +1,4 @@
-//! What goes wrong on the way.
+//! Scenarios with faults during the run.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -20,9 +20,9 @@ use crate::rehearse::driver::Rehearsal;
 use crate::rehearse::table::Table;
 use crate::rehearse::testbed::TestbedOptions;
 
-/// The exit code of a command whose run has failed or needs a human.
+/// The exit code of a command whose run has failed or needs an operator.
 const FAILED: i32 = 1;
-/// The exit code of `status --exit-code` while not all is well.
+/// The exit code of `status --exit-code` if something is unhealthy.
 const EXIT_UNHEALTHY: i32 = 5;
 
 fn intent(wanted: Step) -> impl Fn(&Record) -> bool {
@@ -188,7 +188,7 @@ fn at_b(r: &Record) -> bool {
     matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })
 }
 
-/// Demands that a command ended with this code and said this.
+/// Checks the exit code and output of a command.
 fn says((code, said): &(i32, String), wanted: i32, words: &str) -> anyhow::Result<()> {
     ensure!(*code == wanted && said.contains(words), "exit {code}, wanted {wanted} and {words:?}: {said}");
     Ok(())

@@ -31,7 +31,7 @@ pub async fn switch(directory: PathBuf, console: Console) -> anyhow::Result<Tabl
         ("10.2.0.53", format!("'{}'", zone.address())),
         ("tsig: file:secrets/tsig", format!("key_name: {}, tsig: 'file:{}', ttl: 1s", zone.key().name, key.display())),
     ];
-    // The file has the daemon look every 5 s, and ask after 45 s.
+    // The file sets a probe every 5 s and an approval request after 45 s.
     let probe = |port: &Port| {
         format!("[{{ name: web, http: {{ url: 'http://{}/' }}, period: 500ms, timeout: 450ms }}]", port.address())
     };
@@ -77,7 +77,7 @@ fn write_key(directory: &std::path::Path, text: &str) -> anyhow::Result<PathBuf>
     Ok(path)
 }
 
-/// Demands that the name has the address of `site`, and no other.
+/// Checks that the name resolves to the address of `site` only.
 async fn routes_to(zone: &Zone, site: &Port) -> anyhow::Result<()> {
     let record = zone.records().await.remove(&format!("{NAME} A"));
     let wanted = vec![site.address().ip().to_string()];

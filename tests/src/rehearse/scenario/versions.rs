@@ -41,7 +41,7 @@ pub async fn takeover_on_3_91(directory: PathBuf, console: Console) -> anyhow::R
 }
 
 pub async fn switchover_of_each(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    // One after the other: four daemons with these short timers suspect themselves on a busy machine.
+    // Run them in sequence: on a busy machine, four daemons with these short timers fail their self-checks.
     let one = |version: Version, header| switchover(directory.join(format!("{version:?}")), version, header, console);
     one(Version::V3_71, Header::Replaced).await?;
     one(Version::V3_76, Header::Shown).await?;
@@ -110,7 +110,7 @@ async fn with_a_point(
     Ok(rehearsal)
 }
 
-/// The step is done, and its result has these words.
+/// Matches the record of a completed step whose result contains this text.
 fn says(step: Step, words: &'static str) -> impl Fn(&Record) -> bool {
     move |record| {
         matches!(record, Record::Outcome { step: ended, result: StepResult::Done { detail, .. }, .. }

@@ -19,7 +19,7 @@ pub async fn watchdog(directory: PathBuf, console: Console) -> anyhow::Result<Ta
         ("https://nexus.example.net", format!("http://{}", nexus.address())),
         ("https://www.example.net/", format!("http://{}/", other.address())),
     ];
-    // The file has the daemon look every 5 s, and page after 45 s.
+    // The file sets a probe every 5 s and an alert after 45 s.
     let probe =
         format!("[{{ name: web, http: {{ url: 'http://{}' }}, period: 500ms, timeout: 450ms }}]", nexus.address());
     let quick = [("UNDERSTUDY__PAIRS__0__PROBES", probe.as_str()), ("UNDERSTUDY__PAIRS__0__HOLD_DOWN", "1500ms")];

@@ -11,15 +11,15 @@ use crate::sim::shell::PAIR;
 use crate::sim::stats::TAKEN_OVER;
 use crate::sim::{Ms, Sim, SimEvent};
 
-/// From the begin of the sync to the mirror snapshot.
+/// From the start of the sync to the mirror snapshot.
 const POINT_TAKES: Ms = 1_500;
 /// `clone.keep`: the least that is allowed.
 const KEEP: usize = 2;
-/// Those, three that are protected, and the last points of switchovers that were cancelled.
+/// `KEEP`, plus three protected points and the last points of cancelled switchovers.
 const MOST_POINTS: usize = KEEP + 6;
-/// A copy of what one minute brings.
+/// The time to copy one minute of writes.
 const LAST_POINT_WITHIN: Ms = 40_000;
-/// An A that does not answer holds the fence up for so long.
+/// How long the fence waits if A does not answer.
 const FENCE_GIVES_UP: Ms = 3_000;
 
 /// A clone at B.
@@ -59,7 +59,7 @@ impl Sim<'_> {
         }
     }
 
-    /// It is taken, whether or not who ordered it lives.
+    /// Takes the point, even if the daemon has crashed since.
     pub fn take_point(&mut self, generation: u32, point: RecoveryPoint, protected: &[RecoveryPoint], upto: Ms) {
         let Retention { expired, may_take } = retention(&self.world.point_states(), KEEP, protected);
         let newest = self.world.images[0].point.map(|(newest, _)| newest);
@@ -124,7 +124,7 @@ impl Sim<'_> {
         }
     }
 
-    /// What A has taken until now arrives here.
+    /// Copies all of A's writes so far to B.
     fn last_point(&mut self, task: &mut Task) -> Next {
         let t = self.world.t;
         if task.deadline == 0 {

@@ -1,4 +1,5 @@
-//! The promote, whose process lives apart from us: how it runs, ends, hangs or dies, and the step that starts and judges it.
+//! The promote, which runs in a separate process that can succeed, hang or crash, and the step that starts it and
+//! checks its result.
 
 use understudy_core::{Failure, StepOrder, StepResult};
 
@@ -7,29 +8,29 @@ use crate::sim::fault::Kind;
 use crate::sim::world::Image;
 use crate::sim::{Ms, Sim, SimEvent};
 
-/// A promote, which lives apart from us.
+/// A promote process, which outlives the daemon.
 #[derive(Debug)]
 pub struct Promote {
     /// Which image.
     pub image: usize,
     /// Of which run.
     pub run: String,
-    /// Where it stands.
+    /// Its state.
     pub state: Process,
-    /// The attempt at which a human was told of its end.
+    /// The attempt in which its result was reported to an operator.
     pub judged: Option<u32>,
     /// Whether it hangs.
     pub hangs: bool,
 }
 
-/// Where a process stands.
+/// The state of a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Process {
-    /// It lives.
+    /// It is running.
     Runs,
-    /// It ended and said how.
+    /// It exited with a result.
     Ended,
-    /// It is gone and said nothing.
+    /// It is gone without a result.
     Died,
 }
 
@@ -86,7 +87,7 @@ impl Sim<'_> {
     fn leave_half(&mut self, image: usize, by_name: bool) {
         let image = &mut self.world.images[image];
         if image.by_hooks {
-            // The status hook says that it is not primary, and that is all that anybody can tell.
+            // The status hook only reports that the copy is not primary.
         } else if by_name {
             image.primary_b = true;
             image.half = true;
@@ -111,7 +112,7 @@ impl Sim<'_> {
         }
     }
 
-    /// A try that ends without a promote leaves the way back open if none of the run has begun one.
+    /// If an attempt ends without a promote and the run has never started one, a rollback is still possible.
     pub(super) fn promote(&mut self, task: &mut Task, input: Input) -> Next {
         let next = self.try_promote(task, input);
         let begun = self.promotes.iter().any(|p| p.run == task.order.run.as_str());
@@ -176,7 +177,7 @@ impl Sim<'_> {
         }
     }
 
-    /// What is wrong with a promote that has ended, and with the images; from here on a human is asked.
+    /// Reports what is wrong with a finished promote and the images. An operator must act from here on.
     fn judge(&mut self, order: &StepOrder) -> Option<String> {
         let mut wrong = None;
         for promote in &mut self.promotes {
@@ -194,14 +195,14 @@ impl Sim<'_> {
         wrong.or_else(|| unclean.map(|image| format!("{} is not clean", image.name)))
     }
 
-    /// Whatever run it was of: while a promote lives nobody starts another.
+    /// No promote may start while one of any run is still running.
     fn earlier_run_promotes(&self) -> Option<String> {
         let runs = self.promotes.iter().find(|p| p.state == Process::Runs)?;
         Some(format!("nothing was promoted: the promote of image {} by {} still runs", runs.image, runs.run))
     }
 
     fn may_not_promote(&mut self, task: &Task) -> Option<String> {
-        // What else is at a copy that hooks promote is theirs to see to.
+        // With storage hooks, the hooks are responsible for other users of the copy.
         if task.left.is_empty() || self.case.by_hooks() {
             return None;
         }

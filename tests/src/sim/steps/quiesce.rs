@@ -1,4 +1,4 @@
-//! The quiesce: waits for copies that can still become whole, notes those that it interrupts, and stops rbd-mirror.
+//! The quiesce: waits for copies that can still complete, journals those that it interrupts, and stops rbd-mirror.
 
 use understudy_core::{CopyNote, Failure, Finding, MirrorFacts};
 
@@ -48,7 +48,7 @@ impl Sim<'_> {
         }
     }
 
-    /// Notes the next copy that is under way, or that ended otherwise than was noted.
+    /// Journals the next copy that is under way, or whose result differs from its note.
     fn note_copies(&self, task: &mut Task) -> Option<Next> {
         let images = self.world.images.iter().enumerate();
         let concerned = images.filter(|(n, image)| image.syncing.is_some() || task.copies.contains_key(n));
@@ -58,7 +58,7 @@ impl Sim<'_> {
         Some(Next::Note(CopyNote::key(&image.name), note.to_string()))
     }
 
-    /// Notes the next copy that a stop has interrupted whose answer was lost.
+    /// Journals the next copy that was interrupted by a stop whose answer was lost.
     pub(super) fn note_late(&self, task: &mut Task) -> Option<Next> {
         let known = |image: &Image| task.order.notes.get(&format!("quiesce/{}", CopyNote::key(&image.name)));
         let intact = |image: &Image| known(image).is_none_or(|note| *note == CopyNote::Whole.to_string());

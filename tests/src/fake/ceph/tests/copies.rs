@@ -1,8 +1,8 @@
-//! Copies that were interrupted, halves of demotions, and snapshots of users: what each does to the data.
+//! How interrupted copies, partly copied demotions and user snapshots affect the data.
 
 use super::*;
 
-/// An object at which some of the files lie.
+/// An object that holds some of the files.
 const OBJECT: u64 = 10;
 
 #[tokio::test]
@@ -87,7 +87,7 @@ async fn ranges_stand_in_a_list_of_their_own() {
 }
 
 impl Lab {
-    /// A new generation, of which B has so many objects.
+    /// Writes a new generation and lets B copy this many objects of it.
     async fn copy_up_to(&self, objects: u64, generation: u64) {
         self.ceph.hold_sync(Some(objects));
         self.write(generation);
