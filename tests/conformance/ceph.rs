@@ -30,7 +30,7 @@ const BOUNDED: [&str; 5] = [
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs real Ceph: tests/run conformance"]
-async fn rbd_and_ceph_answer_alike_in_step_and_after_the_primary_died() {
+async fn rbd_and_ceph_answer_alike_in_sync_and_after_the_primary_died() {
     let both = Both::up(16).await;
     both.in_sync().await;
 
@@ -61,7 +61,7 @@ async fn rbd_answers_alike_in_the_middle_of_a_sync_and_after_a_promote_there() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs real Ceph: tests/run conformance"]
-async fn rbd_promotes_half_of_a_demotion_and_the_stand_in_does_too() {
+async fn rbd_promotes_half_of_a_demotion_and_the_fake_does_too() {
     let both = Both::up(32).await;
     both.in_sync().await;
 
@@ -77,7 +77,7 @@ async fn rbd_promotes_half_of_a_demotion_and_the_stand_in_does_too() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs real Ceph: tests/run conformance"]
-async fn rbd_crashes_on_a_users_snapshot_in_the_copy_under_way_and_the_stand_in_does_too() {
+async fn rbd_crashes_on_a_users_snapshot_in_the_copy_under_way_and_the_fake_does_too() {
     let both = Both::up(32).await;
     both.in_sync().await;
     let changes = ["rbd snap create rbd/nexus-data@drill --no-progress", "rbd mirror image snapshot rbd/nexus-data"];

@@ -366,7 +366,7 @@ impl Both {
 
     /// Both must have this value at `pointer`.
     fn says(&self, objects: &[Value; 2], pointer: &str, wanted: Option<Value>) {
-        for (who, object) in ["the real part", "the stand-in"].iter().zip(objects) {
+        for (who, object) in ["the real part", "the fake"].iter().zip(objects) {
             let reported = object.pointer(pointer).cloned();
             if reported != wanted {
                 self.findings.note(format!("{who}: {pointer} is {reported:?}, not {wanted:?}: {object}"));

@@ -69,7 +69,7 @@ impl Both {
         let http = reqwest::Client::builder().timeout(Duration::from_secs(20)).build().unwrap();
         let real = format!("http://{}", site.nexus_address());
         let both = Self { sandbox, real, fake, http, findings: Findings::default() };
-        until("the stand-in", Duration::from_secs(10), || async { both.fake.is_running().await.then_some(()) })
+        until("the fake", Duration::from_secs(10), || async { both.fake.is_running().await.then_some(()) })
             .await
             .unwrap();
         both.sandbox.say("a real Nexus, and one that stands in");

@@ -103,7 +103,7 @@ fn a_source_that_was_not_run_is_named_with_the_command_that_runs_it() {
 }
 
 #[test]
-fn an_invariant_that_a_search_never_judged_and_a_violation_are_lacks() {
+fn an_unchecked_invariant_and_a_violation_are_gaps() {
     let kept = Kept::complete();
     let but = |missing: &str, zero: bool| {
         let mut counts = everything();
@@ -131,7 +131,7 @@ fn an_invariant_that_a_search_never_judged_and_a_violation_are_lacks() {
 }
 
 #[test]
-fn the_last_verdict_on_a_mutant_counts_and_one_that_was_not_tried_or_not_caught_is_a_lack() {
+fn the_last_verdict_on_a_mutant_counts_and_one_that_was_not_tried_or_not_caught_is_a_gap() {
     let kept = Kept::complete();
     kept.verdict("s01-guard\tSURVIVED\ta_test\t-\t-");
     kept.verdict("s11-guard\tcaught\ta_test\t-\tNOT MET");
@@ -167,7 +167,7 @@ fn what_was_judged_or_tried_on_other_code_is_due_again() {
 }
 
 #[test]
-fn an_invariant_without_a_mutant_is_a_lack() {
+fn an_invariant_without_a_mutant_is_a_gap() {
     let kept = Kept::complete();
     std::fs::remove_file(kept.patches().join("l01-guard.patch")).unwrap();
 

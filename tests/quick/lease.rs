@@ -30,7 +30,7 @@ fn lease_holder(client: &kube::Client, holder: &str) -> LeaseKeeper {
 }
 
 #[tokio::test]
-async fn only_the_holder_gets_leave_to_write() {
+async fn only_the_holder_may_write() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (_kube, client) = server(directory.path()).await;
     let (one, other) = (lease_holder(&client, "one"), lease_holder(&client, "other"));
@@ -69,7 +69,7 @@ async fn a_lease_is_taken_over_only_after_it_was_seen_unchanged_for_its_whole_ti
 }
 
 #[tokio::test]
-async fn a_lease_that_can_not_be_read_gives_no_leave() {
+async fn a_lease_that_cannot_be_read_grants_no_write() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (kube, client) = server(directory.path()).await;
     let one = lease_holder(&client, "one");
@@ -81,7 +81,7 @@ async fn a_lease_that_can_not_be_read_gives_no_leave() {
 }
 
 #[tokio::test]
-async fn a_lease_that_ends_within_the_margin_gives_no_leave() {
+async fn a_lease_that_ends_within_the_margin_grants_no_write() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (_kube, client) = server(directory.path()).await;
     let one = lease_holder(&client, "one");

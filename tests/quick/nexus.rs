@@ -127,7 +127,7 @@ async fn files_of_any_name_are_stored_listed_and_found_in_each_version() {
 
 /// Its keys, and the values that do not depend on the machine.
 fn compare(findings: &Findings, file: &str, real: &Value, ours: &Value) {
-    let invented = differences(real, ours).into_iter().filter(|line| line.contains("only the stand-in has it"));
+    let invented = differences(real, ours).into_iter().filter(|line| line.contains("only the fake has it"));
     invented.for_each(|line| findings.note(format!("{file}: {line}")));
     for pointer in
         ["/frozen", "/systemInitiated", "/path", "/0/name", "/0/type", "/items/0/path", "/items/0/checksum/sha256"]

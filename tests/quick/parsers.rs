@@ -21,7 +21,7 @@ const FRESH: Duration = Duration::from_secs(6);
 const MOST_MEMORY_KIB: u64 = 1024 * 1024;
 
 #[test]
-fn every_real_answer_is_read_and_every_case_of_the_past_keeps_its_promise() {
+fn every_real_answer_is_parsed_and_every_past_failure_stays_fixed() {
     let mut taken: BTreeMap<&str, u64> = BTreeMap::new();
     for world in worlds() {
         for (_, seed) in seeds(world) {
@@ -37,7 +37,7 @@ fn every_real_answer_is_read_and_every_case_of_the_past_keeps_its_promise() {
 }
 
 #[test]
-fn what_chance_makes_of_real_answers_breaks_no_promise() {
+fn mutations_from_a_fixed_seed_violate_no_property() {
     let mut broken = Vec::new();
     for world in worlds() {
         let seeds: Vec<Vec<u8>> = seeds(world).into_iter().map(|(_, seed)| seed).collect();
@@ -53,7 +53,7 @@ fn what_chance_makes_of_real_answers_breaks_no_promise() {
 }
 
 #[test]
-fn what_chance_makes_of_them_today_breaks_none_either() {
+fn mutations_from_a_fresh_seed_violate_no_property() {
     let seed = std::env::var("UNDERSTUDY_FUZZ_SEED").ok().and_then(|seed| seed.parse().ok());
     let seconds = std::env::var("UNDERSTUDY_FUZZ_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
     let share = seconds.map_or(FRESH, Duration::from_secs) / u32::try_from(worlds().len()).unwrap();
@@ -84,7 +84,7 @@ fn what_chance_makes_of_them_today_breaks_none_either() {
 
 /// A misspelt key must not be treated as an absent one.
 #[test]
-fn an_order_with_a_key_that_nobody_knows_is_refused() {
+fn a_command_with_an_unknown_key_is_refused() {
     let order = all().find(|boundary| boundary.name == "order").unwrap();
     let mut tried = 0;
     for (path, seed) in seeds("orders") {
@@ -123,7 +123,7 @@ fn every_world_has_a_fuzz_target_and_every_target_a_world() {
 }
 
 #[test]
-fn a_setting_that_nobody_knows_is_refused_wherever_it_stands() {
+fn an_unknown_setting_is_refused_at_every_level() {
     let text = fs::read_to_string(root().join("config/example.yaml")).unwrap();
     let settings = all().find(|boundary| boundary.name == "settings").unwrap();
     assert!((settings.read)(text.as_bytes()).is_ok());

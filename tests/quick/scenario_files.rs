@@ -21,7 +21,7 @@ fn failures(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn what_is_wrong_is_told_with_its_line_and_the_remedy() {
+fn an_error_is_reported_with_its_line_and_the_fix() {
     for (text, message) in [
         ("timeline:\n  - { at: 5, see: { a: down } }", "s.yaml:2:11: 5 has no unit: write 5s, 5m or 5ms"),
         ("timeline:\n  - { at: 0s, sea: { a: down } }", "s.yaml:2:15: unknown key \"sea\": did you mean \"see\"?"),
@@ -82,7 +82,7 @@ fn what_is_wrong_is_told_with_its_line_and_the_remedy() {
 }
 
 #[test]
-fn a_verdict_that_is_not_as_expected_is_told_with_what_was_found() {
+fn a_verdict_that_is_not_as_expected_is_reported_with_what_was_found() {
     let reported =
         failures("timeline:\n  - { at: 0s, see: { a: down } }\n  - { at: 30s, expect: { verdict: SiteDown } }");
 
@@ -94,7 +94,7 @@ fn a_verdict_that_is_not_as_expected_is_told_with_what_was_found() {
 }
 
 #[test]
-fn a_time_that_is_off_by_more_than_a_second_is_told() {
+fn a_time_that_is_off_by_more_than_a_second_is_reported() {
     let at = |since: &str| {
         failures(&format!(
             "timeline:\n  - {{ at: 0s, see: {{ a: down }} }}\n  - {{ at: 3m, expect: {{ since: {since} }} }}"
@@ -106,7 +106,7 @@ fn a_time_that_is_off_by_more_than_a_second_is_told() {
 }
 
 #[test]
-fn what_must_never_be_is_told_once_with_its_moment() {
+fn a_violated_never_is_reported_once_with_its_time() {
     let reported = failures(
         "timeline:\n  - { at: 0s, see: { a: down } }\nuntil: 10m\nnever:\n  - { verdict: SiteDown, asked: failover }",
     );
@@ -124,7 +124,7 @@ fn a_site_can_go_by_its_name() {
 }
 
 #[test]
-fn an_order_that_is_taken_where_it_must_be_refused_is_told_and_the_other_way_round() {
+fn a_command_that_is_wrongly_accepted_or_refused_is_reported() {
     let reported = failures(
         "timeline:\n  - { at: 0s, order: pause, refused: not now }\n  - { at: 1s, order: unblock nexus }\n  - { at: 2s, order: unblock nexus, refused: because }",
     );
@@ -135,7 +135,7 @@ fn an_order_that_is_taken_where_it_must_be_refused_is_told_and_the_other_way_rou
 }
 
 #[test]
-fn the_same_story_gives_the_same_film() {
+fn the_same_scenario_gives_the_same_result() {
     let scenario =
         read("timeline:\n  - { at: 0s, see: { a: down } }\n  - { at: 5m, expect: { verdict: SiteDown } }").unwrap();
 
@@ -177,7 +177,7 @@ fn rounds_and_gates_are_in_the_messages_and_not_in_the_picture() {
 }
 
 #[test]
-fn the_rules_of_a_configuration_are_those_that_are_played() {
+fn the_rules_of_a_configuration_are_those_that_are_used() {
     let dir = tempfile::tempdir().unwrap();
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../config/example.yaml");
     std::fs::copy(example, dir.path().join("understudy.yaml")).unwrap();

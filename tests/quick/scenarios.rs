@@ -30,7 +30,7 @@ fn every_scenario_is_as_expected() {
 }
 
 #[test]
-fn there_are_at_least_sixty_each_short_and_with_its_story() {
+fn there_are_at_least_sixty_each_short_and_described() {
     assert!(files().len() >= 60, "{}", files().len());
     for path in files() {
         let text = std::fs::read_to_string(&path).expect("it can be read");
@@ -49,6 +49,6 @@ fn every_scenario_fails_when_what_it_expects_is_turned_round() {
         scenario.never = scenario.moments.iter_mut().filter_map(|moment| moment.expect.take()).collect();
         scenario.moments.iter_mut().for_each(|moment| moment.said.iter_mut().for_each(|said| said.refused = None));
 
-        assert!(!play(&scenario).failures.is_empty(), "{} can not fail", path.display());
+        assert!(!play(&scenario).failures.is_empty(), "{} cannot fail", path.display());
     }
 }

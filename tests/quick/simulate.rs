@@ -11,7 +11,7 @@ use understudy_tests::sim::{run_case, shrink};
 const KEPT: &str = include_str!("../seeds");
 
 #[test]
-fn no_story_of_the_first_seeds_is_violated() {
+fn no_case_of_the_first_seeds_is_violated() {
     let (stats, failed) = run_cases(1..=1_500, Case::of);
 
     assert_eq!(failed, [], "again: cargo run --release --bin simulate -- --seed N");
@@ -50,7 +50,7 @@ fn a_mirror_that_stalls_for_minutes_is_alerted() {
 }
 
 #[test]
-fn a_seed_always_tells_the_same_story() {
+fn a_seed_always_gives_the_same_trace() {
     for seed in [3, 180, 929, 8_632] {
         let case = Case::of(seed);
 
@@ -59,7 +59,7 @@ fn a_seed_always_tells_the_same_story() {
 }
 
 #[test]
-fn journals_kept_as_bytes_tell_the_story_that_is_told_without_them() {
+fn storing_the_journal_as_bytes_does_not_change_the_trace() {
     for seed in 1..=60 {
         let mut case = Case::of(seed);
         case.faults.retain(|fault| fault.kind != Kind::PowerLoss);
@@ -74,7 +74,7 @@ fn journals_kept_as_bytes_tell_the_story_that_is_told_without_them() {
 }
 
 #[test]
-fn a_story_is_shortened_to_what_it_takes_to_fail() {
+fn a_failing_case_is_shrunk_to_its_cause() {
     // Provoke a violation: the policy ignores the writes that a snapshot of a running Nexus lacks.
     let failing = (1..2_000).map(|seed| {
         let mut case = Case::of(seed);

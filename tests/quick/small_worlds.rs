@@ -99,7 +99,7 @@ fn the_document_claims_each_search_that_is_made_and_no_other() {
 }
 
 #[test]
-fn a_search_that_was_cut_off_is_not_whole_and_says_so() {
+fn a_search_that_was_cut_off_is_reported_as_incomplete() {
     let scope = Scope { patience: 0, depth: 15, ..Scope::named("confirm").expect("there is such a scope") };
 
     let found = search(&scope, 500);

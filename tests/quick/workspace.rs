@@ -22,7 +22,7 @@ const ROOMS: [(&str, &[&str]); 11] = [
 ];
 
 #[test]
-fn every_room_imports_what_it_may_and_shares_what_all_share() {
+fn every_package_has_the_allowed_imports_and_the_shared_settings() {
     let reported = Command::new(env!("CARGO"))
         .args(["metadata", "--no-deps", "--offline", "--format-version", "1"])
         .current_dir(env!("CARGO_MANIFEST_DIR"))

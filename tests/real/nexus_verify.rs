@@ -82,7 +82,7 @@ async fn verify_tells_a_sound_real_nexus_from_an_empty_a_frozen_and_a_foreign_on
 
 #[tokio::test]
 #[ignore = "needs a real Nexus: tests/run real"]
-async fn each_look_tells_a_sound_real_nexus_from_a_frozen_a_locked_and_a_dead_one() {
+async fn each_probe_tells_a_sound_real_nexus_from_a_frozen_a_locked_and_a_dead_one() {
     let nexus = RealNexus::start();
     nexus.fill().await;
     let node = nexus.node().await;

@@ -31,19 +31,19 @@ enum Fault {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
-async fn a_full_disk_under_an_open_question_lets_nothing_happen() {
+async fn a_full_disk_during_an_open_request_lets_nothing_happen() {
     during_an_open_request(Fault::Full).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
-async fn a_disk_that_became_read_only_under_an_open_question_lets_nothing_happen() {
+async fn a_disk_that_became_read_only_during_an_open_request_lets_nothing_happen() {
     during_an_open_request(Fault::ReadOnly).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes long: tests/run rehearse"]
-async fn a_dead_disk_under_an_open_question_lets_nothing_happen() {
+async fn a_dead_disk_during_an_open_request_lets_nothing_happen() {
     during_an_open_request(Fault::Dead).await;
 }
 

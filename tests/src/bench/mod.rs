@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_figure_on_the_wrong_side_of_its_bar_and_one_that_is_missing_are_missed() {
+    fn a_figure_beyond_its_limit_and_a_missing_one_fail() {
         let most = |figure| Row::at_most("memory", figure, 25.0, "MiB", String::new());
         let least = |figure| Row::at_least("speed", figure, 1.0, "M/s", String::new());
 

@@ -21,7 +21,7 @@ use understudy_tests::sim::shrink::shrink;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 #[derive(Parser)]
-#[command(name = "simulate", about = "Plays stories of failovers in a simulated world")]
+#[command(name = "simulate", about = "Runs failovers in a simulated world")]
 struct Args {
     /// How many cases to run
     #[arg(long)]

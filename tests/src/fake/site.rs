@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_whole_failover_by_hand_brings_the_artifact_back_under_the_same_name() {
+    async fn a_failover_by_hand_brings_the_artifact_back_under_the_same_name() {
         let world = Fixture::start().await;
         world.upload("raw/hello", "from A").await;
         world.ceph.take_snapshot(Side::A, &world.plan.image(), true);

@@ -36,14 +36,14 @@ impl Findings {
     /// Compares two texts.
     pub fn texts(&self, question: &str, real: &str, fake: &str) {
         if plain(real) != plain(fake) {
-            self.note(format!("{question}: {real:?}, the stand-in says {fake:?}"));
+            self.note(format!("{question}: {real:?}, the fake says {fake:?}"));
         }
     }
 
     /// Compares two values.
     pub fn values<T: PartialEq + std::fmt::Debug>(&self, question: &str, real: &T, fake: &T) {
         if real != fake {
-            self.note(format!("{question}: {real:?}, the stand-in says {fake:?}"));
+            self.note(format!("{question}: {real:?}, the fake says {fake:?}"));
         }
     }
 
@@ -77,12 +77,12 @@ fn compare(place: &str, real: &Value, fake: &Value, found: &mut Vec<String>) {
                 }
             }
             for (key, value) in fake.iter().filter(|(key, _)| !real.contains_key(*key)) {
-                found.push(format!("{place}/{key}: only the stand-in has it: {value}"));
+                found.push(format!("{place}/{key}: only the fake has it: {value}"));
             }
         }
         (Value::Array(real), Value::Array(fake)) => {
             if real.len() != fake.len() {
-                found.push(format!("{place}: {} elements, the stand-in has {}", real.len(), fake.len()));
+                found.push(format!("{place}: {} elements, the fake has {}", real.len(), fake.len()));
             }
             for (at, (one, other)) in real.iter().zip(fake).enumerate() {
                 compare(&format!("{place}/{at}"), one, other, found);
@@ -90,7 +90,7 @@ fn compare(place: &str, real: &Value, fake: &Value, found: &mut Vec<String>) {
         }
         (Value::String(real), Value::String(fake)) => compare_texts(place, real, fake, found),
         (real, fake) if kind(real) == kind(fake) => {}
-        (real, fake) => found.push(format!("{place}: {real}, the stand-in says {fake}")),
+        (real, fake) => found.push(format!("{place}: {real}, the fake says {fake}")),
     }
 }
 
@@ -101,12 +101,12 @@ fn compare_texts(place: &str, real: &str, fake: &str, found: &mut Vec<String>) {
     match (json, other_json) {
         (Some(json), Some(other)) => {
             if words != other_words {
-                found.push(format!("{place}: {words:?}, the stand-in says {other_words:?}"));
+                found.push(format!("{place}: {words:?}, the fake says {other_words:?}"));
             }
             compare(&format!("{place}/{{}}"), &json, &other, found);
         }
         (None, None) => {}
-        _ => found.push(format!("{place}: {real:?}, the stand-in says {fake:?}")),
+        _ => found.push(format!("{place}: {real:?}, the fake says {fake:?}")),
     }
 }
 

@@ -26,7 +26,7 @@ pub async fn output(mut command: Command, limit: Duration) -> Result<String> {
     let shown = format!("{:?}", command.as_std());
     let (out, err) = (tempfile::NamedTempFile::new()?, tempfile::NamedTempFile::new()?);
     command.stdin(Stdio::null()).stdout(out.reopen()?).stderr(err.reopen()?).kill_on_drop(true);
-    let mut child = command.spawn().with_context(|| format!("can not start {shown}"))?;
+    let mut child = command.spawn().with_context(|| format!("cannot start {shown}"))?;
     let status = time::timeout(limit, child.wait()).await;
     let said = std::fs::read_to_string(err.path()).unwrap_or_default();
     let status = status.with_context(|| format!("{shown} took longer than {limit:?}: {said}"))??;

@@ -91,11 +91,11 @@ impl Rehearsal {
         killed_at: Option<Moment>,
         console: Console,
     ) -> anyhow::Result<Self> {
-        console.say("two stand-in sites on loopback: Nexus, Kubernetes and Ceph at A, mirrored to B");
+        console.say("two fake sites on loopback: Nexus, Kubernetes and Ceph at A, mirrored to B");
         let testbed = Testbed::up(directory, &program, options).await?;
         console.say(&format!("settings: {}", testbed.settings().display()));
         console.say(&format!(
-            "timers are shortened: hold-down {} (example.yaml: 90s), looks every 500ms to 1s (5s to 30s), a question stands {} (15m)",
+            "timers are shortened: hold-down {} (example.yaml: 90s), probes every 500ms to 1s (5s to 30s), a request is valid for {} (15m)",
             options.hold_down, options.approval_ttl
         ));
         let pid = Arc::default();
@@ -318,7 +318,7 @@ impl Rehearsal {
     /// Waits for an open approval request of this kind.
     pub async fn question(&mut self, question: Question, within: Duration) -> anyhow::Result<Request> {
         let asked = move |r: &Record| matches!(r, Record::Requested { request } if request.question == question);
-        let entry = self.until("a human is asked", within, asked).await?;
+        let entry = self.until("approval is requested", within, asked).await?;
         let Record::Requested { request } = entry.record else { bail!("not a request") };
         Ok(*request)
     }
@@ -402,7 +402,7 @@ impl Rehearsal {
     pub async fn notice_of(&self, request: &Request) -> anyhow::Result<Value> {
         let asks = |delivery: &Delivery| find(&delivery.body, "request").is_some_and(|id| *id == request.id.as_str());
         let reported = tokio::time::timeout(TIMEOUT, self.testbed.world.notify.wait_for(asks)).await;
-        Ok(reported.with_context(|| format!("nobody was told of request {}", request.id))?.body)
+        Ok(reported.with_context(|| format!("no notification about request {}", request.id))?.body)
     }
 
     /// Runs the command from the notification about a request, verbatim.

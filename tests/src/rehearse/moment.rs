@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_moment_is_told_by_what_it_is_and_how_often_it_came() {
+    fn a_moment_is_identified_by_its_label_and_occurrence() {
         let pair = understudy_core::PairName::from("nexus");
         let began = Record::HoldDownBegan { pair: pair.clone() };
         let verdict = Record::Verdict {

@@ -486,7 +486,7 @@ impl Sim<'_> {
             return Err("the lease is not ours".into());
         }
         if self.world.faults.hit(Kind::OwnApiDown) {
-            return Err("the lease can not be read".into());
+            return Err("the lease cannot be read".into());
         }
         let (t, lasts, boot_ms) = (self.world.t, self.case.environment.lease, self.now().boot_ms);
         if self.lease.holder != WE {

@@ -167,7 +167,7 @@ mod tests {
     use crate::sim::run::run_cases;
 
     #[test]
-    fn what_no_story_exercised_is_named_once_there_were_enough_of_them() {
+    fn what_no_case_exercised_is_named_once_there_were_enough_cases() {
         let (mut stats, _) = run_cases(1..=1, Case::of);
         assert_eq!(stats.idle(), Vec::<String>::new());
 
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn every_invariant_is_counted_in_every_story_though_nothing_was_judged() {
+    fn every_invariant_is_counted_in_every_case_though_nothing_was_judged() {
         let (stats, _) = run_cases(1..=1, Case::of);
 
         for invariant in understudy_checker::Invariant::ALL {

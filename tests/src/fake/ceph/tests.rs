@@ -194,7 +194,7 @@ async fn a_dead_mirror_daemon_at_the_primary_looks_the_same_as_a_dead_site() {
 }
 
 #[tokio::test]
-async fn a_forced_promote_in_step_keeps_the_head() {
+async fn a_forced_promote_in_sync_keeps_the_head() {
     let lab = Lab::in_sync().await;
     lab.ceph.kill(Side::A);
 
@@ -425,7 +425,7 @@ async fn what_the_daemon_reads_of_an_image_is_what_the_model_holds() {
 }
 
 #[tokio::test]
-async fn a_user_snapshot_stands_beside_the_mirror_snapshots() {
+async fn a_user_snapshot_is_listed_with_the_mirror_snapshots() {
     let lab = Lab::in_sync().await;
     lab.ceph.kill(Side::A);
     let refused = lab.rbd(Side::B, "snap create myblock/nexus-data@undo").await;
@@ -464,7 +464,7 @@ async fn a_program_gets_its_answer_through_the_socket() {
 }
 
 #[tokio::test]
-async fn the_programs_hand_their_words_to_the_binary_they_were_written_for() {
+async fn the_programs_pass_their_arguments_to_their_binary() {
     let lab = Lab::in_sync().await;
     let programs = lab.ceph.write_programs(std::path::Path::new("/bin/echo")).unwrap();
 

@@ -25,7 +25,7 @@ async fn the_zone_answers_over_udp_and_tcp() {
 }
 
 #[tokio::test]
-async fn a_signed_swap_succeeds_once_and_a_stale_one_is_told_so() {
+async fn a_signed_swap_succeeds_once_and_a_stale_one_is_refused() {
     let zone = zone(60).await;
 
     let first = swap(&zone, Some(zone.key()), A_SITE, B_SITE).await;

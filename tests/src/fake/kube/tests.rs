@@ -151,7 +151,7 @@ async fn a_lease_wants_microseconds_and_a_positive_duration() {
 }
 
 #[tokio::test]
-async fn tokens_decide_between_401_403_and_yes() {
+async fn tokens_decide_between_401_403_and_success() {
     let site = Site::start().await;
     let rules = vec![
         Rule::new("get list watch", &[""], "persistentvolumeclaims", ""),
@@ -203,7 +203,7 @@ async fn status_is_a_subresource_of_a_custom_resource_and_generation_counts_the_
 }
 
 #[tokio::test]
-async fn a_watch_tells_of_changes_in_order_and_of_the_past_from_a_version() {
+async fn a_watch_reports_changes_in_order_and_past_ones_from_a_version() {
     let site = Site::start().await;
     let maps = site.api::<ConfigMap>();
     let first = maps.create(&PostParams::default(), &map("one", "1")).await.unwrap();

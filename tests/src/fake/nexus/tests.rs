@@ -42,7 +42,7 @@ async fn a_healthy_nexus_answers_as_the_table_of_endpoints_says() {
 }
 
 #[tokio::test]
-async fn it_says_who_it_is_and_what_time_it_has() {
+async fn answers_have_server_and_date_headers() {
     let nexus = running().await;
 
     let answer = ask(&nexus, "GET", "/service/rest/v1/status", None).await;
@@ -63,7 +63,7 @@ async fn the_thirteen_checks_are_there_and_three_are_false_out_of_the_box() {
 }
 
 #[tokio::test]
-async fn an_uploaded_artifact_comes_back_whole_with_its_sha1_as_etag() {
+async fn an_uploaded_artifact_comes_back_intact_with_its_sha1_as_etag() {
     let nexus = running().await;
     put(&nexus, "raw/dir/file.bin", b"hello").await;
 

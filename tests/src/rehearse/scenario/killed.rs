@@ -194,7 +194,7 @@ async fn undisturbed(directory: &Path, way: Way, console: Console) -> anyhow::Re
     b_serves(&mut rehearsal).await?;
     let wanted = end_of(&mut rehearsal).await?;
     let done = rehearsal.testbed.world.ledger.all();
-    ensure!(!done.iter().any(|effect| effect.kind == Kind::Objection), "a stand-in objects: {done:?}");
+    ensure!(!done.iter().any(|effect| effect.kind == Kind::Objection), "a fake objects: {done:?}");
     let mut moments = Moment::of_records(rehearsal.journal.entries()[records..].iter().map(|entry| &entry.record));
     moments.extend(Moment::of_effects(done[effects..].iter()));
     Ok(Undisturbed { moments, wanted, table: rehearsal.table() })

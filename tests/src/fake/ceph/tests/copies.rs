@@ -23,7 +23,7 @@ async fn a_copy_that_is_interrupted_and_resumed_lacks_an_object_and_is_called_co
 }
 
 #[tokio::test]
-async fn a_daemon_that_is_told_to_end_ends_its_copy_first() {
+async fn a_daemon_finishes_its_copy_on_sigterm() {
     let lab = Lab::in_sync().await;
     lab.copy_up_to(OBJECT, 2).await;
 
@@ -76,7 +76,7 @@ async fn a_snapshot_of_a_user_in_the_copy_under_way_crashes_each_forced_promote(
 }
 
 #[tokio::test]
-async fn ranges_stand_in_a_list_of_their_own() {
+async fn ranges_are_listed_separately() {
     let lab = Lab::in_sync().await;
 
     lab.ceph(Side::B, "osd blocklist range add 10.9.0.0/24 3600").await;
