@@ -1,5 +1,6 @@
 //! Tests each measured answer through a real socket.
 
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -109,18 +110,17 @@ async fn a_starting_nexus_refuses_and_then_answers_everything() {
 
 #[tokio::test]
 async fn a_stopping_nexus_answers_503_as_jetty_and_is_gone() {
-    let nexus = Arc::new(running().await);
-    let stopping = tokio::spawn({
-        let nexus = nexus.clone();
-        async move { nexus.stop().await }
-    });
-    tokio::task::yield_now().await;
+    let nexus = running().await;
+    // The port closes only when this future is polled again, however long the request takes.
+    let mut stopping = std::pin::pin!(nexus.stop());
+    let first_poll = std::future::poll_fn(|context| Poll::Ready(stopping.as_mut().poll(context))).await;
+    assert!(first_poll.is_pending());
 
     let answer = ask(&nexus, "GET", "/service/rest/v1/status", None).await;
     assert_eq!(answer.status(), 503);
     assert!(answer.headers()["server"].to_str().unwrap().starts_with("Jetty("));
 
-    assert!(stopping.await.unwrap());
+    assert!(stopping.await);
     assert!(reqwest_client().get(nexus.url()).send().await.unwrap_err().is_connect());
 }
 
