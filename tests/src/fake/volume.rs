@@ -43,7 +43,7 @@ pub struct Digests {
 }
 
 impl Artifact {
-    /// An artifact as it stands right after its upload.
+    /// An artifact right after its upload.
     pub fn new(bytes: Bytes, content_type: &str) -> Self {
         let digest = |algorithm| HEXLOWER.encode(ring::digest::digest(algorithm, &bytes).as_ref());
         Self {

@@ -115,7 +115,7 @@ fn one_copy(bytes: &[u8], value: &str) -> Verdict {
     };
     let any = snapshots.as_array().is_some_and(|all| all.iter().any(intact));
     let reported = !value.contains("source_time_ms: None");
-    if reported && !any { Err("it tells the source time of no whole copy".into()) } else { Ok(()) }
+    if reported && !any { Err("it reports a source time without a complete copy".into()) } else { Ok(()) }
 }
 
 /// A mutation cannot forge the MAC, so only the recorded message is valid, apart from the slack in base64.

@@ -314,7 +314,7 @@ fn seconds() -> u64 {
 
 /// A digest of the mutant `patch` and the code that it changes, or, without a patch, of the core and the checker.
 fn digest(patch: Option<&Path>) -> String {
-    // This module is also built in the package tests/mutants/simulate, which stands deeper in the tree.
+    // This module is also built in the package tests/mutants/simulate, which is deeper in the tree.
     let above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().map(|folder| folder.join("tests/mutants/digest.sh"));
     let said = Command::new("sh").args(above.filter(|script| script.is_file()).take(1)).args(patch).output();
     said.map(|said| String::from_utf8_lossy(&said.stdout).trim().to_owned()).unwrap_or_default()

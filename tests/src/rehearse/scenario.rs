@@ -49,9 +49,9 @@ macro_rules! scenarios {
 }
 
 scenarios! {
-    "ready-before-the-yes", on_clone::ready_before_approval, "A dies whole; Nexus runs at B on a clone before anybody is asked; with the yes it serves";
-    "there-and-back", on_clone::there_and_back, "the same, and once A is back what was uploaded at B is carried there, and users are led back";
-    "false-alarm", on_clone::false_alarm, "A comes back before anybody has said yes: the clone and all that belongs to it are gone";
+    "ready-before-the-yes", on_clone::ready_before_approval, "site A goes down; Nexus runs at B on a clone before the approval request, and serves once it is approved";
+    "there-and-back", on_clone::there_and_back, "the same, and once A is back the uploads at B are copied there, and the route is switched back";
+    "false-alarm", on_clone::false_alarm, "A comes back before the approval: the clone and its objects are removed";
     "clone-killed-everywhere", killed::clone_killed_everywhere, "the daemon is killed after each record and each effect of a takeover on a clone: the same end each time";
     "drill", on_clone::drill, "a drill shows that B would serve, and leaves nothing";
     "nexus-3.91", versions::takeover_on_3_91, "a takeover of a Nexus without read-only mode, behind a proxy that hides its name; `return` is refused before any effect, and `stay` works";
@@ -60,26 +60,26 @@ scenarios! {
     "switchover", planned::there_and_back, "both sites are up; the service moves by promote and returns, with every upload and without force";
     "switchover-fails", planned::fails, "the last copy stalls, the promote is refused, Nexus at B does not start: A serves again by itself, unless two sites could then write";
     "switchover-killed-everywhere", killed::switchover_killed_everywhere, "the daemon is killed after each record and each effect of a switchover by promote: the same end each time";
-    "site-down", approval::site_down, "A dies whole; a human confirms; the artifact comes back through the same public name, from B";
-    "exports-follow", exports::exports_follow, "a Secret changes at A; the daemon exports it by itself; A dies whole, and B gets the new value";
-    "site-down-auto", approval::site_down_auto, "A dies whole; a third-site witness says so too; `auto` needs no human";
-    "no-witness", approval::no_witness, "`auto` without a witness asks a human and does nothing by itself";
-    "denied", approval::denied, "a human says no: nothing is written, and it is not asked again in this outage";
-    "expired", approval::expired, "nobody answers: the question expires, is asked anew, and the old one is refused";
-    "service-down", no_failover::service_down, "Nexus dies, its site lives: a page, never a forced promote";
-    "flapping", no_failover::flapping, "A comes and goes: Suspect, no question, no failover; a hold-down does not even begin; when it rests it counts as alive, and its real death is seen";
-    "we-are-cut-off", no_failover::we_are_cut_off, "our own link is dead: Blind, no question";
-    "frozen-api", no_failover::frozen_api, "A's API server hangs, the rest lives: Suspect, nothing is done";
-    "frozen-agent", no_failover::frozen_agent, "the daemon is stopped for 5 s: it doubts itself, accuses nobody, and still sees a real death";
-    "stale-mirror", approval::stale_mirror, "the copy is too old: a plain yes is refused; the commands that the notices name, for the loss and for the fence, are taken as they stand";
-    "promote-hangs", run_faults::promote_hangs, "the promote hangs: Stuck and a page, neither killed nor repeated, not by a retry nor by a new daemon, the route untouched; it goes on when the promote ends";
-    "returns-before-promote", run_faults::returns_before_promote, "A lives again before the promote: the plan stops, the mirror comes back";
-    "mid-sync", run_faults::mid_sync, "A dies in the middle of a sync: the older generation comes back, as the bound had named";
-    "route-refused", run_faults::route_refused, "the route hook says no: the failover has failed, by its page, exit codes and report; a retry brings it to its end";
-    "answer-lost", run_faults::answer_lost, "what the route hook and the DNS update do lands, their answers do not: resolved by reading, one effect each";
+    "site-down", approval::site_down, "site A goes down; an operator approves; the artifact comes back through the same public name, from B";
+    "exports-follow", exports::exports_follow, "a Secret changes at A; the daemon exports it by itself; site A goes down, and B gets the new value";
+    "site-down-auto", approval::site_down_auto, "site A goes down; a third-site witness confirms it; `auto` needs no approval";
+    "no-witness", approval::no_witness, "`auto` without a witness requests approval and does nothing by itself";
+    "denied", approval::denied, "an operator denies the request: nothing is written, and it is not repeated in this outage";
+    "expired", approval::expired, "nobody answers: the request expires, a new one is made, and an approval of the old one is refused";
+    "service-down", no_failover::service_down, "Nexus is down and its site is up: an alert, never a forced promote";
+    "flapping", no_failover::flapping, "A flaps: Suspect, no request, no hold-down; once it is stable it counts as up, and a real outage is detected";
+    "we-are-cut-off", no_failover::we_are_cut_off, "our own link is down: Blind, no request";
+    "frozen-api", no_failover::frozen_api, "A's API server hangs, the rest is up: Suspect, nothing is done";
+    "frozen-agent", no_failover::frozen_agent, "the daemon is stopped for 5 s: its self-check fails, failover is suspended, and a later outage is still detected";
+    "stale-mirror", approval::stale_mirror, "the copy is too old: a plain approval is refused; the commands in the notifications, for the loss and for the fence, work verbatim";
+    "promote-hangs", run_faults::promote_hangs, "the promote hangs: Stuck and an alert; neither a retry nor a new daemon kills or repeats it, and the route is unchanged; the run continues when the promote ends";
+    "returns-before-promote", run_faults::returns_before_promote, "A recovers before the promote: the run is cancelled, and mirroring resumes";
+    "mid-sync", run_faults::mid_sync, "A goes down during a sync: B gets the older generation, within the reported bound";
+    "route-refused", run_faults::route_refused, "the route hook refuses: alert, exit codes and report show a failed failover; a retry completes it";
+    "answer-lost", run_faults::answer_lost, "the route hook and the DNS update take effect, but their answers are lost: resolved by reading, one effect each";
     "old-primary-returns", run_faults::old_primary_returns, "A returns after the failover: an alert, and it is made read-only; the route never switches back";
-    "watchdog", watchdog::watchdog, "config/watchdog.yaml: a web service dies and comes back; a page, a word, and nothing else";
-    "switch", switch::switch, "config/switch.yaml: a site dies, a human says yes, the name leads to the other one; and back again";
+    "watchdog", watchdog::watchdog, "config/watchdog.yaml: a web service goes down and recovers; one alert, its resolution, and nothing else";
+    "switch", switch::switch, "config/switch.yaml: a site goes down, an operator approves, the name points to the other site; and back again";
     "killed-everywhere", killed::killed_everywhere, "the daemon is killed after every single record: every run ends in the same state, with the same effects; within 3 min on a machine that does nothing else";
 }
 
@@ -116,7 +116,7 @@ async fn b_serves(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
     rehearsal.until("B is active", SOON, |r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })).await?;
     let back = rehearsal.download(ARTIFACT).await?;
     ensure!(back == PAYLOAD, "other bytes came back");
-    rehearsal.say(&format!("user: {ARTIFACT} came back whole through the same public name, from B"));
+    rehearsal.say(&format!("user: {ARTIFACT} came back intact through the same public name, from B"));
     rehearsal.route_is_at(Side::B).await?;
     rehearsal.say("the load balancer and the name's DNS record lead to B, and to B alone");
     rehearsal.verify_journal().await

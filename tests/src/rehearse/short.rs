@@ -95,8 +95,8 @@ impl Short {
     pub async fn until_notified(&self, words: &str) -> anyhow::Result<()> {
         let reported = tokio::time::timeout(TIMEOUT, self.pager.wait_for(words)).await;
         let reported =
-            reported.with_context(|| format!("nobody was told {words:?}, but {:?}", self.pager.summaries()))?;
-        self.console.event(&format!("told: {reported}"));
+            reported.with_context(|| format!("no alert contains {words:?}: {:?}", self.pager.summaries()))?;
+        self.console.event(&format!("alert: {reported}"));
         Ok(())
     }
 

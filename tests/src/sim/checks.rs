@@ -326,7 +326,7 @@ impl Sim<'_> {
         let earlier = self.promotes.iter().filter(|p| p.image == image);
         let alone = earlier.clone().all(|p| p.state != Process::Runs && (p.run != run || p.judged.is_some()));
         self.judge_that("world S10: one promote at a time", alone, || {
-            format!("image {image} is promoted again, and nobody was told of the promote before")
+            format!("image {image} is promoted again, and the earlier promote was not reported")
         });
         let proven = self.check_state.proof.is_some();
         self.judge_that("world S6: proof before a forced promote", proven, || "nothing allows this promote".into());
@@ -338,7 +338,7 @@ impl Sim<'_> {
         let reported_for = self.check_state.reported_alive_since.map_or(0, |since| self.world.t - since);
         let untold = reported_for <= SURELY_SEEN || self.check_state.forced;
         self.judge_that("world S4: no promote beside an A that a witness sees", untold, || {
-            format!("a witness has told for {reported_for} ms that A serves")
+            format!("a witness has reported for {reported_for} ms that A serves")
         });
     }
 
@@ -375,7 +375,7 @@ impl Sim<'_> {
         let Image { by_hooks, lacks_object, .. } = self.world.images[image];
         let intact = !self.world.images[image].is_half_demoted() && (!lacks_object || self.check_state.accepts_unknown);
         self.judge_that("world X5: only a whole copy is promoted unasked", by_hooks || intact, || {
-            format!("image {image} is being promoted on a copy that is not whole")
+            format!("image {image} is being promoted on a copy that is incomplete")
         });
     }
 
@@ -485,7 +485,7 @@ impl Sim<'_> {
             return Some(Unsettled::Of("the daemon does not run"));
         }
         if self.pager.pending > 0 {
-            return Some(Unsettled::Of("a human is about to act"));
+            return Some(Unsettled::Of("an operator is about to act"));
         }
         let durable = self.durable()?;
         if durable.pause.is_some() {
@@ -506,7 +506,7 @@ impl Sim<'_> {
             }
             None => match durable.role {
                 Role::AtLocal if self.is_about_to_report() => {
-                    Some(Unsettled::Of("an A that serves is about to be told"))
+                    Some(Unsettled::Of("an A that serves is about to be reported"))
                 }
                 Role::AtLocal if self.exposure.since.is_some() => Some(Unsettled::Of("A is about to be fenced again")),
                 Role::AtLocal | Role::Moving { .. } => None,
@@ -569,7 +569,7 @@ impl Sim<'_> {
             if serves_again && !planned {
                 let reported = self.check_state.returned;
                 self.judge_that("world S12: a returned A is told", reported, || {
-                    "A serves again, and nobody is told".into()
+                    "A serves again, and it is not reported".into()
                 });
             }
         }

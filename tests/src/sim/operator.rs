@@ -187,7 +187,7 @@ impl Sim<'_> {
 
     /// Sends a command. Returns whether it was answered.
     pub fn order(&mut self, order: Order) -> bool {
-        self.say(|| format!("a human orders {order:?}"));
+        self.say(|| format!("an operator sends {order:?}"));
         self.daemon.tickets += 1;
         let ticket = Ticket(self.daemon.tickets);
         self.pager.obeyed = None;

@@ -1,7 +1,7 @@
 //! The socket through which the fake programs reach the model.
 //!
 //! In: one JSON line per connection. Out: one JSON reply. When the other end closes before that, its
-//! process was killed, and the command stops where it stands. Start at [`serve`].
+//! process was killed, and the command stops at once. Start at [`serve`].
 
 use std::sync::Arc;
 

@@ -54,7 +54,7 @@ pub async fn no_witness(directory: PathBuf, console: Console) -> anyhow::Result<
     .await?;
     rehearsal.question(Question::Failover, SOON).await?;
 
-    rehearsal.never("a run without a human", Duration::from_secs(4), run_started).await?;
+    rehearsal.never("a run without approval", Duration::from_secs(4), run_started).await?;
     rehearsal.route_is_at(Side::A).await.context("the route was moved")?;
     Ok(rehearsal.table())
 }

@@ -73,7 +73,7 @@ pub async fn there_and_back(directory: PathBuf, console: Console) -> anyhow::Res
     let (_, status) = rehearsal.command(&["status"]).await?;
     ensure!(status.contains("understudy inspect"), "status names no kept snapshot: {status}");
     for artifact in [ARTIFACT, LATER] {
-        ensure!(rehearsal.download(artifact).await? == PAYLOAD, "{artifact} did not come back whole");
+        ensure!(rehearsal.download(artifact).await? == PAYLOAD, "{artifact} did not come back intact");
     }
     nothing_is_left(&rehearsal)?;
     rehearsal.verify_journal().await?;

@@ -62,7 +62,7 @@ async fn cut_off(directory: PathBuf, console: Console) -> anyhow::Result<()> {
     rehearsal
         .until("the way back was tried", RUN + SOON, |r| matches!(r, Record::Outcome { step: Step::RollBack, .. }))
         .await?;
-    ensure!(ceph.inspect(Side::B, &image, Image::primary) == Some(false), "B was promoted without a look at A");
+    ensure!(ceph.inspect(Side::B, &image, Image::primary) == Some(false), "B was promoted without a probe of A");
 
     let mut promote = Command::new(ceph.programs().join("rbd"));
     promote.arg("-c").arg(ceph.conf(Side::B)).args(["mirror", "image", "promote"]);
@@ -128,7 +128,7 @@ async fn fails_in(directory: PathBuf, failing: Step, console: Console) -> anyhow
 async fn a_serves_alone(rehearsal: &mut Rehearsal, uploads: &[&str]) -> anyhow::Result<()> {
     rehearsal.route_is_at(Side::A).await?;
     for upload in uploads {
-        ensure!(rehearsal.download(upload).await? == PAYLOAD, "{upload} did not come back whole");
+        ensure!(rehearsal.download(upload).await? == PAYLOAD, "{upload} did not come back intact");
     }
     rehearsal.upload("raw/rehearsal/afterwards.bin", PAYLOAD).await?;
     let world = &rehearsal.testbed.world;

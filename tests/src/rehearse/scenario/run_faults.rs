@@ -48,8 +48,9 @@ pub async fn promote_hangs(directory: PathBuf, console: Console) -> anyhow::Resu
     let begun = promotes(&rehearsal, &run)?;
     let [Some(process)] = begun.as_slice() else { bail!("not one promote that runs: {begun:?}") };
 
-    rehearsal
-        .say("a human retries, which must not start another one beside it; then the daemon is killed and starts anew");
+    rehearsal.say(
+        "an operator retries, which must not start another one beside it; then the daemon is killed and restarted",
+    );
     rehearsal.command(&["retry", &run]).await?;
     rehearsal.kill_daemon().await?;
     rehearsal.start_daemon()?;
@@ -118,7 +119,7 @@ pub async fn mid_sync(directory: PathBuf, console: Console) -> anyhow::Result<Ta
     let mut rehearsal = Rehearsal::begin(&directory, &options, console).await?;
 
     // ARTIFACT is the first generation, in a complete snapshot whose source time is known. The second one comes in the
-    // next snapshot; the one after that stands still half-way.
+    // next snapshot; the one after that stalls halfway.
     let second = "raw/rehearsal/second.bin";
     rehearsal.upload(second, b"the second generation").await?;
     let (world, name) = (&rehearsal.testbed.world, rehearsal.testbed.world.plan.image());
@@ -128,7 +129,7 @@ pub async fn mid_sync(directory: PathBuf, console: Console) -> anyhow::Result<Ta
     });
     tokio::time::timeout(SOON, arrived).await?;
     world.ceph.hold_sync(Some(20));
-    rehearsal.say("the second generation is complete at B; the next copy stands still half-way");
+    rehearsal.say("the second generation is complete at B; the next copy stalls halfway");
     rehearsal.upload("raw/rehearsal/third.bin", b"the third generation").await?;
     let under_way = rehearsal.testbed.world.ceph.until(Side::B, &name, |image| image.mid_sync());
     tokio::time::timeout(SOON, under_way).await?;
@@ -164,7 +165,7 @@ pub async fn route_refused(directory: PathBuf, console: Console) -> anyhow::Resu
     let request = rehearsal.question(Question::Failover, SOON).await?;
     let waited = rehearsal.command(&["approve", request.id.as_str(), "--accept-unfenced", WORD, "--wait"]).await?;
     says(&waited, FAILED, "route-0 is stuck")?;
-    rehearsal.until("the route step needs a human", RUN, stuck(Step::Route(0))).await?;
+    rehearsal.until("the route step needs an operator", RUN, stuck(Step::Route(0))).await?;
 
     let onward = |r: &Record| intent(Step::Route(1))(r) || intent(Step::RouteCheck)(r) || at_b(r);
     let over = |r: &Record| matches!(r, Record::RunEnded { .. });

@@ -37,6 +37,6 @@ pub async fn watchdog(directory: PathBuf, console: Console) -> anyhow::Result<Ta
     short.until_notified("resolved: ").await?;
 
     let reported = short.pager.summaries();
-    ensure!(reported.len() == 2, "more was told than the outage and its end: {reported:?}");
+    ensure!(reported.len() == 2, "more was reported than the outage and its end: {reported:?}");
     Ok(short.table())
 }
