@@ -14,7 +14,7 @@ use understudy_tests::fake::install_crypto;
 use understudy_tests::fake::nexus::{AnswerFault, Header, Nexus, Timing, Version};
 use understudy_tests::fake::port::loopback;
 use understudy_tests::fake::volume::{ADMIN_PASSWORD, Content, Volume};
-use understudy_tests::lab::alike::{Findings, differences};
+use understudy_tests::lab::compare::{Findings, differences};
 
 const LEFT: Duration = Duration::from_secs(10);
 
