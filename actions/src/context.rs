@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use understudy_clients::clock::boot_ms;
-use understudy_core::{Step, StepOrder, millis};
+use understudy_core::{Step, StepInput, millis};
 
 use self::read::ReadContext;
 use crate::StepError;
@@ -78,7 +78,7 @@ pub trait Gatekeeper: Send + Sync {
     fn permit(&self) -> Later<'_, Result<Permit, StepError>>;
 
     /// Writes `key = value` into the journal; it is on disk when this returns. Later attempts find it in
-    /// [`StepOrder::notes`].
+    /// [`StepInput::notes`].
     ///
     /// # Errors
     /// [`StepError::NotNoted`] if the journal is not writable or the run was stopped: nothing may be sent then.
@@ -93,7 +93,7 @@ pub trait Gatekeeper: Send + Sync {
 pub struct Context {
     pub read: ReadContext,
     /// The command from the core.
-    pub order: Arc<StepOrder>,
+    pub order: Arc<StepInput>,
     /// The path of this program, which is started again to supervise a promotion.
     pub program: PathBuf,
     /// Lease, journal and progress.

@@ -1,6 +1,6 @@
 //! The steps of a run, one file for each, and the parts that they share.
 //!
-//! In: a [`StepOrder`](understudy_core::StepOrder) and the pair's settings. Out: a
+//! In: a [`StepInput`](understudy_core::StepInput) and the pair's settings. Out: a
 //! [`StepResult`](understudy_core::StepResult). A step reads and changes the sites; the core decides which step runs
 //! when, and whether it is retried. Start reading at [`run()`].
 

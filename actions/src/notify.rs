@@ -36,15 +36,15 @@ const HEARTBEAT_WITHIN: Duration = Duration::from_secs(10);
 /// A receiver was not notified.
 #[derive(Debug, thiserror::Error)]
 #[error("failed to notify {target}")]
-pub struct Untold {
+pub struct DeliveryError {
     target: String,
     source: DeliveryFailure,
 }
 
-impl Untold {
+impl DeliveryError {
     /// Whether this message may be the cause, so that the receiver might accept another one.
     #[must_use]
-    pub fn may_be_the_content(&self) -> bool {
+    pub fn may_be_caused_by_message(&self) -> bool {
         match &self.source {
             // `said` begins with the status, unless that was 2xx and the body reported the failure.
             DeliveryFailure::Call(WebhookError::Refused { said, .. }) => {
@@ -59,9 +59,9 @@ impl Untold {
 
     /// Whether the failure is probably temporary.
     #[must_use]
-    pub fn may_pass(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match &self.source {
-            DeliveryFailure::Call(error) => error.may_pass(),
+            DeliveryFailure::Call(error) => error.is_transient(),
             DeliveryFailure::Program(error) => !error.nothing_was_run(),
         }
     }
@@ -92,8 +92,8 @@ pub enum DeliveryFailure {
 ///
 /// # Errors
 /// Why the message was not delivered.
-pub async fn send(to: &Notify, message: &Message) -> Result<String, Untold> {
-    deliver(to, message, proxy_of_environment).await.map_err(|source| Untold { target: name(to), source })
+pub async fn send(to: &Notify, message: &Message) -> Result<String, DeliveryError> {
+    deliver(to, message, proxy_of_environment).await.map_err(|source| DeliveryError { target: name(to), source })
 }
 
 /// What a receiver is called in messages: its server, or its program. The rest of an address may be a secret.

@@ -13,7 +13,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use understudy_config::Pair;
-use understudy_core::{LossBound, Step, StepOrder};
+use understudy_core::{LossBound, Step, StepInput};
 
 pub use self::servers::{nobody, scripted, serve, silent};
 use crate::{Context, Gatekeeper, Later, Permit, StepError, support};
@@ -80,7 +80,7 @@ pub fn permit() -> Permit {
 /// The context of `step` of a pair whose settings are `pair`, with `gate`.
 pub fn context(pair: Pair, step: Step, gate: &Arc<Gate>) -> Context {
     let bound = Some(LossBound::AtMost(65_000));
-    let order = StepOrder { epoch: 7, bound, ..support::order("nexus-7-failover", step) };
+    let order = StepInput { epoch: 7, bound, ..support::order("nexus-7-failover", step) };
     support::context(order, pair, gate.clone())
 }
 

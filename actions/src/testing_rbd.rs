@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use understudy_config::Rbd;
-use understudy_core::{ImageName, ImagePoint, Step, StepOrder};
+use understudy_core::{ImageName, ImagePoint, Step, StepInput};
 
 use crate::steps::storage::promote_supervisor::tests::{program, script};
 use crate::testing::{Gate, context, pair, yaml};
@@ -237,7 +237,7 @@ impl Site {
     }
 
     /// Like `context`, with changes to the command. It contains the notes so far.
-    pub fn context_with(&self, step: Step, change: impl FnOnce(&mut StepOrder)) -> Context {
+    pub fn context_with(&self, step: Step, change: impl FnOnce(&mut StepInput)) -> Context {
         let mut ctx = context(pair(""), step, &self.gate);
         let mut order = (*ctx.order).clone();
         order.images = self.images.iter().map(|image| ImageName::from(image.as_str())).collect();

@@ -6,11 +6,11 @@ use std::path::Path;
 
 use axum::http::header::AUTHORIZATION;
 use axum::http::{HeaderMap, HeaderValue};
-use understudy_checker::{Seen, check};
+use understudy_checker::{JournalEntry, check};
 use understudy_config::Document;
 use understudy_config::fuzzing::{Boundary, Read, example, parts, said};
 use understudy_core::{Command, Event, Now, PairId, Policy, Record, State, Ticket, resume, step};
-use understudy_scenario::{Story, file};
+use understudy_scenario::{Scenario, file};
 
 use crate::cli::text::status_text;
 use crate::http::api::auth::{bearer, role_for};
@@ -53,7 +53,7 @@ fn of_scenario(bytes: &[u8]) -> Read {
     if read.content.config.is_some() {
         return Err("names a configuration".into());
     }
-    said(Story::of(Path::new("s.yaml"), &read, crate::cli::typed::orders_in_words).map(|story| story.name))
+    said(Scenario::of(Path::new("s.yaml"), &read, crate::cli::typed::orders_in_words).map(|story| story.name))
 }
 
 /// Lines of records, each of which is sealed here: what a digest keeps out otherwise.
@@ -72,7 +72,8 @@ fn of_records(bytes: &[u8]) -> Read {
         _ => None,
     });
     let reports: Vec<_> = runs.filter_map(|run| report(&entries, &run)).map(|report| report.to_text()).collect();
-    let judged = check(entries.iter().map(|entry| Seen { seq: entry.seq, at: entry.at, record: entry.record.clone() }));
+    let judged =
+        check(entries.iter().map(|entry| JournalEntry { seq: entry.seq, at: entry.at, record: entry.record.clone() }));
     let policy = policy_for(&entries);
     let (state, commands) = resumed(&policy, entries);
     Ok(format!("{told} {reports:?} {judged:?} {commands:?} {:?}", state.view(&policy, NOW)))

@@ -60,8 +60,8 @@ where
 {
     let words: Vec<OsString> = words.iter().cloned().map(Into::into).collect();
     // The keeper of a promote outlives the daemon. It starts before everything that could fail here.
-    if words.get(1).is_some_and(|word| word == promote_supervisor::KEEPER_COMMAND) {
-        return promote_supervisor::keeper_main(words.into_iter().skip(2));
+    if words.get(1).is_some_and(|word| word == promote_supervisor::SUPERVISOR_COMMAND) {
+        return promote_supervisor::supervisor_main(words.into_iter().skip(2));
     }
     // A second installation fails, and the first one is as good.
     drop(rustls::crypto::ring::default_provider().install_default());

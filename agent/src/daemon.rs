@@ -412,7 +412,7 @@ impl Core {
                     self.reload.notify_one();
                 }
             }
-            Command::ProbeNow { pair } => self.monitor.look_now(pair),
+            Command::ProbeNow { pair } => self.monitor.probe_now(pair),
             Command::HoldLease { pair } => self.monitor.hold_lease(pair),
             Command::OverlapProbes { pair } => self.monitor.overlap(pair),
             Command::TakePoint { pair, point, protected, epoch } => {

@@ -20,7 +20,7 @@ use futures::future::join_all;
 use serde_json::json;
 use tokio_util::task::AbortOnDropHandle;
 use understudy_config::{EventName, Loaded, Receiver};
-use understudy_core::{Alert, AlertKind, Answer, News, Notice, Now, PairName, Record};
+use understudy_core::{Alert, AlertKind, Answer, Notice, Now, PairName, Payload, Record};
 use understudy_probes::clock;
 use understudy_words::sites::Sites;
 
@@ -111,11 +111,11 @@ impl Notices {
 
     /// Brings the receivers of `pair` up to its open `alerts`.
     pub fn follow(&self, pair: &str, alerts: &[Alert]) {
-        let (of_daemon, own): (Vec<Alert>, _) = alerts.iter().cloned().partition(|one| one.kind.is_of_the_daemon());
+        let (of_daemon, own): (Vec<Alert>, _) = alerts.iter().cloned().partition(|one| one.kind.is_daemon_wide());
         if self.pairs.get(pair).is_some_and(|(n, _)| *n == 0) {
-            self.bring_up_to(DAEMON, of_daemon);
+            self.sync_alerts(DAEMON, of_daemon);
         }
-        self.bring_up_to(pair, own);
+        self.sync_alerts(pair, own);
     }
 
     /// The same for every pair, after a start or a reload. What a receiver has of a pair that is not its own any more is resolved.
@@ -127,18 +127,18 @@ impl Notices {
             receiver_task.store.change(|outbox| {
                 let scopes = outbox.announced_alerts().map(|(scope, _)| scope.to_owned());
                 let foreign: Vec<String> = scopes.filter(|scope| !is_own(scope)).collect();
-                foreign.iter().for_each(|scope| _ = outbox.bring_up_to(scope, [], clock::now().wall_ms));
+                foreign.iter().for_each(|scope| _ = outbox.sync_alerts(scope, [], clock::now().wall_ms));
                 !foreign.is_empty()
             });
         }
     }
 
-    fn bring_up_to(&self, scope: &str, alerts: Vec<Alert>) {
+    fn sync_alerts(&self, scope: &str, alerts: Vec<Alert>) {
         let wall_ms = clock::now().wall_ms;
         self.shared.set_has_alerts(scope, !alerts.is_empty());
         for ReceiverTask { receiver, store, .. } in self.tasks_of(scope) {
             let wanted = alerts.iter().filter(|alert| wishes::wants_alert(receiver, alert));
-            store.change(|outbox| outbox.bring_up_to(scope, wanted, wall_ms));
+            store.change(|outbox| outbox.sync_alerts(scope, wanted, wall_ms));
         }
     }
 
@@ -181,7 +181,7 @@ impl Notices {
         let message = format!("understudy cannot write its journal, so it starts no failover and no step: {why}");
         self.post(DAEMON, &self.event(EventName::Page, DAEMON, json!({ "kind": "halted", "message": message })));
         let alert = Alert::new(AlertKind::Halted, clock::now().wall_ms, message, "understudy journal verify");
-        self.bring_up_to(DAEMON, vec![alert]);
+        self.sync_alerts(DAEMON, vec![alert]);
     }
 
     /// An event with the fields that all have.
@@ -199,7 +199,7 @@ impl Notices {
         for receiver_task in
             self.tasks_of(scope).into_iter().filter(|receiver_task| wishes::wants_event(&receiver_task.receiver, event))
         {
-            let news = if is_urgent { News::Urgent(event.clone()) } else { News::Progress(event.clone()) };
+            let news = if is_urgent { Payload::Urgent(event.clone()) } else { Payload::Progress(event.clone()) };
             receiver_task.store.change(|outbox| {
                 outbox.enqueue(scope, news, clock::now().wall_ms);
                 true

@@ -67,7 +67,7 @@ pub fn request() -> Request {
         bound_on_clone: None,
         id: "nexus-1".into(),
         pair: pair(),
-        question: Question::Failover,
+        question: RequestKind::Failover,
         evidence: evidence(),
         asked: at(100),
         expires_ms: 900_100,
@@ -133,9 +133,9 @@ pub fn run() -> Run {
         skew_max_ms: 60_000,
         served_until_wall_ms: None,
         served_behind_fence: false,
-        mirror_let_in: false,
-        out_of_sight: false,
-        led_since_verify: false,
+        mirror_restored: false,
+        recheck_invalid: false,
+        verify_invalid: false,
         steps: steps().into_iter().map(entry).collect(),
         phase: Phase::Forward,
         fence: None,
@@ -169,7 +169,7 @@ pub fn failed(step: Step, attempt: u32, again_ms: Option<u64>) -> Record {
 
 fn looked(at_ms: u64) -> Finding {
     let reading = Reading::Down(Reason::Refused);
-    Finding::Rechecked(vec![Look { probe: "web".into(), reading, started_ms: Some(at_ms), latency_ms: 1 }])
+    Finding::Rechecked(vec![RecheckReading { probe: "web".into(), reading, started_ms: Some(at_ms), latency_ms: 1 }])
 }
 
 pub fn mirror_facts() -> MirrorFacts {
@@ -199,7 +199,7 @@ pub fn every_kind() -> Vec<Record> {
         started(),
         snapshot(),
         Record::SelfCheck { check: "own-api".into(), from: Reading::Up, to: Reading::Unknown(Reason::Stale) },
-        Record::Doubt { why: Some("stalled for 3 s".into()) },
+        Record::SelfCheckFailure { why: Some("stalled for 3 s".into()) },
         signal("web"),
         verdict(),
         Record::HoldDownBegan { pair: pair() },
@@ -236,7 +236,7 @@ pub fn every_kind() -> Vec<Record> {
         Record::RunEnded { pair: pair(), run: run_id(), ending: Ending::Succeeded },
         Record::RoleChanged { pair: pair(), role: Role::Moving { run: run_id() }, epoch: 1 },
         Record::RouteFollowed { pair: pair(), role: Role::AtLocal, moved: true },
-        Record::Led { pair: pair(), epoch: 3 },
+        Record::LeaseTakenOver { pair: pair(), epoch: 3 },
         Record::FenceProven { pair: pair(), run: run_id(), proof: FenceProof::Witnessed { witness: "third".into() } },
         Record::Alerted { pair: pair(), alert: Box::new(outage()) },
         Record::AlertResolved { pair: pair(), kind: AlertKind::Outage, subject: String::new() },
@@ -255,9 +255,9 @@ pub fn every_kind() -> Vec<Record> {
         Record::RefenceBegun { pair: pair(), writers: Writers::default(), epoch: 2, lease_until_ms: None },
         Record::RefenceEnded { pair: pair(), outcome: FenceOutcome::Unconfirmed { why: "no answer".into() } },
         Record::OldPrimaryReturned { pair: pair(), seen: "web is Up".into() },
-        Record::Ruled { policy: Box::new(policy()) },
+        Record::PolicyLoaded { policy: Box::new(policy()) },
         Record::Witness { pair: pair(), witness: "third".into(), says: WitnessSays::Down, speaker: None },
-        Record::Life { pair: pair(), what: "probe web".into(), behind_fence: false },
+        Record::SignOfLife { pair: pair(), what: "probe web".into(), behind_fence: false },
         Record::Paged { pair: Some(pair()), kind: PageKind::Stuck },
         Record::Recording { segment: "recording-000001.jsonl".into(), sha256: "00".into() },
     ]
@@ -376,7 +376,7 @@ pub fn failover() -> Vec<(Now, Record)> {
     policy.pairs[0].sites = sites();
     let mut story = vec![
         (at(0), started()),
-        (at(0), Record::Ruled { policy: Box::new(policy) }),
+        (at(0), Record::PolicyLoaded { policy: Box::new(policy) }),
         (at(10), Record::SourceTime { pair: pair(), image: "pool/image".into(), snapshot: 7, time_ms }),
         (at(11), Record::ClockError { pair: pair(), error_ms: Some(20) }),
         (at(1000), signal("web")),

@@ -13,7 +13,7 @@ use serde_json::json;
 use understudy_actions::exports::in_use;
 use understudy_agent::journal::{Journal, read_all};
 use understudy_agent::replay::replay;
-use understudy_checker::{Checker, Seen};
+use understudy_checker::{Checker, JournalEntry};
 use understudy_config::fuzzing::example;
 use understudy_core::{Ending, Now, PairId, Phase, Record, Role, RunKind, State, Step, StepStatus, resume};
 
@@ -25,7 +25,7 @@ fn a_journal_of_the_first_release_is_whole_and_keeps_every_rule() {
         assert!(entries.len() > records, "{name}: {}", entries.len());
         let mut checker = Checker::default();
         for entry in entries {
-            let seen = Seen { seq: entry.seq, at: entry.at, record: entry.record };
+            let seen = JournalEntry { seq: entry.seq, at: entry.at, record: entry.record };
             assert_eq!(checker.see(&seen), Ok(()), "{name}");
         }
     }
@@ -60,7 +60,7 @@ fn a_promote_that_hung_when_the_daemon_ended_is_taken_up_and_not_repeated() {
     // An operator had ordered another try, which first reads what became of the one that hung.
     let promote = run.entry(Step::Promote).unwrap();
     assert!(matches!(promote.status, StepStatus::Waiting { attempt: 2, .. }), "{promote:?}");
-    assert!(run.may_be_promoting() && run.is_beyond_return());
+    assert!(run.may_be_promoting() && run.is_past_no_return());
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn opened(name: &str) -> State {
     copy(&stored(name), directory.path()).unwrap();
     let entries = read_all(directory.path()).unwrap();
     let rules = entries.iter().rev().find_map(|entry| match &entry.record {
-        Record::Ruled { policy } => Some((**policy).clone()),
+        Record::PolicyLoaded { policy } => Some((**policy).clone()),
         _ => None,
     });
     let (rules, last) = (rules.expect("its rules are journaled"), entries.last().unwrap().at);

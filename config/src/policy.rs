@@ -47,7 +47,7 @@ impl Probe {
         core::ProbePolicy {
             name: self.name.clone(),
             site,
-            domain: self.speaks_about(),
+            domain: self.effective_domain(),
             votes: self.votes(),
             period: self.period.0,
             timeout: self.timeout.0,

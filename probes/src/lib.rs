@@ -22,6 +22,6 @@ pub use context::shared::Shared;
 pub use error::ProbeError;
 pub use probe::Probe;
 pub use result::Look;
-pub use schedule::{BootClock, Clock, Grid, Late, Looks, Round, look_now, read_if_in_time, watch};
+pub use schedule::{BootClock, Clock, Grid, Late, Looks, Round, probe_now, read_if_in_time, watch};
 pub use understudy_clients::clock;
-pub use witness::{DomainSeen, SIGNATURE, Testimony, Witness, WitnessLook, is_our_nonce, our_place, sign};
+pub use witness::{DomainReport, SIGNATURE, Witness, WitnessResponse, WitnessResult, host_id, is_our_nonce, sign};

@@ -91,7 +91,7 @@ impl Probe {
         self.timeout
     }
 
-    /// Runs once; never takes longer than [`Probe::timeout`]. [`watch`](crate::watch) and [`look_now`](crate::look_now)
+    /// Runs once; never takes longer than [`Probe::timeout`]. [`watch`](crate::watch) and [`probe_now`](crate::probe_now)
     /// find out whether our own machine was late.
     pub async fn look(&self) -> Look {
         let started = clock::since_boot();

@@ -167,7 +167,7 @@ pub async fn watch<L: Looks>(
 }
 
 /// Runs once, now, without a grid. If it ended too late because of our own machine, the result is late as in a grid.
-pub async fn look_now<L: Looks>(who: &L) -> L::Seen {
+pub async fn probe_now<L: Looks>(who: &L) -> L::Seen {
     look_in_time(who, LATE, &BootClock).await
 }
 

@@ -1,7 +1,7 @@
 //! The client for another daemon that acts as a witness, and the signing of a witness' responses.
 //!
 //! In: the witness' settings. Out: a [`WitnessReport`], and its author. Every request is
-//! `GET /v1/witness/PAIR?nonce=NONCE` with a new nonce; the answer is a [`Testimony`] in JSON, with the header
+//! `GET /v1/witness/PAIR?nonce=NONCE` with a new nonce; the answer is a [`WitnessResponse`] in JSON, with the header
 //! `x-understudy-signature: v1,<base64>`, the HMAC-SHA256 over `NONCE.BODY` under the shared secret. The nonce prevents
 //! the replay of an old answer.
 //!
@@ -60,7 +60,7 @@ static PLACE: LazyLock<Option<u64>> = LazyLock::new(|| {
 
 /// The answer of a witness.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Testimony {
+pub struct WitnessResponse {
     /// The nonce of the request.
     pub nonce: String,
     pub pair: String,
@@ -70,7 +70,7 @@ pub struct Testimony {
     /// Whether its self-check fails.
     pub blind: bool,
     /// The state of each domain that it watches.
-    pub domains: Vec<DomainSeen>,
+    pub domains: Vec<DomainReport>,
     /// Identifies the witness process. Older releases do not send it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub speaker: Option<Speaker>,
@@ -78,7 +78,7 @@ pub struct Testimony {
 
 /// One domain as a witness sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DomainSeen {
+pub struct DomainReport {
     pub domain: Domain,
     pub reading: Reading,
 }
@@ -91,7 +91,7 @@ pub fn is_our_nonce(nonce: &str) -> bool {
 
 /// Identifies the machine and network of this process until the next boot; `None` means the kernel does not report it.
 #[must_use]
-pub fn our_place() -> Option<u64> {
+pub fn host_id() -> Option<u64> {
     *PLACE
 }
 
@@ -123,7 +123,7 @@ fn mac(secret: &SecretString, nonce: &str, body: &[u8]) -> Hmac<Sha256> {
 
 /// The result of one scheduled request to a witness.
 #[derive(Debug, Clone, PartialEq)]
-pub struct WitnessLook {
+pub struct WitnessResult {
     /// When the request started, in milliseconds of `Now::boot_ms`.
     pub started_ms: u64,
     pub report: WitnessReport,
@@ -181,7 +181,7 @@ impl Witness {
         match time::timeout(self.timeout, self.ask()).await {
             Ok(Ok(testimony)) => {
                 let report = self.examine(&testimony).unwrap_or_else(|why| absent(&why));
-                let is_here = |speaker: &Speaker| speaker.place.is_some() && speaker.place == our_place();
+                let is_here = |speaker: &Speaker| speaker.place.is_some() && speaker.place == host_id();
                 let speaker =
                     testimony.speaker.map(|speaker| Speaker { is_beside_asker: is_here(&speaker), ..speaker });
                 (report, speaker)
@@ -192,7 +192,7 @@ impl Witness {
     }
 
     /// The signature comes first: an unsigned answer is not parsed.
-    async fn ask(&self) -> Result<Testimony, String> {
+    async fn ask(&self) -> Result<WitnessResponse, String> {
         let nonce = format!("{}{}", *OURS, Uuid::new_v4().simple());
         let call = self.target.call_below(Method::GET, &path(&self.pair, &nonce), Keep::Whole);
         let answer = self.target.send(&call.map_err(|error| error.to_string())?).await.map_err(|fault| fault.detail)?;
@@ -210,8 +210,8 @@ impl Witness {
         Ok(testimony)
     }
 
-    fn examine(&self, testimony: &Testimony) -> Result<WitnessReport, String> {
-        let Testimony { pair, kind, blind, domains, .. } = testimony;
+    fn examine(&self, testimony: &WitnessResponse) -> Result<WitnessReport, String> {
+        let WitnessResponse { pair, kind, blind, domains, .. } = testimony;
         if *pair != self.pair {
             return Err(format!("it reports another pair ({pair:.40})"));
         }
@@ -233,20 +233,20 @@ impl Witness {
 }
 
 impl Looks for Witness {
-    type Seen = WitnessLook;
+    type Seen = WitnessResult;
 
-    async fn look(&self) -> WitnessLook {
+    async fn look(&self) -> WitnessResult {
         let started_ms = clock::now().boot_ms;
         let (report, speaker) = Witness::look(self).await;
-        WitnessLook { started_ms, report, speaker }
+        WitnessResult { started_ms, report, speaker }
     }
 
     fn timeout(&self) -> Duration {
         Witness::timeout(self)
     }
 
-    fn late(&self, late: Late) -> WitnessLook {
-        WitnessLook { started_ms: late.started_ms, report: WitnessReport::Absent { why: late.detail }, speaker: None }
+    fn late(&self, late: Late) -> WitnessResult {
+        WitnessResult { started_ms: late.started_ms, report: WitnessReport::Absent { why: late.detail }, speaker: None }
     }
 }
 
@@ -256,7 +256,7 @@ pub(crate) fn signed_testimony(
     nonce: &str,
     body: &[u8],
     signature: &str,
-) -> Result<Testimony, String> {
+) -> Result<WitnessResponse, String> {
     if !is_signed(secret, nonce, body, signature) {
         return Err("its signature is wrong: do both sides have the same secret?".into());
     }

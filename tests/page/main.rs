@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use checks::{check, show_both};
 use tempfile::TempDir;
-use understudy_core::{Question, Record};
+use understudy_core::{Record, RequestKind};
 use understudy_tests::browser::{Browser, DESKTOP, ENTER, PHONE, Screen};
 use understudy_tests::fake::lb::Fault;
 use understudy_tests::on_call::Person;
@@ -74,7 +74,7 @@ async fn the_link_in_a_notice_is_answered_in_chinese_by_keyboard_alone() {
 async fn answered_by_link(person: Person) {
     let Outage { mut rehearsal, _place } = Outage::begin().await;
     rehearsal.kill_a().await;
-    let request = rehearsal.question(Question::Failover, SOON).await.unwrap();
+    let request = rehearsal.question(RequestKind::Failover, SOON).await.unwrap();
     let notice = rehearsal.notice_of(&request).await.unwrap();
 
     let link = notice["data"]["link"].as_str().expect("it has a link");

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use understudy_actions::lease::{LeaseKeeper, Turn};
+use understudy_actions::lease::{LeaseHolder, Turn};
 use understudy_clients::kubernetes::{Patience, client};
 use understudy_config::Cluster;
 use understudy_tests::fake::effects::Ledger;
@@ -25,8 +25,8 @@ async fn server(directory: &Path) -> (Kube, kube::Client) {
     (kube, client)
 }
 
-fn lease_holder(client: &kube::Client, holder: &str) -> LeaseKeeper {
-    LeaseKeeper::new(client, "default", "understudy-nexus".into(), holder.into(), LASTS)
+fn lease_holder(client: &kube::Client, holder: &str) -> LeaseHolder {
+    LeaseHolder::new(client, "default", "understudy-nexus".into(), holder.into(), LASTS)
 }
 
 #[tokio::test]

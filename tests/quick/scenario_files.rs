@@ -6,9 +6,9 @@ use understudy_agent::orders_in_words;
 use understudy_config::Document;
 use understudy_scenario::*;
 
-fn read(text: &str) -> Result<Story, String> {
+fn read(text: &str) -> Result<Scenario, String> {
     let read: Document<file::File> = Document::from_text("s.yaml", text).map_err(|error| error.to_string())?;
-    Story::of(Path::new("s.yaml"), &read, orders_in_words).map_err(|problem| problem.to_string())
+    Scenario::of(Path::new("s.yaml"), &read, orders_in_words).map_err(|problem| problem.to_string())
 }
 
 fn refusal(text: &str) -> String {
@@ -142,7 +142,7 @@ fn the_same_scenario_gives_the_same_result() {
     let (one, two) = (play(&scenario), play(&scenario));
 
     assert_eq!((one.failures.clone(), one.said.clone(), one.events), (two.failures, two.said, two.events));
-    assert_eq!(picture(&scenario, &one), picture(&scenario, &play(&scenario)));
+    assert_eq!(render_report(&scenario, &one), render_report(&scenario, &play(&scenario)));
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn the_picture_shows_the_signals_the_verdict_and_the_place_of_the_failure() {
     let scenario =
         read("timeline:\n  - { at: 0s, see: { a: down } }\n  - { at: 2m, expect: { verdict: Up } }").unwrap();
 
-    let shown = picture(&scenario, &play(&scenario));
+    let shown = render_report(&scenario, &play(&scenario));
 
     let row =
         |label: &str| shown.lines().find(|line| line.trim_start().starts_with(label)).unwrap_or_default().to_owned();
@@ -169,7 +169,7 @@ fn rounds_and_gates_are_in_the_messages_and_not_in_the_picture() {
 
     let played = play(&scenario);
 
-    let shown = picture(&scenario, &played);
+    let shown = render_report(&scenario, &played);
     for part in ["hold-down: round", "gates checked at"] {
         assert!(played.said.iter().any(|(_, line)| line.contains(part)), "{part}");
         assert!(!shown.contains(part), "{shown}");

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use understudy_agent::orders_in_words;
-use understudy_scenario::{load, picture, play};
+use understudy_scenario::{load, play, render_report};
 
 /// A scenario must fit on one screen.
 const LINES: usize = 30;
@@ -23,7 +23,7 @@ fn every_scenario_is_as_expected() {
         let scenario = load(&path, orders_in_words).unwrap_or_else(|error| panic!("{error}"));
         let played = play(&scenario);
         if !played.failures.is_empty() {
-            wrong += &format!("{}\n{}\n", scenario.name, picture(&scenario, &played));
+            wrong += &format!("{}\n{}\n", scenario.name, render_report(&scenario, &played));
         }
     }
     assert!(wrong.is_empty(), "{wrong}");

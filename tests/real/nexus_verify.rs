@@ -16,7 +16,7 @@ use understudy_actions::{Gatekeeper, Later, Permit, StepError, run};
 use understudy_actions::{ReadContext, preflight};
 use understudy_config::{Config, Pair};
 use understudy_core::Reading::{self, Down, Unknown, Up};
-use understudy_core::{Failure, Finding, LossBound, Reason, Site, SiteNames, Step, StepOrder, StepResult};
+use understudy_core::{Failure, Finding, LossBound, Reason, Site, SiteNames, Step, StepInput, StepResult};
 use understudy_probes::{Probe, Shared};
 use understudy_tests::lab::Parts;
 
@@ -269,7 +269,7 @@ impl RealNexus {
     async fn step(&self, step: Step, settings: &str, notes: &Notes) -> StepResult {
         let pair: Pair = serde_saphyr::from_str(settings).unwrap();
         let bound = Some(LossBound::AtMost(60_000));
-        let order = StepOrder { notes: notes.taken(), bound, ..order("nexus-1-failover", step) };
+        let order = StepInput { notes: notes.taken(), bound, ..order("nexus-1-failover", step) };
         let gate = Arc::new(Gate { notes: notes.clone(), step });
         run(context(order, pair, gate).with(|read| read.state = self.dir.path().into())).await
     }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use understudy_core::{Question, Record, Role, Verdict};
+use understudy_core::{Record, RequestKind, Role, Verdict};
 use understudy_tests::fake::effects::{Effect, Kind};
 use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::driver::Rehearsal;
@@ -143,7 +143,7 @@ async fn asked(rehearsal: &mut Rehearsal) -> String {
     rehearsal.kill_a().await;
     let down = |r: &Record| matches!(r, Record::Verdict { to: Verdict::SiteDown, .. });
     rehearsal.until("the verdict is SiteDown", TIMEOUT, down).await.unwrap();
-    rehearsal.question(Question::Failover, TIMEOUT).await.unwrap().id.to_string()
+    rehearsal.question(RequestKind::Failover, TIMEOUT).await.unwrap().id.to_string()
 }
 
 /// Approves every request until B is active, then checks that B has the user's artifact.

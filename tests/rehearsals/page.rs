@@ -7,7 +7,7 @@ use std::time::Duration;
 use reqwest::header::{ACCEPT_LANGUAGE, CONTENT_TYPE, COOKIE, SET_COOKIE};
 use reqwest::redirect::Policy;
 use reqwest::{Client, StatusCode};
-use understudy_core::Question;
+use understudy_core::RequestKind;
 use understudy_tests::rehearse::console::Console;
 use understudy_tests::rehearse::driver::Rehearsal;
 use understudy_tests::rehearse::testbed::TestbedOptions;
@@ -26,7 +26,7 @@ async fn an_outage_is_read_answered_and_followed_on_the_page() {
     assert!(browser.get("/").await.contains("All is well"));
 
     rehearsal.kill_a().await;
-    let request = rehearsal.question(Question::Failover, SOON).await.expect("an operator is asked");
+    let request = rehearsal.question(RequestKind::Failover, SOON).await.expect("an operator is asked");
     let path = format!("/pairs/{}", request.pair);
     assert!(browser.get("/").await.contains(&format!("href=\"{path}\"")));
     let asked = browser.get(&path).await;

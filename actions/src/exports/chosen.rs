@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use understudy_config::Pair;
-use understudy_core::{Step, StepOrder};
+use understudy_core::{Step, StepInput};
 
 use super::store::{Trial, Version, versions, with_version};
 use crate::manifests::bundle::Bundle;
@@ -92,7 +92,7 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
 }
 
 /// What the run has chosen. One that takes a clone back, or keeps it, continues with the objects of that clone.
-fn noted(order: &StepOrder) -> Option<&str> {
+fn noted(order: &StepInput) -> Option<&str> {
     let mut notes = order.notes.iter().filter(|(key, _)| key.rsplit('/').next() == Some(NOTE));
     let own = notes.find_map(|(_, note)| note.split_once(' ').filter(|(run, _)| *run == order.run.as_str()));
     let of_clone = || {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
-use understudy_core::{Step, StepOrder};
+use understudy_core::{Step, StepInput};
 
 use crate::context::read::NO_RUN;
 use crate::{Context, ReadContext};
@@ -65,7 +65,7 @@ impl Words {
     }
 
     /// The values for a hook that only reads, which is also called outside a run.
-    pub(crate) fn of(ctx: &ReadContext, order: Option<&StepOrder>, message: impl Into<String>) -> Self {
+    pub(crate) fn of(ctx: &ReadContext, order: Option<&StepInput>, message: impl Into<String>) -> Self {
         Self {
             pair: ctx.pair.name.clone(),
             site: ctx.sites.local.clone().unwrap_or_default(),

@@ -64,7 +64,7 @@ impl WebhookError {
     pub fn of_read(self, what: impl Into<String>) -> StepError {
         match self {
             WebhookError::Http(error) => error.of_read(what),
-            error if error.may_pass() => StepError::transient(what).because(error),
+            error if error.is_transient() => StepError::transient(what).because(error),
             error => StepError::permanent(what).because(error),
         }
     }
@@ -97,7 +97,7 @@ impl WebhookError {
 
     /// Whether a retry may soon have another result.
     #[must_use]
-    pub fn may_pass(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match self {
             WebhookError::Unusable { .. }
             | WebhookError::Refused { .. }

@@ -4,7 +4,7 @@
 //! The lease is acquired by compare-and-swap on the object's resourceVersion. Another holder's lease is taken over only
 //! after it has stayed unchanged for its whole duration by our own clock, because the clocks of two machines cannot be
 //! compared. The lease contains the pair's epoch. A new holder raises it, and nothing is written at an epoch that is
-//! not in the lease, so two holders never share one. Start reading at [`LeaseKeeper::turn`].
+//! not in the lease, so two holders never share one. Start reading at [`LeaseHolder::turn`].
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -68,7 +68,7 @@ pub enum Turn {
 }
 
 /// Acquires and renews the lease of one pair.
-pub struct LeaseKeeper {
+pub struct LeaseHolder {
     /// The client changes after a reload.
     leases: Mutex<Api<Lease>>,
     name: String,
@@ -96,7 +96,7 @@ struct End {
     boot: Duration,
 }
 
-impl LeaseKeeper {
+impl LeaseHolder {
     /// A holder of the lease `name` in `namespace`.
     ///
     /// - `holder`: the same for every process that uses one state directory on one machine, and for no other.
@@ -108,7 +108,7 @@ impl LeaseKeeper {
     }
 
     /// Continues with another client after its kubeconfig was read again. A lease that we hold stays ours.
-    pub fn go_on_by(&self, client: &kube::Client, namespace: &str) {
+    pub fn set_client(&self, client: &kube::Client, namespace: &str) {
         *self.leases.lock().unwrap_or_else(PoisonError::into_inner) = Api::namespaced(client.clone(), namespace);
     }
 

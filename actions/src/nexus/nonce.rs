@@ -5,7 +5,7 @@
 //! must find it behind the public name.
 
 use serde::{Deserialize, Serialize};
-use understudy_core::{Step, StepOrder};
+use understudy_core::{Step, StepInput};
 use uuid::Uuid;
 
 use crate::StepError;
@@ -17,7 +17,7 @@ pub(crate) const NOTE: &str = "nonce";
 pub(crate) const REFUSED: &str = "nonce-refused";
 
 /// Whether this run has no nonce because Nexus refused it.
-pub(crate) fn was_refused(order: &StepOrder) -> bool {
+pub(crate) fn was_refused(order: &StepInput) -> bool {
     order.nonce.is_none() && order.notes.contains_key(&format!("{}/{REFUSED}", Step::Verify))
 }
 
@@ -40,7 +40,7 @@ impl Nonce {
     ///
     /// # Errors
     /// [`StepError::Permanent`] if the note cannot be parsed.
-    pub(crate) fn noted(order: &StepOrder) -> Result<Option<Self>, StepError> {
+    pub(crate) fn noted(order: &StepInput) -> Result<Option<Self>, StepError> {
         let Some(note) = order.notes.get(&format!("{}/{NOTE}", Step::Verify)) else { return Ok(None) };
         serde_json::from_str(note).map(Some).map_err(|source| {
             StepError::permanent("the journal's note of the nonce artifact can not be read").because(source)

@@ -48,13 +48,14 @@ async fn an_unreachable_receiver_is_notified_through_a_proxy() {
 
 #[tokio::test]
 async fn a_failure_says_whether_it_may_pass_and_whether_the_message_may_be_at_fault() {
-    for (status, may_pass, content) in [(503, true, false), (429, true, false), (404, false, false), (400, false, true)]
+    for (status, is_transient, content) in
+        [(503, true, false), (429, true, false), (404, false, false), (400, false, true)]
     {
         let receiver = Receiver::answering([status]).await;
 
         let untold = send(&to(&receiver.url, ""), &words()).await.unwrap_err();
 
-        assert_eq!((untold.may_pass(), untold.may_be_the_content()), (may_pass, content), "{status}");
+        assert_eq!((untold.is_transient(), untold.may_be_caused_by_message()), (is_transient, content), "{status}");
     }
 }
 
@@ -68,7 +69,7 @@ async fn feishu_limits_the_rate_with_the_status_400_and_a_login_page_is_no_chat_
     let limited = send(&room("feishu", secrets.path(), &format!("http://{limit}/"), ""), &words()).await.unwrap_err();
     let misled = send(&room("slack", secrets.path(), &format!("http://{page}/"), ""), &words()).await.unwrap_err();
 
-    assert!(limited.may_pass() && !limited.may_be_the_content(), "{limited:?}");
+    assert!(limited.is_transient() && !limited.may_be_caused_by_message(), "{limited:?}");
     assert!(understudy_clients::text::chain(&misled).contains("answers with a web page"), "{misled:?}");
 }
 

@@ -28,7 +28,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     };
     let mut results =
         vec![here.named("ceph images"), blocklist(&cli, ctx.standby_site()).await.named("ceph blocklist")];
-    if let (true, Some(program)) = (ctx.uses_clone(), ctx.pair.rbd_of_active()) {
+    if let (true, Some(program)) = (ctx.uses_clone(), ctx.pair.active_rbd()) {
         let cli = Cli::of_rbd(program, settings.timeout.0);
         let there = match read_only(&cli, settings, ctx.active_site()).await {
             Err(fault) => CheckResult::skipped(fault),

@@ -48,7 +48,7 @@ impl<'a> Copies<'a> {
             let Some(note) = judge(self.noted.get(&facts.image), under_way(facts), interrupted) else { continue };
             self.ctx.gate.note(&CopyNote::key(&facts.image), note.to_string()).await?;
             match note {
-                CopyNote::Whole => self.noted.remove(&facts.image),
+                CopyNote::Intact => self.noted.remove(&facts.image),
                 CopyNote::Interrupted(copy) => self.noted.insert(facts.image.clone(), copy),
             };
         }
@@ -77,7 +77,7 @@ fn judge(noted: Option<&InterruptedCopy>, now: Option<InterruptedCopy>, interrup
             Some(CopyNote::Interrupted(InterruptedCopy { resumed: true, ..noted.clone() }))
         }
         (Some(_), Some(now)) => Some(CopyNote::Interrupted(now)),
-        (Some(_), None) => Some(CopyNote::Whole),
+        (Some(_), None) => Some(CopyNote::Intact),
     }
 }
 
@@ -121,7 +121,7 @@ mod tests {
             (None, Some(at(3)), true, Some(CopyNote::Interrupted(at(3)))),
             (Some(at(3)), Some(at(3)), true, None),
             (Some(at(3)), Some(at(5)), false, Some(CopyNote::Interrupted(at(5)))),
-            (Some(at(3)), None, false, Some(CopyNote::Whole)),
+            (Some(at(3)), None, false, Some(CopyNote::Intact)),
             (Some(at(3)), Some(at(5)), true, Some(CopyNote::Interrupted(in_doubt.clone()))),
             (Some(at(3)), None, true, Some(CopyNote::Interrupted(in_doubt.clone()))),
             (Some(in_doubt.clone()), None, false, None),

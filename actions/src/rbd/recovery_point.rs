@@ -152,7 +152,7 @@ impl Inventory {
 
 /// The `rbd` of the active site, and the image of the pair.
 fn at_active_site<'p>(pair: &'p Pair, site: &str) -> Result<(Cli<'p>, ImageName), StepError> {
-    let (Some(rbd), Some(program)) = (pair.storage.rbd(), pair.rbd_of_active()) else {
+    let (Some(rbd), Some(program)) = (pair.storage.rbd(), pair.active_rbd()) else {
         return Err(StepError::permanent(format!("nothing names the rbd of {site}: write clone.rbd")));
     };
     let [image] = &rbd.images[..] else {

@@ -56,7 +56,7 @@ fn storage(ctx: &Context) -> Result<&Rbd, StepError> {
 
 /// The `rbd` of the active site.
 fn active(ctx: &Context) -> Result<Cli<'_>, StepError> {
-    let program = ctx.pair.rbd_of_active().ok_or_else(|| {
+    let program = ctx.pair.active_rbd().ok_or_else(|| {
         StepError::permanent(format!("nothing names the rbd of {}: write clone.rbd", ctx.active_site()))
     })?;
     Ok(Cli::of_rbd(program, storage(ctx)?.timeout.0))

@@ -15,7 +15,7 @@ use understudy_actions::promote_supervisor::Process;
 use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError};
 use understudy_config::Pair;
 use understudy_core::{
-    CopyNote, Finding, ImageName, ImagePoint, Promoted, SourceTimes, Step, StepOrder, StepResult, consistency_point,
+    CopyNote, Finding, ImageName, ImagePoint, Promoted, SourceTimes, Step, StepInput, StepResult, consistency_point,
 };
 
 use crate::support::{context, order, until};
@@ -417,7 +417,7 @@ impl Trial<'_> {
                verify: {{}}, limits: {{ step_overdue: {} }}, storage: {{ {storage} }} }}",
             self.step_overdue
         );
-        let order = StepOrder {
+        let order = StepInput {
             attempt,
             resumed: attempt > 1,
             images: self.images.iter().map(|image| ImageName::from(image.as_str())).collect(),

@@ -10,7 +10,7 @@ mod support;
 
 use std::time::{Duration, Instant};
 
-use understudy_actions::lease::{LeaseKeeper, Turn};
+use understudy_actions::lease::{LeaseHolder, Turn};
 use understudy_core::{Failure, FenceOutcome, Finding, Step};
 
 use self::site::{Bench, Frozen, detail, failure, finding};
@@ -174,7 +174,7 @@ async fn the_rights_that_are_shipped_are_enough_for_every_step() {
     assert!(matches!(fenced, Finding::Fence(FenceOutcome::Confirmed { .. })), "{fenced:?}");
     println!("seen: {restored}; {}", detail(deployed));
     let lasts = Duration::from_secs(10);
-    let lease = LeaseKeeper::new(&bench.b, &bench.name, "understudy-nexus".into(), "one".into(), lasts);
+    let lease = LeaseHolder::new(&bench.b, &bench.name, "understudy-nexus".into(), "one".into(), lasts);
     assert!(matches!(lease.turn().await, Turn::Ours { .. }));
     assert!(matches!(lease.turn().await, Turn::Ours { .. }));
     lease.release().await;
@@ -222,7 +222,7 @@ async fn a_lease_has_one_holder_at_a_time() {
     let bench = Bench::new("lease").await;
     let lasts = Duration::from_secs(2);
     let supervisor =
-        |holder: &str| LeaseKeeper::new(&bench.b, &bench.name, "understudy-x".into(), holder.into(), lasts);
+        |holder: &str| LeaseHolder::new(&bench.b, &bench.name, "understudy-x".into(), holder.into(), lasts);
     bench.make_namespace(&bench.b).await;
     let (one, two) = (supervisor("one"), supervisor("two"));
 

@@ -44,7 +44,7 @@ async fn rbd_mirror_completes_its_copy_before_it_stops() {
     let noted = trial.copy_note(0);
     trial.step(Step::Promote, 1).await;
 
-    assert_eq!(noted, Some(CopyNote::Whole));
+    assert_eq!(noted, Some(CopyNote::Intact));
     assert_eq!(trial.stamps(0), vec!['B'; ALL]);
     trial.end().await;
 }

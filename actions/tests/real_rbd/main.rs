@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use understudy_actions::demote::{Verdict, demote_primary};
-use understudy_actions::promote_supervisor::keeper_main;
+use understudy_actions::promote_supervisor::supervisor_main;
 use understudy_actions::storage;
 use understudy_core::{Failure, Step, StepResult};
 
@@ -26,7 +26,7 @@ use support::until;
 fn keeper_process() {
     let args = std::env::var(lab::SUPERVISOR_ARGS).expect("other tests run this one as a process");
 
-    let code = keeper_main(args.lines().skip(1).map(OsString::from));
+    let code = supervisor_main(args.lines().skip(1).map(OsString::from));
 
     std::process::exit(i32::from(code != ExitCode::SUCCESS));
 }

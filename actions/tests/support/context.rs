@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use understudy_actions::{Context, Gatekeeper, ReadContext};
 use understudy_config::Pair;
-use understudy_core::{RunKind, SiteNames, Step, StepOrder};
+use understudy_core::{RunKind, SiteNames, Step, StepInput};
 
 /// The first attempt of `step` in the run of this name.
-pub fn order(run: &str, step: Step) -> StepOrder {
-    StepOrder {
+pub fn order(run: &str, step: Step) -> StepInput {
+    StepInput {
         run: run.into(),
         kind: RunKind::Failover,
         step,
@@ -28,7 +28,7 @@ pub fn order(run: &str, step: Step) -> StepOrder {
 }
 
 /// The context of a step that needs no API server and stores nothing.
-pub fn context(order: StepOrder, pair: impl Into<Arc<Pair>>, gate: Arc<dyn Gatekeeper>) -> Context {
+pub fn context(order: StepInput, pair: impl Into<Arc<Pair>>, gate: Arc<dyn Gatekeeper>) -> Context {
     Context {
         read: ReadContext {
             pair: pair.into(),

@@ -1,7 +1,7 @@
 //! Checks gates, approval requests, answers and pauses: what was requested, and what the answer allows (S2, S8).
 
 use understudy_core::{
-    ANY_LOSS, Answer, Consent, Evidence, LossBound, Mode, Question, Record, Request, RequestId, Verdict,
+    ANY_LOSS, Answer, Consent, Evidence, LossBound, Mode, Record, Request, RequestId, RequestKind, Verdict,
 };
 
 use crate::context::Context;
@@ -64,7 +64,7 @@ impl Pair {
         let other = self.permission.question.is_some();
         context
             .rule(Invariant::S2, !other, || format!("{} was requested while another request was open", request.id))?;
-        if request.question == Question::Failover {
+        if request.question == RequestKind::Failover {
             self.check_failover_request(context, request)?;
         }
         self.check_asks_for_loss(context, request)?;
@@ -101,7 +101,7 @@ impl Pair {
         })?;
         let Some(OpenRequest { request, .. }) = open else { return Ok(()) };
         let Answer::Approved { accept_unfenced, accept_loss_ms, reason } = answer else {
-            self.permission.denied |= request.question == Question::Failover;
+            self.permission.denied |= request.question == RequestKind::Failover;
             return Ok(());
         };
         let in_time = match context.at.boot_id == request.asked.boot_id {
@@ -112,7 +112,7 @@ impl Pair {
         let has_reason = reason.as_ref().is_some_and(|reason| !reason.trim().is_empty());
         check_consent(context, &request, *accept_loss_ms, has_reason)?;
         match request.question {
-            Question::Failover => {
+            RequestKind::Failover => {
                 self.check_evidence(context, id, &request.evidence)?;
                 let approval = Approval {
                     by: by.to_owned(),
@@ -122,7 +122,7 @@ impl Pair {
                 };
                 self.permission.approvals.insert(id.clone(), approval);
             }
-            Question::Unfenced => {
+            RequestKind::Unfenced => {
                 let consent = accept_unfenced.clone().map(|reason| Consent { by: by.to_owned(), reason });
                 let accept_loss_ms = *accept_loss_ms;
                 self.permission.consent = consent.map(|consent| FenceConsent { consent, accept_loss_ms });

@@ -20,7 +20,7 @@ impl Copies {
         let (Some(image), Ok(note)) = (CopyNote::image(key), value.parse()) else { return };
         let known = self.0.get(&image).cloned();
         match (note, known) {
-            (CopyNote::Whole, Some(known)) if known.by == *run && !known.resumed => drop(self.0.remove(&image)),
+            (CopyNote::Intact, Some(known)) if known.by == *run && !known.resumed => drop(self.0.remove(&image)),
             (CopyNote::Interrupted(copy), None) => {
                 self.0.insert(image, Interrupted { by: run.clone(), resumed: copy.resumed });
             }

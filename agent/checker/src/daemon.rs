@@ -56,7 +56,7 @@ impl DaemonState {
                 self.checks.clear();
                 self.complete = true;
             }
-            Record::Ruled { policy } => {
+            Record::PolicyLoaded { policy } => {
                 let rules = Rules(Arc::new((**policy).clone()));
                 if self.rules.as_ref().is_some_and(|before| before.0.self_checks != rules.0.self_checks) {
                     self.checks.clear();
@@ -70,7 +70,7 @@ impl DaemonState {
                     format!("self-check {check} changes from {from}, which was not its state")
                 });
             }
-            Record::Doubt { why } => {
+            Record::SelfCheckFailure { why } => {
                 let since = self.self_check.as_ref().map_or(at, |self_check| self_check.since);
                 self.self_check = why.clone().map(|why| SelfCheckState { why, since, paged: false });
             }

@@ -29,7 +29,7 @@ impl Pair {
                     .insert(witness.clone(), WitnessStatus { says: *says, since: context.at, is_ours });
                 Ok(())
             }
-            Record::Life { what, behind_fence, .. } => {
+            Record::SignOfLife { what, behind_fence, .. } => {
                 self.observed.hold.iter_mut().for_each(|hold| hold.sign_of_life = Some(what.clone()));
                 self.invalidate_recheck();
                 self.run.iter_mut().for_each(|run| run.take_sign_of_life(what, *behind_fence));

@@ -1,6 +1,6 @@
 //! Finds the first record of a journal that breaks an invariant.
 //!
-//! Input: the records of a journal, one by one, as [`Seen`]. Output: the first [`Violation`]. The entries up to its
+//! Input: the records of a journal, one by one, as [`JournalEntry`]. Output: the first [`Violation`]. The entries up to its
 //! sequence number are the shortest prefix that shows it. The same code checks random simulations, the exhaustive
 //! exploration of small models, and production journals.
 //!
@@ -51,7 +51,7 @@ use tally::{Breach, Checked, Tally};
 
 /// A record as the journal holds it, without its hashes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Seen {
+pub struct JournalEntry {
     /// The sequence number.
     pub seq: u64,
     /// When it was written.
@@ -86,7 +86,7 @@ impl Checker {
     ///
     /// # Errors
     /// The [`Violation`] that the record commits or reveals. Do not use the checker after an error.
-    pub fn see(&mut self, entry: &Seen) -> Result<(), Violation> {
+    pub fn see(&mut self, entry: &JournalEntry) -> Result<(), Violation> {
         self.take(entry).map_err(|Breach { invariant, what }| Violation { invariant, seq: entry.seq, what })
     }
 
@@ -99,14 +99,14 @@ impl Checker {
     /// The same state without counters and sequence number. Two journals with equal results allow the same
     /// continuations.
     #[must_use]
-    pub fn knowledge(&self) -> Self {
+    pub fn without_counters(&self) -> Self {
         Self { tally: Tally::default(), last: None, ..self.clone() }
     }
 
-    fn take(&mut self, entry: &Seen) -> Checked {
+    fn take(&mut self, entry: &JournalEntry) -> Checked {
         let is_first = self.last.is_none();
         self.continues(entry)?;
-        let Seen { at, record, .. } = entry;
+        let JournalEntry { at, record, .. } = entry;
         self.daemon.take(&mut self.tally, *at, record)?;
         match record.pair() {
             None => self.take_common(*at, record, is_first),
@@ -119,7 +119,7 @@ impl Checker {
         let pairs = self.pairs.values_mut();
         match record {
             Record::Started { .. } => pairs.for_each(|pair| pair.restart(at)),
-            Record::Ruled { policy } => {
+            Record::PolicyLoaded { policy } => {
                 for (name, pair) in &mut self.pairs {
                     let before = self.daemon.before.as_ref().and_then(|rules| daemon::rules_in(&rules.0, name));
                     pair.reload(before, daemon::rules_in(policy, name));
@@ -127,11 +127,11 @@ impl Checker {
                 }
             }
             // A report that was suppressed while the self-check failed is due again after the full time limit.
-            Record::Doubt { why: None } => pairs.for_each(|pair| {
+            Record::SelfCheckFailure { why: None } => pairs.for_each(|pair| {
                 let unreadable = &mut pair.observed.unreadable;
                 *unreadable = unreadable.filter(|(_, reported)| *reported);
             }),
-            Record::Doubt { why: Some(_) } => pairs.for_each(|pair| {
+            Record::SelfCheckFailure { why: Some(_) } => pairs.for_each(|pair| {
                 pair.invalidate_recheck();
                 // While the self-check fails, it is unknown whether the site is silent.
                 pair.observed.silent = None;
@@ -164,8 +164,8 @@ impl Checker {
         Ok(())
     }
 
-    fn continues(&mut self, entry: &Seen) -> Checked {
-        let Seen { seq, at, .. } = entry;
+    fn continues(&mut self, entry: &JournalEntry) -> Checked {
+        let JournalEntry { seq, at, .. } = entry;
         let Some((last, before)) = self.last.replace((*seq, *at)) else { return Ok(()) };
         self.tally
             .rule(Invariant::X2, *seq == last.saturating_add(1), || format!("record {seq} follows record {last}"))?;
@@ -196,7 +196,7 @@ impl Checker {
 ///
 /// # Errors
 /// The first [`Violation`].
-pub fn check(records: impl IntoIterator<Item = Seen>) -> Result<Counts, Violation> {
+pub fn check(records: impl IntoIterator<Item = JournalEntry>) -> Result<Counts, Violation> {
     let mut checker = Checker::default();
     for entry in records {
         checker.see(&entry)?;

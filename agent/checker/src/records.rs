@@ -15,7 +15,7 @@ impl Pair {
         match record {
             Record::Signal { .. }
             | Record::Witness { .. }
-            | Record::Life { .. }
+            | Record::SignOfLife { .. }
             | Record::Verdict { .. }
             | Record::HoldDownBegan { .. }
             | Record::Round { .. }
@@ -55,7 +55,7 @@ impl Pair {
                 self.at_home = *role == Role::AtLocal && !moved;
                 self.follow_route(context, role)
             }
-            Record::Led { epoch, .. } => {
+            Record::LeaseTakenOver { epoch, .. } => {
                 let ours = self.epoch;
                 context.rule(Invariant::S1, *epoch > ours, || {
                     format!("the lease was taken over at epoch {epoch}, ours is {ours}")
@@ -100,10 +100,10 @@ impl Pair {
                 Ok(())
             }
             Record::Started { .. }
-            | Record::Ruled { .. }
+            | Record::PolicyLoaded { .. }
             | Record::Snapshot { .. }
             | Record::SelfCheck { .. }
-            | Record::Doubt { .. }
+            | Record::SelfCheckFailure { .. }
             | Record::Shadow { .. }
             | Record::SwitchoverPlanned { .. }
             | Record::Exported { .. }

@@ -90,7 +90,7 @@ pub struct TrackedRun {
     /// The old service was seen Up after its fence was confirmed.
     pub served_behind_fence: bool,
     /// After this run stopped rbd-mirror, another pair that may share it has started to restore it.
-    pub mirror_let_in: bool,
+    pub mirror_restored: bool,
     /// A sign of life that has not cancelled the run yet.
     pub sign_of_life: Option<String>,
     /// The daemon restarted before the second recheck, and has not checked the active site since.
@@ -124,7 +124,7 @@ impl TrackedRun {
             skew_max_ms: run.skew_max_ms,
             served_until_ms: run.served_until_wall_ms.map(|until| until.min(run.started.wall_ms)),
             steps: run.steps.iter().map(|entry| (entry.step, Progress::of(entry, epoch, at))).collect(),
-            stopping: matches!(run.phase, Phase::BringingBack { .. }),
+            stopping: matches!(run.phase, Phase::RollingBack { .. }),
             ended: run.has_ended(),
             fence: run.fence.clone(),
             consent: run.unfenced.clone(),
@@ -133,9 +133,9 @@ impl TrackedRun {
             bound: run.bound,
             left: times_of(&run.points),
             seen_promoting: run.notes.keys().filter_map(|key| Some(key.strip_prefix("promote/")?.to_owned())).collect(),
-            recheck_invalid: run.out_of_sight,
+            recheck_invalid: run.recheck_invalid,
             served_behind_fence: run.served_behind_fence,
-            mirror_let_in: run.mirror_let_in,
+            mirror_restored: run.mirror_restored,
             sign_of_life: None,
             unread: false,
             half_demoted: None,
@@ -162,7 +162,7 @@ impl TrackedRun {
 
     /// Whether the run has no approval yet.
     pub fn is_preparing(&self) -> bool {
-        self.authority == Authority::Nobody
+        self.authority == Authority::Unapproved
     }
 
     /// Whether it works on a clone, so that nothing of the old site is overwritten.
@@ -252,7 +252,7 @@ impl TrackedRun {
     }
 
     pub fn note_mirror_restored(&mut self) {
-        self.mirror_let_in |= !self.ended && self.was_begun(Step::Quiesce) && !self.is_over(Step::Promote);
+        self.mirror_restored |= !self.ended && self.was_begun(Step::Quiesce) && !self.is_over(Step::Promote);
     }
 
     pub fn take_sign_of_life(&mut self, what: &str, behind_fence: bool) {

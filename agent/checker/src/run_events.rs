@@ -2,8 +2,8 @@
 //! (S1, S2, S4, S6–S11, L1, L2).
 
 use understudy_core::{
-    Authority, Consent, Domain, Ending, Failure, FenceOutcome, Finding, ImageName, Look, LossBound, MirrorFacts, Now,
-    PageKind, PairPolicy, Record, Role, RunId, Step, StepResult,
+    Authority, Consent, Domain, Ending, Failure, FenceOutcome, Finding, ImageName, LossBound, MirrorFacts, Now,
+    PageKind, PairPolicy, RecheckReading, Record, Role, RunId, Step, StepResult,
 };
 
 use crate::approval::check_accepted;
@@ -95,7 +95,7 @@ impl Pair {
         if is_final {
             run.proof = None;
         }
-        run.mirror_let_in &= step != Step::Quiesce;
+        run.mirror_restored &= step != Step::Quiesce;
         let attempts = if progress.ordered { 1 } else { progress.attempts.saturating_add(1) };
         let state = StepState::Running { since: context.at };
         run.steps.insert(step, Progress { state, attempt, attempts, begun: true, ordered: false });
@@ -257,7 +257,7 @@ impl Pair {
         let (Some(rules), StepState::Running { since }) = (context.rules, progress.state) else { return Ok(()) };
         let sample = |name: &str| samples.iter().find(|sample| sample.probe == name);
         let at = context.at;
-        let fresh_down = |sample: &Look| sample.reading.is_down() && is_current(sample, rules, since, at);
+        let fresh_down = |sample: &RecheckReading| sample.reading.is_down() && is_current(sample, rules, since, at);
         let down = domains_down(rules, |name| sample(name).is_some_and(fresh_down));
         let needed = needed(rules);
         context.rule(Invariant::S2, down >= needed, || {
@@ -403,7 +403,7 @@ impl Pair {
 
 /// Whether a reading counts for a recheck that runs from `since` to `at`. It does if it started after `since`. With
 /// overlapping readings, a timeout that ended just before also counts, once the site has had time to answer (S2).
-fn is_current(sample: &Look, rules: &PairPolicy, since: Now, at: Now) -> bool {
+fn is_current(sample: &RecheckReading, rules: &PairPolicy, since: Now, at: Now) -> bool {
     const JITTER_MS: u64 = 500;
     const TIME_TO_ANSWER_MS: u64 = 500;
     let Some(started_ms) = sample.started_ms else { return false };
@@ -427,7 +427,7 @@ fn check_forced_recheck(context: &mut Context<'_>, run: &TrackedRun, progress: P
         return Ok(());
     }
     let StepState::Running { since } = progress.state else { return Ok(()) };
-    let samples: &[Look] = if let Finding::Rechecked(samples) = finding { samples } else { &[] };
+    let samples: &[RecheckReading] = if let Finding::Rechecked(samples) = finding { samples } else { &[] };
     for probe in voters_of(rules, domain) {
         let sample = samples.iter().find(|sample| sample.probe == probe.name);
         let silent =

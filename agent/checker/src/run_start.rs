@@ -35,7 +35,7 @@ impl Pair {
         context.rule(Invariant::S2, !paused, || format!("run {id} was started in a pause"))?;
         let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
         context.rule(Invariant::S2, !observes, || format!("run {id} was started in observe"))?;
-        let unapproved = run.authority == Authority::Nobody;
+        let unapproved = run.authority == Authority::Unapproved;
         context.rule(Invariant::X3, !unapproved, || format!("run {id} was started without authority"))?;
         if let Authority::Ordered { by, reason } = &run.authority {
             self.check_ordered(context, run, !by.is_empty() && !reason.is_empty())?;
@@ -62,7 +62,7 @@ impl Pair {
         context.rule(Invariant::X3, suspected, || format!("run {id} prepares although nothing points to an outage"))?;
         let observes = context.rules.is_some_and(|rules| rules.mode == Mode::Observe);
         context.rule(Invariant::X3, !observes, || format!("run {id} prepares in observe"))?;
-        let unapproved = run.authority == Authority::Nobody;
+        let unapproved = run.authority == Authority::Unapproved;
         context.rule(Invariant::X3, unapproved, || format!("run {id} claims authority while it prepares"))?;
         (self.run, self.epoch) = (Some(TrackedRun::of(run, run.epoch, context.at)), run.epoch);
         Ok(())
@@ -136,7 +136,7 @@ impl Pair {
                 check_unfenced(context, unfenced, "", None)?;
                 self.check_automatic(context, witness, gates)
             }
-            Authority::Forced { .. } | Authority::Ordered { .. } | Authority::Nobody => Ok(()),
+            Authority::Forced { .. } | Authority::Ordered { .. } | Authority::Unapproved => Ok(()),
         }
     }
 

@@ -116,7 +116,7 @@ impl Pair {
 
     /// An irreversible step needs a recent recheck, with no delay or failed self-check in between (S2, S3).
     pub fn check_point_of_no_return(&self, context: &mut Context<'_>, run: &TrackedRun) -> Checked {
-        context.rule(Invariant::S9, !run.mirror_let_in, || {
+        context.rule(Invariant::S9, !run.mirror_restored, || {
             "the promote was begun although another pair has restored rbd-mirror since the quiesce".into()
         })?;
         // A promotion that an operator retries needs no new recheck: its first attempt had one, and it cannot be

@@ -153,7 +153,7 @@ impl Pair<'_> {
 /// If another daemon has held the lease since our last write, our next writes get a new epoch (S1).
 fn follow_epoch(pair: &mut PairContext<'_>, epoch: Option<u64>) {
     if let Some(epoch) = epoch.filter(|epoch| *epoch > pair.durable.epoch) {
-        pair.journal(Record::Led { pair: pair.name(), epoch });
+        pair.journal(Record::LeaseTakenOver { pair: pair.name(), epoch });
     }
 }
 

@@ -11,7 +11,7 @@ use crate::pair::{Pair, PairState};
 #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct State {
     #[serde(rename = "fitness")]
-    pub(crate) own: SelfCheckState,
+    pub(crate) self_check: SelfCheckState,
     pub(crate) pairs: Vec<PairState>,
     /// Pairs that are in the journal but not in the policy. Their state is kept.
     pub(crate) retired: BTreeMap<PairName, DurablePair>,
@@ -47,11 +47,11 @@ impl State {
                         others.for_each(|(_, other)| other.note_mirror_restored());
                     }
                 }
-                (None, Record::Started { .. } | Record::Doubt { why: Some(_) }) => {
+                (None, Record::Started { .. } | Record::SelfCheckFailure { why: Some(_) }) => {
                     durable.values_mut().for_each(DurablePair::invalidate_recheck);
                 }
                 // After a start no witness has answered yet, and after a reload it may be a different one.
-                (None, Record::Ruled { .. }) => durable.values_mut().for_each(DurablePair::invalidate_witness),
+                (None, Record::PolicyLoaded { .. }) => durable.values_mut().for_each(DurablePair::invalidate_witness),
                 (None, _) => {}
             }
         }
@@ -64,7 +64,7 @@ impl State {
         let pairs: Vec<PairState> = pairs.collect();
         let automatic = pairs.iter().map(|p| &p.durable).chain(durable.values());
         let automatic_wall_ms = automatic.flat_map(|d| d.automatic_wall_ms.iter().copied()).collect();
-        Self { own: SelfCheckState::new(policy, now), pairs, retired: durable, automatic_wall_ms, left_off }
+        Self { self_check: SelfCheckState::new(policy, now), pairs, retired: durable, automatic_wall_ms, left_off }
     }
 
     /// Applies a new policy. A pair with unchanged probes keeps its signals, and a hold-down continues only if it does
@@ -72,7 +72,7 @@ impl State {
     /// digest. A running plan is not changed.
     #[must_use]
     pub fn reload(self, old: &Policy, new: &Policy, now: Now) -> Self {
-        let State { own, pairs, retired, automatic_wall_ms, left_off } = self;
+        let State { self_check, pairs, retired, automatic_wall_ms, left_off } = self;
         let mut known: BTreeMap<PairName, (PairState, &PairPolicy)> =
             pairs.into_iter().zip(&old.pairs).map(|(state, rules)| (rules.name.clone(), (state, rules))).collect();
         let mut retired = retired;
@@ -82,8 +82,8 @@ impl State {
         });
         let pairs: Vec<PairState> = pairs.collect();
         retired.extend(known.into_iter().map(|(name, (state, _))| (name, state.durable)));
-        let own = if old.self_checks == new.self_checks { own } else { own.reloaded(new, now) };
-        Self { own, pairs, retired, automatic_wall_ms, left_off }
+        let self_check = if old.self_checks == new.self_checks { self_check } else { self_check.reloaded(new, now) };
+        Self { self_check, pairs, retired, automatic_wall_ms, left_off }
     }
 
     /// Pairs that are no longer configured although a run of theirs is open.
@@ -156,11 +156,11 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
     let mut out = Vec::new();
     // The first event after a start or a change of the self-checks may be a lease that opens the last gate. No
     // self-check has passed by then, so it must be evaluated first (S3).
-    let unsettled = !state.own.has_begun() || state.own.doubt().is_some();
-    let jump_ms = state.own.watch_clocks(policy, now);
+    let unsettled = !state.self_check.has_begun() || state.self_check.failure().is_some();
+    let jump_ms = state.self_check.watch_clocks(policy, now);
     let one = match event {
         Event::SelfRead { check, observation } => {
-            state.own.read(policy, usize::from(check), observation, now, &mut out);
+            state.self_check.read(policy, usize::from(check), observation, now, &mut out);
             None
         }
         Event::Tick => None,
@@ -182,10 +182,10 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
         | Event::Ordered { pair, .. } => Some((pair, event)),
     };
     let all = one.is_none();
-    if all || unsettled || state.own.doubt().is_some() {
-        state.own.settle(policy, now, &mut out);
+    if all || unsettled || state.self_check.failure().is_some() {
+        state.self_check.settle(policy, now, &mut out);
     }
-    if out.iter().any(|command| matches!(command, Command::Journal(Record::Doubt { why: Some(_) }))) {
+    if out.iter().any(|command| matches!(command, Command::Journal(Record::SelfCheckFailure { why: Some(_) }))) {
         state.pairs.iter_mut().for_each(|pair| pair.durable.invalidate_recheck());
     }
     if jump_ms > 0 {
@@ -224,7 +224,7 @@ fn visit(
     out: &mut Vec<Command>,
     does: impl FnOnce(Pair<'_>),
 ) {
-    let State { own, pairs, automatic_wall_ms, .. } = state;
+    let State { self_check, pairs, automatic_wall_ms, .. } = state;
     let Some((before, [pair, after @ ..])) = pairs.split_at_mut_checked(id.at()) else { return };
     let Some(rules) = policy.pairs.get(id.at()) else { return };
     let known = pair.durable.automatic_wall_ms.len();
@@ -234,7 +234,8 @@ fn visit(
         other.map(|pair| &pair.durable)
     };
     let PairState { durable, watch, decision, run, .. } = pair;
-    let context = PairContext { id, rules, policy, own, automatic_wall_ms, others: &others, now, durable, watch, out };
+    let context =
+        PairContext { id, rules, policy, self_check, automatic_wall_ms, others: &others, now, durable, watch, out };
     does(Pair { context, decision, run });
     // The next pair's decision counts this one.
     automatic_wall_ms.extend_from_slice(&pair.durable.automatic_wall_ms[known..]);
@@ -249,7 +250,7 @@ fn restores_mirror(record: &Record) -> bool {
 /// an unknown outcome, and voids open approval requests.
 #[must_use]
 pub fn resume(policy: &Policy, mut state: State, now: Now) -> (State, Vec<Command>) {
-    let mut out = vec![Command::Journal(Record::Ruled { policy: Box::new(policy.clone()) })];
+    let mut out = vec![Command::Journal(Record::PolicyLoaded { policy: Box::new(policy.clone()) })];
     let jump_ms = state.left_off.take().map_or(0, |left_off| now.clock_jump_since(left_off));
     for id in ids(policy) {
         let Some(unapplied) = state.pairs.get_mut(id.at()).map(|pair| std::mem::take(&mut pair.clock_jump_ms)) else {

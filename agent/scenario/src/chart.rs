@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use understudy_core::{Ending, PairView, Phase, Reading, SignalView, Verdict, View, WitnessReport, millis, signed};
 use understudy_words::text;
 
-use crate::scenario::Story;
+use crate::scenario::Scenario;
 
 const WIDTH: usize = 72;
 /// At most one part in this many of the duration is used for the healthy time before 0s.
@@ -34,7 +34,7 @@ struct Row {
 impl Chart {
     /// An empty chart of `story`.
     #[must_use]
-    pub fn new(scenario: &Story) -> Self {
+    pub fn new(scenario: &Scenario) -> Self {
         let to_ms = signed(millis(scenario.until)).max(1000);
         let before = signed(millis(scenario.healthy_before)).min(to_ms / BEFORE);
         Self { rows: vec![], from_ms: -before, to_ms }
@@ -159,9 +159,9 @@ fn run_sign(pair: &PairView) -> char {
     }
     match pair.run.as_ref().map(|run| (&run.phase, run.stuck().next().is_some())) {
         None => '.',
-        Some((Phase::Forward | Phase::BringingBack { .. }, true)) => '!',
+        Some((Phase::Forward | Phase::RollingBack { .. }, true)) => '!',
         Some((Phase::Forward, false)) => '>',
-        Some((Phase::BringingBack { .. }, false)) => '<',
+        Some((Phase::RollingBack { .. }, false)) => '<',
         Some((Phase::Ended { ending: Ending::Succeeded, .. }, _)) => '*',
         Some((Phase::Ended { ending: Ending::Stopped { .. }, .. }, _)) => 'o',
         Some((Phase::Ended { ending: Ending::Abandoned { .. }, .. }, _)) => 'x',

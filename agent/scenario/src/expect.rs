@@ -6,7 +6,7 @@ use std::fmt;
 use std::time::Duration;
 
 use understudy_core::{
-    Authority, Ending, Gate, LossBound, PageKind, PairPolicy, PairView, Phase, Question, Role, Step, StepStatus,
+    Authority, Ending, Gate, LossBound, PageKind, PairPolicy, PairView, Phase, RequestKind, Role, Step, StepStatus,
     Verdict, millis,
 };
 use understudy_words::tell::{READING_WORDS, VERDICTS, ending_word, reading_word, step_word};
@@ -26,7 +26,7 @@ pub enum Check {
     /// When the verdict last changed.
     Since(Duration),
     /// The open approval request; none = there is none.
-    Asked(Option<Question>),
+    Asked(Option<RequestKind>),
     /// The loss bound.
     Loss(Loss),
     /// A gate.
@@ -67,8 +67,8 @@ pub enum Loss {
     Over(Duration),
 }
 
-const QUESTIONS: [(&str, Option<Question>); 3] =
-    [("failover", Some(Question::Failover)), ("unfenced", Some(Question::Unfenced)), ("nothing", None)];
+const QUESTIONS: [(&str, Option<RequestKind>); 3] =
+    [("failover", Some(RequestKind::Failover)), ("unfenced", Some(RequestKind::Unfenced)), ("nothing", None)];
 const GATES: [Gate; 11] = [
     Gate::Verdict,
     Gate::Mode,
@@ -307,9 +307,9 @@ fn why_words(pair: &PairView) -> String {
 fn run_is(pair: &PairView) -> &'static str {
     let Some(run) = &pair.run else { return "none" };
     match &run.phase {
-        Phase::Forward | Phase::BringingBack { .. } if run.stuck().next().is_some() => "stuck",
+        Phase::Forward | Phase::RollingBack { .. } if run.stuck().next().is_some() => "stuck",
         Phase::Forward => "going on",
-        Phase::BringingBack { .. } => "stopping",
+        Phase::RollingBack { .. } => "stopping",
         Phase::Ended { ending, .. } => ending_word(ending),
     }
 }
@@ -317,7 +317,7 @@ fn run_is(pair: &PairView) -> &'static str {
 fn run_words(pair: &PairView, is: &str) -> String {
     let Some(run) = &pair.run else { return "none".into() };
     let why = match &run.phase {
-        Phase::BringingBack { why } | Phase::Ended { ending: Ending::Stopped { why }, .. } => format!(": {why}"),
+        Phase::RollingBack { why } | Phase::Ended { ending: Ending::Stopped { why }, .. } => format!(": {why}"),
         Phase::Forward | Phase::Ended { .. } => {
             let open = run.steps.iter().filter(|entry| !entry.status.is_over() && entry.began.is_some());
             open.map(|entry| format!("; {} {}", entry.step, step_words(&entry.status))).collect()
@@ -332,7 +332,7 @@ fn authority_is(authority: &Authority) -> &'static str {
         Authority::Approved { .. } => "approved",
         Authority::Forced { .. } => "forced",
         Authority::Ordered { .. } => "ordered",
-        Authority::Nobody => "nobody",
+        Authority::Unapproved => "nobody",
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use understudy_core::{Policy, Reason, Site, Verdict};
 
 use crate::player::play;
-use crate::scenario::{Change, Moment, Story};
+use crate::scenario::{Change, Moment, Scenario};
 use crate::values::{ScriptedReading, WitnessAnswer};
 
 /// The time from the loss of the active site of the pair at index `place` to the verdict `SiteDown`; none = never.
@@ -33,7 +33,7 @@ pub fn forecast(policy: &Policy, place: usize) -> [Option<Duration>; 2] {
         let witnesses = (0..rules.witnesses.len()).map(|witness| Change::Witness { pair: 0, witness, says: down() });
         let loss =
             Moment { at: Duration::ZERO, changes: probes.chain(witnesses).collect(), said: vec![], expect: None };
-        let played = play(&Story {
+        let played = play(&Scenario {
             name: String::new(),
             file: String::new(),
             policy: policy.clone(),

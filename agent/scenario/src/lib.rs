@@ -17,17 +17,17 @@ mod world;
 use std::path::Path;
 
 pub use player::{Failure, Played, VerdictChange, play};
-pub use report::picture;
-pub use scenario::{ParseCommand, Story};
+pub use report::render_report;
+pub use scenario::{ParseCommand, Scenario};
 use understudy_config::{Document, LoadError};
 
 /// Reads the scenario at `path`, and the configuration that it names.
 ///
 /// # Errors
 /// What is wrong with the file, with its line and the remedy.
-pub fn load(path: &Path, orders: ParseCommand) -> Result<Story, LoadError> {
+pub fn load(path: &Path, orders: ParseCommand) -> Result<Scenario, LoadError> {
     let read: Document<file::File> = Document::load(path)?;
-    Story::of(path, &read, orders).map_err(LoadError::File)
+    Scenario::of(path, &read, orders).map_err(LoadError::File)
 }
 
 /// The JSON Schema of a scenario, for editors.

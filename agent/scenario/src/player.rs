@@ -1,6 +1,6 @@
 //! Plays a scenario with the real core and simulated time.
 //!
-//! Input: a [`Story`]. Output: [`Played`], with the failed expectations and a [`Chart`]. The player simulates the
+//! Input: a [`Scenario`]. Output: [`Played`], with the failed expectations and a [`Chart`]. The player simulates the
 //! daemon around the core (probes, lease, readiness, steps, restart from the journal), and decides nothing.
 
 use std::collections::BTreeMap;
@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use understudy_core::{
     Command, Event, Notice, Now, Observation, PageKind, PairId, PairView, Policy, Reading, Reason, Record,
-    RecoveryPoint, Refusal, State, StepOrder, StepResult, Ticket, Verdict, WitnessReport, millis, resume, signed, step,
+    RecoveryPoint, Refusal, State, StepInput, StepResult, Ticket, Verdict, WitnessReport, millis, resume, signed, step,
 };
 use understudy_words::sites::Sites;
 use understudy_words::tell::sentence;
 
 use crate::chart::Chart;
 use crate::expect::Actual;
-use crate::scenario::{Change, CommandEntry, Expectation, Lease, Moment, Story};
+use crate::scenario::{Change, CommandEntry, Expectation, Lease, Moment, Scenario};
 use crate::values::{AT_ONCE, DaemonFault, STEP};
 use crate::world::World;
 
@@ -75,7 +75,7 @@ pub struct Played {
 
 /// Plays `story` from its beginning to its end.
 #[must_use]
-pub fn play(scenario: &Story) -> Played {
+pub fn play(scenario: &Scenario) -> Played {
     Player::new(scenario).play()
 }
 
@@ -115,7 +115,7 @@ impl Action {
 }
 
 struct Player<'a> {
-    scenario: &'a Story,
+    scenario: &'a Scenario,
     policy: Policy,
     state: Option<State>,
     world: World,
@@ -141,7 +141,7 @@ struct Player<'a> {
 }
 
 impl<'a> Player<'a> {
-    fn new(scenario: &'a Story) -> Self {
+    fn new(scenario: &'a Scenario) -> Self {
         let policy = scenario.policy.clone();
         let now = now_at(BOOTED_MS, 0);
         let pairs = policy.pairs.len();
@@ -497,7 +497,7 @@ impl<'a> Player<'a> {
         }
     }
 
-    fn run_step(&mut self, pair: usize, order: &StepOrder) {
+    fn run_step(&mut self, pair: usize, order: &StepInput) {
         let now = self.now();
         let ended = self.world.run(pair, &self.policy.pairs[pair], order.step, now);
         if let Some((result, after)) = ended {

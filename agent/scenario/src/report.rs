@@ -5,14 +5,14 @@ use std::fmt::Write as _;
 use understudy_words::text;
 
 use crate::player::Played;
-use crate::scenario::Story;
+use crate::scenario::Scenario;
 
 /// The maximum number of messages shown.
 const LINES: usize = 80;
 
 /// The result of the scenario as text.
 #[must_use]
-pub fn picture(scenario: &Story, played: &Played) -> String {
+pub fn render_report(scenario: &Scenario, played: &Played) -> String {
     let mut out = String::new();
     for failure in &played.failures {
         let at = at(failure.at_ms);

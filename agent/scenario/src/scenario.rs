@@ -1,6 +1,6 @@
 //! A scenario that can be played: every name and every word is resolved.
 //!
-//! In: a [`Document`] of a [`File`]. Out: a [`Story`], or what is wrong with the file, with its line and the fix.
+//! In: a [`Document`] of a [`File`]. Out: a [`Scenario`], or what is wrong with the file, with its line and the fix.
 
 use std::path::Path;
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub type ParseCommand = fn(&str, &[PairName]) -> Result<Vec<(PairName, Order)>, 
 
 /// A scenario that can be played.
 #[derive(Debug, Clone)]
-pub struct Story {
+pub struct Scenario {
     /// The file's name without its extension.
     pub name: String,
     /// The file.
@@ -165,7 +165,7 @@ pub enum Change {
     },
 }
 
-impl Story {
+impl Scenario {
     /// Builds a scenario from the contents of `path`.
     ///
     /// # Errors

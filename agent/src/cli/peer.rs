@@ -8,7 +8,7 @@ use std::path::Path;
 
 use rustix::process::geteuid;
 use tokio::net::unix::UCred;
-use understudy_config::{Hand, Who, hands_on};
+use understudy_config::{Hand, Who, writers_of};
 
 /// Refuses a `socket` that belongs to an unknown user, or on which one listens.
 ///
@@ -23,7 +23,7 @@ pub fn check(socket: &Path, listener: UCred) -> anyhow::Result<()> {
         return Ok(());
     }
     // A path that cannot be read was given to nobody.
-    let mut hands = hands_on(socket, &[us]).unwrap_or_default();
+    let mut hands = writers_of(socket, &[us]).unwrap_or_default();
     hands.retain(|hand| hand.at.is_dir());
     let Some((stranger, _)) = strangers.find(|(user, group)| !is_given_to(&hands, *user, *group)) else {
         return Ok(());

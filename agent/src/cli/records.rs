@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde_json::json;
-use understudy_checker::{Counts, Seen, Violation, check};
+use understudy_checker::{Counts, JournalEntry, Violation, check};
 use understudy_core::{PairName, Record, RunId};
 use understudy_words::sites::Sites;
 use understudy_words::tell::sentence;
@@ -93,7 +93,7 @@ pub fn verify(directory: &Path, as_json: bool) -> Outcome {
 }
 
 fn judged(entries: &[Entry]) -> Result<Counts, Violation> {
-    check(entries.iter().map(|entry| Seen { seq: entry.seq, at: entry.at, record: entry.record.clone() }))
+    check(entries.iter().map(|entry| JournalEntry { seq: entry.seq, at: entry.at, record: entry.record.clone() }))
 }
 
 /// The last records of the pair that record `seq` speaks of, that one included; of all pairs if it speaks of none.
@@ -150,7 +150,7 @@ fn bookkeeping(record: &Record) -> String {
         Record::ClockError { error_ms: None, .. } => {
             "this machine's clock was set: the difference of the clocks is unknown".into()
         }
-        Record::Ruled { policy } => format!("policy in force, from configuration {}", policy.config_digest),
+        Record::PolicyLoaded { policy } => format!("policy in force, from configuration {}", policy.config_digest),
         Record::Paged { kind, .. } => format!("an operator is paged: {kind:?}"),
         Record::Recording { segment, .. } => format!("recording {segment} is complete"),
         other => format!("{other:?}"),

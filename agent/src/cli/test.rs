@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use serde_json::json;
-use understudy_scenario::{Played, Story, load, picture, play};
+use understudy_scenario::{Played, Scenario, load, play, render_report};
 use understudy_words::text::{say, say_line};
 
 use super::outcome::{Exit, Failure, Outcome, print_json};
@@ -16,7 +16,7 @@ pub fn test(named: &[PathBuf], json: bool, always_show: bool) -> Outcome {
         // Every file is read before any is played, so that a mistake shows at once.
         stories.push(load(&path, super::typed::orders_in_words).map_err(|error| Failure::new(Exit::Usage, error))?);
     }
-    let played: Vec<(Story, Played)> = stories.into_iter().map(|story| (story.clone(), play(&story))).collect();
+    let played: Vec<(Scenario, Played)> = stories.into_iter().map(|story| (story.clone(), play(&story))).collect();
     let failed = played.iter().filter(|(_, played)| !played.failures.is_empty()).count();
     if json {
         print_json(&played.iter().map(|(story, played)| told(story, played)).collect::<Vec<_>>())?;
@@ -27,15 +27,15 @@ pub fn test(named: &[PathBuf], json: bool, always_show: bool) -> Outcome {
     Ok(if failed == 0 { Exit::Done } else { Exit::Failed })
 }
 
-fn show(story: &Story, played: &Played, always: bool) {
+fn show(story: &Scenario, played: &Played, always: bool) {
     let good = played.failures.is_empty();
     say_line(&format!("{}  {}", if good { "ok    " } else { "FAILED" }, story.name));
     if always || !good {
-        say(&format!("{}\n", picture(story, played)));
+        say(&format!("{}\n", render_report(story, played)));
     }
 }
 
-fn told(story: &Story, played: &Played) -> serde_json::Value {
+fn told(story: &Scenario, played: &Played) -> serde_json::Value {
     json!({
         "name": story.name,
         "file": story.file,

@@ -357,10 +357,10 @@ fn phase_words(pair: &PairView, run: &Run) -> String {
         Phase::Forward if run.is_preparing() && run.ready_at().is_some() => "ready, and waits for approval".into(),
         Phase::Forward if run.is_preparing() => "being prepared, before any approval".into(),
         Phase::Forward => "under way".into(),
-        Phase::BringingBack { why } if run.kind.is_failover() => {
+        Phase::RollingBack { why } if run.kind.is_failover() => {
             format!("STOPPING, the mirror is being restored ({why})")
         }
-        Phase::BringingBack { why } => format!("STOPPING, what it made is being taken away ({why})"),
+        Phase::RollingBack { why } => format!("STOPPING, what it made is being taken away ({why})"),
         Phase::Ended { ending, .. } => ending_words(run.kind, ending, &pair.sites),
     }
 }

@@ -102,7 +102,7 @@ fn split(line: &str) -> Result<Vec<String>, String> {
 
 #[cfg(test)]
 mod tests {
-    use understudy_core::{LossBound, Question, Request};
+    use understudy_core::{LossBound, Request, RequestKind};
     use understudy_words::question::approve;
 
     use super::*;
@@ -112,12 +112,12 @@ mod tests {
     fn the_command_that_says_yes_carries_every_consent_that_the_core_asks_for() {
         let (known, unknown) = (LossBound::AtMost(960_001), LossBound::Infinite);
         for (question, bound, over, unfenced, loss_ms) in [
-            (Question::Failover, known, false, None, None),
-            (Question::Failover, known, true, None, Some(961_000)),
-            (Question::Failover, unknown, true, None, Some(u64::MAX)),
-            (Question::Unfenced, known, false, Some("REASON"), None),
-            (Question::Unfenced, unknown, false, Some("REASON"), None),
-            (Question::Unfenced, known, true, Some("REASON"), Some(961_000)),
+            (RequestKind::Failover, known, false, None, None),
+            (RequestKind::Failover, known, true, None, Some(961_000)),
+            (RequestKind::Failover, unknown, true, None, Some(u64::MAX)),
+            (RequestKind::Unfenced, known, false, Some("REASON"), None),
+            (RequestKind::Unfenced, unknown, false, Some("REASON"), None),
+            (RequestKind::Unfenced, known, true, Some("REASON"), Some(961_000)),
         ] {
             let request = Request { question, bound_at_expiry: bound, needs_loss_consent: over, ..request() };
 

@@ -123,7 +123,7 @@ fn verdict(run: &Run, sites: &SiteNames) -> Option<(Exit, Page)> {
             }
             (ending_words(run.kind, ending, sites), exit)
         }
-        Phase::Forward | Phase::BringingBack { .. } => {
+        Phase::Forward | Phase::RollingBack { .. } => {
             let stuck = run.stuck().find(|step| !run.is_cancelled_by(*step))?;
             if run.running().next().is_some() {
                 return None;
@@ -140,7 +140,7 @@ fn verdict(run: &Run, sites: &SiteNames) -> Option<(Exit, Page)> {
 mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::UnixListener;
-    use understudy_core::{DurablePair, Finding, Question, Request};
+    use understudy_core::{DurablePair, Finding, Request, RequestKind};
 
     use super::*;
     use crate::samples::{at, done, failed, failover, intent, request, run_started, view};
@@ -167,7 +167,7 @@ mod tests {
         let mut pair = view().pairs.remove(0);
         let mut told = Printed::default();
         assert_eq!(&*told.question(&pair, at(0)), "");
-        pair.request = Some(Request { question: Question::Unfenced, ..request() });
+        pair.request = Some(Request { question: RequestKind::Unfenced, ..request() });
 
         let first = told.question(&pair, at(200));
         let second = told.question(&pair, at(500));

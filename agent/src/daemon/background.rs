@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 use understudy_actions::recovery_point::{self, Taken};
 use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError, standing_fence};
-use understudy_core::{Event, PairId, RecoveryPoint, StepOrder};
+use understudy_core::{Event, PairId, RecoveryPoint, StepInput};
 use understudy_probes::clock;
 
 use crate::resources::access::Access;
@@ -50,7 +50,7 @@ impl Background {
     }
 
     /// Fences the old site again, and reports by [`Event::Refenced`].
-    pub fn refence(self, order: StepOrder) {
+    pub fn refence(self, order: StepInput) {
         self.spawn("standing fence", async move |this| {
             let (pair, read) = (this.pair, this.resources.with_exports().await.context());
             // Only a promotion starts this program again.

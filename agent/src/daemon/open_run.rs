@@ -40,7 +40,7 @@ pub fn fits(state: &State, old: &Config, new: &Config) -> anyhow::Result<()> {
 /// The first such run.
 pub fn may_observe(state: &State, old: &Policy, new: &Policy) -> anyhow::Result<()> {
     for (at, (old, new)) in (0..).zip(old.pairs.iter().zip(&new.pairs)) {
-        let is_committed = |run: &&Run| run.is_beyond_return() && run.has_writes_left();
+        let is_committed = |run: &&Run| run.is_past_no_return() && run.has_writes_left();
         if let Some(run) = open_run(state, PairId(at)).filter(is_committed)
             && new.mode == Mode::Observe
             && old.mode != Mode::Observe
@@ -87,7 +87,7 @@ pub fn still_fits(state: &State, directory: &Path, now: &Policy) -> anyhow::Resu
 
 fn rules_in(record: &Record) -> Option<Policy> {
     match record {
-        Record::Ruled { policy } => Some((**policy).clone()),
+        Record::PolicyLoaded { policy } => Some((**policy).clone()),
         _ => None,
     }
 }
@@ -173,7 +173,7 @@ mod tests {
             policy
         };
         let (mut journal, _) = Journal::open(dir.path(), 1 << 20).unwrap();
-        let ruled = Record::Ruled { policy: Box::new(policy("webhook lb")) };
+        let ruled = Record::PolicyLoaded { policy: Box::new(policy("webhook lb")) };
         journal.append(samples::at(1), &[ruled], true).unwrap();
         journal.rotate(samples::at(2), &samples::snapshot()).unwrap();
         let state = State::restore(&policy("webhook lb"), [(samples::at(2), samples::snapshot())], samples::at(3));

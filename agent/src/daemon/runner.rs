@@ -13,7 +13,7 @@ use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 use understudy_actions::{Context, Gatekeeper, Later, Permit, ReadContext, StepError, exports};
-use understudy_core::{Event, Failure, Finding, PairId, PairName, Record, RunId, Step, StepOrder, StepResult};
+use understudy_core::{Event, Failure, Finding, PairId, PairName, Record, RunId, Step, StepInput, StepResult};
 use understudy_probes::clock;
 
 use crate::daemon::background::Background;
@@ -75,7 +75,7 @@ impl Runner {
         &mut self,
         pair: PairId,
         resources: &PairResources,
-        order: StepOrder,
+        order: StepInput,
         began: Timestamp,
         span: tracing::Span,
     ) {
@@ -141,7 +141,7 @@ impl Runner {
         Access { inbox, lease, halted: self.halted.clone(), sound: self.sound.clone() }
     }
 
-    fn grant_write(&mut self, pair: PairId, order: &StepOrder) -> Arc<AtomicBool> {
+    fn grant_write(&mut self, pair: PairId, order: &StepInput) -> Arc<AtomicBool> {
         let withdrawn = Arc::new(AtomicBool::new(false));
         let grant = WriteGrant { run: order.run.clone(), withdrawn: withdrawn.clone() };
         self.grants.insert((pair, order.step), grant);
@@ -210,7 +210,7 @@ async fn run_guarded(ctx: Context) -> StepResult {
 
 struct StepGate {
     pair: PairId,
-    order: Arc<StepOrder>,
+    order: Arc<StepInput>,
     access: Access,
     withdrawn: Arc<AtomicBool>,
     progress: Progress,
@@ -272,7 +272,7 @@ mod tests {
     use serde_json::{Value, json};
     use tokio::net::TcpListener;
     use tokio::sync::{Notify, mpsc};
-    use understudy_actions::lease::{LeaseKeeper, Turn};
+    use understudy_actions::lease::{LeaseHolder, Turn};
     use understudy_core::{Ending, RunKind};
 
     use super::*;
@@ -362,7 +362,7 @@ mod tests {
         let mut runner = runner();
         let mut route = gate(&mut runner, &run, Step::Route(0));
         let ends = |gate: &mut StepGate, at: u64| {
-            let order = StepOrder { start_before_ms: Some(at), ..(*gate.order).clone() };
+            let order = StepInput { start_before_ms: Some(at), ..(*gate.order).clone() };
             gate.order = order.into();
         };
 
@@ -468,7 +468,7 @@ mod tests {
         tokio::spawn(async move { axum::serve(listener, router).await });
         let client = kube::Client::try_from(kube::Config::new(url)).unwrap();
         let name = "understudy-nexus".to_owned();
-        let keeper = LeaseKeeper::new(&client, "understudy", name, "we".into(), Duration::from_secs(600));
+        let keeper = LeaseHolder::new(&client, "understudy", name, "we".into(), Duration::from_secs(600));
         answer.notify_one();
         assert!(matches!(keeper.turn().await, Turn::Ours { .. }));
         read.notified().await;
@@ -496,7 +496,7 @@ mod tests {
     }
 
     fn gate(runner: &mut Runner, run: &RunId, step: Step) -> StepGate {
-        let order = StepOrder {
+        let order = StepInput {
             run: run.clone(),
             kind: RunKind::Failover,
             step,

@@ -63,7 +63,7 @@ async fn a_task_that_panics_ends_the_daemon() {
 async fn who_is_about_to_write_has_the_time_judged_that_went_by() {
     let (saw, doubts) = std_mpsc::channel();
     let watcher = Watcher::new(move |record| {
-        if let Record::Doubt { why, .. } = record {
+        if let Record::SelfCheckFailure { why, .. } = record {
             saw.send(why.clone()).unwrap();
         }
     });
@@ -194,7 +194,7 @@ async fn a_reload_may_mend_a_value_of_an_open_run_and_not_change_its_plan() {
 async fn the_loop_goes_on_while_settings_are_read_and_those_of_the_last_signal_are_in_force() {
     let (saw, mut rules) = mpsc::unbounded_channel();
     let watcher = Watcher::new(move |record| {
-        if let Record::Ruled { policy } = record {
+        if let Record::PolicyLoaded { policy } = record {
             saw.send(policy.pairs[0].rpo_max.as_secs() / 60).unwrap();
         }
     });

@@ -18,8 +18,8 @@ pub fn chinese_sentence<'a>(record: &'a Record, sites: &SiteNames) -> Option<(St
     let sentence = match record {
         Record::Started { version, .. } => format!("understudy {version} 已启动"),
         Record::SelfCheck { check, from, to } => format!("自检 {check}：{} → {}", reading(*from), reading(*to)),
-        Record::Doubt { why: Some(_) } => Chinese.self_check_failed().into(),
-        Record::Doubt { why: None } => "自检已恢复".into(),
+        Record::SelfCheckFailure { why: Some(_) } => Chinese.self_check_failed().into(),
+        Record::SelfCheckFailure { why: None } => "自检已恢复".into(),
         Record::Signal { probe, from, to, .. } => format!("探测 {probe}：{} → {}", reading(*from), reading(*to)),
         Record::Witness { witness, says, .. } => match says {
             WitnessSays::Absent => format!("见证者 {witness} 没有应答"),
@@ -28,7 +28,7 @@ pub fn chinese_sentence<'a>(record: &'a Record, sites: &SiteNames) -> Option<(St
             WitnessSays::Down => format!("见证者 {witness} 报告 {from} 中断"),
             WitnessSays::Unsure => format!("见证者 {witness} 无法判断 {from} 是否正常"),
         },
-        Record::Life { .. } => format!("{from} 出现存活迹象"),
+        Record::SignOfLife { .. } => format!("{from} 出现存活迹象"),
         Record::Verdict { from, to, .. } => format!("判定：{} → {}", Chinese.badge(*from), Chinese.badge(*to)),
         Record::HoldDownBegan { .. } => "确认等待开始".into(),
         Record::Round { number, held_ms, .. } => format!("确认等待：第 {number} 轮已确认，{} 秒", held_ms / 1000),
@@ -73,7 +73,7 @@ pub fn chinese_sentence<'a>(record: &'a Record, sites: &SiteNames) -> Option<(St
             Role::AtLocal => format!("{to} 是活动站点，纪元 {epoch}"),
         },
         Record::RouteFollowed { .. } => "路由已指向另一站点，角色随之改变".into(),
-        Record::Led { epoch, .. } => format!("本守护进程接替了另一个守护进程，纪元 {epoch}"),
+        Record::LeaseTakenOver { epoch, .. } => format!("本守护进程接替了另一个守护进程，纪元 {epoch}"),
         Record::FenceProven { proof, .. } => match proof {
             FenceProof::Confirmed => "隔离状态允许继续：隔离已确认".into(),
             FenceProof::Witnessed { witness } => format!("隔离状态允许继续：见证者 {witness} 报告站点中断"),
@@ -112,7 +112,7 @@ pub fn chinese_sentence<'a>(record: &'a Record, sites: &SiteNames) -> Option<(St
 /// Why something failed, in the words of whatever reported it.
 fn quoted(record: &Record) -> &str {
     match record {
-        Record::Doubt { why: Some(text) }
+        Record::SelfCheckFailure { why: Some(text) }
         | Record::HoldDownBroken { cause: text, .. }
         | Record::Voided { why: text, .. }
         | Record::Refused { why: text, .. }

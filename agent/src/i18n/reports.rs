@@ -126,7 +126,7 @@ impl Language {
             Authority::Approved { request, by } => self.approved_by(self.person(by), request),
             Authority::Forced { by, reason } => self.forced_by(self.person(by), self.given_reason(reason)),
             Authority::Ordered { by, reason } => self.ordered_by(self.person(by), self.given_reason(reason)),
-            Authority::Nobody => self.by_nobody().into(),
+            Authority::Unapproved => self.by_nobody().into(),
         }
     }
 

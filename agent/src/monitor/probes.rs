@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use understudy_config::{Config, Loaded};
 use understudy_core::{Event, PairId, PairPolicy, Policy, Purpose, Reading, Reason, Site};
-use understudy_probes::{BootClock, Grid, Look, Looks, Probe, Round, Witness, WitnessLook, watch as watch_grid};
+use understudy_probes::{BootClock, Grid, Look, Looks, Probe, Round, Witness, WitnessResult, watch as watch_grid};
 
 use self::prepared::PreparedPair;
 use self::slot::ProbeSlot;
@@ -187,7 +187,7 @@ impl Monitor {
         if let Some((wanted, lease)) = self.leases.get_mut(id.at()) {
             wanted.send_replace(false);
             *lease = resources.lease.clone();
-            return lease.go_on_by(standby, &resources.pair);
+            return lease.set_client(standby, &resources.pair);
         }
         let (wanted, wants) = watch::channel(false);
         let keeping =
@@ -230,7 +230,7 @@ impl Monitor {
         for (n, witness) in witnesses.into_iter().enumerate() {
             let at = position(n);
             let grid = Grid::scattered(witness.period(), place_of(id, first_witness + n));
-            let events = move |WitnessLook { started_ms, report, speaker }, _| {
+            let events = move |WitnessResult { started_ms, report, speaker }, _| {
                 [Some(Event::WitnessRead { pair: id, witness: at, started_ms, report, speaker }), None, None]
             };
             watch.witnesses.push(self.slot(witness, grid, &watch.cancel, events));
@@ -270,9 +270,9 @@ impl Monitor {
     }
 
     /// Reads everything now on which a decision about the pair depends.
-    pub fn look_now(&self, pair: PairId) {
-        self.self_checks.look_now();
-        self.pairs.get(pair.at()).into_iter().for_each(ProbeSet::look_now);
+    pub fn probe_now(&self, pair: PairId) {
+        self.self_checks.probe_now();
+        self.pairs.get(pair.at()).into_iter().for_each(ProbeSet::probe_now);
     }
 
     /// Starts one more reading of each probe of the pair's quorum, unless too many are under way.
@@ -309,7 +309,7 @@ impl ProbeSet {
         self.witnesses.iter().zip(witnesses).for_each(|(slot, witness)| slot.replace(witness));
     }
 
-    fn look_now(&self) {
+    fn probe_now(&self) {
         self.probes.iter().for_each(|slot| slot.now.notify_one());
         self.witnesses.iter().for_each(|slot| slot.now.notify_one());
         self.age.iter().for_each(|slot| slot.now.notify_one());

@@ -1,7 +1,7 @@
 //! Messages in Simplified Chinese. What probes, steps and operators have said is quoted as it was said.
 
 use understudy_config::EventName;
-use understudy_core::{Alert, AlertKind, Question, Request, SiteNames};
+use understudy_core::{Alert, AlertKind, Request, RequestKind, SiteNames};
 use understudy_words::question;
 
 use super::event::Event;
@@ -46,8 +46,8 @@ pub fn request(
 ) -> String {
     let again = if again { "再次提醒：" } else { "" };
     let asked = match request.question {
-        Question::Failover => format!("是否故障切换到 {}？", sites.local.as_deref().unwrap_or("备用站点")),
-        Question::Unfenced => {
+        RequestKind::Failover => format!("是否故障切换到 {}？", sites.local.as_deref().unwrap_or("备用站点")),
+        RequestKind::Unfenced => {
             format!("未能确认 {} 已被隔离。是否仍要继续？", sites.remote.as_deref().unwrap_or("主用站点"))
         }
     };

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
-use understudy_actions::notify::{self, AlertState, Message, Untold};
+use understudy_actions::notify::{self, AlertState, DeliveryError, Message};
 use understudy_clients::text::chain;
 use understudy_config::{Notify, Receiver};
-use understudy_core::{Alert, Letter, News, backoff};
+use understudy_core::{Alert, Delivery, Payload, backoff};
 use understudy_probes::clock;
 
 use super::event::Event;
@@ -80,7 +80,7 @@ impl Sender {
             if dropped > 0 {
                 tracing::error!(receiver = notify::name(&self.receiver.to), dropped, "gave up on outdated notices");
             }
-            next = outbox.next_letter().cloned();
+            next = outbox.next_delivery().cloned();
             dropped > 0
         });
         if let Some(letter) = next {
@@ -100,13 +100,13 @@ impl Sender {
         free.max().unwrap_or_else(Instant::now)
     }
 
-    async fn deliver(&mut self, letter: &Letter<Event>) {
+    async fn deliver(&mut self, letter: &Delivery<Event>) {
         if !self.is_needless(letter) {
             let message = Wording::of(&self.receiver, &self.shared).message(letter);
             if let Err(untold) = self.call(&message).await {
                 return self.fail(letter, &untold).await;
             }
-            if self.repeat_at.is_some() && matches!(letter.news, News::Resolved(_)) {
+            if self.repeat_at.is_some() && matches!(letter.news, Payload::Resolved(_)) {
                 self.resolved.extend(message.alerts);
             }
         }
@@ -117,8 +117,8 @@ impl Sender {
     }
 
     /// An incident at PagerDuty stays open while any of its alerts is.
-    fn is_needless(&self, letter: &Letter<Event>) -> bool {
-        let News::Resolved(over) = &letter.news else { return false };
+    fn is_needless(&self, letter: &Delivery<Event>) -> bool {
+        let Payload::Resolved(over) = &letter.news else { return false };
         let shares = |(scope, open): (&str, &Alert)| {
             scope == letter.scope && open.kind != over.kind && notify::incident(open) == notify::incident(over)
         };
@@ -127,7 +127,7 @@ impl Sender {
     }
 
     /// One attempt, counted and logged.
-    async fn call(&mut self, message: &Message) -> Result<(), Untold> {
+    async fn call(&mut self, message: &Message) -> Result<(), DeliveryError> {
         let sent = notify::send(&self.receiver.to, message).await.map(drop);
         let kept = notify::rate_limits(&self.receiver.to).iter().map(|(most, _)| *most).max().unwrap_or(0);
         self.calls.push_back(Instant::now());
@@ -148,11 +148,11 @@ impl Sender {
         sent
     }
 
-    async fn fail(&mut self, letter: &Letter<Event>, untold: &Untold) {
-        if untold.may_be_the_content() {
+    async fn fail(&mut self, letter: &Delivery<Event>, untold: &DeliveryError) {
+        if untold.may_be_caused_by_message() {
             self.store.outbox().mark_rejected(letter.number);
         }
-        self.divert(!untold.may_pass()).await;
+        self.divert(!untold.is_transient()).await;
         self.store.settle(true);
         let pause = backoff(PAUSES.0, self.failures).min(PAUSES.1);
         sleep(pause.max(untold.retry_after().unwrap_or_default().min(LONGEST_WAIT))).await;
@@ -160,11 +160,11 @@ impl Sender {
 
     /// Offers each urgent letter once to the receivers of other pairs, if its own pair has no other.
     async fn divert(&mut self, at_once: bool) {
-        let is_due = |letter: &&Letter<Event>| {
+        let is_due = |letter: &&Delivery<Event>| {
             let is_late = at_once || clock::now().wall_ms.saturating_sub(letter.wall_ms) >= DIVERT_AFTER_MS;
-            letter.number > self.diverted && is_late && matches!(letter.news, News::Firing(_) | News::Urgent(_))
+            letter.number > self.diverted && is_late && matches!(letter.news, Payload::Firing(_) | Payload::Urgent(_))
         };
-        let due: Vec<Letter<Event>> = self.store.outbox().waiting_letters().filter(is_due).cloned().collect();
+        let due: Vec<Delivery<Event>> = self.store.outbox().pending_deliveries().filter(is_due).cloned().collect();
         for letter in due {
             self.diverted = letter.number;
             for other in self.substitutes(&letter.scope) {

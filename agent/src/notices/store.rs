@@ -91,7 +91,7 @@ impl Store {
     /// The courier has nothing to do for now. `failed`: although notifications wait.
     pub fn settle(&self, failed: bool) {
         let outbox = self.outbox();
-        self.is_settled.send_replace(failed || outbox.next_letter().is_none());
+        self.is_settled.send_replace(failed || outbox.next_delivery().is_none());
     }
 
     /// Waits until the courier has done what it can.

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use understudy_actions::Words;
 use understudy_actions::notify::{self, AlertState, Message};
 use understudy_config::{EventName, NoticeLanguage, Receiver};
-use understudy_core::{Alert, AlertKind, AlertSeverity, Letter, News, Request, RunKind, SiteNames};
+use understudy_core::{Alert, AlertKind, AlertSeverity, Delivery, Payload, Request, RunKind, SiteNames};
 use understudy_words::question;
 use understudy_words::text::duration;
 
@@ -32,17 +32,17 @@ impl<'a> Wording<'a> {
         Self { shared, reader: Audience::of(&receiver.to), is_chinese: is_chinese(receiver), zone }
     }
 
-    pub fn message(&self, letter: &Letter<Event>) -> Message {
+    pub fn message(&self, letter: &Delivery<Event>) -> Message {
         match &letter.news {
-            News::Firing(alert) => self.of_alert(&letter.scope, alert, false, None),
-            News::Changed(alert) => self.of_alert(&letter.scope, alert, true, None),
-            News::Resolved(alert) => self.of_alert(&letter.scope, alert, false, Some(letter.wall_ms)),
-            News::Urgent(event) | News::Progress(event) => self.of_event(&letter.scope, event),
+            Payload::Firing(alert) => self.of_alert(&letter.scope, alert, false, None),
+            Payload::Changed(alert) => self.of_alert(&letter.scope, alert, true, None),
+            Payload::Resolved(alert) => self.of_alert(&letter.scope, alert, false, Some(letter.wall_ms)),
+            Payload::Urgent(event) | Payload::Progress(event) => self.of_event(&letter.scope, event),
         }
     }
 
     /// The same for a receiver that gets it once, because `failed` does not take it.
-    pub fn in_place_of(&self, failed: &Receiver, letter: &Letter<Event>) -> Message {
+    pub fn in_place_of(&self, failed: &Receiver, letter: &Delivery<Event>) -> Message {
         let mut message = Message { alerts: Vec::new(), ..self.message(letter) };
         let failed = notify::name(&failed.to);
         message.words.message += &match self.is_chinese {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior};
-use understudy_actions::lease::{LeaseKeeper, Turn};
+use understudy_actions::lease::{LeaseHolder, Turn};
 use understudy_actions::{Permit, StepError};
 use understudy_config::Pair;
 use understudy_core::{Event, PairId};
@@ -24,7 +24,7 @@ pub enum Lease {
     /// A Lease object at the API server of the standby site.
     AtB {
         /// Takes and keeps it.
-        keeper: Arc<LeaseKeeper>,
+        keeper: Arc<LeaseHolder>,
         /// No write is sent when it expires sooner than this.
         margin: Duration,
     },
@@ -43,7 +43,7 @@ impl Lease {
         let Some(client) = standby else { return Lease::Directory { lasts } };
         let namespace = &pair.limits.lease_namespace;
         let name = understudy_actions::lease::name(&pair.name);
-        let keeper = LeaseKeeper::new(client, namespace, name, holder.to_owned(), lasts);
+        let keeper = LeaseHolder::new(client, namespace, name, holder.to_owned(), lasts);
         Lease::AtB { keeper: Arc::new(keeper), margin: pair.limits.lease_margin.0 }
     }
 
@@ -57,9 +57,9 @@ impl Lease {
     }
 
     /// Uses another client from now on.
-    pub fn go_on_by(&self, standby: Option<&kube::Client>, pair: &Pair) {
+    pub fn set_client(&self, standby: Option<&kube::Client>, pair: &Pair) {
         if let (Lease::AtB { keeper, .. }, Some(client)) = (self, standby) {
-            keeper.go_on_by(client, &pair.limits.lease_namespace);
+            keeper.set_client(client, &pair.limits.lease_namespace);
         }
     }
 

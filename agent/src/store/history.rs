@@ -128,7 +128,7 @@ fn word_of(authority: &Authority) -> String {
         Authority::Automatic { witness } => format!("automatic, witness {witness}"),
         Authority::Approved { by, .. } | Authority::Ordered { by, .. } => by.clone(),
         Authority::Forced { by, .. } => format!("{by}, forced"),
-        Authority::Nobody => "nobody yet".into(),
+        Authority::Unapproved => "nobody yet".into(),
     }
 }
 

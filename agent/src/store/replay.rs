@@ -226,7 +226,7 @@ fn is_decision(record: &Record) -> bool {
         record,
         Record::Started { .. }
             | Record::Snapshot { .. }
-            | Record::Ruled { .. }
+            | Record::PolicyLoaded { .. }
             | Record::Recording { .. }
             | Record::Refused { .. }
             | Record::SourceTime { .. }

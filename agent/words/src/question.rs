@@ -2,17 +2,17 @@
 //!
 //! In: a [`Request`]. Out: text for operators, and commands that the daemon takes as they stand. Start reading at [`approve`].
 
-use understudy_core::{ANY_LOSS, FenceMethod, LossBound, Question, Request, SiteNames};
+use understudy_core::{ANY_LOSS, FenceMethod, LossBound, Request, RequestKind, SiteNames};
 
 use crate::sites::{from, to};
 use crate::text::{date_time, duration, time_of_day};
 
 /// What is asked.
 #[must_use]
-pub fn asked(question: Question, sites: &SiteNames) -> String {
+pub fn asked(question: RequestKind, sites: &SiteNames) -> String {
     match question {
-        Question::Failover => format!("Start the failover to {}?", to(sites)),
-        Question::Unfenced => format!("Fencing of {} is not confirmed. Continue anyway?", from(sites)),
+        RequestKind::Failover => format!("Start the failover to {}?", to(sites)),
+        RequestKind::Unfenced => format!("Fencing of {} is not confirmed. Continue anyway?", from(sites)),
     }
 }
 
@@ -48,16 +48,16 @@ pub fn if_unfenced(request: &Request) -> &'static str {
     match (request.kind.plan().fence, request.question) {
         (FenceMethod::NotFenced, _) => "nothing is fenced: only the route is switched",
         (FenceMethod::Lossless, _) => "the run is cancelled",
-        (FenceMethod::Mildest, Question::Failover) => {
+        (FenceMethod::Mildest, RequestKind::Failover) => {
             "the run waits and asks again, unless you approve with --accept-unfenced REASON"
         }
-        (FenceMethod::Mildest, Question::Unfenced) => {
+        (FenceMethod::Mildest, RequestKind::Unfenced) => {
             "unless you approve, the run is cancelled and its clone is removed"
         }
-        (FenceMethod::Everything, Question::Failover) => {
+        (FenceMethod::Everything, RequestKind::Failover) => {
             "the run stops before the promotion and asks again, unless you approve with --accept-unfenced REASON"
         }
-        (FenceMethod::Everything, Question::Unfenced) => {
+        (FenceMethod::Everything, RequestKind::Unfenced) => {
             "unless you approve, the run stops before the promotion and restores the mirror"
         }
     }
@@ -79,7 +79,7 @@ impl Consents {
         Self {
             loss: request.needs_loss_consent.then_some(request.bound_at_expiry),
             // One question, and not two: an old site that is down confirms no fence, and a clone overwrites nothing of it.
-            unfenced: request.question == Question::Unfenced || request.kind.is_takeover(),
+            unfenced: request.question == RequestKind::Unfenced || request.kind.is_takeover(),
         }
     }
 

@@ -19,7 +19,7 @@ impl Sites {
 
     /// Takes over the names of a record that holds a policy.
     pub fn learn(&mut self, record: &Record) {
-        if let Record::Ruled { policy } = record {
+        if let Record::PolicyLoaded { policy } = record {
             *self = Self::of(policy);
         }
     }

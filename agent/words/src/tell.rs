@@ -19,11 +19,11 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
     Some(match record {
         Record::Started { version, .. } => format!("understudy {version} started"),
         Record::SelfCheck { check, from, to } => format!("self-check {check}: {from} → {to}"),
-        Record::Doubt { why: Some(why) } => format!("self-check failed, failover suspended: {why}"),
-        Record::Doubt { why: None } => "self-check passed again, failover possible".into(),
+        Record::SelfCheckFailure { why: Some(why) } => format!("self-check failed, failover suspended: {why}"),
+        Record::SelfCheckFailure { why: None } => "self-check passed again, failover possible".into(),
         Record::Signal { probe, from, to, .. } => format!("probe {probe}: {from} → {to}"),
         Record::Witness { witness, says, .. } => format!("witness {witness} {}", says_words(*says, from)),
-        Record::Life { what, .. } => format!("sign of life from {from}: {what}"),
+        Record::SignOfLife { what, .. } => format!("sign of life from {from}: {what}"),
         Record::Verdict { from, to, cause, .. } => format!("verdict {from} → {to}: {cause}"),
         Record::HoldDownBegan { .. } => "hold-down started".into(),
         Record::Round { number, held_ms, .. } => format!("hold-down: round {number} witnessed, {} s", held_ms / 1000),
@@ -88,7 +88,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         },
         Record::RoleChanged { role: to, epoch, .. } => format!("{}, epoch {epoch}", role(sites, to)),
         Record::RouteFollowed { .. } => "the route leads to the other site, and the role follows".into(),
-        Record::Led { epoch, .. } => format!("this daemon took over from another one, epoch {epoch}"),
+        Record::LeaseTakenOver { epoch, .. } => format!("this daemon took over from another one, epoch {epoch}"),
         Record::FenceProven { proof, .. } => format!("the fence allows the run to continue: {}", proof_words(proof)),
         Record::PointsLost { .. } => format!("no recovery point is complete at {} any more", to(sites)),
         Record::OldSiteRead { writes, .. } => {
@@ -125,7 +125,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         Record::SilenceEnded { by: Some(by), .. } => format!("{by} ended the silence"),
         Record::SilenceEnded { by: None, .. } => "the silence has expired".into(),
         // A page is shown where it is sent, with its message.
-        Record::Ruled { .. }
+        Record::PolicyLoaded { .. }
         | Record::Snapshot { .. }
         | Record::SourceTime { .. }
         | Record::SourceTimeRefused { .. }

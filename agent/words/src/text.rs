@@ -76,7 +76,7 @@ pub fn between(from: Now, to: Now) -> u64 {
 pub fn ended_at(run: &Run) -> Option<Now> {
     match run.phase {
         Phase::Ended { at, .. } => Some(at),
-        Phase::Forward | Phase::BringingBack { .. } => None,
+        Phase::Forward | Phase::RollingBack { .. } => None,
     }
 }
 

@@ -78,7 +78,7 @@ fn check_access(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
         let message = format!("a recovery point begins in the pod of Nexus at {}", lint.active());
         lint.error(&takeover, message, "add clusters: { primary: { kubeconfig: PATH } }");
     }
-    if pair.rbd_of_active().is_none_or(<[String]>::is_empty) {
+    if pair.active_rbd().is_none_or(<[String]>::is_empty) {
         let message = format!("the settings do not say how to take a snapshot at {}", lint.active());
         lint.error(&at.key("clone").key("rbd"), message, "write the program and its first arguments: [rbd, -c, PATH]");
     }

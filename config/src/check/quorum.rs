@@ -29,7 +29,7 @@ fn check_reachable(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     // An outage of a proxy looks the same as one of the server behind it.
     let by_proxy = |probe: &Probe| matches!(probe.look, Look::Kubernetes(which) if lint.proxy(which).is_some());
     let voters = pair.probes.iter().filter(|probe| probe.votes() && !by_proxy(probe));
-    let able: BTreeSet<Domain> = voters.map(Probe::speaks_about).collect();
+    let able: BTreeSet<Domain> = voters.map(Probe::effective_domain).collect();
     let by_proxy = pair.probes.iter().any(by_proxy);
     let silent: Vec<String> = asked.difference(&able).map(Domain::to_string).collect();
     let voices = asked.intersection(&able).count();
@@ -70,7 +70,7 @@ fn remedy(silent: &[String], voices: usize, by_proxy: bool) -> String {
 
 fn check_hold_down(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let of = &pair.site_down_when.of;
-    let in_quorum = pair.probes.iter().filter(|probe| probe.votes() && of.contains(&probe.speaks_about()));
+    let in_quorum = pair.probes.iter().filter(|probe| probe.votes() && of.contains(&probe.effective_domain()));
     if let Some(slowest) = in_quorum.max_by_key(|probe| probe.period) {
         let least = Span(slowest.period.0 * ROUNDS);
         if pair.hold_down < least {

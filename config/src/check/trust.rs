@@ -9,7 +9,7 @@ use rustix::process::geteuid;
 use secrecy::{ExposeSecret, SecretString};
 
 use super::lint::Lint;
-use crate::host::ownership::{Hand, Who, hands_on, has_others};
+use crate::host::ownership::{Hand, Who, has_others, writers_of};
 use crate::{ApiRole, Key, Token};
 
 /// This many random letters and digits cannot be guessed (95 bits).
@@ -57,7 +57,7 @@ fn hand_on(path: &Path) -> Option<Hand> {
     let owner = std::fs::metadata(path).ok().map(|found| found.uid());
     let trusted: Vec<u32> = owner.into_iter().chain([geteuid().as_raw()]).collect();
     // A path that cannot be inspected is reported by the check that needs it.
-    let mut hands = hands_on(path, &trusted).unwrap_or_default();
+    let mut hands = writers_of(path, &trusted).unwrap_or_default();
     hands.retain(|hand| !matches!(hand.who, Who::Group(group) if !has_others(group, &trusted)));
     hands.iter().find(|hand| hand.who == Who::Everybody).or(hands.first()).cloned()
 }

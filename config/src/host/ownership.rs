@@ -1,7 +1,7 @@
 //! Finds who can modify a path, either by writing to it or by replacing it.
 //!
 //! The result has one entry for each untrusted user or group with write access, from the root directory down. Only file
-//! modes are read, not ACLs. Start reading at [`hands_on`].
+//! modes are read, not ACLs. Start reading at [`writers_of`].
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, Metadata};
@@ -56,7 +56,7 @@ impl std::fmt::Display for Who {
 ///
 /// # Errors
 /// If a component of the path cannot be inspected.
-pub fn hands_on(path: &Path, trusted: &[u32]) -> io::Result<Vec<Hand>> {
+pub fn writers_of(path: &Path, trusted: &[u32]) -> io::Result<Vec<Hand>> {
     let mut hands = Vec::new();
     let mut at = PathBuf::from("/");
     let mut left = names_of(&std::path::absolute(path)?);
@@ -194,7 +194,7 @@ mod tests {
     }
 
     fn found(path: &Path, us: &[u32]) -> Vec<(PathBuf, Who)> {
-        hands_on(path, us).unwrap().into_iter().map(|hand| (hand.at, hand.who)).collect()
+        writers_of(path, us).unwrap().into_iter().map(|hand| (hand.at, hand.who)).collect()
     }
 
     #[test]
@@ -250,7 +250,7 @@ mod tests {
         symlink("b", place.path().join("a")).unwrap();
         symlink("a", place.path().join("b")).unwrap();
 
-        assert!(hands_on(&place.path().join("a"), &[]).is_err());
+        assert!(writers_of(&place.path().join("a"), &[]).is_err());
     }
 
     #[test]

@@ -148,7 +148,7 @@ impl Pair {
 
     /// The `rbd` that may take snapshots at the active site.
     #[must_use]
-    pub fn rbd_of_active(&self) -> Option<&[String]> {
+    pub fn active_rbd(&self) -> Option<&[String]> {
         self.clone.rbd.as_deref().or(self.fence.demote.as_deref())
     }
 
@@ -159,7 +159,7 @@ impl Pair {
             Look::Ceph(look) => Some(look.command()),
             _ => None,
         };
-        self.rbd_of_active().map(<[String]>::to_vec).or_else(|| self.probes.iter().find_map(of_probe))
+        self.active_rbd().map(<[String]>::to_vec).or_else(|| self.probes.iter().find_map(of_probe))
     }
 }
 

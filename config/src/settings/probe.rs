@@ -56,7 +56,7 @@ pub struct Probe {
 impl Probe {
     /// Its domain: the configured one, or the default of its kind.
     #[must_use]
-    pub fn speaks_about(&self) -> Domain {
+    pub fn effective_domain(&self) -> Domain {
         self.domain.unwrap_or(match self.look {
             Look::Nexus(_) | Look::Http(_) | Look::Tcp(_) | Look::Dns(_) | Look::Exec(_) | Look::Kind(_) => {
                 Domain::Service

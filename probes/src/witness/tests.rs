@@ -55,7 +55,7 @@ async fn a_response_to_another_request_is_absent() {
 async fn testimony_of_another_pair_or_world_is_absent() {
     let pair = Server::with(|asked| signed(asked, |t| t.pair = "other".into())).await;
     let many = Server::with(|asked| {
-        signed(asked, |t| t.domains = vec![DomainSeen { domain: Domain::Service, reading: Reading::Up }; 4])
+        signed(asked, |t| t.domains = vec![DomainReport { domain: Domain::Service, reading: Reading::Up }; 4])
     })
     .await;
 
@@ -72,7 +72,7 @@ async fn a_witness_of_another_kind_than_configured_is_absent() {
 
 #[tokio::test]
 async fn the_author_of_a_signed_response_is_reported_whatever_else_is_wrong() {
-    let speaks = |t: &mut Testimony| t.speaker = Some(somebody());
+    let speaks = |t: &mut WitnessResponse| t.speaker = Some(somebody());
     let good = Server::with(move |asked| signed(asked, speaks)).await;
     let elsewhere = Server::with(move |asked| {
         signed(asked, |t| {
@@ -100,7 +100,7 @@ async fn a_witness_on_our_own_machine_is_local_whatever_it_says() {
         witness(server.url(("http", "/"))).look().await.1.unwrap().is_beside_asker
     };
 
-    assert!(our_place().is_some() && at(our_place()).await);
+    assert!(host_id().is_some() && at(host_id()).await);
     assert!(!at(Some(99)).await);
     assert!(!at(None).await);
 }
@@ -137,17 +137,17 @@ fn a_daemon_of_before_reads_the_answer_of_a_witness_that_says_who_it_is() {
         pair: String,
         kind: WitnessKind,
         blind: bool,
-        domains: Vec<DomainSeen>,
+        domains: Vec<DomainReport>,
     }
     let path = "/v1/witness/nexus-ddrs?nonce=12345678".into();
     let asked = Asked { method: "GET".into(), path, headers: vec![], body: vec![] };
-    let mut said: Testimony = serde_json::from_slice(&testimony(&asked)).unwrap();
+    let mut said: WitnessResponse = serde_json::from_slice(&testimony(&asked)).unwrap();
     said.speaker = Some(somebody());
 
     let read: Before = serde_json::from_slice(&serde_json::to_vec(&said).unwrap()).unwrap();
 
     let Before { nonce, pair, kind, blind, domains } = read;
-    assert_eq!(Testimony { nonce, pair, kind, blind, domains, speaker: said.speaker.clone() }, said);
+    assert_eq!(WitnessResponse { nonce, pair, kind, blind, domains, speaker: said.speaker.clone() }, said);
 }
 
 #[tokio::test]
@@ -212,8 +212,8 @@ fn somebody() -> Speaker {
     Speaker { id: "6f1c".into(), site: "office".into(), place: Some(99), is_asker: false, is_beside_asker: false }
 }
 
-fn signed(asked: &Asked, change: impl Fn(&mut Testimony)) -> Reply {
-    let mut testimony: Testimony = serde_json::from_slice(&testimony(asked)).unwrap();
+fn signed(asked: &Asked, change: impl Fn(&mut WitnessResponse)) -> Reply {
+    let mut testimony: WitnessResponse = serde_json::from_slice(&testimony(asked)).unwrap();
     change(&mut testimony);
     let body = serde_json::to_vec(&testimony).unwrap();
     let signature = sign(&secret(), nonce(asked), &body);
@@ -221,14 +221,14 @@ fn signed(asked: &Asked, change: impl Fn(&mut Testimony)) -> Reply {
 }
 
 fn testimony(asked: &Asked) -> Vec<u8> {
-    let testimony = Testimony {
+    let testimony = WitnessResponse {
         nonce: nonce(asked).to_owned(),
         pair: "nexus-ddrs".into(),
         kind: WitnessKind::ThirdSite,
         blind: false,
         domains: vec![
-            DomainSeen { domain: Domain::Service, reading: Reading::Down(Reason::Refused) },
-            DomainSeen { domain: Domain::ControlPlane, reading: Reading::Up },
+            DomainReport { domain: Domain::Service, reading: Reading::Down(Reason::Refused) },
+            DomainReport { domain: Domain::ControlPlane, reading: Reading::Up },
         ],
         speaker: None,
     };

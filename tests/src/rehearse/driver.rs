@@ -14,7 +14,7 @@ use anyhow::{Context as _, anyhow, bail};
 use serde_json::Value;
 use tokio::process::{Child, Command};
 use understudy_agent::journal::Entry;
-use understudy_core::{Question, Record, Request, StepResult, Verdict};
+use understudy_core::{Record, Request, RequestKind, StepResult, Verdict};
 
 use crate::fake::ceph::model::Image;
 use crate::fake::notify::Delivery;
@@ -316,7 +316,7 @@ impl Rehearsal {
     }
 
     /// Waits for an open approval request of this kind.
-    pub async fn question(&mut self, question: Question, within: Duration) -> anyhow::Result<Request> {
+    pub async fn question(&mut self, question: RequestKind, within: Duration) -> anyhow::Result<Request> {
         let asked = move |r: &Record| matches!(r, Record::Requested { request } if request.question == question);
         let entry = self.until("approval is requested", within, asked).await?;
         let Record::Requested { request } = entry.record else { bail!("not a request") };

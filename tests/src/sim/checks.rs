@@ -9,7 +9,7 @@ use std::fmt;
 
 use understudy_checker::Checker;
 use understudy_core::{
-    DurablePair, Ending, FenceProof, LossBound, Mode, PageKind, Phase, Record, Role, Run, RunKind, Step, StepOrder,
+    DurablePair, Ending, FenceProof, LossBound, Mode, PageKind, Phase, Record, Role, Run, RunKind, Step, StepInput,
     StepResult, Verdict, WitnessKind, millis,
 };
 
@@ -261,7 +261,7 @@ impl Sim<'_> {
     }
 
     /// A step is about to run.
-    pub fn check_order(&mut self, order: &StepOrder) {
+    pub fn check_order(&mut self, order: &StepInput) {
         let journal = &self.daemon.journal;
         let intended = journal.kept[..journal.flushed].iter().rev().any(|kept| {
             matches!(&kept.record, Record::Intent { run, step, attempt, .. }
@@ -278,7 +278,7 @@ impl Sim<'_> {
     }
 
     /// A write is about to be sent.
-    pub fn check_write(&mut self, order: &StepOrder, write: Write) {
+    pub fn check_write(&mut self, order: &StepInput, write: Write) {
         let (t, lease) = (self.world.t, self.lease);
         let within =
             lease.holder == WE && lease.epoch == order.epoch && t < lease.renewed + self.case.environment.lease;
@@ -501,7 +501,7 @@ impl Sim<'_> {
                 let paged = self.pager.pages.iter().any(|(_, kind)| *kind == PageKind::Stuck);
                 let acts = run.running().any(|(step, ..)| !(step.is_recheck() && run.phase != Phase::Forward));
                 let still = !acts && self.daemon.tasks.is_empty();
-                let waits = matches!(run.phase, Phase::Forward | Phase::BringingBack { .. }) && stuck && paged;
+                let waits = matches!(run.phase, Phase::Forward | Phase::RollingBack { .. }) && stuck && paged;
                 (!(waits && still)).then_some(Unsettled::OfRun(run))
             }
             None => match durable.role {

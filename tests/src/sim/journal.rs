@@ -6,7 +6,7 @@
 //! lost record; some ([`Environment::bytes`](super::case::Environment::bytes)) write, tear and read back every byte.
 
 use understudy_agent::journal::line::{self, BadLine, Link};
-use understudy_checker::Seen;
+use understudy_checker::JournalEntry;
 use understudy_core::{Now, Record};
 
 use super::rng::Rng;
@@ -26,7 +26,7 @@ pub enum Disk {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tail {
     /// All of them, or there were none.
-    Whole,
+    Intact,
     /// The first of them, and a part of the next.
     Torn,
     /// Later ones without earlier ones.
@@ -35,13 +35,13 @@ pub enum Tail {
 
 impl Tail {
     /// Every kind.
-    pub const ALL: [Self; 3] = [Self::Whole, Self::Torn, Self::Holed];
+    pub const ALL: [Self; 3] = [Self::Intact, Self::Torn, Self::Holed];
 
     /// What it is, in words.
     #[must_use]
     pub fn words(self) -> &'static str {
         match self {
-            Self::Whole => "a loss of power that left the journal whole",
+            Self::Intact => "a loss of power that left the journal whole",
             Self::Torn => "one that tore the end off",
             Self::Holed => "one that left later records without earlier ones",
         }
@@ -56,7 +56,7 @@ pub struct JournalFails(pub String);
 #[derive(Debug)]
 pub struct Journal {
     /// Every record that a reader would find now.
-    pub kept: Vec<Seen>,
+    pub kept: Vec<JournalEntry>,
     /// Records that are flushed.
     pub flushed: usize,
     /// Where the last snapshot is.
@@ -117,7 +117,7 @@ impl Journal {
             self.end = end;
             lines.push(bytes);
         }
-        self.kept.push(Seen { seq, at, record });
+        self.kept.push(JournalEntry { seq, at, record });
     }
 
     /// Whether the segment is full.
@@ -184,7 +184,7 @@ impl Journal {
         } else if left < before {
             Tail::Torn
         } else {
-            Tail::Whole
+            Tail::Intact
         }
     }
 
@@ -209,7 +209,7 @@ impl Journal {
     }
 }
 
-fn read_back(lines: &[Vec<u8>]) -> Result<(Vec<Seen>, Link), JournalFails> {
+fn read_back(lines: &[Vec<u8>]) -> Result<(Vec<JournalEntry>, Link), JournalFails> {
     let (mut kept, mut end) = (Vec::with_capacity(lines.len()), Link::start());
     let refuse = |bad: BadLine| JournalFails(format!("{bad:?}"));
     // Without its line feed a line is torn, and nothing may follow it.
@@ -218,7 +218,7 @@ fn read_back(lines: &[Vec<u8>]) -> Result<(Vec<Seen>, Link), JournalFails> {
         let entry = line::decode(bytes).map_err(refuse)?;
         line::continues(&end, &entry).map_err(refuse)?;
         end = entry.link();
-        kept.push(Seen { seq: entry.seq, at: entry.at, record: entry.record });
+        kept.push(JournalEntry { seq: entry.seq, at: entry.at, record: entry.record });
     }
     Ok((kept, end))
 }

@@ -4,7 +4,7 @@
 //! The receiver is behind the real outbox. Its random outages use a separate generator, so that stored seeds keep their
 //! cases. Start reading at `Sim::check_alerts`.
 
-use understudy_core::{AlertKind, News, Outbox, Record, Role, Run, Step, millis};
+use understudy_core::{AlertKind, Outbox, Payload, Record, Role, Run, Step, millis};
 
 use super::fault::Kind;
 use super::rng::Rng;
@@ -37,10 +37,10 @@ impl OnCall {
     /// Runs one second of deliveries. Returns whether the receiver is then up to date.
     fn deliver(&mut self) -> bool {
         self.is_away ^= self.rng.chance(if self.is_away { 10 } else { 3 });
-        while let Some(letter) = self.outbox.next_letter().filter(|_| !self.is_away) {
-            if let Some(alert) = letter.its_alert() {
+        while let Some(letter) = self.outbox.next_delivery().filter(|_| !self.is_away) {
+            if let Some(alert) = letter.subject_alert() {
                 self.open.retain(|(kind, subject)| !alert.is_about(*kind, subject));
-                if !matches!(letter.news, News::Resolved(_)) {
+                if !matches!(letter.news, Payload::Resolved(_)) {
                     self.open.push((alert.kind, alert.subject.clone()));
                 }
             }
@@ -71,7 +71,7 @@ impl Sim<'_> {
         let Some(durable) = self.daemon.state.as_ref().and_then(|state| state.durable(super::shell::PAIR)) else {
             return;
         };
-        self.on_call.outbox.bring_up_to("", &durable.alerts, wall_ms);
+        self.on_call.outbox.sync_alerts("", &durable.alerts, wall_ms);
         let is_delivered = self.on_call.deliver();
         let (t, within) = (self.world.t, millis(self.case.policy.blind_page) + LEEWAY);
         for (n, (check, is_true, is_known)) in self.truths().into_iter().enumerate() {

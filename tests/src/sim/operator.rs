@@ -2,7 +2,7 @@
 //!
 //! In: notifications. Out: delayed commands. An operator knows only what notifications and the status show.
 
-use understudy_core::{ANY_LOSS, Event, LossBound, Notice, Order, PageKind, Question, Request, RequestId, Ticket};
+use understudy_core::{ANY_LOSS, Event, LossBound, Notice, Order, PageKind, Request, RequestId, RequestKind, Ticket};
 
 use super::case::OperatorKind;
 use super::shell::PAIR;
@@ -98,7 +98,7 @@ impl Sim<'_> {
         let environment = &self.case.environment;
         let after = environment.acts_after;
         let deny = || Order::Deny { request: request.id.clone(), reason: "not now".into() };
-        let unwilling = request.question == Question::Unfenced && !environment.accepts_unfenced;
+        let unwilling = request.question == RequestKind::Unfenced && !environment.accepts_unfenced;
         let right = approval(request, environment.accepts_unfenced, self.case.by_hooks());
         match environment.operator {
             OperatorKind::Never => {}
@@ -128,7 +128,7 @@ impl Sim<'_> {
                 // The operator forgets to accept the loss.
                 let bare = Order::Approve {
                     request: request.id.clone(),
-                    accept_unfenced: (request.question == Question::Unfenced).then(|| "power is cut".to_owned()),
+                    accept_unfenced: (request.question == RequestKind::Unfenced).then(|| "power is cut".to_owned()),
                     accept_loss_ms: None,
                     reason: None,
                 };

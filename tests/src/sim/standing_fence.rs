@@ -2,7 +2,7 @@
 //!
 //! Start reading at `Sim::check_standing_fence`.
 
-use understudy_core::{Event, FenceOutcome, Role, Routed, StepOrder, Writers, Writes, millis};
+use understudy_core::{Event, FenceOutcome, Role, Routed, StepInput, Writers, Writes, millis};
 
 use super::fault::Kind;
 use super::shell::PAIR;
@@ -44,7 +44,7 @@ impl Sim<'_> {
     }
 
     /// The core orders the fence. The call takes no time here: the steps show what late and lost calls do.
-    pub(super) fn refence(&mut self, order: &StepOrder) {
+    pub(super) fn refence(&mut self, order: &StepInput) {
         let answers = self.world.reaches_a() && self.world.heard_of_a() && self.world.nexus_a_runs();
         let outcome = match self.permit(order.epoch) {
             Err(why) => FenceOutcome::Unconfirmed { why },

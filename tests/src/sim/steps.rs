@@ -13,7 +13,7 @@ mod quiesce;
 use std::collections::BTreeMap;
 
 use understudy_core::{
-    CopyNote, Domain, Event, Failure, FenceOutcome, Finding, MirrorFacts, RunKind, Step, StepOrder, StepResult, Ticket,
+    CopyNote, Domain, Event, Failure, FenceOutcome, Finding, MirrorFacts, RunKind, Step, StepInput, StepResult, Ticket,
     millis,
 };
 
@@ -47,7 +47,7 @@ pub struct Task {
     /// Its number.
     pub id: u32,
     /// Its order.
-    pub order: StepOrder,
+    pub order: StepInput,
     stage: u8,
     deadline: Ms,
     answered: Ms,
@@ -172,7 +172,7 @@ fn failed(failure: Failure, message: impl Into<String>) -> Next {
 
 impl Sim<'_> {
     /// Starts an attempt of a step, and ends any earlier one.
-    pub fn start_task(&mut self, order: StepOrder) {
+    pub fn start_task(&mut self, order: StepInput) {
         self.daemon.tasks.retain(|task| task.order.step != order.step);
         self.check_order(&order);
         self.tasks += 1;

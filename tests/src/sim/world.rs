@@ -178,7 +178,7 @@ impl Image {
     #[must_use]
     pub fn copy_note(&self) -> CopyNote {
         match self.syncing {
-            None if !self.lacks_object => CopyNote::Whole,
+            None if !self.lacks_object => CopyNote::Intact,
             syncing => CopyNote::Interrupted(InterruptedCopy {
                 image_id: String::new(),
                 snapshot: syncing.map(|(s, _)| s).or(self.intact.last().copied()).map_or(0, |s| s.id),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use understudy_checker::{Checker, Seen, Violation};
+use understudy_checker::{Checker, JournalEntry, Violation};
 use understudy_core::{
     Command, Domain, DurablePair, Event, Failure, FenceOutcome, Finding, ImageFacts, ImagePoint, MirrorFacts, Mode,
     Now, Observation, Order, PairId, Phase, Policy, Reading, Reason, Record, RecoveryPoint, Role, Routed, Site, State,
@@ -82,7 +82,7 @@ impl World {
 
     /// The digest that identifies this state.
     pub fn digest(&self) -> u128 {
-        digest(self.now, &[&self.state.without_alerts(), &self.checker.knowledge(), &self.around])
+        digest(self.now, &[&self.state.without_alerts(), &self.checker.without_counters(), &self.around])
     }
 
     /// The invariants that were checked by the last move, and how often.
@@ -210,7 +210,7 @@ impl World {
     /// The world after `one`.
     pub fn after(&self, scope: &Scope, one: Move) -> Self {
         let mut world = self.clone();
-        world.checker = world.checker.knowledge();
+        world.checker = world.checker.without_counters();
         world.records.clear();
         if is_waiting(one.act) && self.others_turn() {
             world.around.waited += 1;
@@ -455,7 +455,7 @@ impl World {
 
     fn judge(&mut self) {
         for (seq, (at, record)) in (1..).zip(&self.records) {
-            let seen = Seen { seq, at: *at, record: record.clone() };
+            let seen = JournalEntry { seq, at: *at, record: record.clone() };
             if let Err(violation) = self.checker.see(&seen) {
                 self.violation = Some(violation);
                 return;
@@ -484,7 +484,7 @@ impl World {
 
     /// A rollback waits one lease margin for a quiesce that may still land, and then continues by itself (S6).
     fn brings_back_soon(&self, scope: &Scope, pair: &DurablePair) -> bool {
-        let goes_back = pair.open_run().is_some_and(|run| matches!(run.phase, Phase::BringingBack { .. }));
+        let goes_back = pair.open_run().is_some_and(|run| matches!(run.phase, Phase::RollingBack { .. }));
         let margin = scope.policy.pairs.iter().map(|rules| rules.plan.lease_margin).max().unwrap_or_default();
         let mut later = self.clone();
         let goes_on = |(_, record): &(Now, Record)| matches!(record, Record::Intent { .. } | Record::RunEnded { .. });

@@ -12,7 +12,7 @@ fn noted_by(gate: &crate::testing::Gate, step: Step) -> BTreeMap<String, String>
 }
 
 fn with_notes(ctx: Context, notes: BTreeMap<String, String>) -> Context {
-    let order = StepOrder { notes, ..(*ctx.order).clone() };
+    let order = StepInput { notes, ..(*ctx.order).clone() };
     Context { order: Arc::new(order), ..ctx }
 }
 
@@ -74,7 +74,7 @@ async fn a_note_of_another_run_counts_only_where_its_clone_is_taken_back_or_kept
         (RunKind::Takeover, "clone", None),
     ] {
         let (ctx, _) = sites.step(Step::Release);
-        let order = StepOrder { kind, notes: note(of), ..(*ctx.order).clone() };
+        let order = StepInput { kind, notes: note(of), ..(*ctx.order).clone() };
 
         assert_eq!(noted(&order), expected, "{kind:?} {of}");
     }

@@ -125,7 +125,7 @@ async fn a_machine_that_was_suspended_does_not_write_on_an_old_lease() {
     static BOOT: AtomicU64 = AtomicU64::new(0);
     let site = Site::new();
     let supervisor =
-        LeaseKeeper { boot: || Duration::from_secs(BOOT.load(Ordering::SeqCst)), ..site.supervisor("one") };
+        LeaseHolder { boot: || Duration::from_secs(BOOT.load(Ordering::SeqCst)), ..site.supervisor("one") };
     supervisor.turn().await;
     supervisor.permit(MARGIN, 0).await.unwrap();
 
@@ -240,7 +240,7 @@ async fn another_client_goes_on_with_what_is_ours_and_the_old_one_is_not_asked_a
     after.put(before.lease());
     let asked = before.asked.all().len();
 
-    supervisor.go_on_by(&after.client, "understudy");
+    supervisor.set_client(&after.client, "understudy");
 
     supervisor.permit(MARGIN, 0).await.unwrap();
     assert_eq!(supervisor.turn().await, Turn::Ours { until: Instant::now() + LASTS, epoch: 0 });
@@ -286,8 +286,8 @@ impl Site {
         Self { client, asked, world }
     }
 
-    fn supervisor(&self, holder: &str) -> LeaseKeeper {
-        LeaseKeeper::new(&self.client, "understudy", "understudy-x".into(), holder.into(), LASTS)
+    fn supervisor(&self, holder: &str) -> LeaseHolder {
+        LeaseHolder::new(&self.client, "understudy", "understudy-x".into(), holder.into(), LASTS)
     }
 
     fn lease(&self) -> Value {

@@ -42,7 +42,7 @@ async fn a_stalled_copy_is_given_up_and_not_waited_for_by_the_next_step() {
     assert!(!look(&site, Step::ConsistencyPoint, STANDS).await.unwrap());
 
     let (_, stood) = site.gate.notes()[0].clone();
-    let known = |order: &mut understudy_core::StepOrder| {
+    let known = |order: &mut understudy_core::StepInput| {
         order.other_storage_up = true;
         order.notes = [("consistency-point/stalled".to_owned(), stood.clone())].into();
     };

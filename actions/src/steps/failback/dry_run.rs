@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use understudy_core::{RunKind, Step, StepOrder};
+use understudy_core::{RunKind, Step, StepInput};
 
 use crate::context::read::NO_RUN;
 use crate::{Context, Gatekeeper, Later, Permit, ReadContext, StepError};
@@ -12,7 +12,7 @@ use crate::{Context, Gatekeeper, Later, Permit, ReadContext, StepError};
 pub(super) fn context(read: ReadContext) -> Context {
     let images =
         read.pair.storage.rbd().iter().flat_map(|rbd| &rbd.images).map(|image| image.as_str().into()).collect();
-    let order = StepOrder {
+    let order = StepInput {
         run: NO_RUN.into(),
         kind: RunKind::Return,
         step: Step::Survey,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use understudy_clients::clock::wall_ms;
 use understudy_clients::nexus::{NexusApi, ReadOnly};
-use understudy_core::{RecoveryPoint, UNTOLD_MS};
+use understudy_core::{DB_FLUSH_MS, RecoveryPoint};
 
 use super::pass::Passes;
 use super::sites::{ReturnSites, size};
@@ -60,7 +60,7 @@ async fn stop_writes(ctx: &Context, sites: &ReturnSites, api: &NexusApi) -> Resu
             ctx.gate.note(FROZEN, format!("Nexus at {here}")).await?;
             read_only::freeze(ctx, api).await?;
             // The database flushes acknowledged writes to its file within this time.
-            sleep(Duration::from_millis(UNTOLD_MS)).await;
+            sleep(Duration::from_millis(DB_FLUSH_MS)).await;
             recovery_point::sync_pod(&ctx.bundle()?, here, ctx.standby()?).await?;
             return Ok(true);
         }

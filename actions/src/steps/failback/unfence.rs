@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use understudy_core::{Step, StepOrder};
+use understudy_core::{Step, StepInput};
 
 use super::hand_over::STOPPED;
 use crate::nexus::api_of;
@@ -18,7 +18,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (here, nexus) = (ctx.standby_site(), ctx.nexus()?);
     if ctx.noted_by(Step::HandOver, STOPPED).is_some() {
         // The resource must keep the mark of the run that made the clone, or no later `discard` would remove it.
-        let order = StepOrder { run: CloneRef::of(ctx)?.run.as_str().into(), ..(*ctx.order).clone() };
+        let order = StepInput { run: CloneRef::of(ctx)?.run.as_str().into(), ..(*ctx.order).clone() };
         let (side, _) = Side::both(&Context { order: Arc::new(order), ..ctx.clone() })?;
         return service::start(&side).await.map(StepDone::with_detail);
     }

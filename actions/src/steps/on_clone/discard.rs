@@ -9,7 +9,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 use understudy_clients::nexus::ReadOnly;
-use understudy_core::{ImageName, KEEP_IMAGE, LEFTOVER, Step, StepOrder};
+use understudy_core::{ImageName, KEEP_IMAGE, LEFTOVER, Step, StepInput};
 
 use super::objects::{delete, delete_and_wait, delete_claim};
 use super::{CloneRef, cli, isolation, provision};
@@ -65,7 +65,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
     let notes =
         ctx.order.notes.iter().filter_map(|(key, value)| Some((key.strip_prefix(LEFTOVER)?.to_owned(), value.clone())));
-    let ctx = &Context { order: Arc::new(StepOrder { notes: notes.collect(), ..(*ctx.order).clone() }), ..ctx.clone() };
+    let ctx = &Context { order: Arc::new(StepInput { notes: notes.collect(), ..(*ctx.order).clone() }), ..ctx.clone() };
     let Some(clone) = CloneRef::noted(ctx) else { return Ok(()) };
     ctx.gate.note("waits-leftover", WITHIN.as_secs().to_string()).await?;
     ctx.gate.progress(format!("removing what run {} has left", clone.run));

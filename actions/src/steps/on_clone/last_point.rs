@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
-use understudy_core::{PointState, RecoveryPoint, UNTOLD_MS};
+use understudy_core::{DB_FLUSH_MS, PointState, RecoveryPoint};
 
 use crate::context::poller::Poller;
 use crate::rbd::recovery_point;
@@ -29,7 +29,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let is_stopped = stop::was_begun(ctx);
     if !is_stopped {
         // The database flushes acknowledged writes to its file within this time.
-        sleep(Duration::from_millis(UNTOLD_MS)).await;
+        sleep(Duration::from_millis(DB_FLUSH_MS)).await;
     }
     let point = RecoveryPoint { taken_ms: wall_ms() };
     ctx.gate.progress(format!("taking the last recovery point at {site}"));

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use understudy_core::{Failure, OLDER_THAN, RunKind, Step, StepOrder};
+use understudy_core::{Failure, OLDER_THAN, RunKind, Step, StepInput};
 
 use super::*;
 use crate::testing::kube::{Ledger, Shelf, bundle, manifest, server};
@@ -87,7 +87,7 @@ impl Site {
         settings.storage = understudy_config::Storage::Rbd(self.ceph.settings(""));
         let notes = self.ceph.gate.notes().into_iter().map(|(key, value)| (format!("clone/{key}"), value));
         let base = context(settings, step, &self.ceph.gate);
-        let order = StepOrder {
+        let order = StepInput {
             kind: RunKind::Takeover,
             images: vec!["rbd/data".into()],
             notes: notes.collect(),

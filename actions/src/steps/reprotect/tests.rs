@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 use understudy_config::Storage;
-use understudy_core::{RunKind, SET_ASIDE, Step, StepOrder};
+use understudy_core::{RunKind, SET_ASIDE, Step, StepInput};
 
 use super::{clear, copy, survey};
 use crate::rbd::images_in_use;
@@ -63,7 +63,7 @@ impl Sites {
         let notes = self.here.gate.notes().into_iter().map(|(key, value)| (format!("survey/{key}"), value));
         let said = set_aside.map(|image| (SET_ASIDE.to_owned(), image.to_owned()));
         let base = context(settings, step, &self.here.gate);
-        let order = StepOrder {
+        let order = StepInput {
             kind: RunKind::Reprotect,
             images: vec!["rbd/data".into()],
             notes: notes.chain(said).collect(),

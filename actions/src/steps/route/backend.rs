@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use understudy_config::Switch;
-use understudy_core::{Site, StepOrder};
+use understudy_core::{Site, StepInput};
 
 use crate::manifests::manifest::Fault;
 use crate::{Context, Later, Permit, ReadContext, StepError};
@@ -22,7 +22,7 @@ pub trait Route: Send + Sync {
     fn read<'a>(
         &'a self,
         ctx: &'a ReadContext,
-        order: Option<&'a StepOrder>,
+        order: Option<&'a StepInput>,
     ) -> Later<'a, Result<RouteValue, StepError>>;
 
     /// Routes traffic to the standby site. If the backend supports compare-and-set, only while it still has the value

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use tokio::time::timeout;
 use understudy_clients::http::shown;
 use understudy_config::{Pair, RouteTarget};
-use understudy_core::{Routed, Site, StepOrder};
+use understudy_core::{Routed, Site, StepInput};
 
 use crate::steps::route::backend::Reading;
 use crate::steps::route::{dns_update, switch, webhook};
@@ -84,11 +84,11 @@ fn name(target: &RouteTarget) -> String {
     }
 }
 
-async fn readings(ctx: &ReadContext, order: Option<&StepOrder>) -> Vec<Reading> {
+async fn readings(ctx: &ReadContext, order: Option<&StepInput>) -> Vec<Reading> {
     join_all(ctx.pair.route.iter().filter(|target| can_be_read(target)).map(|target| of(ctx, order, target))).await
 }
 
-async fn of(ctx: &ReadContext, order: Option<&StepOrder>, target: &RouteTarget) -> Reading {
+async fn of(ctx: &ReadContext, order: Option<&StepInput>, target: &RouteTarget) -> Reading {
     let read = match target {
         RouteTarget::DnsUpdate(update) => dns_update::read(ctx, update).await,
         RouteTarget::Switch(switch) => switch::read(ctx, order, switch).await,

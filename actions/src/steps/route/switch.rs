@@ -9,7 +9,7 @@ mod program;
 
 use understudy_clients::text::brief;
 use understudy_config::Switch;
-use understudy_core::{Site, StepOrder};
+use understudy_core::{Site, StepInput};
 
 use crate::context::poller::Poller;
 use crate::manifests::manifest::Fault;
@@ -55,7 +55,7 @@ pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, Step
 }
 
 /// The site to which it points.
-pub(crate) async fn read(ctx: &ReadContext, order: Option<&StepOrder>, switch: &Switch) -> Result<Reading, StepError> {
+pub(crate) async fn read(ctx: &ReadContext, order: Option<&StepInput>, switch: &Switch) -> Result<Reading, StepError> {
     Ok(made(switch)?.read(ctx, order).await?.reading)
 }
 

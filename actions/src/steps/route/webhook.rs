@@ -75,7 +75,7 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, route: &RouteWebhook) -> Re
 async fn run_unread(ctx: &Context, call: &Webhook) -> Result<StepDone, StepError> {
     let attempt = ctx.order.attempt;
     let note = |what: SentUnread| ctx.gate.note(SentUnread::KEY, what.to_string());
-    if ctx.noted(SentUnread::KEY).is_some_and(|known| SentUnread::needs_a_human(known, attempt)) {
+    if ctx.noted(SentUnread::KEY).is_some_and(|known| SentUnread::needs_operator(known, attempt)) {
         note(SentUnread::Told { attempt }).await?;
         return Err(unread(ctx, call, "the daemon ended before it had the answer".into()));
     }

@@ -27,7 +27,7 @@ use tokio::time::{self, Instant};
 use understudy_clients::clock::boot_ms;
 use understudy_core::Failure;
 
-use crate::steps::storage::promote_supervisor::{Ended, Ending, Folder, KEEPER_COMMAND, Process, State};
+use crate::steps::storage::promote_supervisor::{Ended, Ending, Folder, Process, SUPERVISOR_COMMAND, State};
 use crate::{Context, StepError};
 
 /// Between two checks of the folder of a running promotion: the shortest first, then doubled each time. The end of our
@@ -164,7 +164,7 @@ impl<'a, S: Subject> Ready<'a, S> {
         let said =
             fs::File::create(self.folder.path().join("keeper.stderr")).map_or_else(|_| Stdio::null(), Stdio::from);
         let supervisor = Command::from(understudy_config::program(&ctx.program))
-            .args([OsStr::new(KEEPER_COMMAND), OsStr::new("--dir"), self.folder.path().as_os_str()])
+            .args([OsStr::new(SUPERVISOR_COMMAND), OsStr::new("--dir"), self.folder.path().as_os_str()])
             .args(["--start-before", &self.start_before_ms.to_string(), "--"])
             .args(subject.words())
             .envs(subject.env())

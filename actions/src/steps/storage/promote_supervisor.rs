@@ -6,7 +6,7 @@
 //! records the result. The daemon learns everything about a promotion from the [`Folder`].
 //!
 //! In: the arguments. Out: the files of the folder, and exit code 0 if they contain the result of the program. Start
-//! reading at [`keeper_main`].
+//! reading at [`supervisor_main`].
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -25,7 +25,7 @@ use understudy_clients::clock::boot_ms;
 use understudy_clients::process::last_words;
 
 /// The argument that starts the program as a supervisor.
-pub const KEEPER_COMMAND: &str = "promote-keeper";
+pub const SUPERVISOR_COMMAND: &str = "promote-keeper";
 
 /// The exit code of a supervisor whose folder was already used by another one (`EX_TEMPFAIL`).
 pub const REFUSED: u8 = 75;
@@ -39,7 +39,7 @@ const IO: u8 = 74;
 /// Why a supervisor gave up. The program did not run, unless the folder says so.
 #[derive(Debug, thiserror::Error)]
 enum SupervisorError {
-    #[error("{0}; usage: {KEEPER_COMMAND} --dir FOLDER --start-before BOOT_MS -- PROGRAM ARGS…")]
+    #[error("{0}; usage: {SUPERVISOR_COMMAND} --dir FOLDER --start-before BOOT_MS -- PROGRAM ARGS…")]
     Usage(&'static str),
     #[error("another keeper was in this folder before")]
     Refused,
@@ -73,15 +73,15 @@ struct Arguments {
     words: Vec<OsString>,
 }
 
-/// The supervisor's `main`. `args` are the arguments after [`KEEPER_COMMAND`].
+/// The supervisor's `main`. `args` are the arguments after [`SUPERVISOR_COMMAND`].
 ///
 /// Call it before the daemon sets anything up: it must hold no lock and no socket of the daemon.
-pub fn keeper_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
+pub fn supervisor_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     match parse(args).and_then(|arguments| keep(&arguments)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let cause = std::error::Error::source(&error).map(|cause| format!(": {cause}")).unwrap_or_default();
-            eprintln!("{KEEPER_COMMAND}: {error}{cause}");
+            eprintln!("{SUPERVISOR_COMMAND}: {error}{cause}");
             ExitCode::from(error.code())
         }
     }

@@ -137,7 +137,9 @@ fn a_pause_that_expires_early_breaks_s2() {
     world.run(2);
     judge(&world.journal).expect("it has lasted its time");
     let by_the_wall = |(at, record): &(Now, Record)| match record {
-        Record::Started { .. } | Record::Ruled { .. } | Record::Resumed { .. } => at.boot_ms - 1_000_000 > 100_000,
+        Record::Started { .. } | Record::PolicyLoaded { .. } | Record::Resumed { .. } => {
+            at.boot_ms - 1_000_000 > 100_000
+        }
         _ => false,
     };
     let from = world.journal.iter().position(by_the_wall).expect("it was restarted");
@@ -215,7 +217,7 @@ fn an_epoch_that_does_not_rise_breaks_s1() {
     });
     breaks(&role, S1, "the role is recorded at epoch");
 
-    let led = Record::Led { pair: name(), epoch: 1 };
+    let led = Record::LeaseTakenOver { pair: name(), epoch: 1 };
     let journal = after(&approved(), |r| matches!(r, Record::Blocked { .. }), vec![led]);
     breaks(&journal, S1, "the lease was taken over at epoch 1, ours is 1");
 }
@@ -286,7 +288,7 @@ fn a_quorum_that_is_not_down_breaks_s4() {
 
 #[test]
 fn an_ignored_sign_of_life_breaks_s4() {
-    let life = || vec![Record::Life { pair: name(), what: "probe peer".into(), behind_fence: false }];
+    let life = || vec![Record::SignOfLife { pair: name(), what: "probe peer".into(), behind_fence: false }];
 
     breaks(
         &after(&approved(), is_round(2), life()),
@@ -358,7 +360,7 @@ fn a_gap_between_two_rounds_breaks_s5() {
 fn a_reload_that_shortens_a_running_hold_down_breaks_s5() {
     let mut shorter = policy();
     shorter.pairs[0].hold_down = secs(4);
-    let journal = after(&approved(), is_round(2), vec![Record::Ruled { policy: Box::new(shorter) }]);
+    let journal = after(&approved(), is_round(2), vec![Record::PolicyLoaded { policy: Box::new(shorter) }]);
 
     breaks(&journal, S5, "round 3 does not continue a hold-down");
 }

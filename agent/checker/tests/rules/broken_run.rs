@@ -28,7 +28,7 @@ fn a_write_at_another_epoch_or_without_a_lease_breaks_s1() {
 
 #[test]
 fn a_write_at_the_old_epoch_after_another_lease_holder_breaks_s1() {
-    let led = Record::Led { pair: name(), epoch: 5 };
+    let led = Record::LeaseTakenOver { pair: name(), epoch: 5 };
 
     breaks(&after(&approved(), is_outcome(Step::Deploy), vec![led]), S1, "verify was begun at epoch 1, it is 5");
 }
@@ -46,7 +46,7 @@ fn a_recheck_that_passes_without_gates_or_with_a_closed_one_breaks_s2() {
     breaks(&closed, S2, "promote-recheck passed although gate");
 }
 
-fn with_readings(change: impl Fn(&mut Vec<Look>)) -> Journal {
+fn with_readings(change: impl Fn(&mut Vec<RecheckReading>)) -> Journal {
     changed(&approved(), |record| {
         if let Record::Outcome {
             step: Step::PromoteRecheck,
@@ -132,13 +132,13 @@ fn a_promote_during_a_failed_self_check_breaks_s3_and_one_in_observe_breaks_s2()
 
     let mut observe = policy();
     observe.pairs[0].mode = Mode::Observe;
-    let ruled = Record::Ruled { policy: Box::new(observe) };
+    let ruled = Record::PolicyLoaded { policy: Box::new(observe) };
     breaks(&after(&approved(), is_outcome(Step::PromoteRecheck), vec![ruled]), S2, "the promote was begun in observe");
 }
 
 #[test]
 fn a_sign_of_life_that_does_not_stop_the_run_breaks_s4() {
-    let life = || vec![Record::Life { pair: name(), what: "witness third".into(), behind_fence: false }];
+    let life = || vec![Record::SignOfLife { pair: name(), what: "witness third".into(), behind_fence: false }];
     breaks(
         &after(&approved(), is_outcome(Step::Restore), life()),
         S4,
@@ -228,7 +228,7 @@ fn a_forced_run_breaks_s6_if_a_running_api_does_not_confirm_the_fence() {
 
 #[test]
 fn a_forced_run_that_did_not_check_that_the_old_site_stopped_serving_breaks_s6() {
-    let with_readings = |change: fn(&mut Vec<Look>)| {
+    let with_readings = |change: fn(&mut Vec<RecheckReading>)| {
         changed(&forced(), move |record| {
             if let Record::Outcome {
                 step: Step::PromoteRecheck,
@@ -242,7 +242,7 @@ fn a_forced_run_that_did_not_check_that_the_old_site_stopped_serving_breaks_s6()
     };
 
     for change in [
-        Vec::clear as fn(&mut Vec<Look>),
+        Vec::clear as fn(&mut Vec<RecheckReading>),
         |readings| readings[0].reading = Reading::Up,
         |readings| readings[0].started_ms = readings[0].started_ms.map(|ms| ms - 10_000),
     ] {
@@ -431,7 +431,7 @@ fn a_route_on_an_old_verify_or_one_of_another_epoch_breaks_s9() {
     let journal = approved();
     let at = position(&journal, is_outcome(Step::Verify));
     let mut led = journal[..=at].to_vec();
-    led.push((journal[at].0, Record::Led { pair: name(), epoch: 5 }));
+    led.push((journal[at].0, Record::LeaseTakenOver { pair: name(), epoch: 5 }));
     led.extend(journal[at + 1..].iter().cloned().map(|(at, mut record)| {
         if let Record::Intent { epoch, .. } = &mut record {
             *epoch = 5

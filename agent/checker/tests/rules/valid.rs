@@ -80,7 +80,7 @@ fn the_derived_state_does_not_depend_on_sequence_numbers() {
     }
 
     assert_ne!(late, seen(&journal));
-    assert_eq!(late.knowledge(), seen(&journal).knowledge());
+    assert_eq!(late.without_counters(), seen(&journal).without_counters());
 }
 
 /// The self-check fails for so long that an operator is paged.

@@ -90,7 +90,7 @@ impl PairContext<'_> {
         let mut others = (0..self.policy.pairs.len()).filter_map(self.others);
         kind.can_be_silenced()
             && self.durable.silence.is_some()
-            && (!kind.is_of_the_daemon() || others.all(|other| other.silence.is_some()))
+            && (!kind.is_daemon_wide() || others.all(|other| other.silence.is_some()))
     }
 
     /// Ends an expired silence, and sends the alerts that began during it and are still open.

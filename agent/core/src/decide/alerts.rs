@@ -59,7 +59,7 @@ impl PairContext<'_> {
     fn delayed_cause(&mut self, kind: AlertKind, holds: bool, describe: impl FnOnce(&Self) -> Alert) -> Cause {
         match self.watch.inputs.held_since(kind, holds, self.now) {
             None => Cause::Absent,
-            Some(since) if !self.is_long_ago(since) || self.doubts() => Cause::Undecided,
+            Some(since) if !self.is_long_ago(since) || self.self_check_fails() => Cause::Undecided,
             Some(since) => Alert { since_wall_ms: since.wall_ms, ..describe(self) }.into(),
         }
     }
@@ -130,7 +130,7 @@ impl PairContext<'_> {
         }
         let returned = self.watch.alarms.returned;
         // A machine that is switched off may never be read as Down.
-        let is_gone = self.experiences(Site::Remote, |domain| domain == Domain::Service).all(|one| one.failing);
+        let is_gone = self.failure_histories(Site::Remote, |domain| domain == Domain::Service).all(|one| one.failing);
         let writes = self.watch.fence.reading.map(|(_, writers)| writers.remote);
         let holds = returned.serving && (!is_gone || writes == Some(Writes::Accepted)) || returned.both_ms.is_some();
         let Some(cause) = self.watch.inputs.last_page(PageKind::OldPrimaryReturned).filter(|_| holds) else {
@@ -151,11 +151,11 @@ impl PairContext<'_> {
     }
 
     fn failed_self_check(&mut self) -> Cause {
-        match self.own.failing_since().filter(|_| self.id.at() == 0) {
+        match self.self_check.failing_since().filter(|_| self.id.at() == 0) {
             None => Cause::Absent,
             Some(since) if !self.is_long_ago(since) => Cause::Undecided,
             Some(since) => {
-                let cause = format!("The self-check of understudy fails: {}", self.own.why_in_full(self.policy));
+                let cause = format!("The self-check of understudy fails: {}", self.self_check.why_in_full(self.policy));
                 let advice = "No outage is reported and no failover starts until it succeeds".into();
                 Alert { advice, ..Alert::new(AlertKind::SelfCheck, since.wall_ms, cause, "understudy status") }.into()
             }
@@ -212,7 +212,7 @@ impl PairContext<'_> {
         if !self.stands_by() || self.rules.plan.purpose != Purpose::Route {
             return Cause::Absent;
         }
-        let mut probes = self.experiences(Site::Local, |_| true);
+        let mut probes = self.failure_histories(Site::Local, |_| true);
         let failing = probes.clone().find(|one| one.failing).and_then(|one| one.since.zip(one.fault.clone()));
         let Some((since, fault)) = failing else {
             return if probes.all(|one| one.healthy) { Cause::Absent } else { Cause::Undecided };
@@ -287,7 +287,9 @@ impl PairContext<'_> {
         let on_clone = active && of_data && self.durable.runs_on_a_clone();
         // If the data is mirrored, Nexus does not run at the standby site.
         let is_down = active
-            && self.experiences(Site::Remote, |domain| (domain == Domain::Service) != of_data).any(|one| !one.healthy);
+            && self
+                .failure_histories(Site::Remote, |domain| (domain == Domain::Service) != of_data)
+                .any(|one| !one.healthy);
         self.delayed_cause(AlertKind::NoStandby, on_clone || is_down, |pair| {
             let (here, there) = (pair.this_site(), pair.site(Site::Remote));
             let (why, advice, verb) = match on_clone {

@@ -2,7 +2,7 @@
 
 use super::state::DecisionState;
 use crate::detect::PairContext;
-use crate::model::{Evidence, LossBound, Notice, Phase, Question, Record, Request, RequestId, Run, millis};
+use crate::model::{Evidence, LossBound, Notice, Phase, Record, Request, RequestId, RequestKind, Run, millis};
 use crate::run::RunState;
 
 impl PairContext<'_> {
@@ -13,7 +13,7 @@ impl PairContext<'_> {
         self.notify(Notice::Request { request: Box::new(request), escalated: false });
     }
 
-    pub(super) fn request(&self, question: Question, evidence: Evidence) -> Request {
+    pub(super) fn request(&self, question: RequestKind, evidence: Evidence) -> Request {
         let (now, ttl) = (self.now, self.rules.approval_ttl);
         let bound = self.bound();
         let bound_at_expiry = self.bound_at_expiry();
@@ -30,7 +30,7 @@ impl PairContext<'_> {
             needs_loss_consent: bound_at_expiry.exceeds(self.loss_limit()),
             escalated: false,
             why_unknown: self.why_unknown(),
-            kind: self.durable.moving_run().map_or_else(|| self.way(), |run| run.kind),
+            kind: self.durable.moving_run().map_or_else(|| self.run_kind(), |run| run.kind),
             bound_on_clone: self.bound_on_older_clone(),
             ready_since_wall_ms: self.durable.open_run().and_then(Run::ready_at).map(|ready| ready.wall_ms),
             route_ttl_s: self.watch.route_ttl_s,
@@ -60,13 +60,13 @@ impl DecisionState {
         let half = now.boot_ms + millis(pair.rules.approval_ttl) / 2;
         let escalate = !request.escalated && half >= request.expires_ms;
         if now.boot_ms >= request.expires_ms {
-            let unfenced = request.question == Question::Unfenced;
+            let unfenced = request.question == RequestKind::Unfenced;
             pair.void_request("it expired unanswered");
             if unfenced {
                 run.stop(pair, "the unconfirmed fence was not accepted in time");
             }
-        } else if request.question == Question::Failover
-            && (request.kind != pair.way() || !pair.is_evidence_current(&request.evidence))
+        } else if request.question == RequestKind::Failover
+            && (request.kind != pair.run_kind() || !pair.is_evidence_current(&request.evidence))
         {
             pair.void_request("what it was bound to has changed");
         } else if escalate {
@@ -79,14 +79,14 @@ impl DecisionState {
     /// Without a witness, an unconfirmed fence needs an operator's consent (S6). The request becomes void when the run
     /// is cancelled or the fence is proven after all.
     pub fn reconcile_unfenced_request(&mut self, pair: &mut PairContext<'_>) {
-        let asked = pair.durable.request.as_ref().is_some_and(|request| request.question == Question::Unfenced);
+        let asked = pair.durable.request.as_ref().is_some_and(|request| request.question == RequestKind::Unfenced);
         let needed = pair.needs_consent_to_unfenced();
         if asked && !needed {
             let forward = pair.durable.open_run().is_some_and(|run| run.phase == Phase::Forward);
             pair.void_request(if forward { "the fence needs no approval any more" } else { "the run was cancelled" });
         } else if needed && pair.durable.request.is_none() && pair.durable.pause.is_none() {
             let Some(evidence) = pair.durable.open_run().map(|run| run.evidence.clone()) else { return };
-            let request = pair.request(Question::Unfenced, evidence);
+            let request = pair.request(RequestKind::Unfenced, evidence);
             pair.submit_request(request);
         }
     }

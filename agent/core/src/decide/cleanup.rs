@@ -16,7 +16,7 @@ impl PairContext<'_> {
         let Some(run) = self.durable.open_run() else { return };
         let why = format!("{} is down", self.site(Site::Remote));
         match run.phase {
-            Phase::BringingBack { .. } => self.skip_undo(why),
+            Phase::RollingBack { .. } => self.skip_undo(why),
             Phase::Forward if !run.is_over(Step::LastPoint) => memory.stop(self, &why),
             Phase::Forward if run.kind.is_return() && self.durable.role == Role::AtRemote && is_held_up(run) => {
                 let (pair, id) = (self.name(), run.id.clone());
@@ -53,7 +53,7 @@ impl PairContext<'_> {
 /// Whether a return that has switched the route still has a step that needs its destination, or one that is stuck.
 fn is_held_up(run: &Run) -> bool {
     let goes_on = |step: Step| matches!(step, Step::Discard | Step::Report) && !should_give_up(run, step);
-    run.is_beyond_return() && run.steps.iter().any(|entry| !entry.status.is_over() && !goes_on(entry.step))
+    run.is_past_no_return() && run.steps.iter().any(|entry| !entry.status.is_over() && !goes_on(entry.step))
 }
 
 /// Whether to give up on `step`. A step at this site gets all its attempts; one that needs the failed site gets one.

@@ -1,15 +1,15 @@
 //! Executes or refuses operator commands.
 
 use super::advice::{how_to_continue, no_return};
-use super::gates::{Asking, refuse_if_closed};
+use super::gates::{Initiator, refuse_if_closed};
 use super::planned;
 use super::start::{last_run, start};
 use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
     ANY_LOSS, Answer, Authority, Command, Consent, Ending, ImageName, LossBound, Notice, Order, PageKind, PairPolicy,
-    Pause, Phase, PlannedSwitchover, Purpose, Question, Record, Refusal, Request, RequestId, Role, Run, RunId, RunKind,
-    SET_ASIDE, Site, Step, StepStatus, Ticket, millis, signed,
+    Pause, Phase, PlannedSwitchover, Purpose, Record, Refusal, Request, RequestId, RequestKind, Role, Run, RunId,
+    RunKind, SET_ASIDE, Site, Step, StepStatus, Ticket, millis, signed,
 };
 use crate::run::RunState;
 
@@ -160,8 +160,8 @@ impl DecisionState {
         let request = open_request(pair, id)?;
         record_answer(pair, by, &request, Answer::Denied { reason });
         match request.question {
-            Question::Failover => self.denied = pair.watch.hold.map(|hold| hold.since),
-            Question::Unfenced => run.stop(pair, &format!("{by} did not accept that the fence is not confirmed")),
+            RequestKind::Failover => self.denied = pair.watch.hold.map(|hold| hold.since),
+            RequestKind::Unfenced => run.stop(pair, &format!("{by} did not accept that the fence is not confirmed")),
         }
         Ok("denied: nothing is done, and approval is not requested again until another hold-down is complete".into())
     }
@@ -184,10 +184,10 @@ fn approve(pair: &mut PairContext<'_>, by: &str, id: &RequestId, accepts: Accept
     let request = open_request(pair, id)?;
     let (consent, accept_loss_ms) = (accepts.consent(by), accepts.loss_ms);
     match request.question {
-        Question::Failover => {
+        RequestKind::Failover => {
             refuse_if_run_is_open(pair)?;
             check_loss(pair, &request, &accepts)?;
-            let gates = pair.gates(Asking::Human { accept_loss_ms });
+            let gates = pair.gates(Initiator::Operator { accept_loss_ms });
             refuse_if_closed(&gates)?;
             record_answer(pair, by, &request, accepts.answer());
             let accepted = accepts.bound(request.bound_at_expiry, pair.rules);
@@ -195,7 +195,7 @@ fn approve(pair: &mut PairContext<'_>, by: &str, id: &RequestId, accepts: Accept
             start(pair, authority, gates, accepted, consent);
             Ok(format!("approved: run {} begins", last_run(pair)))
         }
-        Question::Unfenced => {
+        RequestKind::Unfenced => {
             let Some(consent) = consent else {
                 return Err(Refusal::new(format!(
                     "fencing of {} is not confirmed: it may still write. Add `--accept-unfenced REASON` to continue anyway",
@@ -259,7 +259,7 @@ fn failover(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts)
     if accept_loss_ms == Some(ANY_LOSS) && pair.rules.plan.mirrored && !accepts.says_why() {
         return Err(Refusal::new("an unknown loss is accepted only with a reason: `--reason WHY`"));
     }
-    let asking = if force { Asking::Force { accept_loss_ms } } else { Asking::Human { accept_loss_ms } };
+    let asking = if force { Initiator::Force { accept_loss_ms } } else { Initiator::Operator { accept_loss_ms } };
     let gates = pair.gates(asking);
     refuse_if_closed(&gates)?;
     refuse_if_run_is_open(pair)?;
@@ -271,7 +271,7 @@ fn failover(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts)
     } else {
         // A `failover` command while the verdict is `SiteDown` counts as an approval of the current evidence.
         let evidence = pair.evidence().ok_or_else(|| Refusal::new("the verdict is not SiteDown"))?;
-        let request = pair.request(Question::Failover, evidence);
+        let request = pair.request(RequestKind::Failover, evidence);
         pair.journal(Record::Requested { request: Box::new(request.clone()) });
         record_answer(pair, by, &request, accepts.answer());
         Authority::Approved { request: request.id, by: by.into() }
@@ -282,7 +282,7 @@ fn failover(pair: &mut PairContext<'_>, by: &str, force: bool, accepts: Accepts)
 
 /// An approval continues a prepared run. A drill or a rollback must end first.
 fn refuse_if_run_is_open(pair: &PairContext<'_>) -> Result<(), Refusal> {
-    let goes_on = |run: &Run| run.is_preparing() && run.phase == Phase::Forward && run.kind == pair.way();
+    let goes_on = |run: &Run| run.is_preparing() && run.phase == Phase::Forward && run.kind == pair.run_kind();
     match pair.durable.open_run().filter(|run| !goes_on(run)) {
         Some(run) => Err(Refusal::new(format!("run {} has not ended yet: try again as soon as it has", run.id))),
         None => Ok(()),
@@ -327,14 +327,14 @@ fn skip(pair: &mut PairContext<'_>, by: &str, id: &RunId, step: Step, reason: St
 
 fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &RunId, reason: String) -> Outcome {
     let run = run_named(pair, id)?;
-    if matches!(run.phase, Phase::BringingBack { .. }) {
+    if matches!(run.phase, Phase::RollingBack { .. }) {
         return Err(Refusal::new("the run is being cancelled already; `retry` if the rollback is stuck"));
     }
     if run.running().any(|(step, ..)| step == Step::Promote) {
         return Err(Refusal::new("a promote is under way and can not be called back: wait until it ends or is stuck"));
     }
     let kind = run.kind;
-    if !run.is_beyond_return() {
+    if !run.is_past_no_return() {
         memory.stop(pair, &format!("abandoned by {by}: {reason}"));
         return Ok(match kind.is_failover() {
             true => format!(

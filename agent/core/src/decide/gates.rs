@@ -8,11 +8,11 @@ use crate::model::{
 
 /// Who wants to start a run. The gates differ by this.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Asking {
+pub(crate) enum Initiator {
     /// The policy.
     Automatic,
     /// An operator, based on the verdict.
-    Human {
+    Operator {
         /// The explicitly accepted loss, in milliseconds.
         accept_loss_ms: Option<u64>,
     },
@@ -25,8 +25,8 @@ pub(crate) enum Asking {
 
 impl PairContext<'_> {
     /// Evaluates every gate that applies.
-    pub(crate) fn gates<T: GateAnswer>(&self, asking: Asking) -> Vec<T> {
-        let (automatic, forced) = (asking == Asking::Automatic, matches!(asking, Asking::Force { .. }));
+    pub(crate) fn gates<T: GateAnswer>(&self, asking: Initiator) -> Vec<T> {
+        let (automatic, forced) = (asking == Initiator::Automatic, matches!(asking, Initiator::Force { .. }));
         let mut gates = vec![
             self.verdict_gate(forced),
             self.mode_gate(automatic),
@@ -48,7 +48,7 @@ impl PairContext<'_> {
     }
 
     /// The name and the value of one gate, as text.
-    pub(super) fn describe_gate(&self, asking: Asking, gate: Gate) -> String {
+    pub(super) fn describe_gate(&self, asking: Initiator, gate: Gate) -> String {
         let gates: Vec<GateState> = self.gates(asking);
         let said = gates.iter().find(|one| one.gate == gate);
         said.map_or_else(|| gate.to_string(), |one| format!("{gate}: {}", one.value))
@@ -84,11 +84,11 @@ impl PairContext<'_> {
         }
     }
 
-    fn rpo_gate<T: GateAnswer>(&self, asking: Asking) -> T {
+    fn rpo_gate<T: GateAnswer>(&self, asking: Initiator) -> T {
         let (bound, rpo_max) = (self.bound(), self.rules.rpo_max);
         let accepted = match asking {
-            Asking::Automatic => None,
-            Asking::Human { accept_loss_ms } | Asking::Force { accept_loss_ms } => accept_loss_ms,
+            Initiator::Automatic => None,
+            Initiator::Operator { accept_loss_ms } | Initiator::Force { accept_loss_ms } => accept_loss_ms,
         };
         let by_name = match (bound, accepted) {
             (LossBound::AtMost(ms), Some(accepted)) => ms <= accepted,
@@ -124,7 +124,7 @@ impl PairContext<'_> {
 
     /// A promotion costs more than a takeover on a clone, so the policy never falls back to it automatically (X4).
     fn takeover_gate<T: GateAnswer>(&self) -> T {
-        let cloned = self.way().is_takeover();
+        let cloned = self.run_kind().is_takeover();
         T::of(Gate::Approval, cloned, || match cloned {
             true => "the policy allows a takeover on a clone".into(),
             false => "there is no recent recovery point to clone, and a promotion needs approval".into(),

@@ -22,6 +22,6 @@ mod start;
 mod state;
 
 pub use self::drills::{DrillObstacle, DrillState, DrillStatus};
-pub(crate) use self::gates::Asking;
+pub(crate) use self::gates::Initiator;
 pub(crate) use self::start::block;
 pub(crate) use self::state::DecisionState;

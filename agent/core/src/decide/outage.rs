@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::alerting::Cause;
-use super::gates::Asking;
+use super::gates::Initiator;
 use crate::detect::PairContext;
 use crate::model::{
     Alert, AlertKind, Domain, Gate, GateState, INTERMITTENT, Notice, ProbeFault, Reason, Run, Site, Verdict,
@@ -51,7 +51,7 @@ impl PairContext<'_> {
         let watched = self.is_only_watched();
         let matters =
             |domain| watched || domain == Domain::Service || domain == Domain::Storage && site == Site::Remote;
-        let mut probes = self.experiences(site, matters);
+        let mut probes = self.failure_histories(site, matters);
         let is_planned = |run: &Run| is_planned_move(run) && run.stuck().next().is_none();
         let planned = self.durable.open_run().is_some_and(is_planned);
         // Right after a move, the verdict is still based on earlier readings.
@@ -68,7 +68,7 @@ impl PairContext<'_> {
         let is_back = self.durable.run.as_ref().is_some_and(|run| run.has_ended() && is_planned_move(run))
             && probes.clone().any(|one| one.failing)
             && probes.clone().all(|one| one.worked.0 > 0);
-        if self.doubts() || is_back {
+        if self.self_check_fails() || is_back {
             return Cause::Undecided;
         }
         if !by_verdict && (is_expected || !probes.clone().any(|one| one.failing)) {
@@ -102,7 +102,7 @@ impl PairContext<'_> {
             _ if self.durable.moving_run().is_some() => ("moving", "A run is moving the service".into(), None),
             _ if self.durable.request.is_some() => ("requested", "A failover waits for approval".into(), None),
             Verdict::SiteDown => {
-                let gates: Vec<GateState> = self.gates(Asking::Human { accept_loss_ms: None });
+                let gates: Vec<GateState> = self.gates(Initiator::Operator { accept_loss_ms: None });
                 match gates.iter().find(|gate| !gate.open && gate.gate != Gate::Rpo) {
                     Some(GateState { gate, value, .. }) => {
                         alert.state = format!("gate {gate}");

@@ -12,7 +12,7 @@ impl DecisionState {
         let Some(between) = pair.rules.plan.overlap.filter(|_| pair.watch.verdict == Verdict::SiteDown) else { return };
         let will_recheck = |run: &Run| {
             run.phase == Phase::Forward
-                && !run.is_beyond_return()
+                && !run.is_past_no_return()
                 && run.last_recheck().is_some()
                 && run.stuck().next().is_none()
         };

@@ -58,5 +58,5 @@ impl PairContext<'_> {
 
 /// A return that has switched the route only cleans up.
 fn leaves_image_alone(run: &Run) -> bool {
-    run.kind.is_isolated() || run.is_preparing() || run.kind.is_return() && run.is_beyond_return()
+    run.kind.is_isolated() || run.is_preparing() || run.kind.is_return() && run.is_past_no_return()
 }

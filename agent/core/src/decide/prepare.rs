@@ -27,7 +27,7 @@ impl DecisionState {
     pub fn prepare(&mut self, memory: &mut RunState, pair: &mut PairContext<'_>) {
         let Some(run) = pair.durable.open_run() else {
             if self.is_suspected(pair) && pair.is_idle() {
-                let run = new_run(pair, RunKind::Takeover, Authority::Nobody);
+                let run = new_run(pair, RunKind::Takeover, Authority::Unapproved);
                 pair.journal(Record::PreparationBegan { pair: pair.name(), run: Box::new(run) });
             }
             return;
@@ -44,7 +44,7 @@ impl DecisionState {
     fn is_suspected(&self, pair: &PairContext<'_>) -> bool {
         let wanted = pair.rules.plan.clone.as_ref().is_some_and(|clone| clone.prepare);
         let hold = pair.watch.hold.filter(|hold| !hold.alive && self.denied != Some(hold.since));
-        wanted && hold.is_some() && pair.way().is_takeover()
+        wanted && hold.is_some() && pair.run_kind().is_takeover()
     }
 
     /// Why the preparation is no longer needed, if so. It outlasts a broken hold-down, which may start again at once.
@@ -58,7 +58,7 @@ impl DecisionState {
         match () {
             () if self.denied == Some(hold.since) => Some("an operator declined the failover"),
             () if !self.is_wanted(pair) => Some("the settings no longer ask for it"),
-            () if !pair.way().is_takeover() => Some("a promotion would lose less"),
+            () if !pair.run_kind().is_takeover() => Some("a promotion would lose less"),
             () => None,
         }
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::detect::PairContext;
 use crate::model::{
     Command, Domain, Ending, FenceOutcome, GateState, PageKind, Phase, Record, Role, Routed, Run, Site, Step,
-    StepOrder, Writers, Writes, backoff, closed, millis,
+    StepInput, Writers, Writes, backoff, closed, millis,
 };
 
 /// The longest pause between two attempts that have no effect.
@@ -68,7 +68,7 @@ impl PairContext<'_> {
         let Some(run) = &self.durable.run else { return };
         let (epoch, lease_until_ms) = (self.durable.epoch, self.watch.lease_until_ms);
         let key = format!("{}/standing-fence/{}", run.id, self.now.wall_ms);
-        let order = StepOrder { epoch, key, ..self.order_for(run, Step::Fence, 1) };
+        let order = StepInput { epoch, key, ..self.order_for(run, Step::Fence, 1) };
         self.watch.fence.under_way = true;
         self.journal(Record::RefenceBegun { pair: self.name(), writers, epoch, lease_until_ms });
         self.out.push(Command::Refence { pair: self.id, order: Box::new(order) });

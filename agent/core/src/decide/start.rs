@@ -1,11 +1,11 @@
 //! Turns a verdict into an automatic run or an approval request.
 
-use super::gates::Asking;
+use super::gates::Initiator;
 use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
-    Authority, Command, Consent, Gate, GateState, LossBound, Mode, Notice, OLDER_THAN, PageKind, Phase, Question,
-    Record, Role, Run, RunId, RunKind, Site, Step, StepEntry, UNTOLD_MS, Verdict, millis,
+    Authority, Command, Consent, DB_FLUSH_MS, Gate, GateState, LossBound, Mode, Notice, OLDER_THAN, PageKind, Phase,
+    Record, RequestKind, Role, Run, RunId, RunKind, Site, Step, StepEntry, Verdict, millis,
 };
 
 impl DecisionState {
@@ -23,7 +23,7 @@ impl DecisionState {
             return;
         }
         if !self.shadowed || pair.rules.mode == Mode::Auto {
-            let automatic: Vec<(Gate, bool)> = pair.gates(Asking::Automatic);
+            let automatic: Vec<(Gate, bool)> = pair.gates(Initiator::Automatic);
             self.shadow(pair, &automatic);
             if automatic.iter().all(|(_, open)| *open) {
                 return start_automatic(pair);
@@ -52,13 +52,13 @@ impl DecisionState {
         if closed.is_some() && self.shadow_gate == before {
             return;
         }
-        let decided_by = closed.map(|gate| pair.describe_gate(Asking::Automatic, gate));
+        let decided_by = closed.map(|gate| pair.describe_gate(Initiator::Automatic, gate));
         pair.journal(Record::Shadow { pair: pair.name(), would_act: decided_by.is_none(), decided_by });
     }
 }
 
 fn start_automatic(pair: &mut PairContext<'_>) {
-    let gates = pair.gates(Asking::Automatic);
+    let gates = pair.gates(Initiator::Automatic);
     let witness = pair.watch.seen.third_site_down(pair.rules, 0, pair.now).unwrap_or_default().to_owned();
     pair.void_request("decided automatically");
     let accepted = LossBound::AtMost(millis(pair.rules.rpo_max));
@@ -70,7 +70,7 @@ fn request_approval(pair: &mut PairContext<'_>) {
     if pair.durable.request.is_some() {
         return;
     }
-    let asking = Asking::Human { accept_loss_ms: None };
+    let asking = Initiator::Operator { accept_loss_ms: None };
     let gates: Vec<(Gate, bool)> = pair.gates(asking);
     if let Some((gate, _)) = gates.into_iter().find(|(gate, open)| !open && *gate != Gate::Rpo) {
         if pair.watch.alarms.is_new_gate(gate) {
@@ -81,7 +81,7 @@ fn request_approval(pair: &mut PairContext<'_>) {
         return;
     }
     let Some(evidence) = pair.evidence() else { return };
-    let request = pair.request(Question::Failover, evidence);
+    let request = pair.request(RequestKind::Failover, evidence);
     pair.submit_request(request);
 }
 
@@ -99,7 +99,7 @@ pub(super) fn start(
     accepted: LossBound,
     unfenced: Option<Consent>,
 ) {
-    let begun = new_run(pair, pair.way(), authority);
+    let begun = new_run(pair, pair.run_kind(), authority);
     let prepared = pair.durable.open_run().filter(|run| run.is_preparing() && run.kind == begun.kind).cloned();
     let run = match prepared {
         // A prepared run continues now that it is approved.
@@ -152,13 +152,13 @@ pub(super) fn new_run(pair: &PairContext<'_>, kind: RunKind, authority: Authorit
         life_since_ms: since.boot_ms,
         accepted: if kind.swaps_roles() { LossBound::AtMost(0) } else { LossBound::Infinite },
         // A recovery point was synced first.
-        writeback_ms: if kind.is_failover() { millis(rules.writeback_window) } else { UNTOLD_MS },
+        writeback_ms: if kind.is_failover() { millis(rules.writeback_window) } else { DB_FLUSH_MS },
         skew_max_ms: millis(rules.skew_max),
         served_until_wall_ms: pair.served_until(),
-        out_of_sight: false,
+        recheck_invalid: false,
         served_behind_fence: false,
-        mirror_let_in: false,
-        led_since_verify: false,
+        mirror_restored: false,
+        verify_invalid: false,
         steps: kind.steps(&rules.plan).into_iter().map(StepEntry::new).collect(),
         phase: Phase::Forward,
         fence: None,

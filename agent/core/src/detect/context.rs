@@ -10,7 +10,7 @@ pub(crate) struct PairContext<'a> {
     pub rules: &'a PairPolicy,
     pub policy: &'a Policy,
     /// The daemon's self-check.
-    pub own: &'a SelfCheckState,
+    pub self_check: &'a SelfCheckState,
     /// When automatic failovers of any pair were decided, in milliseconds since the Unix epoch.
     pub automatic_wall_ms: &'a [i64],
     /// The other pairs, by their index in the policy.
@@ -39,12 +39,12 @@ impl PairContext<'_> {
     }
 
     /// Why our self-check fails, if it does.
-    pub fn doubt(&self) -> Option<String> {
-        self.own.doubt().map(|_| self.own.why(self.policy))
+    pub fn self_check_failure(&self) -> Option<String> {
+        self.self_check.failure().map(|_| self.self_check.why(self.policy))
     }
 
-    pub fn doubts(&self) -> bool {
-        self.own.doubt().is_some()
+    pub fn self_check_fails(&self) -> bool {
+        self.self_check.failure().is_some()
     }
 
     /// Journals a record and applies it to the durable state.

@@ -40,7 +40,7 @@ impl PairContext<'_> {
     }
 
     fn begin_hold(&mut self, seen: &Assessment) {
-        let may_begin = seen.quorum_down && !seen.flapping && !self.doubts();
+        let may_begin = seen.quorum_down && !seen.flapping && !self.self_check_fails();
         if may_begin && self.durable.role.active_site() == Site::Remote {
             let next_round_ms = self.now.boot_ms + round_ms(self.rules);
             self.watch.hold = Some(Hold { since: self.now, rounds: 0, next_round_ms, alive: false });
@@ -50,7 +50,7 @@ impl PairContext<'_> {
 
     /// Why the hold-down ends, if it does. Anything that breaks the quorum ends it.
     fn breaks_hold(&self, hold: Hold, seen: &Assessment) -> Option<String> {
-        if let Some(doubt) = self.doubt() {
+        if let Some(doubt) = self.self_check_failure() {
             Some(format!("self-check failed: {doubt}"))
         } else if self.durable.role == Role::AtLocal {
             Some(format!("{} is the active site now", self.this_site()))

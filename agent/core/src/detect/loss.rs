@@ -4,13 +4,13 @@
 
 use super::context::PairContext;
 use crate::model::{
-    ImageFacts, ImagePoint, LossBound, LossTerms, Site, UNTOLD_MS, bound_after, loss_bound, millis, signed, skew_ms,
+    DB_FLUSH_MS, ImageFacts, ImagePoint, LossBound, LossTerms, Site, bound_after, loss_bound, millis, signed, skew_ms,
 };
 
 impl PairContext<'_> {
     /// What a takeover would leave now.
     pub fn points(&self) -> Vec<ImagePoint> {
-        if self.way().is_takeover() { self.cloned_points() } else { self.promoted_points() }
+        if self.run_kind().is_takeover() { self.cloned_points() } else { self.promoted_points() }
     }
 
     /// The current loss bound. If a third-site witness reports Down, the active site cannot have acknowledged anything
@@ -19,9 +19,9 @@ impl PairContext<'_> {
         if !self.rules.plan.purpose.is_failover() {
             return LossBound::AtMost(0);
         }
-        match self.way().is_takeover() {
+        match self.run_kind().is_takeover() {
             // A recovery point was either synced first or backdated.
-            true => self.bound_of(&self.cloned_points(), UNTOLD_MS),
+            true => self.bound_of(&self.cloned_points(), DB_FLUSH_MS),
             false => self.bound_of(&self.promoted_points(), millis(self.rules.writeback_window)),
         }
     }
@@ -29,7 +29,7 @@ impl PairContext<'_> {
     /// What a takeover on a clone would lose, if a promotion is chosen because it loses less.
     pub fn bound_on_older_clone(&self) -> Option<LossBound> {
         let is_chosen = self.durable.moving_run().is_none() && self.can_clone() && self.does_promotion_lose_less();
-        is_chosen.then(|| self.bound_of(&self.cloned_points(), UNTOLD_MS))
+        is_chosen.then(|| self.bound_of(&self.cloned_points(), DB_FLUSH_MS))
     }
 
     fn bound_of(&self, points: &[ImagePoint], writeback_ms: u64) -> LossBound {
@@ -113,7 +113,7 @@ impl PairContext<'_> {
             let here = self.site(Site::Local);
             return (!by_us).then(|| format!("{name} is primary at {here} already, and no run promoted it"));
         }
-        if let Some(mark) = self.durable.doubt(image) {
+        if let Some(mark) = self.durable.in_doubt_mark(image) {
             return Some(format!(
                 "run {} interrupted the copy of {name}, and it may lack object {} although Ceph calls it complete: compare it \
                  or copy it again (docs/on-call.md, \"A copy in doubt\")",

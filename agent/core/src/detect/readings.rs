@@ -115,23 +115,23 @@ impl PairContext<'_> {
         });
         let has_effect = |run: &Run| {
             // A switchover expects the service to be up.
-            let stops = !run.authority.is_forced() && !run.is_beyond_return() && !run.kind.is_switchover();
+            let stops = !run.authority.is_forced() && !run.is_past_no_return() && !run.kind.is_switchover();
             // A later promotion, forced or retried, loses whatever the remote site accepts until then (S8).
-            let grows = run.served_until_wall_ms.is_some() && !run.out_of_sight;
+            let grows = run.served_until_wall_ms.is_some() && !run.recheck_invalid;
             run.phase == Phase::Forward && at_ms > run.life_since_ms && (stops || grows)
         };
         if breaks || behind_fence || self.durable.moving_run().is_some_and(has_effect) {
             if let Some(hold) = &mut self.watch.hold {
                 hold.alive = true;
             }
-            self.journal(Record::Life { pair: self.name(), what: what(), behind_fence });
+            self.journal(Record::SignOfLife { pair: self.name(), what: what(), behind_fence });
         }
     }
 
     /// Records when the remote site took the snapshots that have arrived. A fenced site keeps taking snapshots, so this
     /// continues during a run, until the local images are about to be promoted (S8).
     pub fn learn_times(&mut self, facts: &MirrorFacts) {
-        let copies = |run: &Run| !run.is_beyond_return();
+        let copies = |run: &Run| !run.is_past_no_return();
         if self.durable.role != Role::AtRemote && !self.durable.open_run().is_some_and(copies) {
             return;
         }

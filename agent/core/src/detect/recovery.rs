@@ -1,6 +1,6 @@
 //! Tracks recovery points, and chooses how this site would take over: on a clone, or by a promotion.
 //!
-//! Start reading at [`PairContext::way`].
+//! Start reading at [`PairContext::run_kind`].
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::model::{
 impl PairContext<'_> {
     /// The kind of run that an approval would start now. If a clone has failed during this outage, a promotion needs a
     /// new approval request with its own loss bound (X4).
-    pub fn way(&self) -> RunKind {
+    pub fn run_kind(&self) -> RunKind {
         if self.rules.plan.purpose == Purpose::Route {
             return RunKind::Reroute;
         }
@@ -50,7 +50,8 @@ impl PairContext<'_> {
     /// What a forced promotion would leave now.
     pub(super) fn promoted_points(&self) -> Vec<ImagePoint> {
         let (times, promoted) = (&self.durable.times, &self.durable.promoted);
-        let point = |facts| consistency_point(facts, times, promoted, |image| self.durable.doubt(image).is_some());
+        let point =
+            |facts| consistency_point(facts, times, promoted, |image| self.durable.in_doubt_mark(image).is_some());
         self.watch.seen.mirror.as_ref().map(|(_, facts)| point(facts)).unwrap_or_default()
     }
 

@@ -62,7 +62,7 @@ impl SelfCheckState {
 
     /// Why the self-check fails, if it does.
     #[must_use]
-    pub fn doubt(&self) -> Option<FailureCause> {
+    pub fn failure(&self) -> Option<FailureCause> {
         self.reason
     }
 
@@ -115,13 +115,13 @@ impl SelfCheckState {
         match (is_failing, self.since) {
             (true, None) => {
                 self.since = Some(now);
-                out.push(Command::Journal(Record::Doubt { why: Some(self.why(policy)) }));
+                out.push(Command::Journal(Record::SelfCheckFailure { why: Some(self.why(policy)) }));
             }
             (false, Some(_)) => {
                 self.since = None;
                 (self.paged, self.observed) = (false, false);
                 self.reason = None;
-                out.push(Command::Journal(Record::Doubt { why: None }));
+                out.push(Command::Journal(Record::SelfCheckFailure { why: None }));
             }
             (true, Some(since)) if !self.paged && now.since(since.boot_ms) >= policy.blind_page => {
                 self.paged = true;

@@ -39,7 +39,7 @@ impl PairContext<'_> {
     /// Counts a reading of the `n`th probe.
     pub(super) fn count_for_users(&mut self, n: usize, seen: &Observation) {
         let (probe, now) = (&self.rules.probes[n], self.now);
-        if !probe.votes || self.doubts() {
+        if !probe.votes || self.self_check_fails() {
             return;
         }
         let Some(failure) = self.failure_for_users(probe, seen.reading) else { return };
@@ -86,7 +86,7 @@ impl PairContext<'_> {
     }
 
     /// The probes of `site` that can vote on a domain that is `wanted`.
-    pub fn experiences(
+    pub fn failure_histories(
         &self,
         site: Site,
         wanted: impl Fn(Domain) -> bool + Clone,
@@ -101,7 +101,7 @@ impl PairContext<'_> {
             return None;
         }
         let is_down = |one: &&FailureHistory| one.failing || !one.healthy && self.watch.hold.is_some();
-        let fault = self.experiences(Site::Local, |_| true).filter(is_down).find_map(|one| one.fault.as_ref())?;
+        let fault = self.failure_histories(Site::Local, |_| true).filter(is_down).find_map(|one| one.fault.as_ref())?;
         Some(format!("{} would not serve: {fault}", self.site(Site::Local)))
     }
 

@@ -20,7 +20,7 @@ impl PairContext<'_> {
         let seen = self.watch.seen.assess(self.rules, active, self.now);
         let round = self.advance_hold(&seen);
         self.forget_what_is_over(&seen);
-        let verdict = if self.doubts() {
+        let verdict = if self.self_check_fails() {
             Verdict::Blind
         } else if active == Site::Local {
             verdict_here(&seen, self.is_read_down(active))
@@ -105,7 +105,7 @@ impl PairContext<'_> {
 
     fn cause(&self, to: Verdict, seen: &Assessment) -> String {
         if to == Verdict::Blind {
-            return self.doubt().unwrap_or_default();
+            return self.self_check_failure().unwrap_or_default();
         }
         if to == Verdict::SiteDown {
             return "quorum Down, no sign of life, hold-down complete".into();

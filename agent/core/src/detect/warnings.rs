@@ -67,7 +67,7 @@ impl PairContext<'_> {
 
     /// How long monitoring may be impaired before an operator is paged. A failed self-check has its own page.
     fn threshold(&self) -> Duration {
-        if self.doubts() { Duration::MAX } else { self.policy.blind_page }
+        if self.self_check_fails() { Duration::MAX } else { self.policy.blind_page }
     }
 
     /// A site that is Down from here but up for another source is a network partition, not an outage. No failover
@@ -119,7 +119,7 @@ impl PairContext<'_> {
         }
         self.watch.alarms.copy_checked_ms = self.now.boot_ms;
         let reports_age = self.rules.plan.mirrored || self.rules.plan.aged;
-        if self.watch.hold.is_some() || self.doubts() || self.durable.role != Role::AtRemote || !reports_age {
+        if self.watch.hold.is_some() || self.self_check_fails() || self.durable.role != Role::AtRemote || !reports_age {
             // After a report, the copy must be recent once before it is reported again.
             self.watch.alarms.stale = self.watch.alarms.stale.filter(|(_, reported)| *reported);
             return;

@@ -103,7 +103,7 @@ kinds! {
 impl AlertKind {
     /// Whether it concerns the daemon and not one pair. The first pair stores it.
     #[must_use]
-    pub fn is_of_the_daemon(self) -> bool {
+    pub fn is_daemon_wide(self) -> bool {
         matches!(self, AlertKind::SelfCheck | AlertKind::Halted)
     }
 

@@ -11,7 +11,7 @@ use super::time::Now;
 /// What an approval request asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Question {
+pub enum RequestKind {
     /// May the failover start?
     Failover,
     /// Fencing is not confirmed. May the run continue anyway?
@@ -26,7 +26,7 @@ pub struct Request {
     /// The pair.
     pub pair: PairName,
     /// What needs approval.
-    pub question: Question,
+    pub question: RequestKind,
     /// The evidence that it is bound to.
     pub evidence: Evidence,
     /// When it was made.

@@ -20,7 +20,7 @@ use super::names::{ImageName, RunId};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CopyNote {
     /// The copy was complete after all when rbd-mirror was stopped.
-    Whole,
+    Intact,
     /// It was interrupted, or is about to be.
     Interrupted(InterruptedCopy),
 }
@@ -58,7 +58,7 @@ impl CopyNote {
 impl fmt::Display for CopyNote {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            CopyNote::Whole => f.write_str(Self::WHOLE),
+            CopyNote::Intact => f.write_str(Self::WHOLE),
             CopyNote::Interrupted(InterruptedCopy { image_id, snapshot, object, resumed }) => {
                 let how = if *resumed { "resumed" } else { "interrupted" };
                 write!(f, "{how} snapshot {snapshot} object {object} image {image_id}")
@@ -78,7 +78,7 @@ impl FromStr for CopyNote {
     fn from_str(text: &str) -> Result<Self, NoCopyNote> {
         let unknown = || NoCopyNote(text.to_owned());
         if text == Self::WHOLE {
-            return Ok(CopyNote::Whole);
+            return Ok(CopyNote::Intact);
         }
         let words: Vec<&str> = text.split(' ').collect();
         let [how @ ("interrupted" | "resumed"), "snapshot", snapshot, "object", object, "image", image_id] = words[..]
@@ -148,9 +148,9 @@ impl Interrupted {
             (Ok(CopyNote::Interrupted(copy)), Some(mark)) => {
                 mark.copy.resumed |= (copy.snapshot, copy.object) != (mark.copy.snapshot, mark.copy.object);
             }
-            (Ok(CopyNote::Whole), Some(mark)) if mark.run == *run && !mark.copy.resumed => drop(self.0.remove(&image)),
-            (Ok(CopyNote::Whole), Some(mark)) => mark.copy.resumed = true,
-            (Ok(CopyNote::Whole), None) | (Err(_), _) => {}
+            (Ok(CopyNote::Intact), Some(mark)) if mark.run == *run && !mark.copy.resumed => drop(self.0.remove(&image)),
+            (Ok(CopyNote::Intact), Some(mark)) => mark.copy.resumed = true,
+            (Ok(CopyNote::Intact), None) | (Err(_), _) => {}
         }
     }
 
@@ -173,7 +173,7 @@ impl Interrupted {
     ///
     /// - `open`: the open run. Its own marks count only once they are noted as resumed.
     #[must_use]
-    pub fn doubt(&self, facts: &ImageFacts, open: Option<&RunId>) -> Option<&Mark> {
+    pub fn in_doubt_mark(&self, facts: &ImageFacts, open: Option<&RunId>) -> Option<&Mark> {
         self.0.get(&facts.image).filter(|mark| mark.copy.resumed || open != Some(&mark.run) && mark.is_behind(facts))
     }
 
@@ -194,7 +194,7 @@ mod tests {
     fn a_note_reads_back_as_it_was_written() {
         let copy = InterruptedCopy { image_id: "1083aa8bb7ec".into(), snapshot: 90, object: 3, resumed: false };
         for note in [
-            CopyNote::Whole,
+            CopyNote::Intact,
             CopyNote::Interrupted(copy.clone()),
             CopyNote::Interrupted(InterruptedCopy { image_id: String::new(), resumed: true, ..copy }),
         ] {

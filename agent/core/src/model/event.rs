@@ -10,7 +10,7 @@ use super::reading::{Observation, Site};
 use super::record::Record;
 use super::recovery::RecoveryPoint;
 use super::result::{FenceOutcome, StepResult};
-use super::run::StepOrder;
+use super::run::StepInput;
 use super::step::Step;
 use super::witness::{Speaker, WitnessReport};
 
@@ -345,7 +345,7 @@ pub enum Command {
         /// The pair.
         pair: PairId,
         /// The last run, whose authority and objects it uses.
-        order: Box<StepOrder>,
+        order: Box<StepInput>,
     },
     /// Take the pair's lease and keep it.
     HoldLease {
@@ -368,7 +368,7 @@ pub enum Command {
         /// The pair.
         pair: PairId,
         /// The step's input.
-        order: Box<StepOrder>,
+        order: Box<StepInput>,
     },
     /// Start nothing more in this attempt, if that is still possible. The attempt ends and reports what it has started.
     Withdraw {

@@ -1,7 +1,7 @@
 //! The queue of deliveries for one receiver (L4).
 //!
-//! Input: the open alerts, events, and the outcome of each delivery. Output: the next [`Letter`]. The shell stores the
-//! outbox, so a restart neither repeats an alert nor fails to resolve one. Start reading at [`Outbox::bring_up_to`].
+//! Input: the open alerts, events, and the outcome of each delivery. Output: the next [`Delivery`]. The shell stores the
+//! outbox, so a restart neither repeats an alert nor fails to resolve one. Start reading at [`Outbox::sync_alerts`].
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -24,13 +24,13 @@ const OVERTAKEN_AFTER: u32 = 3;
 pub struct Outbox<E> {
     /// By scope, the alerts that the receiver has, or will have once the queue is empty.
     announced: BTreeMap<String, Vec<Alert>>,
-    queue: VecDeque<Letter<E>>,
+    queue: VecDeque<Delivery<E>>,
     numbered: u64,
 }
 
 /// One pending delivery.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Letter<E> {
+pub struct Delivery<E> {
     /// Identifies it within its outbox.
     pub number: u64,
     /// The pair's name; empty for the daemon.
@@ -40,13 +40,13 @@ pub struct Letter<E> {
     /// How often the receiver has rejected its content.
     pub rejections: u32,
     /// Its content.
-    pub news: News<E>,
+    pub news: Payload<E>,
 }
 
 /// The content of a delivery.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum News<E> {
+pub enum Payload<E> {
     /// An alert is open.
     Firing(Alert),
     /// An alert that the receiver already has is still open, and its text has changed.
@@ -59,22 +59,22 @@ pub enum News<E> {
     Progress(E),
 }
 
-impl<E> Letter<E> {
+impl<E> Delivery<E> {
     /// The alert that it is about.
     #[must_use]
-    pub fn its_alert(&self) -> Option<&Alert> {
+    pub fn subject_alert(&self) -> Option<&Alert> {
         match &self.news {
-            News::Firing(alert) | News::Changed(alert) | News::Resolved(alert) => Some(alert),
-            News::Urgent(_) | News::Progress(_) => None,
+            Payload::Firing(alert) | Payload::Changed(alert) | Payload::Resolved(alert) => Some(alert),
+            Payload::Urgent(_) | Payload::Progress(_) => None,
         }
     }
 
     fn concerns(&self, scope: &str, alert: &Alert) -> bool {
-        self.scope == scope && self.its_alert().is_some_and(|queued| queued.is_about(alert.kind, &alert.subject))
+        self.scope == scope && self.subject_alert().is_some_and(|queued| queued.is_about(alert.kind, &alert.subject))
     }
 
     fn fires(&self) -> bool {
-        matches!(self.news, News::Firing(_) | News::Changed(_))
+        matches!(self.news, Payload::Firing(_) | Payload::Changed(_))
     }
 }
 
@@ -86,7 +86,7 @@ impl<E> Default for Outbox<E> {
 
 impl<E> Outbox<E> {
     /// Queues the deliveries that change the receiver's alerts for `scope` to `open`. Returns whether any was queued.
-    pub fn bring_up_to<'a>(&mut self, scope: &str, open: impl IntoIterator<Item = &'a Alert>, wall_ms: i64) -> bool {
+    pub fn sync_alerts<'a>(&mut self, scope: &str, open: impl IntoIterator<Item = &'a Alert>, wall_ms: i64) -> bool {
         let open: Vec<Alert> = open.into_iter().filter(|alert| !alert.silenced).cloned().collect();
         let (before, numbered) = (self.announced.remove(scope).unwrap_or_default(), self.numbered);
         let same = |one: &Alert, other: &Alert| {
@@ -97,14 +97,14 @@ impl<E> Outbox<E> {
             // Do not page for an alert that is over. Still send the resolution: a delivery that timed out may have
             // arrived.
             self.queue.retain(|delivery| !(delivery.fires() && delivery.concerns(scope, over)));
-            self.enqueue(scope, News::Resolved(over.clone()), wall_ms);
+            self.enqueue(scope, Payload::Resolved(over.clone()), wall_ms);
         }
         for alert in open.iter().filter(|alert| !before.contains(alert)) {
             let unsent =
-                |delivery: &Letter<E>| matches!(delivery.news, News::Firing(_)) && delivery.concerns(scope, alert);
+                |delivery: &Delivery<E>| matches!(delivery.news, Payload::Firing(_)) && delivery.concerns(scope, alert);
             let is_known = before.iter().any(|known| same(alert, known)) && !self.queue.iter().any(unsent);
             self.queue.retain(|delivery| !(delivery.fires() && delivery.concerns(scope, alert)));
-            let news = if is_known { News::Changed(alert.clone()) } else { News::Firing(alert.clone()) };
+            let news = if is_known { Payload::Changed(alert.clone()) } else { Payload::Firing(alert.clone()) };
             self.enqueue(scope, news, wall_ms);
         }
         if !open.is_empty() {
@@ -114,15 +114,15 @@ impl<E> Outbox<E> {
     }
 
     /// Queues `news` behind everything else.
-    pub fn enqueue(&mut self, scope: &str, news: News<E>, wall_ms: i64) {
+    pub fn enqueue(&mut self, scope: &str, news: Payload<E>, wall_ms: i64) {
         if self.queue.len() >= MAX_DELIVERIES {
-            let progress = self.queue.iter().position(|delivery| matches!(delivery.news, News::Progress(_)));
+            let progress = self.queue.iter().position(|delivery| matches!(delivery.news, Payload::Progress(_)));
             if let Some(oldest) = progress.or_else(|| self.queue.iter().position(|delivery| !delivery.fires())) {
                 self.queue.remove(oldest);
             }
         }
         self.numbered += 1;
-        self.queue.push_back(Letter { number: self.numbered, scope: scope.to_owned(), wall_ms, rejections: 0, news });
+        self.queue.push_back(Delivery { number: self.numbered, scope: scope.to_owned(), wall_ms, rejections: 0, news });
     }
 
     /// Drops outdated deliveries, and returns their number.
@@ -133,10 +133,10 @@ impl<E> Outbox<E> {
         self.queue.retain(|delivery| {
             let age_ms = wall_ms.saturating_sub(delivery.wall_ms);
             match delivery.news {
-                News::Firing(_) | News::Changed(_) => true,
-                News::Resolved(_) => age_ms < RESOLVED_KEPT_MS,
-                News::Urgent(_) => age_ms < EVENT_KEPT_MS || has_alerts(&delivery.scope),
-                News::Progress(_) => age_ms < EVENT_KEPT_MS,
+                Payload::Firing(_) | Payload::Changed(_) => true,
+                Payload::Resolved(_) => age_ms < RESOLVED_KEPT_MS,
+                Payload::Urgent(_) => age_ms < EVENT_KEPT_MS || has_alerts(&delivery.scope),
+                Payload::Progress(_) => age_ms < EVENT_KEPT_MS,
             }
         });
         before - self.queue.len()
@@ -144,10 +144,12 @@ impl<E> Outbox<E> {
 
     /// The next delivery: the oldest, unless its content was rejected repeatedly.
     #[must_use]
-    pub fn next_letter(&self) -> Option<&Letter<E>> {
-        let waits = |n: usize, delivery: &Letter<E>| {
+    pub fn next_delivery(&self) -> Option<&Delivery<E>> {
+        let waits = |n: usize, delivery: &Delivery<E>| {
             let mut earlier = self.queue.range(..n);
-            delivery.its_alert().is_some_and(|alert| earlier.any(|earlier| earlier.concerns(&delivery.scope, alert)))
+            delivery
+                .subject_alert()
+                .is_some_and(|alert| earlier.any(|earlier| earlier.concerns(&delivery.scope, alert)))
         };
         let free =
             || self.queue.iter().enumerate().filter(|(n, delivery)| !waits(*n, delivery)).map(|(_, delivery)| delivery);
@@ -169,7 +171,7 @@ impl<E> Outbox<E> {
     }
 
     /// All pending deliveries, oldest first.
-    pub fn waiting_letters(&self) -> impl Iterator<Item = &Letter<E>> {
+    pub fn pending_deliveries(&self) -> impl Iterator<Item = &Delivery<E>> {
         self.queue.iter()
     }
 

@@ -35,7 +35,7 @@ pub enum Record {
     },
     /// The policy that applies from here on. Written at every start and every reload.
     #[serde(rename = "ruled")]
-    Ruled {
+    PolicyLoaded {
         /// Without secrets and addresses.
         policy: Box<Policy>,
     },
@@ -55,7 +55,7 @@ pub enum Record {
     },
     /// The daemon's self-check began to fail, or has recovered.
     #[serde(rename = "doubt")]
-    Doubt {
+    SelfCheckFailure {
         /// Why it fails; none = it has recovered.
         why: Option<String>,
     },
@@ -84,7 +84,7 @@ pub enum Record {
     },
     /// The remote site showed a sign of life during a hold-down, or during a run that must then be cancelled (S4).
     #[serde(rename = "life")]
-    Life {
+    SignOfLife {
         /// The pair.
         pair: PairName,
         /// What showed it.
@@ -353,7 +353,7 @@ pub enum Record {
     },
     /// We acquired the lease after another daemon held it: the lease carries a higher epoch than ours (S1).
     #[serde(rename = "led")]
-    Led {
+    LeaseTakenOver {
         /// The pair.
         pair: PairName,
         /// The epoch from here on, also for an open run.
@@ -545,16 +545,16 @@ impl Record {
     pub fn pair(&self) -> Option<&PairName> {
         match self {
             Record::Started { .. }
-            | Record::Ruled { .. }
+            | Record::PolicyLoaded { .. }
             | Record::Snapshot { .. }
             | Record::SelfCheck { .. }
-            | Record::Doubt { .. }
+            | Record::SelfCheckFailure { .. }
             | Record::Recording { .. } => None,
             Record::Requested { request } => Some(&request.pair),
             Record::Paged { pair, .. } => pair.as_ref(),
             Record::Signal { pair, .. }
             | Record::Witness { pair, .. }
-            | Record::Life { pair, .. }
+            | Record::SignOfLife { pair, .. }
             | Record::Verdict { pair, .. }
             | Record::HoldDownBegan { pair }
             | Record::Round { pair, .. }
@@ -580,7 +580,7 @@ impl Record {
             | Record::Retried { pair, .. }
             | Record::Skipped { pair, .. }
             | Record::UnfencedAccepted { pair, .. }
-            | Record::Led { pair, .. }
+            | Record::LeaseTakenOver { pair, .. }
             | Record::FenceProven { pair, .. }
             | Record::RunStopping { pair, .. }
             | Record::RunEnded { pair, .. }

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 /// Nexus acknowledges an upload before its database has flushed it to the file: up to 0.6 s, measured on 3.71.
-pub const UNTOLD_MS: u64 = 1000;
+pub const DB_FLUSH_MS: u64 = 1000;
 
 /// A recovery point, identified by the start of its sync. It holds everything that was acknowledged up to a second
 /// earlier. A point that was taken without a sync is backdated by the write-back window, so that this still holds.

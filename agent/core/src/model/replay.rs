@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::approval::{Answer, Question};
+use super::approval::{Answer, RequestKind};
 use super::copies::Mark;
 use super::drills::{DrillFailure, Drills, ExportChanges};
 use super::durable::{Drill, DurablePair};
@@ -38,7 +38,7 @@ impl DurablePair {
                 }
             }
             Record::Answered { answer, .. } => {
-                let failover = self.request.take().is_some_and(|request| request.question == Question::Failover);
+                let failover = self.request.take().is_some_and(|request| request.question == RequestKind::Failover);
                 self.denied |= failover && matches!(answer, Answer::Denied { .. });
             }
             Record::Voided { .. } => self.request = None,
@@ -91,12 +91,12 @@ impl DurablePair {
                 // After this change, neither the health of the active site nor any copy of it is known.
                 (self.seen_alive, self.point) = (false, None);
             }
-            Record::Led { epoch, .. } => {
+            Record::LeaseTakenOver { epoch, .. } => {
                 self.epoch = *epoch;
                 if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
                     // The other daemon may have changed anything, so earlier results of the recheck and `verify` are
                     // invalid (S2, S9).
-                    (run.epoch, run.out_of_sight, run.led_since_verify) = (*epoch, true, true);
+                    (run.epoch, run.recheck_invalid, run.verify_invalid) = (*epoch, true, true);
                 }
             }
             Record::Paused { pause, .. } => (self.pause, self.paused_at) = (Some(pause.clone()), Some(at)),
@@ -137,7 +137,7 @@ impl DurablePair {
                 self.fence_notes.clear();
                 self.denied = false;
             }
-            Record::Life { behind_fence, .. } => {
+            Record::SignOfLife { behind_fence, .. } => {
                 self.invalidate_recheck();
                 if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
                     run.served_behind_fence |= behind_fence;
@@ -198,7 +198,7 @@ impl DurablePair {
             None | Some(StepStatus::Done { .. }) => false,
             Some(StepStatus::Skipped { by, .. }) => by == BY_OUTAGE,
             // Until the route of a return is switched, the clone serves users.
-            Some(_) => self.role == Role::AtRemote && run.kind.is_return() && run.is_beyond_return(),
+            Some(_) => self.role == Role::AtRemote && run.kind.is_return() && run.is_past_no_return(),
         };
         if !is_left {
             return;
@@ -272,7 +272,7 @@ impl DurablePair {
     /// or it was not monitored because the daemon was down or its self-check failed.
     pub fn invalidate_recheck(&mut self) {
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
-            run.out_of_sight = true;
+            run.recheck_invalid = true;
         }
     }
 
@@ -288,7 +288,7 @@ impl DurablePair {
     pub fn note_mirror_restored(&mut self) {
         self.interrupted.resume();
         if let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) {
-            run.mirror_let_in |= run.was_begun(Step::Quiesce) && !run.is_over(Step::Promote);
+            run.mirror_restored |= run.was_begun(Step::Quiesce) && !run.is_over(Step::Promote);
         }
     }
 
@@ -308,7 +308,7 @@ impl DurablePair {
                 if step.is_recheck() {
                     run.recheck_since_ms = Some(at.boot_ms);
                 }
-                run.mirror_let_in &= *step != Step::Quiesce;
+                run.mirror_restored &= *step != Step::Quiesce;
                 // An undo step is added to the run when it is due.
                 if run.entry(*step).is_none() {
                     run.steps.push(StepEntry::new(*step));
@@ -358,7 +358,7 @@ impl DurablePair {
                     run.accepted = *accepted;
                 }
             }
-            Record::RunStopping { why, .. } => run.phase = Phase::BringingBack { why: why.clone() },
+            Record::RunStopping { why, .. } => run.phase = Phase::RollingBack { why: why.clone() },
             Record::RunEnded { ending, .. } => run.phase = Phase::Ended { at, ending: ending.clone() },
             _ => {}
         }
@@ -377,7 +377,7 @@ impl DurablePair {
             // An image that is no longer primary loses its entry, whoever promotes it next.
             let primary = |name: &ImageName| facts.images.iter().any(|image| image.primary && image.image == *name);
             self.promoted.retain(|name, _| primary(name));
-            let in_doubt = |image: &ImageFacts| interrupted.doubt(image, Some(&run.id)).is_some();
+            let in_doubt = |image: &ImageFacts| interrupted.in_doubt_mark(image, Some(&run.id)).is_some();
             run.points = consistency_point(facts, times, &self.promoted, in_doubt);
             run.bound = Some(run.bound_at(at, clock_error));
         }
@@ -391,8 +391,8 @@ impl DurablePair {
 
     /// The mark of an image whose copy may lack an object (X5).
     #[must_use]
-    pub fn doubt(&self, image: &ImageFacts) -> Option<&Mark> {
-        self.interrupted.doubt(image, self.open_run().map(|run| &run.id))
+    pub fn in_doubt_mark(&self, image: &ImageFacts) -> Option<&Mark> {
+        self.interrupted.in_doubt_mark(image, self.open_run().map(|run| &run.id))
     }
 
     /// The run that has not ended yet, if any.
@@ -424,7 +424,7 @@ impl DurablePair {
         match run.plan().data {
             _ if self.runs_on_a_clone() => true,
             DataEffect::Clone | DataEffect::ForcedPromote => self.half_way.is_some(),
-            DataEffect::CopyBack | DataEffect::Flatten => !succeeded && !run.is_beyond_return(),
+            DataEffect::CopyBack | DataEffect::Flatten => !succeeded && !run.is_past_no_return(),
             _ => false,
         }
     }
@@ -492,7 +492,7 @@ impl Run {
             StepResult::Failed { .. } => {}
         }
         // This applies to any finding: a `verify` that only uses HTTP returns no nonce.
-        self.led_since_verify &= step != Step::Verify || !matches!(result, StepResult::Done { .. });
+        self.verify_invalid &= step != Step::Verify || !matches!(result, StepResult::Done { .. });
         let Some(entry) = self.entry_mut(step) else { return };
         entry.unended = false;
         match result {
@@ -517,7 +517,7 @@ impl Run {
     /// Updates the loss bound at a recheck. It may have grown since the copies were read, because time has passed, the
     /// fence was confirmed again, or a clock was changed. A site that was not monitored may have served until now (S8).
     fn update_bound_at_recheck(&mut self, at: Now, clock_error_ms: Option<u64>) {
-        if std::mem::take(&mut self.out_of_sight) {
+        if std::mem::take(&mut self.recheck_invalid) {
             self.served_until_wall_ms = self.served_until_wall_ms.map(|until| until.max(at.wall_ms));
         }
         if self.bound.is_some() {

@@ -58,14 +58,14 @@ pub enum Finding {
     /// From [`crate::model::Step::Verify`]: the path of the nonce artifact that proves which site answers.
     Nonce(String),
     /// From a recheck: its readings, one for each quorum probe.
-    Rechecked(Vec<Look>),
+    Rechecked(Vec<RecheckReading>),
     /// From [`crate::model::Step::Clone`]: the contents of the clone, one entry for each image.
     Cloned(Vec<ImagePoint>),
 }
 
 /// A reading that a recheck is based on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Look {
+pub struct RecheckReading {
     /// The probe.
     pub probe: String,
     /// The result.

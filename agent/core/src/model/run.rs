@@ -93,16 +93,16 @@ pub struct Run {
     /// because of a restart, a failed self-check or a reload. The earlier recheck allows no promotion, and the possible
     /// loss keeps growing.
     #[serde(rename = "out_of_sight", default)]
-    pub out_of_sight: bool,
+    pub recheck_invalid: bool,
     /// The remote Nexus served despite the confirmed fence, so the fence no longer ends the loss window.
     #[serde(default)]
     pub served_behind_fence: bool,
     /// After this run stopped rbd-mirror, another pair that may share it has started to restore it.
     #[serde(rename = "mirror_let_in", default)]
-    pub mirror_let_in: bool,
+    pub mirror_restored: bool,
     /// Another daemon has held the lease since `verify` was done, and may have changed anything (S9).
     #[serde(rename = "led_since_verify", default)]
-    pub led_since_verify: bool,
+    pub verify_invalid: bool,
     /// Its steps.
     pub steps: Vec<StepEntry>,
     /// Its phase.
@@ -174,7 +174,7 @@ impl Run {
 
     /// Whether an irreversible step has started, so that the run can no longer be cancelled.
     #[must_use]
-    pub fn is_beyond_return(&self) -> bool {
+    pub fn is_past_no_return(&self) -> bool {
         self.steps.iter().any(|entry| self.kind.has_no_return(entry.step) && entry.began.is_some())
     }
 
@@ -222,7 +222,7 @@ impl Run {
     /// Whether it has no approval yet. It then does not touch production, and can be discarded at any time (X3).
     #[must_use]
     pub fn is_preparing(&self) -> bool {
-        self.authority == Authority::Nobody
+        self.authority == Authority::Unapproved
     }
 
     /// Whether it takes the service over, and is authorized to.
@@ -347,7 +347,7 @@ pub enum Authority {
     },
     /// No authority yet: the run is only being prepared.
     #[serde(rename = "nobody")]
-    Nobody,
+    Unapproved,
 }
 
 impl Authority {
@@ -366,7 +366,7 @@ pub enum Phase {
     Forward,
     /// It was cancelled before its point of no return, and undoes its changes before it ends.
     #[serde(rename = "bringing_back")]
-    BringingBack {
+    RollingBack {
         /// Why it was cancelled.
         why: String,
     },
@@ -490,7 +490,7 @@ impl StepStatus {
 
 /// The input of a step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StepOrder {
+pub struct StepInput {
     /// The run.
     pub run: RunId,
     /// What it is for.

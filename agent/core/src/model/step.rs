@@ -323,7 +323,7 @@ impl SentUnread {
 
     /// Whether a step with this `note` must send nothing in `attempt`, because an operator has to check first (S10).
     #[must_use]
-    pub fn needs_a_human(note: &str, attempt: u32) -> bool {
+    pub fn needs_operator(note: &str, attempt: u32) -> bool {
         let notified = note.strip_prefix(Self::NOTIFIED).and_then(|notified_in| notified_in.parse().ok());
         note != Self::REFUSED && notified.is_none_or(|notified_in: u32| notified_in >= attempt)
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::recheck::Rechecked;
 use crate::detect::PairContext;
-use crate::model::{Authority, Command, Domain, Record, Run, RunId, Step, StepOrder, StepStatus, Ticket, millis};
+use crate::model::{Authority, Command, Domain, Record, Run, RunId, Step, StepInput, StepStatus, Ticket, millis};
 
 /// Without a confirmed fence, a release must take effect within this time, or else the fence is repeated.
 const RELEASE_DEADLINE: Duration = Duration::from_secs(4);
@@ -52,7 +52,7 @@ impl PairContext<'_> {
 
     pub(super) fn send(&mut self, step: Step, attempt: u32, resumed: bool, start_before_ms: Option<u64>) {
         let Some(run) = self.durable.open_run() else { return };
-        let order = StepOrder {
+        let order = StepInput {
             resumed,
             // The daemon may hang between this command and the write (S9).
             start_before_ms: match step {
@@ -66,10 +66,10 @@ impl PairContext<'_> {
     }
 
     /// The input for an attempt that resumes no earlier one.
-    pub(crate) fn order_for(&self, run: &Run, step: Step, attempt: u32) -> StepOrder {
+    pub(crate) fn order_for(&self, run: &Run, step: Step, attempt: u32) -> StepInput {
         // The other site's daemon numbers its runs in the same way, so the key includes the destination.
         let to: String = run.destination.iter().map(|site| format!("/{site}")).collect();
-        StepOrder {
+        StepInput {
             run: run.id.clone(),
             kind: run.kind,
             step,

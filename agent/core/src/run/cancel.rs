@@ -10,7 +10,7 @@ impl RunState {
     /// Cancels the run at any step before the point of no return: on a sign of life (S4, S2), on a possible loss above
     /// the accepted bound (S8), or in the mode `observe`.
     pub(super) fn stop_if_forbidden(&mut self, pair: &mut PairContext<'_>) {
-        let forward = |run: &&Run| run.phase == Phase::Forward && !run.is_beyond_return();
+        let forward = |run: &&Run| run.phase == Phase::Forward && !run.is_past_no_return();
         let Some(run) = pair.durable.open_run().filter(forward) else { return };
         let observes =
             (pair.rules.mode == Mode::Observe && run.has_writes_left()).then(|| "mode is observe".to_owned());
@@ -25,7 +25,7 @@ impl RunState {
     /// Cancels a file-based return of an earlier release, whose steps mean something else today. Once its route switch
     /// has started, only unchanged steps remain, and it continues.
     pub(super) fn stop_return_by_files(&mut self, pair: &mut PairContext<'_>) {
-        if pair.durable.open_run().is_some_and(|run| run.returns_by_files() && !run.is_beyond_return()) {
+        if pair.durable.open_run().is_some_and(|run| run.returns_by_files() && !run.is_past_no_return()) {
             self.stop(pair, "an earlier release began it, whose copy could miss data. Run `understudy return` again");
         }
     }
@@ -33,10 +33,10 @@ impl RunState {
     /// Cancels the run before its point of no return. Its changes are undone before it ends (S6).
     pub(crate) fn stop(&mut self, pair: &mut PairContext<'_>, why: &str) {
         let Some(run) = pair.durable.open_run() else { return };
-        if matches!(run.phase, Phase::BringingBack { .. }) {
+        if matches!(run.phase, Phase::RollingBack { .. }) {
             return;
         }
-        assert!(!run.is_beyond_return(), "a run is stopped before its point of no return or not at all");
+        assert!(!run.is_past_no_return(), "a run is stopped before its point of no return or not at all");
         let id = run.id.clone();
         let (moves, prepares) = (run.is_moving(), run.is_preparing());
         pair.journal(Record::RunStopping { pair: pair.name(), run: id.clone(), why: why.into() });
@@ -53,7 +53,7 @@ impl RunState {
     /// Undoes what was begun, and then ends the run.
     pub(super) fn roll_back(&mut self, pair: &mut PairContext<'_>) {
         let Some(run) = pair.durable.open_run() else { return };
-        let Phase::BringingBack { why } = &run.phase else { return };
+        let Phase::RollingBack { why } = &run.phase else { return };
         if run.running().any(|(step, ..)| !step.is_recheck()) {
             return;
         }
@@ -90,7 +90,7 @@ impl RunState {
         let this = Some((run.id.clone(), attempt));
         let tried_again = run.entry(step).is_some_and(|entry| entry.began != Some(since));
         let alive = if tried_again { recently_alive(pair, run) } else { pair.forbidding_sign_of_life(run) };
-        let self_check_failed = !run.authority.is_forced() && pair.own.is_observed();
+        let self_check_failed = !run.authority.is_forced() && pair.self_check.is_observed();
         if self.withdrawn != this && (self_check_failed || alive.is_some()) {
             self.withdrawn = this;
             pair.out.push(Command::Withdraw { pair: pair.id, step });

@@ -38,7 +38,7 @@ impl PairContext<'_> {
     /// Whether the run waits for an operator to accept an unconfirmed fence.
     pub(crate) fn needs_consent_to_unfenced(&self) -> bool {
         self.durable.open_run().is_some_and(|run| {
-            run.fence.is_some() && run.phase == Phase::Forward && !run.is_beyond_return() && self.fenced(run).is_none()
+            run.fence.is_some() && run.phase == Phase::Forward && !run.is_past_no_return() && self.fenced(run).is_none()
         })
     }
 

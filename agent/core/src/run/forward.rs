@@ -17,7 +17,7 @@ impl RunState {
         pair.renew();
         match pair.durable.open_run().map(|run| &run.phase) {
             Some(Phase::Forward) => self.go_forward(pair),
-            Some(Phase::BringingBack { .. }) => self.roll_back(pair),
+            Some(Phase::RollingBack { .. }) => self.roll_back(pair),
             Some(Phase::Ended { .. }) | None => {}
         }
     }

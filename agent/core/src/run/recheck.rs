@@ -44,13 +44,13 @@ impl PairContext<'_> {
         }
         // At the point of no return, a failed self-check cancels the run at once (S2). A daemon that has just started
         // gets time for its first readings.
-        let point_of_no_return = step == Step::PromoteRecheck && self.own.is_observed();
-        if let Some(doubt) = self.doubt()
+        let point_of_no_return = step == Step::PromoteRecheck && self.self_check.is_observed();
+        if let Some(doubt) = self.self_check_failure()
             && (point_of_no_return || self.waited_too_long(asked_ms))
         {
             return Rechecked::Stop(format!("self-check failed: {doubt}"));
         }
-        let self_check_passed = !self.doubts() && self.own.passed_since(self.policy, asked_ms);
+        let self_check_passed = !self.self_check_fails() && self.self_check.passed_since(self.policy, asked_ms);
         match recheck_quorum(&self.watch.seen, self.rules, asked_ms, self.now) {
             QuorumRecheck::Broken(why) => Rechecked::Stop(why),
             QuorumRecheck::Down if self_check_passed && self.is_witnessed(run, asked_ms) => Rechecked::Good,
@@ -132,9 +132,9 @@ impl PairContext<'_> {
         let behind = |at: &Now, fence: Now| fence.boot_id != at.boot_id || fence.boot_ms <= at.boot_ms;
         let is_promote = run.kind.is_failover();
         let behind_the_fence = |at: &Now| !is_promote || run.fence_ended().is_none_or(|fence| behind(at, fence));
-        run.is_beyond_return()
+        run.is_past_no_return()
             || !is_promote && run.fence_confirmed().is_some()
-            || !run.out_of_sight
+            || !run.recheck_invalid
                 && matches!(done, Some(StepStatus::Done { at, .. }) if at.boot_id == self.now.boot_id
                 && behind_the_fence(at) && self.now.since(at.boot_ms) < self.slowest_period())
     }
@@ -170,7 +170,7 @@ impl PairContext<'_> {
     /// lease holder has invalidated it.
     pub(super) fn verified_until_ms(&self, run: &Run) -> Option<u64> {
         match run.entry(Step::Verify)?.status {
-            StepStatus::Done { at, .. } if at.boot_id == self.now.boot_id && !run.led_since_verify => {
+            StepStatus::Done { at, .. } if at.boot_id == self.now.boot_id && !run.verify_invalid => {
                 Some((at + self.rules.plan.verify_valid).boot_ms)
             }
             _ => None,

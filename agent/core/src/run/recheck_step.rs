@@ -4,7 +4,7 @@
 use super::recheck::Rechecked;
 use super::state::RunState;
 use crate::detect::{PairContext, Signal};
-use crate::model::{Finding, Look, ProbePolicy, Record, Site, StepResult};
+use crate::model::{Finding, ProbePolicy, RecheckReading, Record, Site, StepResult};
 
 impl RunState {
     /// Evaluates the running recheck.
@@ -40,8 +40,8 @@ fn what_was_rechecked(pair: &PairContext<'_>) -> (String, Finding) {
     }
 }
 
-fn reading_of((probe, signal): (&ProbePolicy, &Signal)) -> Look {
-    Look {
+fn reading_of((probe, signal): (&ProbePolicy, &Signal)) -> RecheckReading {
+    RecheckReading {
         probe: probe.name.clone(),
         reading: signal.last,
         started_ms: signal.last_started_ms,

@@ -38,7 +38,7 @@ impl PairContext<'_> {
     fn renew_fence(&mut self) {
         let Some(run) = self.forward_run() else { return };
         // While the run waits for an operator, the promotion is not imminent. The operator's retry renews the fence.
-        let near = !run.is_beyond_return() && run.stuck().next().is_none();
+        let near = !run.is_past_no_return() && run.stuck().next().is_none();
         let Some(at) = run.fence_confirmed().filter(|_| near) else { return };
         let young = at.boot_id == self.now.boot_id && self.now.since(at.boot_ms) < self.rules.plan.verify_valid;
         if !young && self.remote_api_is_up() {
@@ -60,7 +60,7 @@ impl PairContext<'_> {
     /// Repeats the quiesce if another pair restored the shared rbd-mirror while this run waited for an operator. A
     /// promotion hangs forever while rbd-mirror runs (S9).
     fn renew_quiesce(&mut self) {
-        let Some(run) = self.forward_run().filter(|run| run.mirror_let_in) else { return };
+        let Some(run) = self.forward_run().filter(|run| run.mirror_restored) else { return };
         let near = !run.is_over(Step::Promote) && !run.may_be_promoting() && run.stuck().next().is_none();
         if near && run.is_done(Step::Quiesce) {
             self.repeat(Step::Quiesce, "another pair has brought rbd-mirror back");

@@ -149,7 +149,7 @@ impl PairContext<'_> {
         self.journal(Record::RoleChanged { pair: self.name(), role, epoch });
         let ended = self.durable.run.as_ref().and_then(|run| match &run.phase {
             Phase::Ended { ending, .. } => Some((run.id.clone(), ending.clone(), run.kind.cancelled())),
-            Phase::Forward | Phase::BringingBack { .. } => None,
+            Phase::Forward | Phase::RollingBack { .. } => None,
         });
         let Some((run, ending, cancelled)) = ended else { return };
         self.watch.alarms.forget();

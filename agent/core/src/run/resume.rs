@@ -46,11 +46,11 @@ impl RunState {
         let Some(run) = pair.durable.open_run().filter(|_| !seen) else { return };
         match run.phase {
             Phase::Forward
-                if run.is_done(Step::Recheck) && !run.was_begun(Step::PromoteRecheck) && !run.is_beyond_return() =>
+                if run.is_done(Step::Recheck) && !run.was_begun(Step::PromoteRecheck) && !run.is_past_no_return() =>
             {
                 pair.repeat(Step::Recheck, "the remote site was not watched meanwhile");
             }
-            Phase::BringingBack { .. } => self.leave_unsent(pair),
+            Phase::RollingBack { .. } => self.leave_unsent(pair),
             Phase::Forward | Phase::Ended { .. } => {}
         }
     }
@@ -83,7 +83,7 @@ fn send_once_more(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
     let Some(run) = pair.durable.open_run() else { return };
     if matches!(step, Step::Route(_) | Step::RouteCheck) && !pair.is_verified_freshly(run) {
         let note = run.notes.get(&format!("{step}/{}", SentUnread::KEY));
-        if note.is_some_and(|note| SentUnread::needs_a_human(note, attempt)) {
+        if note.is_some_and(|note| SentUnread::needs_operator(note, attempt)) {
             return hand_over_unread(pair, step, attempt);
         }
         let message = "it was under way when the daemon ended, and verify is too old";

@@ -50,7 +50,7 @@ impl RunState {
 
     /// A reload to `observe` is refused beyond the point of no return, but the daemon may be started in that mode.
     fn report_held_by_mode(&mut self, pair: &mut PairContext<'_>) {
-        let Some(run) = pair.durable.open_run().filter(|run| run.is_beyond_return() && pair.is_held_by_mode()) else {
+        let Some(run) = pair.durable.open_run().filter(|run| run.is_past_no_return() && pair.is_held_by_mode()) else {
             self.held_by_mode = None;
             return;
         };
@@ -113,7 +113,7 @@ fn held_up_by<'a>(pair: &PairContext<'a>, run: &Run) -> Option<(Step, &'a PairNa
         let status = run.entry(*step).map(|entry| &entry.status);
         let is_needed = match run.phase {
             Phase::Forward => run.is_ready(*step),
-            Phase::BringingBack { .. } => run.pending_undo().any(|(_, undoing)| undoing == *step),
+            Phase::RollingBack { .. } => run.pending_undo().any(|(_, undoing)| undoing == *step),
             Phase::Ended { .. } => false,
         };
         is_needed && matches!(status, Some(StepStatus::Pending | StepStatus::Waiting { .. }))

@@ -35,13 +35,13 @@ impl Observed {
         let lease: GateState = pair.lease_gate();
         findings.extend((needs_lease && !lease.open).then(|| format!("lease: {}", lease.value)));
         let images = || pair.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
-        let in_doubt = images().filter(|image| pair.durable.doubt(image).is_some());
+        let in_doubt = images().filter(|image| pair.durable.in_doubt_mark(image).is_some());
         // Nexus does not run at a standby that has a copy of the data.
         let moves_data = pair.rules.plan.purpose.is_failover();
-        let mut remote = pair.experiences(Site::Remote, |domain| (domain == Domain::Service) != moves_data);
+        let mut remote = pair.failure_histories(Site::Remote, |domain| (domain == Domain::Service) != moves_data);
         Self {
             verdict: pair.watch.verdict,
-            self_check_fails: pair.doubts(),
+            self_check_fails: pair.self_check_fails(),
             loss: Some(pair.bound()),
             findings,
             copies_in_doubt: in_doubt.map(|image| image.image.clone()).collect(),

@@ -19,7 +19,8 @@ pub(super) fn targets(pair: &PairContext<'_>) -> Targets {
     Targets {
         rpo_max_ms: rules.plan.purpose.is_failover().then(|| millis(rules.rpo_max)),
         rto_max_ms: rules.rto_max.map(millis),
-        recovery: stands_by.then(|| estimate_recovery(rules, pair.way(), pair.durable.drill, pair.watch.route_ttl_s)),
+        recovery: stands_by
+            .then(|| estimate_recovery(rules, pair.run_kind(), pair.durable.drill, pair.watch.route_ttl_s)),
     }
 }
 

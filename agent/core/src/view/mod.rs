@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use self::assess::{Observed, assess};
 pub use self::estimate::estimate_recovery;
 pub use self::past::JournalView;
-use crate::decide::{Asking, DrillStatus};
+use crate::decide::{DrillStatus, Initiator};
 use crate::detect::{DomainState, MIN_ROUNDS, PairContext, Signal};
 use crate::model::{
     Alert, Domain, Drill, GateState, ImageName, ImagePoint, LossBound, MirrorFacts, Mode, Now, PairId, Pause,
@@ -182,11 +182,11 @@ impl State {
     /// The state as it is read from outside.
     #[must_use]
     pub fn view(&self, policy: &Policy, now: Now) -> View {
-        let own = policy.self_checks.iter().zip(&self.own.signals);
-        let self_checks = own.map(|(check, signal)| SignalView::of(&check.name, None, signal, 0, now));
+        let self_check = policy.self_checks.iter().zip(&self.self_check.signals);
+        let self_checks = self_check.map(|(check, signal)| SignalView::of(&check.name, None, signal, 0, now));
         View {
             now,
-            doubt: self.own.doubt().map(|_| self.own.why(policy)),
+            doubt: self.self_check.failure().map(|_| self.self_check.why(policy)),
             self_checks: self_checks.collect(),
             pairs: (0..policy.pairs.len()).filter_map(|n| self.pair_view(n, policy, now)).collect(),
         }
@@ -200,7 +200,7 @@ impl State {
             id: PairId(u32::try_from(n).unwrap_or(u32::MAX)),
             rules,
             policy,
-            own: &self.own,
+            self_check: &self.self_check,
             automatic_wall_ms: &self.automatic_wall_ms,
             others: &|_| None,
             now,
@@ -258,12 +258,12 @@ impl PairView {
             bound: pair.bound(),
             clock_error_ms: durable.clock_error_ms,
             broken: pair.known_obstacles(),
-            gates: gates(pair, Asking::Human { accept_loss_ms: None }),
-            automatic: gates(pair, Asking::Automatic),
+            gates: gates(pair, Initiator::Operator { accept_loss_ms: None }),
+            automatic: gates(pair, Initiator::Automatic),
             would_flip: would_flip(pair),
             request: durable.request.clone(),
             run: durable.run.clone(),
-            takeover: pair.way(),
+            takeover: pair.run_kind(),
             point: durable.point.filter(|_| rules.plan.clone.is_some()),
             point_problem: watch.points.problem.clone(),
             drill: durable.drill,
@@ -277,20 +277,20 @@ impl PairView {
     }
 }
 
-fn gates(pair: &PairContext<'_>, asking: Asking) -> Vec<GateState> {
+fn gates(pair: &PairContext<'_>, asking: Initiator) -> Vec<GateState> {
     if pair.is_only_watched() { Vec::new() } else { pair.gates(asking) }
 }
 
 fn copies_in_doubt(pair: &PairContext<'_>) -> Vec<ImageName> {
     let images = pair.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);
-    images.filter(|image| pair.durable.doubt(image).is_some()).map(|image| image.image.clone()).collect()
+    images.filter(|image| pair.durable.in_doubt_mark(image).is_some()).map(|image| image.image.clone()).collect()
 }
 
 /// What would still have to happen before a failover is asked for.
 fn would_flip(pair: &PairContext<'_>) -> Vec<String> {
     let (rules, now, seen) = (pair.rules, pair.now, &pair.watch.seen);
     let mut flips = Vec::new();
-    if let Some(doubt) = pair.doubt() {
+    if let Some(doubt) = pair.self_check_failure() {
         flips.push(format!("the self-check succeeds again: {doubt}"));
     }
     let judged = seen.assess(rules, Site::Remote, now);

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use super::assess::{Observed, assess};
 use crate::detect::{PairContext, SelfCheckState, WatchState};
 use crate::model::{
-    AlertKind, DurablePair, ImageName, LossBound, Now, PairId, PairName, PairPolicy, Policy, ProtectionState, Record,
-    Role, UNTOLD_MS, Verdict, millis,
+    AlertKind, DB_FLUSH_MS, DurablePair, ImageName, LossBound, Now, PairId, PairName, PairPolicy, Policy,
+    ProtectionState, Record, Role, Verdict, millis,
 };
 
 /// The state of all pairs after the records that it was given.
@@ -40,8 +40,8 @@ impl JournalView {
                 self.self_check_fails = false;
                 self.pairs.values_mut().for_each(|pair| pair.verdict = None);
             }
-            Record::Doubt { why } => self.self_check_fails = why.is_some(),
-            Record::Ruled { policy } => {
+            Record::SelfCheckFailure { why } => self.self_check_fails = why.is_some(),
+            Record::PolicyLoaded { policy } => {
                 self.pairs.values_mut().for_each(|pair| pair.watched = None);
                 for (n, rules) in policy.pairs.iter().enumerate() {
                     self.pairs.entry(rules.name.clone()).or_default().watched = Some((n, WatchState::new(rules, at)));
@@ -93,7 +93,7 @@ impl JournalView {
             return None;
         }
         let (copied_ms, unwritten_ms) = match pair.durable.point.filter(|_| rules.plan.clone.is_some()) {
-            Some(point) => (point.taken_ms, UNTOLD_MS),
+            Some(point) => (point.taken_ms, DB_FLUSH_MS),
             None => {
                 let oldest = rules.images.iter().map(|image| pair.copied.get(image)).min()??;
                 (*oldest, millis(rules.writeback_window))
@@ -106,7 +106,7 @@ impl JournalView {
     /// The state of a pair at `wall_ms`, if no further record lies before that time. None if it is not configured.
     pub fn state_at(&mut self, name: &PairName, wall_ms: i64) -> Option<ProtectionState> {
         let loss = self.possible_loss_ms(name, wall_ms).map(LossBound::AtMost);
-        let (policy, own) = self.settings.as_ref()?;
+        let (policy, self_check) = self.settings.as_ref()?;
         let PastPair { durable, watched, verdict, .. } = self.pairs.get_mut(name)?;
         let (n, watch) = watched.as_mut()?;
         let alerts = |kind| durable.alerts.iter().filter(move |alert| alert.kind == kind);
@@ -125,7 +125,7 @@ impl JournalView {
             id: PairId(u32::try_from(*n).unwrap_or(u32::MAX)),
             rules: policy.pairs.get(*n)?,
             policy,
-            own,
+            self_check,
             automatic_wall_ms: &[],
             others: &|_| None,
             now: Now { boot_ms: 0, wall_ms, boot_id: 0 },

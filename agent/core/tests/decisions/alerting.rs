@@ -129,7 +129,7 @@ fn a_silence_holds_an_outage_back_until_it_ends_and_survives_a_restart() {
     world.run(30);
     world.restart();
     world.run(30);
-    let is_sent = |world: &World| Outbox::<()>::default().bring_up_to("nexus", &world.durable().alerts, 0);
+    let is_sent = |world: &World| Outbox::<()>::default().sync_alerts("nexus", &world.durable().alerts, 0);
     assert_eq!((is_sent(&world), world.pages(), world.view().silence.is_some()), (false, vec![], true));
 
     world.run(45);
@@ -141,11 +141,11 @@ fn a_silence_holds_an_outage_back_until_it_ends_and_survives_a_restart() {
 fn a_rejected_delivery_blocks_only_those_about_the_same_alert() {
     let [outage, stuck] = [AlertKind::Outage, AlertKind::Stuck].map(|kind| Alert::new(kind, 0, "cause", "command"));
     let mut outbox = Outbox::<()>::default();
-    outbox.bring_up_to("nexus", [&outage, &stuck], 0);
-    let first = outbox.next_letter().expect("two wait").number;
+    outbox.sync_alerts("nexus", [&outage, &stuck], 0);
+    let first = outbox.next_delivery().expect("two wait").number;
 
     (0..3).for_each(|_| outbox.mark_rejected(first));
 
-    assert_eq!(outbox.next_letter().map(|letter| &letter.news), Some(&News::Firing(stuck)));
+    assert_eq!(outbox.next_delivery().map(|letter| &letter.news), Some(&Payload::Firing(stuck)));
     assert_eq!(outbox.drop_outdated(i64::MAX, |_| true), 0, "an open alert is never given up");
 }

@@ -98,7 +98,7 @@ fn a_copy_that_was_complete_when_the_mirror_was_stopped_is_not_in_doubt() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     interrupt(&mut world);
-    note(&mut world, &CopyNote::Whole);
+    note(&mut world, &CopyNote::Intact);
 
     assert!(world.durable().interrupted.is_empty());
 }
@@ -118,9 +118,9 @@ fn a_copy_that_resumed_after_its_run_was_abandoned_is_in_doubt() {
     let went_on = ImageFacts { progress: Some((58, 256)), ..stands.clone() };
     let complete = ImageFacts { newest_complete: Some(11), ..world.image() };
 
-    assert!(world.durable().doubt(&stands).is_none());
-    assert!(world.durable().doubt(&went_on).is_some(), "somebody has let rbd-mirror go on");
-    assert!(world.durable().doubt(&complete).is_some());
+    assert!(world.durable().in_doubt_mark(&stands).is_none());
+    assert!(world.durable().in_doubt_mark(&went_on).is_some(), "somebody has let rbd-mirror go on");
+    assert!(world.durable().in_doubt_mark(&complete).is_some());
 }
 
 #[test]

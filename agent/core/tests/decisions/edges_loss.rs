@@ -188,7 +188,7 @@ fn a_daemon_that_has_just_started_has_not_stalled() {
 
     world.after(10_000, |world| Event::SelfRead { check: 0, observation: world.observe(Reading::Up) });
 
-    assert_eq!(world.records(|r| matches!(r, Record::Doubt { why: Some(_) })), 0);
+    assert_eq!(world.records(|r| matches!(r, Record::SelfCheckFailure { why: Some(_) })), 0);
 }
 
 // The fence and the readings after it.

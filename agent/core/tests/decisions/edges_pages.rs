@@ -8,7 +8,7 @@ fn paged(world: &World, kind: PageKind) -> usize {
 }
 
 fn signs_of_life(world: &World) -> usize {
-    world.records(|r| matches!(r, Record::Life { .. }))
+    world.records(|r| matches!(r, Record::SignOfLife { .. }))
 }
 
 /// What the last page says.
@@ -139,12 +139,12 @@ fn a_sign_of_life_is_not_recorded_again_for_a_run_that_it_has_cancelled() {
     world.play_until(Some(Step::Quiesce));
     world.sees = ALIVE;
     world.run(3);
-    assert!(matches!(world.run_state().phase, Phase::BringingBack { .. }));
+    assert!(matches!(world.run_state().phase, Phase::RollingBack { .. }));
     let before = signs_of_life(&world);
 
     world.run(20);
 
-    assert!(matches!(world.run_state().phase, Phase::BringingBack { .. }));
+    assert!(matches!(world.run_state().phase, Phase::RollingBack { .. }));
     assert_eq!(signs_of_life(&world), before);
 }
 

@@ -178,7 +178,7 @@ fn a_reading_counts_for_two_periods_and_a_timeout() {
 
 #[test]
 fn a_self_check_counts_for_two_periods_and_a_timeout() {
-    let doubts = |world: &World| world.records(|r| matches!(r, Record::Doubt { why: Some(_) }));
+    let doubts = |world: &World| world.records(|r| matches!(r, Record::SelfCheckFailure { why: Some(_) }));
     let mut world = World::healthy(policy());
     let before = doubts(&world);
     tick(&mut world, 1_500);
@@ -193,7 +193,7 @@ fn a_self_check_counts_for_two_periods_and_a_timeout() {
 fn a_stall_or_a_clock_jump_exactly_at_the_limit_is_tolerated() {
     let doubts = |change: fn(&mut World)| {
         let mut world = World::healthy(policy());
-        let doubts = |world: &World| world.records(|r| matches!(r, Record::Doubt { why: Some(_) }));
+        let doubts = |world: &World| world.records(|r| matches!(r, Record::SelfCheckFailure { why: Some(_) }));
         let before = doubts(&world);
         change(&mut world);
         doubts(&world) - before
@@ -242,7 +242,7 @@ fn a_stall_is_reported_as_the_cause_and_not_the_stale_self_checks() {
     tick(&mut world, 10_000);
 
     let why = world.journal.iter().rev().find_map(|(_, r)| match r {
-        Record::Doubt { why } => why.clone(),
+        Record::SelfCheckFailure { why } => why.clone(),
         _ => None,
     });
     assert_eq!(why.as_deref(), Some("the daemon itself was not running for a while"));
@@ -253,7 +253,7 @@ fn a_sign_of_life_during_a_forced_run_is_ignored() {
     let mut world = World::healthy(policy());
     world.sees = Sees { ceph: DOWN, ..ALIVE };
     world.run(20);
-    let lives = |world: &World| world.records(|r| matches!(r, Record::Life { .. }));
+    let lives = |world: &World| world.records(|r| matches!(r, Record::SignOfLife { .. }));
     let before = lives(&world);
     let reason = "Ceph is gone".to_owned();
     world

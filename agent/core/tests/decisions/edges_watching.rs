@@ -14,7 +14,7 @@ fn holds(world: &World) -> usize {
 }
 
 fn signs_of_life(world: &World) -> usize {
-    count(world, |r| matches!(r, Record::Life { .. }))
+    count(world, |r| matches!(r, Record::SignOfLife { .. }))
 }
 
 fn witness_sees(world: &mut World, domains: Vec<(Domain, Reading)>) {

@@ -80,7 +80,7 @@ fn a_switchover_whose_site_goes_down_does_not_wait_to_unfence_it() {
     world.sees = DEAD;
     world.run(25);
 
-    assert!(matches!(world.run_state().phase, Phase::BringingBack { .. }));
+    assert!(matches!(world.run_state().phase, Phase::RollingBack { .. }));
     world.fail(Step::LastPoint, Failure::Transient);
     world.play_until(Some(Step::Unfence));
     world.fail(Step::Unfence, Failure::Transient);

@@ -18,7 +18,7 @@ fn an_unconfirmed_fence_without_consent_waits_and_requests_approval() {
     let mut world = World::unfenced(policy());
 
     let request = world.request().expect("it is asked again");
-    assert_eq!(request.question, Question::Unfenced);
+    assert_eq!(request.question, RequestKind::Unfenced);
     assert_eq!(world.status(Step::ConsistencyPoint), StepStatus::Pending);
     let plain =
         Order::Approve { request: request.id.clone(), accept_unfenced: None, accept_loss_ms: None, reason: None };
@@ -170,7 +170,7 @@ fn a_forced_run_ends_if_the_old_site_is_never_read() {
     }
 
     assert!(
-        matches!(world.run_state().phase, Phase::BringingBack { why } if why.contains("no probe could check the active site"))
+        matches!(world.run_state().phase, Phase::RollingBack { why } if why.contains("no probe could check the active site"))
     );
 }
 
@@ -251,7 +251,7 @@ fn images_whose_copies_lie_too_far_apart_in_the_run_have_no_bound_together() {
         world.end(Step::ConsistencyPoint, 1, StepResult::Done { detail: "read".into(), finding });
 
         assert_eq!(world.run_state().bound == Some(LossBound::Infinite), stops);
-        assert_eq!(matches!(world.run_state().phase, Phase::BringingBack { .. }), stops);
+        assert_eq!(matches!(world.run_state().phase, Phase::RollingBack { .. }), stops);
     }
 }
 
@@ -533,7 +533,7 @@ fn a_forced_run_ignores_the_witness_if_its_own_probes_find_the_site_up() {
     world.run(10);
 
     assert_eq!(world.status(Step::ConsistencyPoint), StepStatus::Pending);
-    assert_eq!(world.request().map(|request| request.question), Some(Question::Unfenced), "a human is asked");
+    assert_eq!(world.request().map(|request| request.question), Some(RequestKind::Unfenced), "a human is asked");
 }
 
 #[test]
@@ -561,7 +561,7 @@ fn stuck_behind_a_confirmed_fence() -> World {
 }
 
 /// The active site fails again, and the operator retries the promotion. Returns what the core sends.
-fn retried_after_another_outage(world: &mut World) -> StepOrder {
+fn retried_after_another_outage(world: &mut World) -> StepInput {
     world.sees = DEAD;
     world.run(600);
     world.sent.clear();
@@ -578,7 +578,7 @@ fn a_confirmed_fence_no_longer_ends_the_loss_once_the_site_has_served_again() {
     // The active site is switched on, and off again an hour later.
     world.sees = ALIVE;
     world.run(3600);
-    let behind = |record: &Record| matches!(record, Record::Life { behind_fence: true, .. });
+    let behind = |record: &Record| matches!(record, Record::SignOfLife { behind_fence: true, .. });
     assert_eq!(world.records(behind), 1, "it is told once");
 
     let again = retried_after_another_outage(&mut world);
@@ -588,7 +588,7 @@ fn a_confirmed_fence_no_longer_ends_the_loss_once_the_site_has_served_again() {
 /// A witness reports its conclusion, which lags behind its readings.
 #[test]
 fn a_witness_that_sees_the_site_serve_long_after_the_fence_counts_unless_it_only_lags() {
-    let behind = |record: &Record| matches!(record, Record::Life { behind_fence: true, .. });
+    let behind = |record: &Record| matches!(record, Record::SignOfLife { behind_fence: true, .. });
     for (seconds, told) in [(2, 0), (60, 1)] {
         let api = WitnessReport::Sees { domains: vec![(Domain::ControlPlane, Reading::Up)] };
         let mut world = stuck_behind_a_confirmed_fence();

@@ -146,7 +146,7 @@ fn a_self_check_failure_ends_when_all_self_checks_are_removed() {
     world.reload(trusting);
     world.run(5);
 
-    assert_eq!(world.records(|r| matches!(r, Record::Doubt { why: None })), 2, "after the start, and now");
+    assert_eq!(world.records(|r| matches!(r, Record::SelfCheckFailure { why: None })), 2, "after the start, and now");
     assert_eq!(world.violation(), None);
 }
 
@@ -155,7 +155,8 @@ fn a_crash_right_after_a_lease_change_does_not_keep_the_old_verify() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Route(0)));
     world.event(lease(&world, Some(world.durable().epoch + 1)));
-    let led = world.journal.iter().position(|(_, r)| matches!(r, Record::Led { .. })).expect("another has led");
+    let led =
+        world.journal.iter().position(|(_, r)| matches!(r, Record::LeaseTakenOver { .. })).expect("another has led");
     world.journal.truncate(led + 1);
     world.sent.clear();
 

@@ -62,12 +62,12 @@ struct Receiver {
 
 impl Receiver {
     fn follow(&mut self, world: &World, dice: &mut Dice) {
-        self.outbox.bring_up_to("nexus", &world.durable().alerts, world.now.wall_ms);
+        self.outbox.sync_alerts("nexus", &world.durable().alerts, world.now.wall_ms);
         self.is_away ^= dice.once_in(40);
-        while let Some(letter) = self.outbox.next_letter().filter(|_| !self.is_away) {
-            let alert = letter.its_alert().expect("no events are sent");
+        while let Some(letter) = self.outbox.next_delivery().filter(|_| !self.is_away) {
+            let alert = letter.subject_alert().expect("no events are sent");
             let key = (alert.kind, alert.subject.clone());
-            if matches!(letter.news, News::Resolved(_)) {
+            if matches!(letter.news, Payload::Resolved(_)) {
                 self.open.remove(&key);
             } else {
                 let before = self.open.insert(key, alert.since_wall_ms);

@@ -137,7 +137,7 @@ fn a_drill_cleans_up_and_ends_at_once_when_an_outage_is_suspected() {
     world.second();
     world.sees = DEAD;
     world.run(4);
-    assert!(matches!(world.run_state().phase, Phase::BringingBack { .. }));
+    assert!(matches!(world.run_state().phase, Phase::RollingBack { .. }));
 }
 
 #[test]

@@ -84,7 +84,7 @@ fn a_preparation_is_removed_when_the_suspicion_ends_and_does_not_restart() {
         change(&mut world);
         world.run(4);
 
-        assert_eq!(world.run_state().phase, Phase::BringingBack { why: why.into() });
+        assert_eq!(world.run_state().phase, Phase::RollingBack { why: why.into() });
         world.play_until(None);
         world.run(3);
         assert_eq!(world.durable().open_run(), None, "{why}");
@@ -145,7 +145,7 @@ fn a_clone_takes_no_writes_without_a_fence_proof() {
     world.run(5);
 
     assert!(!world.run_state().was_begun(Step::Release));
-    assert_eq!(world.request().map(|request| request.question), Some(Question::Unfenced));
+    assert_eq!(world.request().map(|request| request.question), Some(RequestKind::Unfenced));
     let rechecks = world.records(|record| matches!(record, Record::Intent { step: Step::Recheck, .. }));
     assert_eq!(rechecks, 1, "nothing is checked again while an operator thinks");
 }

@@ -117,7 +117,7 @@ fn the_checker_accepts_a_reroute_only_for_a_pair_without_data() {
     let journal = world.journal.clone();
 
     for (_, record) in &mut world.journal {
-        if let Record::Ruled { policy } = record {
+        if let Record::PolicyLoaded { policy } = record {
             policy.pairs[0].plan.purpose = Purpose::Failover;
         }
     }

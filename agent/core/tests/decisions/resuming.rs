@@ -318,13 +318,13 @@ fn a_stuck_step_whose_page_was_lost_in_a_crash_is_reported_again() {
 #[test]
 fn an_unfenced_request_voided_by_a_restart_is_reissued() {
     let mut world = World::unfenced(policy());
-    assert_eq!(world.request().expect("it is asked").question, Question::Unfenced);
+    assert_eq!(world.request().expect("it is asked").question, RequestKind::Unfenced);
 
     world.restart();
     assert!(world.request().is_none());
     world.second();
 
-    assert_eq!(world.request().expect("it is asked again").question, Question::Unfenced);
+    assert_eq!(world.request().expect("it is asked again").question, RequestKind::Unfenced);
 }
 
 #[test]
@@ -597,7 +597,7 @@ fn a_switch_that_cannot_be_read_back_is_not_resent_without_an_operator() {
 
     let order = world.orders().pop().expect("the human ordered it");
     let note = &order.notes[&format!("{step}/{}", SentUnread::KEY)];
-    assert!(!SentUnread::needs_a_human(note, order.attempt), "one retry is enough: {note:?} in try {}", order.attempt);
+    assert!(!SentUnread::needs_operator(note, order.attempt), "one retry is enough: {note:?} in try {}", order.attempt);
 }
 
 #[test]
@@ -613,11 +613,11 @@ fn a_refused_switch_resumes_automatically_after_a_restart() {
 fn only_a_retry_after_the_notification_resends_an_unread_switch() {
     let reported = SentUnread::Told { attempt: 2 }.to_string();
 
-    assert!(SentUnread::needs_a_human(&reported, 2));
-    assert!(!SentUnread::needs_a_human(&reported, 3));
-    assert!(SentUnread::needs_a_human(&SentUnread::UnderWay.to_string(), 1));
-    assert!(!SentUnread::needs_a_human(&SentUnread::Refused.to_string(), 1));
-    assert!(SentUnread::needs_a_human("a text of another version", 7));
+    assert!(SentUnread::needs_operator(&reported, 2));
+    assert!(!SentUnread::needs_operator(&reported, 3));
+    assert!(SentUnread::needs_operator(&SentUnread::UnderWay.to_string(), 1));
+    assert!(!SentUnread::needs_operator(&SentUnread::Refused.to_string(), 1));
+    assert!(SentUnread::needs_operator("a text of another version", 7));
 }
 
 #[test]

@@ -44,7 +44,7 @@ fn a_failed_self_check_at_the_point_of_no_return_cancels_the_run() {
     world.done(Step::Quiesce);
     world.event(Event::SelfRead { check: 0, observation: world.observe(DOWN) });
 
-    assert!(matches!(world.run_state().phase, Phase::BringingBack { .. }), "at once");
+    assert!(matches!(world.run_state().phase, Phase::RollingBack { .. }), "at once");
     world.play_until(None);
     assert!(matches!(ending(&world), Some(Ending::Stopped { .. })));
 }
@@ -73,7 +73,7 @@ fn a_stall_at_the_point_of_no_return_stops_the_run() {
     world.now = world.now + secs(5);
     world.event(Event::Tick);
 
-    assert!(matches!(world.run_state().phase, Phase::BringingBack { .. }));
+    assert!(matches!(world.run_state().phase, Phase::RollingBack { .. }));
 }
 
 #[test]
@@ -355,7 +355,7 @@ fn writes_get_a_new_epoch_after_another_lease_holder() {
     world.play_until(None);
 
     assert!(world.orders().iter().all(|o| o.epoch == before + 4), "of those that are sent from here on");
-    let led = |r: &Record| matches!(r, Record::Led { epoch, .. } if *epoch == before + 4);
+    let led = |r: &Record| matches!(r, Record::LeaseTakenOver { epoch, .. } if *epoch == before + 4);
     assert_eq!(world.journal.iter().filter(|(_, r)| led(r)).count(), 1);
     assert!(world.durable().epoch > before + 4);
 }

@@ -474,7 +474,7 @@ fn an_unreadable_quorum_is_not_reported_again_after_a_failed_self_check() {
 
     let blind = |r: &Record| matches!(r, Record::Paged { kind: PageKind::Blind, .. });
     assert_eq!(world.records(blind), 1);
-    assert!(world.records(|r| matches!(r, Record::Doubt { why: None })) > 0, "the daemon stood still");
+    assert!(world.records(|r| matches!(r, Record::SelfCheckFailure { why: None })) > 0, "the daemon stood still");
 }
 
 #[test]

@@ -77,7 +77,7 @@ fn this_daemon_is_not_its_own_witness() {
     // Nor is it a sign of life.
     world.witness = Says::Up;
     world.run(3);
-    assert_eq!(world.records(|r| matches!(r, Record::Life { .. })), 0);
+    assert_eq!(world.records(|r| matches!(r, Record::SignOfLife { .. })), 0);
 }
 
 #[test]

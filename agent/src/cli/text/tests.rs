@@ -134,7 +134,7 @@ fn nobodys_words_pass_for_a_line_of_the_status_or_of_why() {
         pair.would_flip = vec![forged.into()];
         pair.pause = Some(Pause { by: forged.into(), reason: forged.into(), until_wall_ms: None });
         let mut run = crate::samples::run();
-        run.phase = Phase::BringingBack { why: forged.into() };
+        run.phase = Phase::RollingBack { why: forged.into() };
         run.steps[0].status = StepStatus::Skipped { by: forged.into(), reason: forged.into() };
         pair.run = Some(run);
     };

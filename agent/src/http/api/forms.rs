@@ -158,7 +158,7 @@ fn own_path(next: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use understudy_core::{ANY_LOSS, Question};
+    use understudy_core::{ANY_LOSS, RequestKind};
 
     use super::*;
     use crate::samples::request;
@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn a_yes_carries_the_consents_that_were_typed_and_none_without_them() {
-        let over = Request { needs_loss_consent: true, question: Question::Unfenced, ..request() };
+        let over = Request { needs_loss_consent: true, question: RequestKind::Unfenced, ..request() };
         let approve = |loss_ms: Option<u64>, unfenced: Option<&str>, reason: Option<&str>| Order::Approve {
             request: "nexus-1".into(),
             accept_unfenced: unfenced.map(str::to_owned),

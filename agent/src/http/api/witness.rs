@@ -5,7 +5,7 @@
 
 use understudy_config::Config;
 use understudy_core::{Domain, DomainState, PairView, Reading, Reason, Site, Speaker, View, WitnessKind};
-use understudy_probes::{DomainSeen, Testimony, is_our_nonce, our_place};
+use understudy_probes::{DomainReport, WitnessResponse, host_id, is_our_nonce};
 
 use crate::resources::lease;
 
@@ -22,19 +22,19 @@ pub fn speaker(config: &Config) -> Speaker {
     // Where it can be neither read nor written the journal cannot either, and the process is about to end.
     let id = lease::directory(&config.state.file).unwrap_or_else(|_| uuid::Uuid::new_v4().to_string());
     let rehearsed = config.pairs.iter().all(understudy_config::Pair::is_rehearsed);
-    let place = if rehearsed { None } else { our_place() };
+    let place = if rehearsed { None } else { host_id() };
     Speaker { id, site: config.site.clone(), place, is_asker: false, is_beside_asker: false }
 }
 
 /// What `view` says of `pair`.
 ///
 /// - `speaker`: how this witness identifies itself.
-pub fn testimony(view: &View, pair: &PairView, kind: WitnessKind, nonce: &str, speaker: &Speaker) -> Testimony {
+pub fn testimony(view: &View, pair: &PairView, kind: WitnessKind, nonce: &str, speaker: &Speaker) -> WitnessResponse {
     let seen = pair.domains.iter().filter_map(|(domain, state)| {
         let reading = reading_of(pair, *domain, *state)?;
-        Some(DomainSeen { domain: *domain, reading })
+        Some(DomainReport { domain: *domain, reading })
     });
-    Testimony {
+    WitnessResponse {
         nonce: nonce.to_owned(),
         pair: pair.name.clone(),
         kind,
@@ -73,7 +73,7 @@ mod tests {
 
         let said = testimony(&view, &view.pairs[0], WitnessKind::ThirdSite, "12345678", &us());
 
-        assert_eq!(said.domains, [DomainSeen { domain: Domain::Service, reading: Reading::Down(Reason::Refused) }]);
+        assert_eq!(said.domains, [DomainReport { domain: Domain::Service, reading: Reading::Down(Reason::Refused) }]);
         assert!(!said.blind);
     }
 

@@ -146,7 +146,9 @@ impl Action {
         match self {
             Self::Retry => language.retry_effect(step),
             Self::Skip => language.skip_effect(step),
-            Self::Abandon if open_run(pair).is_some_and(Run::is_beyond_return) => language.abandon_late_effect().into(),
+            Self::Abandon if open_run(pair).is_some_and(Run::is_past_no_return) => {
+                language.abandon_late_effect().into()
+            }
             Self::Abandon => language.abandon_early_effect().into(),
             Self::Return if pair.purpose == Purpose::Route => language.return_route_effect(from),
             Self::Return if has_swapped(pair) => language.return_promote_effect(from, to),
@@ -186,7 +188,7 @@ fn has_swapped(pair: &PairView) -> bool {
 
 /// Changes whenever a confirmation that was shown before would no longer be true.
 pub fn situation(pair: &PairView) -> String {
-    let run = open_run(pair).map(|run| format!("{}/{}", run.id, run.is_beyond_return())).unwrap_or_default();
+    let run = open_run(pair).map(|run| format!("{}/{}", run.id, run.is_past_no_return())).unwrap_or_default();
     format!("{}/{run}/{}", pair.epoch, stuck(pair).map(|(_, step)| step.to_string()).unwrap_or_default())
 }
 

@@ -1,7 +1,7 @@
 //! An open approval request: the possible loss, the consequences of each answer, and the form.
 
 use maud::{Markup, html};
-use understudy_core::{Now, PairView, Question, Request, Run, RunKind};
+use understudy_core::{Now, PairView, Request, RequestKind, Run, RunKind};
 use understudy_words::question::{Consents, accepted_loss};
 use understudy_words::text::{date_time, one_line};
 
@@ -131,10 +131,10 @@ fn consequences(pair: &PairView, request: &Request, reader: &Reader) -> (String,
     let (from, to) = from_and_to(pair, language);
     match (request.question, request.kind) {
         (_, RunKind::Reroute) => (language.yes_reroute(to), language.no_failover(from)),
-        (Question::Failover, RunKind::Takeover) => (language.yes_takeover(from, to), language.no_failover(from)),
-        (Question::Failover, _) => (language.yes_failover(from, to), language.no_failover(from)),
-        (Question::Unfenced, RunKind::Failover) => (language.yes_unfenced(from), language.no_unfenced().into()),
-        (Question::Unfenced, _) => (language.yes_unfenced(from), language.no_takeover(from)),
+        (RequestKind::Failover, RunKind::Takeover) => (language.yes_takeover(from, to), language.no_failover(from)),
+        (RequestKind::Failover, _) => (language.yes_failover(from, to), language.no_failover(from)),
+        (RequestKind::Unfenced, RunKind::Failover) => (language.yes_unfenced(from), language.no_unfenced().into()),
+        (RequestKind::Unfenced, _) => (language.yes_unfenced(from), language.no_takeover(from)),
     }
 }
 

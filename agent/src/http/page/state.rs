@@ -1,7 +1,7 @@
 //! The state of a pair as a colour and a badge, and its run in words.
 
 use maud::{Markup, html};
-use understudy_core::{Ending, FenceOutcome, Now, PairView, Phase, ProtectionState, Question, Request, Run};
+use understudy_core::{Ending, FenceOutcome, Now, PairView, Phase, ProtectionState, Request, RequestKind, Run};
 use understudy_words::text::between;
 
 use crate::i18n::Language;
@@ -58,8 +58,8 @@ pub fn from_and_to(pair: &PairView, language: Language) -> (&str, &str) {
 pub fn asked(pair: &PairView, request: &Request, language: Language) -> String {
     let (from, to) = from_and_to(pair, language);
     match request.question {
-        Question::Failover => language.ask_failover(to),
-        Question::Unfenced => language.ask_unfenced(from),
+        RequestKind::Failover => language.ask_failover(to),
+        RequestKind::Unfenced => language.ask_unfenced(from),
     }
 }
 
@@ -88,7 +88,7 @@ pub fn run_state<'a>(pair: &PairView, run: &'a Run, now: Now, language: Language
         Phase::Ended { ending: Ending::Abandoned { by, reason }, .. } => {
             language.run_abandoned(language.person(by), reason)
         }
-        Phase::BringingBack { why } => return (language.run_stopping().into(), Some(why)),
+        Phase::RollingBack { why } => return (language.run_stopping().into(), Some(why)),
         Phase::Forward => match run.stuck().next() {
             Some(step) => language.run_stuck(language.step_name(step)),
             None => {

@@ -23,7 +23,7 @@ fn whatever_others_have_said_stays_text_on_every_page() {
         pair.pause = Some(Pause { by: FORGED.into(), reason: FORGED.into(), until_wall_ms: None });
         pair.request = Some(Request { why_unknown: Some(FORGED.into()), ..request() });
         let mut run = run();
-        run.phase = Phase::BringingBack { why: FORGED.into() };
+        run.phase = Phase::RollingBack { why: FORGED.into() };
         run.steps[0].status = StepStatus::Skipped { by: FORGED.into(), reason: FORGED.into() };
         pair.run = Some(run);
     });

@@ -88,7 +88,7 @@ impl Ledger {
             self.range.get_or_insert_with(|| [here(), here()])[1] = here();
         }
         self.view.apply(record, entry.at);
-        if let Record::Ruled { policy } = record {
+        if let Record::PolicyLoaded { policy } = record {
             for rules in policy.pairs.iter().filter(|rules| self.only.as_ref().is_none_or(|only| *only == rules.name)) {
                 let new = || Tally { until_ms: at_ms, ..Tally::default() };
                 let tally = self.pairs.entry(rules.name.clone()).or_insert_with(new);
@@ -209,7 +209,7 @@ impl Ledger {
             took_ms: ended_at(run).map(|at| between(run.started, at)),
             ending: match &run.phase {
                 Phase::Ended { ending, .. } => Some(ending.clone()),
-                Phase::Forward | Phase::BringingBack { .. } => None,
+                Phase::Forward | Phase::RollingBack { .. } => None,
             },
             unfenced: matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. })),
             ready_after_ms: run.ready_at().map(|at| between(run.started, at)),

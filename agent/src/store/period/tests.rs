@@ -27,7 +27,7 @@ fn a_period_is_a_month_or_a_year() {
 /// A start, after which the pair is healthy and has a copy of that moment.
 fn start(minute: u64) -> Vec<(Now, Record)> {
     let up = Record::Verdict { pair: pair(), from: Verdict::Suspect, to: Verdict::Up, cause: String::new() };
-    let records = [started(), Record::Ruled { policy: Box::new(policy()) }, up, copied(minute).1];
+    let records = [started(), Record::PolicyLoaded { policy: Box::new(policy()) }, up, copied(minute).1];
     records.map(|record| (at(minute * MINUTE), record)).into()
 }
 

@@ -62,7 +62,7 @@ impl<'a> Search<'a> {
 
     /// Takes in the next entry.
     pub fn see(&mut self, entry: &Entry) {
-        if let Record::Ruled { policy } = &entry.record {
+        if let Record::PolicyLoaded { policy } = &entry.record {
             self.rules.clone_from(&policy.pairs);
         }
         let Some(pair) = entry.record.pair() else { return };
@@ -280,14 +280,14 @@ fn outcome_of(run: &Run) -> Outcome {
         Phase::Ended { ending: Ending::Succeeded, .. } => Outcome::Succeeded,
         Phase::Ended { ending: Ending::Stopped { .. }, .. } => Outcome::Stopped,
         Phase::Ended { ending: Ending::Abandoned { .. }, .. } => Outcome::Abandoned,
-        Phase::Forward | Phase::BringingBack { .. } if run.stuck().next().is_some() => Outcome::Stuck,
-        Phase::Forward | Phase::BringingBack { .. } => Outcome::UnderWay,
+        Phase::Forward | Phase::RollingBack { .. } if run.stuck().next().is_some() => Outcome::Stuck,
+        Phase::Forward | Phase::RollingBack { .. } => Outcome::UnderWay,
     }
 }
 
 fn why_of(run: &Run) -> Option<String> {
     match &run.phase {
-        Phase::Ended { ending: Ending::Stopped { why }, .. } | Phase::BringingBack { why } => Some(why.clone()),
+        Phase::Ended { ending: Ending::Stopped { why }, .. } | Phase::RollingBack { why } => Some(why.clone()),
         Phase::Ended { ending: Ending::Abandoned { by, reason }, .. } => Some(format!("{by}: {reason}")),
         Phase::Ended { ending: Ending::Succeeded, .. } | Phase::Forward => None,
     }

@@ -105,6 +105,6 @@ pub fn approver(authority: &Authority) -> Option<String> {
         Authority::Approved { by, .. } | Authority::Forced { by, .. } | Authority::Ordered { by, .. } => {
             (by != SCHEDULE).then(|| Language::English.person(by))
         }
-        Authority::Automatic { .. } | Authority::Nobody => None,
+        Authority::Automatic { .. } | Authority::Unapproved => None,
     }
 }

@@ -214,7 +214,7 @@ fn what_others_did_in_the_same_instant_parts_no_story() {
 fn targets_stand_beside_results_and_a_miss_is_named() {
     let with_target = |seconds| {
         let mut records = failover();
-        let Record::Ruled { policy } = &mut records[1].1 else { panic!("the second record has the settings") };
+        let Record::PolicyLoaded { policy } = &mut records[1].1 else { panic!("the second record has the settings") };
         policy.pairs[0].rto_max = Some(std::time::Duration::from_secs(seconds));
         report(&entries(records), &run_id()).unwrap()
     };

@@ -13,16 +13,16 @@ pub fn line(record: &Record, sites: &SiteNames) {
     let pair = record.pair().map_or("", |pair| pair.as_str());
     match record {
         Record::Started { version, config_digest } => info!(version, config = config_digest, "started"),
-        Record::Ruled { policy } => debug!(pairs = policy.pairs.len(), "policy in force"),
+        Record::PolicyLoaded { policy } => debug!(pairs = policy.pairs.len(), "policy in force"),
         Record::Snapshot { pairs } => debug!(pairs = pairs.len(), "journal segment started"),
         Record::SelfCheck { check, from, to } => info!(check, %from, %to, "self-check changed"),
-        Record::Doubt { why: Some(why) } => warn!(cause = why, "self-check failed, failover suspended"),
-        Record::Doubt { why: None } => info!("self-check passed again, failover possible"),
+        Record::SelfCheckFailure { why: Some(why) } => warn!(cause = why, "self-check failed, failover suspended"),
+        Record::SelfCheckFailure { why: None } => info!("self-check passed again, failover possible"),
         Record::Signal { probe, from, to, .. } => info!(pair, probe, %from, %to, "signal changed"),
         Record::Witness { witness, says, .. } => {
             info!(pair, witness, to = says_words(*says, from(sites)), "witness changed")
         }
-        Record::Life { what, .. } => info!(pair, site = from(sites), cause = what, "sign of life"),
+        Record::SignOfLife { what, .. } => info!(pair, site = from(sites), cause = what, "sign of life"),
         Record::Verdict { from, to, cause, .. } => verdict(pair, *from, *to, cause),
         Record::HoldDownBegan { .. } => warn!(pair, "hold-down started"),
         Record::Round { number, held_ms, .. } => debug!(pair, number, held_ms, "round witnessed"),
@@ -74,7 +74,7 @@ pub fn line(record: &Record, sites: &SiteNames) {
             warn!(pair, to = role_name(to), epoch, "role changed: {}", role(sites, to))
         }
         Record::RouteFollowed { .. } => info!(pair, "the route leads to the other site"),
-        Record::Led { epoch, .. } => warn!(pair, epoch, "this daemon took over from another one"),
+        Record::LeaseTakenOver { epoch, .. } => warn!(pair, epoch, "this daemon took over from another one"),
         Record::FenceProven { run, proof, .. } => {
             warn!(pair, %run, cause = proof_words(proof), "the fence allows the run to continue")
         }

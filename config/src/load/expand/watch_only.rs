@@ -231,7 +231,7 @@ pub(crate) fn all_must_agree(written: &mut MergedSettings, pair: &Key) -> Result
     let list = pair.key("probes");
     let mut voters: Vec<Probe> = written.read(&list)?;
     voters.retain(Probe::votes);
-    let domains: BTreeSet<String> = voters.iter().map(|probe| probe.speaks_about().to_string()).collect();
+    let domains: BTreeSet<String> = voters.iter().map(|probe| probe.effective_domain().to_string()).collect();
     let all = json!({ "at_least": domains.len(), "of": domains });
     written.add(&pair.key("site_down_when"), all, Origin::Follows(list));
     Ok(voters)

@@ -118,7 +118,8 @@ pub async fn frozen_agent(directory: PathBuf, console: Console) -> anyhow::Resul
     rehearsal.signal_daemon(Signal::CONT)?;
     let before = rehearsal.journal.newest();
     let doubted = move |entry: &Entry| {
-        entry.seq > before && matches!(&entry.record, Record::Doubt { why: Some(why) } if why.contains("not running"))
+        entry.seq > before
+            && matches!(&entry.record, Record::SelfCheckFailure { why: Some(why) } if why.contains("not running"))
     };
     rehearsal.until_entry("it doubts itself", SOON, doubted).await?;
     let trusted =

@@ -1,7 +1,7 @@
 //! The promote, which runs in a separate process that can succeed, hang or crash, and the step that starts it and
 //! checks its result.
 
-use understudy_core::{Failure, StepOrder, StepResult};
+use understudy_core::{Failure, StepInput, StepResult};
 
 use super::{Input, Next, Task, Write, done, failed};
 use crate::sim::fault::Kind;
@@ -178,7 +178,7 @@ impl Sim<'_> {
     }
 
     /// Reports what is wrong with a finished promote and the images. An operator must act from here on.
-    fn judge(&mut self, order: &StepOrder) -> Option<String> {
+    fn judge(&mut self, order: &StepInput) -> Option<String> {
         let mut wrong = None;
         for promote in &mut self.promotes {
             let spent = promote.judged.is_some_and(|attempt| attempt < order.attempt);

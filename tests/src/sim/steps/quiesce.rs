@@ -61,7 +61,7 @@ impl Sim<'_> {
     /// Journals the next copy that was interrupted by a stop whose answer was lost.
     pub(super) fn note_late(&self, task: &mut Task) -> Option<Next> {
         let known = |image: &Image| task.order.notes.get(&format!("quiesce/{}", CopyNote::key(&image.name)));
-        let intact = |image: &Image| known(image).is_none_or(|note| *note == CopyNote::Whole.to_string());
+        let intact = |image: &Image| known(image).is_none_or(|note| *note == CopyNote::Intact.to_string());
         let late =
             |(n, image): &(usize, &Image)| image.syncing.is_some() && intact(image) && !task.copies.contains_key(n);
         let (n, image) = self.world.images.iter().enumerate().find(late)?;

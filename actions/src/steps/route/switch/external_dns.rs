@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 use understudy_clients::http::{Answer, Endpoint, HttpError, LONGEST_ANSWER, Reach, shown};
 use understudy_clients::text::brief;
 use understudy_config::{Destination, RecordValue, Switch};
-use understudy_core::{Site, StepOrder};
+use understudy_core::{Site, StepInput};
 use url::Url;
 
 use crate::manifests::manifest::Fault;
@@ -161,7 +161,7 @@ impl Provider {
     }
 
     /// The records before the first write of this step. The step may be that of another target.
-    fn first_read(&self, order: Option<&StepOrder>) -> Vec<RecordSet> {
+    fn first_read(&self, order: Option<&StepInput>) -> Vec<RecordSet> {
         let note = order.and_then(|order| order.notes.get(&format!("{}/{BEFORE}", order.step)));
         note.and_then(|note| self.sets_in(note.as_bytes()).ok()).unwrap_or_default()
     }
@@ -231,7 +231,7 @@ impl Route for Provider {
     fn read<'a>(
         &'a self,
         _: &'a ReadContext,
-        order: Option<&'a StepOrder>,
+        order: Option<&'a StepInput>,
     ) -> Later<'a, Result<RouteValue, StepError>> {
         Box::pin(async move {
             let what = format!("failed to read {}", self.with.name);

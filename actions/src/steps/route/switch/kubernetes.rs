@@ -18,7 +18,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use understudy_clients::text::brief;
 use understudy_config::{Destination, Switch};
-use understudy_core::StepOrder;
+use understudy_core::StepInput;
 
 use crate::k8s::call::{self, CallFault, FIELD_MANAGER};
 use crate::manifests::manifest::Fault;
@@ -246,7 +246,7 @@ impl Route for Object {
         format!("{} {}", self.with.kind, self.with.object)
     }
 
-    fn read<'a>(&'a self, ctx: &'a ReadContext, _: Option<&'a StepOrder>) -> Later<'a, Result<RouteValue, StepError>> {
+    fn read<'a>(&'a self, ctx: &'a ReadContext, _: Option<&'a StepInput>) -> Later<'a, Result<RouteValue, StepError>> {
         Box::pin(self.seen(ctx))
     }
 

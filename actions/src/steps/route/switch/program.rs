@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use understudy_clients::text::brief;
 use understudy_config::{CommandHook, Hook, Switch};
-use understudy_core::StepOrder;
+use understudy_core::StepInput;
 
 use crate::manifests::manifest::Fault;
 use crate::steps::route::backend::{self, Reading, Route, RouteValue};
@@ -46,7 +46,7 @@ impl Program {
     }
 }
 
-fn words(ctx: &ReadContext, order: Option<&StepOrder>) -> Words {
+fn words(ctx: &ReadContext, order: Option<&StepInput>) -> Words {
     Words::of(ctx, order, format!("route of {} to {}", ctx.pair.name, ctx.standby_site()))
 }
 
@@ -64,7 +64,7 @@ impl Route for Program {
     fn read<'a>(
         &'a self,
         ctx: &'a ReadContext,
-        order: Option<&'a StepOrder>,
+        order: Option<&'a StepInput>,
     ) -> Later<'a, Result<RouteValue, StepError>> {
         Box::pin(async move {
             let printed = hook::read(&self.hook(&["get"]), &words(ctx, order)).await?;

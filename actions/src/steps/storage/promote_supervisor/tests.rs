@@ -18,12 +18,12 @@ const ARGS: &str = "UNDERSTUDY_TEST_KEEPER_ARGS";
 fn keeper_process() {
     let args = std::env::var(ARGS).expect("other tests run this one as a process");
 
-    let code = keeper_main(args.lines().skip(1).map(OsString::from));
+    let code = supervisor_main(args.lines().skip(1).map(OsString::from));
 
     std::process::exit(if code == ExitCode::SUCCESS { 0 } else { i32::from(REFUSED) });
 }
 
-/// A program that behaves like `understudy` when called with [`KEEPER_COMMAND`].
+/// A program that behaves like `understudy` when called with [`SUPERVISOR_COMMAND`].
 pub(crate) fn program(dir: &Path) -> PathBuf {
     let me = std::env::current_exe().unwrap();
     let test = "steps::storage::promote_supervisor::tests::keeper_process";
@@ -225,7 +225,7 @@ impl Place {
         let program = self.dir.path().join("understudy");
         let program = if program.exists() { program } else { super::tests::program(self.dir.path()) };
         Command::new(program)
-            .args([KEEPER_COMMAND, "--dir"])
+            .args([SUPERVISOR_COMMAND, "--dir"])
             .arg(self.folder.path())
             .args(["--start-before", &start_before.to_string(), "--", "/bin/sh", "-c"])
             .arg(format!("cd {}; echo run >> runs.log; {script}", self.dir.path().display()))

@@ -523,7 +523,7 @@ impl Bench {
         Again { ctx }
     }
 
-    fn order(&mut self, change: impl FnOnce(&mut understudy_core::StepOrder)) {
+    fn order(&mut self, change: impl FnOnce(&mut understudy_core::StepInput)) {
         let mut order = (*self.ctx.order).clone();
         change(&mut order);
         self.ctx.order = Arc::new(order);

@@ -5,14 +5,14 @@
 #[path = "../../../../core/tests/decisions/common/mod.rs"]
 pub mod world;
 
-use understudy_checker::{Checker, Counts, Invariant, Seen, Violation, check};
+use understudy_checker::{Checker, Counts, Invariant, JournalEntry, Violation, check};
 use understudy_core::*;
 pub use world::*;
 
 pub type Journal = Vec<(Now, Record)>;
 
-pub fn entries(journal: &[(Now, Record)]) -> Vec<Seen> {
-    (1..).zip(journal).map(|(seq, (at, record))| Seen { seq, at: *at, record: record.clone() }).collect()
+pub fn entries(journal: &[(Now, Record)]) -> Vec<JournalEntry> {
+    (1..).zip(journal).map(|(seq, (at, record))| JournalEntry { seq, at: *at, record: record.clone() }).collect()
 }
 
 pub fn judge(journal: &[(Now, Record)]) -> Result<Counts, Violation> {
@@ -189,7 +189,7 @@ pub fn with_run(journal: &[(Now, Record)], change: impl Fn(&mut Run)) -> Journal
 /// Changes the policy that the journal was written under.
 pub fn under(journal: &[(Now, Record)], change: impl Fn(&mut Policy)) -> Journal {
     changed(journal, |record| {
-        if let Record::Ruled { policy } = record {
+        if let Record::PolicyLoaded { policy } = record {
             change(policy)
         }
     })
@@ -204,7 +204,7 @@ pub fn started() -> Record {
 }
 
 pub fn self_check_failure() -> Record {
-    Record::Doubt { why: Some("own-api is Down".into()) }
+    Record::SelfCheckFailure { why: Some("own-api is Down".into()) }
 }
 
 /// A checker that has seen all of the journal.

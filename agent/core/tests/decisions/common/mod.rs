@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use understudy_checker::{Seen, Violation};
+use understudy_checker::{JournalEntry, Violation};
 use understudy_core::*;
 
 mod policy;
@@ -142,7 +142,7 @@ impl World {
 
     /// The invariant that the journal breaks so far, if any.
     pub fn violation(&self) -> Option<Violation> {
-        let seen = |(seq, (at, record)): (u64, &(Now, Record))| Seen { seq, at: *at, record: record.clone() };
+        let seen = |(seq, (at, record)): (u64, &(Now, Record))| JournalEntry { seq, at: *at, record: record.clone() };
         understudy_checker::check((1..).zip(&self.journal).map(seen)).err()
     }
 
@@ -304,7 +304,7 @@ impl World {
     }
 
     /// The steps that the core has started and that have no result yet.
-    pub fn orders(&self) -> Vec<StepOrder> {
+    pub fn orders(&self) -> Vec<StepInput> {
         let sent = self.sent.iter().filter_map(|c| match c {
             Command::RunStep { order, .. } => Some((**order).clone()),
             _ => None,
@@ -437,7 +437,7 @@ impl World {
 pub fn ending(world: &World) -> Option<Ending> {
     match world.run_state().phase {
         Phase::Ended { ending, .. } => Some(ending),
-        Phase::Forward | Phase::BringingBack { .. } => None,
+        Phase::Forward | Phase::RollingBack { .. } => None,
     }
 }
 
