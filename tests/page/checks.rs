@@ -33,14 +33,14 @@ pub async fn check(browser: &Browser, name: &str, address: &str) -> BTreeSet<Str
     faults
 }
 
-/// Puts the question on a phone beside the run on a desk, for the front page of the manual, if pictures are wanted.
+/// Puts the overview on a phone beside a protected pair on a desktop, for the front page of the manual, if pictures are wanted.
 pub async fn show_both(browser: &Browser) {
     /// Of both, with room around them.
     const TABLE: Screen = Screen { name: "both", width: 1185, height: 740, is_phone: false };
     let Some(place) = pictures() else { return };
     browser.show_on(TABLE).await.expect("it has a size");
     for (language, name) in [("en", "page.png"), ("zh", "page.zh-CN.png")] {
-        let shown = [("question-phone", 335), ("run-desktop", 810)].map(|(screen, width)| {
+        let shown = [("well-phone", 335), ("protected-desktop", 810)].map(|(screen, width)| {
             let picture = std::fs::read(place.join(format!("{screen}-light-{language}.png"))).expect("it was taken");
             format!("['data:image/png;base64,{}', {width}]", STANDARD.encode(picture))
         });

@@ -140,10 +140,7 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
     becomes(browser, "Down").await;
     faults.extend(check(browser, "asked", &home).await);
     faults.extend(check(browser, "question", &pair).await);
-    browser.reads("If you approve", SOON).await.unwrap();
-    browser.run("document.querySelector('[name=unfenced]')?.click()").await.unwrap();
-    browser.fill("[name=reason]", "PDU 7").await.unwrap();
-    browser.click("[value=approve]").await.unwrap();
+    approve(browser, &pair).await;
 
     browser.reads("Retry the step", RUN).await.unwrap();
     faults.extend(check(browser, "run", &pair).await);
@@ -156,7 +153,7 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
 
     // During a pause the daemon does not fence the old site again.
     browser.click("[data-action=pause]").await.unwrap();
-    browser.fill("[name=reason]", "gz is being repaired").await.unwrap();
+    browser.fill("[name=reason]", "repair").await.unwrap();
     browser.click("[name=confirm]").await.unwrap();
     browser.reads("Paused by maria", NOW).await.unwrap();
     outage.rehearsal.testbed.world.a.restart().await.expect("power is back");
@@ -180,6 +177,22 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
 
     show_both(browser).await;
     assert!(faults.is_empty(), "{}", faults.into_iter().collect::<Vec<_>>().join("\n"));
+}
+
+/// On a busy machine the daemon's self-check may fail, which withdraws the request. Then the next one is answered.
+async fn approve(browser: &Browser, pair: &str) {
+    for _ in 0..3 {
+        browser.go(pair).await.unwrap();
+        browser.reads("If you approve", SOON).await.unwrap();
+        browser.run("document.querySelector('[name=unfenced]')?.click(); window.mark = true").await.unwrap();
+        browser.fill("[name=reason]", "PDU 7").await.unwrap();
+        browser.click("[value=approve]").await.unwrap();
+        browser.until("return !window.mark && document.readyState === 'complete'", NOW).await.unwrap();
+        if browser.run("return !document.getElementById('note')").await.unwrap() == true {
+            return;
+        }
+    }
+    panic!("no approval was accepted:\n{}", browser.text().await.unwrap());
 }
 
 /// Waits until the open page of a pair has this headline.

@@ -27,7 +27,7 @@ messages! {
     do_stay(to): "Stay at {to}", "留在 {to}";
     stay_effect(from, to): "The clone at {to} becomes an independent volume, and a return is no longer possible. The service has no standby until {from} is reprotected.", "{to} 的克隆将成为独立的卷，之后无法再切回。在 {from} 重新建立保护之前，服务没有备用站点。";
     do_pause: "Pause failover", "暂停故障切换";
-    pause_effect: "No failover and no new step starts, even in an outage. Steps that are under way finish. Alerts are still sent.", "即使发生故障，也不会启动故障切换或新的步骤。进行中的步骤会执行完毕。告警照常发送。";
+    pause_effect: "No failover and no new step starts, even in an outage, and an old site that takes writes is not fenced again. Steps that are under way finish. Alerts are still sent.", "即使发生故障，也不会启动故障切换或新的步骤；原站点如果接受写入，也不会被重新隔离。进行中的步骤会执行完毕。告警照常发送。";
     do_resume: "Resume failover", "恢复故障切换";
     resume_effect: "Failovers and steps can start again.", "故障切换和步骤可以再次启动。";
     do_silence: "Silence alerts", "静默告警";

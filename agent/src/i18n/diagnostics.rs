@@ -63,6 +63,10 @@ const PATTERNS: &[(&str, &str)] = &[
     ("{0} did not end within {1} and was killed", "{0} 在 {1} 内未结束，已被终止"),
     ("Connection refused (os error 111)", "连接被拒绝"),
     ("Connection reset by peer (os error 104)", "连接被对方重置"),
+    // Why a run or an attempt was cancelled.
+    ("nothing points to an outage any more", "已没有故障迹象"),
+    ("an outage is suspected", "怀疑发生了故障"),
+    ("called off", "已中止"),
     // Details of steps.
     ("quorum Down in new readings; no sign of life", "新的读取仍显示多数中断；没有存活迹象"),
     (
