@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tokio::time::Instant;
 use understudy_clients::clock::boot_ms;
 use understudy_core::{Step, StepInput, millis};
@@ -66,23 +67,20 @@ impl Permit {
     }
 }
 
-/// A boxed future, so that [`Gatekeeper`] can be a trait object.
-pub type Later<'a, T> = futures::future::BoxFuture<'a, T>;
-
 /// The services that the daemon provides to a step: permits, journal notes and progress.
 pub trait Gatekeeper: Send + Sync {
     /// Reads the lease again and permits one write.
     ///
     /// # Errors
     /// [`StepError::NoLease`] if it is not ours, too short, or cannot be read.
-    fn permit(&self) -> Later<'_, Result<Permit, StepError>>;
+    fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>>;
 
     /// Writes `key = value` into the journal; it is on disk when this returns. Later attempts find it in
     /// [`StepInput::notes`].
     ///
     /// # Errors
     /// [`StepError::NotNoted`] if the journal is not writable or the run was stopped: nothing may be sent then.
-    fn note<'a>(&'a self, key: &'a str, value: String) -> Later<'a, Result<(), StepError>>;
+    fn note<'a>(&'a self, key: &'a str, value: String) -> BoxFuture<'a, Result<(), StepError>>;
 
     /// Shows the progress of the step. Not stored.
     fn progress(&self, text: String);

@@ -25,5 +25,5 @@ mod store;
 mod testing;
 
 pub use chosen::{InUse, in_use, of_run};
-pub use round::{Account, changes, round};
-pub use store::{Trial, Version, may_read, unprotected, versions};
+pub use round::{ExportRound, changes, round};
+pub use store::{Validation, Version, may_read, unprotected, versions};

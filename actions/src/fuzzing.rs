@@ -46,12 +46,12 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("webhook", "switch", of_switch),
     Boundary::new("webhook", "read back", of_read_back),
     Boundary::new("webhook", "records of external-dns", |body| {
-        switch::external_dns::parse_for_fuzzing(body).map_err(|error| error.whole())
+        switch::external_dns::parse_for_fuzzing(body).map_err(|error| error.with_causes())
     }),
     Boundary::new("webhook", "status hook", of_hook),
     Boundary::new("webhook", "age hook", |stdout| {
         let age = hooks::age_in(&String::from_utf8_lossy(stdout));
-        age.map(|age| age.as_secs().to_string()).map_err(|error| error.whole())
+        age.map(|age| age.as_secs().to_string()).map_err(|error| error.with_causes())
     }),
     Boundary::new("dns", "answer to an update", of_update),
     Boundary::new("bundle", "bundle", of_bundle),
@@ -139,22 +139,22 @@ fn of_switch(bytes: &[u8]) -> Read {
     let status = StatusCode::from_bytes(&bytes[..end]).map_err(|error| error.to_string())?;
     let answer = Answer { status, headers: HeaderMap::new(), body: bytes[end + 1..].to_vec().into() };
     let judged = hook::webhook::judge(&route().call, "the balancer", answer);
-    judged.map(|_| "done".into()).map_err(|error| error.of_write("the switch").whole())
+    judged.map(|_| "done".into()).map_err(|error| error.of_write("the switch").with_causes())
 }
 
 fn of_read_back(body: &[u8]) -> Read {
     let read = route().read.as_ref().ok_or("the example reads nothing back")?;
-    webhook::value_in(body, read, || "the route".into()).map_err(|error| error.whole())
+    webhook::value_in(body, read, || "the route".into()).map_err(|error| error.with_causes())
 }
 
 fn of_hook(stdout: &[u8]) -> Read {
     let said = hooks::said_primary(&String::from_utf8_lossy(stdout));
-    said.map(|primary| primary.to_string()).map_err(|error| error.whole())
+    said.map(|primary| primary.to_string()).map_err(|error| error.with_causes())
 }
 
 fn of_update(bytes: &[u8]) -> Read {
     let accepted = dns_update::parse_for_fuzzing(update(), TSIG_KEY, bytes);
-    accepted.map(|()| "done".into()).map_err(|error| error.whole())
+    accepted.map(|()| "done".into()).map_err(|error| error.with_causes())
 }
 
 /// Accepted objects are returned as JSON, so that they can be inspected.

@@ -1,6 +1,6 @@
 //! Runs a user-supplied hook: a program or a webhook.
 //!
-//! In: the hook and its [`Words`]. Out: what it printed or answered. A program runs without a shell, with the limits of
+//! In: the hook and its [`TemplateVars`]. Out: what it printed or answered. A program runs without a shell, with the limits of
 //! [`understudy_clients::process`]. Start reading at [`read`] and [`write()`].
 
 pub(crate) mod template;
@@ -14,7 +14,7 @@ use understudy_config::{CommandHook, Hook, Webhook};
 
 use self::webhook::WebhookError;
 use crate::context::under_lease;
-use crate::{Gatekeeper, Permit, StepError, Words};
+use crate::{Gatekeeper, Permit, StepError, TemplateVars};
 
 /// Why a hook that changes something is not run if the lease expires too soon.
 pub(crate) const NO_TIME: &str = "the lease leaves no time for the hook";
@@ -23,7 +23,7 @@ pub(crate) const NO_TIME: &str = "the lease leaves no time for the hook";
 ///
 /// # Errors
 /// [`StepError::Transient`] or [`StepError::Permanent`].
-pub async fn read(hook: &Hook, words: &Words) -> Result<String, StepError> {
+pub async fn read(hook: &Hook, words: &TemplateVars) -> Result<String, StepError> {
     match hook {
         Hook::Command(command) => deliver(command, words, Vec::new(), Vec::new()).await.map_err(ProgramError::of_read),
         Hook::Webhook(call) => {
@@ -36,7 +36,12 @@ pub async fn read(hook: &Hook, words: &Words) -> Result<String, StepError> {
 ///
 /// # Errors
 /// [`StepError::Unknown`] if its effect is unknown, [`StepError::NoLease`] if the lease expires too soon.
-pub async fn write(hook: &Hook, words: &Words, permit: Permit, gate: &dyn Gatekeeper) -> Result<String, StepError> {
+pub async fn write(
+    hook: &Hook,
+    words: &TemplateVars,
+    permit: Permit,
+    gate: &dyn Gatekeeper,
+) -> Result<String, StepError> {
     match hook {
         Hook::Command(command) => {
             let call = program(command, words);
@@ -59,7 +64,7 @@ pub async fn write(hook: &Hook, words: &Words, permit: Permit, gate: &dyn Gateke
 /// [`ProgramError`].
 pub(crate) async fn deliver(
     hook: &CommandHook,
-    words: &Words,
+    words: &TemplateVars,
     env: Vec<(String, String)>,
     stdin: Vec<u8>,
 ) -> Result<String, ProgramError> {
@@ -70,7 +75,7 @@ pub(crate) async fn deliver(
 }
 
 /// Calls a webhook, and returns its answer.
-pub(crate) async fn webhook(call: &Webhook, words: &Words, limit: Duration) -> Result<String, WebhookError> {
+pub(crate) async fn webhook(call: &Webhook, words: &TemplateVars, limit: Duration) -> Result<String, WebhookError> {
     let data = json!({ "run": words.run, "step": words.step, "epoch": words.epoch, "message": words.message });
     let answer = webhook::call(call, words, data, limit).await?;
     Ok(String::from_utf8_lossy(&answer).into_owned())
@@ -105,7 +110,7 @@ impl ProgramError {
     }
 }
 
-fn program(hook: &CommandHook, words: &Words) -> Call {
+fn program(hook: &CommandHook, words: &TemplateVars) -> Call {
     // The message contains the program but not its arguments, which may be secrets.
     let name = format!("hook {}", hook.command.first().map_or("(empty)", String::as_str));
     Call { env: env(words), may_start_daemons: true, ..Call::new(name, hook.command.clone(), hook.timeout.0) }
@@ -124,7 +129,7 @@ fn said(name: String, answer: Result<Answer, CallError>) -> Result<String, Progr
 }
 
 /// The environment variables of a program.
-pub(crate) fn env(words: &Words) -> Vec<(String, String)> {
+pub(crate) fn env(words: &TemplateVars) -> Vec<(String, String)> {
     [
         ("UNDERSTUDY_PAIR", &words.pair),
         ("UNDERSTUDY_SITE", &words.site),

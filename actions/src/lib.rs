@@ -19,8 +19,8 @@ mod steps;
 pub use context::done::StepDone;
 pub use context::error::{Failed, StepError};
 pub use context::read::ReadContext;
-pub use context::{Context, Gatekeeper, Later, Permit};
-pub use hook::template::{Secrets, UnknownVariable, VARIABLES, Words, fill};
+pub use context::{Context, Gatekeeper, Permit};
+pub use hook::template::{Secrets, TemplateVars, UnknownVariable, VARIABLES, fill};
 pub use steps::fence::parts::describe as describe_fence;
 pub use steps::run;
 

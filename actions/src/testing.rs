@@ -10,13 +10,14 @@ mod servers;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use understudy_config::Pair;
 use understudy_core::{LossBound, Step, StepInput};
 
 pub use self::servers::{nobody, scripted, serve, silent};
-use crate::{Context, Gatekeeper, Later, Permit, StepError, support};
+use crate::{Context, Gatekeeper, Permit, StepError, support};
 
 pub fn yaml<T: DeserializeOwned>(text: &str) -> T {
     serde_saphyr::from_str(text).unwrap_or_else(|error| panic!("{error}\n{text}"))
@@ -35,7 +36,7 @@ pub struct Gate {
 }
 
 impl Gatekeeper for Gate {
-    fn permit(&self) -> Later<'_, Result<Permit, StepError>> {
+    fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>> {
         if let Some(left) = self.lease_lasts.lock().unwrap().as_mut() {
             match left.checked_sub(1) {
                 Some(fewer) => *left = fewer,
@@ -47,7 +48,7 @@ impl Gatekeeper for Gate {
         Box::pin(async move { Ok(lasts.map_or_else(permit, |lasts| Permit::until(Instant::now() + lasts))) })
     }
 
-    fn note<'a>(&'a self, key: &'a str, value: String) -> Later<'a, Result<(), StepError>> {
+    fn note<'a>(&'a self, key: &'a str, value: String) -> BoxFuture<'a, Result<(), StepError>> {
         self.notes.lock().unwrap().push((key.to_owned(), value));
         Box::pin(async { Ok(()) })
     }

@@ -273,16 +273,16 @@ pub async fn until(what: &str, mut done: impl FnMut() -> bool) {
 #[track_caller]
 pub fn permanent<T: std::fmt::Debug>(result: Result<T, StepError>) -> String {
     let error = result.unwrap_err();
-    assert!(matches!(error, StepError::Permanent { .. }), "{}", error.whole());
-    error.whole()
+    assert!(matches!(error, StepError::Permanent { .. }), "{}", error.with_causes());
+    error.with_causes()
 }
 
 /// The message of a promotion that was refused before any attempt started one.
 #[track_caller]
 pub fn refused<T: std::fmt::Debug>(result: Result<T, StepError>) -> String {
     let error = result.unwrap_err();
-    assert!(matches!(error, StepError::Refused(_)), "{}", error.whole());
-    error.whole()
+    assert!(matches!(error, StepError::Refused(_)), "{}", error.with_causes());
+    error.with_causes()
 }
 
 /// Whether a JSON file in a promotion's folder exists and is complete.

@@ -18,7 +18,7 @@ mod yaml;
 
 pub use check::{BODY_VARIABLES, CheckResult, Location, Severity, check, check_failover_files, check_settings};
 pub use host::kubeconfig::{Kubeconfig, KubeconfigError};
-pub use host::ownership::{Hand, Who, writers_of};
+pub use host::ownership::{Principal, Writer, writers_of};
 pub use host::program::program;
 pub use host::proxy::{ProxyError, proxy_of_environment};
 pub use host::site::run_at;

@@ -193,7 +193,7 @@ pub(crate) fn read(path: &Path) -> Result<String, LoadError> {
 mod tests {
     use super::*;
     use crate::samples::{LEAST, changed, load, load_with, refusal};
-    use crate::{Look, Span};
+    use crate::{ProbeKind, Span};
 
     #[test]
     fn an_unknown_key_is_named_with_its_place_and_the_likely_word() {
@@ -349,7 +349,7 @@ mod tests {
         let pair = &loaded.config.pairs[0];
         assert_eq!(pair.hold_down, Span::secs(120));
         assert_eq!(pair.probes[1].fall, 5);
-        assert!(matches!(pair.probes[0].look, Look::Http(_)), "what no variable names stays as it was");
+        assert!(matches!(pair.probes[0].kind, ProbeKind::Http(_)), "what no variable names stays as it was");
         assert_eq!(loaded.config.doubt.stall, Span::secs(3));
         assert_eq!(
             loaded.sources,

@@ -8,7 +8,9 @@ use understudy_core as core;
 use understudy_core::{Domain, ImageName, Mode, PairName, Policy, Purpose, Site};
 
 use crate::load::digest;
-use crate::{Config, Doubt, Limits, Loaded, Look, Pair, Probe, RouteTarget, SelfCheck, Storage, Takeover, Witness};
+use crate::{
+    Config, Limits, Loaded, Pair, Probe, ProbeKind, RouteTarget, SelfCheck, SelfCheckLimits, Storage, Takeover, Witness,
+};
 
 /// The look at the copy's age, which a pair with an age hook has beside the probes of the file.
 pub const COPY_AGE: &str = "copy-age";
@@ -26,7 +28,8 @@ impl Loaded {
     #[must_use]
     pub fn policy(&self) -> Policy {
         let config = &self.config;
-        let Doubt { stall, clock_jump, blind_for, page_after, automatic_max, automatic_window } = config.doubt;
+        let SelfCheckLimits { stall, clock_jump, blind_for, page_after, automatic_max, automatic_window } =
+            config.doubt;
         Policy {
             config_digest: self.digest.clone(),
             site: config.site.clone(),
@@ -61,19 +64,10 @@ impl SelfCheck {
     /// The group it belongs to: what looks at the world outside may stand in for another such look, our own cluster may not.
     #[must_use]
     pub fn effective_group(&self) -> Option<&str> {
-        match (&self.group, &self.look) {
+        match (&self.group, &self.kind) {
             (Some(group), _) => Some(group),
-            (None, Look::Http(_) | Look::Tcp(_) | Look::Dns(_)) => Some(NEUTRAL),
-            (
-                None,
-                Look::Nexus(_)
-                | Look::Kubernetes(_)
-                | Look::RbdMirror(_)
-                | Look::Rook(_)
-                | Look::Ceph(_)
-                | Look::Exec(_)
-                | Look::Kind(_),
-            ) => None,
+            (None, ProbeKind::Http(_) | ProbeKind::Tcp(_) | ProbeKind::Dns(_)) => Some(NEUTRAL),
+            (None, _) => None,
         }
     }
 }
@@ -185,8 +179,8 @@ fn pair_policy(pair: &Pair, config: &Config) -> core::PairPolicy {
 
 /// What a service is called that is only watched: its host, as people know it.
 fn watched_host(pair: &Pair) -> Option<String> {
-    let of_probe = pair.probes.iter().find_map(|probe| match &probe.look {
-        Look::Http(http) => Some(&http.url),
+    let of_probe = pair.probes.iter().find_map(|probe| match &probe.kind {
+        ProbeKind::Http(http) => Some(&http.url),
         _ => None,
     });
     let url = pair.nexus.as_ref().map(|nexus| &nexus.public.url).or(of_probe);

@@ -1,7 +1,7 @@
 //! The result of a probe, before its time is added.
 //!
-//! In: results of sockets and programs. Out: a [`Measurement`], which [`Probe::look`](crate::Probe::look) completes to a
-//! [`Look`](crate::Look).
+//! In: results of sockets and programs. Out: a [`Measurement`], which [`Probe::measure`](crate::Probe::measure) completes to a
+//! [`ProbeResult`](crate::ProbeResult).
 
 pub(crate) mod program;
 

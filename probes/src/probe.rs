@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use understudy_config::{self as config, Look as Kind, Pair, SelfCheck};
+use understudy_config::{self as config, Pair, ProbeKind as Kind, SelfCheck};
 use understudy_core::{Purpose, Site, millis};
 
 use crate::context::ProbeContext;
@@ -21,8 +21,8 @@ use crate::kinds::rbd_mirror::RbdMirror;
 use crate::kinds::rook::Rook;
 use crate::kinds::tcp::Tcp;
 use crate::measurement::{Measurement, answered};
-use crate::result::Look;
-use crate::schedule::{Late, Looks};
+use crate::result::ProbeResult;
+use crate::schedule::{Late, Periodic};
 use crate::{ProbeError, clock};
 
 /// A probe of a site. It keeps no connection, no task and no timer.
@@ -60,7 +60,7 @@ impl Probe {
         let connect_within = probe.connect_timeout.map_or_else(|| two_thirds(probe.timeout.0), |span| span.0);
         let period = probe.period.0;
         let place = ProbeContext { name: &probe.name, pair: Some((pair, site)), config, period, connect_within };
-        let prober = Prober::new(&probe.look, &place, shared).await?;
+        let prober = Prober::new(&probe.kind, &place, shared).await?;
         Ok(Self { prober, period, timeout: probe.timeout.0 })
     }
 
@@ -75,7 +75,7 @@ impl Probe {
     ) -> Result<Self, ProbeError> {
         let (period, connect_within) = (check.period.0, two_thirds(check.timeout.0));
         let place = ProbeContext { name: &check.name, pair: None, config, period, connect_within };
-        let prober = Prober::new(&check.look, &place, shared).await?;
+        let prober = Prober::new(&check.kind, &place, shared).await?;
         Ok(Self { prober, period, timeout: check.timeout.0 })
     }
 
@@ -93,63 +93,65 @@ impl Probe {
 
     /// Runs once; never takes longer than [`Probe::timeout`]. [`watch`](crate::watch) and [`probe_now`](crate::probe_now)
     /// find out whether our own machine was late.
-    pub async fn look(&self) -> Look {
+    pub async fn measure(&self) -> ProbeResult {
         let started = clock::since_boot();
-        let measurement = self.prober.look(self.timeout).await;
+        let measurement = self.prober.measure(self.timeout).await;
         let latency = clock::since_boot().saturating_sub(started);
-        Look::of(measurement, millis(started), u32::try_from(latency.as_millis()).unwrap_or(u32::MAX))
+        ProbeResult::of(measurement, millis(started), u32::try_from(latency.as_millis()).unwrap_or(u32::MAX))
     }
 }
 
-impl Looks for Probe {
-    type Seen = Look;
+impl Periodic for Probe {
+    type Seen = ProbeResult;
 
-    fn look(&self) -> impl Future<Output = Look> + Send {
-        Probe::look(self)
+    fn measure(&self) -> impl Future<Output = ProbeResult> + Send {
+        Probe::measure(self)
     }
 
     fn timeout(&self) -> Duration {
         Probe::timeout(self)
     }
 
-    fn late(&self, late: Late) -> Look {
-        Look::late(&late)
+    fn late(&self, late: Late) -> ProbeResult {
+        ProbeResult::late(&late)
     }
 }
 
 impl Prober {
-    async fn new(look: &Kind, place: &ProbeContext<'_>, shared: &mut Shared) -> Result<Self, ProbeError> {
-        Ok(match look {
-            Kind::Nexus(look) => Prober::Nexus(Box::new(Nexus::new(*look, place, shared)?)),
+    async fn new(settings: &Kind, place: &ProbeContext<'_>, shared: &mut Shared) -> Result<Self, ProbeError> {
+        Ok(match settings {
+            Kind::Nexus(settings) => Prober::Nexus(Box::new(Nexus::new(*settings, place, shared)?)),
             Kind::Kubernetes(which) => Prober::Kubernetes(Box::new(Kubernetes::new(*which, place, shared).await?)),
-            Kind::RbdMirror(look) => Prober::RbdMirror(RbdMirror::new(look, &place.pair("rbd_mirror")?.0.storage)?),
-            Kind::Rook(look) => Prober::Rook(Box::new(Rook::new(look, place, shared).await?)),
-            Kind::Ceph(look) => Prober::Ceph(Ceph::new(look)?),
-            Kind::Http(look) => {
-                let is_only_watched = place.pair.is_some_and(|(pair, _)| pair.purpose() == Purpose::Watch);
-                Prober::Http(Box::new(Http::new(look, place.connect_within, is_only_watched, &mut shared.net)?))
+            Kind::RbdMirror(settings) => {
+                Prober::RbdMirror(RbdMirror::new(settings, &place.pair("rbd_mirror")?.0.storage)?)
             }
-            Kind::Tcp(look) => Prober::Tcp(Tcp::new(look, place.connect_within, &mut shared.net)?),
-            Kind::Exec(look) => Prober::Exec(Exec::new(look)?),
-            Kind::Dns(look) => Prober::Dns(Box::new(Dns::new(look)?)),
-            Kind::Kind(look) => Prober::Certificate(Box::new(Certificate::new(look, place, shared)?)),
+            Kind::Rook(settings) => Prober::Rook(Box::new(Rook::new(settings, place, shared).await?)),
+            Kind::Ceph(settings) => Prober::Ceph(Ceph::new(settings)?),
+            Kind::Http(settings) => {
+                let is_only_watched = place.pair.is_some_and(|(pair, _)| pair.purpose() == Purpose::Watch);
+                Prober::Http(Box::new(Http::new(settings, place.connect_within, is_only_watched, &mut shared.net)?))
+            }
+            Kind::Tcp(settings) => Prober::Tcp(Tcp::new(settings, place.connect_within, &mut shared.net)?),
+            Kind::Exec(settings) => Prober::Exec(Exec::new(settings)?),
+            Kind::Dns(settings) => Prober::Dns(Box::new(Dns::new(settings)?)),
+            Kind::Kind(settings) => Prober::Certificate(Box::new(Certificate::new(settings, place, shared)?)),
         })
     }
 
     /// Small probes, of which there may be a thousand per second, run in place. A large one is on the heap, so that the
     /// small ones need not reserve memory for the largest.
-    async fn look(&self, within: Duration) -> Measurement {
+    async fn measure(&self, within: Duration) -> Measurement {
         match self {
-            Prober::Nexus(nexus) => Box::pin(nexus.look(within)).await,
-            Prober::Kubernetes(kubernetes) => Box::pin(kubernetes.look(within)).await,
-            Prober::RbdMirror(mirror) => Box::pin(mirror.look(within)).await,
-            Prober::Rook(rook) => answered(within, Box::pin(rook.look())).await,
-            Prober::Ceph(ceph) => Box::pin(ceph.look(within)).await,
-            Prober::Http(http) => answered(within, http.look()).await,
-            Prober::Tcp(tcp) => answered(within, tcp.look()).await,
-            Prober::Dns(dns) => Box::pin(dns.look(within)).await,
-            Prober::Exec(exec) => Box::pin(exec.look(within)).await,
-            Prober::Certificate(certificate) => answered(within, Box::pin(certificate.look())).await,
+            Prober::Nexus(nexus) => Box::pin(nexus.measure(within)).await,
+            Prober::Kubernetes(kubernetes) => Box::pin(kubernetes.measure(within)).await,
+            Prober::RbdMirror(mirror) => Box::pin(mirror.measure(within)).await,
+            Prober::Rook(rook) => answered(within, Box::pin(rook.measure())).await,
+            Prober::Ceph(ceph) => Box::pin(ceph.measure(within)).await,
+            Prober::Http(http) => answered(within, http.measure()).await,
+            Prober::Tcp(tcp) => answered(within, tcp.measure()).await,
+            Prober::Dns(dns) => Box::pin(dns.measure(within)).await,
+            Prober::Exec(exec) => Box::pin(exec.measure(within)).await,
+            Prober::Certificate(certificate) => answered(within, Box::pin(certificate.measure())).await,
         }
     }
 }
@@ -183,13 +185,13 @@ mod tests {
             ("exec: { command: [/bin/false] }".to_owned(), Reading::Down(Reason::ProgramSaysDown)),
             ("dns: { name: nothing.invalid, expect: 10.1.0.20 }".to_owned(), Reading::Unknown(Reason::LocalDns)),
         ];
-        for (look, reading) in table {
-            let seen = probe(&config(at, "", &look)).await.unwrap().look().await.observation;
+        for (kind, reading) in table {
+            let seen = probe(&config(at, "", &kind)).await.unwrap().measure().await.observation;
 
             // RFC 6761: a resolver that answers may also report that the name does not exist.
-            let nxdomain = look.starts_with("dns") && seen.reading == Reading::Down(Reason::WrongAnswer);
-            assert!(seen.reading == reading || nxdomain, "{look}: {seen:?}");
-            assert!(seen.detail.is_some(), "{look} says why");
+            let nxdomain = kind.starts_with("dns") && seen.reading == Reading::Down(Reason::WrongAnswer);
+            assert!(seen.reading == reading || nxdomain, "{kind}: {seen:?}");
+            assert!(seen.detail.is_some(), "{kind} says why");
         }
     }
 
@@ -198,15 +200,15 @@ mod tests {
         let silent = Server::listener(b"", Then::Hang).await;
         let (listener, _crowd) = crowded().await;
         let full = listener.local_addr().unwrap();
-        for (look, why) in [
+        for (kind, why) in [
             (format!("http: {{ url: 'http://{silent}/' }}"), "no answer within"),
             (format!("http: {{ url: 'http://{full}/' }}"), "no connection within"),
             (format!("tcp: {{ address: '{full}' }}"), "no connection within"),
         ] {
-            let seen = probe(&config(silent, "", &look)).await.unwrap().look().await.observation;
+            let seen = probe(&config(silent, "", &kind)).await.unwrap().measure().await.observation;
 
-            assert_eq!(seen.reading, Reading::Down(Reason::TimedOut), "{look}");
-            assert!(seen.detail.as_ref().is_some_and(|detail| detail.contains(why)), "{look}: {seen:?}");
+            assert_eq!(seen.reading, Reading::Down(Reason::TimedOut), "{kind}");
+            assert!(seen.detail.as_ref().is_some_and(|detail| detail.contains(why)), "{kind}: {seen:?}");
         }
     }
 
@@ -216,7 +218,7 @@ mod tests {
         let probe = probe(&config(address, "", &format!("tcp: {{ address: '{address}' }}"))).await.unwrap();
 
         let before = clock::now().boot_ms;
-        let seen = probe.look().await.observation;
+        let seen = probe.measure().await.observation;
         let after = clock::now().boot_ms;
 
         assert!((before..=after).contains(&seen.started_ms));
@@ -226,12 +228,12 @@ mod tests {
     #[tokio::test]
     async fn a_self_check_cannot_use_a_kind_that_needs_a_pair() {
         let at = nobody().await;
-        let checked = |look: &str| {
-            let config = config(at, "", look);
+        let checked = |kind: &str| {
+            let config = config(at, "", kind);
             let probe = config.pairs[0].probes[0].clone();
             let check = SelfCheck {
                 name: "own".into(),
-                look: probe.look,
+                kind: probe.kind,
                 group: None,
                 period: probe.period,
                 timeout: probe.timeout,
@@ -239,13 +241,13 @@ mod tests {
             (config, check)
         };
 
-        for look in ["nexus: status", "rbd_mirror: { pool: rbd }"] {
-            let (config, check) = checked(look);
+        for kind in ["nexus: status", "rbd_mirror: { pool: rbd }"] {
+            let (config, check) = checked(kind);
             let error = Probe::of_self_check(&check, &config, &mut Shared::new()).await.err().unwrap();
             assert!(error.to_string().contains("\"own\" needs a pair"), "{error}");
         }
         let (config, check) = checked(&format!("tcp: {{ address: '{at}' }}"));
         let probe = Probe::of_self_check(&check, &config, &mut Shared::new()).await.unwrap();
-        assert_eq!(probe.look().await.observation.reading, Reading::Down(Reason::Refused));
+        assert_eq!(probe.measure().await.observation.reading, Reading::Down(Reason::Refused));
     }
 }

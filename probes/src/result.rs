@@ -7,7 +7,7 @@ use crate::schedule::Late;
 
 /// The result of one probe.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Look {
+pub struct ProbeResult {
     /// The reading, when the probe started, and how long it took.
     pub observation: Observation,
     /// The mirrored images, if the probe reads them and could read all. Then the core determines from them whether the
@@ -20,13 +20,18 @@ pub struct Look {
     pub warning: Option<Option<String>>,
 }
 
-impl Look {
+impl ProbeResult {
     pub(crate) fn late(late: &Late) -> Self {
         Self::of(Measurement::unknown(Reason::Late, &late.detail), late.started_ms, late.latency_ms)
     }
 
     pub(crate) fn of(measurement: Measurement, started_ms: u64, latency_ms: u32) -> Self {
         let Measurement { reading, detail, mirror, clock_error_ms, warning } = measurement;
-        Look { observation: Observation { reading, started_ms, latency_ms, detail }, mirror, clock_error_ms, warning }
+        ProbeResult {
+            observation: Observation { reading, started_ms, latency_ms, detail },
+            mirror,
+            clock_error_ms,
+            warning,
+        }
     }
 }

@@ -103,12 +103,12 @@ impl Clock for BootClock {
 }
 
 /// Something that runs on a grid.
-pub trait Looks: Send + Sync {
+pub trait Periodic: Send + Sync {
     /// The result.
     type Seen: Send;
 
     /// Runs once.
-    fn look(&self) -> impl Future<Output = Self::Seen> + Send;
+    fn measure(&self) -> impl Future<Output = Self::Seen> + Send;
 
     /// The longest that one run takes by itself.
     fn timeout(&self) -> Duration;
@@ -131,8 +131,8 @@ pub struct Late {
 /// The result of one round.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Round<Seen> {
-    /// The result; [`Looks::late`] if the round was late.
-    pub look: Seen,
+    /// The result; [`Periodic::late`] if the round was late.
+    pub result: Seen,
     /// How much later than planned it started.
     pub lateness: Duration,
     /// How many rounds were skipped since the last one, because our own machine was late.
@@ -142,7 +142,7 @@ pub struct Round<Seen> {
 /// Runs at every time of `grid` and passes each [`Round`] to `tell`, until that returns a break.
 ///
 /// `tell` must not wait: it should put the round into a channel.
-pub async fn watch<L: Looks>(
+pub async fn watch<L: Periodic>(
     who: &L,
     grid: Grid,
     clock: &impl Clock,
@@ -153,13 +153,13 @@ pub async fn watch<L: Looks>(
     loop {
         wait_until(place, clock).await;
         let lateness = clock.since_boot().saturating_sub(place);
-        let look = if lateness > grid.leeway() {
+        let outcome = if lateness > grid.leeway() {
             let detail = format!("our own stall: began {lateness:.1?} late");
             who.late(Late { started_ms: millis(place), latency_ms: 0, detail })
         } else {
-            look_in_time(who, grid.leeway(), clock).await
+            measure_in_time(who, grid.leeway(), clock).await
         };
-        if tell(Round { look, lateness, missed }).is_break() {
+        if tell(Round { result: outcome, lateness, missed }).is_break() {
             return;
         }
         (place, missed) = next_place(grid, place, clock.since_boot());
@@ -167,24 +167,24 @@ pub async fn watch<L: Looks>(
 }
 
 /// Runs once, now, without a grid. If it ended too late because of our own machine, the result is late as in a grid.
-pub async fn probe_now<L: Looks>(who: &L) -> L::Seen {
-    look_in_time(who, LATE, &BootClock).await
+pub async fn probe_now<L: Periodic>(who: &L) -> L::Seen {
+    measure_in_time(who, LATE, &BootClock).await
 }
 
 /// Runs once, now. There is no result if it ended too late because of our own machine.
-pub async fn read_if_in_time<L: Looks>(who: &L) -> Option<L::Seen> {
+pub async fn read_if_in_time<L: Periodic>(who: &L) -> Option<L::Seen> {
     let started = clock::since_boot();
-    let seen = Box::pin(who.look()).await;
+    let seen = Box::pin(who.measure()).await;
     (clock::since_boot().saturating_sub(started) <= who.timeout() + LATE).then_some(seen)
 }
 
-async fn look_in_time<L: Looks>(who: &L, leeway: Duration, clock: &impl Clock) -> L::Seen {
+async fn measure_in_time<L: Periodic>(who: &L, leeway: Duration, clock: &impl Clock) -> L::Seen {
     let started = clock.since_boot();
     // On the heap while it runs: thousands of tasks that wait for their next round need no memory for it.
-    let look = Box::pin(who.look()).await;
+    let outcome = Box::pin(who.measure()).await;
     let took = clock.since_boot().saturating_sub(started);
     if took <= who.timeout() + leeway {
-        return look;
+        return outcome;
     }
     let latency_ms = u32::try_from(took.as_millis()).unwrap_or(u32::MAX);
     let detail = format!("our own stall: ended {:.1?} after its time-out", took.saturating_sub(who.timeout()));

@@ -34,7 +34,7 @@ use uuid::Uuid;
 
 use crate::context::shared::Shared;
 use crate::net::http1::{Keep, Target};
-use crate::schedule::{Late, Looks};
+use crate::schedule::{Late, Periodic};
 use crate::{ProbeError, clock};
 
 /// The header that carries the signature.
@@ -176,7 +176,7 @@ impl Witness {
 
     /// Sends one request; never takes longer than its timeout. The author of every signed answer is returned, even if
     /// the answer is wrong otherwise.
-    pub async fn look(&self) -> (WitnessReport, Option<Speaker>) {
+    pub async fn measure(&self) -> (WitnessReport, Option<Speaker>) {
         let absent = |why: &str| WitnessReport::Absent { why: brief(why) };
         match time::timeout(self.timeout, self.ask()).await {
             Ok(Ok(testimony)) => {
@@ -232,12 +232,12 @@ impl Witness {
     }
 }
 
-impl Looks for Witness {
+impl Periodic for Witness {
     type Seen = WitnessResult;
 
-    async fn look(&self) -> WitnessResult {
+    async fn measure(&self) -> WitnessResult {
         let started_ms = clock::now().boot_ms;
-        let (report, speaker) = Witness::look(self).await;
+        let (report, speaker) = Witness::measure(self).await;
         WitnessResult { started_ms, report, speaker }
     }
 

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use understudy_actions::lease::{LeaseHolder, Turn};
-use understudy_clients::kubernetes::{Patience, client};
+use understudy_actions::lease::{LeaseHolder, LeaseState};
+use understudy_clients::kubernetes::{Timeouts, client};
 use understudy_config::Cluster;
 use understudy_tests::fake::effects::Ledger;
 use understudy_tests::fake::install_crypto;
@@ -21,7 +21,7 @@ async fn server(directory: &Path) -> (Kube, kube::Client) {
     std::fs::write(&path, kube.kubeconfig()).expect("it is written");
     let private = std::os::unix::fs::PermissionsExt::from_mode(0o600);
     std::fs::set_permissions(&path, private).expect("it is made private");
-    let client = client(&Cluster::Kubeconfig(path), Patience::default()).await.expect("it is usable");
+    let client = client(&Cluster::Kubeconfig(path), Timeouts::default()).await.expect("it is usable");
     (kube, client)
 }
 
@@ -35,8 +35,8 @@ async fn only_the_holder_may_write() {
     let (_kube, client) = server(directory.path()).await;
     let (one, other) = (lease_holder(&client, "one"), lease_holder(&client, "other"));
 
-    assert!(matches!(one.turn().await, Turn::Ours { .. }));
-    assert_eq!(other.turn().await, Turn::Theirs { holder: "one".into() });
+    assert!(matches!(one.turn().await, LeaseState::Ours { .. }));
+    assert_eq!(other.turn().await, LeaseState::Theirs { holder: "one".into() });
 
     one.permit(MARGIN, 0).await.expect("it is ours");
     assert!(other.permit(MARGIN, 0).await.is_err());
@@ -46,9 +46,9 @@ async fn only_the_holder_may_write() {
 async fn a_process_from_the_same_directory_goes_on_at_once() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (_kube, client) = server(directory.path()).await;
-    assert!(matches!(lease_holder(&client, "one").turn().await, Turn::Ours { .. }));
+    assert!(matches!(lease_holder(&client, "one").turn().await, LeaseState::Ours { .. }));
 
-    assert!(matches!(lease_holder(&client, "one").turn().await, Turn::Ours { .. }));
+    assert!(matches!(lease_holder(&client, "one").turn().await, LeaseState::Ours { .. }));
 }
 
 #[tokio::test]
@@ -56,10 +56,10 @@ async fn a_lease_is_taken_over_only_after_it_was_seen_unchanged_for_its_whole_ti
     let directory = tempfile::tempdir().expect("there is a place");
     let (_kube, client) = server(directory.path()).await;
     let (one, other) = (lease_holder(&client, "one"), lease_holder(&client, "other"));
-    assert!(matches!(one.turn().await, Turn::Ours { .. }));
+    assert!(matches!(one.turn().await, LeaseState::Ours { .. }));
 
     let began = std::time::Instant::now();
-    while !matches!(other.turn().await, Turn::Ours { .. }) {
+    while !matches!(other.turn().await, LeaseState::Ours { .. }) {
         tokio::task::yield_now().await;
     }
 
@@ -73,7 +73,7 @@ async fn a_lease_that_cannot_be_read_grants_no_write() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (kube, client) = server(directory.path()).await;
     let one = lease_holder(&client, "one");
-    assert!(matches!(one.turn().await, Turn::Ours { .. }));
+    assert!(matches!(one.turn().await, LeaseState::Ours { .. }));
 
     kube.kill().await;
 
@@ -85,7 +85,7 @@ async fn a_lease_that_ends_within_the_margin_grants_no_write() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (_kube, client) = server(directory.path()).await;
     let one = lease_holder(&client, "one");
-    assert!(matches!(one.turn().await, Turn::Ours { .. }));
+    assert!(matches!(one.turn().await, LeaseState::Ours { .. }));
 
     assert!(one.permit(LASTS, 0).await.is_err());
 }
@@ -95,10 +95,10 @@ async fn a_released_lease_is_free_at_once() {
     let directory = tempfile::tempdir().expect("there is a place");
     let (_kube, client) = server(directory.path()).await;
     let (one, other) = (lease_holder(&client, "one"), lease_holder(&client, "other"));
-    assert!(matches!(one.turn().await, Turn::Ours { .. }));
+    assert!(matches!(one.turn().await, LeaseState::Ours { .. }));
 
     one.release().await;
 
-    assert!(matches!(other.turn().await, Turn::Ours { .. }));
+    assert!(matches!(other.turn().await, LeaseState::Ours { .. }));
     assert!(one.permit(MARGIN, 0).await.is_err());
 }

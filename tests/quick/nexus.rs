@@ -204,7 +204,7 @@ async fn readings(config: &Config) -> Vec<Reading> {
     let (pair, mut all) = (&config.pairs[0], Vec::new());
     for settings in &pair.probes {
         let probe = Probe::of_pair(settings, pair, Site::Remote, config, &mut Shared::new()).await.unwrap();
-        all.push(probe.look().await.observation.reading);
+        all.push(probe.measure().await.observation.reading);
     }
     all
 }

@@ -8,11 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
+use futures::future::BoxFuture;
 use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::time::Instant;
-use understudy_actions::{Gatekeeper, Later, Permit, StepError, run};
+use understudy_actions::{Gatekeeper, Permit, StepError, run};
 use understudy_actions::{ReadContext, preflight};
 use understudy_config::{Config, Pair};
 use understudy_core::Reading::{self, Down, Unknown, Up};
@@ -259,7 +260,7 @@ impl RealNexus {
             let config: Config = serde_saphyr::from_str(&text).unwrap();
             let pair = &config.pairs[0];
             let probe = Probe::of_pair(&pair.probes[0], pair, Site::Remote, &config, &mut Shared::new()).await.unwrap();
-            let seen = probe.look().await.observation;
+            let seen = probe.measure().await.observation;
             println!("{kind}: {:?} {:?}", seen.reading, seen.detail);
             seen.reading
         };
@@ -305,11 +306,11 @@ struct Gate {
 }
 
 impl Gatekeeper for Gate {
-    fn permit(&self) -> Later<'_, Result<Permit, StepError>> {
+    fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>> {
         Box::pin(async { Ok(Permit::until(Instant::now() + Duration::from_secs(20))) })
     }
 
-    fn note<'a>(&'a self, key: &'a str, value: String) -> Later<'a, Result<(), StepError>> {
+    fn note<'a>(&'a self, key: &'a str, value: String) -> BoxFuture<'a, Result<(), StepError>> {
         self.notes.0.lock().unwrap().push((format!("{}/{key}", self.step), value));
         Box::pin(async { Ok(()) })
     }

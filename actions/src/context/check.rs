@@ -6,15 +6,15 @@ use crate::StepError;
 
 /// For a check at the standby site, where every failure is an error.
 pub(crate) fn at_standby(name: impl Into<String>, outcome: Result<String, StepError>) -> CheckResult {
-    outcome.map_or_else(|error| CheckResult::error(error.whole()), CheckResult::ok).named(name)
+    outcome.map_or_else(|error| CheckResult::error(error.with_causes()), CheckResult::ok).named(name)
 }
 
 /// For a check at the active site. If that site does not answer, the check is skipped: the probes report outages.
 pub(crate) fn at_active(name: impl Into<String>, outcome: Result<String, StepError>) -> CheckResult {
     let result = match outcome {
         Ok(detail) => CheckResult::ok(detail),
-        Err(error @ StepError::Permanent { .. }) => CheckResult::error(error.whole()),
-        Err(error) => CheckResult::skipped(error.whole()),
+        Err(error @ StepError::Permanent { .. }) => CheckResult::error(error.with_causes()),
+        Err(error) => CheckResult::skipped(error.with_causes()),
     };
     result.named(name)
 }

@@ -89,14 +89,14 @@ impl StepError {
     /// The error with its causes, on one line of at most `LONGEST_MESSAGE` characters: a cause may contain a complete
     /// response of another program, and the journal is never shortened.
     #[must_use]
-    pub fn whole(&self) -> String {
+    pub fn with_causes(&self) -> String {
         one_line(&chain(self), LONGEST_MESSAGE)
     }
 
     /// The error with its causes, for the journal.
     #[must_use]
     pub fn into_result(self) -> StepResult {
-        StepResult::Failed { failure: self.failure(), message: self.whole() }
+        StepResult::Failed { failure: self.failure(), message: self.with_causes() }
     }
 }
 
@@ -149,7 +149,7 @@ mod tests {
         let cause = format!("invalid type: string \"\u{1b}[2J\n{}\"", "ä".repeat(100_000));
         let error = StepError::Permanent { what: "failed to look".into(), source: Some(cause.into()) };
 
-        let whole = error.whole();
+        let whole = error.with_causes();
 
         assert!(whole.starts_with("failed to look: invalid type: string \" [2J ä"), "{whole}");
         assert_eq!(whole.chars().count(), LONGEST_MESSAGE);

@@ -59,6 +59,6 @@ mod tests {
         let refused = save(&path.join("below"), "{}").unwrap_err();
 
         assert_eq!(std::fs::read_to_string(&path).unwrap(), "{}");
-        assert!(refused.whole().contains("resource.json/below"), "{refused}");
+        assert!(refused.with_causes().contains("resource.json/below"), "{refused}");
     }
 }

@@ -60,7 +60,7 @@ async fn lease_ends(gate: &dyn Gatekeeper, mut until: Instant) -> String {
             // A permit that came too late to start anything does not say how long we hold the lease.
             Ok(Ok(permit)) if permit.remaining().is_zero() => {}
             Ok(Ok(permit)) => until = Instant::now() + permit.remaining(),
-            Ok(Err(error)) => tracing::warn!("the lease under a running program: {}", error.whole()),
+            Ok(Err(error)) => tracing::warn!("the lease under a running program: {}", error.with_causes()),
             Err(_late) => return "the lease could not be read in time".into(),
         }
     }

@@ -140,7 +140,7 @@ async fn now(pair: &Pair, active: &kube::Client, manifest: &Manifest) -> Result<
 }
 
 fn unanswered(error: crate::StepError) -> Fault {
-    Fault::new(error.whole(), "apply the rights of deploy/kubernetes/primary-fence.yaml again if one is missing")
+    Fault::new(error.with_causes(), "apply the rights of deploy/kubernetes/primary-fence.yaml again if one is missing")
 }
 
 fn different(manifest: &Manifest, now: &Value) -> Vec<String> {

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use understudy_config::Pair;
 use understudy_core::{Step, StepInput};
 
-use super::store::{Trial, Version, versions, with_version};
+use super::store::{Validation, Version, versions, with_version};
 use crate::manifests::bundle::Bundle;
 use crate::manifests::custom_resource::CustomResource;
 use crate::manifests::manifest::Fault;
@@ -44,7 +44,8 @@ fn proven_by(pair: &Arc<Pair>, state: &Path, end: Timestamp) -> InUse {
     let (mut unusable, now) = (Vec::new(), Timestamp::now());
     if pair.restore.as_ref().is_some_and(|restore| restore.capture.is_some()) {
         // A validation time in the future means that the clock was set back since.
-        let was_proven = |version: &Version| matches!(version.trial, Trial::Proven { at } if at <= end || at > now);
+        let was_proven =
+            |version: &Version| matches!(version.trial, Validation::Proven { at } if at <= end || at > now);
         for version in versions(pair, state).into_iter().filter(was_proven) {
             let with = with_version(pair, state, &version.name);
             match readable(&with) {

@@ -12,7 +12,7 @@ use understudy_config::Severity;
 use super::chosen::{in_use, readable};
 use super::drift::between;
 use super::gather::{Previous, gather};
-use super::store::{Export, Store, Trial, Version, versions, with_version};
+use super::store::{Export, Store, Validation, Version, versions, with_version};
 use crate::ReadContext;
 use crate::exports::dry_run;
 use crate::manifests::bundle::read_directory;
@@ -21,7 +21,7 @@ use crate::manifests::manifest::Fault;
 
 /// The result of a round.
 #[derive(Debug)]
-pub struct Account {
+pub struct ExportRound {
     /// What has changed at the active site since the previous version.
     pub changes: Vec<String>,
     /// All stored versions, newest first.
@@ -33,7 +33,7 @@ pub struct Account {
 /// # Errors
 /// [`Fault`] if the active site cannot be read, or the version cannot be stored. A version that the standby site
 /// refuses is not an error, but part of the result.
-pub async fn round(ctx: &ReadContext) -> Result<Account, Fault> {
+pub async fn round(ctx: &ReadContext) -> Result<ExportRound, Fault> {
     let store = Store::of(&ctx.pair, &ctx.state).ok_or_else(not_wanted)?;
     let _lock = store.lock()?;
     let (before, now) = compare(ctx).await?;
@@ -46,7 +46,7 @@ pub async fn round(ctx: &ReadContext) -> Result<Account, Fault> {
         let written = written.map_err(|error| Fault::new(error, "see the log"))?;
         versions.insert(0, written?);
     }
-    if let Some(newest) = versions.first_mut().filter(|newest| !matches!(newest.trial, Trial::Proven { .. })) {
+    if let Some(newest) = versions.first_mut().filter(|newest| !matches!(newest.trial, Validation::Proven { .. })) {
         let trial = tried(ctx, &newest.name).await;
         if trial != newest.trial {
             newest.trial = trial;
@@ -54,7 +54,7 @@ pub async fn round(ctx: &ReadContext) -> Result<Account, Fault> {
         }
     }
     store.prune(&mut versions);
-    Ok(Account { changes, versions })
+    Ok(ExportRound { changes, versions })
 }
 
 /// What has changed at the active site since the newest version. Nothing is written.
@@ -103,11 +103,11 @@ fn newest(ctx: &ReadContext) -> Option<Export> {
 }
 
 /// Validates a version: reads it as the steps do, and sends it to the standby site's API server as a dry run.
-async fn tried(ctx: &ReadContext, name: &str) -> Trial {
+async fn tried(ctx: &ReadContext, name: &str) -> Validation {
     let pair = Arc::new(with_version(&ctx.pair, &ctx.state, name));
     match refusal(&ReadContext { pair, ..ctx.clone() }).await {
-        None => Trial::Proven { at: Timestamp::now() },
-        Some(why) => Trial::Refused { why },
+        None => Validation::Proven { at: Timestamp::now() },
+        Some(why) => Validation::Refused { why },
     }
 }
 

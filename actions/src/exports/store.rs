@@ -46,13 +46,13 @@ pub struct Version {
     pub taken: Timestamp,
     /// What was different from the version before, without any value of a Secret.
     pub changes: Vec<String>,
-    pub trial: Trial,
+    pub trial: Validation,
 }
 
 /// The result of validating a version at the standby site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "result")]
-pub enum Trial {
+pub enum Validation {
     Untried,
     /// The API server would accept every object.
     Proven {
@@ -139,11 +139,11 @@ fn read(folder: &Path, name: String) -> Version {
     };
     match label {
         Ok(Metadata { taken, changes, .. }) => {
-            let trial = load(&folder.join(&name).join(TRIAL)).unwrap_or(Trial::Untried);
+            let trial = load(&folder.join(&name).join(TRIAL)).unwrap_or(Validation::Untried);
             Version { name, taken, changes, trial }
         }
         Err(why) => {
-            let trial = Trial::Refused { why: format!("it can not be read: {why}") };
+            let trial = Validation::Refused { why: format!("it can not be read: {why}") };
             Version { name, taken: Timestamp::UNIX_EPOCH, changes: Vec::new(), trial }
         }
     }
@@ -203,7 +203,7 @@ impl Store {
         let files = self.files(export, &label)?;
         let unnamed = self.folder.join(UNNAMED);
         self.put(&unnamed, &files, &self.folder.join(&name)).map_err(|error| unwritable(&unnamed, &error))?;
-        Ok(Version { name, taken, changes: label.changes, trial: Trial::Untried })
+        Ok(Version { name, taken, changes: label.changes, trial: Validation::Untried })
     }
 
     /// The files of a version, each with its content as it is stored.
@@ -272,7 +272,7 @@ impl Store {
     /// - `versions`: all, the newest first.
     pub(super) fn prune(&self, versions: &mut Vec<Version>) {
         let keep = usize::try_from(self.capture.keep).unwrap_or(usize::MAX);
-        let proven = versions.iter().position(|version| matches!(version.trial, Trial::Proven { .. }));
+        let proven = versions.iter().position(|version| matches!(version.trial, Validation::Proven { .. }));
         let mut at = 0;
         versions.retain(|version| {
             let stays = at < keep || Some(at) == proven;

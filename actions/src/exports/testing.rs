@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use serde_json::{Value, json};
 use understudy_core::{SiteNames, Step};
 
-use super::{Account, InUse, in_use, round};
+use super::{ExportRound, InUse, in_use, round};
 use crate::manifests::manifest::{Fault, read_file};
 use crate::testing::kube::{Reply, Shelf, bundle, manifest, server};
 use crate::testing::{Gate, context, pair};
@@ -88,7 +88,7 @@ impl Sites {
         self.active.put(&format!("{NAMESPACE}/secrets/{name}"), secret);
     }
 
-    pub async fn round(&self) -> Result<Account, Fault> {
+    pub async fn round(&self) -> Result<ExportRound, Fault> {
         round(&self.ctx).await
     }
 

@@ -1,6 +1,6 @@
 //! Fills the variables of a webhook's body: `{{pair}}`, `{{epoch}}` and the like, in any text of any JSON.
 //!
-//! In: a JSON value of the settings, and the current [`Words`]. Out: the value to send. An unknown variable is an
+//! In: a JSON value of the settings, and the current [`TemplateVars`]. Out: the value to send. An unknown variable is an
 //! error, so that `understudy check`, which uses the same list, finds a typing error before the receiver does. Start
 //! reading at [`fill`].
 
@@ -32,7 +32,7 @@ pub struct UnknownVariable {
 
 /// The values of the variables.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Words {
+pub struct TemplateVars {
     /// The pair's name; empty if the notice is about the daemon itself.
     pub pair: String,
     /// The name of the site that the daemon runs at.
@@ -57,7 +57,7 @@ pub struct Words {
     pub to: String,
 }
 
-impl Words {
+impl TemplateVars {
     /// The values for a running step.
     #[must_use]
     pub fn of_step(ctx: &Context, message: impl Into<String>) -> Self {
@@ -101,7 +101,7 @@ impl Words {
 ///
 /// # Errors
 /// [`UnknownVariable`], which names it.
-pub fn fill(value: &Value, words: &Words, secrets: &Secrets) -> Result<Value, UnknownVariable> {
+pub fn fill(value: &Value, words: &TemplateVars, secrets: &Secrets) -> Result<Value, UnknownVariable> {
     Ok(match value {
         Value::String(text) => Value::String(fill_text(text, words, secrets)?),
         Value::Array(items) => {
@@ -120,7 +120,7 @@ fn unknown(name: &str) -> UnknownVariable {
 }
 
 /// Replaced text is not searched again: a message may contain `{{` itself.
-fn fill_text(text: &str, words: &Words, secrets: &Secrets) -> Result<String, UnknownVariable> {
+fn fill_text(text: &str, words: &TemplateVars, secrets: &Secrets) -> Result<String, UnknownVariable> {
     let mut filled = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("{{") {
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn what_was_filled_in_is_not_filled_again() {
-        let words = Words { message: "{{key}}".into(), ..words() };
+        let words = TemplateVars { message: "{{key}}".into(), ..words() };
 
         assert_eq!(fill(&json!("{{message}}"), &words, &none()), Ok(json!("{{key}}")));
     }
@@ -179,7 +179,7 @@ mod tests {
     #[test]
     fn a_secret_is_filled_in_by_its_name_and_no_other_text_can_ask_for_it() {
         let secrets = Secrets::from([("key".to_owned(), "k3y".into())]);
-        let words = Words { message: "{{secret:key}}".into(), ..words() };
+        let words = TemplateVars { message: "{{secret:key}}".into(), ..words() };
 
         assert_eq!(fill(&json!("{{secret:key}} {{message}}"), &words, &secrets), Ok(json!("k3y {{secret:key}}")));
         assert_eq!(fill(&json!("{{secret:other}}"), &words, &secrets), Err(unknown("secret:other")));
@@ -189,9 +189,9 @@ mod tests {
         Secrets::new()
     }
 
-    fn words() -> Words {
+    fn words() -> TemplateVars {
         let [pair, site, run, step, epoch, key, event, message, before, to] =
             ["P", "S", "R", "T", "E", "K", "V", "M", "B", "N"].map(String::from);
-        Words { pair, site, run, step, epoch, key, event, message, before, to, link: String::new() }
+        TemplateVars { pair, site, run, step, epoch, key, event, message, before, to, link: String::new() }
     }
 }

@@ -80,11 +80,11 @@ fn shell(script: &str, within: &str) -> Hook {
     Hook::Command(CommandHook { command: ["sh", "-c", script].map(String::from).to_vec(), timeout: yaml(within) })
 }
 
-fn words() -> Words {
+fn words() -> TemplateVars {
     let [pair, site, run, step, epoch, key, event, message] =
         ["nexus", "sh", "nexus-7-failover", "fence", "7", "nexus-7-failover/fence", "step", "failed to fence"]
             .map(String::from);
-    Words { pair, site, run, step, epoch, key, event, message, ..Words::default() }
+    TemplateVars { pair, site, run, step, epoch, key, event, message, ..TemplateVars::default() }
 }
 
 fn message(error: StepError) -> String {

@@ -1,7 +1,7 @@
 //! Calls a webhook, signed as in Standard Webhooks.
 //!
-//! In: the settings of the call and the [`Words`] for its body. Out: the answer's body, or an error that says what can
-//! be done: refused, not accepted now, nothing sent, or outcome unknown. The key of [`Words`] is the `webhook-id` and
+//! In: the settings of the call and the [`TemplateVars`] for its body. Out: the answer's body, or an error that says what can
+//! be done: refused, not accepted now, nothing sent, or outcome unknown. The key of [`TemplateVars`] is the `webhook-id` and
 //! `idempotency-key` of every attempt, so that a receiver recognizes duplicates. Start reading at [`call`].
 
 use std::cmp::Reverse;
@@ -24,7 +24,7 @@ use understudy_clients::text::brief;
 use understudy_config::{ExpectJson, SecretError, Webhook};
 use url::Url;
 
-use crate::{Failed, Secrets, StepError, UnknownVariable, Words, fill};
+use crate::{Failed, Secrets, StepError, TemplateVars, UnknownVariable, fill};
 
 /// Why a webhook call failed.
 #[derive(Debug, thiserror::Error)]
@@ -117,7 +117,7 @@ impl WebhookError {
 ///
 /// # Errors
 /// [`WebhookError`].
-pub async fn call(hook: &Webhook, words: &Words, data: Value, limit: Duration) -> Result<Bytes, WebhookError> {
+pub async fn call(hook: &Webhook, words: &TemplateVars, data: Value, limit: Duration) -> Result<Bytes, WebhookError> {
     send(hook, &words.key, |method| body_of(hook, method, words, data), limit).await
 }
 
@@ -179,7 +179,7 @@ async fn take(endpoint: &Endpoint, request: reqwest::RequestBuilder, body_counts
 }
 
 /// The body and its content type. A GET or HEAD has none unless one is configured.
-fn body_of(hook: &Webhook, method: &Method, words: &Words, data: Value) -> Result<Body, BadCall> {
+fn body_of(hook: &Webhook, method: &Method, words: &TemplateVars, data: Value) -> Result<Body, BadCall> {
     if let Some(body) = &hook.body {
         return Ok((fill(body, words, &secrets_of_body(hook)?)?.to_string(), JSON));
     }
@@ -194,7 +194,7 @@ fn secrets_of_body(hook: &Webhook) -> Result<Secrets, SecretError> {
 }
 
 /// A CloudEvent in structured mode (CloudEvents 1.0).
-fn event(words: &Words, data: Value) -> Value {
+fn event(words: &TemplateVars, data: Value) -> Value {
     let mut event = json!({
         "specversion": "1.0",
         "id": words.key,

@@ -53,7 +53,7 @@ pub(crate) async fn dry_run_check(client: &kube::Client, namespace: &str, name: 
 
 /// The result of an attempt to acquire or renew the lease.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Turn {
+pub enum LeaseState {
     /// We hold it.
     Ours {
         /// By our own clock, counted from before the write was sent.
@@ -121,21 +121,23 @@ impl LeaseHolder {
     }
 
     /// Acquires or renews the lease, or reports its holder.
-    pub async fn turn(&self) -> Turn {
-        let turn = self.try_turn().await.unwrap_or_else(|why| Turn::Unknown { why });
-        if !matches!(turn, Turn::Ours { .. }) {
+    pub async fn turn(&self) -> LeaseState {
+        let turn = self.try_turn().await.unwrap_or_else(|why| LeaseState::Unknown { why });
+        if !matches!(turn, LeaseState::Ours { .. }) {
             // Our last write is valid until its end: one lost answer does not end the lease.
             tracing::debug!(lease = %self.name, ?turn, "lease not renewed");
         }
         turn
     }
 
-    async fn try_turn(&self) -> Result<Turn, String> {
+    async fn try_turn(&self) -> Result<LeaseState, String> {
         let _writing = self.writing.lock().await;
         let found = self.read().await?;
         let epoch = match &found {
             None => 0,
-            Some(lease) if !self.may_write(lease) => return Ok(Turn::Theirs { holder: holder_of(lease).to_owned() }),
+            Some(lease) if !self.may_write(lease) => {
+                return Ok(LeaseState::Theirs { holder: holder_of(lease).to_owned() });
+            }
             Some(lease) if holder_of(lease) == self.holder => epoch_of(lease)?,
             Some(lease) => {
                 let epoch = epoch_of(lease)?;
@@ -144,7 +146,7 @@ impl LeaseHolder {
                     .ok_or(format!("no epoch follows {epoch}: correct the lease's annotation {EPOCH}"))?
             }
         };
-        Ok(Turn::Ours { until: self.write(found.as_ref(), epoch).await?, epoch })
+        Ok(LeaseState::Ours { until: self.write(found.as_ref(), epoch).await?, epoch })
     }
 
     async fn read(&self) -> Result<Option<Lease>, String> {

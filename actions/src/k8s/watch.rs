@@ -39,13 +39,13 @@ const MOST_PAGES: usize = 40;
 pub(crate) async fn read_until<T>(
     ctx: &Context,
     deadline: Instant,
-    look: impl Future<Output = Result<T, StepError>>,
+    observe: impl Future<Output = Result<T, StepError>>,
 ) -> Result<Result<T, String>, StepError> {
     let late =
         |_| Err(StepError::transient(format!("the API server of {} did not answer in time", ctx.standby_site())));
-    match timeout_at(deadline + LAST_READ, look).await.unwrap_or_else(late) {
+    match timeout_at(deadline + LAST_READ, observe).await.unwrap_or_else(late) {
         Err(error) if matches!(error, StepError::Permanent { .. }) || Instant::now() >= deadline => Err(error),
-        look => Ok(look.map_err(|error| error.to_string())),
+        observe => Ok(observe.map_err(|error| error.to_string())),
     }
 }
 

@@ -80,7 +80,7 @@ pub(crate) async fn refusal(pair: &Pair, site: &str, active: &kube::Client, stat
     if now != before
         && let Err(error) = save(&path, &serde_json::json!(now).to_string())
     {
-        tracing::warn!(cause = %error.whole(), "failed to store why no second Nexus may run");
+        tracing::warn!(cause = %error.with_causes(), "failed to store why no second Nexus may run");
     }
     now.into_iter().next().map(|(name, why)| if name == "licence" { why } else { shared(&why) })
 }

@@ -76,7 +76,7 @@ mod tests {
     use understudy_core::Alert;
 
     use super::*;
-    use crate::Words;
+    use crate::TemplateVars;
     use crate::testing::yaml;
 
     const NOW_MS: i64 = 1_800_000_000_000;
@@ -85,7 +85,7 @@ mod tests {
         let to = yaml("{ url: 'http://am/', labels: { team: ci }, runbook_url: 'https://wiki/dr#{kind}' }");
         let alert = Alert::new(kind, since_wall_ms, "down", "understudy status");
         let state = AlertState { pair: "nexus".into(), alert, text: "down".into(), link: String::new(), ended_wall_ms };
-        let words = Words { site: "sh".into(), ..Words::default() };
+        let words = TemplateVars { site: "sh".into(), ..TemplateVars::default() };
         let message = Message { words, alerts: vec![state], ..Message::default() };
         alerts(&to, &message, Timestamp::from_millisecond(NOW_MS).unwrap())[0].clone()
     }

@@ -62,7 +62,7 @@ mod tests {
 
     fn words(site: &str) -> Message {
         Message {
-            words: crate::Words {
+            words: crate::TemplateVars {
                 message: "nexus: Start the failover to sh?".into(),
                 link: "https://dr.example.net/pairs/nexus".into(),
                 ..Default::default()

@@ -5,13 +5,13 @@ use std::ops::Deref;
 use serde_json::Value;
 use understudy_core::Alert;
 
-use crate::Words;
+use crate::TemplateVars;
 
 /// One message.
 #[derive(Debug, Clone, Default)]
 pub struct Message {
     /// What templates may use. `words.key` is the same for every attempt, so that a receiver can drop duplicates.
-    pub words: Words,
+    pub words: TemplateVars,
     /// The content of the standard event of a webhook.
     pub data: Value,
     /// The heading in a chat room, and the subject of an e-mail.
@@ -38,9 +38,9 @@ pub struct AlertState {
 }
 
 impl Deref for Message {
-    type Target = Words;
+    type Target = TemplateVars;
 
-    fn deref(&self) -> &Words {
+    fn deref(&self) -> &TemplateVars {
         &self.words
     }
 }

@@ -77,11 +77,17 @@ fn dedup_key(words: &Message, what: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Words;
+    use crate::TemplateVars;
 
     fn of(event: &str, alert: Option<(AlertKind, Option<i64>)>) -> Vec<Value> {
         let message = "Nexus is down. ".repeat(200);
-        let words = Words { pair: "nexus".into(), site: "sh".into(), event: event.into(), message, ..Words::default() };
+        let words = TemplateVars {
+            pair: "nexus".into(),
+            site: "sh".into(),
+            event: event.into(),
+            message,
+            ..TemplateVars::default()
+        };
         let state = |(kind, ended_wall_ms)| AlertState {
             pair: "nexus".into(),
             alert: Alert::new(kind, 0, "", "understudy status"),

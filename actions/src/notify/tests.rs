@@ -8,7 +8,7 @@ use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::Words;
+use crate::TemplateVars;
 use crate::hook::webhook::signature;
 use crate::testing::{nobody, scripted, serve, yaml};
 
@@ -160,7 +160,7 @@ async fn the_key_of_pagerduty_is_never_shown() {
     let key = secrets.path().join("key");
     let to = service_of(&format!("pagerduty: {{ key: 'file:{}', url: '{}' }}", key.display(), service.url));
 
-    send(&to, &Message { words: Words { event: "test".into(), ..words().words }, ..words() }).await.unwrap();
+    send(&to, &Message { words: TemplateVars { event: "test".into(), ..words().words }, ..words() }).await.unwrap();
     let refused = send(&to, &words()).await;
 
     let done: Vec<Value> = service.heard().into_iter().map(|(_, event)| event["event_action"].clone()).collect();
@@ -222,13 +222,13 @@ fn service_of(text: &str) -> Notify {
 }
 
 fn words() -> Message {
-    let words = Words {
+    let words = TemplateVars {
         pair: "nexus".into(),
         site: "standby-b".into(),
         key: "evt_1".into(),
         event: "page".into(),
         message: "step promote is stuck".into(),
-        ..Words::default()
+        ..TemplateVars::default()
     };
     Message { words, ..Message::default() }
 }

@@ -15,7 +15,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(client), Ok(bundle)) = (&ctx.standby, ctx.bundle()) else { return Vec::new() };
     let mut results = Vec::new();
     if ctx.uses_clone() {
-        let found = of_clone(ctx, &bundle).await.unwrap_or_else(|error| CheckResult::error(error.whole()));
+        let found = of_clone(ctx, &bundle).await.unwrap_or_else(|error| CheckResult::error(error.with_causes()));
         results.push(found.named("clone"));
     } else {
         results.extend(bundle.claims.iter().filter_map(|claim| encrypted(ctx, claim)));

@@ -4,7 +4,7 @@ use understudy_config::CheckResult;
 
 use crate::ReadContext;
 use crate::exports::capture::changes;
-use crate::exports::{Trial, Version, versions};
+use crate::exports::{Validation, Version, versions};
 
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (Some(active), true) = (&ctx.primary, ctx.pair.deploy.is_some() || ctx.pair.restore.is_some()) else {
@@ -35,9 +35,9 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
 fn of_version(ctx: &ReadContext, newest: &Version) -> CheckResult {
     let version = format!("the objects of {} as of {}", ctx.active_site(), newest.taken.strftime("%Y-%m-%d %H:%M UTC"));
     match &newest.trial {
-        Trial::Proven { .. } => CheckResult::ok(format!("{version}; {} would take them", ctx.standby_site())),
-        Trial::Untried => CheckResult::skipped(format!("{version}: `understudy capture` tries them")),
-        Trial::Refused { why } => {
+        Validation::Proven { .. } => CheckResult::ok(format!("{version}; {} would take them", ctx.standby_site())),
+        Validation::Untried => CheckResult::skipped(format!("{version}: `understudy capture` tries them")),
+        Validation::Refused { why } => {
             CheckResult::warning(format!("{version} are not used, and a failover uses older ones: {why}"))
         }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use understudy_clients::nexus::{NamedChecks, NexusApi, ReadOnly, known};
-use understudy_config::{CheckResult, Look, Nexus, NexusAspect};
+use understudy_config::{CheckResult, Nexus, NexusAspect, ProbeKind};
 use understudy_core::SiteNames;
 
 use crate::context::check::at_active;
@@ -31,7 +31,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let tried = verify::settings(&there, nexus, &api, Instant::now() + WITHIN).await;
     if let Some((_, Err(error))) = tried.iter().find(|(_, tried)| matches!(tried, Err(StepError::Transient { .. }))) {
         // Report an unreachable Nexus once, not for every check.
-        return vec![at_active("nexus", Err(StepError::transient(error.whole())))];
+        return vec![at_active("nexus", Err(StepError::transient(error.with_causes())))];
     }
     let mut results: Vec<CheckResult> = tried.into_iter().map(|(name, tried)| at_active(name, tried)).collect();
     let is_broken = results.iter().any(|result| result.is_error());
@@ -100,13 +100,13 @@ async fn fence(ctx: &ReadContext, api: &NexusApi) -> CheckResult {
             "{absent}, so it is stopped, and the rights for that exist. A switchover interrupts downloads, too; the way back is `stay`, \
              `reprotect` and `switchover` instead of `return`"
         )),
-        Err(error) if is_silence(&error) => CheckResult::skipped(error.whole()),
+        Err(error) if is_silence(&error) => CheckResult::skipped(error.with_causes()),
         Err(error) if ctx.pair.fence.workload || ctx.pair.fence.hooks.is_empty() => {
-            CheckResult::error(format!("{absent}, and cannot be stopped instead: {}", error.whole()))
+            CheckResult::error(format!("{absent}, and cannot be stopped instead: {}", error.with_causes()))
         }
         Err(error) => CheckResult::warning(format!(
             "{absent}: a takeover has only fence.hooks, and a switchover cannot stop it: {}",
-            error.whole()
+            error.with_causes()
         )),
     }
 }
@@ -130,7 +130,7 @@ async fn request_limit(ctx: &ReadContext, api: &NexusApi) -> Option<CheckResult>
     /// PUT, GET and DELETE.
     const PER_CANARY: u128 = 3;
     const DAY_MS: u128 = 24 * 3600 * 1000;
-    let probes = ctx.pair.probes.iter().filter(|probe| probe.look == Look::Nexus(NexusAspect::Canary));
+    let probes = ctx.pair.probes.iter().filter(|probe| probe.kind == ProbeKind::Nexus(NexusAspect::Canary));
     let requests: u128 = probes.map(|probe| PER_CANARY * DAY_MS / probe.period.0.as_millis().max(1)).sum();
     let is_limited = requests > 0 && api.installation().await.ok()?.edition? == "COMMUNITY";
     let detail = format!(
@@ -161,7 +161,7 @@ async fn system_checks(ctx: &ReadContext, nexus: &Nexus, user: &str, api: &Nexus
         Err(error) => return CheckResult::skipped(error.to_string()),
     };
     let named = NamedChecks::of(nexus);
-    let is_probed = ctx.pair.probes.iter().any(|probe| probe.look == Look::Nexus(NexusAspect::Checks));
+    let is_probed = ctx.pair.probes.iter().any(|probe| probe.kind == ProbeKind::Nexus(NexusAspect::Checks));
     match named.missing(&checks) {
         Some(why) if is_probed => CheckResult::error(format!("{why}. Until then the pair is never Up")),
         Some(why) => CheckResult::warning(why),

@@ -26,7 +26,9 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let nodes = match read("list the nodes", nodes.list(&ListParams::default())).await {
         Ok(nodes) if nodes.items.is_empty() => return vec![untried("nodes", format!("{site} shows no node"))],
         Ok(nodes) => nodes.items,
-        Err(error) => return vec![untried("nodes", format!("{}: allow it to list nodes at {site}", error.whole()))],
+        Err(error) => {
+            return vec![untried("nodes", format!("{}: allow it to list nodes at {site}", error.with_causes()))];
+        }
     };
     let pod = match of_manifest(&resource) {
         None => of_active_site(ctx, &bundle).await,

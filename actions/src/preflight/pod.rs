@@ -48,7 +48,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
                 CheckResult::ok("no NetworkPolicy allows traffic of Nexus; only a drill proves the enforcement".into())
             }
             Ok(Some(warning)) => CheckResult::warning(warning),
-            Err(error) => CheckResult::error(error.whole()),
+            Err(error) => CheckResult::error(error.with_causes()),
         };
         results.push(found.named("isolation"));
     } else {
@@ -99,11 +99,11 @@ fn admitted(ctx: &ReadContext, tried: Result<Value, StepError>, is_of_operator: 
     match tried {
         Ok(_) => CheckResult::ok("the API server would admit it".into()),
         Err(error) if is_silence(&error) || (is_of_operator && is_forbidden(&error)) => {
-            CheckResult::skipped(error.whole())
+            CheckResult::skipped(error.with_causes())
         }
         Err(error) if is_of_operator && is_patched => {
-            CheckResult::warning(format!("{}, unless deploy.patch changes that in the pod", error.whole()))
+            CheckResult::warning(format!("{}, unless deploy.patch changes that in the pod", error.with_causes()))
         }
-        Err(error) => CheckResult::error(error.whole()),
+        Err(error) => CheckResult::error(error.with_causes()),
     }
 }

@@ -27,7 +27,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let found = conflict(client, site, &resource, &wanted).await.unwrap_or_else(|error| {
         CheckResult::skipped(format!(
             "{}: allow it to list services and ingresses in all namespaces at {site}",
-            error.whole()
+            error.with_causes()
         ))
     });
     vec![found.named("ports and hosts")]

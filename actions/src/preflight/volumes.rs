@@ -24,7 +24,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let classes = match read("list the storage classes", classes.list(&ListParams::default())).await {
         Ok(classes) => classes.items,
         Err(error) => {
-            let why = format!("{}: allow it to list storageclasses of storage.k8s.io at {site}", error.whole());
+            let why = format!("{}: allow it to list storageclasses of storage.k8s.io at {site}", error.with_causes());
             return vec![CheckResult::skipped(why).named(NAME)];
         }
     };

@@ -41,7 +41,9 @@ pub(super) async fn all(ctx: &ReadContext, readings: &[Reading]) -> Option<Check
     let Some(client) = &ctx.primary else { return untried(format!("the settings have no cluster of {site}")) };
     let deployments = match Watched::<Deployment>::all(Api::all(client.clone()), "the deployments").list().await {
         Ok(list) => list.items,
-        Err(error) => return untried(format!("{}; the chart's value route.findExternalDns allows it", error.whole())),
+        Err(error) => {
+            return untried(format!("{}; the chart's value route.findExternalDns allows it", error.with_causes()));
+        }
     };
     let instances: Vec<Instance> = deployments.iter().filter_map(|one| Instance::of(&json!(one))).collect();
     let mut warnings = Vec::new();

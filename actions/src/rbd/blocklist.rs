@@ -107,7 +107,7 @@ pub(crate) async fn clear(
                 Ok(()) => unheard = None,
                 // It may have taken effect anyway: the next check shows it.
                 Err(error @ StepError::Transient { .. }) => {
-                    ctx.gate.progress(format!("asked again: {}", error.whole()));
+                    ctx.gate.progress(format!("asked again: {}", error.with_causes()));
                     unheard = Some(error);
                     time::sleep(timeouts.pause).await;
                 }

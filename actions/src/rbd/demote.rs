@@ -32,7 +32,7 @@ pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<Verdict, St
         match result {
             Ok(()) => {}
             Err(error @ StepError::NoLease(_)) => return Err(error),
-            Err(error) => open.push(format!("{image} at {}: {}", ctx.active_site(), error.whole())),
+            Err(error) => open.push(format!("{image} at {}: {}", ctx.active_site(), error.with_causes())),
         }
     }
     if ctx.order.images.is_empty() {

@@ -27,12 +27,12 @@ pub(crate) fn orphan(image: &ImageName) -> String {
 
 /// Reads each image, with the source times if they are known.
 pub(crate) async fn read_facts(cli: &Cli<'_>, images: &[ImageName]) -> Result<Vec<ImageFacts>, StepError> {
-    try_join_all(images.iter().map(|image| look(cli, image))).await
+    try_join_all(images.iter().map(|image| observe(cli, image))).await
 }
 
 /// Reads one image. The status comes first, so that its time is never too late; if it cannot be read, the time stays
 /// unknown.
-async fn look(cli: &Cli<'_>, image: &ImageName) -> Result<ImageFacts, StepError> {
+async fn observe(cli: &Cli<'_>, image: &ImageName) -> Result<ImageFacts, StepError> {
     let status = cli.status(image).await.ok().map(|(status, _)| status);
     let (_, facts) = read(cli, image, status.as_ref()).await?;
     Ok(facts)
@@ -71,7 +71,7 @@ pub(crate) fn all<T>(results: Vec<Result<T, StepError>>) -> Result<Vec<T>, StepE
     if errors.len() < 2 {
         return errors.pop().map_or_else(|| Ok(good.into_iter().flatten().collect()), Err);
     }
-    let what = errors.iter().map(StepError::whole).collect::<Vec<_>>().join("; ");
+    let what = errors.iter().map(StepError::with_causes).collect::<Vec<_>>().join("; ");
     let worst = |failure| errors.iter().any(|error| error.failure() == failure);
     Err(match () {
         () if worst(Failure::Permanent) || worst(Failure::Refused) => StepError::permanent(what),
@@ -82,7 +82,7 @@ pub(crate) fn all<T>(results: Vec<Result<T, StepError>>) -> Result<Vec<T>, StepE
 
 /// Repeats a read that failed temporarily.
 pub(crate) async fn with_retries<T, E: Into<StepError>, F: Future<Output = Result<T, E>>>(
-    look: impl Fn() -> F,
+    observe: impl Fn() -> F,
 ) -> Result<T, StepError> {
-    (|| look().err_into()).retry(AGAIN).when(|error: &StepError| error.failure() == Failure::Transient).await
+    (|| observe().err_into()).retry(AGAIN).when(|error: &StepError| error.failure() == Failure::Transient).await
 }

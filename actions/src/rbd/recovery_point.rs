@@ -76,7 +76,7 @@ pub async fn take(
         return snapshot(pair, site, point, gate).await.map(|()| Taken::Synced);
     };
     let dated_back = RecoveryPoint { taken_ms: wall_ms().saturating_sub(signed(millis(pair.writeback_window.0))) };
-    snapshot(pair, site, dated_back, gate).await.map(|()| Taken::Unsynced(unsynced.whole()))
+    snapshot(pair, site, dated_back, gate).await.map(|()| Taken::Unsynced(unsynced.with_causes()))
 }
 
 /// Takes a recovery point after a sync, however many are on their way: a switchover waits for it.

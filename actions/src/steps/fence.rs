@@ -21,7 +21,7 @@ use understudy_core::{FenceMethod, FenceOutcome, Finding};
 use self::parts::Part;
 use crate::rbd::demote::demote_primary;
 use crate::rbd::verdict::Verdict;
-use crate::{Context, StepDone, StepError, Words, hook};
+use crate::{Context, StepDone, StepError, TemplateVars, hook};
 use understudy_clients::clock::wall_ms;
 
 /// The limit for the whole fence, if none is configured: during an outage a longer wait for the active site only delays
@@ -75,7 +75,7 @@ pub(super) async fn apply(ctx: &Context, parts: &[Part<'_>], method: FenceMethod
             // It is unknown what the standby site lacks, so this part is retried.
             Err(error) if matches!(part, Part::Replication(_)) => return Err(error),
             // One confirmed part is enough, even if the next one could not run.
-            Err(error) if tally.is_confirmed() => tally.add(Verdict::Unconfirmed(error.whole())),
+            Err(error) if tally.is_confirmed() => tally.add(Verdict::Unconfirmed(error.with_causes())),
             Err(error) => return Err(error),
         }
     }
@@ -100,9 +100,11 @@ async fn carry_out(ctx: &Context, part: &Part<'_>, share: Duration) -> Result<Ve
         Part::Workload => workload::stop(ctx, Instant::now() + share).await,
         Part::WorkloadKeepingClaims => match timeout(workload::GIVE_UP, stop::refuse_owned_claims(ctx)).await {
             Ok(Ok(())) => workload::stop(ctx, Instant::now() + share).await,
-            Ok(Err(error)) => {
-                Ok(Verdict::Unconfirmed(format!("workload of {}: not stopped: {}", ctx.active_site(), error.whole())))
-            }
+            Ok(Err(error)) => Ok(Verdict::Unconfirmed(format!(
+                "workload of {}: not stopped: {}",
+                ctx.active_site(),
+                error.with_causes()
+            ))),
             Err(_late) => Ok(Verdict::Unconfirmed(format!("{} does not answer", part.target(ctx.active_site())))),
         },
         Part::Replication(settings) => replication::demote(ctx, settings, Instant::now() + share).await,
@@ -121,12 +123,12 @@ async fn ask(ctx: &Context, hook: &Hook, share: Duration) -> Result<Verdict, Ste
     };
     ctx.gate.progress(format!("asking {name}"));
     let permit = ctx.gate.permit().await?;
-    let words = Words::of_step(ctx, format!("fence {}", ctx.active_site()));
+    let words = TemplateVars::of_step(ctx, format!("fence {}", ctx.active_site()));
     // If its caller is dropped, a program is killed with all its children.
     match timeout(share, hook::write(hook, &words, permit, &*ctx.gate)).await {
         Ok(Ok(_)) => Ok(Verdict::Said(format!("{name} reported that {} is fenced", ctx.active_site()))),
         Ok(Err(error @ (StepError::NoLease(_) | StepError::NotNoted(_)))) => Err(error),
-        Ok(Err(error)) => Ok(Verdict::Unconfirmed(error.whole())),
+        Ok(Err(error)) => Ok(Verdict::Unconfirmed(error.with_causes())),
         Err(_late) => Ok(late(&name, share)),
     }
 }

@@ -49,5 +49,5 @@ pub async fn apply(ctx: &Context) -> FenceOutcome {
         parts.insert(parts.len() - ctx.pair.fence.hooks.len(), Part::Demote(rbd));
     }
     let applied = fence::apply(ctx, &parts, FenceMethod::Mildest).await;
-    applied.unwrap_or_else(|error| FenceOutcome::Unconfirmed { why: error.whole() })
+    applied.unwrap_or_else(|error| FenceOutcome::Unconfirmed { why: error.with_causes() })
 }

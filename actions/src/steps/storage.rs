@@ -72,11 +72,11 @@ async fn check_images(settings: &Rbd, site: &str) -> Result<Vec<Pool>, String> {
     let cli = Cli::of(settings);
     for image in &settings.images {
         let seen = cli.info(&ImageName::from(image.as_str())).await;
-        seen.map_err(|error| format!("image {image} at {site}: {}", StepError::from(error).whole()))?;
+        seen.map_err(|error| format!("image {image} at {site}: {}", StepError::from(error).with_causes()))?;
     }
     // A full pool answers every read, but hangs at the first write of a failover.
     let pools =
-        cli.pools().await.map_err(|error| format!("the pools at {site}: {}", StepError::from(error).whole()))?;
+        cli.pools().await.map_err(|error| format!("the pools at {site}: {}", StepError::from(error).with_causes()))?;
     match pools.iter().find(|pool| pool.is_full && settings.images.iter().any(|image| lies_in(image, pool))) {
         Some(Pool { name, .. }) => {
             Err(format!("pool {name} at {site} is full, every write to it hangs: make room, or raise its quota"))

@@ -8,11 +8,12 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use futures::future::BoxFuture;
 use rustix::fs::{FlockOperation, flock};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use understudy_actions::promote_supervisor::Process;
-use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError};
+use understudy_actions::{Context, Gatekeeper, Permit, StepError};
 use understudy_config::Pair;
 use understudy_core::{
     CopyNote, Finding, ImageName, ImagePoint, Promoted, SourceTimes, Step, StepInput, StepResult, consistency_point,
@@ -490,11 +491,11 @@ struct Gate {
 }
 
 impl Gatekeeper for Gate {
-    fn permit(&self) -> Later<'_, Result<Permit, StepError>> {
+    fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>> {
         Box::pin(async { Ok(Permit::until(tokio::time::Instant::now() + Duration::from_secs(20))) })
     }
 
-    fn note<'a>(&'a self, key: &'a str, value: String) -> Later<'a, Result<(), StepError>> {
+    fn note<'a>(&'a self, key: &'a str, value: String) -> BoxFuture<'a, Result<(), StepError>> {
         self.notes.lock().unwrap().insert(format!("{}/{key}", self.step), value);
         Box::pin(async { Ok(()) })
     }

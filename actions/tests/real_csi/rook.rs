@@ -45,7 +45,7 @@ async fn the_mirror_status_of_rook_and_csi_addons_at_the_active_site_is_reported
     let probe = probe(&volume).await;
 
     assert_eq!(
-        probe.look().await.observation.detail.as_deref(),
+        probe.measure().await.observation.detail.as_deref(),
         Some("no such CephBlockPool, or no Rook; no CephRBDMirror; data Primary")
     );
     let health = play_rook(&volume).await;
@@ -59,7 +59,7 @@ async fn the_mirror_status_of_rook_and_csi_addons_at_the_active_site_is_reported
     volume.a.ask("primary", json!({ "autoResync": true })).await;
 
     let said = until("csi-addons has told when the copy was in step", PATIENCE, async || {
-        let seen = probe.look().await.observation;
+        let seen = probe.measure().await.observation;
         let said = seen.detail.as_ref()?.contains("synced").then(|| seen.detail.clone())??;
         // The pool may contain images of other tests.
         assert_eq!(seen.reading == Reading::Up, health == "OK", "{said}");

@@ -9,7 +9,7 @@ use kube::api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, List
 use kube::{Api, Client};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use understudy_clients::kubernetes::{self, Patience};
+use understudy_clients::kubernetes::{self, Timeouts};
 use understudy_config::Cluster;
 
 use crate::lab::{CsiAddons, Lab, PATIENCE, Trial};
@@ -116,7 +116,7 @@ impl Site {
         let variable = format!("UNDERSTUDY_REAL_KUBECONFIG_{}", letter.to_uppercase());
         let path = std::env::var(&variable).unwrap_or_else(|_| panic!("{variable} is not set: use tests/run csi"));
         // The machine is busy, and no test here is about a silent API server.
-        let patience = Patience { connect: PATIENCE, read: PATIENCE, write: PATIENCE };
+        let patience = Timeouts { connect: PATIENCE, read: PATIENCE, write: PATIENCE };
         let client = kubernetes::client(&Cluster::Kubeconfig(path.into()), patience).await.unwrap();
         let object = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": namespace } });
         put(&Api::<Namespace>::all(client.clone()), namespace, &object).await;

@@ -10,7 +10,7 @@ mod support;
 
 use std::time::{Duration, Instant};
 
-use understudy_actions::lease::{LeaseHolder, Turn};
+use understudy_actions::lease::{LeaseHolder, LeaseState};
 use understudy_core::{Failure, FenceOutcome, Finding, Step};
 
 use self::site::{Bench, Frozen, detail, failure, finding};
@@ -175,8 +175,8 @@ async fn the_rights_that_are_shipped_are_enough_for_every_step() {
     println!("seen: {restored}; {}", detail(deployed));
     let lasts = Duration::from_secs(10);
     let lease = LeaseHolder::new(&bench.b, &bench.name, "understudy-nexus".into(), "one".into(), lasts);
-    assert!(matches!(lease.turn().await, Turn::Ours { .. }));
-    assert!(matches!(lease.turn().await, Turn::Ours { .. }));
+    assert!(matches!(lease.turn().await, LeaseState::Ours { .. }));
+    assert!(matches!(lease.turn().await, LeaseState::Ours { .. }));
     lease.release().await;
     admin.clear().await;
 }
@@ -226,21 +226,21 @@ async fn a_lease_has_one_holder_at_a_time() {
     bench.make_namespace(&bench.b).await;
     let (one, two) = (supervisor("one"), supervisor("two"));
 
-    assert!(matches!(one.turn().await, Turn::Ours { .. }));
+    assert!(matches!(one.turn().await, LeaseState::Ours { .. }));
     let began = Instant::now();
-    assert_eq!(two.turn().await, Turn::Theirs { holder: "one".into() });
+    assert_eq!(two.turn().await, LeaseState::Theirs { holder: "one".into() });
     one.permit(Duration::from_millis(100), 0).await.unwrap();
     two.permit(Duration::ZERO, 0).await.unwrap_err();
 
     // One is silent now; two must see its lease unchanged for its whole duration.
-    let taken_over = async || matches!(two.turn().await, Turn::Ours { .. }).then_some(());
+    let taken_over = async || matches!(two.turn().await, LeaseState::Ours { .. }).then_some(());
     until("two has taken the lease over", Duration::from_secs(10), taken_over).await;
     println!("measured: a silent holder's lease of {lasts:?} taken over after {:.1?}", began.elapsed());
     assert!(began.elapsed() >= lasts);
     one.permit(Duration::ZERO, 0).await.unwrap_err();
-    assert_eq!(one.turn().await, Turn::Theirs { holder: "two".into() });
+    assert_eq!(one.turn().await, LeaseState::Theirs { holder: "two".into() });
     two.release().await;
-    assert!(matches!(one.turn().await, Turn::Ours { .. }));
+    assert!(matches!(one.turn().await, LeaseState::Ours { .. }));
     bench.clear().await;
 }
 

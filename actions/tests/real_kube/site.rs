@@ -4,13 +4,14 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolume, PersistentVolumeClaim, ServiceAccount};
 use k8s_openapi::api::storage::v1::VolumeAttachment;
 use kube::api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
 use kube::config::{AuthInfo, Kubeconfig};
 use kube::{Api, Client};
 use serde_json::{Value, json};
-use understudy_actions::{Gatekeeper, Later, Permit, StepError, run};
+use understudy_actions::{Gatekeeper, Permit, StepError, run};
 use understudy_config::{Cluster, Pair};
 use understudy_core::{Failure, Finding, Step, StepResult};
 
@@ -32,11 +33,11 @@ pub struct Bench {
 struct Open;
 
 impl Gatekeeper for Open {
-    fn permit(&self) -> Later<'_, Result<Permit, StepError>> {
+    fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>> {
         Box::pin(async { Ok(Permit::until(tokio::time::Instant::now() + Duration::from_secs(30))) })
     }
 
-    fn note<'a>(&'a self, _: &'a str, _: String) -> Later<'a, Result<(), StepError>> {
+    fn note<'a>(&'a self, _: &'a str, _: String) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async { Ok(()) })
     }
 
@@ -47,7 +48,7 @@ impl Gatekeeper for Open {
 
 async fn client(variable: &str) -> Client {
     let path = std::env::var(variable).unwrap_or_else(|_| panic!("{variable} names no kubeconfig"));
-    let patience = understudy_clients::kubernetes::Patience::default();
+    let patience = understudy_clients::kubernetes::Timeouts::default();
     understudy_clients::kubernetes::client(&Cluster::Kubeconfig(path.into()), patience).await.unwrap()
 }
 

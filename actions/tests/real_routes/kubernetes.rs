@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use understudy_actions::run;
-use understudy_clients::kubernetes::{self, Patience};
+use understudy_clients::kubernetes::{self, Timeouts};
 use understudy_config::Cluster;
 use understudy_core::Step;
 
@@ -257,7 +257,7 @@ impl ApiServer {
         let text = done(self.lab().args(["sa-kubeconfig", "site", "edge", account]));
         let mut file = tempfile::NamedTempFile::new().unwrap();
         write!(file, "{}", text.replace(&self.address().to_string(), &address.to_string())).unwrap();
-        kubernetes::client(&Cluster::Kubeconfig(file.path().to_owned()), Patience::default()).await.unwrap()
+        kubernetes::client(&Cluster::Kubeconfig(file.path().to_owned()), Timeouts::default()).await.unwrap()
     }
 }
 

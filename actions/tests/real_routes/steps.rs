@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError, run};
+use futures::future::BoxFuture;
+use understudy_actions::{Context, Gatekeeper, Permit, StepError, run};
 use understudy_config::Pair;
 use understudy_core::{Failure, Step, StepResult};
 
@@ -64,13 +65,13 @@ fn once(happens: &Mutex<Option<Happens>>) {
 }
 
 impl Gatekeeper for Gate {
-    fn permit(&self) -> Later<'_, Result<Permit, StepError>> {
+    fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>> {
         self.permits.fetch_add(1, Ordering::Relaxed);
         once(&self.before_the_write);
         Box::pin(async { Ok(Permit::until(tokio::time::Instant::now() + Duration::from_secs(30))) })
     }
 
-    fn note<'a>(&'a self, key: &'a str, value: String) -> Later<'a, Result<(), StepError>> {
+    fn note<'a>(&'a self, key: &'a str, value: String) -> BoxFuture<'a, Result<(), StepError>> {
         self.notes.lock().unwrap().push((key.to_owned(), value));
         Box::pin(async { Ok(()) })
     }

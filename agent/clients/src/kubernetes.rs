@@ -25,7 +25,7 @@ const LONGEST_ANSWER: usize = 32 * 1024 * 1024;
 
 /// Time limits for an API server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Patience {
+pub struct Timeouts {
     /// For connecting, including TLS: a frozen server accepts the connection and then stalls in the handshake.
     pub connect: Duration,
     /// For the next bytes of an answer. Longer than our watches, which last 4 s.
@@ -34,7 +34,7 @@ pub struct Patience {
     pub write: Duration,
 }
 
-impl Default for Patience {
+impl Default for Timeouts {
     fn default() -> Self {
         Self { connect: Duration::from_secs(3), read: Duration::from_secs(8), write: Duration::from_secs(5) }
     }
@@ -88,7 +88,7 @@ pub async fn config(cluster: &Cluster) -> Result<kube::Config, KubeClientError> 
 ///
 /// # Errors
 /// [`KubeClientError`], which names the file and the fix.
-pub async fn client(cluster: &Cluster, patience: Patience) -> Result<kube::Client, KubeClientError> {
+pub async fn client(cluster: &Cluster, patience: Timeouts) -> Result<kube::Client, KubeClientError> {
     let mut config = config(cluster).await?;
     // By default `kube` repeats writes 15 times, for minutes: the core decides whether a write is repeated.
     config.default_retry = false;

@@ -1,17 +1,17 @@
 //! Interactive prompts on the terminal.
 //!
-//! Start reading at [`Person::text`].
+//! Start reading at [`Prompter::text`].
 
 use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, Result, bail};
 
 /// Prompts the user, unless the session is not interactive.
-pub struct Person {
+pub struct Prompter {
     is_there: bool,
 }
 
-impl Person {
+impl Prompter {
     /// There are no prompts if `silent` is set or the command does not run in a terminal.
     #[must_use]
     pub fn new(silent: bool) -> Self {

@@ -35,7 +35,7 @@ use understudy_config::{ConnectTo, Credentials, Destination, Place, SecretRef};
 use url::{Host, Url};
 
 use self::account::Login;
-use self::ask::Person;
+use self::ask::Prompter;
 use self::folder::{Folder, Put};
 pub use self::route::RouteKind;
 use self::route::{Route, RouteOptions};
@@ -60,7 +60,7 @@ pub struct Access {
 }
 
 /// The options of `understudy init`.
-pub struct Wanted {
+pub struct InitOptions {
     /// The parent of the two site directories.
     pub directory: PathBuf,
     /// Where Nexus runs now.
@@ -87,7 +87,7 @@ pub struct Wanted {
     pub drill: Option<bool>,
 }
 
-impl Wanted {
+impl InitOptions {
     /// The settings for the standby site, without the values that must be read from the sites.
     fn settings(&self, resource: String, url: Url, route: &Route) -> Settings {
         let site = |access: &Access| settings::Site { name: access.name.clone(), address: access.address };
@@ -129,7 +129,7 @@ pub struct Output {
 ///
 /// # Errors
 /// If the active site has no Nexus, or files cannot be written.
-pub async fn set_up(mut wanted: Wanted, prompter: &Person, say: &dyn Fn(&str)) -> Result<Output> {
+pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, say: &dyn Fn(&str)) -> Result<Output> {
     let mut missing = Vec::new();
     let (active, standby) = futures::join!(Site::open(&wanted.active), Site::open(&wanted.standby));
     let active = match active {
@@ -216,10 +216,10 @@ pub async fn set_up(mut wanted: Wanted, prompter: &Person, say: &dyn Fn(&str)) -
 /// Prompts for what cannot be discovered: addresses, the route and the receivers. Unanswered items are listed as
 /// missing.
 async fn ask(
-    wanted: &mut Wanted,
+    wanted: &mut InitOptions,
     host: &str,
     offered: &RouteOptions,
-    prompter: &Person,
+    prompter: &Prompter,
     missing: &mut Vec<String>,
     say: &dyn Fn(&str),
 ) -> Result<Route> {
@@ -246,7 +246,7 @@ async fn ask(
 }
 
 /// Writes the settings of a site, and the secrets that they name.
-fn write(folder: &Folder, own: &Settings, wanted: &Wanted, tsig: Option<&Key>, say: &dyn Fn(&str)) -> Result<()> {
+fn write(folder: &Folder, own: &Settings, wanted: &InitOptions, tsig: Option<&Key>, say: &dyn Fn(&str)) -> Result<()> {
     tsig.iter().try_for_each(|key| folder.renew("secrets/tsig", &key.secret))?;
     receivers::secrets(&wanted.notify).try_for_each(|(file, address)| folder.renew(&file, address))?;
     if let Some(ca) = &wanted.ca {
@@ -261,7 +261,7 @@ fn write(folder: &Folder, own: &Settings, wanted: &Wanted, tsig: Option<&Key>, s
     Ok(())
 }
 
-async fn choose(active: &Site, wanted: &Wanted, prompter: &Person) -> Result<Workload> {
+async fn choose(active: &Site, wanted: &InitOptions, prompter: &Prompter) -> Result<Workload> {
     let mut all = workload::all(&active.cluster).await?;
     let names: Vec<String> = all.iter().map(|one| format!("{}/{}", one.namespace, one.name)).collect();
     let chosen = match (&wanted.nexus, &names[..]) {
@@ -286,7 +286,7 @@ async fn public_place(
     active: &Site,
     workload: &Workload,
     parts: &Parts,
-    wanted: &Wanted,
+    wanted: &InitOptions,
     say: &dyn Fn(&str),
 ) -> Result<(Place, BTreeSet<String>)> {
     let published = workload.published(&active.cluster, &parts.pod).await?;
@@ -325,7 +325,7 @@ async fn address_of_active(place: &Place, public: &[IpAddr]) -> Option<IpAddr> {
 
 /// Writes the DNSEndpoint that the route needs to a file. It is never applied: after a failover that would switch the
 /// name back.
-fn leave_endpoint(route: &Route, wanted: &Wanted) -> Result<()> {
+fn leave_endpoint(route: &Route, wanted: &InitOptions) -> Result<()> {
     let Some(endpoint) = &route.endpoint else { return Ok(()) };
     Folder::make(wanted.directory.join("apply"))?.renew("dns-endpoint.yaml", &serde_saphyr::to_string(endpoint)?)
 }

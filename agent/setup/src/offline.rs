@@ -4,10 +4,10 @@
 
 use anyhow::{Result, bail};
 
-use crate::ask::Person;
+use crate::ask::Prompter;
 use crate::route::RouteOptions;
 use crate::settings::Settings;
-use crate::{Output, Wanted, ask, exports_key, leave_endpoint, write};
+use crate::{InitOptions, Output, ask, exports_key, leave_endpoint, write};
 
 /// Writes settings without a volume, which `understudy check` then asks for.
 ///
@@ -15,7 +15,12 @@ use crate::{Output, Wanted, ask, exports_key, leave_endpoint, write};
 ///
 /// # Errors
 /// If `--nexus` is not given, or files cannot be written.
-pub async fn set_up(mut wanted: Wanted, prompter: &Person, why: &anyhow::Error, say: &dyn Fn(&str)) -> Result<Output> {
+pub async fn set_up(
+    mut wanted: InitOptions,
+    prompter: &Prompter,
+    why: &anyhow::Error,
+    say: &dyn Fn(&str),
+) -> Result<Output> {
     let there = wanted.active.name.clone();
     say(&format!("{there} is out of reach: {why:#}"));
     let known =
@@ -60,7 +65,7 @@ mod tests {
     use super::*;
     use crate::Access;
 
-    fn wanted(directory: &Path, nexus: Option<&str>) -> Wanted {
+    fn wanted(directory: &Path, nexus: Option<&str>) -> InitOptions {
         let access = |name: &str, address: &str| Access {
             name: name.into(),
             kubeconfig: directory.join("nowhere"),
@@ -68,7 +73,7 @@ mod tests {
             ceph: None,
             address: Some(address.parse().unwrap()),
         };
-        Wanted {
+        InitOptions {
             directory: directory.to_owned(),
             active: access("gz", "10.1.0.20"),
             standby: access("sh", "10.2.0.20"),
@@ -93,7 +98,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
 
         let made =
-            crate::set_up(wanted(directory.path(), Some("nexus-dr/nexus-ddrs")), &Person::new(true), &|_| ()).await;
+            crate::set_up(wanted(directory.path(), Some("nexus-dr/nexus-ddrs")), &Prompter::new(true), &|_| ()).await;
 
         let made = made.unwrap();
         assert!(made.missing[0].starts_with("what only gz can tell: the volumes"), "{:?}", made.missing);
@@ -101,7 +106,7 @@ mod tests {
         assert!(text.contains("here: sh") && text.contains("images: []"), "{text}");
         assert!(std::fs::read_to_string(directory.path().join("gz/understudy.yaml")).unwrap().contains("here: gz"));
 
-        let again = crate::set_up(wanted(directory.path(), Some("other/one")), &Person::new(true), &|_| ()).await;
+        let again = crate::set_up(wanted(directory.path(), Some("other/one")), &Prompter::new(true), &|_| ()).await;
         assert!(format!("{:#}", again.err().unwrap()).ends_with("understudy.yaml stays as it is"));
         assert_eq!(std::fs::read_to_string(&made.settings).unwrap(), text);
     }
@@ -110,7 +115,7 @@ mod tests {
     async fn without_a_choice_of_nexus_the_message_says_how_to_make_one() {
         let directory = tempfile::tempdir().unwrap();
 
-        let refused = crate::set_up(wanted(directory.path(), None), &Person::new(true), &|_| ()).await;
+        let refused = crate::set_up(wanted(directory.path(), None), &Prompter::new(true), &|_| ()).await;
 
         let why = format!("{:#}", refused.err().expect("nobody knows which"));
         assert!(why.contains("gz is out of reach") && why.contains("--nexus NAMESPACE/NAME"), "{why}");

@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use understudy_actions::external_dns::Instance;
 use understudy_config::Destination;
 
-use crate::Wanted;
-use crate::ask::Person;
+use crate::InitOptions;
+use crate::ask::Prompter;
 use crate::names::{self, Records};
 use crate::pod::items;
 use crate::settings::{DnsUpdate, Method, Target};
@@ -101,8 +101,8 @@ impl Route {
 pub async fn choose(
     host: &str,
     offered: &RouteOptions,
-    wanted: &Wanted,
-    prompter: &Person,
+    wanted: &InitOptions,
+    prompter: &Prompter,
     missing: &mut Vec<String>,
     say: &dyn Fn(&str),
 ) -> Result<Route> {
@@ -194,7 +194,7 @@ pub async fn choose(
 }
 
 /// The zone of `host`, and the server that accepts its updates.
-async fn primary_of(host: &str, wanted: &Wanted) -> Option<(String, IpAddr)> {
+async fn primary_of(host: &str, wanted: &InitOptions) -> Option<(String, IpAddr)> {
     let zone = names::zone_of(host, wanted.dns_server).await?;
     Some((zone.name, wanted.dns_server.or(zone.server)?))
 }
@@ -204,8 +204,8 @@ fn kind(
     host: &str,
     primary: Option<&(String, IpAddr)>,
     offered: &RouteOptions,
-    wanted: &Wanted,
-    prompter: &Person,
+    wanted: &InitOptions,
+    prompter: &Prompter,
     say: &dyn Fn(&str),
 ) -> Result<RouteKind> {
     let by_flags = wanted.external_dns.as_ref().map(|_| RouteKind::ExternalDns);
@@ -228,7 +228,7 @@ fn kind(
     answer.as_deref().unwrap_or(usual).parse().map_err(|why| anyhow!("unknown kind of route: {why}"))
 }
 
-fn key(wanted: &Wanted, prompter: &Person) -> Result<Option<Key>> {
+fn key(wanted: &InitOptions, prompter: &Prompter) -> Result<Option<Key>> {
     let file = match &wanted.tsig {
         Some(file) => Some(file.clone()),
         None => prompter.text("The file with the TSIG key for DNS updates")?.map(PathBuf::from),
@@ -242,7 +242,7 @@ fn key(wanted: &Wanted, prompter: &Person) -> Result<Option<Key>> {
 
 /// The records for the standby site, if they are not just its address. The user is prompted only if the name has more
 /// than one address record.
-fn route_to((host, now): &(&str, Records), wanted: &Wanted, prompter: &Person) -> Result<Option<Destination>> {
+fn route_to((host, now): &(&str, Records), wanted: &InitOptions, prompter: &Prompter) -> Result<Option<Destination>> {
     if wanted.route_to.is_some() || (now.alias.is_none() && now.addresses.len() < 2) {
         return Ok(wanted.route_to.clone());
     }

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use understudy_actions::ReadContext;
 use understudy_actions::capture::{changes, renew};
-use understudy_actions::exports::{self, Account, Trial, Version, may_read, versions};
+use understudy_actions::exports::{self, ExportRound, Validation, Version, may_read, versions};
 use understudy_config::{Loaded, Pair};
 use understudy_core::{Role, millis};
 use understudy_words::text::{Page, duration};
@@ -68,9 +68,9 @@ type Compared = Result<(Exit, Vec<String>), Failure>;
 fn as_json(pair: &Pair, state: &Path, changes: Option<Vec<String>>) -> Value {
     let version = |version: &Version| {
         let (trial, why) = match &version.trial {
-            Trial::Proven { .. } => ("proven", None),
-            Trial::Untried => ("untried", None),
-            Trial::Refused { why } => ("refused", Some(why)),
+            Validation::Proven { .. } => ("proven", None),
+            Validation::Untried => ("untried", None),
+            Validation::Refused { why } => ("refused", Some(why)),
         };
         json!({ "taken": version.taken, "trial": trial, "why": why, "changes": version.changes })
     };
@@ -117,10 +117,10 @@ async fn one_round(page: &mut Page, ctx: &ReadContext, dry_run: bool) -> Compare
         return Ok((if changes.is_empty() { Exit::Done } else { Exit::NotWell }, changes));
     }
     let done = exports::round(ctx).await.map_err(|fault| Failure::new(Exit::Failed, fault))?;
-    let Account { changes, versions } = done;
+    let ExportRound { changes, versions } = done;
     add_changes(page, name, "exported", &changes);
     page.line(format!("{name}: a failover uses the {}", shown(&ctx.pair, &ctx.state).trim_start_matches("the ")));
-    let is_proven = versions.first().is_some_and(|newest| matches!(newest.trial, Trial::Proven { .. }));
+    let is_proven = versions.first().is_some_and(|newest| matches!(newest.trial, Validation::Proven { .. }));
     Ok((if is_proven { Exit::Done } else { Exit::NotWell }, changes))
 }
 
@@ -141,9 +141,9 @@ fn list(page: &mut Page, pair: &Pair, state: &Path) {
     let row = |version: &Version| {
         let age = now.duration_since(version.taken).unsigned_abs();
         let trial = match &version.trial {
-            Trial::Proven { .. } => "proven".to_owned(),
-            Trial::Untried => "not tried yet".to_owned(),
-            Trial::Refused { why } => format!("NOT USED: {why}"),
+            Validation::Proven { .. } => "proven".to_owned(),
+            Validation::Untried => "not tried yet".to_owned(),
+            Validation::Refused { why } => format!("NOT USED: {why}"),
         };
         vec![named(version), format!("{} ago", duration(millis(age))), trial, version.changes.join("; ")]
     };

@@ -22,7 +22,7 @@ pub async fn of_return(loaded: &Loaded, name: &str, json: bool) -> Outcome {
         let ctx = clients.context(pair, &policy.pairs[n].sites, &config.state.file);
         let lines = Box::pin(failback::preview(ctx)).await;
         let mut page = Page::default();
-        for line in lines.map_err(|error| Failure::new(Exit::Refused, anyhow::anyhow!(error.whole())))? {
+        for line in lines.map_err(|error| Failure::new(Exit::Refused, anyhow::anyhow!(error.with_causes())))? {
             page.line(line);
         }
         let plan = serde_json::json!({ "pair": name, "plan": page.lines().collect::<Vec<_>>() });

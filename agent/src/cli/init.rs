@@ -6,8 +6,8 @@ use anyhow::Context as _;
 use secrecy::SecretString;
 use understudy_config::{Config, Loaded};
 use understudy_setup::account::Login;
-use understudy_setup::ask::Person;
-use understudy_setup::{Access, Wanted, set_up};
+use understudy_setup::ask::Prompter;
+use understudy_setup::{Access, InitOptions, set_up};
 use understudy_words::text::one_line;
 
 use super::arguments::{Init, PerSite};
@@ -18,7 +18,7 @@ use super::preflight::check_pairs;
 /// Reads both sites, writes the files, and tries them if nothing is missing.
 pub async fn init(wanted: Init, json: bool) -> Outcome {
     let line = |text: &str| text.split('\n').for_each(|one| progress(json, &format!("{}\n", one_line(one))));
-    let person = Person::new(wanted.yes);
+    let person = Prompter::new(wanted.yes);
     let wanted = told(wanted, &person)?;
     let (active, standby, directory) =
         (wanted.active.name.clone(), wanted.standby.name.clone(), wanted.directory.clone());
@@ -60,7 +60,7 @@ fn announce(loaded: &Loaded, line: &dyn Fn(&str)) {
 }
 
 /// What the arguments say, and what somebody answers where they are silent.
-fn told(init: Init, person: &Person) -> Result<Wanted, Failure> {
+fn told(init: Init, person: &Prompter) -> Result<InitOptions, Failure> {
     let site = |given: Option<PerSite<PathBuf>>, flag: &str, question: &str| match given {
         Some(given) => Ok(given),
         None => match person.text(question)? {
@@ -99,7 +99,7 @@ fn told(init: Init, person: &Person) -> Result<Wanted, Failure> {
             std::fs::read_to_string(&admin.value).with_context(|| format!("{} can not be read", admin.value.display()));
         text.map(|text| Login { user: admin.site, password: SecretString::from(text.trim_end()), secret: None })
     });
-    Ok(Wanted {
+    Ok(InitOptions {
         directory: init.directory,
         active: access(active),
         standby: access(standby),

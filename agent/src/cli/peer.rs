@@ -8,7 +8,7 @@ use std::path::Path;
 
 use rustix::process::geteuid;
 use tokio::net::unix::UCred;
-use understudy_config::{Hand, Who, writers_of};
+use understudy_config::{Principal, Writer, writers_of};
 
 /// Refuses a `socket` that belongs to an unknown user, or on which one listens.
 ///
@@ -28,9 +28,9 @@ pub fn check(socket: &Path, listener: UCred) -> anyhow::Result<()> {
     let Some((stranger, _)) = strangers.find(|(user, group)| !is_given_to(&hands, *user, *group)) else {
         return Ok(());
     };
-    let open = hands.iter().find(|hand| hand.who == Who::Everybody).or(hands.first());
-    let place = open.map_or(String::new(), |Hand { at, who }| format!(" ({} can be changed by {who})", at.display()));
-    let (socket, owner) = (socket.display(), Who::User(stranger));
+    let open = hands.iter().find(|hand| hand.who == Principal::Everybody).or(hands.first());
+    let place = open.map_or(String::new(), |Writer { at, who }| format!(" ({} can be changed by {who})", at.display()));
+    let (socket, owner) = (socket.display(), Principal::User(stranger));
     let process = listener.pid().map_or("that process".into(), |id| format!("process {id}"));
     anyhow::bail!(
         "nothing was sent to the socket {socket}, because it belongs to {owner}, who is neither root, nor you, nor the owner of the state \
@@ -41,12 +41,12 @@ pub fn check(socket: &Path, listener: UCred) -> anyhow::Result<()> {
 
 /// Whether root or the caller gave the directory to this user: the first directory of the path that others can change belongs to the
 /// user, or to the user's group alone. `hands` are all others who can change a part of the path.
-fn is_given_to(hands: &[Hand], user: u32, group: u32) -> bool {
+fn is_given_to(hands: &[Writer], user: u32, group: u32) -> bool {
     let Some(first) = hands.first() else { return false };
-    let there: Vec<Who> = hands.iter().take_while(|hand| hand.at == first.at).map(|hand| hand.who).collect();
+    let there: Vec<Principal> = hands.iter().take_while(|hand| hand.at == first.at).map(|hand| hand.who).collect();
     match there[..] {
-        [Who::User(owner), ..] => owner == user,
-        [Who::Group(of)] => of == group,
+        [Principal::User(owner), ..] => owner == user,
+        [Principal::Group(of)] => of == group,
         _ => false,
     }
 }
@@ -59,27 +59,28 @@ mod tests {
     const MALLORY: u32 = 1001;
 
     /// The places on the way to a socket that others can change, the first one first.
-    fn hands(places: &[(&str, Who)]) -> Vec<Hand> {
-        places.iter().map(|(at, who)| Hand { at: at.into(), who: *who }).collect()
+    fn hands(places: &[(&str, Principal)]) -> Vec<Writer> {
+        places.iter().map(|(at, who)| Writer { at: at.into(), who: *who }).collect()
     }
 
     #[test]
     fn the_user_of_the_daemon_is_who_owns_its_state_directory() {
         // As the unit for systemd makes it.
         let state = "/var/lib/understudy";
-        let packaged = hands(&[(state, Who::User(DAEMON))]);
+        let packaged = hands(&[(state, Principal::User(DAEMON))]);
 
         assert!(is_given_to(&packaged, DAEMON, DAEMON));
         assert!(!is_given_to(&packaged, MALLORY, DAEMON));
 
-        let shared = hands(&[(state, Who::User(DAEMON)), (state, Who::Group(50)), (state, Who::Everybody)]);
+        let shared =
+            hands(&[(state, Principal::User(DAEMON)), (state, Principal::Group(50)), (state, Principal::Everybody)]);
         assert!(is_given_to(&shared, DAEMON, DAEMON));
         assert!(!is_given_to(&shared, MALLORY, 50));
     }
 
     #[test]
     fn a_directory_of_root_may_be_given_to_the_group_of_the_daemon() {
-        let volume = hands(&[("/state", Who::Group(DAEMON))]);
+        let volume = hands(&[("/state", Principal::Group(DAEMON))]);
 
         assert!(is_given_to(&volume, DAEMON, DAEMON));
         assert!(!is_given_to(&volume, MALLORY, MALLORY));
@@ -87,8 +88,11 @@ mod tests {
 
     #[test]
     fn where_everybody_can_put_a_socket_nobody_is_trusted_for_its_place() {
-        let squatted =
-            hands(&[("/tmp", Who::Group(0)), ("/tmp", Who::Everybody), ("/tmp/understudy", Who::User(MALLORY))]);
+        let squatted = hands(&[
+            ("/tmp", Principal::Group(0)),
+            ("/tmp", Principal::Everybody),
+            ("/tmp/understudy", Principal::User(MALLORY)),
+        ]);
 
         assert!(!is_given_to(&squatted, MALLORY, MALLORY));
         assert!(!is_given_to(&squatted, MALLORY, 0));

@@ -104,7 +104,7 @@ async fn serves(config: &Config, pair: &Pair, sites: &SiteNames) -> Vec<CheckRes
     let (mut shared, mut results) = (Shared::new(), Vec::new());
     for setting in settings {
         let seen = match Probe::of_pair(setting, pair, site, config, &mut shared).await {
-            Ok(probe) => Ok(Box::pin(probe.look()).await.observation),
+            Ok(probe) => Ok(Box::pin(probe.measure()).await.observation),
             Err(error) => Err(chain(&error)),
         };
         let found = match seen.map(|seen| (seen.reading, seen.detail)) {

@@ -3,9 +3,10 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 use understudy_actions::recovery_point::{self, Taken};
-use understudy_actions::{Context, Gatekeeper, Later, Permit, StepError, standing_fence};
+use understudy_actions::{Context, Gatekeeper, Permit, StepError, standing_fence};
 use understudy_core::{Event, PairId, RecoveryPoint, StepInput};
 use understudy_probes::clock;
 
@@ -31,7 +32,7 @@ impl Background {
             let problem = match recovery_point::take(&ctx, point, &protected, &*this).await {
                 Ok(Taken::Synced) => None,
                 Ok(Taken::Unsynced(why)) => Some(format!("the last one was taken without a sync: {why}")),
-                Err(error) => Some(error.whole()),
+                Err(error) => Some(error.with_causes()),
             };
             if let Some(problem) = &problem {
                 tracing::warn!(pair = ctx.pair.name, "recovery point: {problem}");
@@ -70,7 +71,7 @@ impl Background {
 }
 
 impl Gatekeeper for Background {
-    fn permit(&self) -> Later<'_, Result<Permit, StepError>> {
+    fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>> {
         Box::pin(async {
             let permit = self.access.permit(self.epoch).await?;
             self.access.judged().await?;
@@ -83,7 +84,7 @@ impl Gatekeeper for Background {
     }
 
     /// The core has journaled the intent, and no later attempt depends on what this one did.
-    fn note<'a>(&'a self, key: &'a str, value: String) -> Later<'a, Result<(), StepError>> {
+    fn note<'a>(&'a self, key: &'a str, value: String) -> BoxFuture<'a, Result<(), StepError>> {
         tracing::info!(pair = self.resources.pair.name, key, value, "standing fence");
         Box::pin(async { Ok(()) })
     }

@@ -8,11 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use jiff::Timestamp;
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
-use understudy_actions::{Context, Gatekeeper, Later, Permit, ReadContext, StepError, exports};
+use understudy_actions::{Context, Gatekeeper, Permit, ReadContext, StepError, exports};
 use understudy_core::{Event, Failure, Finding, PairId, PairName, Record, RunId, Step, StepInput, StepResult};
 use understudy_probes::clock;
 
@@ -230,7 +231,7 @@ impl StepGate {
 }
 
 impl Gatekeeper for StepGate {
-    fn permit(&self) -> Later<'_, Result<Permit, StepError>> {
+    fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>> {
         Box::pin(async {
             self.is_open()?;
             let mut permit = self.access.permit(self.order.epoch).await?;
@@ -248,7 +249,7 @@ impl Gatekeeper for StepGate {
         })
     }
 
-    fn note<'a>(&'a self, key: &'a str, value: String) -> Later<'a, Result<(), StepError>> {
+    fn note<'a>(&'a self, key: &'a str, value: String) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async move {
             let noted =
                 self.access.inbox.note(self.pair, self.order.run.clone(), self.order.step, key.to_owned(), value);
@@ -272,7 +273,7 @@ mod tests {
     use serde_json::{Value, json};
     use tokio::net::TcpListener;
     use tokio::sync::{Notify, mpsc};
-    use understudy_actions::lease::{LeaseHolder, Turn};
+    use understudy_actions::lease::{LeaseHolder, LeaseState};
     use understudy_core::{Ending, RunKind};
 
     use super::*;
@@ -470,7 +471,7 @@ mod tests {
         let name = "understudy-nexus".to_owned();
         let keeper = LeaseHolder::new(&client, "understudy", name, "we".into(), Duration::from_secs(600));
         answer.notify_one();
-        assert!(matches!(keeper.turn().await, Turn::Ours { .. }));
+        assert!(matches!(keeper.turn().await, LeaseState::Ours { .. }));
         read.notified().await;
         (Lease::AtB { keeper: Arc::new(keeper), margin: Duration::ZERO }, read, answer)
     }

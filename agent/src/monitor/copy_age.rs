@@ -7,10 +7,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use understudy_actions::{Words, storage};
+use understudy_actions::{TemplateVars, storage};
 use understudy_config::{Hook, Pair};
 use understudy_core::{CopyTime, MirrorFacts, Observation, Reading, Reason};
-use understudy_probes::{Late, Look, Looks, clock};
+use understudy_probes::{Late, Periodic, ProbeResult, clock};
 
 /// How much of an error is shown.
 const SHOWN_CHARS: usize = 200;
@@ -18,7 +18,7 @@ const SHOWN_CHARS: usize = 200;
 /// Reads the copy's age.
 pub struct CopyAge {
     hook: Hook,
-    words: Words,
+    words: TemplateVars,
     timeout: Duration,
     time: Mutex<CopyTime>,
 }
@@ -29,8 +29,13 @@ impl CopyAge {
     pub fn of(pair: &Pair, site: &str) -> Option<Self> {
         let hook = pair.storage.copy_age()?;
         let message = format!("how old is the copy of {} at {site}?", pair.name);
-        let words =
-            Words { pair: pair.name.clone(), site: site.into(), event: "look".into(), message, ..Words::default() };
+        let words = TemplateVars {
+            pair: pair.name.clone(),
+            site: site.into(),
+            event: "look".into(),
+            message,
+            ..TemplateVars::default()
+        };
         Some(Self { hook: hook.clone(), words, timeout: hook.timeout(), time: Mutex::default() })
     }
 
@@ -46,19 +51,19 @@ impl CopyAge {
     }
 }
 
-impl Looks for CopyAge {
-    type Seen = Look;
+impl Periodic for CopyAge {
+    type Seen = ProbeResult;
 
-    async fn look(&self) -> Look {
+    async fn measure(&self) -> ProbeResult {
         let (started_ms, began) = (clock::now().boot_ms, Instant::now());
         let seen = storage::copy_age(&self.hook, &self.words).await;
         let latency_ms = u32::try_from(began.elapsed().as_millis()).unwrap_or(u32::MAX);
         match seen {
-            Ok(facts) => Look {
+            Ok(facts) => ProbeResult {
                 mirror: Some(self.steady(facts, started_ms)),
                 ..unknown(Reason::NoAdvance, "", started_ms, latency_ms)
             },
-            Err(error) => unknown(Reason::Unmapped, &error.whole(), started_ms, latency_ms),
+            Err(error) => unknown(Reason::Unmapped, &error.with_causes(), started_ms, latency_ms),
         }
     }
 
@@ -66,16 +71,16 @@ impl Looks for CopyAge {
         self.timeout
     }
 
-    fn late(&self, Late { started_ms, latency_ms, detail }: Late) -> Look {
+    fn late(&self, Late { started_ms, latency_ms, detail }: Late) -> ProbeResult {
         unknown(Reason::Late, &detail, started_ms, latency_ms)
     }
 }
 
-fn unknown(reason: Reason, why: &str, started_ms: u64, latency_ms: u32) -> Look {
+fn unknown(reason: Reason, why: &str, started_ms: u64, latency_ms: u32) -> ProbeResult {
     let why: String = why.chars().take(SHOWN_CHARS).collect();
     let detail = (!why.is_empty()).then(|| why.into_boxed_str());
     let observation = Observation { reading: Reading::Unknown(reason), started_ms, latency_ms, detail };
-    Look { observation, mirror: None, clock_error_ms: None, warning: None }
+    ProbeResult { observation, mirror: None, clock_error_ms: None, warning: None }
 }
 
 #[cfg(test)]
@@ -85,12 +90,12 @@ mod tests {
     fn age() -> CopyAge {
         let hook: Hook = serde_json::from_value(serde_json::json!({ "command": { "command": ["age"] } })).unwrap();
         let timeout = hook.timeout();
-        CopyAge { hook, words: Words::default(), timeout, time: Mutex::default() }
+        CopyAge { hook, words: TemplateVars::default(), timeout, time: Mutex::default() }
     }
 
     #[tokio::test]
     async fn an_age_that_can_not_be_read_accuses_nobody() {
-        let look = age().look().await;
+        let look = age().measure().await;
 
         assert_eq!(look.observation.reading, Reading::Unknown(Reason::Unmapped));
         assert!(look.mirror.is_none());

@@ -15,7 +15,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use understudy_config::{Config, Loaded};
 use understudy_core::{Event, PairId, PairPolicy, Policy, Purpose, Reading, Reason, Site};
-use understudy_probes::{BootClock, Grid, Look, Looks, Probe, Round, Witness, WitnessResult, watch as watch_grid};
+use understudy_probes::{
+    BootClock, Grid, Periodic, Probe, ProbeResult, Round, Witness, WitnessResult, watch as watch_grid,
+};
 
 use self::prepared::PreparedPair;
 use self::slot::ProbeSlot;
@@ -200,8 +202,9 @@ impl Monitor {
         let mut watch = ProbeSet::new(&self.stop);
         for (n, probe) in probes.into_iter().enumerate() {
             let (check, grid) = (position(n), Grid::scattered(probe.period(), n));
-            let events =
-                move |look: Look, _| [Some(Event::SelfRead { check, observation: look.observation }), None, None];
+            let events = move |look: ProbeResult, _| {
+                [Some(Event::SelfRead { check, observation: look.observation }), None, None]
+            };
             watch.probes.push(self.slot(probe, grid, &watch.cancel, events));
         }
         watch
@@ -248,7 +251,7 @@ impl Monitor {
     /// Reads on the grid, and in addition whenever asked; neither delays the other.
     ///
     /// - `events`: makes them of each reading, and of how many rounds were missed before it.
-    fn slot<L: Looks + 'static>(
+    fn slot<L: Periodic + 'static>(
         &self,
         who: Arc<L>,
         grid: Grid,
@@ -260,7 +263,7 @@ impl Monitor {
         let (on_grid, asked, report_round) = (slot.clone(), slot.clone(), report.clone());
         self.spawn("probe", cancel, async move {
             watch_grid(&*on_grid, grid, &BootClock, move |round: Round<L::Seen>| {
-                report_round(round.look, round.missed);
+                report_round(round.result, round.missed);
                 ControlFlow::Continue(())
             })
             .await;
@@ -340,7 +343,7 @@ fn counted(
     rules: &PairPolicy,
     n: usize,
     site: Site,
-) -> impl Fn(Look, u64) -> [Option<Event>; 3] + use<> {
+) -> impl Fn(ProbeResult, u64) -> [Option<Event>; 3] + use<> {
     let (pair, probe): (Arc<str>, Arc<str>) = (rules.name.as_str().into(), rules.probes[n].name.as_str().into());
     let (metrics, series) = (metrics.clone(), ProbeSeries::default());
     move |look, missed| {
@@ -359,7 +362,7 @@ fn counted(
 
 /// A mirror probe gives facts about images, every other probe a reading, and some also the time at the active site. The clock of
 /// Nexus at the standby site says nothing about that.
-fn events_of(pair: PairId, probe: u16, site: Site, look: Look) -> [Option<Event>; 3] {
+fn events_of(pair: PairId, probe: u16, site: Site, look: ProbeResult) -> [Option<Event>; 3] {
     let clock = look.clock_error_ms.filter(|_| site == Site::Remote);
     let clock = clock.map(|error_ms| Event::ClockCompared { pair, error_ms });
     let warned = look.warning.map(|warning| Event::Warned { pair, probe, warning });

@@ -108,7 +108,7 @@ fn unreadable_files(resources: &PairResources) -> Vec<String> {
 async fn api_silent(client: &kube::Client) -> Option<String> {
     match tokio::time::timeout(CALL, client.apiserver_version()).await {
         Ok(Ok(_)) => None,
-        Ok(Err(error)) => Some(refused(error).whole()),
+        Ok(Err(error)) => Some(refused(error).with_causes()),
         Err(_) => Some("the API server of the standby site does not answer".into()),
     }
 }

@@ -55,7 +55,7 @@ pub fn wants_end(receiver: &Receiver, alert: &Alert) -> bool {
         || alert.kind != AlertKind::Attention && passes(receiver, EventName::Recovered, alert.severity, true)
 }
 
-fn passes(Receiver { wishes, .. }: &Receiver, name: EventName, severity: AlertSeverity, by_default: bool) -> bool {
-    wishes.severity.is_none_or(|least| severity >= least)
-        && wishes.events.as_ref().map_or(by_default, |events| events.contains(&name))
+fn passes(Receiver { options, .. }: &Receiver, name: EventName, severity: AlertSeverity, by_default: bool) -> bool {
+    options.severity.is_none_or(|least| severity >= least)
+        && options.events.as_ref().map_or(by_default, |events| events.contains(&name))
 }

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::json;
 use sha2::{Digest, Sha256};
-use understudy_actions::Words;
+use understudy_actions::TemplateVars;
 use understudy_actions::notify::{self, AlertState, Message};
 use understudy_config::{EventName, NoticeLanguage, Receiver};
 use understudy_core::{Alert, AlertKind, AlertSeverity, Delivery, Payload, Request, RunKind, SiteNames};
@@ -28,7 +28,7 @@ pub struct Wording<'a> {
 
 impl<'a> Wording<'a> {
     pub fn of(receiver: &Receiver, shared: &'a Shared) -> Self {
-        let zone = receiver.wishes.zone().unwrap_or(TimeZone::UTC);
+        let zone = receiver.options.zone().unwrap_or(TimeZone::UTC);
         Self { shared, reader: Audience::of(&receiver.to), is_chinese: is_chinese(receiver), zone }
     }
 
@@ -54,7 +54,12 @@ impl<'a> Wording<'a> {
 
     /// Alerts for an Alertmanager that has them already.
     pub fn repetition(&self, alerts: &[AlertState]) -> Message {
-        let words = Words { site: self.shared.site.clone(), key: new_key(), event: "page".into(), ..Words::default() };
+        let words = TemplateVars {
+            site: self.shared.site.clone(),
+            key: new_key(),
+            event: "page".into(),
+            ..TemplateVars::default()
+        };
         Message { words, alerts: alerts.to_vec(), ..Message::default() }
     }
 
@@ -107,7 +112,7 @@ impl<'a> Wording<'a> {
             || json!({ "site": self.shared.site, "pair": scope, "kind": alert.kind.as_page(), "message": text }),
             |event| event.body,
         );
-        let words = Words { key, message: text, link: state.link.clone(), ..self.words(scope, name) };
+        let words = TemplateVars { key, message: text, link: state.link.clone(), ..self.words(scope, name) };
         Message { alerts: vec![state], data, ..titled(words, what, self.is_chinese) }
     }
 
@@ -131,7 +136,7 @@ impl<'a> Wording<'a> {
             EventName::RunEnded => ["run ended", "运行结束"],
         };
         let (key, link) = (event.key.clone(), event.text("link").to_owned());
-        let words = Words { key, message: text, link, ..self.words(scope, event.name) };
+        let words = TemplateVars { key, message: text, link, ..self.words(scope, event.name) };
         Message { data: event.body.clone(), ..titled(words, what, self.is_chinese) }
     }
 
@@ -156,12 +161,12 @@ impl<'a> Wording<'a> {
         lines.join("\n")
     }
 
-    fn words(&self, scope: &str, name: EventName) -> Words {
-        Words {
+    fn words(&self, scope: &str, name: EventName) -> TemplateVars {
+        TemplateVars {
             pair: scope.to_owned(),
             site: self.shared.site.clone(),
             event: name.as_str().into(),
-            ..Words::default()
+            ..TemplateVars::default()
         }
     }
 
@@ -183,16 +188,16 @@ pub fn test_message(to: &Receiver, site: &str, pair: &str, link: String) -> Mess
     };
     let data = json!({ "site": site, "pair": pair, "message": message });
     let (pair, site, event) = (pair.to_owned(), site.to_owned(), "test".to_owned());
-    let words = Words { pair, site, key: new_key(), event, message, link, ..Words::default() };
+    let words = TemplateVars { pair, site, key: new_key(), event, message, link, ..TemplateVars::default() };
     Message { data, ..titled(words, ["test", "测试"], is_chinese(to)) }
 }
 
 fn is_chinese(receiver: &Receiver) -> bool {
-    receiver.wishes.language == Some(NoticeLanguage::Zh) && Audience::of(&receiver.to) == Audience::People
+    receiver.options.language == Some(NoticeLanguage::Zh) && Audience::of(&receiver.to) == Audience::People
 }
 
 /// - `what`: the kind of message, in English and in Chinese.
-fn titled(words: Words, what: [&str; 2], is_chinese: bool) -> Message {
+fn titled(words: TemplateVars, what: [&str; 2], is_chinese: bool) -> Message {
     let (pair, site) = (if words.pair.is_empty() { "understudy" } else { &words.pair }, &words.site);
     let (title, link_text) = match (is_chinese, words.event == EventName::Request.as_str()) {
         (true, asks) => {

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use understudy_actions::exports::{InUse, Trial, Version, in_use, versions};
+use understudy_actions::exports::{InUse, Validation, Version, in_use, versions};
 use understudy_config::Pair;
 use understudy_words::text::date_time;
 
@@ -22,7 +22,7 @@ pub fn shown(pair: &Arc<Pair>, state: &Path) -> String {
     }];
     parts.extend(unusable);
     let newest = versions(pair, state).into_iter().next();
-    if let Some(Version { trial: Trial::Refused { why }, .. }) = &newest {
+    if let Some(Version { trial: Validation::Refused { why }, .. }) = &newest {
         parts.push(format!("{} is not used: {why}", newest.as_ref().map(named).unwrap_or_default()));
     }
     parts.join("; ")

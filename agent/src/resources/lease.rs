@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior};
-use understudy_actions::lease::{LeaseHolder, Turn};
+use understudy_actions::lease::{LeaseHolder, LeaseState};
 use understudy_actions::{Permit, StepError};
 use understudy_config::Pair;
 use understudy_core::{Event, PairId};
@@ -74,11 +74,11 @@ impl Lease {
         }
     }
 
-    async fn turn(&self) -> Turn {
+    async fn turn(&self) -> LeaseState {
         match self {
             Lease::AtB { keeper, .. } => keeper.turn().await,
             // The journal in this directory has every epoch.
-            Lease::Directory { lasts } => Turn::Ours { until: Instant::now() + *lasts, epoch: 0 },
+            Lease::Directory { lasts } => LeaseState::Ours { until: Instant::now() + *lasts, epoch: 0 },
         }
     }
 }
@@ -124,13 +124,13 @@ pub async fn keep(pair: PairId, lease: Lease, lasts: Duration, mut wanted: watch
         turns.tick().await;
         // On the heap while it lasts: most pairs hold no lease, and their tasks stay small.
         let event = match Box::pin(lease.turn()).await {
-            Turn::Ours { until, epoch } => {
+            LeaseState::Ours { until, epoch } => {
                 let left = until.saturating_duration_since(Instant::now());
                 Event::Lease { pair, until_ms: Some((clock::now() + left).boot_ms), holder: None, epoch: Some(epoch) }
             }
-            Turn::Theirs { holder } => Event::Lease { pair, until_ms: None, holder: Some(holder), epoch: None },
+            LeaseState::Theirs { holder } => Event::Lease { pair, until_ms: None, holder: Some(holder), epoch: None },
             // The last renewal stays valid until it expires, and the event loop knows when.
-            Turn::Unknown { why } => {
+            LeaseState::Unknown { why } => {
                 tracing::warn!(pair = pair.0, "failed to renew the lease at the standby site: {why}");
                 continue;
             }

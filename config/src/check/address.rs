@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use crate::{ConnectTo, Key, Look, Place};
+use crate::{ConnectTo, Key, Place, ProbeKind};
 
 /// Where a connection would go.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,11 +70,11 @@ impl Address {
     }
 
     /// Where a probe connects to, if its own settings say so.
-    pub(super) fn of_probe_kind(look: &Look) -> Option<Self> {
-        match look {
-            Look::Http(http) => Self::of_target(&http.url, http.connect_to),
-            Look::Tcp(tcp) => Self::of_text(&tcp.address),
-            Look::Dns(dns) => dns.server.map(Self::from),
+    pub(super) fn of_probe_kind(kind: &ProbeKind) -> Option<Self> {
+        match kind {
+            ProbeKind::Http(http) => Self::of_target(&http.url, http.connect_to),
+            ProbeKind::Tcp(tcp) => Self::of_text(&tcp.address),
+            ProbeKind::Dns(dns) => dns.server.map(Self::from),
             _ => None,
         }
     }

@@ -14,8 +14,8 @@ use super::lint::{Lint, probes, storage_hooks, targets};
 use super::result::{CheckResult, Severity};
 use crate::host::kubeconfig::Kubeconfig;
 use crate::{
-    ChatRoom, Cluster, CommandHook, Config, Hook, Key, Look, Notify, Pair, Program, Quiesce, RouteTarget, SecretError,
-    SecretRef, Takeover, Webhook,
+    ChatRoom, Cluster, CommandHook, Config, Hook, Key, Notify, Pair, ProbeKind, Program, Quiesce, RouteTarget,
+    SecretError, SecretRef, Takeover, Webhook,
 };
 
 /// A chain of certificates is far smaller.
@@ -88,7 +88,7 @@ fn check_all(files: &mut Files, config: &Config) {
         listen.witness.iter().for_each(|testify| secret(files, &testify.secret, &at.key("witness").key("secret")));
     }
     for (check, at) in root.key("self_checks").each(&config.self_checks) {
-        look(files, &check.look, &at);
+        probe_files(files, &check.kind, &at);
     }
     for (pair, at) in root.key("pairs").each(&config.pairs) {
         check_pair(files, pair, &at);
@@ -104,7 +104,7 @@ fn check_pair(files: &mut Files, pair: &Pair, at: &Key) {
     }
     check_failover(files, pair, at);
     for (probe, at, _) in probes(pair, at) {
-        look(files, &probe.look, &at);
+        probe_files(files, &probe.kind, &at);
     }
     for (witness, at) in at.key("witnesses").each(&pair.witnesses) {
         secret(files, &witness.secret, &at.key("secret"));
@@ -191,14 +191,14 @@ fn certificates(files: &mut Files, ca: &Option<PathBuf>, at: &Key) {
     ca.iter().for_each(|ca| pem(files, ca, "CERTIFICATE", &at.key("ca")));
 }
 
-fn look(files: &mut Files, look: &Look, at: &Key) {
-    let at = at.key(look.kind());
-    match look {
-        Look::Http(http) => {
+fn probe_files(files: &mut Files, kind: &ProbeKind, at: &Key) {
+    let at = at.key(kind.key());
+    match kind {
+        ProbeKind::Http(http) => {
             certificates(files, &http.ca, &at);
             http.password.iter().for_each(|password| secret(files, password, &at.key("password")));
         }
-        Look::Ceph(ceph) => {
+        ProbeKind::Ceph(ceph) => {
             readable(files, &ceph.config, &at.key("config"));
             if let Some(keyring) = &ceph.keyring {
                 readable(files, keyring, &at.key("keyring"));
@@ -206,8 +206,8 @@ fn look(files: &mut Files, look: &Look, at: &Key) {
             }
             program(files, &ceph.rbd, &at.key("rbd"));
         }
-        Look::Exec(exec) => program(files, &exec.command, &at.key("command")),
-        Look::Kind(kind) => certificates(files, &kind.ca, &at),
+        ProbeKind::Exec(exec) => program(files, &exec.command, &at.key("command")),
+        ProbeKind::Kind(kind) => certificates(files, &kind.ca, &at),
         _ => {}
     }
 }

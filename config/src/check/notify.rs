@@ -17,7 +17,7 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     } else if pair.notify.is_empty() && mode != Mode::Observe {
         lint.warn(&list, "no receiver gets alerts or approval requests", "add notify: [{ webhook: { url: … } }]");
     }
-    let pages = |receiver: &Receiver| receiver.wishes.events.as_ref().is_none_or(|all| all.contains(&EventName::Page));
+    let pages = |receiver: &Receiver| receiver.options.events.as_ref().is_none_or(|all| all.contains(&EventName::Page));
     if !pair.notify.is_empty() && !pair.notify.iter().any(pages) {
         lint.warn(&list, "no receiver would get outage alerts", "add page to the events of one");
     }
@@ -27,14 +27,14 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     }
 }
 
-fn check_wishes(lint: &mut Lint<'_>, Receiver { to, wishes }: &Receiver, at: &Key) {
-    if wishes.zone().is_none() {
+fn check_wishes(lint: &mut Lint<'_>, Receiver { to, options }: &Receiver, at: &Key) {
+    if options.zone().is_none() {
         let remedy =
             "write a name such as Asia/Shanghai, which needs the package tzdata, or an offset such as '+08:00'";
         lint.error(&at.key("time_zone"), "this machine does not know that time zone", remedy);
     }
     if matches!(to, Notify::Webhook(_) | Notify::Alertmanager(_) | Notify::Pagerduty(_)) {
-        for (key, _) in [("language", wishes.language.is_some()), ("time_zone", wishes.time_zone.is_some())]
+        for (key, _) in [("language", options.language.is_some()), ("time_zone", options.time_zone.is_some())]
             .into_iter()
             .filter(|(_, is_set)| *is_set)
         {

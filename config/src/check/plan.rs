@@ -6,7 +6,7 @@ use std::time::Duration;
 use understudy_core::WitnessKind;
 
 use super::lint::{Lint, targets};
-use crate::{Hook, Key, Look, Nexus, NexusAspect, NodeId, Pair, RouteTarget, Span, Verify};
+use crate::{Hook, Key, Nexus, NexusAspect, NodeId, Pair, ProbeKind, RouteTarget, Span, Verify};
 
 /// When a step times out, one call may still be in progress. No call to an API server takes longer than this.
 pub(super) const LAST_CALL: Duration = Duration::from_secs(10);
@@ -189,7 +189,7 @@ fn check_nexus(lint: &mut Lint<'_>, pair: &Pair, nexus: &Nexus, at: &Key) {
         lint.error(&at.key("nexus").key("node_id"), message, "write the nodeId of each, or remove the key");
     }
     // A different Nexus would have neither the login nor the canary repository.
-    let writes_canaries = pair.probes.iter().any(|probe| matches!(probe.look, Look::Nexus(NexusAspect::Canary)));
+    let writes_canaries = pair.probes.iter().any(|probe| matches!(probe.kind, ProbeKind::Nexus(NexusAspect::Canary)));
     if nexus.node_id.is_none() && !writes_canaries {
         let message = "another Nexus that answers at this address would be taken for yours";
         let node = nexus.primary.url.join("service/rest/v1/system/node").map_or_else(|_| String::new(), String::from);

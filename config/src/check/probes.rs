@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::address::Address;
 use super::lint::{Lint, probes};
-use crate::{COPY_AGE, Key, Look, NexusAspect, Pair, Probe, Span, WhichCluster};
+use crate::{COPY_AGE, Key, NexusAspect, Pair, Probe, ProbeKind, Span, WhichCluster};
 
 /// The first SYN is retransmitted after this time (RFC 6298, section 2.1). With a shorter timeout, one lost packet is a
 /// failure.
@@ -25,17 +25,17 @@ pub(super) fn check_self_checks(lint: &mut Lint<'_>) {
     for (check, at) in list.clone().each(checks) {
         let grid = Timing { name: &check.name, period: check.period, timeout: check.timeout, connect_timeout: None };
         check_grid(lint, &grid, &at);
-        check_lost_syn(lint, &grid, far_address(lint, None, &check.look), &at);
-        match &check.look {
-            Look::Nexus(_) | Look::RbdMirror(_) | Look::Rook(_) => {
+        check_lost_syn(lint, &grid, far_address(lint, None, &check.kind), &at);
+        match &check.kind {
+            ProbeKind::Nexus(_) | ProbeKind::RbdMirror(_) | ProbeKind::Rook(_) => {
                 let message = format!("{:?} needs a pair, and a self-check has none", check.name);
-                lint.error(&at.key(check.look.kind()), message, "write http, tcp, dns, kubernetes, ceph or exec");
+                lint.error(&at.key(check.kind.key()), message, "write http, tcp, dns, kubernetes, ceph or exec");
             }
-            look => check_kind(lint, look, &at),
+            kind => check_kind(lint, kind, &at),
         }
     }
     if lint.config().clusters.standby.is_some()
-        && !checks.iter().any(|check| check.look == Look::Kubernetes(WhichCluster::Standby))
+        && !checks.iter().any(|check| check.kind == ProbeKind::Kubernetes(WhichCluster::Standby))
     {
         let message = format!("the API server of {} is not checked, and a failover needs it", lint.standby());
         lint.warn(&list, message, "add { name: own-api, kubernetes: standby }");
@@ -45,7 +45,7 @@ pub(super) fn check_self_checks(lint: &mut Lint<'_>) {
 /// The age of a copy is only valid if the clocks were compared, and only a Nexus probe reads the other clock.
 fn check_clock(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     let has_an_age = pair.storage.rbd().is_some() || pair.storage.copy_age().is_some();
-    if has_an_age && !pair.probes.iter().any(|probe| matches!(probe.look, Look::Nexus(_))) {
+    if has_an_age && !pair.probes.iter().any(|probe| matches!(probe.kind, ProbeKind::Nexus(_))) {
         let message = format!(
             "no probe reads the clock of {}, so that the possible loss stays unknown: no failover is automatic, and each needs \
              --accept-loss unknown",
@@ -88,14 +88,14 @@ fn check_probe(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
         connect_timeout: probe.connect_timeout,
     };
     check_grid(lint, &grid, at);
-    check_lost_syn(lint, &grid, far_address(lint, Some(pair), &probe.look), at);
+    check_lost_syn(lint, &grid, far_address(lint, Some(pair), &probe.kind), at);
     probe.connect_timeout.iter().for_each(|connect| lint.more_than_zero(&at.key("connect_timeout"), *connect));
     for (key, count) in [("fall", probe.fall), ("rise", probe.rise)] {
         if count == 0 {
             lint.error(&at.key(key), format!("{:?} would count without a reading", probe.name), "write at least 1");
         }
     }
-    check_kind(lint, &probe.look, at);
+    check_kind(lint, &probe.kind, at);
     check_nexus(lint, pair, probe, at);
     check_mirror(lint, pair, probe, at);
 }
@@ -135,32 +135,32 @@ fn check_lost_syn(lint: &mut Lint<'_>, grid: &Timing<'_>, far: Option<Address>, 
 }
 
 /// Where a probe connects to over a network, if it does.
-fn far_address(lint: &Lint<'_>, pair: Option<&Pair>, look: &Look) -> Option<Address> {
-    match look {
-        Look::Nexus(_) => Address::of_place(&pair?.nexus.as_ref()?.primary),
-        Look::Kubernetes(which) => lint.api_server(*which),
-        look => Address::of_probe_kind(look),
+fn far_address(lint: &Lint<'_>, pair: Option<&Pair>, kind: &ProbeKind) -> Option<Address> {
+    match kind {
+        ProbeKind::Nexus(_) => Address::of_place(&pair?.nexus.as_ref()?.primary),
+        ProbeKind::Kubernetes(which) => lint.api_server(*which),
+        kind => Address::of_probe_kind(kind),
     }
 }
 
 /// Checks the settings of one kind of probe or self-check.
-fn check_kind(lint: &mut Lint<'_>, look: &Look, at: &Key) {
-    let at = at.key(look.kind());
-    match look {
-        Look::Kubernetes(which) => lint.needs_cluster(&at, *which),
-        Look::Tcp(tcp) if Address::of_text(&tcp.address).is_none() => {
+fn check_kind(lint: &mut Lint<'_>, kind: &ProbeKind, at: &Key) {
+    let at = at.key(kind.key());
+    match kind {
+        ProbeKind::Kubernetes(which) => lint.needs_cluster(&at, *which),
+        ProbeKind::Tcp(tcp) if Address::of_text(&tcp.address).is_none() => {
             let message = format!("{:?} is not an address", tcp.address);
             lint.error(&at.key("address"), message, "write HOST:PORT, an IPv6 address in brackets");
         }
-        Look::Http(http) => {
+        ProbeKind::Http(http) => {
             let remedy = "remove it, and write user: NAME and password: file:PATH beside url";
             super::url::check_with_login(lint, &http.url, &at.key("url"), remedy);
             super::url::check_login(lint, http.user.as_ref(), http.password.as_ref(), &at);
         }
-        Look::Exec(exec) if exec.command.is_empty() => {
+        ProbeKind::Exec(exec) if exec.command.is_empty() => {
             lint.error(&at.key("command"), "there is no program", "write [PROGRAM, ARGUMENT, …]");
         }
-        Look::Ceph(ceph) if ceph.rbd.is_empty() => {
+        ProbeKind::Ceph(ceph) if ceph.rbd.is_empty() => {
             lint.error(&at.key("rbd"), "there is no program", "write [rbd], or remove the key");
         }
         _ => {}
@@ -169,23 +169,23 @@ fn check_kind(lint: &mut Lint<'_>, look: &Look, at: &Key) {
 
 /// A probe must query the cluster of the `site` that it monitors.
 fn check_site(lint: &mut Lint<'_>, probe: &Probe, site: WhichCluster, at: &Key) {
-    if matches!(probe.look, Look::Kubernetes(which) if which != site) {
+    if matches!(probe.kind, ProbeKind::Kubernetes(which) if which != site) {
         let message = format!("{:?} probes the other site", probe.name);
         lint.error(&at.key("kubernetes"), message, format!("write kubernetes: {}", site.name()));
     }
-    if matches!(probe.look, Look::Rook(_)) {
+    if matches!(probe.kind, ProbeKind::Rook(_)) {
         lint.needs_cluster(&at.key("rook"), site);
     }
 }
 
 fn check_nexus(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
-    let Look::Nexus(look) = probe.look else { return };
+    let ProbeKind::Nexus(kind) = probe.kind else { return };
     let at = at.key("nexus");
     let Some(nexus) = &pair.nexus else {
         let message = format!("{:?} probes Nexus, and the pair has no nexus", probe.name);
         return lint.error(&at, message, "add nexus with primary, standby and public to the pair");
     };
-    let needs_login = matches!(look, NexusAspect::Checks | NexusAspect::Canary);
+    let needs_login = matches!(kind, NexusAspect::Checks | NexusAspect::Canary);
     if needs_login && nexus.credentials.is_none() {
         let message = format!("{:?} needs a login", probe.name);
         lint.error(&at, message, "add credentials to the pair's nexus");
@@ -193,7 +193,7 @@ fn check_nexus(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
 }
 
 fn check_mirror(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
-    let Look::RbdMirror(mirror) = &probe.look else { return };
+    let ProbeKind::RbdMirror(mirror) = &probe.kind else { return };
     let at = at.key("rbd_mirror");
     let Some(rbd) = pair.storage.rbd() else {
         let message = format!("{:?} needs the images of storage: rbd", probe.name);
@@ -209,7 +209,7 @@ fn check_mirror(lint: &mut Lint<'_>, pair: &Pair, probe: &Probe, at: &Key) {
 
 /// `status` and `writable` stay 200 on a full, hung or read-only disk (measured on Nexus 3.71).
 fn check_depth(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
-    let asks = |look| pair.probes.iter().any(|probe| probe.look == Look::Nexus(look));
+    let asks = |kind| pair.probes.iter().any(|probe| probe.kind == ProbeKind::Nexus(kind));
     let is_deep = asks(NexusAspect::Checks) || asks(NexusAspect::Canary);
     if (asks(NexusAspect::Status) || asks(NexusAspect::Writable)) && !is_deep && pair.purpose().is_failover() {
         let message = "status and writable stay Up on a full, hung or read-only disk";

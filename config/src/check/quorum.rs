@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use understudy_core::{Domain, Mode, WitnessKind};
 
 use super::lint::Lint;
-use crate::{Key, Look, Pair, Probe, Span};
+use crate::{Key, Pair, Probe, ProbeKind, Span};
 
 /// A hold-down must cover at least this many rounds of the slowest probe (S5).
 const ROUNDS: u32 = 3;
@@ -27,7 +27,7 @@ fn check_reachable(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
         lint.error(&at.key("at_least"), "0 domains are always Down", "write at least 1; 2 or more is wise");
     }
     // An outage of a proxy looks the same as one of the server behind it.
-    let by_proxy = |probe: &Probe| matches!(probe.look, Look::Kubernetes(which) if lint.proxy(which).is_some());
+    let by_proxy = |probe: &Probe| matches!(probe.kind, ProbeKind::Kubernetes(which) if lint.proxy(which).is_some());
     let voters = pair.probes.iter().filter(|probe| probe.votes() && !by_proxy(probe));
     let able: BTreeSet<Domain> = voters.map(Probe::effective_domain).collect();
     let by_proxy = pair.probes.iter().any(by_proxy);

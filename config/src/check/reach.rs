@@ -10,7 +10,7 @@ use understudy_core::WitnessKind;
 use super::address::{Address, Machine, Machines};
 use super::lint::{Lint, dns_updates, probes, storage_hooks, targets};
 use super::result::Severity;
-use crate::{Hook, Key, Look, Notify, Pair, Probe, RouteTarget, WhichCluster};
+use crate::{Hook, Key, Notify, Pair, Probe, ProbeKind, RouteTarget, WhichCluster};
 
 /// The public names, which routes switch. They belong to neither site.
 type Public = BTreeSet<Machine>;
@@ -57,8 +57,8 @@ fn everything_of_active(lint: &Lint<'_>, public: &Public) -> Machines {
             found.add(name_in(&nexus.primary.url), at.key("nexus").key("primary"));
         }
         for (probe, at) in at.key("probes").each(&pair.probes) {
-            found.add(Address::of_probe_kind(&probe.look).filter(own), at.clone());
-            if let Look::Http(http) = &probe.look {
+            found.add(Address::of_probe_kind(&probe.kind).filter(own), at.clone());
+            if let ProbeKind::Http(http) = &probe.kind {
                 found.add(name_in(&http.url), at);
             }
         }
@@ -96,15 +96,15 @@ fn self_check_at_active(
     lint: &Lint<'_>,
     of_active: &Machines,
     watched: &BTreeSet<&Path>,
-    look: &Look,
+    kind: &ProbeKind,
 ) -> Option<String> {
-    let address = match look {
-        Look::Kubernetes(WhichCluster::Primary) => return Some("clusters.primary".to_owned()),
-        Look::Ceph(ceph) => {
+    let address = match kind {
+        ProbeKind::Kubernetes(WhichCluster::Primary) => return Some("clusters.primary".to_owned()),
+        ProbeKind::Ceph(ceph) => {
             return watched.contains(ceph.config.as_path()).then(|| ceph.config.display().to_string());
         }
-        Look::Kubernetes(WhichCluster::Standby) => lint.api_server(WhichCluster::Standby),
-        look => Address::of_probe_kind(look),
+        ProbeKind::Kubernetes(WhichCluster::Standby) => lint.api_server(WhichCluster::Standby),
+        kind => Address::of_probe_kind(kind),
     };
     of_active.find(&address?).map(|(_, said_by)| said_by.to_string())
 }
@@ -112,14 +112,14 @@ fn self_check_at_active(
 fn check_self_checks(lint: &mut Lint<'_>, of_active: &Machines) {
     let list = Key::root().key("self_checks");
     let checks = &lint.config().self_checks;
-    let watched = lint.moved().flat_map(|(pair, _)| &pair.probes).filter_map(|probe| match &probe.look {
-        Look::Ceph(ceph) => Some(ceph.config.as_path()),
+    let watched = lint.moved().flat_map(|(pair, _)| &pair.probes).filter_map(|probe| match &probe.kind {
+        ProbeKind::Ceph(ceph) => Some(ceph.config.as_path()),
         _ => None,
     });
     let watched: BTreeSet<&Path> = watched.collect();
     let mut independent = 0;
     for (n, check) in checks.iter().enumerate() {
-        let Some(place) = self_check_at_active(lint, of_active, &watched, &check.look) else {
+        let Some(place) = self_check_at_active(lint, of_active, &watched, &check.kind) else {
             independent += 1;
             continue;
         };
@@ -183,13 +183,13 @@ fn check_own_addresses(lint: &mut Lint<'_>, public: &Public, pair: &Pair, at: &K
 /// The address by which `probe` reaches its site, unless it is one of Nexus' addresses, and the remedy if that address
 /// moves.
 fn written_address(lint: &Lint<'_>, probe: &Probe) -> Option<(Address, &'static str)> {
-    match &probe.look {
-        Look::Http(http) if http.connect_to.is_none() => {
+    match &probe.kind {
+        ProbeKind::Http(http) if http.connect_to.is_none() => {
             Some((Address::of_url(&http.url)?, "add connect_to with the address of"))
         }
-        Look::Tcp(tcp) => Some((Address::of_text(&tcp.address)?, "write the address of")),
-        Look::Dns(dns) => Some((Address::of_name(&dns.name), "ask for a name of")),
-        Look::Kubernetes(which) => Some((lint.api_server(*which)?, "write a kubeconfig with the address of")),
+        ProbeKind::Tcp(tcp) => Some((Address::of_text(&tcp.address)?, "write the address of")),
+        ProbeKind::Dns(dns) => Some((Address::of_name(&dns.name), "ask for a name of")),
+        ProbeKind::Kubernetes(which) => Some((lint.api_server(*which)?, "write a kubeconfig with the address of")),
         _ => None,
     }
 }

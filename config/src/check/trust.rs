@@ -9,7 +9,7 @@ use rustix::process::geteuid;
 use secrecy::{ExposeSecret, SecretString};
 
 use super::lint::Lint;
-use crate::host::ownership::{Hand, Who, has_others, writers_of};
+use crate::host::ownership::{Principal, Writer, has_others, writers_of};
 use crate::{ApiRole, Key, Token};
 
 /// This many random letters and digits cannot be guessed (95 bits).
@@ -44,25 +44,25 @@ fn file(lint: &mut Lint<'_>, path: &Path, what: &str, key: &Key) {
     let Some(hand) = hand_on(path) else { return };
     let message = format!("file {}, {what}, can be changed by {}", path.display(), by(&hand, path));
     let remedy = match hand.who {
-        Who::User(_) => format!("run chown root {}", hand.at.display()),
-        Who::Group(_) => format!("run chmod g-w {}", hand.at.display()),
-        Who::Everybody => format!("run chmod o-w {}", hand.at.display()),
+        Principal::User(_) => format!("run chown root {}", hand.at.display()),
+        Principal::Group(_) => format!("run chmod g-w {}", hand.at.display()),
+        Principal::Everybody => format!("run chmod o-w {}", hand.at.display()),
     };
     lint.warn(key, message, remedy);
 }
 
 /// A user or group that can modify `path`, other than its owner, root and the current user. "Everybody" takes
 /// precedence.
-fn hand_on(path: &Path) -> Option<Hand> {
+fn hand_on(path: &Path) -> Option<Writer> {
     let owner = std::fs::metadata(path).ok().map(|found| found.uid());
     let trusted: Vec<u32> = owner.into_iter().chain([geteuid().as_raw()]).collect();
     // A path that cannot be inspected is reported by the check that needs it.
     let mut hands = writers_of(path, &trusted).unwrap_or_default();
-    hands.retain(|hand| !matches!(hand.who, Who::Group(group) if !has_others(group, &trusted)));
-    hands.iter().find(|hand| hand.who == Who::Everybody).or(hands.first()).cloned()
+    hands.retain(|hand| !matches!(hand.who, Principal::Group(group) if !has_others(group, &trusted)));
+    hands.iter().find(|hand| hand.who == Principal::Everybody).or(hands.first()).cloned()
 }
 
-fn by(hand: &Hand, path: &Path) -> String {
+fn by(hand: &Writer, path: &Path) -> String {
     if hand.at == path { hand.who.to_string() } else { format!("{}, by way of {}", hand.who, hand.at.display()) }
 }
 

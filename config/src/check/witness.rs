@@ -11,7 +11,7 @@ use url::{Host, Url};
 
 use super::address::{Address, Machines};
 use super::lint::{Lint, dns_updates};
-use crate::{Key, Look, Pair, Probe, WhichCluster, Witness};
+use crate::{Key, Pair, Probe, ProbeKind, WhichCluster, Witness};
 
 pub(super) fn check(lint: &mut Lint<'_>) {
     let of_b = everything_of_b(lint);
@@ -86,7 +86,7 @@ fn everything_of_b(lint: &Lint<'_>) -> Machines {
 
 /// The address of a probe, if its own settings give one. A name server is ignored, because it may be anywhere.
 fn target(probe: &Probe) -> Option<Address> {
-    Address::of_probe_kind(&probe.look).filter(|_| !matches!(probe.look, Look::Dns(_)))
+    Address::of_probe_kind(&probe.kind).filter(|_| !matches!(probe.kind, ProbeKind::Dns(_)))
 }
 
 /// The normalized address of `url`.

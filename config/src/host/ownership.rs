@@ -23,16 +23,16 @@ const OF_ALL: u32 = 0o002;
 
 /// Write access of a user or group that allows modifying a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Hand {
+pub struct Writer {
     /// The writable file, or a writable directory on the way to it.
     pub at: PathBuf,
     /// Who has the access.
-    pub who: Who,
+    pub who: Principal,
 }
 
 /// A user, a group or everybody.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Who {
+pub enum Principal {
     /// This user.
     User(u32),
     /// The members of this group.
@@ -41,13 +41,13 @@ pub enum Who {
     Everybody,
 }
 
-impl std::fmt::Display for Who {
+impl std::fmt::Display for Principal {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let name = |file, id: u32| Table::read(file).name(id).map_or_else(|| id.to_string(), str::to_owned);
         match self {
-            Who::User(id) => write!(f, "user {}", name(USERS, *id)),
-            Who::Group(id) => write!(f, "members of the group {}", name(GROUPS, *id)),
-            Who::Everybody => f.write_str("everybody on this machine"),
+            Principal::User(id) => write!(f, "user {}", name(USERS, *id)),
+            Principal::Group(id) => write!(f, "members of the group {}", name(GROUPS, *id)),
+            Principal::Everybody => f.write_str("everybody on this machine"),
         }
     }
 }
@@ -56,7 +56,7 @@ impl std::fmt::Display for Who {
 ///
 /// # Errors
 /// If a component of the path cannot be inspected.
-pub fn writers_of(path: &Path, trusted: &[u32]) -> io::Result<Vec<Hand>> {
+pub fn writers_of(path: &Path, trusted: &[u32]) -> io::Result<Vec<Writer>> {
     let mut hands = Vec::new();
     let mut at = PathBuf::from("/");
     let mut left = names_of(&std::path::absolute(path)?);
@@ -106,7 +106,7 @@ fn names_of(path: &Path) -> Vec<OsString> {
 }
 
 /// Adds those who can write to `at`. If `is_kept`, the sticky bit protects the entry from all but the owner.
-fn add(hands: &mut Vec<Hand>, at: &Path, trusted: &[u32], is_kept: impl Fn(u32) -> bool) -> io::Result<()> {
+fn add(hands: &mut Vec<Writer>, at: &Path, trusted: &[u32], is_kept: impl Fn(u32) -> bool) -> io::Result<()> {
     let metadata = fs::metadata(at)?;
     let writers = writers(metadata.uid(), metadata.gid(), metadata.mode(), trusted, is_kept(metadata.mode()));
     // A read-only file system cannot be written, whatever the mode says. ConfigMaps and Secrets in a pod are mounted
@@ -114,17 +114,17 @@ fn add(hands: &mut Vec<Hand>, at: &Path, trusted: &[u32], is_kept: impl Fn(u32) 
     if writers.is_empty() || statvfs(at)?.f_flag.contains(StatVfsMountFlags::RDONLY) {
         return Ok(());
     }
-    let new = writers.into_iter().map(|who| Hand { at: at.to_owned(), who }).filter(|hand| !hands.contains(hand));
-    let new: Vec<Hand> = new.collect();
+    let new = writers.into_iter().map(|who| Writer { at: at.to_owned(), who }).filter(|hand| !hands.contains(hand));
+    let new: Vec<Writer> = new.collect();
     hands.extend(new);
     Ok(())
 }
 
-fn writers(owner: u32, group: u32, mode: u32, trusted: &[u32], is_kept: bool) -> Vec<Who> {
+fn writers(owner: u32, group: u32, mode: u32, trusted: &[u32], is_kept: bool) -> Vec<Principal> {
     let is_stranger = owner != 0 && !trusted.contains(&owner);
-    let of_owner = is_stranger.then_some(Who::User(owner));
-    let of_group = (mode & OF_GROUP != 0 && !is_kept).then_some(Who::Group(group));
-    let of_all = (mode & OF_ALL != 0 && !is_kept).then_some(Who::Everybody);
+    let of_owner = is_stranger.then_some(Principal::User(owner));
+    let of_group = (mode & OF_GROUP != 0 && !is_kept).then_some(Principal::Group(group));
+    let of_all = (mode & OF_ALL != 0 && !is_kept).then_some(Principal::Everybody);
     [of_owner, of_group, of_all].into_iter().flatten().collect()
 }
 
@@ -193,7 +193,7 @@ mod tests {
         set_permissions(path, Permissions::from_mode(mode)).unwrap();
     }
 
-    fn found(path: &Path, us: &[u32]) -> Vec<(PathBuf, Who)> {
+    fn found(path: &Path, us: &[u32]) -> Vec<(PathBuf, Principal)> {
         writers_of(path, us).unwrap().into_iter().map(|hand| (hand.at, hand.who)).collect()
     }
 
@@ -212,9 +212,9 @@ mod tests {
         let group = fs::metadata(&file).unwrap().gid();
 
         chmod(&file, 0o775);
-        assert_eq!(found(&file, &us), [(file.clone(), Who::Group(group))]);
+        assert_eq!(found(&file, &us), [(file.clone(), Principal::Group(group))]);
         chmod(&file, 0o757);
-        assert_eq!(found(&file, &us), [(file.clone(), Who::Everybody)]);
+        assert_eq!(found(&file, &us), [(file.clone(), Principal::Everybody)]);
     }
 
     #[test]
@@ -223,11 +223,11 @@ mod tests {
         let hooks = place.path().join("hooks");
 
         chmod(&hooks, 0o777 & !0o020);
-        assert_eq!(found(&file, &us), [(hooks.clone(), Who::Everybody)]);
+        assert_eq!(found(&file, &us), [(hooks.clone(), Principal::Everybody)]);
         chmod(&hooks, 0o1777);
         assert_eq!(found(&file, &us), []);
         // Everybody can still create files in the directory itself.
-        assert!(found(&hooks, &us).contains(&(hooks, Who::Everybody)));
+        assert!(found(&hooks, &us).contains(&(hooks, Principal::Everybody)));
     }
 
     #[test]
@@ -241,7 +241,7 @@ mod tests {
 
         chmod(&open, 0o757);
 
-        assert_eq!(found(&shut, &us), [(open, Who::Everybody)]);
+        assert_eq!(found(&shut, &us), [(open, Principal::Everybody)]);
     }
 
     #[test]
@@ -255,8 +255,8 @@ mod tests {
 
     #[test]
     fn an_untrusted_owner_is_a_writer_and_root_never_is() {
-        assert_eq!(writers(998, 998, 0o750, &[1000], false), [Who::User(998)]);
-        assert_eq!(writers(0, 998, 0o770, &[1000], false), [Who::Group(998)]);
+        assert_eq!(writers(998, 998, 0o750, &[1000], false), [Principal::User(998)]);
+        assert_eq!(writers(0, 998, 0o770, &[1000], false), [Principal::Group(998)]);
         assert_eq!(writers(0, 0, 0o755, &[], false), []);
         assert_eq!(writers(1000, 1000, 0o1777, &[1000], true), []);
     }

@@ -70,11 +70,11 @@ records! {
     State as "State" { file, segment_bytes };
     Listen as "Listen" { address, tls, tokens, login_proxy, public_url, answer_by_link, metrics, witness };
     LoginProxy as "LoginProxy" { from, user_header, groups_header, approvers, approver_groups };
-    Testify as "Testify" { kind, secret };
+    WitnessServer as "Testify" { kind, secret };
     Tls as "Tls" { certificate, key };
     Token as "Token" { subject, role, token };
     Clusters as "Clusters" { primary, standby };
-    Doubt as "Doubt" { stall, clock_jump, blind_for, page_after, automatic_max, automatic_window };
+    SelfCheckLimits as "Doubt" { stall, clock_jump, blind_for, page_after, automatic_max, automatic_window };
     Telemetry as "Telemetry" { log_format, log_filter, otlp_endpoint };
     Heartbeat as "Heartbeat" { url, every };
 
@@ -95,8 +95,8 @@ records! {
     Flap as "Flap" { changes, window, quiet };
     Limits as "Limits" { attempts, retry_after, step_overdue, promote_overdue, lease, lease_margin, lease_namespace };
 
-    SelfCheck as "SelfCheck" { name, look = "look", group, period, timeout };
-    Probe as "Probe" { name, domain, look = "look", period, timeout, connect_timeout, fall, rise };
+    SelfCheck as "SelfCheck" { name, kind = "look", group, period, timeout };
+    Probe as "Probe" { name, domain, kind = "look", period, timeout, connect_timeout, fall, rise };
     RbdMirrorProbe as "RbdMirrorLook" { pool };
     RookProbe as "RookLook" { pool, namespace };
     CephProbe as "CephLook" { config, user, keyring, pool, rbd };
@@ -152,7 +152,7 @@ variants! {
     Cluster { Kubeconfig as "Kubeconfig", InCluster as "InCluster" };
     SecretRef { File as "File", Env as "Env" };
     NodeId { One as "One", AnyOf as "AnyOf" };
-    Look {
+    ProbeKind {
         Nexus as "Nexus", Kubernetes as "Kubernetes", RbdMirror as "RbdMirror", Rook as "Rook", Ceph as "Ceph", Http as "Http",
         Tcp as "Tcp", Dns as "Dns", Exec as "Exec", Kind as "Kind"
     };
@@ -190,7 +190,7 @@ texts! {
 
 impl Canonical for Receiver {
     fn text(&self) -> String {
-        let Self { to, wishes } = self;
+        let Self { to, options } = self;
         let name = camel_case(to.key());
         let service = match to {
             Notify::Webhook(hook) => wrapped(&name, &**hook),
@@ -199,7 +199,7 @@ impl Canonical for Receiver {
             Notify::Pagerduty(service) => wrapped(&name, service),
             Notify::Command(program) => wrapped(&name, program),
         };
-        if is_default(wishes) { service } else { format!("({service}, {})", wishes.text()) }
+        if is_default(options) { service } else { format!("({service}, {})", options.text()) }
     }
 }
 

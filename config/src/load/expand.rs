@@ -258,7 +258,7 @@ fn probes_of(site: &Site, has_nexus: bool, pool: Option<&str>) -> Vec<(&'static 
     let mut probes = Vec::new();
     if has_nexus {
         // All probes must agree on an outage, so the slowest one determines how soon approval is requested.
-        let slow = |what: &str, look: &str, period: &str| json!({ "name": format!("{name}-{what}"), "nexus": look, "period": period, "timeout": "8s", "fall": 2 });
+        let slow = |what: &str, http_probe: &str, period: &str| json!({ "name": format!("{name}-{what}"), "nexus": http_probe, "period": period, "timeout": "8s", "fall": 2 });
         let status = json!({ "name": format!("{name}-nexus"), "nexus": "status" });
         let deep = [slow("health", "checks", "10s"), slow("canary", "canary", "15s")];
         probes.extend([status].into_iter().chain(deep).map(|probe| ("nexus", probe)));

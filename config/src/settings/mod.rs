@@ -81,7 +81,7 @@ settings! {
         pub self_checks: Vec<SelfCheck>,
         /// When failover is suspended after a problem of the daemon itself, and limits across all pairs.
         #[serde(default)]
-        pub doubt: Doubt,
+        pub doubt: SelfCheckLimits,
         /// Where logs and traces go.
         #[serde(default)]
         pub telemetry: Telemetry,
@@ -130,13 +130,13 @@ settings! {
         pub metrics: bool,
         /// Reports what this daemon observes to daemons that have it among their `witnesses`; served with or without `tls`.
         #[serde(default)]
-        pub witness: Option<Testify>,
+        pub witness: Option<WitnessServer>,
     }
 }
 
 settings! {
     /// The settings of this daemon as a witness.
-    pub struct Testify {
+    pub struct WitnessServer {
         /// Where it runs. Each signed response includes this, so that no daemon mistakes it for another kind.
         #[schemars(with = "names::WitnessKindName")]
         pub kind: understudy_core::WitnessKind,
@@ -182,7 +182,7 @@ pub enum ApiRole {
 /// When failover is suspended after a problem of the daemon itself, and limits across all pairs.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
-pub struct Doubt {
+pub struct SelfCheckLimits {
     /// A pause of the daemon that is longer than this is a stall.
     pub stall: Span,
     /// The wall clock may jump by this much.
@@ -197,7 +197,7 @@ pub struct Doubt {
     pub automatic_window: Span,
 }
 
-impl Default for Doubt {
+impl Default for SelfCheckLimits {
     fn default() -> Self {
         Self {
             stall: Span::secs(2),

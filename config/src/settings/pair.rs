@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use understudy_core::{Domain, Mode, Purpose, WitnessKind};
 
 use super::{
-    Deploy, Fence, Look, OnClone, Probe, Receiver, Restore, RouteCheck, RouteTarget, Short, Storage, Takeover, Verify,
-    defaults, names,
+    Deploy, Fence, OnClone, Probe, ProbeKind, Receiver, Restore, RouteCheck, RouteTarget, Short, Storage, Takeover,
+    Verify, defaults, names,
 };
 use crate::{ConnectTo, SecretRef, Span};
 
@@ -124,8 +124,8 @@ impl Pair {
         if pair.purpose() == Purpose::Route {
             // Each site is asked the same at its own address.
             std::mem::swap(&mut pair.probes, &mut pair.standby_probes);
-            pair.verify.http = pair.standby_probes.iter().find_map(|probe| match &probe.look {
-                Look::Http(look) => Some(look.clone()),
+            pair.verify.http = pair.standby_probes.iter().find_map(|probe| match &probe.kind {
+                ProbeKind::Http(look) => Some(look.clone()),
                 _ => None,
             });
         }
@@ -155,8 +155,8 @@ impl Pair {
     /// That `rbd`, or else the one of a probe: to read is enough where csi-addons demotes and promotes.
     #[must_use]
     pub fn rbd_to_read_active(&self) -> Option<Vec<String>> {
-        let of_probe = |probe: &Probe| match &probe.look {
-            Look::Ceph(look) => Some(look.command()),
+        let of_probe = |probe: &Probe| match &probe.kind {
+            ProbeKind::Ceph(look) => Some(look.command()),
             _ => None,
         };
         self.active_rbd().map(<[String]>::to_vec).or_else(|| self.probes.iter().find_map(of_probe))

@@ -20,7 +20,7 @@ pub struct SelfCheck {
     pub name: String,
     /// Its kind.
     #[serde(flatten)]
-    pub look: Look,
+    pub kind: ProbeKind,
     /// Checks of one group are alternatives: one that works is enough.
     pub group: Option<String>,
     /// The time from one start to the next.
@@ -40,7 +40,7 @@ pub struct Probe {
     pub domain: Option<Domain>,
     /// Its kind.
     #[serde(flatten)]
-    pub look: Look,
+    pub kind: ProbeKind,
     /// The time from one start to the next.
     pub period: Span,
     /// Total timeout of one probe.
@@ -57,12 +57,15 @@ impl Probe {
     /// Its domain: the configured one, or the default of its kind.
     #[must_use]
     pub fn effective_domain(&self) -> Domain {
-        self.domain.unwrap_or(match self.look {
-            Look::Nexus(_) | Look::Http(_) | Look::Tcp(_) | Look::Dns(_) | Look::Exec(_) | Look::Kind(_) => {
-                Domain::Service
-            }
-            Look::Kubernetes(_) => Domain::ControlPlane,
-            Look::RbdMirror(_) | Look::Rook(_) | Look::Ceph(_) => Domain::Storage,
+        self.domain.unwrap_or(match self.kind {
+            ProbeKind::Nexus(_)
+            | ProbeKind::Http(_)
+            | ProbeKind::Tcp(_)
+            | ProbeKind::Dns(_)
+            | ProbeKind::Exec(_)
+            | ProbeKind::Kind(_) => Domain::Service,
+            ProbeKind::Kubernetes(_) => Domain::ControlPlane,
+            ProbeKind::RbdMirror(_) | ProbeKind::Rook(_) | ProbeKind::Ceph(_) => Domain::Storage,
         })
     }
 
@@ -70,14 +73,14 @@ impl Probe {
     /// look the same to it. Nor can `rook`, whose data is up to a minute old, or the certificate probe.
     #[must_use]
     pub fn votes(&self) -> bool {
-        !matches!(self.look, Look::RbdMirror(_) | Look::Rook(_) | Look::Kind(_))
+        !matches!(self.kind, ProbeKind::RbdMirror(_) | ProbeKind::Rook(_) | ProbeKind::Kind(_))
     }
 }
 
 /// The kind of a probe: one key of these.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Look {
+pub enum ProbeKind {
     /// One aspect of the pair's Nexus.
     Nexus(NexusAspect),
     /// An API server: `primary` or `standby` of `clusters`.
@@ -100,21 +103,21 @@ pub enum Look {
     Kind(CertificateProbe),
 }
 
-impl Look {
+impl ProbeKind {
     /// Its key in the settings.
     #[must_use]
-    pub fn kind(&self) -> &'static str {
+    pub fn key(&self) -> &'static str {
         match self {
-            Look::Nexus(_) => "nexus",
-            Look::Kubernetes(_) => "kubernetes",
-            Look::RbdMirror(_) => "rbd_mirror",
-            Look::Rook(_) => "rook",
-            Look::Ceph(_) => "ceph",
-            Look::Http(_) => "http",
-            Look::Tcp(_) => "tcp",
-            Look::Dns(_) => "dns",
-            Look::Exec(_) => "exec",
-            Look::Kind(_) => "kind",
+            ProbeKind::Nexus(_) => "nexus",
+            ProbeKind::Kubernetes(_) => "kubernetes",
+            ProbeKind::RbdMirror(_) => "rbd_mirror",
+            ProbeKind::Rook(_) => "rook",
+            ProbeKind::Ceph(_) => "ceph",
+            ProbeKind::Http(_) => "http",
+            ProbeKind::Tcp(_) => "tcp",
+            ProbeKind::Dns(_) => "dns",
+            ProbeKind::Exec(_) => "exec",
+            ProbeKind::Kind(_) => "kind",
         }
     }
 }
@@ -161,18 +164,18 @@ macro_rules! with_kind {
         }
 
         impl $name {
-            fn look(&mut self) -> Result<Look, String> {
+            fn take_kind(&mut self) -> Result<ProbeKind, String> {
                 let found = [
-                    self.nexus.take().map(Look::Nexus),
-                    self.kubernetes.take().map(Look::Kubernetes),
-                    self.rbd_mirror.take().map(Look::RbdMirror),
-                    self.rook.take().map(Look::Rook),
-                    self.ceph.take().map(Look::Ceph),
-                    self.http.take().map(Look::Http),
-                    self.tcp.take().map(Look::Tcp),
-                    self.dns.take().map(Look::Dns),
-                    self.exec.take().map(Look::Exec),
-                    self.kind.take().map(Look::Kind),
+                    self.nexus.take().map(ProbeKind::Nexus),
+                    self.kubernetes.take().map(ProbeKind::Kubernetes),
+                    self.rbd_mirror.take().map(ProbeKind::RbdMirror),
+                    self.rook.take().map(ProbeKind::Rook),
+                    self.ceph.take().map(ProbeKind::Ceph),
+                    self.http.take().map(ProbeKind::Http),
+                    self.tcp.take().map(ProbeKind::Tcp),
+                    self.dns.take().map(ProbeKind::Dns),
+                    self.exec.take().map(ProbeKind::Exec),
+                    self.kind.take().map(ProbeKind::Kind),
                 ];
                 only_kind(&self.name, found.into_iter().flatten().collect())
             }
@@ -183,9 +186,9 @@ macro_rules! with_kind {
 const KINDS: [&str; 10] = ["nexus", "kubernetes", "rbd_mirror", "rook", "ceph", "http", "tcp", "dns", "exec", "kind"];
 
 /// A probe has exactly one kind.
-fn only_kind(name: &str, mut found: Vec<Look>) -> Result<Look, String> {
+fn only_kind(name: &str, mut found: Vec<ProbeKind>) -> Result<ProbeKind, String> {
     if found.len() > 1 {
-        let (count, kinds) = (found.len(), found.iter().map(Look::kind).collect::<Vec<_>>().join(", "));
+        let (count, kinds) = (found.len(), found.iter().map(ProbeKind::key).collect::<Vec<_>>().join(", "));
         return Err(format!(
             "{name:?} has {count} kinds ({kinds}): keep one, and write a probe of its own for each other"
         ));
@@ -215,9 +218,9 @@ impl TryFrom<WrittenSelfCheck> for SelfCheck {
     type Error = String;
 
     fn try_from(mut written: WrittenSelfCheck) -> Result<Self, String> {
-        let look = written.look()?;
+        let kind = written.take_kind()?;
         let WrittenSelfCheck { name, group, period, timeout, .. } = written;
-        Ok(Self { name, look, group, period, timeout })
+        Ok(Self { name, kind, group, period, timeout })
     }
 }
 
@@ -252,9 +255,9 @@ impl TryFrom<WrittenProbe> for Probe {
     type Error = String;
 
     fn try_from(mut written: WrittenProbe) -> Result<Self, String> {
-        let look = written.look()?;
+        let kind = written.take_kind()?;
         let WrittenProbe { name, domain, period, timeout, connect_timeout, fall, rise, .. } = written;
-        Ok(Self { name, domain, look, period, timeout, connect_timeout, fall, rise })
+        Ok(Self { name, domain, kind, period, timeout, connect_timeout, fall, rise })
     }
 }
 

@@ -18,7 +18,7 @@ pub struct Receiver {
     pub to: Notify,
     /// What it is sent, and how.
     #[serde(flatten)]
-    pub wishes: ReceiverOptions,
+    pub options: ReceiverOptions,
 }
 
 /// What a receiver is sent, and how.
@@ -105,7 +105,7 @@ impl Receiver {
         let Notify::Alertmanager(cluster) = &self.to else { return vec![self.clone()] };
         let member = |url: &url::Url| {
             let keys = AlertmanagerKeys { url: Urls(vec![url.clone()]), ..cluster.0.clone() };
-            Receiver { to: Notify::Alertmanager(Box::new(Alertmanager(keys))), wishes: self.wishes.clone() }
+            Receiver { to: Notify::Alertmanager(Box::new(Alertmanager(keys))), options: self.options.clone() }
         };
         cluster.0.url.0.iter().map(member).collect()
     }
@@ -194,7 +194,7 @@ impl TryFrom<WrittenReceiver> for Receiver {
         let mut found = written.take_services().into_iter();
         let WrittenReceiver { severity, events, language, time_zone, .. } = written;
         match (found.next(), found.next()) {
-            (Some(to), None) => Ok(Self { to, wishes: ReceiverOptions { severity, events, language, time_zone } }),
+            (Some(to), None) => Ok(Self { to, options: ReceiverOptions { severity, events, language, time_zone } }),
             (Some(_), Some(_)) => {
                 Err("this receiver names several services: give each its own item in the list".into())
             }

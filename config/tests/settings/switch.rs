@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use understudy_config::{Config, LoadError, Loaded, Look, Severity, check_settings};
+use understudy_config::{Config, LoadError, Loaded, ProbeKind, Severity, check_settings};
 use understudy_core::{Mode, Purpose, Site};
 
 const SWITCH: &str = include_str!("../../switch.yaml");
@@ -55,7 +55,7 @@ fn on_the_way_back_the_other_site_is_verified_before_traffic_is_routed_there() {
     let turned = pair.turned().unwrap();
 
     assert_eq!(asked(&turned).to_string(), "10.1.0.20");
-    let Look::Http(look) = &turned.probes[0].look else { panic!("a GET") };
+    let ProbeKind::Http(look) = &turned.probes[0].kind else { panic!("a GET") };
     assert_eq!(look.connect_to.unwrap().ip.to_string(), "10.2.0.20");
 }
 

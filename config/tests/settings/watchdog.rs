@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use understudy_config::{CheckResult, Config, LoadError, Loaded, Look, check};
+use understudy_config::{CheckResult, Config, LoadError, Loaded, ProbeKind, check};
 use understudy_core::{Mode, Purpose};
 
 const WATCHDOG: &str = include_str!("../../watchdog.yaml");
@@ -62,7 +62,7 @@ fn a_nexus_is_asked_for_its_status_and_another_service_for_what_is_written() {
     ] {
         let loaded = loaded(&format!("pairs: [{pair}]\n{NOTIFY}"));
 
-        let Look::Http(look) = &loaded.config.pairs[0].probes[0].look else { panic!("{pair}") };
+        let ProbeKind::Http(look) = &loaded.config.pairs[0].probes[0].kind else { panic!("{pair}") };
         assert_eq!(look.url.as_str(), asked);
         assert_eq!(loaded.config.pairs[0].probes.len(), 1, "only https has a certificate");
     }
@@ -130,7 +130,7 @@ fn a_login_a_private_ca_and_days_are_taken() {
 
     let pairs = loaded(&format!("pairs: [{pair}, {seldom}]\n{NOTIFY}")).config.pairs;
 
-    let Look::Http(look) = &pairs[0].probes[0].look else { panic!("{:?}", pairs[0].probes) };
+    let ProbeKind::Http(look) = &pairs[0].probes[0].kind else { panic!("{:?}", pairs[0].probes) };
     assert_eq!((look.user.as_deref(), look.ca.as_deref()), (Some("ops"), Some("/etc/understudy/ca.pem".as_ref())));
     assert_eq!(look.password.as_ref().map(ToString::to_string).as_deref(), Some("file:/etc/understudy/wiki"));
     assert_eq!(pairs[1].probes[0].period.0, Duration::from_hours(7 * 24));

@@ -33,14 +33,14 @@ pub(crate) struct Ceph {
 }
 
 impl Ceph {
-    pub(crate) fn new(look: &CephProbe) -> Result<Self, ProbeError> {
-        if look.rbd.is_empty() {
+    pub(crate) fn new(settings: &CephProbe) -> Result<Self, ProbeError> {
+        if settings.rbd.is_empty() {
             return Err(ProbeError::Setting { what: "ceph.rbd", why: "it is empty: write a program".into() });
         }
-        Ok(Self { command: look.command(), pool: look.pool.clone() })
+        Ok(Self { command: settings.command(), pool: settings.pool.clone() })
     }
 
-    pub(crate) async fn look(&self, within: Duration) -> Measurement {
+    pub(crate) async fn measure(&self, within: Duration) -> Measurement {
         match Cli::of_rbd(&self.command, within).list(&self.pool).await {
             Ok(_images) => Measurement::up(),
             Err(error) => of_error(&error),
@@ -79,7 +79,7 @@ mod tests {
         for (exit, name, reading) in table {
             let script = format!("cat {} >&2; exit {exit}", recorded(&format!("{name}.stderr.txt")).display());
 
-            assert_eq!(look(&script, PATIENCE).await.reading, reading, "{name}");
+            assert_eq!(measure(&script, PATIENCE).await.reading, reading, "{name}");
         }
     }
 
@@ -98,13 +98,13 @@ mod tests {
             ("kill -SEGV $$", Unknown(Reason::Unmapped)),
         ];
         for (script, reading) in table {
-            assert_eq!(look(script, PATIENCE).await.reading, reading, "{script}");
+            assert_eq!(measure(script, PATIENCE).await.reading, reading, "{script}");
         }
     }
 
     #[tokio::test]
     async fn a_program_that_hangs_is_killed_and_the_storage_is_silent() {
-        let measurement = look("sleep 600", Duration::from_millis(100)).await;
+        let measurement = measure("sleep 600", Duration::from_millis(100)).await;
 
         assert_eq!(measurement.reading, Down(Reason::StorageSilent));
     }
@@ -113,14 +113,14 @@ mod tests {
     async fn a_missing_program_says_nothing_about_the_storage() {
         let ceph = Ceph::new(&settings(vec!["/nonexistent/rbd".into()])).unwrap();
 
-        assert_eq!(ceph.look(PATIENCE).await.reading, Unknown(Reason::ToolMissing));
+        assert_eq!(ceph.measure(PATIENCE).await.reading, Unknown(Reason::ToolMissing));
     }
 
     #[tokio::test]
     async fn the_pool_is_read_as_the_user_that_the_file_names() {
         let script = Script::new("echo \"$@\" > $0.asked; echo '[]'");
 
-        let measurement = Ceph::new(&settings(script.words())).unwrap().look(Duration::from_secs(5)).await;
+        let measurement = Ceph::new(&settings(script.words())).unwrap().measure(Duration::from_secs(5)).await;
 
         assert_eq!(measurement.reading, Up);
         let asked = script.asked();
@@ -133,9 +133,9 @@ mod tests {
         );
     }
 
-    async fn look(script: &str, within: Duration) -> Measurement {
+    async fn measure(script: &str, within: Duration) -> Measurement {
         let script = Script::new(script);
-        Ceph::new(&settings(script.words())).unwrap().look(within).await
+        Ceph::new(&settings(script.words())).unwrap().measure(within).await
     }
 
     fn settings(rbd: Vec<String>) -> CephProbe {

@@ -31,14 +31,14 @@ pub(crate) struct Certificate {
 
 impl Certificate {
     pub(crate) fn new(
-        look: &CertificateProbe,
+        settings: &CertificateProbe,
         place: &ProbeContext<'_>,
         shared: &mut Shared,
     ) -> Result<Self, ProbeError> {
         let missing = |why: &str| ProbeError::Setting { what: "kind: certificate", why: why.to_owned() };
         let public = place.pair.and_then(|(pair, _)| Some(&pair.nexus.as_ref()?.public));
-        let reach = match (&look.url, public) {
-            (Some(url), _) => Reach { url, connect_to: look.connect_to, ca: look.ca.as_deref(), proxy: None },
+        let reach = match (&settings.url, public) {
+            (Some(url), _) => Reach { url, connect_to: settings.connect_to, ca: settings.ca.as_deref(), proxy: None },
             (None, Some(public)) => Reach::from(public),
             (None, None) => return Err(missing("the pair has no nexus.public.url: name a url")),
         };
@@ -49,7 +49,7 @@ impl Certificate {
         Ok(Self { host, target: Target::new(&reach, place.connect_within, &mut shared.net)? })
     }
 
-    pub(crate) async fn look(&self) -> Measurement {
+    pub(crate) async fn measure(&self) -> Measurement {
         let (detail, warning) = match self.read().await {
             Ok(certificate) => self.judge(&certificate, clock::now().wall_ms / 1000),
             Err(fault) if fault.reading == Reading::Unknown(Reason::Tls) => {
@@ -114,17 +114,17 @@ mod tests {
     async fn it_warns_of_what_users_would_refuse_and_never_says_whether_the_site_is_up() {
         let (identity, other) = (Identity::of(&["nexus.example.net"]), Identity::of(&["nexus.example.net"]));
         let server = Server::secure(&identity, |_| Reply::of(200, &[], "")).await;
-        let look = async |address: SocketAddr, ca: &Path| {
+        let measure = async |address: SocketAddr, ca: &Path| {
             let settings = format!(
                 "kind: {{ name: certificate, url: 'https://nexus.example.net', connect_to: '{address}', ca: {} }}",
                 ca.display()
             );
-            probe(&config(address, "", &settings)).await.unwrap().look().await
+            probe(&config(address, "", &settings)).await.unwrap().measure().await
         };
 
-        let sound = look(server.address, identity.ca.path()).await;
-        let refused = look(server.address, other.ca.path()).await;
-        let silent = look(nobody().await, identity.ca.path()).await;
+        let sound = measure(server.address, identity.ca.path()).await;
+        let refused = measure(server.address, other.ca.path()).await;
+        let silent = measure(nobody().await, identity.ca.path()).await;
 
         assert_eq!(sound.warning, Some(None));
         assert!(refused.warning.flatten().is_some_and(|why| why.contains("nexus.example.net is not accepted")));

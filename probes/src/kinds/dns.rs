@@ -40,17 +40,17 @@ pub(crate) struct Dns {
 }
 
 impl Dns {
-    pub(crate) fn new(look: &DnsProbe) -> Result<Self, ProbeError> {
-        let wrong = |error| ProbeError::Setting { what: "dns.name", why: format!("{:?}: {error}", look.name) };
-        let mut name = Name::from_utf8(&look.name).map_err(wrong)?;
-        if look.server.is_some() {
+    pub(crate) fn new(settings: &DnsProbe) -> Result<Self, ProbeError> {
+        let wrong = |error| ProbeError::Setting { what: "dns.name", why: format!("{:?}: {error}", settings.name) };
+        let mut name = Name::from_utf8(&settings.name).map_err(wrong)?;
+        if settings.server.is_some() {
             name.set_fqdn(true);
         }
-        Ok(Self { name, server: look.server, expect: look.expect })
+        Ok(Self { name, server: settings.server, expect: settings.expect })
     }
 
     /// Never takes longer than `within`.
-    pub(crate) async fn look(&self, within: Duration) -> Measurement {
+    pub(crate) async fn measure(&self, within: Duration) -> Measurement {
         let resolver = match self.resolver(within) {
             Ok(resolver) => resolver,
             Err(error) => return Measurement::unknown(Reason::LocalDns, error.to_string()),
@@ -151,7 +151,7 @@ mod tests {
         for (code, addresses, expect, expected) in table {
             let server = server(move |question| Some(answer(question, code, &addresses))).await;
 
-            let measurement = dns(Some(server), expect).look(PATIENCE).await;
+            let measurement = dns(Some(server), expect).measure(PATIENCE).await;
 
             assert_eq!(measurement.reading, expected, "code {code}, expecting {expect:?}: {:?}", measurement.detail);
         }
@@ -165,7 +165,7 @@ mod tests {
         let closed = UdpSocket::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
 
         for server in [silent, closed, garbage, forger] {
-            assert_eq!(dns(Some(server), None).look(PATIENCE).await.reading, Down(Reason::TimedOut));
+            assert_eq!(dns(Some(server), None).measure(PATIENCE).await.reading, Down(Reason::TimedOut));
         }
     }
 
@@ -180,7 +180,7 @@ mod tests {
         let dns = dns(Some(server), Some("10.1.0.20"));
 
         for _ in 0..2 {
-            assert_eq!(dns.look(PATIENCE).await.reading, Up);
+            assert_eq!(dns.measure(PATIENCE).await.reading, Up);
             let question = told.recv().await.unwrap();
             assert!(question.starts_with(b"\x05nexus\x07example\x03net\x00"), "{question:?}");
         }
@@ -205,9 +205,9 @@ mod tests {
 
     #[test]
     fn what_is_no_name_is_refused() {
-        let look = DnsProbe { name: "a..b".into(), server: None, expect: None };
+        let seen = DnsProbe { name: "a..b".into(), server: None, expect: None };
 
-        assert!(Dns::new(&look).is_err());
+        assert!(Dns::new(&seen).is_err());
     }
 
     fn dns(server: Option<SocketAddr>, expect: Option<&str>) -> Dns {

@@ -33,14 +33,14 @@ pub(crate) struct Exec {
 }
 
 impl Exec {
-    pub(crate) fn new(look: &ExecProbe) -> Result<Self, ProbeError> {
-        if look.command.is_empty() {
+    pub(crate) fn new(settings: &ExecProbe) -> Result<Self, ProbeError> {
+        if settings.command.is_empty() {
             return Err(ProbeError::Setting { what: "exec.command", why: "it is empty: write a program".into() });
         }
-        Ok(Self { words: look.command.clone() })
+        Ok(Self { words: settings.command.clone() })
     }
 
-    pub(crate) async fn look(&self, within: Duration) -> Measurement {
+    pub(crate) async fn measure(&self, within: Duration) -> Measurement {
         let name = self.words.first().map_or("", String::as_str);
         let env = vec![("LC_ALL".to_owned(), "C".to_owned())];
         match run(Call { env, most_bytes: MOST_BYTES, ..Call::new(name, self.words.clone(), within) }).await {
@@ -86,14 +86,15 @@ mod tests {
             ("/nonexistent/program", Unknown(Reason::Unmapped)),
         ];
         for (script, reading) in table {
-            assert_eq!(look(&["/bin/sh", "-c", script], PATIENCE).await.reading, reading, "{script}");
+            assert_eq!(measure(&["/bin/sh", "-c", script], PATIENCE).await.reading, reading, "{script}");
         }
     }
 
     #[tokio::test]
     async fn a_program_that_is_not_there_or_never_ends_cannot_say_down() {
-        let missing = look(&["/nonexistent/program"], PATIENCE).await;
-        let endless = look(&["/bin/sh", "-c", "while :; do wait; sleep 600; done"], Duration::from_millis(100)).await;
+        let missing = measure(&["/nonexistent/program"], PATIENCE).await;
+        let endless =
+            measure(&["/bin/sh", "-c", "while :; do wait; sleep 600; done"], Duration::from_millis(100)).await;
 
         assert_eq!(missing.reading, Unknown(Reason::ToolMissing));
         assert_eq!(endless.reading, Unknown(Reason::TimedOut));
@@ -101,7 +102,7 @@ mod tests {
 
     #[tokio::test]
     async fn its_first_line_is_shown() {
-        let down = look(&["/bin/sh", "-c", "echo; echo pump 3 is off >&2; exit 1"], PATIENCE).await;
+        let down = measure(&["/bin/sh", "-c", "echo; echo pump 3 is off >&2; exit 1"], PATIENCE).await;
 
         assert_eq!(down.detail.as_deref(), Some("pump 3 is off"));
     }
@@ -111,8 +112,8 @@ mod tests {
         assert!(Exec::new(&ExecProbe { command: vec![] }).is_err());
     }
 
-    async fn look(words: &[&str], within: Duration) -> Measurement {
+    async fn measure(words: &[&str], within: Duration) -> Measurement {
         let command = words.iter().map(|word| (*word).to_owned()).collect();
-        Exec::new(&ExecProbe { command }).unwrap().look(within).await
+        Exec::new(&ExecProbe { command }).unwrap().measure(within).await
     }
 }

@@ -33,7 +33,7 @@ use crate::net::http1::{Answer, Call, Keep, Target};
 pub(crate) struct Http {
     target: Target,
     call: Call,
-    look: HttpProbe,
+    settings: HttpProbe,
     net: Net,
     /// Whether the pair is only monitored, so that no reading can start a failover.
     is_only_watched: bool,
@@ -41,25 +41,25 @@ pub(crate) struct Http {
 
 impl Http {
     pub(crate) fn new(
-        look: &HttpProbe,
+        settings: &HttpProbe,
         connect_within: Duration,
         is_only_watched: bool,
         net: &mut Net,
     ) -> Result<Self, ProbeError> {
-        let target = Target::new(&Reach::from(look), connect_within, net)?;
-        let mut call = target.call(if look.contains.is_some() { Keep::Beginning } else { Keep::Nothing })?;
-        if look.contains.is_some() {
+        let target = Target::new(&Reach::from(settings), connect_within, net)?;
+        let mut call = target.call(if settings.contains.is_some() { Keep::Beginning } else { Keep::Nothing })?;
+        if settings.contains.is_some() {
             call.headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
         }
-        if let (Some(user), Some(password)) = (&look.user, &look.password) {
+        if let (Some(user), Some(password)) = (&settings.user, &settings.password) {
             call = call.with_user(user, &password.read()?)?;
         }
-        Ok(Self { target, call, look: look.clone(), net: net.clone(), is_only_watched })
+        Ok(Self { target, call, settings: settings.clone(), net: net.clone(), is_only_watched })
     }
 
-    pub(crate) async fn look(&self) -> Measurement {
+    pub(crate) async fn measure(&self) -> Measurement {
         match self.target.send(&self.call).await {
-            Ok(answer) => match self.redirect(&self.look.url, &answer) {
+            Ok(answer) => match self.redirect(&self.settings.url, &answer) {
                 None => self.judge(&answer),
                 // On the heap, because most probes never need it.
                 Some(to) => Box::pin(self.follow(to)).await,
@@ -69,7 +69,7 @@ impl Http {
     }
 
     fn redirect(&self, from: &Url, answer: &Answer) -> Option<Url> {
-        redirect(from, answer.status, &answer.headers, &self.look.expect)
+        redirect(from, answer.status, &answer.headers, &self.settings.expect)
     }
 
     /// Probes the target of a redirect. ~
@@ -87,7 +87,7 @@ impl Http {
     async fn arrive(&self, mut to: Url) -> Measurement {
         for _ in 0..MOST_REDIRECTS {
             // `connect_to` selects one site's server. Another name may resolve to the other site.
-            if self.look.connect_to.is_some() && to.host() != self.look.url.host() {
+            if self.settings.connect_to.is_some() && to.host() != self.settings.url.host() {
                 return Measurement::unknown(
                     Reason::Unmapped,
                     "not followed with connect_to; name the code in `expect`",
@@ -112,10 +112,10 @@ impl Http {
     }
 
     fn hop(&self, to: &Url) -> Result<(Target, Call), ProbeError> {
-        let reach = Reach { url: to, ..Reach::from(&self.look) };
+        let reach = Reach { url: to, ..Reach::from(&self.settings) };
         let target = Target::new(&reach, self.target.connect_within, &mut self.net.clone())?;
         let mut call = target.call(self.call.keep)?;
-        let login = shares_login(&self.look.url, to).then_some(AUTHORIZATION);
+        let login = shares_login(&self.settings.url, to).then_some(AUTHORIZATION);
         for name in login.into_iter().chain([ACCEPT_ENCODING]) {
             call.headers.extend(self.call.headers.get(&name).map(|value| (name.clone(), value.clone())));
         }
@@ -124,7 +124,7 @@ impl Http {
 
     fn judge(&self, answer: &Answer) -> Measurement {
         let code = answer.status;
-        let expect = &self.look.expect;
+        let expect = &self.settings.expect;
         let expected = if expect.is_empty() { code.is_success() } else { expect.contains(&code.as_u16()) };
         if expected {
             return self.judge_body(answer);
@@ -138,7 +138,7 @@ impl Http {
     }
 
     fn judge_body(&self, answer: &Answer) -> Measurement {
-        let Some(text) = &self.look.contains else { return Measurement::up() };
+        let Some(text) = &self.settings.contains else { return Measurement::up() };
         match search(answer, text) {
             Search::Found => Measurement::up(),
             Search::Missing => Measurement::down(Reason::WrongIdentity, "the expected text is not in the answer"),
@@ -177,7 +177,7 @@ mod tests {
         for (code, reading) in table {
             let server = Server::saying(Reply::of(code, &[], "hello")).await;
 
-            assert_eq!(look(&server, &[], None).await, reading, "{code}");
+            assert_eq!(measure(&server, &[], None).await, reading, "{code}");
         }
     }
 
@@ -186,16 +186,16 @@ mod tests {
         let moved = Server::saying(Reply::of(301, &[], "")).await;
         let fine = Server::saying(Reply::of(200, &[], "")).await;
 
-        assert_eq!(look(&moved, &[301, 302], None).await, Up);
-        assert_eq!(look(&fine, &[301, 302], None).await, Unknown(Reason::Unmapped));
+        assert_eq!(measure(&moved, &[301, 302], None).await, Up);
+        assert_eq!(measure(&fine, &[301, 302], None).await, Unknown(Reason::Unmapped));
     }
 
     #[tokio::test]
     async fn an_answer_without_our_text_is_not_ours() {
         let server = Server::saying(Reply::of(200, &[], "Welcome to nginx!")).await;
 
-        assert_eq!(look(&server, &[], Some("to nginx")).await, Up);
-        assert_eq!(look(&server, &[], Some("Nexus")).await, Down(Reason::WrongIdentity));
+        assert_eq!(measure(&server, &[], Some("to nginx")).await, Up);
+        assert_eq!(measure(&server, &[], Some("Nexus")).await, Down(Reason::WrongIdentity));
     }
 
     #[tokio::test]
@@ -203,9 +203,9 @@ mod tests {
         let huge = format!("HTTP/1.1 200 OK\r\n\r\nfirst{}", "x".repeat(1024 * 1024));
         let server = Server::saying(Reply::raw(huge, Then::Hang)).await;
 
-        assert_eq!(look(&server, &[], Some("first")).await, Up);
-        assert_eq!(look(&server, &[], Some("last")).await, Unknown(Reason::TooLarge));
-        assert_eq!(look(&server, &[], None).await, Up, "the code alone is enough where no text is asked for");
+        assert_eq!(measure(&server, &[], Some("first")).await, Up);
+        assert_eq!(measure(&server, &[], Some("last")).await, Unknown(Reason::TooLarge));
+        assert_eq!(measure(&server, &[], None).await, Up, "the code alone is enough where no text is asked for");
     }
 
     #[tokio::test]
@@ -214,9 +214,9 @@ mod tests {
         let silent = Server::saying(Reply::raw("", Then::Reset)).await;
         let url = format!("http://{}/", nobody().await).parse().unwrap();
 
-        assert_eq!(look(&garbage, &[], None).await, Unknown(Reason::Unparsable));
-        assert_eq!(look(&silent, &[], None).await, Down(Reason::Reset));
-        assert_eq!(http(url, &[], None).look().await.reading, Down(Reason::Refused));
+        assert_eq!(measure(&garbage, &[], None).await, Unknown(Reason::Unparsable));
+        assert_eq!(measure(&silent, &[], None).await, Down(Reason::Reset));
+        assert_eq!(http(url, &[], None).measure().await.reading, Down(Reason::Refused));
     }
 
     #[tokio::test]
@@ -231,11 +231,11 @@ mod tests {
         .await;
         let at = |path| http(server.url(("http", path)), &[], None);
 
-        assert_eq!(look(&server, &[], Some("Sign in")).await, Up);
-        assert_eq!(look(&server, &[302], Some("Sign in")).await, Down(Reason::WrongIdentity), "it was followed");
-        assert_eq!(at("/loop").look().await.reading, Unknown(Reason::Unmapped));
-        assert_eq!(at("/broken").look().await.reading, Unknown(Reason::Unmapped));
-        assert_eq!(Http { is_only_watched: true, ..at("/broken") }.look().await.reading, Down(Reason::ServerError));
+        assert_eq!(measure(&server, &[], Some("Sign in")).await, Up);
+        assert_eq!(measure(&server, &[302], Some("Sign in")).await, Down(Reason::WrongIdentity), "it was followed");
+        assert_eq!(at("/loop").measure().await.reading, Unknown(Reason::Unmapped));
+        assert_eq!(at("/broken").measure().await.reading, Unknown(Reason::Unmapped));
+        assert_eq!(Http { is_only_watched: true, ..at("/broken") }.measure().await.reading, Down(Reason::ServerError));
     }
 
     #[tokio::test]
@@ -254,9 +254,9 @@ mod tests {
             made(json!({ "url": url, "user": "ops", "password": format!("file:{}", password.path().display()) }));
         let pinned = made(json!({ "url": url, "connect_to": "127.0.0.1" }));
 
-        assert_eq!(logs_in.look().await.reading, Up);
+        assert_eq!(logs_in.measure().await.reading, Up);
         assert!(own.asked().iter().all(|asked| asked.header("authorization") == Some("Basic b3BzOnNlY3JldA==")));
-        assert_eq!(pinned.look().await.reading, Unknown(Reason::Unmapped));
+        assert_eq!(pinned.measure().await.reading, Unknown(Reason::Unmapped));
         assert_eq!(other.asked().iter().map(|asked| asked.header("authorization")).collect::<Vec<_>>(), [None]);
     }
 
@@ -280,19 +280,19 @@ mod tests {
         for (header, body, reading) in table {
             let server = Server::saying(Reply::of(200, &[header], body)).await;
 
-            assert_eq!(look(&server, &[], Some("欢迎")).await, reading, "{header:?}");
+            assert_eq!(measure(&server, &[], Some("欢迎")).await, reading, "{header:?}");
         }
     }
 
-    async fn look(server: &Server, expect: &[u16], contains: Option<&str>) -> Reading {
-        http(server.url(("http", "/health")), expect, contains).look().await.reading
+    async fn measure(server: &Server, expect: &[u16], contains: Option<&str>) -> Reading {
+        http(server.url(("http", "/health")), expect, contains).measure().await.reading
     }
 
     fn http(url: Url, expect: &[u16], contains: Option<&str>) -> Http {
         made(json!({ "url": String::from(url), "expect": expect, "contains": contains }))
     }
 
-    fn made(look: serde_json::Value) -> Http {
-        Http::new(&serde_json::from_value(look).unwrap(), PATIENCE, false, &mut Net::default()).unwrap()
+    fn made(seen: serde_json::Value) -> Http {
+        Http::new(&serde_json::from_value(seen).unwrap(), PATIENCE, false, &mut Net::default()).unwrap()
     }
 }

@@ -69,7 +69,7 @@ impl Kubernetes {
     }
 
     /// Never takes longer than `within`.
-    pub(crate) async fn look(&self, within: Duration) -> Measurement {
+    pub(crate) async fn measure(&self, within: Duration) -> Measurement {
         let end = Instant::now() + within;
         let current_token = match self.access.current_token().await {
             Ok(current_token) => current_token,

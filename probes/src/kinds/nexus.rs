@@ -71,7 +71,11 @@ enum Aspect {
 }
 
 impl Nexus {
-    pub(crate) fn new(look: NexusAspect, place: &ProbeContext<'_>, shared: &mut Shared) -> Result<Self, ProbeError> {
+    pub(crate) fn new(
+        configured: NexusAspect,
+        place: &ProbeContext<'_>,
+        shared: &mut Shared,
+    ) -> Result<Self, ProbeError> {
         let (pair, site) = place.pair("nexus")?;
         let missing = || ProbeError::Setting { what: "nexus", why: format!("pair {} has no nexus section", pair.name) };
         let settings = pair.nexus.as_ref().ok_or_else(missing)?;
@@ -81,7 +85,7 @@ impl Nexus {
         };
         let target = Target::new(&Reach::from(at), place.connect_within, &mut shared.net)?;
         let call = |path| target.call_below(Method::GET, path, Keep::Beginning);
-        let aspect = match look {
+        let aspect = match configured {
             // Without credentials: they are not needed, and wrong ones would be refused.
             NexusAspect::Status => Aspect::Status(call(STATUS)?),
             NexusAspect::Writable => Aspect::Writable(call(WRITABLE)?),
@@ -99,9 +103,9 @@ impl Nexus {
     }
 
     /// Never takes longer than `within`.
-    pub(crate) async fn look(&self, within: Duration) -> Measurement {
+    pub(crate) async fn measure(&self, within: Duration) -> Measurement {
         let end = Instant::now() + within;
-        let measurement = answered(within, self.look_in_time()).await;
+        let measurement = answered(within, self.measure_in_time()).await;
         if let (Aspect::Canary(canaries), Reading::Up) = (&self.aspect, measurement.reading) {
             // Deleting the oldest canary does not affect the reading.
             let _ = time::timeout_at(end, canaries.remove_oldest(&self.server.target)).await;
@@ -109,12 +113,12 @@ impl Nexus {
         measurement
     }
 
-    async fn look_in_time(&self) -> Measurement {
+    async fn measure_in_time(&self) -> Measurement {
         let seen = match &self.aspect {
             Aspect::Status(call) => self.server.simple(call, Reason::ServerError).await,
             Aspect::Writable(call) => self.server.simple(call, Reason::NotWritable).await,
             Aspect::Checks { call, named } => self.checks(call, named).await,
-            Aspect::Canary(canaries) => canaries.look(&self.server).await,
+            Aspect::Canary(canaries) => canaries.measure(&self.server).await,
         };
         seen.unwrap_or_else(|measurement| measurement)
     }

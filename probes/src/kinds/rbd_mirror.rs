@@ -43,14 +43,14 @@ pub(crate) struct RbdMirror {
 }
 
 impl RbdMirror {
-    pub(crate) fn new(look: &RbdMirrorProbe, storage: &Storage) -> Result<Self, ProbeError> {
+    pub(crate) fn new(settings: &RbdMirrorProbe, storage: &Storage) -> Result<Self, ProbeError> {
         let wrong = |why: String| Err(ProbeError::Setting { what: "rbd_mirror", why });
         let Some(rbd) = storage.rbd() else {
             return wrong("the pair's storage is not rbd, so that it has no images".into());
         };
-        let in_pool = |image: &String| image.split('/').next() == Some(&look.pool);
+        let in_pool = |image: &String| image.split('/').next() == Some(&settings.pool);
         if !rbd.images.iter().any(in_pool) {
-            return wrong(format!("none of the pair's images is in pool {}", look.pool));
+            return wrong(format!("none of the pair's images is in pool {}", settings.pool));
         }
         if rbd.rbd.is_empty() {
             return wrong("storage.rbd.rbd is empty: write a program".into());
@@ -58,7 +58,7 @@ impl RbdMirror {
         Ok(Self { command: rbd.rbd.clone(), images: rbd.images.iter().cloned().map(ImageName::from).collect() })
     }
 
-    pub(crate) async fn look(&self, within: Duration) -> Measurement {
+    pub(crate) async fn measure(&self, within: Duration) -> Measurement {
         let end = Instant::now() + within;
         let looks: Vec<_> = self.images.iter().map(|image| self.look_at(image, end)).collect();
         let found: Vec<_> = futures::stream::iter(looks).buffered(AT_ONCE).collect().await;

@@ -51,7 +51,7 @@ pub(crate) struct Rook {
 
 impl Rook {
     pub(crate) async fn new(
-        look: &RookProbe,
+        settings: &RookProbe,
         place: &ProbeContext<'_>,
         shared: &mut Shared,
     ) -> Result<Self, ProbeError> {
@@ -62,8 +62,8 @@ impl Rook {
         };
         let access = shared.access(which, &place.config.clusters).await?;
         let target = access.target(place.connect_within, &mut shared.net)?;
-        let below = format!("apis/ceph.rook.io/v1/namespaces/{}", look.namespace);
-        let pool = access.get_object(&target, &format!("{below}/cephblockpools/{}", look.pool))?;
+        let below = format!("apis/ceph.rook.io/v1/namespaces/{}", settings.namespace);
+        let pool = access.get_object(&target, &format!("{below}/cephblockpools/{}", settings.pool))?;
         let daemons = access.get_object(&target, &format!("{below}/cephrbdmirrors"))?;
         let mut replications = Vec::new();
         if let (Storage::VolumeReplication(replicated), Some(namespace)) = (&pair.storage, &pair.namespace) {
@@ -77,7 +77,7 @@ impl Rook {
         Ok(Self { target, access, pool, daemons, replications })
     }
 
-    pub(crate) async fn look(&self) -> Measurement {
+    pub(crate) async fn measure(&self) -> Measurement {
         let current_token = match self.access.current_token().await {
             Ok(current_token) => current_token,
             Err(measurement) => return measurement,

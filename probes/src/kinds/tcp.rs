@@ -25,11 +25,11 @@ pub(crate) struct Tcp {
 }
 
 impl Tcp {
-    pub(crate) fn new(look: &TcpProbe, connect_within: Duration, net: &mut Net) -> Result<Self, ProbeError> {
-        Ok(Self { destination: destination(&look.address, net)?, connect_within })
+    pub(crate) fn new(settings: &TcpProbe, connect_within: Duration, net: &mut Net) -> Result<Self, ProbeError> {
+        Ok(Self { destination: destination(&settings.address, net)?, connect_within })
     }
 
-    pub(crate) async fn look(&self) -> Measurement {
+    pub(crate) async fn measure(&self) -> Measurement {
         match self.destination.connect(self.connect_within).await {
             Ok(_connection) => Measurement::up(),
             Err(fault) => fault.into(),
@@ -61,24 +61,24 @@ mod tests {
     async fn a_connection_is_up_even_if_nothing_is_said() {
         let address = Server::listener(b"", Then::Hang).await;
 
-        assert_eq!(look(&address.to_string()).await, Reading::Up);
-        assert_eq!(look(&format!("localhost:{}", address.port())).await, Reading::Up);
+        assert_eq!(measure(&address.to_string()).await, Reading::Up);
+        assert_eq!(measure(&format!("localhost:{}", address.port())).await, Reading::Up);
     }
 
     #[tokio::test]
     async fn a_closed_port_is_refused() {
-        assert_eq!(look(&nobody().await.to_string()).await, Reading::Down(Reason::Refused));
+        assert_eq!(measure(&nobody().await.to_string()).await, Reading::Down(Reason::Refused));
     }
 
     #[tokio::test]
     async fn an_unresolvable_name_is_a_local_fault() {
-        assert_eq!(look("nothing.invalid:80").await, Reading::Unknown(Reason::LocalDns));
+        assert_eq!(measure("nothing.invalid:80").await, Reading::Unknown(Reason::LocalDns));
     }
 
     #[tokio::test]
     async fn no_route_is_a_fault_of_ours() {
         // The kernel refuses a TCP connection to a multicast address with "network unreachable".
-        let reading = look("224.0.0.1:80").await;
+        let reading = measure("224.0.0.1:80").await;
 
         assert_eq!(reading, Reading::Unknown(Reason::Unreachable));
     }
@@ -90,8 +90,8 @@ mod tests {
         }
     }
 
-    async fn look(address: &str) -> Reading {
+    async fn measure(address: &str) -> Reading {
         let tcp = Tcp::new(&TcpProbe { address: address.to_owned() }, PATIENCE, &mut Net::default()).unwrap();
-        tcp.look().await.reading
+        tcp.measure().await.reading
     }
 }

@@ -4,7 +4,7 @@ use tokio::time::Instant;
 use understudy_core::{Observation, Reading, Reason};
 
 use super::*;
-use crate::Look;
+use crate::ProbeResult;
 
 const PERIOD: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_millis(800);
@@ -49,9 +49,9 @@ async fn rounds_start_at_the_grid_however_long_a_probe_takes() {
 
     let rounds = world.watch(10).await;
 
-    let starts: Vec<u128> = rounds.iter().map(|r| u128::from(r.look.observation.started_ms)).collect();
+    let starts: Vec<u128> = rounds.iter().map(|r| u128::from(r.result.observation.started_ms)).collect();
     assert_eq!(starts, (1..=10).map(|n| n * 1000).collect::<Vec<_>>());
-    assert!(rounds.iter().all(|r| r.look.observation.reading == Reading::Up && r.missed == 0));
+    assert!(rounds.iter().all(|r| r.result.observation.reading == Reading::Up && r.missed == 0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -63,8 +63,8 @@ async fn a_stall_during_a_probe_makes_this_round_late_and_no_other() {
 
     assert_eq!(readings(&rounds), [UP, UP, LATE_READING, UP, UP, UP]);
     assert_eq!(rounds[3].missed, 5, "places at 4 to 8 s");
-    assert_eq!(rounds[3].look.observation.started_ms, 9000, "the first place after the stall");
-    assert!(rounds[2].look.observation.detail.as_deref().unwrap().starts_with("our own stall: ended"));
+    assert_eq!(rounds[3].result.observation.started_ms, 9000, "the first place after the stall");
+    assert!(rounds[2].result.observation.detail.as_deref().unwrap().starts_with("our own stall: ended"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -93,8 +93,8 @@ async fn a_suspended_machine_makes_the_round_that_slept_through_it_late() {
     let rounds = slept.await;
 
     assert_eq!(readings(&rounds), [LATE_READING, UP, UP]);
-    assert_eq!(rounds[0].look.observation.started_ms, 1000, "it tells which place was missed");
-    assert_eq!(rounds[1].look.observation.started_ms % 1000, 0, "the grid is kept");
+    assert_eq!(rounds[0].result.observation.started_ms, 1000, "it tells which place was missed");
+    assert_eq!(rounds[1].result.observation.started_ms % 1000, 0, "the grid is kept");
     assert_eq!(readings(&world.watch(1).await), [UP], "a watch that begins later has missed nothing");
 }
 
@@ -107,7 +107,7 @@ async fn a_probe_that_overruns_into_the_next_round_does_not_shift_the_grid() {
 
     assert_eq!(readings(&rounds), [UP, UP, UP]);
     assert_eq!(rounds[1].lateness, ms(100));
-    assert_eq!(rounds[2].look.observation.started_ms, 3000);
+    assert_eq!(rounds[2].result.observation.started_ms, 3000);
 }
 
 const UP: Reading = Reading::Up;
@@ -134,7 +134,7 @@ impl<F: Fn(usize) -> Plan + Send + Sync> World<F> {
         Self { clock, plan, looks: Mutex::new(0) }
     }
 
-    async fn watch(&self, rounds: usize) -> Vec<Round<Look>> {
+    async fn watch(&self, rounds: usize) -> Vec<Round<ProbeResult>> {
         let mut seen = Vec::new();
         watch(self, Grid::new(Duration::ZERO, PERIOD), &self.clock, |round| {
             seen.push(round);
@@ -145,10 +145,10 @@ impl<F: Fn(usize) -> Plan + Send + Sync> World<F> {
     }
 }
 
-impl<F: Fn(usize) -> Plan + Send + Sync> Looks for World<F> {
-    type Seen = Look;
+impl<F: Fn(usize) -> Plan + Send + Sync> Periodic for World<F> {
+    type Seen = ProbeResult;
 
-    async fn look(&self) -> Look {
+    async fn measure(&self) -> ProbeResult {
         let started_ms = millis(self.clock.since_boot());
         let n = {
             let mut looks = self.looks.lock().unwrap();
@@ -159,15 +159,15 @@ impl<F: Fn(usize) -> Plan + Send + Sync> Looks for World<F> {
         time::sleep(plan.takes).await;
         self.clock.jump(plan.stall);
         let observation = Observation { reading: Reading::Up, started_ms, latency_ms: 0, detail: None };
-        Look { observation, mirror: None, clock_error_ms: None, warning: None }
+        ProbeResult { observation, mirror: None, clock_error_ms: None, warning: None }
     }
 
     fn timeout(&self) -> Duration {
         TIMEOUT
     }
 
-    fn late(&self, late: Late) -> Look {
-        Look::late(&late)
+    fn late(&self, late: Late) -> ProbeResult {
+        ProbeResult::late(&late)
     }
 }
 
@@ -189,8 +189,8 @@ impl Clock for TestClock {
     }
 }
 
-fn readings(rounds: &[Round<Look>]) -> Vec<Reading> {
-    rounds.iter().map(|round| round.look.observation.reading).collect()
+fn readings(rounds: &[Round<ProbeResult>]) -> Vec<Reading> {
+    rounds.iter().map(|round| round.result.observation.reading).collect()
 }
 
 fn ms(ms: u64) -> Duration {

@@ -8,7 +8,7 @@ use crate::testing::{Asked, Reply, Server, Then, nobody};
 async fn a_signed_testimony_is_seen() {
     let server = Server::with(|asked| signed(asked, |_| {})).await;
 
-    let report = look(&server).await;
+    let report = measure(&server).await;
 
     let down = Reading::Down(Reason::Refused);
     assert_eq!(
@@ -22,7 +22,7 @@ async fn a_signed_testimony_is_seen() {
 async fn a_witness_that_doubts_itself_is_blind() {
     let server = Server::with(|asked| signed(asked, |t| t.blind = true)).await;
 
-    assert_eq!(look(&server).await, WitnessReport::Blind);
+    assert_eq!(measure(&server).await, WitnessReport::Blind);
 }
 
 #[tokio::test]
@@ -30,8 +30,8 @@ async fn each_request_has_its_own_nonce() {
     let server = Server::with(|asked| signed(asked, |_| {})).await;
     let witness = witness(server.url(("http", "/")));
 
-    witness.look().await;
-    witness.look().await;
+    witness.measure().await;
+    witness.measure().await;
 
     let asked = server.asked();
     assert_ne!(asked[0].path, asked[1].path);
@@ -47,8 +47,8 @@ async fn a_response_to_another_request_is_absent() {
     .await;
     let swapped = Server::with(|asked| signed(asked, |t| t.nonce = "another".into())).await;
 
-    assert_absent(look(&stale).await, "signature is wrong");
-    assert_absent(look(&swapped).await, "its nonce is not ours");
+    assert_absent(measure(&stale).await, "signature is wrong");
+    assert_absent(measure(&swapped).await, "its nonce is not ours");
 }
 
 #[tokio::test]
@@ -59,15 +59,15 @@ async fn testimony_of_another_pair_or_world_is_absent() {
     })
     .await;
 
-    assert_absent(look(&pair).await, "another pair (other)");
-    assert_absent(look(&many).await, "4 domains");
+    assert_absent(measure(&pair).await, "another pair (other)");
+    assert_absent(measure(&many).await, "4 domains");
 }
 
 #[tokio::test]
 async fn a_witness_of_another_kind_than_configured_is_absent() {
     let server = Server::with(|asked| signed(asked, |t| t.kind = WitnessKind::PrimarySite)).await;
 
-    assert_absent(look(&server).await, "it is a primary_site, not a third_site");
+    assert_absent(measure(&server).await, "it is a primary_site, not a third_site");
 }
 
 #[tokio::test]
@@ -83,13 +83,13 @@ async fn the_author_of_a_signed_response_is_reported_whatever_else_is_wrong() {
     .await;
     let old = Server::with(|asked| signed(asked, |_| {})).await;
 
-    let (report, speaker) = witness(good.url(("http", "/"))).look().await;
+    let (report, speaker) = witness(good.url(("http", "/"))).measure().await;
     assert!(matches!(report, WitnessReport::Sees { .. }));
     assert_eq!(speaker, Some(somebody()));
-    let (report, speaker) = witness(elsewhere.url(("http", "/"))).look().await;
+    let (report, speaker) = witness(elsewhere.url(("http", "/"))).measure().await;
     assert!(matches!(report, WitnessReport::Absent { .. }));
     assert_eq!(speaker, Some(somebody()));
-    assert_eq!(witness(old.url(("http", "/"))).look().await.1, None);
+    assert_eq!(witness(old.url(("http", "/"))).measure().await.1, None);
 }
 
 #[tokio::test]
@@ -97,7 +97,7 @@ async fn a_witness_on_our_own_machine_is_local_whatever_it_says() {
     let at = |place: Option<u64>| async move {
         let speaker = Speaker { place, is_beside_asker: place.is_none(), ..somebody() };
         let server = Server::with(move |asked| signed(asked, |t| t.speaker = Some(speaker.clone()))).await;
-        witness(server.url(("http", "/"))).look().await.1.unwrap().is_beside_asker
+        witness(server.url(("http", "/"))).measure().await.1.unwrap().is_beside_asker
     };
 
     assert!(host_id().is_some() && at(host_id()).await);
@@ -112,7 +112,7 @@ async fn a_witness_with_an_overlong_name_is_anonymous() {
     })
     .await;
 
-    let (report, speaker) = witness(server.url(("http", "/"))).look().await;
+    let (report, speaker) = witness(server.url(("http", "/"))).measure().await;
 
     assert_absent(report, "longer than 1000 bytes");
     assert_eq!(speaker, None);
@@ -122,7 +122,7 @@ async fn a_witness_with_an_overlong_name_is_anonymous() {
 async fn a_daemon_that_queries_itself_recognizes_its_nonce() {
     let server = Server::with(|asked| signed(asked, |_| {})).await;
 
-    look(&server).await;
+    measure(&server).await;
 
     assert!(is_our_nonce(nonce(&server.asked()[0])));
     assert!(!is_our_nonce(&Uuid::new_v4().simple().to_string()), "another process asks");
@@ -169,7 +169,7 @@ async fn what_is_not_signed_by_the_shared_secret_is_absent() {
     for forged in [other_key as fn(&str, &[u8]) -> String, other_body, half, other_scheme, garbage, none] {
         let server = Server::with(forge(forged)).await;
 
-        assert_absent(look(&server).await, "signature is wrong");
+        assert_absent(measure(&server).await, "signature is wrong");
     }
 }
 
@@ -185,19 +185,19 @@ async fn anything_but_an_answer_is_absent() {
         Reply::of(200, &[(SIGNATURE, &signature)], body)
     };
 
-    assert_absent(look(&Server::with(garbage).await).await, "its answer:");
-    assert_absent(look(&Server::with(unknown_domain).await).await, "its answer:");
-    assert_absent(look(&Server::saying(Reply::of(404, &[], "")).await).await, "it answers 404");
-    assert_absent(look(&Server::saying(Reply::of(200, &[], "x".repeat(100_000))).await).await, "longer than");
+    assert_absent(measure(&Server::with(garbage).await).await, "its answer:");
+    assert_absent(measure(&Server::with(unknown_domain).await).await, "its answer:");
+    assert_absent(measure(&Server::saying(Reply::of(404, &[], "")).await).await, "it answers 404");
+    assert_absent(measure(&Server::saying(Reply::of(200, &[], "x".repeat(100_000))).await).await, "longer than");
     let nobody = format!("http://{}/", nobody().await).parse().unwrap();
-    assert_absent(witness(nobody).look().await.0, "refused");
+    assert_absent(witness(nobody).measure().await.0, "refused");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_silent_witness_is_absent() {
     let server = Server::saying(Reply::raw("", Then::Hang)).await;
 
-    assert_absent(look(&server).await, "no answer within 20s");
+    assert_absent(measure(&server).await, "no answer within 20s");
 }
 
 #[test]
@@ -255,8 +255,8 @@ fn witness(url: url::Url) -> Witness {
     Witness::new(&settings, "nexus-ddrs", &mut Shared::new()).unwrap()
 }
 
-async fn look(server: &Server) -> WitnessReport {
-    witness(server.url(("http", "/"))).look().await.0
+async fn measure(server: &Server) -> WitnessReport {
+    witness(server.url(("http", "/"))).measure().await.0
 }
 
 fn assert_absent(report: WitnessReport, because: &str) {

@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
-use understudy_config::{Config, Loaded, Look};
+use understudy_config::{Config, Loaded, ProbeKind};
 use understudy_core::{Reading, Site};
 use understudy_probes::{BootClock, Clock as _, Grid, Probe, Shared, watch};
 
@@ -109,7 +109,7 @@ async fn probes(addresses: &[SocketAddr]) -> anyhow::Result<Vec<Arc<Probe>>> {
     let (mut shared, mut probes) = (Shared::new(), Vec::new());
     for address in addresses {
         let mut probe = config.pairs[0].probes[0].clone();
-        let Look::Http(http) = &mut probe.look else { anyhow::bail!("not an HTTP probe") };
+        let ProbeKind::Http(http) = &mut probe.kind else { anyhow::bail!("not an HTTP probe") };
         http.url = format!("http://{address}/").parse()?;
         probes.push(Arc::new(Probe::of_pair(&probe, &config.pairs[0], Site::Remote, &config, &mut shared).await?));
     }
@@ -122,7 +122,7 @@ fn our_turn(probes: &[Arc<Probe>]) -> JoinSet<(Vec<f64>, usize)> {
         let (mut late_ms, mut without_answer) = (Vec::with_capacity(ROUNDS), 0);
         watch(&*probe, Grid::scattered(PERIOD, n), &BootClock, |round| {
             late_ms.push(round.lateness.as_secs_f64() * 1e3);
-            without_answer += usize::from(round.look.observation.reading != Reading::Up);
+            without_answer += usize::from(round.result.observation.reading != Reading::Up);
             if late_ms.len() < ROUNDS { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })
         .await;

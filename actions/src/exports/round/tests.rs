@@ -9,7 +9,7 @@ use crate::testing::secret_file;
 async fn a_changed_secret_becomes_a_version_that_a_failover_uses_once_it_is_proven() {
     let sites = Sites::new("");
     let first = sites.round().await.unwrap();
-    assert!(matches!(first.versions[..], [Version { trial: Trial::Proven { .. }, .. }]), "{first:?}");
+    assert!(matches!(first.versions[..], [Version { trial: Validation::Proven { .. }, .. }]), "{first:?}");
     assert_eq!(sites.round().await.unwrap().changes, Vec::<String>::new());
 
     sites.change_password("bmV3");
@@ -32,13 +32,16 @@ async fn what_the_standby_refuses_is_reported_and_the_older_version_stays_in_use
 
     let refused = sites.round().await.unwrap();
 
-    let Trial::Refused { why } = &refused.versions[0].trial else { panic!("{refused:?}") };
+    let Validation::Refused { why } = &refused.versions[0].trial else { panic!("{refused:?}") };
     assert!(why.starts_with("Secret root: ") && why.contains("403 Forbidden") && !why.contains("bmV3"), "{why}");
     assert_eq!(password(&sites.in_use()), "eHh4");
 
     *sites.refuses.lock().unwrap() = None;
     let repaired = sites.round().await.unwrap();
-    assert!(repaired.changes.is_empty() && matches!(repaired.versions[0].trial, Trial::Proven { .. }), "{repaired:?}");
+    assert!(
+        repaired.changes.is_empty() && matches!(repaired.versions[0].trial, Validation::Proven { .. }),
+        "{repaired:?}"
+    );
     assert_eq!(password(&sites.in_use()), "bmV3");
 }
 

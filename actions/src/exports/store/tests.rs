@@ -25,7 +25,7 @@ async fn the_newest_versions_are_kept_and_always_the_newest_proven_one() {
     let kept = versions(&sites.ctx.pair, sites.state());
     let numbers: Vec<_> = kept.iter().map(|version| number_of(&version.name).unwrap()).collect();
     assert_eq!(numbers, [4, 3, 1]);
-    assert!(matches!(kept[2].trial, Trial::Proven { .. }));
+    assert!(matches!(kept[2].trial, Validation::Proven { .. }));
 }
 
 #[tokio::test]
@@ -84,7 +84,7 @@ async fn a_version_of_a_newer_release_is_left_alone_and_said_so() {
 
     let read = versions(&sites.ctx.pair, sites.state()).remove(0);
 
-    assert!(matches!(&read.trial, Trial::Refused { why } if why.contains("a newer release")), "{read:?}");
+    assert!(matches!(&read.trial, Validation::Refused { why } if why.contains("a newer release")), "{read:?}");
     assert!(sites.in_use().version.is_none());
 }
 

@@ -211,7 +211,7 @@ async fn a_receiver_that_echoes_the_request_puts_no_secret_of_ours_into_a_messag
 
     let error = call(&hook, &words(), json!({}), LONG).await.unwrap_err();
 
-    let said = error.of_write("the switch").whole();
+    let said = error.of_write("the switch").with_causes();
     assert!(said.contains("400 Bad Request: bad request:") && said.contains("(hidden)"), "{said}");
     for secret in ["T0KEN", "OPEN-KEY", "s3cret", "YW5uYTpzM2NyZXQ"] {
         assert!(!said.contains(secret), "{secret}: {said}");
@@ -247,14 +247,14 @@ fn what_is_shown_of_an_answer_has_the_words_of_the_url_and_not_its_secrets() {
 
 const LONG: Duration = Duration::from_secs(20);
 
-fn words() -> Words {
-    Words {
+fn words() -> TemplateVars {
+    TemplateVars {
         pair: "nexus".into(),
         site: "sh".into(),
         epoch: "7".into(),
         key: "nexus-7-failover/route-0".into(),
         event: "step".into(),
-        ..Words::default()
+        ..TemplateVars::default()
     }
 }
 

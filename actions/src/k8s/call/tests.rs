@@ -6,7 +6,7 @@ use serde_json::json;
 use super::*;
 use crate::testing::kube::{Reply, server};
 use crate::testing::{Gate, nobody};
-use understudy_clients::kubernetes::{Patience, client};
+use understudy_clients::kubernetes::{Timeouts, client};
 use understudy_core::Failure;
 
 #[tokio::test]
@@ -76,7 +76,7 @@ async fn a_write_whose_connection_was_refused_did_nothing() {
     );
     std::fs::write(&file, text).unwrap();
     std::fs::set_permissions(&file, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
-    let client = client(&understudy_config::Cluster::Kubeconfig(file), Patience::default()).await.unwrap();
+    let client = client(&understudy_config::Cluster::Kubeconfig(file), Timeouts::default()).await.unwrap();
 
     let error = create(&Api::namespaced(client, "n"), &Gate::default()).await.unwrap_err();
 
@@ -97,10 +97,10 @@ async fn a_write_without_an_answer_is_unknown_after_a_bounded_time() {
 async fn without_a_permit_nothing_is_sent() {
     struct Closed;
     impl Gatekeeper for Closed {
-        fn permit(&self) -> crate::Later<'_, Result<crate::Permit, StepError>> {
+        fn permit(&self) -> futures::future::BoxFuture<'_, Result<crate::Permit, StepError>> {
             Box::pin(async { Err(StepError::NoLease("held by another".into())) })
         }
-        fn note<'a>(&'a self, _: &'a str, _: String) -> crate::Later<'a, Result<(), StepError>> {
+        fn note<'a>(&'a self, _: &'a str, _: String) -> futures::future::BoxFuture<'a, Result<(), StepError>> {
             Box::pin(async { Ok(()) })
         }
         fn progress(&self, _: String) {}
@@ -117,10 +117,10 @@ async fn without_a_permit_nothing_is_sent() {
 async fn a_permit_that_has_run_out_sends_nothing() {
     struct Late;
     impl Gatekeeper for Late {
-        fn permit(&self) -> crate::Later<'_, Result<crate::Permit, StepError>> {
+        fn permit(&self) -> futures::future::BoxFuture<'_, Result<crate::Permit, StepError>> {
             Box::pin(async { Ok(crate::Permit::until(tokio::time::Instant::now())) })
         }
-        fn note<'a>(&'a self, _: &'a str, _: String) -> crate::Later<'a, Result<(), StepError>> {
+        fn note<'a>(&'a self, _: &'a str, _: String) -> futures::future::BoxFuture<'a, Result<(), StepError>> {
             Box::pin(async { Ok(()) })
         }
         fn progress(&self, _: String) {}

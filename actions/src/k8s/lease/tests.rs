@@ -14,8 +14,8 @@ async fn a_free_lease_is_taken_and_renewed_on_what_was_read() {
     let site = Site::new();
     let supervisor = site.supervisor("one");
 
-    assert_eq!(supervisor.turn().await, Turn::Ours { until: Instant::now() + LASTS, epoch: 0 });
-    assert_eq!(supervisor.turn().await, Turn::Ours { until: Instant::now() + LASTS, epoch: 0 });
+    assert_eq!(supervisor.turn().await, LeaseState::Ours { until: Instant::now() + LASTS, epoch: 0 });
+    assert_eq!(supervisor.turn().await, LeaseState::Ours { until: Instant::now() + LASTS, epoch: 0 });
 
     let writes = site.asked.writes();
     assert_eq!(writes.iter().map(|write| write.method.as_str()).collect::<Vec<_>>(), ["POST", "PUT"]);
@@ -35,7 +35,7 @@ async fn the_lease_of_a_running_holder_is_never_taken() {
     for _ in 0..20 {
         tokio::time::advance(Duration::from_secs(10)).await;
         one.turn().await;
-        assert_eq!(two.turn().await, Turn::Theirs { holder: "one".into() });
+        assert_eq!(two.turn().await, LeaseState::Theirs { holder: "one".into() });
     }
 }
 
@@ -47,11 +47,11 @@ async fn a_silent_holders_lease_is_taken_after_it_was_seen_unchanged_for_its_who
     // However old it is when first seen: the clocks cannot be compared.
     tokio::time::advance(Duration::from_secs(3600)).await;
 
-    assert!(matches!(two.turn().await, Turn::Theirs { .. }));
+    assert!(matches!(two.turn().await, LeaseState::Theirs { .. }));
     tokio::time::advance(LASTS).await;
-    assert!(matches!(two.turn().await, Turn::Theirs { .. }));
+    assert!(matches!(two.turn().await, LeaseState::Theirs { .. }));
     tokio::time::advance(Duration::from_millis(1)).await;
-    assert!(matches!(two.turn().await, Turn::Ours { .. }));
+    assert!(matches!(two.turn().await, LeaseState::Ours { .. }));
 
     assert_eq!(site.lease()["spec"]["leaseTransitions"], 1);
     assert!(matches!(one.permit(MARGIN, 0).await, Err(StepError::NoLease(why)) if why.contains("is held by two")));
@@ -66,7 +66,7 @@ async fn of_two_that_take_it_at_once_one_loses() {
     site.overtake(json!({ "metadata": { "name": "understudy-x" }, "spec": { "holderIdentity": "one" } }));
     let turn = two.turn().await;
 
-    assert!(matches!(turn, Turn::Unknown { .. }), "{turn:?}");
+    assert!(matches!(turn, LeaseState::Unknown { .. }), "{turn:?}");
     two.permit(Duration::ZERO, 0).await.unwrap_err();
 }
 
@@ -112,7 +112,7 @@ async fn a_lost_answer_to_a_renewal_shortens_nothing_and_prolongs_nothing() {
     tokio::time::advance(Duration::from_secs(5)).await;
 
     site.silence(true);
-    assert!(matches!(supervisor.turn().await, Turn::Unknown { .. }));
+    assert!(matches!(supervisor.turn().await, LeaseState::Unknown { .. }));
     site.silence(false);
 
     let left = supervisor.permit(MARGIN, 0).await.unwrap().remaining();
@@ -144,11 +144,11 @@ async fn a_new_holder_gets_a_new_epoch() {
     one.turn().await;
     one.permit(MARGIN, 7).await.unwrap();
     assert_eq!(site.lease()["metadata"]["annotations"]["understudy/epoch"], "7");
-    assert!(matches!(one.turn().await, Turn::Ours { epoch: 7, .. }));
+    assert!(matches!(one.turn().await, LeaseState::Ours { epoch: 7, .. }));
 
     one.release().await;
 
-    assert!(matches!(two.turn().await, Turn::Ours { epoch: 8, .. }));
+    assert!(matches!(two.turn().await, LeaseState::Ours { epoch: 8, .. }));
     two.permit(MARGIN, 8).await.unwrap();
 }
 
@@ -187,7 +187,7 @@ async fn concurrent_steps_at_a_new_epoch_all_get_a_permit() {
 
     fence.unwrap();
     restore.unwrap();
-    assert!(matches!(renewal, Turn::Ours { .. }), "{renewal:?}");
+    assert!(matches!(renewal, LeaseState::Ours { .. }), "{renewal:?}");
     assert_eq!(site.lease()["metadata"]["annotations"][EPOCH], "3");
 }
 
@@ -198,7 +198,7 @@ async fn an_epoch_that_is_no_number_is_neither_taken_nor_written_over() {
     let metadata = json!({ "resourceVersion": "1", "annotations": { "understudy/epoch": "seven" } });
     site.put(json!({ "metadata": metadata, "spec": { "holderIdentity": "" } }));
 
-    assert!(matches!(supervisor.turn().await, Turn::Unknown { why } if why.contains("is not a number")));
+    assert!(matches!(supervisor.turn().await, LeaseState::Unknown { why } if why.contains("is not a number")));
     assert!(site.asked.writes().is_empty());
 }
 
@@ -212,11 +212,11 @@ async fn numbers_that_have_no_next_one_are_neither_an_overflow_nor_taken() {
     };
 
     site.put(lease(u64::MAX));
-    assert!(matches!(supervisor.turn().await, Turn::Unknown { why } if why.contains("no epoch follows")));
+    assert!(matches!(supervisor.turn().await, LeaseState::Unknown { why } if why.contains("no epoch follows")));
     assert!(site.asked.writes().is_empty());
 
     site.put(lease(7));
-    assert!(matches!(supervisor.turn().await, Turn::Ours { epoch: 8, .. }));
+    assert!(matches!(supervisor.turn().await, LeaseState::Ours { epoch: 8, .. }));
     assert_eq!(site.lease()["spec"]["leaseTransitions"], i32::MAX);
 }
 
@@ -228,7 +228,7 @@ async fn a_released_lease_is_free_at_once() {
 
     one.release().await;
 
-    assert!(matches!(two.turn().await, Turn::Ours { .. }));
+    assert!(matches!(two.turn().await, LeaseState::Ours { .. }));
     one.permit(Duration::ZERO, 0).await.unwrap_err();
 }
 
@@ -243,7 +243,7 @@ async fn another_client_goes_on_with_what_is_ours_and_the_old_one_is_not_asked_a
     supervisor.set_client(&after.client, "understudy");
 
     supervisor.permit(MARGIN, 0).await.unwrap();
-    assert_eq!(supervisor.turn().await, Turn::Ours { until: Instant::now() + LASTS, epoch: 0 });
+    assert_eq!(supervisor.turn().await, LeaseState::Ours { until: Instant::now() + LASTS, epoch: 0 });
     supervisor.release().await;
     assert_eq!(before.asked.all().len(), asked);
     assert_eq!(after.asked.writes().len(), 2);

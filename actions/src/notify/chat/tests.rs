@@ -15,7 +15,7 @@ fn body_for(service: ChatService, message: &Message) -> Value {
 
 fn words(message: &str, link: &str) -> Message {
     Message {
-        words: crate::Words {
+        words: crate::TemplateVars {
             event: "request".into(),
             message: message.into(),
             link: link.into(),

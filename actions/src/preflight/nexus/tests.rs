@@ -58,7 +58,7 @@ async fn a_switchover_that_was_interrupted_goes_on_stopping_a_nexus_that_no_long
     let ctx = site.context(RunKind::Switchover, Step::LastPoint);
     fence::stop::confirm(&ctx).await.unwrap();
     site.shelf.put(POD, pod(json!({})));
-    assert!(fence::stop::confirm(&ctx).await.unwrap_err().whole().contains("was started again"));
+    assert!(fence::stop::confirm(&ctx).await.unwrap_err().with_causes().contains("was started again"));
 }
 
 #[tokio::test]
@@ -180,7 +180,10 @@ async fn the_clone_must_be_read_only_where_it_can_be_and_is_released_either_way(
         let writable = with.check().await.unwrap_err();
         with.nexus.inside().frozen = Some("marker");
 
-        assert!(writable.failure() == Failure::Permanent && writable.whole().contains("takes writes"), "{writable}");
+        assert!(
+            writable.failure() == Failure::Permanent && writable.with_causes().contains("takes writes"),
+            "{writable}"
+        );
         assert!(with.check().await.unwrap().ends_with("; read-only"));
         assert!(without.check().await.unwrap().contains("only its isolation"));
         for site in [with, without] {
@@ -202,7 +205,11 @@ async fn a_clone_whose_blob_stores_are_shared_or_cannot_be_read_does_not_pass() 
 
         let error = site.check().await.unwrap_err();
 
-        assert!(error.failure() == Failure::Permanent && error.whole().contains(expected), "{}", error.whole());
+        assert!(
+            error.failure() == Failure::Permanent && error.with_causes().contains(expected),
+            "{}",
+            error.with_causes()
+        );
     }
 }
 

@@ -15,7 +15,7 @@ async fn a_copy_that_goes_on_is_waited_for_and_its_progress_is_shown() {
     let site = Site::with(&["rbd/data"]);
     goes_on(&site, MID_SYNC);
 
-    assert!(look(&site, Step::Quiesce, PATIENCE).await.unwrap());
+    assert!(observe(&site, Step::Quiesce, PATIENCE).await.unwrap());
 
     let shown = site.gate.shown.lock().unwrap().clone();
     assert_eq!(shown[0], "waiting for the copy of rbd/data of snapshot 6, 4 of 16 objects");
@@ -39,7 +39,7 @@ async fn a_stalled_copy_is_given_up_and_not_waited_for_by_the_next_step() {
     let site = Site::with(&["rbd/data"]);
     site.write("rbd/data/snaps", MID_SYNC);
 
-    assert!(!look(&site, Step::ConsistencyPoint, STANDS).await.unwrap());
+    assert!(!observe(&site, Step::ConsistencyPoint, STANDS).await.unwrap());
 
     let (_, stood) = site.gate.notes()[0].clone();
     let known = |order: &mut understudy_core::StepInput| {
@@ -56,10 +56,10 @@ async fn a_stalled_copy_is_given_up_and_not_waited_for_by_the_next_step() {
 async fn of_a_copy_that_lasts_too_long_only_a_demotion_is_not_to_be_interrupted() {
     let site = Site::with(&["rbd/data"]);
     site.write("rbd/data/snaps", MID_SYNC);
-    assert!(look(&site, Step::Quiesce, OVER).await.unwrap());
+    assert!(observe(&site, Step::Quiesce, OVER).await.unwrap());
 
     site.write("rbd/data/snaps", &half_demoted());
-    let error = look(&site, Step::Quiesce, OVER).await.unwrap_err();
+    let error = observe(&site, Step::Quiesce, OVER).await.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Transient);
     assert!(error.to_string().contains("3 of 16 objects: it holds the last writes"), "{error}");
@@ -73,12 +73,12 @@ async fn a_copy_that_this_run_has_interrupted_is_not_waited_for() {
     let note = (CopyNote::key(&"rbd/data".into()), CopyNote::Interrupted(copy).to_string());
     site.gate.notes.lock().unwrap().push(note);
 
-    assert!(look(&site, Step::Quiesce, PATIENCE).await.unwrap());
+    assert!(observe(&site, Step::Quiesce, PATIENCE).await.unwrap());
 
     assert_eq!(site.gate.shown.lock().unwrap().len(), 0);
 }
 
-async fn look(site: &Site, step: Step, timeouts: Timeouts) -> Result<bool, StepError> {
+async fn observe(site: &Site, step: Step, timeouts: Timeouts) -> Result<bool, StepError> {
     let ctx = site.context_with(step, |order| order.other_storage_up = true);
     wait(&ctx, &Cli::of(&site.settings("")), timeouts).await
 }

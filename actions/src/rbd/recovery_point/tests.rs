@@ -16,7 +16,7 @@ async fn while_the_mirror_lags_nothing_that_the_standby_needs_is_removed_and_no_
 
     let taken = sites.take().await;
 
-    assert!(taken.unwrap_err().whole().contains("have not arrived"));
+    assert!(taken.unwrap_err().with_causes().contains("have not arrived"));
     assert_eq!([sites.active.calls("rbd snap rm"), sites.active.calls("rbd snap create")], [[""; 0]; 2]);
 }
 
@@ -50,7 +50,7 @@ async fn without_a_licence_for_a_second_nexus_the_copy_stays_fresh_and_no_point_
 
     let taken = sites.take().await;
 
-    assert!(taken.unwrap_err().whole().contains("licensed: true"));
+    assert!(taken.unwrap_err().with_causes().contains("licensed: true"));
     assert_eq!(sites.active.calls("rbd snap rm"), ["rbd snap rm rbd/data@understudy-point-1"]);
     assert_eq!(sites.active.calls("rbd mirror image snapshot"), ["rbd mirror image snapshot rbd/data"]);
     assert_eq!(sites.active.calls("rbd snap create"), Vec::<String>::new());

@@ -52,9 +52,9 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
                     return Err(error);
                 }
                 // Stop waiting if the run was cancelled or paused.
-                ctx.gate.note("interrupted", error.whole()).await?;
+                ctx.gate.note("interrupted", error.with_causes()).await?;
                 ctx.gate.permit().await?;
-                ctx.gate.progress(format!("interrupted, and tried again: {}", error.whole()));
+                ctx.gate.progress(format!("interrupted, and tried again: {}", error.with_causes()));
                 sleep(PAUSE).await;
             }
         }

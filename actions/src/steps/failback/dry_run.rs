@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use understudy_core::{RunKind, Step, StepInput};
 
 use crate::context::read::NO_RUN;
-use crate::{Context, Gatekeeper, Later, Permit, ReadContext, StepError};
+use crate::{Context, Gatekeeper, Permit, ReadContext, StepError};
 
 pub(super) fn context(read: ReadContext) -> Context {
     let images =
@@ -35,11 +36,11 @@ pub(super) fn context(read: ReadContext) -> Context {
 struct RefuseWrites;
 
 impl Gatekeeper for RefuseWrites {
-    fn permit(&self) -> Later<'_, Result<Permit, StepError>> {
+    fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>> {
         Box::pin(async { Err(StepError::NoLease("a dry run changes nothing".into())) })
     }
 
-    fn note<'a>(&'a self, _key: &'a str, _value: String) -> Later<'a, Result<(), StepError>> {
+    fn note<'a>(&'a self, _key: &'a str, _value: String) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async { Err(StepError::NotNoted("a dry run changes nothing".into())) })
     }
 

@@ -81,7 +81,7 @@ impl ReturnSites {
     /// Refuses if anything at the old site may have its image mounted.
     pub async fn confirm_stopped(&self) -> Result<(), StepError> {
         let site = site_of(&self.here.ctx).await?;
-        let Some(left) = site.look().await?.left(&site) else { return Ok(()) };
+        let Some(left) = site.observe().await?.left(&site) else { return Ok(()) };
         Err(StepError::permanent(format!(
             "Nexus at {} was started while its image is being overwritten: {left}. Suspend what creates it, such as Argo CD, and \
              delete it",

@@ -25,12 +25,12 @@ pub(crate) async fn freeze(ctx: &Context, nexus: &Nexus) -> Result<Option<Verdic
         Ok(ReadOnly::Absent) => return Ok(None),
         Ok(ReadOnly::Frozen { .. }) => return confirmed(),
         Ok(ReadOnly::Off | ReadOnly::ByTask) => {}
-        Err(error) => return unconfirmed(&error.whole()),
+        Err(error) => return unconfirmed(&error.with_causes()),
     }
     ctx.gate.note(FROZEN, format!("Nexus at {site}")).await?;
     match read_only::freeze(ctx, &api).await {
         Ok(()) => confirmed(),
         Err(error @ StepError::NoLease(_)) => Err(error),
-        Err(error) => unconfirmed(&error.whole()),
+        Err(error) => unconfirmed(&error.with_causes()),
     }
 }

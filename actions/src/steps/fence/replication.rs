@@ -50,12 +50,12 @@ pub(super) async fn demote(
     let mut silence = Unreachability::from_now(ctx);
     let (mut left, mut version) = ("nobody has answered".to_owned(), String::new());
     loop {
-        let look = async {
+        let observed = async {
             let seen = watched.list().await?;
             let objects: Vec<_> = seen.items.into_iter().map(Replication::from).collect();
             Ok::<_, StepError>((demoter.turn(&objects).await?, seen.version))
         };
-        match timeout_at(deadline.min(silence.answered + GIVE_UP), look).await {
+        match timeout_at(deadline.min(silence.answered + GIVE_UP), observed).await {
             Ok(Ok((None, _))) => {
                 return Ok(Verdict::Confirmed(format!(
                     "csi-addons at {} has demoted its volumes, and {} has all of their data",

@@ -45,7 +45,7 @@ pub(super) async fn gracefully(ctx: &Context) -> Result<Verdict, StepError> {
         None => match prepare(ctx).await {
             Ok(seconds) => seconds,
             Err(error) => {
-                let (site, why) = (ctx.active_site(), error.whole());
+                let (site, why) = (ctx.active_site(), error.with_causes());
                 return Ok(Verdict::Unconfirmed(format!(
                     "Nexus at {site} has no read-only mode, and was not stopped: {why}"
                 )));
@@ -78,11 +78,11 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext) -> Result<u64, StepError> {
         return Err(StepError::permanent("the settings do not allow it: write `fence: { workload: true }`"));
     }
     let site = site_of(ctx).await?;
-    let look = site.look().await?;
-    let Some(resource) = look.resource.as_ref().filter(|found| found.metadata.deletion_timestamp.is_none()) else {
+    let observed = site.observe().await?;
+    let Some(resource) = observed.resource.as_ref().filter(|found| found.metadata.deletion_timestamp.is_none()) else {
         return Err(StepError::permanent(format!("{} does not exist at {at}: correct deploy.manifest", site.title())));
     };
-    if look.attached_to.is_empty() {
+    if observed.attached_to.is_empty() {
         return Err(StepError::permanent(format!(
             "its volume has no VolumeAttachment at {at}, so nothing would show that it is unmounted: set attachRequired in the CSIDriver"
         )));
@@ -93,11 +93,11 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext) -> Result<u64, StepError> {
         format!("the account at {at} needs the right to delete {what} (deploy/kubernetes/primary-fence.yaml)")
     };
     judged(site.nexus.api.delete(&site.nexus.name, &dry)).await.map_err(|fault| fault.of_read(right(site.title())))?;
-    if let Some(pod) = look.pods.first() {
+    if let Some(pod) = observed.pods.first() {
         judged(site.pods.delete(&pod.name_any(), &dry)).await.map_err(|fault| fault.of_read(right("pods".into())))?;
     }
     site.nexus.try_apply(&ctx.swapped(), &written(json!(resource))).await?;
-    let periods = look.pods.iter().filter_map(|pod| pod.spec.as_ref()?.termination_grace_period_seconds);
+    let periods = observed.pods.iter().filter_map(|pod| pod.spec.as_ref()?.termination_grace_period_seconds);
     Ok(periods.max().map_or(30, i64::unsigned_abs))
 }
 
@@ -129,7 +129,7 @@ pub(crate) async fn refuse_owned_claims(ctx: &ReadContext) -> Result<(), StepErr
 /// [`StepError::Permanent`] if something was started there meanwhile.
 pub(crate) async fn confirm(ctx: &Context) -> Result<(), StepError> {
     let site = site_of(ctx).await?;
-    match site.look().await?.left(&site) {
+    match site.observe().await?.left(&site) {
         None => Ok(()),
         Some(left) => Err(StepError::permanent(format!("Nexus at {} was started again: {left}", ctx.active_site()))),
     }

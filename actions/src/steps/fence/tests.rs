@@ -10,7 +10,7 @@ use super::replication::tests::{DEMOTED, OBJECT, PRIMARY, REPLICATED, SETTLED, o
 use super::*;
 use crate::testing::kube::{Asked, Ledger, Reply, Shelf, bundle, manifest, server};
 use crate::testing::{Gate, context, nobody, pair};
-use understudy_clients::kubernetes::{Patience, client};
+use understudy_clients::kubernetes::{Timeouts, client};
 
 const NEXUS: &str = "/apis/operator.alaudadevops.io/v1alpha1/namespaces/nexus-dr/nexuses/nexus-ddrs";
 const POD: &str = "/api/v1/namespaces/nexus-dr/pods/nexus-0";
@@ -173,7 +173,7 @@ async fn a_silent_active_site_is_given_up_quickly() {
 async fn an_active_site_that_refuses_connections_is_retried_and_never_counts_as_fenced() {
     let mut site = Site::new(|_, _| Reply::Never);
     let kubeconfig = site.kubeconfig(nobody().await);
-    site.ctx.primary = Some(client(&kubeconfig, Patience::default()).await.unwrap());
+    site.ctx.primary = Some(client(&kubeconfig, Timeouts::default()).await.unwrap());
     let asked_for = Duration::from_millis(400);
     Arc::get_mut(&mut site.ctx.pair).unwrap().fence.refused_for = Some(Span(asked_for));
 

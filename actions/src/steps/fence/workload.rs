@@ -66,7 +66,7 @@ pub(crate) async fn stop(ctx: &Context, deadline: Instant) -> Result<Verdict, St
     let unconfirmed = |why: &str| Ok(Verdict::Unconfirmed(format!("workload of {}: {why}", ctx.active_site())));
     let site = match timeout_at(deadline.min(Instant::now() + GIVE_UP), site_of(ctx)).await {
         Ok(Ok(site)) => site,
-        Ok(Err(error)) => return unconfirmed(&error.whole()),
+        Ok(Err(error)) => return unconfirmed(&error.with_causes()),
         Err(_late) => return unconfirmed("its API server did not answer in time"),
     };
     let total = deadline.saturating_duration_since(Instant::now());
@@ -81,14 +81,14 @@ pub(crate) async fn stop(ctx: &Context, deadline: Instant) -> Result<Verdict, St
 /// Whether the workload that was seen is gone: the active site reports so, or it has not answered at all for as long as
 /// the settings allow. An unclear answer or a fault of ours does not count.
 pub(super) async fn is_gone(ctx: &Context, deadline: Instant) -> bool {
-    let look = || async {
+    let observe = || async {
         let site = site_of(ctx).await?;
-        Ok::<_, StepError>(site.look().await?.left(&site))
+        Ok::<_, StepError>(site.observe().await?.left(&site))
     };
     let mut silence = Unreachability::from_now(ctx);
     let [_, pause] = PAUSES;
     loop {
-        match timeout_at(deadline.min(silence.answered + GIVE_UP), look()).await {
+        match timeout_at(deadline.min(silence.answered + GIVE_UP), observe()).await {
             Ok(Ok(None)) => return true,
             Ok(Err(error)) if is_silence(&error) => drop(silence.goes_on(&error)),
             Ok(Ok(Some(_)) | Err(_)) => silence.broken(),
@@ -124,7 +124,7 @@ impl Unreachability {
     pub(super) fn goes_on(&mut self, error: &StepError) -> String {
         if !is_refused(error) {
             self.refused = None;
-            return error.whole();
+            return error.with_causes();
         }
         let (_, times) = self.refused.get_or_insert_with(|| (Instant::now(), 0));
         *times += 1;
@@ -203,17 +203,17 @@ impl Stop<'_> {
 
     /// One read, and one attempt to stop what is left; `None` if the workload is proven to be gone.
     async fn turn(&mut self) -> Result<Option<Remaining>, StepError> {
-        let look = self.site.look().await?;
-        let left = self.left(&look).await;
+        let observed = self.site.observe().await?;
+        let left = self.left(&observed).await;
         if left.is_some() {
-            self.push(&look).await?;
+            self.push(&observed).await?;
         }
         Ok(left)
     }
 
     /// What is left of the workload; `None` if it is proven to be gone.
-    async fn left(&self, look: &WorkloadState) -> Option<Remaining> {
-        if let Some(what) = look.left(&self.site) {
+    async fn left(&self, observed: &WorkloadState) -> Option<Remaining> {
+        if let Some(what) = observed.left(&self.site) {
             return Some(Remaining { what, shown: true });
         }
         let forced = self.forced.as_ref()?;
@@ -235,14 +235,14 @@ impl Stop<'_> {
     }
 
     /// One more attempt: deletes the resource, and by force the pods that do not terminate.
-    async fn push(&mut self, look: &WorkloadState) -> Result<(), StepError> {
-        if let Some(resource) = &look.resource
+    async fn push(&mut self, observed: &WorkloadState) -> Result<(), StepError> {
+        if let Some(resource) = &observed.resource
             && resource.metadata.deletion_timestamp.is_none()
         {
             return self.delete_resource(resource).await;
         }
         if Instant::now() >= self.polite_until {
-            self.force(look).await?;
+            self.force(observed).await?;
         }
         Ok(())
     }
@@ -268,15 +268,16 @@ impl Stop<'_> {
 
     /// Deletes by force the pods that are terminating or have no controller; a pod with a controller would only be
     /// replaced.
-    async fn force(&mut self, look: &WorkloadState) -> Result<(), StepError> {
-        let stuck = look.pods.iter().filter(|pod| look.resource.is_none() || pod.metadata.deletion_timestamp.is_some());
+    async fn force(&mut self, observed: &WorkloadState) -> Result<(), StepError> {
+        let stuck =
+            observed.pods.iter().filter(|pod| observed.resource.is_none() || pod.metadata.deletion_timestamp.is_some());
         let stuck: Vec<_> = stuck.filter(|pod| !self.dealt_with.contains(&pod.uid().unwrap_or_default())).collect();
         if stuck.is_empty() {
             return Ok(());
         }
         let nodes = stuck.iter().filter_map(|pod| pod.spec.as_ref()?.node_name.clone());
         let before = self.forced.get_or_insert_with(|| Forced { attached: true, ..Forced::default() });
-        before.attached &= !look.attached_to.is_empty();
+        before.attached &= !observed.attached_to.is_empty();
         before.nodes.extend(nodes);
         self.ctx.gate.note(FORCED, json!(before).to_string()).await?;
         for pod in stuck {

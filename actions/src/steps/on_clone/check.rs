@@ -20,14 +20,14 @@ use crate::{Context, StepDone, StepError};
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let within = ctx.pair.verify.within.0;
     let deadline = Instant::now() + within;
-    let look = async {
+    let observe = async {
         let bundle = CloneRef::of(ctx)?.bundle(ctx)?;
         let inside = PortForward::open(ctx, ctx.standby()?, &bundle, within).await?;
         let pod = Layout::read(ctx.standby()?, &bundle).await;
         of_nexus(ctx, &inside.api, pod.as_ref(), deadline).await
     };
     let late = |_| StepError::transient(format!("the clone was not checked within {within:?}"));
-    timeout_at(deadline, look).await.map_err(late)?.map(StepDone::with_detail)
+    timeout_at(deadline, observe).await.map_err(late)?.map(StepDone::with_detail)
 }
 
 /// The checks of the Nexus behind `api`.
@@ -37,7 +37,7 @@ pub(crate) async fn of_nexus(
     pod: Option<&Layout>,
     deadline: Instant,
 ) -> Result<String, StepError> {
-    let said = verify::look(ctx, ctx.nexus()?, api, deadline).await?;
+    let said = verify::observe(ctx, ctx.nexus()?, api, deadline).await?;
     refuse_shared(ctx, api, pod).await?;
     Ok(format!("{said}; {}", protection(api).await?))
 }

@@ -77,7 +77,7 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
         Some(why) => why.to_owned(),
         None => match remove(ctx, image, &mut Poller::within(PROVISIONER_WITHIN)).await {
             Ok(()) => return delete_volume(ctx, &clone).await.map(drop),
-            Err(error) => error.whole(),
+            Err(error) => error.with_causes(),
         },
     };
     keep(ctx, image, &why).await.map(drop)

@@ -47,7 +47,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     };
     let ready = match started.await {
         // An older recovery point may be intact.
-        Err(error) if [DAMAGED, DAMAGED_VOLUME].iter().any(|sign| error.whole().contains(sign)) => {
+        Err(error) if [DAMAGED, DAMAGED_VOLUME].iter().any(|sign| error.with_causes().contains(sign)) => {
             let point = ctx.noted_by(Step::Clone, POINT).unwrap_or_default();
             ctx.gate.note("damaged", point.to_owned()).await?;
             return Err(error);

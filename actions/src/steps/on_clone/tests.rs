@@ -154,7 +154,7 @@ async fn an_image_that_may_hold_data_is_never_removed_for_a_clone() {
 
         let error = clone::run(&site.context(Step::Clone)).await.unwrap_err();
 
-        assert!(error.whole().contains("is in use, mirrored or not empty"), "{file}: {}", error.whole());
+        assert!(error.with_causes().contains("is in use, mirrored or not empty"), "{file}: {}", error.with_causes());
         assert_eq!(site.ceph.calls("rbd rm"), Vec::<String>::new(), "{file}");
     }
 }
@@ -170,7 +170,11 @@ async fn an_existing_volume_that_the_claim_was_bound_to_outlives_the_claim() {
     let error = clone::run(&site.context(Step::Clone)).await.unwrap_err();
     discard::run(&site.context(Step::Discard)).await.unwrap();
 
-    assert!(error.whole().starts_with("the claim was bound to PersistentVolume older"), "{}", error.whole());
+    assert!(
+        error.with_causes().starts_with("the claim was bound to PersistentVolume older"),
+        "{}",
+        error.with_causes()
+    );
     let volume = site.shelf.at("/api/v1/persistentvolumes/older").unwrap();
     assert_eq!(volume["spec"]["persistentVolumeReclaimPolicy"], "Retain");
     assert_eq!((site.shelf.at(CLAIM), site.ceph.calls("rbd rm").len()), (None, 0));
@@ -185,7 +189,11 @@ async fn a_claim_of_an_earlier_run_with_the_same_name_is_neither_used_nor_delete
     let error = clone::run(&site.context(Step::Clone)).await.unwrap_err();
     let done = discard::run(&site.context(Step::Discard)).await.unwrap();
 
-    assert!(error.whole().starts_with("PersistentVolumeClaim data exists at sh already"), "{}", error.whole());
+    assert!(
+        error.with_causes().starts_with("PersistentVolumeClaim data exists at sh already"),
+        "{}",
+        error.with_causes()
+    );
     assert_eq!((done.detail.as_str(), site.asked.writes().len()), ("nothing was made", 0));
 }
 
@@ -198,7 +206,7 @@ async fn a_provisioner_that_hangs_fails_a_drill_and_does_not_stop_a_takeover() {
         let mut ctx = site.context(Step::Clone);
         Arc::make_mut(&mut ctx.order).kind = kind;
 
-        let said = clone::run(&ctx).await.map_or_else(|error| error.whole(), |done| done.detail);
+        let said = clone::run(&ctx).await.map_or_else(|error| error.with_causes(), |done| done.detail);
 
         let expected = if kind == RunKind::Drill { "the provisioner made no volume within 1s" } else { CLONE };
         assert!(said.starts_with(expected), "{said}");
@@ -327,7 +335,7 @@ async fn where_a_point_was_damaged_the_one_before_it_is_cloned() {
     let none = clone::run(&with("understudy-point-1000")).await.unwrap_err();
     let done = clone::run(&with("understudy-point-2000")).await.unwrap();
 
-    assert!(none.whole().starts_with("there is no older recovery point of rbd/data"), "{}", none.whole());
+    assert!(none.with_causes().starts_with("there is no older recovery point of rbd/data"), "{}", none.with_causes());
     assert_eq!(done.detail, format!("{CLONE} holds rbd/data@understudy-point-1000"));
 }
 
@@ -339,7 +347,11 @@ async fn an_image_that_another_daemon_has_made_is_not_taken_for_the_clone() {
 
     let error = clone::run(&site.context(Step::Clone)).await.unwrap_err();
 
-    assert!(error.whole().ends_with("exists at sh already, and this run did not make it"), "{}", error.whole());
+    assert!(
+        error.with_causes().ends_with("exists at sh already, and this run did not make it"),
+        "{}",
+        error.with_causes()
+    );
 }
 
 #[tokio::test]
@@ -380,7 +392,11 @@ async fn a_clone_that_is_mirrored_by_now_is_not_deleted() {
 
     let error = discard::run(&site.context(Step::Discard)).await.unwrap_err();
 
-    assert!(error.whole().contains("is mirrored, so that it is more than a clone of this run"), "{}", error.whole());
+    assert!(
+        error.with_causes().contains("is mirrored, so that it is more than a clone of this run"),
+        "{}",
+        error.with_causes()
+    );
     assert!(site.ceph.calls("rbd rm").is_empty());
 }
 

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use understudy_config::Switch;
 use understudy_core::{Site, StepInput};
 
 use crate::manifests::manifest::Fault;
-use crate::{Context, Later, Permit, ReadContext, StepError};
+use crate::{Context, Permit, ReadContext, StepError};
 
 /// The key of the note that has [`RouteValue::details`] from before the first write.
 pub(crate) const BEFORE: &str = "before";
@@ -23,18 +24,23 @@ pub trait Route: Send + Sync {
         &'a self,
         ctx: &'a ReadContext,
         order: Option<&'a StepInput>,
-    ) -> Later<'a, Result<RouteValue, StepError>>;
+    ) -> BoxFuture<'a, Result<RouteValue, StepError>>;
 
     /// Routes traffic to the standby site. If the backend supports compare-and-set, only while it still has the value
     /// in `seen`.
-    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a RouteValue, permit: Permit) -> Later<'a, Result<(), StepError>>;
+    fn set<'a>(
+        &'a self,
+        ctx: &'a Context,
+        seen: &'a RouteValue,
+        permit: Permit,
+    ) -> BoxFuture<'a, Result<(), StepError>>;
 
     /// Tests [`Route::set`] without changing anything, as far as possible. Returns what the test has shown.
     fn dry_run_check<'a>(
         &'a self,
         _: &'a ReadContext,
         _: &'a RouteValue,
-    ) -> Later<'a, Result<Option<&'static str>, StepError>> {
+    ) -> BoxFuture<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async { Ok(None) })
     }
 }

@@ -206,7 +206,7 @@ impl Plan<'_> {
             let change = of(wildcard);
             match self.server.send(change.conditional(), self.update.timeout.0, &what).await {
                 Ok(()) => return Ok(change),
-                Err(error @ StepError::Unknown { .. }) => return Err(StepError::transient(error.whole())),
+                Err(error @ StepError::Unknown { .. }) => return Err(StepError::transient(error.with_causes())),
                 // The update itself reports a key that is refused.
                 Err(_) => {}
             }
@@ -229,7 +229,7 @@ impl Plan<'_> {
             ),
             Err(_) => return Err(error),
         };
-        Err(StepError::transient(format!("{}: {why}", error.whole())))
+        Err(StepError::transient(format!("{}: {why}", error.with_causes())))
     }
 
     /// Reads until the server answers with the standby site, for as long as the update itself may take.

@@ -46,7 +46,7 @@ pub async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let mut poller = Poller::until(deadline);
     loop {
         // Each result is kept separately, so a check that hangs does not affect the others.
-        let _ = timeout_at(deadline, view.look()).await;
+        let _ = timeout_at(deadline, view.observe()).await;
         let (missing, waited_for) = (view.missing(), view.waited_for());
         if let Some(outlived) = view.outlived() {
             return Err(StepError::transient(outlived));
@@ -167,7 +167,7 @@ impl<'a> View<'a> {
     }
 
     /// Checks everything that does not point to the standby site yet.
-    async fn look(&mut self) {
+    async fn observe(&mut self) {
         let expected = &self.expected;
         let asking = async {
             let Some(name) = &self.name else { return };
@@ -358,7 +358,7 @@ fn expected(ctx: &Context, check: &RouteCheck, name: &Name) -> Destination {
     // On the way back `expect` is empty, and the value of a program may be just the name of a site.
     let of_site = || {
         let of_nexus = ctx.pair.nexus.as_ref().and_then(|nexus| nexus.standby.connect_to);
-        let to = of_nexus.or(ctx.pair.verify.http.as_ref().and_then(|look| look.connect_to))?;
+        let to = of_nexus.or(ctx.pair.verify.http.as_ref().and_then(|http| http.connect_to))?;
         ctx.order.kind.is_return().then(|| Destination { addresses: [to.ip].into(), alias: None })
     };
     of_name.or_else(of_updates).or_else(of_any).or_else(of_site).unwrap_or_default()

@@ -15,7 +15,7 @@ use understudy_core::{SentUnread, Site};
 
 use crate::context::poller::Poller;
 use crate::hook::webhook::{self, WebhookError};
-use crate::{Context, Failed, ReadContext, StepDone, StepError, Words};
+use crate::{Context, Failed, ReadContext, StepDone, StepError, TemplateVars};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum RoutedTo {
@@ -134,7 +134,7 @@ async fn apply(ctx: &Context, call: &Webhook, change: Option<(&str, &str)>) -> R
     let (before, to) = change.unzip();
     let value = |value: Option<&str>| value.unwrap_or_default().to_owned();
     let message = format!("route of {} to {}", ctx.pair.name, ctx.standby_site());
-    let words = Words { before: value(before), to: value(to), ..Words::of_step(ctx, message) };
+    let words = TemplateVars { before: value(before), to: value(to), ..TemplateVars::of_step(ctx, message) };
     let data = json!({
         "run": words.run, "step": words.step, "epoch": ctx.order.epoch, "message": words.message, "before": before, "to": to,
     });

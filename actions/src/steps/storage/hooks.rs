@@ -18,7 +18,7 @@ use understudy_core::{COPY, Failure, Finding, ImageFacts, MirrorFacts};
 
 use crate::context::poller::Poller;
 use crate::steps::storage::promote_attempt::{Promote, Subject, classify_by_progress, in_time};
-use crate::{Context, StepDone, StepError, Words, hook};
+use crate::{Context, StepDone, StepError, TemplateVars, hook};
 
 /// The note that holds the attempt in which the promote webhook was called, or was about to be.
 const ASKED: &str = "asked";
@@ -40,7 +40,8 @@ const LAG: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 30 });
 /// # Errors
 /// [`StepError`] if the status hook does not report that afterwards.
 pub(crate) async fn promote(ctx: &Context, hooks: &StorageHooks) -> Result<StepDone, StepError> {
-    let words = Words::of_step(ctx, format!("promote the storage of {} at {}", ctx.pair.name, ctx.standby_site()));
+    let words =
+        TemplateVars::of_step(ctx, format!("promote the storage of {} at {}", ctx.pair.name, ctx.standby_site()));
     match &hooks.promote {
         Hook::Command(command) => {
             let subject = Volumes { status: &hooks.status, command: &command.command, words: &words };
@@ -67,7 +68,7 @@ async fn by_webhook(
     ctx: &Context,
     hooks: &StorageHooks,
     promote: &Webhook,
-    words: &Words,
+    words: &TemplateVars,
 ) -> Result<StepDone, StepError> {
     let asked = ctx.noted(ASKED).filter(|known| *known != NO_EFFECT);
     let begun = |error| classify_by_progress(asked.is_some(), error);
@@ -108,7 +109,7 @@ enum NotDone {
 
 /// Calls the promote webhook, unless the attempt was cancelled or is too late by now: the note and the lease took some
 /// time.
-async fn call(ctx: &Context, promote: &Webhook, words: &Words) -> Result<(), NotDone> {
+async fn call(ctx: &Context, promote: &Webhook, words: &TemplateVars) -> Result<(), NotDone> {
     let permit = ctx.gate.permit().await.map_err(NotDone::NotCalled)?;
     in_time(ctx).map_err(NotDone::NotCalled)?;
     let left = permit.time_or(hook::NO_TIME).map_err(NotDone::NotCalled)?;
@@ -127,7 +128,8 @@ pub(crate) async fn consistency_point(ctx: &Context, hooks: &StorageHooks) -> Re
         let what = "storage by hooks has no consistency point without `age`: the settings changed while the run was in progress";
         return Err(StepError::permanent(what));
     };
-    let words = Words::of_step(ctx, format!("how old is the copy of {} at {}?", ctx.pair.name, ctx.standby_site()));
+    let words =
+        TemplateVars::of_step(ctx, format!("how old is the copy of {} at {}?", ctx.pair.name, ctx.standby_site()));
     let mut poller = Poller::within(AGE_WITHIN);
     loop {
         let error = match copy_age(age, &words).await {
@@ -135,7 +137,7 @@ pub(crate) async fn consistency_point(ctx: &Context, hooks: &StorageHooks) -> Re
             Err(error) => error,
         };
         if error.failure() == Failure::Permanent || !poller.next().await {
-            let detail = format!("the age of the copy is unknown: {}", error.whole());
+            let detail = format!("the age of the copy is unknown: {}", error.with_causes());
             return Ok(StepDone::finding(detail, Finding::Mirror(copy_as_of(None))));
         }
     }
@@ -151,7 +153,7 @@ fn sentence(facts: &MirrorFacts) -> String {
 ///
 /// # Errors
 /// [`StepError`] if the hook reports no age.
-pub async fn copy_age(age: &Hook, words: &Words) -> Result<MirrorFacts, StepError> {
+pub async fn copy_age(age: &Hook, words: &TemplateVars) -> Result<MirrorFacts, StepError> {
     let asked_ms = jiff::Timestamp::now().as_millisecond();
     let age = age_in(&hook::read(age, words).await?)? + Duration::from_secs(1);
     Ok(copy_as_of(i64::try_from(age.as_millis()).ok().map(|age_ms| asked_ms - age_ms)))
@@ -186,7 +188,7 @@ fn copy_as_of(as_of_ms: Option<i64>) -> MirrorFacts {
     MirrorFacts { images: vec![copy] }
 }
 
-async fn was_asked(hooks: &StorageHooks, words: &Words) -> Result<StepDone, StepError> {
+async fn was_asked(hooks: &StorageHooks, words: &TemplateVars) -> Result<StepDone, StepError> {
     if becomes_primary(&hooks.status, words).await? {
         return Ok(StepDone::with_detail("promoted by webhook before the agent ended; the status hook says primary"));
     }
@@ -198,7 +200,7 @@ async fn was_asked(hooks: &StorageHooks, words: &Words) -> Result<StepDone, Step
 struct Volumes<'a> {
     status: &'a Hook,
     command: &'a [String],
-    words: &'a Words,
+    words: &'a TemplateVars,
 }
 
 impl Subject for Volumes<'_> {
@@ -223,7 +225,7 @@ impl Subject for Volumes<'_> {
     }
 }
 
-async fn is_primary(status: &Hook, words: &Words) -> Result<bool, StepError> {
+async fn is_primary(status: &Hook, words: &TemplateVars) -> Result<bool, StepError> {
     said_primary(&hook::read(status, words).await?)
 }
 
@@ -241,7 +243,7 @@ pub(crate) fn said_primary(said: &str) -> Result<bool, StepError> {
     }
 }
 
-async fn becomes_primary(status: &Hook, words: &Words) -> Result<bool, StepError> {
+async fn becomes_primary(status: &Hook, words: &TemplateVars) -> Result<bool, StepError> {
     let mut poller = Poller::within(LAG);
     loop {
         match is_primary(status, words).await {

@@ -147,10 +147,10 @@ impl Image<'_> {
 
     /// Reads the image, again if a read failed temporarily.
     pub(crate) async fn read_with_retries(&self) -> Result<ImageState, StepError> {
-        with_retries(|| self.look()).await
+        with_retries(|| self.observe()).await
     }
 
-    async fn look(&self) -> Result<ImageState, StepError> {
+    async fn observe(&self) -> Result<ImageState, StepError> {
         let (info, facts) = images::read(&self.cli, self.image, None).await?;
         if facts.orphan {
             return Ok(ImageState::Unclean(images::orphan(self.image)));

@@ -124,7 +124,7 @@ fn pid_of(process: Option<Process>) -> String {
 /// An attempt without a promotion allows the run to be cancelled only if no attempt of the run has started one. Then the
 /// core probes the active site again, or an operator first checks what prevents the promotion (S2, S7).
 pub(crate) fn classify_by_progress(begun: bool, error: StepError) -> StepError {
-    let whole = error.whole();
+    let whole = error.with_causes();
     let why = whole.strip_prefix("nothing was promoted: ").unwrap_or(&whole).to_owned();
     match (error.failure(), begun) {
         (Failure::NotBegun | Failure::Refused, true) => StepError::permanent(
@@ -293,7 +293,7 @@ impl<'a, S: Subject> Promote<'a, S> {
         let why = match self.subject.becomes_primary().await {
             Ok(true) => return Ok(format!("{} is primary: its promote {}", self.name(), text(how.as_ref()))),
             Ok(false) => "it is not primary".into(),
-            Err(error) => error.whole(),
+            Err(error) => error.with_causes(),
         };
         // From now on only an operator continues. This is on disk before the notification.
         folder.judge(self.ctx.order.attempt).map_err(|source| self.unreadable(folder.path(), source))?;

@@ -73,19 +73,19 @@ async fn run_with(ctx: &Context, settings: &Rbd, timeouts: Timeouts) -> Result<S
     let cli = Cli::of(settings);
     let (noted, has_begun) = (blocklist::noted(ctx)?, has_begun(ctx));
     let mirror_works = copying::wait(ctx, &cli, timeouts.copy).await?;
-    let look = || images::read_all(&cli, &ctx.order.images);
-    let (mut copies, images) = (Copies::noted(ctx)?, look().await?);
+    let observe = || images::read_all(&cli, &ctx.order.images);
+    let (mut copies, images) = (Copies::noted(ctx)?, observe().await?);
     promotable::check_all(ctx, &cli, &images).await?;
     copies.note(&images, has_begun).await?;
     let refuse = async {
         if mirror_works && settings.quiesce != Quiesce::None {
             until_it_ends(ctx, &cli, timeouts.ends, timeouts.open.pause).await?;
-            copies.note(&look().await?, has_begun).await?;
+            copies.note(&observe().await?, has_begun).await?;
         }
         let refused = blocklist::clear(ctx, &cli, timeouts.open, noted).await?;
         // Before rbd-mirror can restart and continue, which takes some seconds.
         if ctx.order.other_storage_up || !copies.is_empty() {
-            copies.note(&look().await?, has_begun).await?;
+            copies.note(&observe().await?, has_begun).await?;
         }
         Ok(refused)
     };

@@ -472,7 +472,7 @@ impl<'a> Promoter<'a> {
                 }
                 Err(error @ StepError::Permanent { .. }) => return Err(error),
                 Err(error) => {
-                    self.ctx.gate.progress(error.whole());
+                    self.ctx.gate.progress(error.with_causes());
                     String::new()
                 }
             };

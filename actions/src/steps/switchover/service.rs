@@ -84,7 +84,7 @@ pub(super) async fn is_absent(side: &Side) -> Result<(), StepError> {
     let ((resource, nexus), at) = (resource(side).await?, side.name());
     let delete = format!("kubectl -n {} delete {nexus}", resource.namespace);
     let site = Site::new(side.ctx.standby()?.clone(), resource, &side.ctx.bundle()?).await?;
-    if let Some(left) = site.look().await?.left(&site) {
+    if let Some(left) = site.observe().await?.left(&site) {
         return Err(StepError::permanent(format!(
             "{at} has a Nexus already: {left}. If it is unused, run `{delete}` there"
         )));

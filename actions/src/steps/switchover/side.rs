@@ -71,7 +71,7 @@ impl Side {
                     }
                     text
                 }
-                Err(error) if error.failure() == Failure::Transient => error.whole(),
+                Err(error) if error.failure() == Failure::Transient => error.with_causes(),
                 Err(error) => return Err(error),
             };
             if news.elapsed() >= time_limit {

@@ -43,7 +43,7 @@ pub(crate) async fn wait(ctx: &Context, bundle: &Bundle) -> Result<StepDone, Ste
     let claims = Watched::of_namespace(client, "claims", &bundle.namespace);
     let (mut next_nudge, mut nudges) = (Instant::now() + FIRST_NUDGE, 0);
     loop {
-        let (waiting, version) = match read_until(ctx, deadline, look(client, &claims, bundle)).await? {
+        let (waiting, version) = match read_until(ctx, deadline, observe(client, &claims, bundle)).await? {
             Ok((waiting, _)) if waiting.is_empty() => return Ok(done(bundle, nudges)),
             Ok(seen) => seen,
             Err(why) => (vec![Waiting { claim: None, why }], String::new()),
@@ -71,7 +71,7 @@ pub(crate) async fn wait(ctx: &Context, bundle: &Bundle) -> Result<StepDone, Ste
 /// # Errors
 /// [`StepError::Permanent`] that names the first claim that is not.
 pub(crate) async fn assert(client: &kube::Client, bundle: &Bundle) -> Result<(), StepError> {
-    let (waiting, _) = look(client, &Watched::of_namespace(client, "claims", &bundle.namespace), bundle).await?;
+    let (waiting, _) = observe(client, &Watched::of_namespace(client, "claims", &bundle.namespace), bundle).await?;
     if waiting.is_empty() {
         return Ok(());
     }
@@ -98,7 +98,7 @@ impl Waiting {
 }
 
 /// The claims that are not Bound yet, and the version of their list.
-async fn look(
+async fn observe(
     client: &kube::Client,
     claims: &Watched<PersistentVolumeClaim>,
     bundle: &Bundle,

@@ -116,8 +116,8 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
         checks.identity(&mut summary).await?;
         checks.data(ctx, &mut summary).await?;
     }
-    if let Some(look) = &ctx.pair.verify.http {
-        summary.said.push(answer(ctx, look, deadline).await?);
+    if let Some(http) = &ctx.pair.verify.http {
+        summary.said.push(answer(ctx, http, deadline).await?);
         summary.items += 1;
     }
     if summary.items == 0 {
@@ -137,7 +137,12 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
 ///
 /// # Errors
 /// [`StepError::Permanent`] if it is another one, or lacks data.
-pub(crate) async fn look(ctx: &Context, nexus: &Nexus, api: &NexusApi, deadline: Instant) -> Result<String, StepError> {
+pub(crate) async fn observe(
+    ctx: &Context,
+    nexus: &Nexus,
+    api: &NexusApi,
+    deadline: Instant,
+) -> Result<String, StepError> {
     let (checks, mut summary) = (Checks { ctx, gate: Some(&*ctx.gate), nexus, api, deadline }, Summary::default());
     checks.version(&mut summary).await?;
     checks.login(&mut summary).await?;

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::*;
 
-const SHORT: Patience = Patience {
+const SHORT: Timeouts = Timeouts {
     connect: Duration::from_millis(300),
     read: Duration::from_millis(300),
     write: Duration::from_millis(300),

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Bytes;
+use futures::future::BoxFuture;
 use http::{Method, StatusCode};
 use tempfile::TempDir;
 use tokio::time::Instant;
-use understudy_actions::{Gatekeeper, Later, Permit, StepError};
+use understudy_actions::{Gatekeeper, Permit, StepError};
 use understudy_config::fuzzing::example;
 use understudy_config::{Config, Pair};
 use understudy_core::{SiteNames, Step, StepResult};
@@ -486,11 +487,11 @@ fn api_server(asked: Arc<AtomicUsize>) -> kube::Client {
 struct Open;
 
 impl Gatekeeper for Open {
-    fn permit(&self) -> Later<'_, Result<Permit, StepError>> {
+    fn permit(&self) -> BoxFuture<'_, Result<Permit, StepError>> {
         Box::pin(async { Ok(Permit::until(Instant::now() + Duration::from_secs(60))) })
     }
 
-    fn note<'a>(&'a self, _: &'a str, _: String) -> Later<'a, Result<(), StepError>> {
+    fn note<'a>(&'a self, _: &'a str, _: String) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async { Ok(()) })
     }
 

@@ -14,7 +14,7 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::{Json, extract};
 use tokio::sync::{Mutex, Semaphore};
-use understudy_config::{ApiRole, Config, LoginProxy, Testify, Token};
+use understudy_config::{ApiRole, Config, LoginProxy, Token, WitnessServer};
 use understudy_core::{Order, PairName, PairView, Record, Speaker, View};
 use understudy_words::text::no_such_pair;
 
@@ -59,7 +59,7 @@ pub struct ApiSettings {
     /// Whether the holder of a link may answer its approval request without a log-in.
     pub answer_by_link: bool,
     pub metrics: bool,
-    pub witness: Option<Testify>,
+    pub witness: Option<WitnessServer>,
     /// How this daemon names itself as a witness.
     pub speaker: Speaker,
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use understudy_actions::ReadContext;
-use understudy_clients::kubernetes::{self, Patience};
+use understudy_clients::kubernetes::{self, Timeouts};
 use understudy_config::{Cluster, Clusters, Config, Pair};
 use understudy_core::{PairPolicy, Policy, SiteNames};
 use understudy_probes::{Probe, Shared, Witness};
@@ -103,7 +103,7 @@ impl Clients {
         let one = async |which: &str, cluster: Option<&Cluster>| match cluster {
             None => anyhow::Ok(None),
             Some(cluster) => {
-                let client = kubernetes::client(cluster, Patience::default()).await;
+                let client = kubernetes::client(cluster, Timeouts::default()).await;
                 Ok(Some(client.with_context(|| format!("clusters.{which}"))?))
             }
         };

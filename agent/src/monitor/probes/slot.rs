@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::{Notify, Semaphore};
-use understudy_probes::{Late, Looks};
+use understudy_probes::{Late, Periodic};
 
 /// Overlapping readings of all pairs together: one of Ceph is a process. Without them a recheck only takes longer.
 static OVERLAPPING: Semaphore = Semaphore::const_new(64);
@@ -39,7 +39,7 @@ impl<L> ProbeSlot<L> {
     }
 }
 
-impl<L: Looks> ProbeSlot<L> {
+impl<L: Periodic> ProbeSlot<L> {
     /// Starts a reading whenever one is wanted, also while others are under way. One that ends late because this machine has stalled is
     /// dropped: it is no evidence, and the grid reports the stall.
     pub async fn read_on_request(&self, report: impl Fn(L::Seen)) {
@@ -65,11 +65,11 @@ impl<L: Looks> ProbeSlot<L> {
     }
 }
 
-impl<L: Looks> Looks for ProbeSlot<L> {
+impl<L: Periodic> Periodic for ProbeSlot<L> {
     type Seen = L::Seen;
 
-    async fn look(&self) -> L::Seen {
-        self.probe().look().await
+    async fn measure(&self) -> L::Seen {
+        self.probe().measure().await
     }
 
     fn timeout(&self) -> Duration {

@@ -12,7 +12,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 
 #[test]
 fn only_a_look_at_a_compares_a_s_clock() {
-    let look = || Look {
+    let look = || ProbeResult {
         observation: Observation { reading: Reading::Up, started_ms: 1, latency_ms: 1, detail: None },
         mirror: None,
         clock_error_ms: Some(700),

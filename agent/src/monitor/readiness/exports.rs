@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
-use understudy_actions::exports::{Account, Trial, in_use, round};
+use understudy_actions::exports::{ExportRound, Validation, in_use, round};
 use understudy_core::{Event, PairId};
 
 use crate::resources::exported::{named, shown};
@@ -82,16 +82,18 @@ async fn one(resources: &PairResources, last: &mut LastExport) {
     last.trouble = trouble;
 }
 
-fn tell(pair: &str, account: &Account, last: &mut LastExport) {
+fn tell(pair: &str, account: &ExportRound, last: &mut LastExport) {
     let Some(newest) = account.versions.first() else { return };
-    let now = Some((newest.name.clone(), matches!(newest.trial, Trial::Proven { .. })));
+    let now = Some((newest.name.clone(), matches!(newest.trial, Validation::Proven { .. })));
     if last.newest == now {
         return;
     }
     let (version, changes) = (named(newest), newest.changes.join("; "));
     match &newest.trial {
-        Trial::Refused { why } => tracing::warn!(pair, changes, "exported objects: {version} is not used: {why}"),
-        Trial::Proven { .. } | Trial::Untried => tracing::info!(pair, changes, "exported objects: {version}, proven"),
+        Validation::Refused { why } => tracing::warn!(pair, changes, "exported objects: {version} is not used: {why}"),
+        Validation::Proven { .. } | Validation::Untried => {
+            tracing::info!(pair, changes, "exported objects: {version}, proven")
+        }
     }
     last.newest = now;
 }

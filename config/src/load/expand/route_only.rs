@@ -60,8 +60,8 @@ pub(crate) fn complete(
         written.add(&pair.key(list), probes, Origin::Follows(place.address.clone()));
     }
     // Traffic is only routed to a site that serves.
-    let look = known.look(written.text(&local.address));
-    written.add(&pair.key("verify"), json!({ "http": look }), Origin::Follows(local.address.clone()));
+    let http_probe = known.http_probe(written.text(&local.address));
+    written.add(&pair.key("verify"), json!({ "http": http_probe }), Origin::Follows(local.address.clone()));
     written.add(&pair.key("site_down_when"), json!({ "at_least": 1, "of": ["service"] }), Origin::Default);
     written.add(&pair.key("hold_down"), json!(Span(SOON)), Origin::Default);
     written.add(&pair.key("storage"), json!("none"), Origin::Default);

@@ -163,24 +163,24 @@ impl Service {
     }
 
     /// The HTTP probe for the service; `connect_to` selects the site.
-    pub(crate) fn look(&self, connect_to: Option<&str>) -> Value {
-        let mut look = self.at(&self.asked, connect_to);
+    pub(crate) fn http_probe(&self, connect_to: Option<&str>) -> Value {
+        let mut http_probe = self.at(&self.asked, connect_to);
         for (key, value) in ["user", "password"].into_iter().zip(&self.login) {
-            value.iter().for_each(|value| look[key] = json!(value));
+            value.iter().for_each(|value| http_probe[key] = json!(value));
         }
-        look
+        http_probe
     }
 
     fn at(&self, url: &Url, connect_to: Option<&str>) -> Value {
-        let mut look = json!({ "url": url });
-        connect_to.iter().for_each(|address| look["connect_to"] = json!(address));
-        self.ca.iter().for_each(|ca| look["ca"] = json!(ca));
-        look
+        let mut http_probe = json!({ "url": url });
+        connect_to.iter().for_each(|address| http_probe["connect_to"] = json!(address));
+        self.ca.iter().for_each(|ca| http_probe["ca"] = json!(ca));
+        http_probe
     }
 
     /// Its probes at one address.
     pub(crate) fn probes(&self, name: &str, connect_to: Option<&str>) -> Value {
-        let mut probes = vec![json!({ "name": name, "http": self.look(connect_to) })];
+        let mut probes = vec![json!({ "name": name, "http": self.http_probe(connect_to) })];
         if self.url.scheme() == "https" {
             let mut kind = self.at(&self.url, connect_to);
             kind["name"] = json!("certificate");

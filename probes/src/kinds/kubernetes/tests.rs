@@ -14,7 +14,7 @@ const NAMESPACE: &str = r#"{"kind":"Namespace","apiVersion":"v1","metadata":{"na
 async fn a_running_server_is_up() {
     let cluster = Cluster::new(|_| None).await;
 
-    assert_eq!(cluster.look().await.reading, Up);
+    assert_eq!(cluster.measure().await.reading, Up);
     let mut paths: Vec<String> = cluster.server.asked().into_iter().map(|a| a.path).collect();
     paths.sort();
     assert_eq!(paths, ["/api/v1/namespaces/default", "/readyz?verbose"]);
@@ -48,7 +48,7 @@ async fn every_answer_of_readyz_has_its_reading() {
         let answer = Reply::of(code, &[], &body);
         let cluster = Cluster::new(move |asked| asked.path.starts_with("/readyz").then(|| answer.clone())).await;
 
-        assert_eq!(cluster.look().await.reading, reading, "{code} {body}");
+        assert_eq!(cluster.measure().await.reading, reading, "{code} {body}");
     }
 }
 
@@ -75,7 +75,7 @@ async fn every_answer_of_the_quorum_read_has_its_reading() {
         let answer = Reply::of(code, &[], &body);
         let cluster = Cluster::new(move |asked| asked.path.starts_with("/api/").then(|| answer.clone())).await;
 
-        assert_eq!(cluster.look().await.reading, reading, "{code} {body:.80}");
+        assert_eq!(cluster.measure().await.reading, reading, "{code} {body:.80}");
     }
 }
 
@@ -88,7 +88,7 @@ async fn unknown_takes_precedence_over_down() {
     })
     .await;
 
-    assert_eq!(no_right.look().await.reading, Unknown(Reason::Forbidden));
+    assert_eq!(no_right.measure().await.reading, Unknown(Reason::Forbidden));
 }
 
 #[tokio::test(start_paused = true)]
@@ -101,9 +101,9 @@ async fn a_frozen_etcd_is_down_by_the_list_or_by_silence() {
     let ready_and_silence =
         Cluster::new(move |asked| if asked.path.starts_with("/readyz") { None } else { hang() }).await;
 
-    assert_eq!(list_and_silence.look().await.reading, Down(Reason::ServerError));
-    assert_eq!(silence.look().await.reading, Down(Reason::TimedOut));
-    assert_eq!(ready_and_silence.look().await.reading, Down(Reason::TimedOut));
+    assert_eq!(list_and_silence.measure().await.reading, Down(Reason::ServerError));
+    assert_eq!(silence.measure().await.reading, Down(Reason::TimedOut));
+    assert_eq!(ready_and_silence.measure().await.reading, Down(Reason::TimedOut));
 }
 
 #[tokio::test(start_paused = true)]
@@ -138,20 +138,20 @@ async fn behind_a_proxy_the_server_answers_and_silence_says_nothing_of_it() {
     let failed = "[-]etcd failed: reason withheld\nreadyz check failed\n";
     let (alive, dying) = (Cluster::new(|_| None).await, Cluster::new(move |_| Some(Reply::of(500, &[], failed))).await);
     let gone = nobody().await;
-    let look = async |kind: &str, proxy: SocketAddr, cluster: &Cluster| {
+    let measure = async |kind: &str, proxy: SocketAddr, cluster: &Cluster| {
         let server = format!("{}', proxy-url: '{kind}://{proxy}", cluster.server.address);
         look_at(&server, &cluster.identity, TOKEN).await
     };
 
     for kind in ["http", "socks5"] {
         let (open, to_nobody) = (proxy_to(alive.server.address).await, proxy_to(gone).await);
-        assert_eq!(look(kind, open, &alive).await.reading, Up, "{kind}");
-        assert_eq!(look(kind, to_nobody, &alive).await.reading, Unknown(Reason::Unreachable), "{kind}");
-        let without = look(kind, gone, &alive).await;
+        assert_eq!(measure(kind, open, &alive).await.reading, Up, "{kind}");
+        assert_eq!(measure(kind, to_nobody, &alive).await.reading, Unknown(Reason::Unreachable), "{kind}");
+        let without = measure(kind, gone, &alive).await;
         assert_eq!(without.reading, Unknown(Reason::Unreachable), "{kind}");
         assert!(without.detail.unwrap().starts_with(&format!("proxy {gone} did not connect: ")));
     }
-    let readyz = look("http", proxy_to(dying.server.address).await, &dying).await;
+    let readyz = measure("http", proxy_to(dying.server.address).await, &dying).await;
     assert_eq!(readyz.reading, Unknown(Reason::Unmapped), "the quorum read cannot tell");
 }
 
@@ -164,11 +164,11 @@ async fn a_token_file_is_read_again_for_each_probe() {
     let probe = probe(&server.address.to_string(), &identity, &user).await.unwrap();
 
     std::fs::write(token.path(), "first\n").unwrap();
-    assert_eq!(probe.look(PATIENCE).await.reading, Up);
+    assert_eq!(probe.measure(PATIENCE).await.reading, Up);
     std::fs::write(token.path(), "second\n").unwrap();
-    assert_eq!(probe.look(PATIENCE).await.reading, Up);
+    assert_eq!(probe.measure(PATIENCE).await.reading, Up);
     std::fs::remove_file(token.path()).unwrap();
-    assert_eq!(probe.look(PATIENCE).await.reading, Unknown(Reason::LocalFault));
+    assert_eq!(probe.measure(PATIENCE).await.reading, Unknown(Reason::LocalFault));
 
     let tokens: Vec<String> =
         server.asked().iter().map(|a| a.header("authorization").unwrap_or_default().to_owned()).collect();
@@ -223,7 +223,7 @@ impl Cluster {
         Self { server: Server::secure(&identity, answer(script)).await, identity }
     }
 
-    async fn look(&self) -> Measurement {
+    async fn measure(&self) -> Measurement {
         look_at(&self.server.address.to_string(), &self.identity, TOKEN).await
     }
 }
@@ -238,7 +238,7 @@ fn answer(script: impl Fn(&Asked) -> Option<Reply> + Send + Sync + 'static) -> i
 }
 
 async fn look_at(address: &str, identity: &Identity, user: &str) -> Measurement {
-    probe(address, identity, user).await.unwrap().look(PATIENCE).await
+    probe(address, identity, user).await.unwrap().measure(PATIENCE).await
 }
 
 async fn probe(address: &str, identity: &Identity, user: &str) -> Result<Kubernetes, ProbeError> {

@@ -76,7 +76,7 @@ impl Canaries {
     }
 
     /// Writes one and reads it back.
-    pub(super) async fn look(&self, nexus: &Server) -> Result<Measurement, Measurement> {
+    pub(super) async fn measure(&self, nexus: &Server) -> Result<Measurement, Measurement> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let body = self.body(number);
         let put = self.put(number, body.clone());

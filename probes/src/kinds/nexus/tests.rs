@@ -21,9 +21,9 @@ async fn a_healthy_nexus_is_up_by_every_aspect() {
     for aspect in ASPECTS {
         let server = Server::with(healthy()).await;
 
-        let look = look(&server, LOGIN_AND_NODE, aspect).await;
+        let seen = measure(&server, LOGIN_AND_NODE, aspect).await;
 
-        assert_eq!(look.observation.reading, Up, "{aspect}: {:?}", look.observation.detail);
+        assert_eq!(seen.observation.reading, Up, "{aspect}: {:?}", seen.observation.detail);
     }
 }
 
@@ -54,7 +54,7 @@ async fn what_is_not_ours_or_not_allowed_reads_the_same_by_every_aspect() {
         for aspect in ASPECTS {
             let server = Server::saying(reply.clone()).await;
 
-            let seen = look(&server, LOGIN, aspect).await.observation;
+            let seen = measure(&server, LOGIN, aspect).await.observation;
 
             let said = String::from_utf8_lossy(&reply.bytes);
             assert_eq!(seen.reading, reading, "{aspect}: {:?}\n{said}", seen.detail);
@@ -144,7 +144,7 @@ async fn a_refused_canary_names_the_cause_or_the_usual_ones() {
     ] {
         let server = Server::with(but("PUT", "", reply)).await;
 
-        let seen = look(&server, LOGIN, "canary").await.observation;
+        let seen = measure(&server, LOGIN, "canary").await.observation;
 
         assert!(matches!(seen.reading, Unknown(_)) && seen.detail.as_ref().unwrap().contains(part), "{seen:?}");
     }
@@ -195,7 +195,7 @@ async fn status_and_writable_are_asked_without_credentials_and_the_rest_with() {
     for (aspect, login) in [("status", false), ("writable", false), ("checks", true), ("canary", true)] {
         let server = Server::with(healthy()).await;
 
-        look(&server, LOGIN, aspect).await;
+        measure(&server, LOGIN, aspect).await;
 
         let asked = &server.asked()[0];
         assert_eq!(asked.header("authorization").is_some(), login, "{aspect}");
@@ -207,8 +207,8 @@ async fn status_and_writable_are_asked_without_credentials_and_the_rest_with() {
 async fn the_named_checks_decide_and_no_others() {
     let check = |body: &'static str| async move {
         let server = Server::saying(Reply::of(200, &[NEXUS], body)).await;
-        let look = look(&server, "checks: [Blob Stores Ready, Scheduler]", "checks").await;
-        (look.observation.reading, look.observation.detail.unwrap_or_default())
+        let seen = measure(&server, "checks: [Blob Stores Ready, Scheduler]", "checks").await;
+        (seen.observation.reading, seen.observation.detail.unwrap_or_default())
     };
 
     let fine =
@@ -246,7 +246,7 @@ async fn a_named_check_that_is_missing_hides_no_failing_one_and_is_reported_with
     let healthy = Server::saying(Reply::of(200, &[NEXUS], r#"{"Scheduler":{"healthy":true}}"#)).await;
     let failing = Server::saying(Reply::of(200, &[NEXUS], r#"{"Scheduler":{"healthy":false}}"#)).await;
 
-    let detail = look(&healthy, settings, "checks").await.observation.detail.unwrap();
+    let detail = measure(&healthy, settings, "checks").await.observation.detail.unwrap();
 
     assert!(detail.contains(r#"no system check "Lifecycle Phase": remove it from nexus.checks"#), "{detail}");
     assert_eq!(reading(&failing, settings, "checks").await, Down(Reason::CheckFailed));
@@ -259,7 +259,7 @@ async fn a_canary_is_written_read_back_and_the_place_that_comes_next_is_freed() 
     let probe = probe(&config).await.unwrap();
 
     for _ in 0..2 {
-        assert_eq!(probe.look().await.observation.reading, Up);
+        assert_eq!(probe.measure().await.observation.reading, Up);
     }
 
     let asked = server.asked();
@@ -304,18 +304,18 @@ async fn at_the_limit_of_its_licence_a_nexus_is_up_while_the_last_canary_comes_b
         })
         .await;
         let probe = probe(&config(server.address, LOGIN, "nexus: canary")).await.unwrap();
-        assert_eq!(probe.look().await.warning, None);
+        assert_eq!(probe.measure().await.warning, None);
         is_full.store(true, Ordering::Relaxed);
 
         for _ in 0..3 {
-            let look = probe.look().await;
-            assert_eq!(look.observation.reading, Up, "{status}");
-            assert!(look.warning.unwrap().unwrap().starts_with("Nexus takes no new components"));
+            let seen = probe.measure().await;
+            assert_eq!(seen.observation.reading, Up, "{status}");
+            assert!(seen.warning.unwrap().unwrap().starts_with("Nexus takes no new components"));
         }
         is_full.store(false, Ordering::Relaxed);
 
-        let look = probe.look().await;
-        assert_eq!((look.observation.reading, look.warning), (Up, Some(None)));
+        let seen = probe.measure().await;
+        assert_eq!((seen.observation.reading, seen.warning), (Up, Some(None)));
         let deleted = server.asked().iter().filter(|asked| asked.method == "DELETE").count();
         assert_eq!(deleted, 2, "the old canaries are kept");
     }
@@ -338,7 +338,7 @@ async fn canaries_written_at_the_standby_are_kept_apart_from_the_replicated_ones
     let pair = &config.pairs[0];
     let probe = Probe::of_pair(&pair.probes[0], pair, Site::Local, &config, &mut Shared::new()).await.unwrap();
 
-    assert_eq!(probe.look().await.observation.reading, Up);
+    assert_eq!(probe.measure().await.observation.reading, Up);
 
     let path = &server.asked()[0].path;
     assert!(path.starts_with("/repository/dr-canary/understudy-at-b/nexus-ddrs/standby-b.watch/canary-"), "{path}");
@@ -410,7 +410,7 @@ async fn a_closed_port_is_refused_and_a_huge_response_is_too_large() {
     let config = config(nobody().await, "", "nexus: status");
     let huge = Server::saying(Reply::of(200, &[NEXUS], "x".repeat(100_000))).await;
 
-    assert_eq!(probe(&config).await.unwrap().look().await.observation.reading, Down(Reason::Refused));
+    assert_eq!(probe(&config).await.unwrap().measure().await.observation.reading, Down(Reason::Refused));
     for aspect in ["status", "writable", "checks"] {
         assert_eq!(reading(&huge, LOGIN, aspect).await, Unknown(Reason::TooLarge), "{aspect}");
     }
@@ -426,10 +426,10 @@ async fn a_response_shows_the_clock_error_of_the_active_site() {
     .await;
     let sick = Server::saying(Reply::of(503, &[NEXUS, ("date", "Sun, 22 Nov 2026 10:29:50 GMT")], "")).await;
 
-    let error_ms = look(&server, "", "status").await.clock_error_ms.unwrap();
+    let error_ms = measure(&server, "", "status").await.clock_error_ms.unwrap();
 
     assert!((60_000..=72_000).contains(&error_ms), "{error_ms}: a minute, a whole second, and the time of the look");
-    assert_eq!(look(&sick, "", "status").await.clock_error_ms, None);
+    assert_eq!(measure(&sick, "", "status").await.clock_error_ms, None);
 }
 
 #[test]
@@ -517,11 +517,11 @@ fn hidden(nexus: impl Fn(&Asked) -> Reply + Send + Sync + 'static) -> impl Fn(&A
     }
 }
 
-async fn look(server: &Server, nexus: &str, aspect: &str) -> crate::Look {
+async fn measure(server: &Server, nexus: &str, aspect: &str) -> crate::ProbeResult {
     let config = config(server.address, nexus, &format!("nexus: {aspect}"));
-    probe(&config).await.unwrap().look().await
+    probe(&config).await.unwrap().measure().await
 }
 
 async fn reading(server: &Server, nexus: &str, aspect: &str) -> Reading {
-    look(server, nexus, aspect).await.observation.reading
+    measure(server, nexus, aspect).await.observation.reading
 }

@@ -58,7 +58,7 @@ async fn the_status_is_read_first_and_the_snapshots_last() {
         answers("1-healthy-standby-image-status", "1-healthy-standby-image-info", "1-healthy-standby-snap-ls-all")
     ));
 
-    mirror(&script, &["rbd/nexus-data"]).look(Duration::from_secs(5)).await;
+    mirror(&script, &["rbd/nexus-data"]).measure(Duration::from_secs(5)).await;
 
     let asked: Vec<String> =
         script.asked().lines().map(|line| line.split(" --format").next().unwrap().to_owned()).collect();
@@ -74,8 +74,8 @@ async fn every_image_is_there_in_the_files_order_or_none() {
     let one_missing = Script::new(&format!("case \"$*\" in *rbd/d*) exit 2;; esac\n{answers}"));
     let names = ["rbd/e", "rbd/d", "rbd/c", "rbd/b", "rbd/a", "other/f"];
 
-    let seen = mirror(&all, &names).look(PATIENCE).await;
-    let blind = mirror(&one_missing, &names).look(PATIENCE).await;
+    let seen = mirror(&all, &names).measure(PATIENCE).await;
+    let blind = mirror(&one_missing, &names).measure(PATIENCE).await;
 
     let images = seen.mirror.unwrap().images;
     assert_eq!(images.iter().map(|image| image.image.as_str()).collect::<Vec<_>>(), names);
@@ -89,7 +89,7 @@ async fn missing_rights_are_noticed_although_rbd_exits_with_0() {
     let status = recorded("agent-user-status.json");
     let script = Script::new(&format!("cat {} >&2; cat {}", complaint.display(), status.display()));
 
-    let measurement = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
+    let measurement = mirror(&script, &["rbd/nexus-data"]).measure(PATIENCE).await;
 
     assert_eq!((measurement.reading, measurement.mirror), (Unknown(Reason::Forbidden), None));
     assert!(measurement.detail.unwrap().contains("mon 'profile rbd, allow r'"));
@@ -110,7 +110,7 @@ async fn every_recorded_end_of_rbd_has_its_reading_and_none_is_down() {
         let complaint = recorded(&format!("{name}.stderr.txt"));
         let script = Script::new(&format!("cat {} >&2; exit {exit}", complaint.display()));
 
-        let measurement = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
+        let measurement = mirror(&script, &["rbd/nexus-data"]).measure(PATIENCE).await;
 
         assert_eq!((measurement.reading, measurement.mirror), (Unknown(reason), None), "{name}");
     }
@@ -129,7 +129,7 @@ async fn garbage_silence_and_floods_have_their_reading_and_none_is_down() {
         ("sleep 600", Duration::from_millis(100), Reason::TimedOut),
     ];
     for (script, within, reason) in table {
-        let measurement = mirror(&Script::new(script), &["rbd/nexus-data"]).look(within).await;
+        let measurement = mirror(&Script::new(script), &["rbd/nexus-data"]).measure(within).await;
 
         assert_eq!((measurement.reading, measurement.mirror), (Unknown(reason), None), "{script}");
     }
@@ -157,7 +157,7 @@ async fn an_rbd_that_is_missing_or_too_old_is_reported_with_the_remedy() {
     for (words, expected) in table {
         let mirror = RbdMirror::new(&RbdMirrorProbe { pool: "rbd".into() }, &storage(words, &["rbd/data"])).unwrap();
 
-        let measurement = mirror.look(PATIENCE).await;
+        let measurement = mirror.measure(PATIENCE).await;
 
         assert_eq!(measurement.reading, Unknown(Reason::ToolMissing));
         let detail = measurement.detail.unwrap();
@@ -173,7 +173,7 @@ async fn an_image_that_is_not_mirrored_is_named() {
         "1-healthy-standby-snap-ls-all",
     ));
 
-    let measurement = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
+    let measurement = mirror(&script, &["rbd/nexus-data"]).measure(PATIENCE).await;
 
     assert_eq!(measurement.reading, Unknown(Reason::Unparsable));
     assert!(measurement.detail.unwrap().contains("rbd/nexus-data is not mirrored"));
@@ -181,16 +181,16 @@ async fn an_image_that_is_not_mirrored_is_named() {
 
 #[test]
 fn a_pool_without_any_of_the_images_is_refused() {
-    let look = RbdMirrorProbe { pool: "elsewhere".into() };
+    let seen = RbdMirrorProbe { pool: "elsewhere".into() };
 
-    let error = RbdMirror::new(&look, &storage(vec!["rbd".into()], &["rbd/nexus-data"])).err().unwrap();
+    let error = RbdMirror::new(&seen, &storage(vec!["rbd".into()], &["rbd/nexus-data"])).err().unwrap();
 
     assert!(error.to_string().contains("none of the pair's images is in pool elsewhere"), "{error}");
 }
 
 async fn facts(status: &str, info: &str, snapshots: &str) -> MirrorFacts {
     let script = Script::new(&answers(status, info, snapshots));
-    let measurement = mirror(&script, &["rbd/nexus-data"]).look(PATIENCE).await;
+    let measurement = mirror(&script, &["rbd/nexus-data"]).measure(PATIENCE).await;
     assert_eq!(measurement.reading, Unknown(Reason::NoAdvance), "{:?}", measurement.detail);
     measurement.mirror.unwrap()
 }

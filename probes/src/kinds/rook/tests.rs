@@ -20,7 +20,7 @@ fn summary(health: &str, checked: &str) -> String {
 }
 
 /// A cluster with only these objects.
-async fn look(objects: &[(&str, u16, String)], storage: &str) -> (Measurement, Vec<String>) {
+async fn measure(objects: &[(&str, u16, String)], storage: &str) -> (Measurement, Vec<String>) {
     let identity = Identity::of(&["127.0.0.1"]);
     let objects: BTreeMap<String, Reply> =
         objects.iter().map(|(path, code, body)| ((*path).to_owned(), Reply::of(*code, &[DATE], body))).collect();
@@ -35,7 +35,7 @@ async fn look(objects: &[(&str, u16, String)], storage: &str) -> (Measurement, V
         pair.storage = serde_json::from_str(storage).unwrap();
     }
     let probe = crate::testing::probe(&config).await.unwrap();
-    let seen = probe.look().await.observation;
+    let seen = probe.measure().await.observation;
     let asked = server.asked();
     assert!(asked.iter().all(|asked| asked.header("authorization") == Some("Bearer t0ken")));
     let measurement = Measurement { reading: seen.reading, detail: seen.detail, ..Measurement::up() };
@@ -65,7 +65,7 @@ async fn every_state_of_the_pool_has_its_reading() {
         (404, "404 page not found".into(), unmapped, "no Rook"),
     ];
     for (code, body, reading, words) in table {
-        let (measurement, _) = look(&[(POOL, code, body.clone())], "").await;
+        let (measurement, _) = measure(&[(POOL, code, body.clone())], "").await;
 
         assert_eq!(measurement.reading, reading, "{code} {body}");
         assert!(
@@ -89,7 +89,7 @@ async fn the_daemons_and_the_volumes_replications_are_reported_beside_the_pool()
         (&blobs, 200, r#"{"spec":{"autoResync":true},"status":{"state":"Primary"}}"#.into()),
     ];
 
-    let (measurement, asked) = look(&objects, storage).await;
+    let (measurement, asked) = measure(&objects, storage).await;
 
     let words = "mirror OK: daemons OK, images OK (1 replaying); CephRBDMirror a Ready; \
                  nexus-data Primary, synced 2026-12-20T08:49:00Z; blobs-dr Primary, autoResync: true \
@@ -107,6 +107,6 @@ async fn an_api_server_that_is_gone_is_reported_as_such() {
 
     let probe: Probe = crate::testing::probe(&config).await.unwrap();
 
-    assert_eq!(probe.look().await.observation.reading, Down(Reason::Refused));
+    assert_eq!(probe.measure().await.observation.reading, Down(Reason::Refused));
     assert!(!config.pairs[0].probes[0].votes(), "and nobody counts it");
 }

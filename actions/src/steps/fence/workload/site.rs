@@ -1,7 +1,7 @@
 //! What the API server of the active site reports about the workload.
 //!
 //! In: the resource and the claims of the pair. Out: what is left of them at the active site, read now. Start reading
-//! at [`Site::look`].
+//! at [`Site::observed`].
 
 use std::collections::BTreeSet;
 
@@ -75,7 +75,7 @@ impl Site {
     }
 
     /// The resource is read first: while it exists, pods are recreated, so only this order proves anything.
-    pub(crate) async fn look(&self) -> Result<WorkloadState, StepError> {
+    pub(crate) async fn observe(&self) -> Result<WorkloadState, StepError> {
         let resource = self.nexus.get().await?;
         let volumes = self.all_volumes().await?;
         let mut pods = pods::list(&self.client, &self.resource.namespace).await?;
@@ -104,7 +104,7 @@ impl Site {
                 Ok(None) => {
                     return Some(format!("node {name}, on which a pod was deleted by force, is gone from the API"));
                 }
-                Err(error) => return Some(error.whole()),
+                Err(error) => return Some(error.with_causes()),
             };
             if !is_ready(&node) {
                 return Some(format!(

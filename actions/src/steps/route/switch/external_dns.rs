@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use http::{Method, StatusCode, header};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -22,7 +23,7 @@ use url::Url;
 
 use crate::manifests::manifest::Fault;
 use crate::steps::route::backend::{self, BEFORE, Reading, Route, RouteValue};
-use crate::{Context, Failed, Later, Permit, ReadContext, StepError};
+use crate::{Context, Failed, Permit, ReadContext, StepError};
 
 const MEDIA_TYPE: &str = "application/external.dns.webhook+json;version=1";
 
@@ -232,7 +233,7 @@ impl Route for Provider {
         &'a self,
         _: &'a ReadContext,
         order: Option<&'a StepInput>,
-    ) -> Later<'a, Result<RouteValue, StepError>> {
+    ) -> BoxFuture<'a, Result<RouteValue, StepError>> {
         Box::pin(async move {
             let what = format!("failed to read {}", self.with.name);
             let answer =
@@ -251,7 +252,12 @@ impl Route for Provider {
         })
     }
 
-    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a RouteValue, permit: Permit) -> Later<'a, Result<(), StepError>> {
+    fn set<'a>(
+        &'a self,
+        ctx: &'a Context,
+        seen: &'a RouteValue,
+        permit: Permit,
+    ) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async move {
             let what = format!("failed to switch {}", self.with.name);
             let now = Vec::<RecordSet>::deserialize(&seen.details).unwrap_or_default();
@@ -269,7 +275,7 @@ impl Route for Provider {
         &'a self,
         _: &'a ReadContext,
         _: &'a RouteValue,
-    ) -> Later<'a, Result<Option<&'static str>, StepError>> {
+    ) -> BoxFuture<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async move {
             let what = format!("failed to negotiate with {}", self.address());
             let answer =

@@ -9,6 +9,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use http::{Request, header};
 use kube::Resource;
 use kube::api::DynamicObject;
@@ -23,7 +24,7 @@ use understudy_core::StepInput;
 use crate::k8s::call::{self, CallFault, FIELD_MANAGER};
 use crate::manifests::manifest::Fault;
 use crate::steps::route::backend::{self, Reading, Route, RouteValue};
-use crate::{Context, Later, Permit, ReadContext, StepError};
+use crate::{Context, Permit, ReadContext, StepError};
 
 const REMEDY: &str = "write with: { kind: KIND, object: NAMESPACE/NAME, pointer: /PATH/OF/THE/FIELD }";
 
@@ -246,11 +247,20 @@ impl Route for Object {
         format!("{} {}", self.with.kind, self.with.object)
     }
 
-    fn read<'a>(&'a self, ctx: &'a ReadContext, _: Option<&'a StepInput>) -> Later<'a, Result<RouteValue, StepError>> {
+    fn read<'a>(
+        &'a self,
+        ctx: &'a ReadContext,
+        _: Option<&'a StepInput>,
+    ) -> BoxFuture<'a, Result<RouteValue, StepError>> {
         Box::pin(self.seen(ctx))
     }
 
-    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a RouteValue, permit: Permit) -> Later<'a, Result<(), StepError>> {
+    fn set<'a>(
+        &'a self,
+        ctx: &'a Context,
+        seen: &'a RouteValue,
+        permit: Permit,
+    ) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async move {
             let ((client, site), patch) = (self.cluster(ctx)?, self.patch(seen, false)?);
             let Err(fault) = call::send(permit, client.request::<Value>(patch)).await? else { return Ok(()) };
@@ -262,7 +272,7 @@ impl Route for Object {
         &'a self,
         ctx: &'a ReadContext,
         seen: &'a RouteValue,
-    ) -> Later<'a, Result<Option<&'static str>, StepError>> {
+    ) -> BoxFuture<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async move {
             let ((client, site), patch) = (self.cluster(ctx)?, self.patch(seen, true)?);
             let Err(fault) = call::judged(client.request::<Value>(patch)).await else {

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use serde::Deserialize;
 use understudy_clients::text::brief;
 use understudy_config::{CommandHook, Hook, Switch};
@@ -11,7 +12,7 @@ use understudy_core::StepInput;
 
 use crate::manifests::manifest::Fault;
 use crate::steps::route::backend::{self, Reading, Route, RouteValue};
-use crate::{Context, Later, Permit, ReadContext, StepError, Words, hook};
+use crate::{Context, Permit, ReadContext, StepError, TemplateVars, hook};
 
 const REMEDY: &str = "write with: { command: [PROGRAM, ARGUMENT, …] }";
 
@@ -46,8 +47,8 @@ impl Program {
     }
 }
 
-fn words(ctx: &ReadContext, order: Option<&StepInput>) -> Words {
-    Words::of(ctx, order, format!("route of {} to {}", ctx.pair.name, ctx.standby_site()))
+fn words(ctx: &ReadContext, order: Option<&StepInput>) -> TemplateVars {
+    TemplateVars::of(ctx, order, format!("route of {} to {}", ctx.pair.name, ctx.standby_site()))
 }
 
 /// A program that switches a DNS record may print `ttl SECONDS` in a second line.
@@ -65,7 +66,7 @@ impl Route for Program {
         &'a self,
         ctx: &'a ReadContext,
         order: Option<&'a StepInput>,
-    ) -> Later<'a, Result<RouteValue, StepError>> {
+    ) -> BoxFuture<'a, Result<RouteValue, StepError>> {
         Box::pin(async move {
             let printed = hook::read(&self.hook(&["get"]), &words(ctx, order)).await?;
             let (value, ttl) = value_and_ttl(printed.trim());
@@ -80,9 +81,14 @@ impl Route for Program {
         })
     }
 
-    fn set<'a>(&'a self, ctx: &'a Context, seen: &'a RouteValue, permit: Permit) -> Later<'a, Result<(), StepError>> {
+    fn set<'a>(
+        &'a self,
+        ctx: &'a Context,
+        seen: &'a RouteValue,
+        permit: Permit,
+    ) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async move {
-            let words = Words { before: seen.value.clone(), ..words(ctx, Some(&ctx.order)) };
+            let words = TemplateVars { before: seen.value.clone(), ..words(ctx, Some(&ctx.order)) };
             hook::write(&self.hook(&["set", &self.switch.to]), &words, permit, &*ctx.gate).await.map(drop)
         })
     }

@@ -97,7 +97,11 @@ async fn a_receiver_that_says_it_was_changed_meanwhile_is_read_again() {
     let nobody_reads = run(&step(&Arc::default()), &unread).await.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Transient);
-    assert!(error.whole().contains("because it was changed in the meantime: 409 Conflict"), "{}", error.whole());
+    assert!(
+        error.with_causes().contains("because it was changed in the meantime: 409 Conflict"),
+        "{}",
+        error.with_causes()
+    );
     assert_eq!(nobody_reads.failure(), Failure::Permanent);
 }
 
@@ -251,7 +255,7 @@ impl Balancer {
         let shared =
             Shared { active: "a".into(), fault, switches: vec![], heard: vec![], told: Value::Null, pending: None };
         let shared = Arc::new(Mutex::new(shared));
-        let router = Router::new().route("/route", get(look).post(switch)).with_state(shared.clone());
+        let router = Router::new().route("/route", get(observe).post(switch)).with_state(shared.clone());
         Self { address: serve(router).await, shared }
     }
 
@@ -286,7 +290,7 @@ impl Balancer {
     }
 }
 
-async fn look(State(shared): State_, headers: HeaderMap) -> String {
+async fn observe(State(shared): State_, headers: HeaderMap) -> String {
     let mut shared = shared.lock().unwrap();
     shared.heard.push(headers);
     if shared.fault == Fault::Garbage {

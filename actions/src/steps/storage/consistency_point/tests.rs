@@ -96,7 +96,7 @@ async fn a_cluster_that_does_not_answer_may_be_asked_again() {
 
         let error = run(&site.context(Step::ConsistencyPoint), &settings).await.unwrap_err();
 
-        assert!(matches!(error, StepError::Transient { .. }), "{}", error.whole());
+        assert!(matches!(error, StepError::Transient { .. }), "{}", error.with_causes());
     }
 }
 

@@ -208,7 +208,7 @@ fn an_age_is_intact_seconds_and_nothing_else() {
 async fn the_copy_is_never_reported_younger_than_it_may_be() {
     let before = jiff::Timestamp::now().as_millisecond();
 
-    let facts = copy_age(&age_hook("echo 60"), &Words::default()).await.unwrap();
+    let facts = copy_age(&age_hook("echo 60"), &TemplateVars::default()).await.unwrap();
 
     let as_of = facts.images[0].source_time_ms.unwrap();
     assert!((before - 61_000..=jiff::Timestamp::now().as_millisecond() - 61_000).contains(&as_of), "{as_of}");

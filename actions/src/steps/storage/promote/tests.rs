@@ -292,7 +292,7 @@ async fn a_read_through_a_toolbox_whose_stream_is_lost_allows_no_promotion() {
 
         let error = promote_in_toolbox(&site, 1).await.unwrap_err();
 
-        assert_eq!(error.failure(), Failure::NotBegun, "{lost}: {}", error.whole());
+        assert_eq!(error.failure(), Failure::NotBegun, "{lost}: {}", error.with_causes());
         assert_eq!((forced(&site), site.gate.permits()), (0, 0), "{lost}");
     }
 }

@@ -135,7 +135,7 @@ async fn a_daemon_that_keeps_restarting_causes_a_timeout() {
     let error = quiesce(&site, "").await.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Transient);
-    assert!(error.whole().contains("keeps coming back"), "{}", error.whole());
+    assert!(error.with_causes().contains("keeps coming back"), "{}", error.with_causes());
 }
 
 #[tokio::test]
@@ -161,7 +161,7 @@ async fn a_cluster_that_never_answers_a_blocklist_request_causes_a_transient_tim
     let error = quiesce(&site, "").await.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Transient);
-    assert!(error.whole().contains("ceph osd blocklist add"), "{}", error.whole());
+    assert!(error.with_causes().contains("ceph osd blocklist add"), "{}", error.with_causes());
 }
 
 #[tokio::test]
@@ -270,7 +270,11 @@ async fn a_stop_command_that_fails_is_tried_again() {
     let error = quiesce(&site, commands).await.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Unknown);
-    assert!(error.whole().contains("stop command of rbd-mirror failed with exit 3: no"), "{}", error.whole());
+    assert!(
+        error.with_causes().contains("stop command of rbd-mirror failed with exit 3: no"),
+        "{}",
+        error.with_causes()
+    );
 }
 
 #[tokio::test]

@@ -48,7 +48,7 @@ async fn one(client: &kube::Client, lease: &str, site: &str) -> Liveness {
     match silence(client, lease, site).await {
         Ok(None) => Liveness::Alive,
         Ok(Some(why)) => Liveness::Silent(why),
-        Err(error) => Liveness::Unknown(error.whole()),
+        Err(error) => Liveness::Unknown(error.with_causes()),
     }
 }
 

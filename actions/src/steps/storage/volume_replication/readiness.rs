@@ -21,13 +21,13 @@ pub(crate) async fn fitness(
     // A missing client is reported where clients are created.
     let Some(client) = client else { return Ok(Vec::new()) };
     let namespace = pair.namespace.as_deref().unwrap_or_default();
-    look(client, settings, namespace, site).await.map_err(|error| match error {
+    observe(client, settings, namespace, site).await.map_err(|error| match error {
         StepError::Permanent { what, source: None } => what,
-        error => format!("csi-addons at {site}: {}", error.whole()),
+        error => format!("csi-addons at {site}: {}", error.with_causes()),
     })
 }
 
-async fn look(
+async fn observe(
     client: &kube::Client,
     settings: &VolumeReplication,
     namespace: &str,
@@ -45,7 +45,7 @@ async fn look(
         }
         Err(error @ StepError::Permanent { .. }) => return Err(error),
         // The daemon may lack the permission to read it, but csi-addons has it.
-        Err(error) => warnings.push(error.whole()),
+        Err(error) => warnings.push(error.with_causes()),
     }
     match liveness_of(client, &settings.leases, site).await {
         Liveness::Alive => {}

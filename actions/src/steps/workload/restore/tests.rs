@@ -191,7 +191,7 @@ async fn secret_values_in_a_message_of_the_server_are_never_shown() {
 
     let error = site.run().await.unwrap_err();
 
-    let text = format!("{error:?} {}", error.whole());
+    let text = format!("{error:?} {}", error.with_causes());
     assert!(text.contains("400 BadRequest") && !text.contains("12345678"), "{text}");
 }
 

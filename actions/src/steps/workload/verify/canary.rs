@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use understudy_clients::nexus::{Asset, NexusApi};
-use understudy_config::{Look, NexusAspect};
+use understudy_config::{NexusAspect, ProbeKind};
 use understudy_core::{LossBound, bound_after};
 
 use crate::Context;
@@ -74,7 +74,7 @@ fn named(ctx: &Context) -> LossBound {
 
 /// How often a canary is written.
 fn period(ctx: &Context) -> Duration {
-    let canary = ctx.pair.probes.iter().find(|probe| probe.look == Look::Nexus(NexusAspect::Canary));
+    let canary = ctx.pair.probes.iter().find(|probe| probe.kind == ProbeKind::Nexus(NexusAspect::Canary));
     canary.map_or(USUAL_PERIOD, |probe| probe.period.0)
 }
 

@@ -15,15 +15,15 @@ use crate::{Context, Failed, StepError};
 const CALL_WITHIN: Duration = Duration::from_secs(10);
 
 /// Repeats the request until the response is as configured, and describes it.
-pub(super) async fn answer(ctx: &Context, look: &HttpProbe, deadline: Instant) -> Result<String, StepError> {
-    let what = || format!("failed to get {}", look.url.path());
-    let endpoint = Endpoint::open(Reach::from(look), CALL_WITHIN).map_err(|error| error.of_read(what()))?;
-    let password = look.password.as_ref().map(SecretRef::read).transpose();
+pub(super) async fn answer(ctx: &Context, http: &HttpProbe, deadline: Instant) -> Result<String, StepError> {
+    let what = || format!("failed to get {}", http.url.path());
+    let endpoint = Endpoint::open(Reach::from(http), CALL_WITHIN).map_err(|error| error.of_read(what()))?;
+    let password = http.password.as_ref().map(SecretRef::read).transpose();
     let password = password.map_err(|error| StepError::permanent(what()).because(error))?;
     let mut poller = Poller::until(deadline);
     loop {
-        let trouble = match get(look, &endpoint, password.as_ref()).await {
-            Ok(answer) => match refusal(look, &answer) {
+        let trouble = match get(http, &endpoint, password.as_ref()).await {
+            Ok(answer) => match refusal(http, &answer) {
                 None => break,
                 Some(trouble) => format!("{} at {}: {trouble}", what(), endpoint.target()),
             },
@@ -38,31 +38,31 @@ pub(super) async fn answer(ctx: &Context, look: &HttpProbe, deadline: Instant) -
 }
 
 /// Follows redirects within the host: another name may lead to the other site.
-async fn get(look: &HttpProbe, first: &Endpoint, password: Option<&SecretString>) -> Result<Answer, String> {
-    let (mut url, mut later, mut redirects) = (look.url.clone(), None, 0);
+async fn get(http: &HttpProbe, first: &Endpoint, password: Option<&SecretString>) -> Result<Answer, String> {
+    let (mut url, mut later, mut redirects) = (http.url.clone(), None, 0);
     loop {
         let endpoint = later.as_ref().unwrap_or(first);
         let mut request = endpoint.request(http::Method::GET);
-        if let Some(user) = look.user.as_ref().filter(|_| shares_login(&look.url, &url)) {
+        if let Some(user) = http.user.as_ref().filter(|_| shares_login(&http.url, &url)) {
             request = request.basic_auth(user, password.map(ExposeSecret::expose_secret));
         }
         let answer = endpoint.call(request, LONGEST_ANSWER).await.map_err(|error| chain(&error))?;
-        match redirect(&url, answer.status, &answer.headers, &look.expect) {
-            Some(to) if to.host() == look.url.host() && redirects < MOST_REDIRECTS => url = to,
+        match redirect(&url, answer.status, &answer.headers, &http.expect) {
+            Some(to) if to.host() == http.url.host() && redirects < MOST_REDIRECTS => url = to,
             _ => return Ok(answer),
         }
         later =
-            Some(Endpoint::open(Reach { url: &url, ..Reach::from(look) }, CALL_WITHIN).map_err(|error| chain(&error))?);
+            Some(Endpoint::open(Reach { url: &url, ..Reach::from(http) }, CALL_WITHIN).map_err(|error| chain(&error))?);
         redirects += 1;
     }
 }
 
-fn refusal(look: &HttpProbe, Answer { status, body, .. }: &Answer) -> Option<String> {
-    let fits = if look.expect.is_empty() { status.is_success() } else { look.expect.contains(&status.as_u16()) };
+fn refusal(http: &HttpProbe, Answer { status, body, .. }: &Answer) -> Option<String> {
+    let fits = if http.expect.is_empty() { status.is_success() } else { http.expect.contains(&status.as_u16()) };
     if !fits {
         return Some(format!("it answered {status}"));
     }
-    let expected = look.contains.as_ref()?;
+    let expected = http.contains.as_ref()?;
     let holds = String::from_utf8_lossy(body).contains(expected.as_str());
     (!holds).then(|| format!("its answer lacks {:?}", brief(expected)))
 }

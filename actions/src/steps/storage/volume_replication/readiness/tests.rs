@@ -6,11 +6,11 @@ use crate::testing::kube::{Reply, server};
 async fn a_csi_addons_that_would_accept_the_request_passes_the_check() {
     let bench = Bench::new();
 
-    assert_eq!(look(&bench).await, Ok(vec![]));
+    assert_eq!(observe(&bench).await, Ok(vec![]));
 
     // Before a failover neither claim nor object need exist.
     bench.shelf.take(CLAIM);
-    assert_eq!(look(&bench).await, Ok(vec![]));
+    assert_eq!(observe(&bench).await, Ok(vec![]));
     assert!(bench.asked.writes().is_empty());
 }
 
@@ -19,7 +19,7 @@ async fn automatic_resync_at_the_standby_is_a_warning_that_names_the_damage() {
     let bench = Bench::new();
     bench.standby(|object| object["spec"]["autoResync"] = json!(true));
 
-    let warnings = look(&bench).await.expect("the promote takes it off");
+    let warnings = observe(&bench).await.expect("the promote takes it off");
 
     assert_eq!(warnings, [format!("VolumeReplication data at sh has {AUTO_RESYNC}")]);
     assert!(warnings[0].contains("destroys the healthy copy"), "{warnings:?}");
@@ -57,7 +57,7 @@ async fn whatever_would_keep_csi_addons_from_promoting_is_reported_in_advance() 
         let bench = Bench::new();
         breaks(&bench);
 
-        let fault = look(&bench).await.expect_err("it is a fault");
+        let fault = observe(&bench).await.expect_err("it is a fault");
 
         assert!(fault.contains(says), "{fault}");
     }
@@ -74,6 +74,6 @@ async fn without_csi_addons_the_kind_is_said_to_be_unknown() {
     assert!(fault.contains("does not know this kind"), "{fault}");
 }
 
-async fn look(bench: &Bench) -> Result<Vec<String>, String> {
+async fn observe(bench: &Bench) -> Result<Vec<String>, String> {
     fitness(&bench.ctx.pair, &bench.settings(), "sh", bench.ctx.standby.as_ref()).await
 }
