@@ -226,7 +226,7 @@ mod tests {
         let message = refusal(&text);
 
         assert!(
-            message.starts_with("understudy.yaml:13:5: key \"rpo_max\" stands here twice: keep one of the two"),
+            message.starts_with("understudy.yaml:13:5: duplicate key \"rpo_max\": keep one of the two"),
             "{message}"
         );
     }

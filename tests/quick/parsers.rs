@@ -118,7 +118,7 @@ fn every_world_has_a_fuzz_target_and_every_target_a_world() {
     for world in worlds() {
         assert!(manifest.contains(&format!("path = \"fuzz_targets/{world}.rs\"")), "{world}");
         let text = fs::read_to_string(root().join(format!("tests/fuzz/fuzz_targets/{world}.rs"))).unwrap();
-        assert!(text.contains(&format!("hold(\"{world}\", ")), "{world}");
+        assert!(text.contains(&format!("check_parsers(\"{world}\", ")), "{world}");
     }
 }
 

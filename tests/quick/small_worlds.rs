@@ -56,7 +56,7 @@ fn every_kind_of_fault_happens_and_every_rule_is_judged_in_one_of_them() {
         "stall",
         "jump",
         "leaselost",
-        "leaseled",
+        "leaseacquired",
         "notready",
         "moment",
         "deny",

@@ -45,7 +45,7 @@ async fn verify_tells_a_sound_real_nexus_from_an_empty_a_frozen_and_a_foreign_on
         "Nexus 3.71",
         &format!("login, node {node}"),
         "1 repositories",
-        "1 artifacts whole (29 bytes)",
+        "1 artifacts intact (29 bytes)",
         "newest canary of 20",
     ] {
         assert!(detail.contains(part), "{part}: {detail}");

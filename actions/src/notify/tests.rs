@@ -149,7 +149,7 @@ async fn an_address_that_is_none_is_named_by_its_place_alone() {
 
     let said = understudy_clients::text::chain(&send(&to, &words()).await.unwrap_err());
 
-    assert!(said.contains("/slack is no URL") && !said.contains("s3cr3t"), "{said}");
+    assert!(said.contains("/slack is not a URL") && !said.contains("s3cr3t"), "{said}");
     assert_eq!(name(&to), "slack");
 }
 

@@ -149,7 +149,7 @@ mod tests {
                 server.address
             )
         };
-        let all = CheckResult::ok("the route moves nexus.example.net, www.example.net".into());
+        let all = CheckResult::ok("the route moves nexus.example.net, www.example.net".into()).named("host names");
 
         let one = found(&update("www")).await;
         let unknown = found("{ webhook: { url: 'http://lb.invalid' } }").await;

@@ -136,7 +136,7 @@ async fn files_outside_the_volume_are_found_before_a_clone_would_share_them() {
         let last = results.last().unwrap();
         assert_eq!(last.key, "nexus blob stores", "{results:?}");
         assert_eq!(
-            matches!(last, CheckResult { severity: Severity::Error, message: why, .. } if why.contains("default lies in S3")),
+            matches!(last, CheckResult { severity: Severity::Error, message: why, .. } if why.contains("default is in S3")),
             is_broken,
             "{last:?}"
         );

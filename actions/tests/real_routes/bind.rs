@@ -280,7 +280,7 @@ async fn a_secondary_that_is_down_keeps_the_route_unproven() {
     let both = format!("authoritative: ['{}', '{}'], within: 4s", bind.address, secondary.address);
     let (_, message) = failed(check(&both, Arc::default()).await);
 
-    assert!(message.contains(&format!("authoritative server {} does not tell", secondary.address)), "{message}");
+    assert!(message.contains(&format!("authoritative server {} gives no answer", secondary.address)), "{message}");
 }
 
 #[tokio::test]

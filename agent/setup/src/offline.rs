@@ -101,7 +101,7 @@ mod tests {
             crate::set_up(wanted(directory.path(), Some("nexus-dr/nexus-ddrs")), &Prompter::new(true), &|_| ()).await;
 
         let made = made.unwrap();
-        assert!(made.missing[0].starts_with("what only gz can tell: the volumes"), "{:?}", made.missing);
+        assert!(made.missing[0].starts_with("what must be read from gz: the volumes"), "{:?}", made.missing);
         let text = std::fs::read_to_string(&made.settings).unwrap();
         assert!(text.contains("here: sh") && text.contains("images: []"), "{text}");
         assert!(std::fs::read_to_string(directory.path().join("gz/understudy.yaml")).unwrap().contains("here: gz"));

@@ -114,7 +114,7 @@ pub async fn choose(
     if kind == RouteKind::Later || (kind == RouteKind::DnsUpdate && primary.is_none()) {
         let server = if kind == RouteKind::Later { "--route KIND" } else { "--dns-server IP" };
         missing.push(format!(
-            "how users are led to {standby}: use {server}, or add `route` to the settings, see docs/routes.md"
+            "how users are routed to {standby}: use {server}, or add `route` to the settings, see docs/routes.md"
         ));
         for host in &offered.other_hosts {
             say(&format!("other name   {host} stays at {active} in a failover unless you add it to `route`"));

@@ -102,7 +102,7 @@ impl Settings {
     /// The targets, each switching to `here`.
     fn route_lines(&self) -> Vec<String> {
         match self.route.iter().map(|target| self.target(target)).collect::<Vec<_>>().as_slice() {
-            [] => vec!["    # route: how users are led to the other site; docs/routes.md has examples".into()],
+            [] => vec!["    # route: how users are routed to the other site; docs/routes.md has examples".into()],
             [one] => vec![format!("    route: [{one}]")],
             all => ["    route:".into()].into_iter().chain(all.iter().map(|one| format!("      - {one}"))).collect(),
         }

@@ -74,6 +74,6 @@ mod tests {
     fn a_duplicate_key_is_refused() {
         let refused = Document::<BTreeMap<String, u32>>::from_text("a.yaml", "one: 1\none: 2\n").unwrap_err();
 
-        assert!(refused.to_string().starts_with("a.yaml:2:1: key \"one\" stands here twice"), "{refused}");
+        assert!(refused.to_string().starts_with("a.yaml:2:1: duplicate key \"one\""), "{refused}");
     }
 }

@@ -167,7 +167,7 @@ fn settings_that_do_not_fit_are_refused_in_one_sentence_with_the_remedy() {
         (
             sh,
             "  bj: { nexus: 10.3.0.20 }\n  sh: { nexus: 10.2.0.20,",
-            "5:1: 3 sites stand here: keep two; at a third place run `understudy witness`",
+            "5:1: 3 sites are listed: keep two; at a third place run `understudy witness`",
         ),
         (sh, "  # {", "5:1: two sites belong here: add the other one"),
         (

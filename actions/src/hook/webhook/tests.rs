@@ -180,7 +180,7 @@ async fn what_cannot_be_sent_is_permanent_and_sends_nothing_and_shows_no_secret(
     let two_lines = secret(&secrets, "lines", "SECRET\nSECRET");
     let table = [
         ("method: 'GE T'".to_owned(), "no HTTP method"),
-        ("body: { a: '{{nobody}}' }".to_owned(), "{{nobody}} is no variable"),
+        ("body: { a: '{{nobody}}' }".to_owned(), "{{nobody}} is not a variable"),
         ("headers: { 'a b': c }".to_owned(), "header \"a b\""),
         (format!("secret_headers: {{ authorization: '{two_lines}' }}"), "header \"authorization\""),
         (format!("secret: '{broken}'"), "not base64"),

@@ -54,8 +54,8 @@ async fn pro_postgresql_and_shared_blobs_are_found_also_where_the_header_is_hidd
         (|_| (), None),
         (|nexus| nexus.edition = Some("PRO"), Some("licensed: true")),
         (|nexus| nexus.uses_postgresql = true, Some("is PostgreSQL")),
-        (|nexus| nexus.store = "S3", Some("blob store default lies in S3")),
-        (|nexus| nexus.store_path = "/mnt/blobs", Some("lies in /mnt/blobs, outside the volume")),
+        (|nexus| nexus.store = "S3", Some("blob store default is in S3")),
+        (|nexus| nexus.store_path = "/mnt/blobs", Some("is in /mnt/blobs, outside the volume")),
     ];
     for (change, expected) in cases {
         let (nexus, state) = (FakeNexus::start().await, tempfile::tempdir().unwrap());

@@ -197,8 +197,7 @@ async fn the_clone_must_be_read_only_where_it_can_be_and_is_released_either_way(
 
 #[tokio::test]
 async fn a_clone_whose_blob_stores_are_shared_or_cannot_be_read_does_not_pass() {
-    for (store, path, expected) in
-        [("S3", "a", "lies in S3"), ("File", "/mnt/a", "/mnt/a"), ("", "a", "cannot be read")]
+    for (store, path, expected) in [("S3", "a", "is in S3"), ("File", "/mnt/a", "/mnt/a"), ("", "a", "cannot be read")]
     {
         let site = Site::new(false, "").await;
         (site.nexus.inside().store, site.nexus.inside().store_path) = (store, path);

@@ -18,7 +18,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (site, elsewhere) = (ctx.standby_site(), ctx.active_site());
     let there = image_at(ctx, ctx.primary()?, &bundle).await?.ok_or_else(|| {
         StepError::permanent(format!(
-            "no volume of Nexus was found at {elsewhere}: is that the site that users are led to?"
+            "no volume of Nexus was found at {elsewhere}: is that the site that serves users?"
         ))
     })?;
     let info = active(ctx)?.info(&there).await?;

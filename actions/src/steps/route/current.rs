@@ -68,8 +68,8 @@ pub(crate) async fn account(ctx: &Context) -> Option<String> {
     let said = ctx.pair.route.iter().zip(&all).map(|(target, reading)| {
         let name = if reading.names.is_empty() { name(target) } else { reading.names.join(", ") };
         match reading.site {
-            Some(Site::Local) => format!("{name} leads to {}", ctx.standby_site()),
-            Some(Site::Remote) => format!("{name} leads to {}", ctx.active_site()),
+            Some(Site::Local) => format!("{name} points to {}", ctx.standby_site()),
+            Some(Site::Remote) => format!("{name} points to {}", ctx.active_site()),
             None => format!("{name} points to neither site, or cannot be read"),
         }
     });

@@ -69,7 +69,7 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, switch: &Switch) -> Result<
         None => return Err(neither(ctx, &*route, switch, &seen)),
     }
     let proven = route.dry_run_check(ctx, &seen).await?.map_or_else(String::new, |proven| format!(", and {proven}"));
-    Ok(DryRunResult { detail: format!("{name} leads to {from}{proven}"), warning: None, reading: seen.reading })
+    Ok(DryRunResult { detail: format!("{name} points to {from}{proven}"), warning: None, reading: seen.reading })
 }
 
 /// Its name in messages.
@@ -116,7 +116,7 @@ async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, before: &
             Some(Site::Remote) | None => {}
         }
         let (name, value) = (route.name(), shown(&seen));
-        let state = if seen.is_partial { "is only partly switched: it points" } else { "still leads" };
+        let state = if seen.is_partial { "is only partly switched: it points" } else { "still points" };
         ctx.gate.progress(format!("{name} {state} to {value}"));
         if !poller.next().await {
             let waited = switch.timeout.0;

@@ -60,7 +60,7 @@ pub(crate) async fn points_to(ctx: &ReadContext, call: &Webhook, read: &ReadBack
 pub(crate) async fn dry_run_check(ctx: &ReadContext, route: &RouteWebhook) -> Result<Option<String>, StepError> {
     let Some(read) = &route.read else { return Ok(None) };
     match check(ctx, &route.call, read).await? {
-        RoutedTo::Active(value) => Ok(Some(format!("{} leads to {}", name(&route.call), brief(&value)))),
+        RoutedTo::Active(value) => Ok(Some(format!("{} points to {}", name(&route.call), brief(&value)))),
         RoutedTo::Standby => Err(StepError::permanent(format!(
             "{} points to {} already, and not to {}",
             name(&route.call),

@@ -300,7 +300,7 @@ impl Checks<'_> {
         if !expected.is_empty() {
             summary.items += expected.len();
             summary.own += expected.len();
-            summary.said.push(format!("{} artifacts whole ({bytes} bytes)", expected.len()));
+            summary.said.push(format!("{} artifacts intact ({bytes} bytes)", expected.len()));
         }
         Ok(())
     }

@@ -239,7 +239,7 @@ file-signing-secret-cut-off:
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
     'secret: file:@DIR@/secrets/lb-hook': 'secret: file:@DIR@/secrets/whsec-cut-off'
   says:
-    - '38: error: pairs[0].route[0].webhook.secret: secret file:@DIR@/secrets/whsec-cut-off begins with whsec_ and is not base64 after it; copy the receiver's complete secret again, or write one without whsec_ at both ends'
+    - '38: error: pairs[0].route[0].webhook.secret: secret file:@DIR@/secrets/whsec-cut-off begins with whsec_ and is not base64 after it; copy the receiver''s complete secret again, or write one without whsec_ at both ends'
 file-tls-key-for-all:
   change:
     'mode: confirm': "mode: confirm\nlisten:\n  address: '0.0.0.0:7070'\n  tls: { certificate: @DIR@/tls/api.crt, key: @DIR@/tls/for-all.key }\n  tokens: [{ subject: on-call, role: approver, token: 'file:@DIR@/secrets/on-call' }]"

@@ -42,7 +42,10 @@ async fn a_value_of_neither_site_stops_the_step_before_anything_is_sent() {
     let error = balancer.run("").await.0.unwrap_err();
 
     assert_eq!(error.failure(), Failure::Permanent);
-    assert!(error.to_string().contains(r#"leads to "maintenance", which is neither gz ("a") nor sh ("b")"#), "{error}");
+    assert!(
+        error.to_string().contains(r#"points to "maintenance", which is neither gz ("a") nor sh ("b")"#),
+        "{error}"
+    );
     assert_eq!(balancer.switches(), []);
 }
 

@@ -175,7 +175,7 @@ async fn a_snapshot_at_which_this_client_would_crash_is_named_before_the_promote
 
     let message = refused(run(&ctx, &site.settings("")).await);
 
-    assert!(message.contains("snapshot drill of rbd/data lies between"), "{message}");
+    assert!(message.contains("snapshot drill of rbd/data is between"), "{message}");
     assert!(message.contains("this one is 16.2.15: name a newer `rbd` in storage.rbd.rbd"), "{message}");
     assert_eq!((forced(&site), site.calls("rbd --version").len()), (0, 1));
 
