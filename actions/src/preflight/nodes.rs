@@ -80,7 +80,7 @@ fn fitting<'n>(
     nodes: &'n [Node],
     bundle: &Bundle,
     pod: Option<&PodRequirements>,
-) -> Result<Vec<&'n Node>, CheckResult> {
+) -> Result<Vec<&'n Node>, Box<CheckResult>> {
     let why = |faults: &[String]| format!("no node of {site} can run Nexus: {}", few(faults));
     let volumes: Vec<(String, Vec<NodeSelectorTerm>)> = bundle.claims.iter().filter_map(affinity).collect();
     let (mut usable, mut faults) = (Vec::new(), Vec::new());
@@ -95,7 +95,7 @@ fn fitting<'n>(
         }
     }
     if usable.is_empty() {
-        return Err(CheckResult::error(why(&faults)));
+        return Err(CheckResult::error(why(&faults)).into());
     }
     let Some(PodRequirements { spec, is_guess }) = pod else { return Ok(usable) };
     usable.retain(|node| match fit::refuses(node, spec) {
@@ -107,8 +107,10 @@ fn fitting<'n>(
     });
     match (usable.is_empty(), is_guess) {
         (false, _) => Ok(usable),
-        (true, false) => Err(CheckResult::error(why(&faults))),
-        (true, true) => Err(CheckResult::skipped(format!("{}, if its pod asks for the same there", why(&faults)))),
+        (true, false) => Err(CheckResult::error(why(&faults)).into()),
+        (true, true) => {
+            Err(CheckResult::skipped(format!("{}, if its pod asks for the same there", why(&faults))).into())
+        }
     }
 }
 

@@ -7,7 +7,7 @@
 //!   it in this step and nowhere else.
 //! - [`promote()`] is done when every volume is reported as primary at the standby site, and it is never repeated
 //!   automatically.
-//! - [`consistency_point`], [`quiesce()`], [`undo_point()`] and [`mirror_back()`] are in the plan if the policy says
+//! - [`consistency_point()`], [`quiesce()`], [`undo_point()`] and [`mirror_back()`] are in the plan if the policy says
 //!   that the storage is mirrored. [`mirror_back()`] also runs when a run is cancelled before the promotion.
 //!
 //! `rbd` implements all of them. `volume_replication` does the same except for the promotion, which writes an object.

@@ -4,7 +4,7 @@
 //! The text is therefore a storage format. It looks like Rust's `Debug` output, which the first releases hashed, but every name in
 //! it is either a key of the settings or a literal in this file. `tests/settings/digest.rs` pins known digests.
 //!
-//! List a new key after `added` in [`records!`]: it then enters the text only where it differs from its default.
+//! List a new key after `added` in `records!`: it then enters the text only where it differs from its default.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};

@@ -1,7 +1,7 @@
 //! Switches a route target of the type `switch`, and reads it back. Each kind has a file in `switch/`.
 //!
 //! A value that matches neither site stops the step before anything is set. After a lost response, the next attempt
-//! starts with a read. Each kind uses compare-and-set where its backend has it. Start reading at [`run`].
+//! starts with a read. Each kind uses compare-and-set where its backend has it. Start reading at [`make`].
 
 pub(crate) mod external_dns;
 pub(crate) mod kubernetes;

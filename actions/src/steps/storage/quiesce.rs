@@ -1,7 +1,7 @@
 //! Step `quiesce`: stops the local rbd-mirror from using the images, so that a forced promotion cannot collide with a
 //! sync.
 //!
-//! The original state is noted before anything changes, so that [`mirror_back`](crate::steps::storage::mirror_back) can restore it.
+//! The original state is noted before anything changes, so that [`mirror_back`](crate::steps::storage::mirror_back()) can restore it.
 //! Stopping rbd-mirror alone is not enough: while the active site is down it does not end by itself, and if it is
 //! killed its locks remain. Blocklisting its client alone is not enough either: while the active site is up it restarts
 //! under a new number. So both are done.

@@ -1,7 +1,7 @@
 //! What the API server of the active site reports about the workload.
 //!
 //! In: the resource and the claims of the pair. Out: what is left of them at the active site, read now. Start reading
-//! at [`Site::observed`].
+//! at [`Site::observe`].
 
 use std::collections::BTreeSet;
 
