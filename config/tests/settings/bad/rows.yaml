@@ -304,12 +304,12 @@ key-duplicate-in-a-probe:
   change:
     '- { name: web, nexus: status }': '- { name: web, nexus: status, period: 5s, period: 6s }'
   says:
-    - '20:49: key "period" stands here twice: keep one of the two'
+    - '20:49: duplicate key "period": keep one of the two'
 key-duplicate:
   change:
     'rpo_max: 30m': "rpo_max: 30m\n    rpo_max: 1h"
   says:
-    - '27:5: key "rpo_max" stands here twice: keep one of the two'
+    - '27:5: duplicate key "rpo_max": keep one of the two'
 key-missing:
   change:
     "    rpo_max: 30m\n": ''
@@ -362,7 +362,7 @@ listen-token-of-two-roles:
     'state: { file: /var/lib/understudy }': "state: { file: /var/lib/understudy }\nlisten:\n  address: 127.0.0.1:7070\n  tls: { certificate: @DIR@/tls/api.crt, key: @DIR@/tls/api.key }\n  tokens:\n    - { subject: wall, role: viewer, token: 'file:@DIR@/secrets/on-call' }\n    - { subject: on-call, role: operator, token: 'file:@DIR@/secrets/on-call' }"
     'credentials: { user: admin, password: ''file:@DIR@/secrets/nexus-password'' }': "credentials: { user: admin, password: 'file:@DIR@/secrets/nexus-password' }\n      node_id: NODE-A"
   says:
-    - '9: warning: listen.tokens[1].token: one token stands for wall (viewer) and for on-call (operator): whoever has it counts as the last of them; give each subject its own token'
+    - '9: warning: listen.tokens[1].token: wall (viewer) and on-call (operator) have the same token: whoever has it counts as the last of them; give each subject its own token'
 listen-token-short:
   change:
     'state: { file: /var/lib/understudy }': "state: { file: /var/lib/understudy }\nlisten:\n  address: 127.0.0.1:7070\n  tls: { certificate: @DIR@/tls/api.crt, key: @DIR@/tls/api.key }\n  tokens:\n    - { subject: on-call, role: approver, token: 'file:@DIR@/secrets/pager' }"

@@ -60,7 +60,7 @@ pub async fn switch(directory: PathBuf, console: Console) -> anyhow::Result<Tabl
     routes_to(&zone, &sh).await?;
 
     gz.restart().await?;
-    short.until_notified("leads them back").await?;
+    short.until_notified("routes it back").await?;
     short.run_cli(&["return", "nexus-example-net", "--reason", "gz is repaired"]).await?;
     short.until("gz is active again", |r| matches!(r, Record::RoleChanged { role: Role::AtRemote, .. })).await?;
     routes_to(&zone, &gz).await?;
