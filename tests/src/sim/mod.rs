@@ -390,6 +390,7 @@ impl<'p> Sim<'p> {
         self.quiet_since = self.world.t;
         self.settled_since = None;
         self.world.end(kind);
+        self.end_problems();
         match kind {
             Kind::ClockDrifts | Kind::ClockDriftsA => self.drift(kind, -amount),
             Kind::OperatorPauses => self.pause(false),

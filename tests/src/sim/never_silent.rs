@@ -84,6 +84,13 @@ impl Sim<'_> {
         }
     }
 
+    /// Called when a fault ends. A problem that begins again before the next check is a new one, with its own `page_after`.
+    pub(super) fn end_problems(&mut self) {
+        for (n, (_, is_true, _)) in self.truths().into_iter().enumerate() {
+            self.on_call.since[n] = self.on_call.since[n].filter(|_| is_true);
+        }
+    }
+
     /// For each check: whether the problem exists, and whether the receiver knows.
     fn truths(&self) -> [(&'static str, bool, bool); CHECKS] {
         let (world, has) = (&self.world, |kinds: &[AlertKind]| self.on_call.has(kinds));
