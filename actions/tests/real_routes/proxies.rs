@@ -116,7 +116,7 @@ async fn a_second_writer_between_read_and_write_wins_at_the_hook() {
         let again = failed(switch(&settings.text, Arc::default()).await);
 
         assert_eq!(failure, Failure::Transient, "{kind:?}: {message}");
-        assert!(message.contains("it points to maintenance, and not to primary-a any more"), "{kind:?}: {message}");
+        assert!(message.contains("it leads to maintenance, and not to primary-a any more"), "{kind:?}: {message}");
         assert_eq!(again.0, Failure::Permanent, "{kind:?}: {}", again.1);
         assert_eq!(proxy.points_to(), None, "{kind:?}");
     }
