@@ -495,7 +495,7 @@ pairs:
         serde_json::from_slice(&output.stdout).unwrap()
     }
 
-    /// For an operator whose configuration can not be read at the moment.
+    /// For an operator whose configuration cannot be read at the moment.
     fn at_socket(&self, words: &[&str]) -> serde_json::Value {
         let socket = self.state().join("understudy.sock");
         let output = understudy(&[words, &["--socket", path(&socket)]].concat());

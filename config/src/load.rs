@@ -403,7 +403,7 @@ mod tests {
             (
                 "UNDERSTUDY__SITE",
                 "[",
-                "variable UNDERSTUDY__SITE: its value can not be read: write it as you would in the file",
+                "variable UNDERSTUDY__SITE: its value cannot be read: write it as you would in the file",
             ),
         ] {
             let error = load_with(LEAST, &[good, (name, value)]).unwrap_err();

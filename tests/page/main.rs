@@ -35,7 +35,7 @@ const RUN: Duration = Duration::from_secs(90);
 async fn an_outage_is_seen_answered_and_followed_on_a_phone() {
     let mut outage = Outage::begin().await;
     let phone = outage.visitor(PHONE, "en-GB", APPROVER).await;
-    phone.reads("All is well", NOW).await.unwrap();
+    phone.reads("No problems", NOW).await.unwrap();
     mark(&phone).await;
 
     outage.rehearsal.kill_a().await;

@@ -23,7 +23,7 @@ async fn an_outage_is_read_answered_and_followed_on_the_page() {
         Rehearsal::begin_with_program(program, place.path(), &TestbedOptions::default(), Console::new(true)).await;
     let mut rehearsal = begun.expect("the daemon finds both sites");
     let mut browser = Browser::at(&rehearsal.testbed.state().join("understudy.sock"));
-    assert!(browser.get("/").await.contains("All is well"));
+    assert!(browser.get("/").await.contains("No problems"));
 
     rehearsal.kill_a().await;
     let request = rehearsal.question(RequestKind::Failover, SOON).await.expect("an operator is asked");

@@ -135,7 +135,7 @@ impl Reader<'_> {
     }
 
     fn unanswered(&self, error: &StepError) -> Fault {
-        let message = format!("the objects of {} can not be read: {}", self.site, error.with_causes());
+        let message = format!("the objects of {} cannot be read: {}", self.site, error.with_causes());
         Fault::new(message, "if a right is missing, apply those of deploy/kubernetes/primary-fence.yaml again")
     }
 }

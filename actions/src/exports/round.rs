@@ -70,7 +70,7 @@ fn changes_of(before: Option<&Export>, now: &Export, is_first: bool) -> Vec<Stri
     match before {
         Some(before) => between(before, now),
         None if is_first => vec!["this is the first version".into()],
-        None => vec!["the version before can not be read".into()],
+        None => vec!["the version before cannot be read".into()],
     }
 }
 

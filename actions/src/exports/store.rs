@@ -87,7 +87,7 @@ pub fn may_read(state: &Path) -> Result<(), Fault> {
     let exports = state.join("exports");
     match std::fs::read_dir(&exports) {
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-            let message = format!("{} can not be read: {error}", exports.display());
+            let message = format!("{} cannot be read: {error}", exports.display());
             Err(Fault::new(message, "run this as the daemon's user or as root"))
         }
         _ => Ok(()),
@@ -143,7 +143,7 @@ fn read(folder: &Path, name: String) -> Version {
             Version { name, taken, changes, trial }
         }
         Err(why) => {
-            let trial = Validation::Refused { why: format!("it can not be read: {why}") };
+            let trial = Validation::Refused { why: format!("it cannot be read: {why}") };
             Version { name, taken: Timestamp::UNIX_EPOCH, changes: Vec::new(), trial }
         }
     }

@@ -245,7 +245,7 @@ impl LeaseHolder {
     /// raised.
     async fn behind(&self, epoch: u64) -> Result<Option<Lease>, String> {
         let name = &self.name;
-        let lease = self.read().await.map_err(|why| format!("lease {name} can not be read: {why}"))?;
+        let lease = self.read().await.map_err(|why| format!("lease {name} cannot be read: {why}"))?;
         let lease = lease.ok_or_else(|| format!("lease {name} is gone"))?;
         let holder = holder_of(&lease);
         if holder != self.holder {

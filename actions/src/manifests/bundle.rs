@@ -227,7 +227,7 @@ pub(crate) fn read_directory(restore: &Restore) -> Result<Vec<Manifest>, Fault> 
 /// The files of a bundle, in the same order every time, so that errors and effects can be compared.
 pub(crate) fn files_of(path: &Path) -> Result<Vec<PathBuf>, Fault> {
     let unreadable = |source: std::io::Error| {
-        let message = format!("bundle {} can not be read: {source}", path.display());
+        let message = format!("bundle {} cannot be read: {source}", path.display());
         Fault::new(message, "create the directory, and export Secrets, PV and PVC of the active site into it")
     };
     let mut files = Vec::new();

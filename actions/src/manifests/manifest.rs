@@ -105,7 +105,7 @@ pub fn read_sealed(path: &Path, key: Option<&SecretRef>) -> Result<Vec<Manifest>
             ErrorKind::PermissionDenied => "let the daemon's user read it",
             _ => "put it there, or correct the path",
         };
-        Fault::new(format!("{} can not be read: {source}", path.display()), remedy)
+        Fault::new(format!("{} cannot be read: {source}", path.display()), remedy)
     };
     let file = std::fs::File::open(path).map_err(unreadable)?;
     let mut bytes = Vec::new();

@@ -21,7 +21,7 @@ const SHORTEST: usize = 32;
 pub(crate) enum SealError {
     #[error("it is encrypted, and the settings name no key")]
     NoKey,
-    #[error("the encryption key can not be read: {0}")]
+    #[error("the encryption key cannot be read: {0}")]
     Unreadable(#[from] SecretError),
     #[error("the encryption key has fewer than {SHORTEST} characters")]
     TooShort,

@@ -43,7 +43,7 @@ impl Nonce {
     pub(crate) fn noted(order: &StepInput) -> Result<Option<Self>, StepError> {
         let Some(note) = order.notes.get(&format!("{}/{NOTE}", Step::Verify)) else { return Ok(None) };
         serde_json::from_str(note).map(Some).map_err(|source| {
-            StepError::permanent("the journal's note of the nonce artifact can not be read").because(source)
+            StepError::permanent("the journal's note of the nonce artifact cannot be read").because(source)
         })
     }
 

@@ -123,7 +123,7 @@ fn affinity(claim: &Claim) -> Option<(String, Vec<NodeSelectorTerm>)> {
 fn images(ctx: &ReadContext, nodes: &[&Node], pod: Option<PodRequirements>) -> CheckResult {
     let Some(PodRequirements { spec, .. }) = pod else {
         return CheckResult::skipped(format!(
-            "the pod of Nexus at {} can not be read, which names them",
+            "the pod of Nexus at {} cannot be read, which names them",
             ctx.active_site()
         ));
     };

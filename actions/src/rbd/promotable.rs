@@ -65,7 +65,7 @@ async fn crashes_nothing(ctx: &Context, cli: &Cli<'_>, facts: &ImageFacts) -> Re
     let remedy = match &ctx.pair.storage {
         Storage::VolumeReplication(_) => {
             format!(
-                "the release of ceph-csi's client can not be read; if it is a newer one, make sure that rbd-mirror at {} is stopped, \
+                "the release of ceph-csi's client cannot be read; if it is a newer one, make sure that rbd-mirror at {} is stopped, \
              set replicationState: primary in the VolumeReplication by hand, then retry",
                 ctx.standby_site()
             )

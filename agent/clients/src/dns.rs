@@ -30,7 +30,7 @@ pub enum DnsError {
     #[error("no answer from the DNS server {server}")]
     Lost { server: SocketAddr, source: io::Error },
     /// The answer is invalid.
-    #[error("the DNS server {server} answered what can not be read: {why}")]
+    #[error("the DNS server {server} answered what cannot be read: {why}")]
     Garbled { server: SocketAddr, why: String },
     /// The server answered with an error.
     #[error("the DNS server {server} answered {code} for {name}")]

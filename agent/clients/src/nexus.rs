@@ -100,7 +100,7 @@ pub enum NexusError {
     #[error("{what}: it wants a login (401): write `credentials`")]
     WantsLogin { what: String },
     /// The answer does not match the API.
-    #[error("{what}: the answer can not be read: {why}")]
+    #[error("{what}: the answer cannot be read: {why}")]
     Garbled { what: String, why: String },
     /// The body of an artifact ended early: Nexus serves 200 and a length for content that its disk has lost.
     #[error("{what}: it came back with {received} bytes and then ended early: its content is lost")]

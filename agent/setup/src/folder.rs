@@ -66,7 +66,7 @@ impl Folder {
         let path = self.path.join(name);
         let known = match std::fs::read_to_string(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => None,
-            known => Some(known.with_context(|| format!("{} can not be read", path.display()))?),
+            known => Some(known.with_context(|| format!("{} cannot be read", path.display()))?),
         };
         let as_written = format!(".{name}.written");
         let is_edited = |known: &String| {

@@ -250,7 +250,7 @@ fn write(folder: &Folder, own: &Settings, wanted: &InitOptions, tsig: Option<&Ke
     tsig.iter().try_for_each(|key| folder.renew("secrets/tsig", &key.secret))?;
     receivers::secrets(&wanted.notify).try_for_each(|(file, address)| folder.renew(&file, address))?;
     if let Some(ca) = &wanted.ca {
-        let text = std::fs::read_to_string(ca).with_context(|| format!("{} can not be read", ca.display()))?;
+        let text = std::fs::read_to_string(ca).with_context(|| format!("{} cannot be read", ca.display()))?;
         folder.renew("ca.crt", &text)?;
     }
     if let Put::Beside { new, diff } = folder.put("understudy.yaml", &own.text())? {

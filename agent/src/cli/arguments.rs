@@ -219,7 +219,7 @@ pub enum Command {
     /// The daemon records all readings and commands in its state directory. Replay weeks of them before an upgrade, or to see
     /// what another hold-down would have done: decisions that differ are listed.
     #[command(
-        after_help = "Examples:\n  understudy replay                               with the recorded settings\n  understudy replay --policy other.yaml           with the settings in other.yaml\n  understudy replay /var/lib/understudy           recordings in another directory\n\nExit codes:\n  0  no difference\n  1  some decisions differ: - was decided then, + would be decided now\n  2  there is no recording, or it can not be read"
+        after_help = "Examples:\n  understudy replay                               with the recorded settings\n  understudy replay --policy other.yaml           with the settings in other.yaml\n  understudy replay /var/lib/understudy           recordings in another directory\n\nExit codes:\n  0  no difference\n  1  some decisions differ: - was decided then, + would be decided now\n  2  there is no recording, or it cannot be read"
     )]
     Replay {
         /// A state directory or one recording file [default: the configured state directory].

@@ -96,7 +96,7 @@ fn told(init: Init, person: &Prompter) -> Result<InitOptions, Failure> {
     };
     let login = init.admin.map(|admin| {
         let text =
-            std::fs::read_to_string(&admin.value).with_context(|| format!("{} can not be read", admin.value.display()));
+            std::fs::read_to_string(&admin.value).with_context(|| format!("{} cannot be read", admin.value.display()));
         text.map(|text| Login { user: admin.site, password: SecretString::from(text.trim_end()), secret: None })
     });
     Ok(InitOptions {

@@ -15,7 +15,7 @@ messages! {
     diagnostic: "Original message", "原始诊断信息";
     // The overview.
     counts(all, troubled): "Pairs that need attention: {troubled} of {all}", "{all} 个配对中有 {troubled} 个需要关注";
-    all_well: "All is well", "一切正常";
+    all_well: "No problems", "一切正常";
     review: "Review and answer", "查看并答复";
     self_check_failed: "Self-check failed: failover is suspended.", "自检失败：故障切换已暂停。";
     undelivered(receiver): "Notifications are not delivered to {receiver}", "通知无法送达 {receiver}";

@@ -287,7 +287,7 @@ fn read(files: &mut Files, what: &'static str, reference: &SecretRef, key: &Key)
         SecretError::Empty(_) => "put the secret there".to_owned(),
     };
     let message = match &error {
-        SecretError::Read { path, source } => format!("{SECRET}{path} can not be read: {source}"),
+        SecretError::Read { path, source } => format!("{SECRET}{path} cannot be read: {source}"),
         SecretError::WorldReadable { path, mode } => {
             format!("{SECRET}{path} may be read by everybody on this machine (mode {mode:o})")
         }
@@ -321,7 +321,7 @@ fn readable(files: &mut Files, path: &Path, key: &Key) {
 }
 
 fn can_not_read(files: &mut Files, path: &Path, error: &std::io::Error, key: &Key) {
-    let message = format!("{FILE}{} can not be read: {error}", path.display());
+    let message = format!("{FILE}{} cannot be read: {error}", path.display());
     files.error(key, message, "put it there, or correct the path");
 }
 

@@ -22,7 +22,7 @@ pub struct Kubeconfig {
 /// Why a kubeconfig cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum KubeconfigError {
-    #[error("{} can not be read: {source}", path.display())]
+    #[error("{} cannot be read: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
     #[error("{} is not a kubeconfig{}", path.display(), line.map_or(String::new(), |line| format!(" (line {line})")))]
     NotOne { path: PathBuf, line: Option<u64> },
@@ -38,7 +38,7 @@ pub enum KubeconfigError {
     LeftOut { path: PathBuf, what: &'static str },
     #[error("{}: {why}", path.display())]
     Proxy { path: PathBuf, why: ProxyError },
-    #[error("{} needs {}, which can not be read: {source}", path.display(), file.display())]
+    #[error("{} needs {}, which cannot be read: {source}", path.display(), file.display())]
     File { path: PathBuf, file: PathBuf, source: std::io::Error },
 }
 
@@ -229,7 +229,7 @@ users: [{ name: watcher, user: { token: hunter2 } }]
             (
                 "token: hunter2",
                 "token: hunter2, client-key: gone.pem",
-                "config needs gone.pem, which can not be read: No such file or directory (os error 2)",
+                "config needs gone.pem, which cannot be read: No such file or directory (os error 2)",
             ),
             ("{ token: hunter2 }", "hunter2", "config is not a kubeconfig (line 6)"),
             (

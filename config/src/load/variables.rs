@@ -79,7 +79,7 @@ fn variable(name: String, path: &str, text: &str) -> Result<Variable, InvalidVar
         }
         key = segment.parse().map_or_else(|_| key.key(segment), |number| key.item(number));
     }
-    let unread = "its value can not be read: write it as you would in the file";
+    let unread = "its value cannot be read: write it as you would in the file";
     let value = Tree::read(text).map_err(|_| InvalidVariable::new(&name, unread))?;
     Ok(Variable { name, key, value })
 }

@@ -73,7 +73,7 @@ impl Certificate {
     /// Describes a DER certificate at the time `now_s`. The second value is a warning if it expires soon.
     fn judge(&self, certificate: &[u8], now_s: i64) -> (String, Option<String>) {
         let Ok((_, certificate)) = x509_parser::parse_x509_certificate(certificate) else {
-            return (format!("the certificate of {} can not be read", self.host), None);
+            return (format!("the certificate of {} cannot be read", self.host), None);
         };
         let ends_s = certificate.validity().not_after.timestamp();
         let days = (ends_s - now_s).div_euclid(24 * 3600);

@@ -102,7 +102,7 @@ async fn an_encrypted_version_is_read_with_its_key_alone() {
 
     for (key, cause, fix) in [
         (wrong.path().display().to_string(), "is not the one that it was encrypted with", "to the key of before"),
-        ("/nowhere".to_owned(), "can not be read", "put the key back"),
+        ("/nowhere".to_owned(), "cannot be read", "put the key back"),
     ] {
         let mut pair = (*sites.ctx.pair).clone();
         let capture = pair.restore.as_mut().unwrap().capture.as_mut().unwrap();

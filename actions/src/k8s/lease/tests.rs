@@ -84,7 +84,7 @@ async fn a_permit_needs_a_lease_that_is_ours_readable_and_long_enough() {
     assert!(refused(supervisor.permit(MARGIN, 0).await).contains("ends too soon"));
     supervisor.turn().await;
     site.silence(true);
-    assert!(refused(supervisor.permit(MARGIN, 0).await).contains("can not be read: no answer within 4s"));
+    assert!(refused(supervisor.permit(MARGIN, 0).await).contains("cannot be read: no answer within 4s"));
     site.silence(false);
     site.put(Value::Null);
     assert!(refused(supervisor.permit(MARGIN, 0).await).contains("is gone"));

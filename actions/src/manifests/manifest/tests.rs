@@ -95,7 +95,7 @@ fn a_file_that_is_too_long_is_refused_without_being_read_completely() {
 fn a_missing_file_is_named() {
     let error = read_file(std::path::Path::new("/nowhere/x.yaml")).unwrap_err();
 
-    assert!(error.message.starts_with("/nowhere/x.yaml can not be read: No such file"), "{error}");
+    assert!(error.message.starts_with("/nowhere/x.yaml cannot be read: No such file"), "{error}");
 }
 
 #[test]

@@ -19,7 +19,7 @@ pub(crate) async fn freeze(ctx: &Context, nexus: &Nexus) -> Result<Option<Verdic
     let confirmed = || Ok(Some(Verdict::Confirmed(format!("Nexus at {site} is read-only"))));
     let unconfirmed = |why: &str| Ok(Some(Verdict::Unconfirmed(format!("Nexus at {site}: {why}"))));
     let Ok(api) = NexusApi::open(&nexus.primary, nexus.credentials.as_ref()).await else {
-        return unconfirmed("its login can not be read");
+        return unconfirmed("its login cannot be read");
     };
     match read_only::state(&api).await {
         Ok(ReadOnly::Absent) => return Ok(None),

@@ -75,7 +75,7 @@ pub(super) fn kept(side: &Side) -> Result<Value, StepError> {
     let path = path(side);
     load(&path).map_err(|error| {
         let (site, path) = (side.name(), path.display());
-        StepError::permanent(format!("the resource of Nexus at {site} can not be read from {path}: {error}"))
+        StepError::permanent(format!("the resource of Nexus at {site} cannot be read from {path}: {error}"))
     })
 }
 

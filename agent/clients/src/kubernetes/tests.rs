@@ -18,7 +18,7 @@ const SHORT: Timeouts = Timeouts {
 async fn a_missing_kubeconfig_is_named() {
     let error = fail(&Cluster::Kubeconfig("/nowhere/a.yaml".into())).await;
 
-    assert!(error.starts_with("kubeconfig /nowhere/a.yaml can not be read: "), "{error}");
+    assert!(error.starts_with("kubeconfig /nowhere/a.yaml cannot be read: "), "{error}");
 }
 
 #[tokio::test]

@@ -406,7 +406,7 @@ fn a_promote_that_never_started_before_a_restart_can_be_rolled_back_after_any_pa
 
     world.restart();
     world.run(600);
-    assert!(is_stuck(&world, Step::Promote) && world.orders().is_empty(), "B can not be read");
+    assert!(is_stuck(&world, Step::Promote) && world.orders().is_empty(), "B cannot be read");
     world.lease = true;
     world.second();
     assert_eq!(world.orders().iter().map(|o| o.start_before_ms).collect::<Vec<_>>(), [Some(0)], "it is only looked at");

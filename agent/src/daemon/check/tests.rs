@@ -102,7 +102,7 @@ const SAMPLES: &[(&[Edit], &str)] = &[
     (&[("settings", "    deploy: { manifest: DIR/nexus.yaml }\n", "")], ""),
     (
         &[("settings", "DIR/bundle", "DIR/gone")],
-        "restore.bundle: bundle DIR/gone can not be read: No such file or directory (os error 2)",
+        "restore.bundle: bundle DIR/gone cannot be read: No such file or directory (os error 2)",
     ),
     (
         &[("bundle/pvc.yaml", "", ""), ("bundle/pv.yaml", "", "")],
@@ -191,7 +191,7 @@ const SAMPLES: &[(&[Edit], &str)] = &[
     ),
     (
         &[("nexus.yaml", "", "")],
-        "deploy.manifest: DIR/nexus.yaml can not be read: No such file or directory (os error 2)",
+        "deploy.manifest: DIR/nexus.yaml cannot be read: No such file or directory (os error 2)",
     ),
     (&[("nexus.yaml", "", "# later")], "deploy.manifest: DIR/nexus.yaml holds 0 objects"),
     (&[("nexus.yaml", "", TWO)], "deploy.manifest: DIR/nexus.yaml holds 2 objects"),
@@ -282,7 +282,7 @@ async fn a_secret_of_the_route_is_missed_before_the_failover_needs_it_and_told_o
     let (missing, findings) = (site.missing().await, check(&site.loaded));
 
     let [missing] = &missing[..] else { panic!("{missing:?}") };
-    assert!(missing.starts_with("route[0].webhook.secret: secret /nowhere/lb can not be read"), "{missing}");
+    assert!(missing.starts_with("route[0].webhook.secret: secret /nowhere/lb cannot be read"), "{missing}");
     let told: Vec<_> = findings.iter().filter(|finding| finding.message.contains("/nowhere/lb")).collect();
     assert_eq!(told.len(), 1, "{told:?}");
     assert!(missing.ends_with(&format!("{}; {}", told[0].message, told[0].remedy)), "{missing}");
@@ -333,7 +333,7 @@ fn exports_without_a_key_are_a_warning_and_so_is_a_key_that_can_not_be_used() {
         ),
         (
             "DIR/bundle, capture: { encryption_key: 'file:/nowhere/key' } }",
-            "nothing can be exported: the encryption key can not be read",
+            "nothing can be exported: the encryption key cannot be read",
         ),
     ] {
         let site = Site::new(&[("settings", "DIR/bundle }", capture)]);

@@ -47,7 +47,7 @@ fn probe(pair: &PairView, signal: &SignalView, trace: Option<&Trace>, language: 
                 @if signal.changes > 1 { ", " (language.flapping(signal.changes)) }
                 @if !signal.votes { ", " (language.no_vote()) }
             }
-            // Of a reading that is well, nothing needs saying; what is there is of an earlier one.
+            // While the probe is Up, its detail is from an earlier reading.
             @if let Some(detail) = signal.detail.as_ref().filter(|_| !signal.last.is_up() && !rests) { div.soft.small { (diagnostic(detail, language)) } }
         }
     }

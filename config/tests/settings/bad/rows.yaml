@@ -167,7 +167,7 @@ file-ca-missing:
   change:
     'public: { url: ''https://nexus.example.net'' }': 'public: { url: ''https://nexus.example.net'', ca: @DIR@/gone.crt }'
   says:
-    - '17: error: pairs[0].nexus.public.ca: file @DIR@/gone.crt can not be read: No such file or directory (os error 2); put it there, or correct the path'
+    - '17: error: pairs[0].nexus.public.ca: file @DIR@/gone.crt cannot be read: No such file or directory (os error 2); put it there, or correct the path'
 file-ca-no-certificate:
   change:
     'public: { url: ''https://nexus.example.net'' }': 'public: { url: ''https://nexus.example.net'', ca: @DIR@/tls/api.key }'
@@ -177,7 +177,7 @@ file-hook-missing:
   change:
     'fence: { workload: true }': 'fence: { hooks: [{ command: { command: [@DIR@/hooks/gone] } }] }'
   says:
-    - '29: error: pairs[0].fence.hooks[0].command.command: file @DIR@/hooks/gone can not be read: No such file or directory (os error 2); put it there, or correct the path'
+    - '29: error: pairs[0].fence.hooks[0].command.command: file @DIR@/hooks/gone cannot be read: No such file or directory (os error 2); put it there, or correct the path'
 file-hook-no-program:
   change:
     'fence: { workload: true }': 'fence: { hooks: [{ command: { command: [@DIR@/hooks/no-program] } }] }'
@@ -198,12 +198,12 @@ file-kubeconfig-garbage:
   change:
     'standby: { kubeconfig: @DIR@/standby.kubeconfig }': 'standby: { kubeconfig: @DIR@/not-utf8.pem }'
   says:
-    - '7: error: clusters.standby.kubeconfig: file @DIR@/not-utf8.pem can not be read: it is no UTF-8 text; write the path of a kubeconfig whose current context is the cluster'
+    - '7: error: clusters.standby.kubeconfig: file @DIR@/not-utf8.pem cannot be read: it is no UTF-8 text; write the path of a kubeconfig whose current context is the cluster'
 file-kubeconfig-missing:
   change:
     'standby: { kubeconfig: @DIR@/standby.kubeconfig }': 'standby: { kubeconfig: @DIR@/gone.kubeconfig }'
   says:
-    - '7: error: clusters.standby.kubeconfig: file @DIR@/gone.kubeconfig can not be read: No such file or directory (os error 2); write the path of a kubeconfig whose current context is the cluster'
+    - '7: error: clusters.standby.kubeconfig: file @DIR@/gone.kubeconfig cannot be read: No such file or directory (os error 2); write the path of a kubeconfig whose current context is the cluster'
 file-kubeconfig-proxy-of-another-kind:
   change:
     'standby: { kubeconfig: @DIR@/standby.kubeconfig }': 'standby: { kubeconfig: @DIR@/standby-by-https-proxy.kubeconfig }'
@@ -228,7 +228,7 @@ file-secret-missing:
   change:
     'secret: file:@DIR@/secrets/lb-hook': 'secret: file:@DIR@/secrets/gone'
   says:
-    - '37: error: pairs[0].route[0].webhook.secret: secret @DIR@/secrets/gone can not be read: No such file or directory (os error 2); put the secret into @DIR@/secrets/gone, readable by the daemon''s user alone'
+    - '37: error: pairs[0].route[0].webhook.secret: secret @DIR@/secrets/gone cannot be read: No such file or directory (os error 2); put the secret into @DIR@/secrets/gone, readable by the daemon''s user alone'
 file-secret-variable-not-set:
   change:
     'secret: file:@DIR@/secrets/lb-hook': 'secret: env:UNDERSTUDY_TEST_NEVER_SET'

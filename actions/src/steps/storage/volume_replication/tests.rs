@@ -198,7 +198,7 @@ async fn a_copy_that_changed_since_it_was_read_is_not_promoted() {
 async fn csi_addons_is_neither_asked_nor_woken_for_a_promote_that_would_leave_a_mixture_or_crash() {
     let crash = with_a_user_snapshot_in_the_way();
     for (snapshots, why) in
-        [(half_demoted(), "a mixture of two generations"), (crash, "the release of ceph-csi's client can not be read")]
+        [(half_demoted(), "a mixture of two generations"), (crash, "the release of ceph-csi's client cannot be read")]
     {
         let mut bench = Bench::new();
         bench.order(|order| order.points[0].mid_sync = true);
