@@ -93,6 +93,10 @@ mod tests {
         };
         let name = Arc::new(Name { lookup, ..Name::new("slow.example") });
         let first = name.resolve(PATIENCE).await.unwrap();
+        // The thread of the first lookup ends shortly after its answer.
+        while Arc::strong_count(&name) > 1 {
+            std::thread::yield_now();
+        }
         time::pause();
 
         for _ in 0..3 {
