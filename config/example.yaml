@@ -152,7 +152,7 @@ pairs:                                 # the protected pairs; one daemon guards 
     rpo_max: 30m                       # the greatest possible loss that needs no override
     rto_max: 10m                       # the target for the time to recover: a pair that would miss it is At risk (default none)
     writeback_window: 35s              # what a snapshot of a running Nexus lacks (default, measured); less only with frozen snapshots, more where the nodes
-                                       # of the active site write later than Linux' default: docs/by-hand.md
+                                       # of the active site write later than Linux' default: docs/manual-setup.md
     skew_max: 60s                      # the snapshots of several images may lie this far apart (default)
     approval_ttl: 15m                  # a question can be answered for this long (default; with `sites` at most what rpo_max leaves)
     recovery_block: 12h                # after a failover no automatic one for this long, and then only after `unblock` (default)

@@ -1,7 +1,7 @@
 # Made from deploy/chart by deploy/render: edit a copy, or install the chart, which takes your names as values.
 # For the cluster of the ACTIVE site: the rights of the fence (`fence: { workload: true, replication: true }`), of recovery points
 # (`takeover: clone`) and of the API server probe.
-# The daemon at the standby site uses this account by a kubeconfig: docs/by-hand.md has the command that writes it.
+# The daemon at the standby site uses this account by a kubeconfig: docs/manual-setup.md has the command that writes it.
 apiVersion: v1
 kind: ServiceAccount
 metadata: { name: understudy-fence, namespace: nexus-dr }

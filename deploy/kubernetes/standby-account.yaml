@@ -1,6 +1,6 @@
 # Made from deploy/chart by deploy/render: edit a copy, or install the chart, which takes your names as values.
 # For the cluster of the standby site if the daemon runs on a machine outside it: only the rights, and a token.
-# Its kubeconfig comes from this account: docs/by-hand.md has the command that writes it.
+# Its kubeconfig comes from this account: docs/manual-setup.md has the command that writes it.
 apiVersion: v1
 kind: Namespace
 metadata: { name: understudy }

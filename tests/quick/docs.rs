@@ -6,7 +6,7 @@ use std::path::Path;
 
 use understudy_core::{ClonePolicy, PlanPolicy, RunKind, Step, StepLimit};
 
-const STATES: &str = include_str!("../../docs/states.md");
+const STATES: &str = include_str!("../../docs/internals/states.md");
 
 /// The first cell of each row of the table under `heading`, without backticks.
 fn rows(heading: &str) -> Vec<Vec<String>> {
@@ -107,7 +107,7 @@ fn the_tables_of_steps_are_the_plans() {
 #[test]
 fn the_reference_of_steps_is_generated_from_their_table() {
     let mut page = "# Steps\n\nGenerated from `agent/core/src/model/step.rs` by `UPDATE_DOCS=1 cargo test --workspace --test quick docs`. \
-                    [States](states.md#steps-and-what-each-needs) has the order in each kind of run.\n\n\
+                    [States](../internals/states.md#steps-and-what-each-needs) has the order in each kind of run.\n\n\
                     | step | what it does | overdue after | can be skipped |\n|---|---|---|---|\n"
         .to_owned();
     for step in Step::ALL {
@@ -121,7 +121,7 @@ fn the_reference_of_steps_is_generated_from_their_table() {
         let skippable = if step.is_ever_skippable() { "yes" } else { "no" };
         page += &format!("| `{step}` | {} | {limit} | {skippable} |\n", step.spec().summary);
     }
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/steps.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/steps.md");
     if std::env::var_os("UPDATE_DOCS").is_some() {
         fs::write(&path, &page).unwrap();
     }
@@ -132,7 +132,8 @@ fn the_reference_of_steps_is_generated_from_their_table() {
 #[test]
 fn every_link_of_the_manual_leads_to_a_file_and_its_heading() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let folders = [".", "docs", "docs/decisions", "tests"].map(|folder| fs::read_dir(root.join(folder)).unwrap());
+    let folders = [".", "docs", "docs/decisions", "docs/internals", "docs/reference", "tests"]
+        .map(|folder| fs::read_dir(root.join(folder)).unwrap());
     let files = folders.into_iter().flatten().map(|file| file.unwrap().path());
     let mut followed = 0;
 

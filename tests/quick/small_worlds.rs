@@ -3,7 +3,7 @@
 use understudy_checker::Invariant;
 use understudy_tests::small::{Found, HEAD, Scope, describe, search, table, unjudged};
 
-const PROOF: &str = include_str!("../../docs/proof.md");
+const PROOF: &str = include_str!("../../docs/internals/verification.md");
 
 /// Searches a scope with one fault per case, and prints any case that violates a rule.
 fn searched(name: &str, patience: u8, depth: u32) -> Found {

@@ -26,7 +26,7 @@ mod support;
 
 use support::{context, order};
 
-const MANUAL: &str = include_str!("../../docs/by-hand.md");
+const MANUAL: &str = include_str!("../../docs/manual-setup.md");
 const CONTENT: &str = "the bytes of a known artifact";
 
 #[tokio::test]

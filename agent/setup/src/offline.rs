@@ -43,7 +43,7 @@ pub async fn set_up(
     };
     let mut missing = vec![format!(
         "what must be read from {there}: the volumes, the exported objects and the accounts there. Run this again when it answers, or follow \
-         docs/by-hand.md"
+         docs/manual-setup.md"
     )];
     let host = url.host_str().unwrap_or_default().to_owned();
     let offered = RouteOptions { new_endpoint: resource.replace('/', "/understudy-"), ..RouteOptions::default() };

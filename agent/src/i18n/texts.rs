@@ -195,7 +195,7 @@ messages! {
     token_how: "One of the tokens in listen.tokens of the daemon's settings.", "守护进程设置中 listen.tokens 的一个令牌。";
     wrong_token: "This token is unknown.", "未知的令牌。";
     only_tls: "This page is only served over TLS", "本页仅通过 TLS 提供";
-    only_tls_how: "Set listen.tls and listen.tokens in the daemon's settings, restart it, and open this address with https://. Until then, use “understudy status” on the machine, or forward its local socket with ssh (see docs/page.md).", "请在守护进程的设置中配置 listen.tls 和 listen.tokens，重启后用 https:// 打开本地址。在此之前，请在该机器上使用 “understudy status”，或用 ssh 转发其本地套接字（见手册 docs/page.md）。";
+    only_tls_how: "Set listen.tls and listen.tokens in the daemon's settings, restart it, and open this address with https://. Until then, use “understudy status” on the machine, or forward its local socket with ssh (see docs/web-ui.md).", "请在守护进程的设置中配置 listen.tls 和 listen.tokens，重启后用 https:// 打开本地址。在此之前，请在该机器上使用 “understudy status”，或用 ssh 转发其本地套接字（见手册 docs/web-ui.md）。";
     // Sites after a failover.
     inactive: "Not active", "非活动";
     // Charts of probes.

@@ -1,7 +1,7 @@
 //! Benchmarks of speed, latency and size, each with a limit that it must meet.
 //!
 //! Out: [`Row`]s. A baseline is measured in the same run as the figure that is compared with it. The program `bench`
-//! prints the rows; docs/performance.md records one run. Start at [`Row`].
+//! prints the rows; tests/bench/README.md records one run. Start at [`Row`].
 
 pub mod daemon;
 pub mod detection;

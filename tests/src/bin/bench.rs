@@ -1,4 +1,4 @@
-//! `bench`: the figures of docs/performance.md, each with its limit.
+//! `bench`: the figures of tests/bench/README.md, each with its limit.
 
 use std::process::ExitCode;
 

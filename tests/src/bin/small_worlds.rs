@@ -1,7 +1,7 @@
 //! Searches every small world: `cargo run --release -p understudy-tests --bin small_worlds -- [--scope NAME] [--faults
 //! N] [--depth N] [--patience N] [--states N] [--account]`.
 //!
-//! The first table is the one in `docs/proof.md`. Exit code 1: an invariant was violated (the shortest case is
+//! The first table is the one in `docs/internals/verification.md`. Exit code 1: an invariant was violated (the shortest case is
 //! printed), a search was cut off, or an invariant was never checked.
 
 use std::process::ExitCode;

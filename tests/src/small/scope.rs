@@ -23,7 +23,7 @@ pub struct Scope {
     pub depth: u32,
 }
 
-/// Every search: scope, faults, depth, seconds of waiting. `small_worlds` runs them, and the table in `docs/proof.md`
+/// Every search: scope, faults, depth, seconds of waiting. `small_worlds` runs them, and the table in `docs/internals/verification.md`
 /// has a row for each.
 const SEARCHED: [(&str, u32, u32, u8); 16] = [
     ("observe", 2, 24, 2),

@@ -173,7 +173,7 @@ fn times(found: &[Found], invariant: Invariant) -> u64 {
 /// The head of the table of searches.
 pub const HEAD: &str = "| scope | things that go wrong | depth | seconds of waiting | states | transitions | |";
 
-/// What was found, as a table: the first one is that of `docs/proof.md`.
+/// What was found, as a table: the first one is that of `docs/internals/verification.md`.
 #[must_use]
 pub fn table(found: &[Found]) -> String {
     let mut text = format!("{HEAD}\n|---|---|---|---|---|---|---|\n");

@@ -1,4 +1,4 @@
-//! `docs/safety.md`, `docs/guards.md` and the code agree.
+//! `docs/safety.md`, `docs/internals/enforcement.md` and the code agree.
 
 use std::fs;
 use std::path::Path;
@@ -6,8 +6,8 @@ use std::path::Path;
 use understudy_checker::Invariant;
 
 const PROMISES: &str = include_str!("../../../../docs/safety.md");
-const GUARDS: &str = include_str!("../../../../docs/guards.md");
-const PROOF: &str = include_str!("../../../../docs/proof.md");
+const GUARDS: &str = include_str!("../../../../docs/internals/enforcement.md");
+const PROOF: &str = include_str!("../../../../docs/internals/verification.md");
 
 fn root() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
@@ -75,7 +75,7 @@ fn every_mutant_is_listed_under_its_invariant_and_every_invariant_has_one() {
         let its_own = mutants.iter().map(|(name, _)| name).filter(|name| invariant_of(name) == invariant.to_string());
         assert!(!named.is_empty(), "{invariant} has no mutant");
         for name in its_own {
-            assert!(named.contains(&name.as_str()), "{invariant}: docs/guards.md does not name {name}");
+            assert!(named.contains(&name.as_str()), "{invariant}: docs/internals/enforcement.md does not name {name}");
         }
         for name in named {
             assert!(mutants.iter().any(|(of, _)| of == name), "{invariant}: there is no mutant {name}");
