@@ -136,6 +136,7 @@ allowVolumeExpansion: true
 parameters:
   clusterID: rook-ceph
   pool: rbd
+  ${CSI_DATA_POOL:+dataPool: $CSI_DATA_POOL}
   imageFormat: "2"
   imageFeatures: layering
   csi.storage.k8s.io/fstype: ext4

@@ -8,7 +8,7 @@
 
 kinds=(killed frozen ten blocklist stop)
 # A row for each run, of whichever machine and day. Whoever wants to begin anew removes it.
-measured=$root/docs/failovers.jsonl
+measured=$root/tests/bench/results/failovers.jsonl
 
 measure() { # [TIMES] [KIND...]: until there are so many rows of each, then the table
   local times=10 turn kind wanted=()
@@ -27,7 +27,7 @@ measure() { # [TIMES] [KIND...]: until there are so many rows of each, then the 
       down
     done
   done
-  write_table
+  write_failovers
 }
 are_whole_at_b() { # IMAGE...
   local each
@@ -148,9 +148,8 @@ the_floor() { # IMAGE...: to promote
   echo "{ \"promote\": $promote, \"nexus\": $nexus }"
 }
 
-# Median and maximum of each figure, into docs/performance.md between its markers.
-write_table() {
-  local page=$root/docs/performance.md table; table=$(mktemp)
+# Median and maximum of each figure, into tests/bench/README.md between its markers.
+write_failovers() {
   jq -rs '
     def cell(f): map(f | select(. != null)) | sort
       | if length == 0 then "–" else "\(.[(length - 1) / 2 | floor] / 100 | round / 10) / \(.[-1] / 100 | round / 10)" end;
@@ -173,10 +172,5 @@ write_table() {
     row("from the switched route until a cache leads users to B (TTL 2 s)"; cell(.led)),
     row("floor: promote alone"; cell(.floor.promote)),
     row("floor: Nexus alone on that image"; cell(.floor.nexus)),
-    row("**whole / floor**"; ratio)' "$measured" >"$table"
-  awk -v table="$table" '
-    /^<!-- end of failovers -->$/ { skip = 0 }
-    !skip
-    /^<!-- failovers -->$/ { while ((getline line < table) > 0) print line; skip = 1 }' "$page" >"$page.new"
-  mv "$page.new" "$page"; cat "$table"; rm "$table"
+    row("**whole / floor**"; ratio)' "$measured" | write_table failovers
 }

@@ -40,6 +40,9 @@ volumes|driver|the driver in the exported volume|change_ pv '.spec.csi.driver = 
 volumes|nodeStageSecretRef|the Secret of the exported volume|change_ pv '.spec.csi.nodeStageSecretRef.name = "nobody"'
 storage|pool|the pool's number|set_ 's/pool_id: [0-9]*/pool_id: 99/'
 storage|image|a Ceph user without a key at b|set_ "s|$LAB/us/secrets/understudy.keyring|$LAB/us/secrets/watch.keyring|g"
+encryption|passphrase|an encrypted volume whose handle changes|change_ pv '.spec.csi.volumeAttributes += { encrypted: "true", encryptionKMSID: "vault" }'
+clone|is encrypted|an encrypted volume that is to be cloned|change_ pv '.spec.csi.volumeAttributes.encrypted = "true"'; set_ 's/takeover: promote/takeover: clone/'
+scheme|correct the scheme|https to a standby that serves http|set_ '/standby: { url/s/http:/https:/'
 restore.bundle|PersistentVolume|a claim without its volume|rm "$trial/bundle/pv.yaml"
 Secret|differs|a Secret that is left at b with another value|at_b_ create secret generic nexus-root-password --from-literal=password=old
 PersistentVolume|differs|a volume that is left at b with another image|left_volume

@@ -17,17 +17,17 @@ first_day() { # FILES
   add_files "$1"
   processes=$(pod_processes a)
   lap
-  run_init
+  run_init --drill
   lap init
   start_daemon
   soon 240 "the daemon guards the pair" guards
   lap "until the first recovery point"
-  expect "preflight finds nothing broken" understudy_ preflight
-  lap preflight
-
-  expect "a drill succeeds" understudy_ drill $pair --wait
-  cat "$LAB/run/silent" >&2
+  slowly 600 "the daemon has run the first drill by itself" recorded '.record == "run_ended"'
+  expect "it succeeded" ended_well
   lap "drill $(durations)"
+  expect "preflight finds nothing broken" understudy_ preflight
+  cat "$LAB/run/silent" >&2
+  lap preflight
   exports_follow_changes
   preflight_finds_obstacles
 
@@ -36,12 +36,12 @@ first_day() { # FILES
   first_outage "$1"
 }
 
-run_init() {
+run_init() { # [ARGUMENTS...]
   local files=$LAB/newcomer
   expect "one command sets up the pair" at us "$programs/understudy" init "$files" --yes --apply \
     --active "gz=$LAB/k8s/site-a/admin.kubeconfig" --standby "sh=$LAB/k8s/site-b/admin.kubeconfig" \
     --ceph "gz=$LAB/ceph/a/ceph.conf" --ceph "sh=$LAB/ceph/b/ceph.conf" --address "sh=${address[b]}" \
-    --tsig "$LAB/named/tsig" --notify "http://${address[users]}:8080/"
+    --tsig "$LAB/named/tsig" --notify "http://${address[users]}:8080/" "$@"
   cp "$LAB/run/silent" "$LAB/run/init.log"
   # As if it lay in /etc/understudy and /var/lib/understudy of a machine of its own.
   ln -sfn "$files/sh" "$LAB/us-newcomer"; desk=us-newcomer
@@ -65,6 +65,8 @@ first_outage() { # FILES
   expect "and what they upload now" eval 'upload newcomer/1 && comes_from b newcomer/1'
   expect "the volume at b has all $1 files" test "$(on_volume b "find $added -type f | wc -l")" = "$1"
   expect "the provisioner at b made it" is_provisioned b
+  expect "it has the data pool of its class, if there is one" test \
+    "$(rbd_at b info "rbd/$(image_of b)" --format json | jq -r '.data_pool // ""')" = "${LAB_DATA_POOL:-}"
   expect "the approval restarted no pod" test "$(pod_identity b)" = "$pod"
   journal_is_sound
   tell "with $1 files (steps in milliseconds):"; printf '%s\n' "${laps[@]}"

@@ -1,4 +1,4 @@
-# The tables of docs/performance.md, from the rows of docs/outages.jsonl. $table says which.
+# The tables of tests/bench/README.md, from the rows of tests/bench/results/outages.jsonl. $table says which.
 
 def seconds: . / 100 | round / 10;
 def median: (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;

@@ -4,10 +4,10 @@
 #   lagging               rbd-mirror at b stops for ten periods of recovery points, and a is killed while it catches up
 #   unsynced              the API server at a is down, and recovery points go on arriving
 #
-# Each round begins with `reset_sites` and a new state directory, and adds a row to docs/outages.jsonl. Start reading at `outage_round`.
+# Each round begins with `reset_sites` and a new state directory, and adds a row to tests/bench/results/outages.jsonl. Start reading at `outage_round`.
 # shellcheck shell=bash disable=SC2154,SC2034 # the variables are those of tests/lab/lab
 
-outage_rows=$root/docs/outages.jsonl
+outage_rows=$root/tests/bench/results/outages.jsonl
 # Two periods of the probe of Nexus.
 fenced_within_ms=10000
 

@@ -5,7 +5,7 @@
 # Add one as a function story_NAME, and its name to `stories`; what it may use stands below them.
 # shellcheck shell=bash
 
-stories=(split blind service disk storage control stalled frozen rights unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged volumes forced interrupted halfway)
+stories=(split blind service disk storage control stalled frozen rights points unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged volumes forced interrupted halfway)
 # After these B is active, or its rbd-mirror does not get over what its OSD did; the next story needs a new lab.
 spending=" unmoved standby killed hung isolated balancer obstacles crashes midsync stale addons ordered damaged volumes forced interrupted halfway "
 
@@ -187,6 +187,19 @@ story_rights() {
 user_may() { # MON-CAPS
   silent at b ceph -c "$LAB/ceph/b/ceph.conf" auth caps client.understudy mon "$1" osd 'profile rbd' mgr 'profile rbd'
 }
+
+# Each recovery point runs `sync` in the production pod, whose process 1 reaps no child. 10 s is the shortest period that the settings allow.
+story_points() {
+  local wanted=${LAB_POINTS:-30} processes
+  processes=$(pod_processes a)
+  told_anew eval "settings rbd | sed 's/takeover: promote/takeover: clone/'"
+  slowly $((wanted * 20)) "the daemon has begun $wanted recovery points" has_begun_points "$wanted"
+  expect "they were synced in the pod, and have arrived" seen '.point > now * 1000 - 34000'
+  told_anew settings rbd
+  soon 20 "the pod at a has $processes processes, as before" has_processes a "$processes"
+  say "  $(records '.record == "point_begun"' | grep -c .) points were begun, $(records '.record == "point_arrived"' | grep -c .) were seen complete at b"
+}
+has_begun_points() { [ "$(records '.record == "point_begun"' | grep -c .)" -ge "$1" ]; } # COUNT
 
 # B's own disk dies when A is lost already and a human has said yes; when it is back it is full.
 story_standby() {

@@ -6,7 +6,7 @@
 # After each, every upload that somebody had acknowledged is read. A row for each that was begun; whoever wants to begin anew removes it.
 # shellcheck shell=bash
 
-taken_over=$root/docs/takeovers.jsonl
+taken_over=$root/tests/bench/results/takeovers.jsonl
 
 takeovers() { # [TIMES] [KIND...]: until there are so many rows of each
   local times=1 turn kind wanted=()
@@ -193,7 +193,7 @@ one_drill() {
   row drill --argjson steps "$(durations)" '{ $steps }'
 }
 
-# Median and maximum of each figure, into docs/performance.md. The times of takeovers come from outages.sh, which shortens no timer.
+# Median and maximum of each figure, into tests/bench/README.md. The times of takeovers come from outages.sh, which shortens no timer.
 write_takeovers() {
   jq -rs '
     def cell(f): map(f | select(. != null)) | sort
@@ -214,7 +214,7 @@ write_takeovers() {
     "After \(map(select(.carried)) | length) takeovers users made \(sum(.carried)) uploads to B. Of these, \(sum(.astray)) were not intact at A after `return`."' "$taken_over" | write_table takeovers
 }
 write_table() { # MARKER: the standard input replaces what is between the markers
-  local page=$root/docs/performance.md table; table=$(mktemp)
+  local page=$root/tests/bench/README.md table; table=$(mktemp)
   cat >"$table"
   awk -v table="$table" -v marker="$1" '
     $0 == "<!-- end of " marker " -->" { skip = 0 }
