@@ -1,10 +1,11 @@
-# Values of the chart. Install it into the namespace `understudy`: there the daemon keeps the lease of each pair. For another
-# namespace, set `limits: { lease_namespace: … }` in the settings of each pair.
+# Values of the chart. Install it into the namespace `understudy`: there the daemon keeps the lease and the state of each pair. For
+# another namespace, set `limits: { lease_namespace: … }` in the settings of each pair.
 
 # What is installed:
-#   daemon   at the standby site: the daemon and its rights
-#   account  at the standby site: only its rights and a token, for a daemon on a machine outside the cluster
-#   fence    at the active site: the rights that the daemon needs there, and a token
+#   daemon    at the standby site: the daemon and its rights
+#   account   at the standby site: only its rights and a token, for a daemon on a machine outside the cluster
+#   fence     at the active site: the rights that the daemon needs there, and a token
+#   watchdog  anywhere: a daemon whose settings name no cluster, such as a watchdog or a switch. It gets no rights, and its Secrets are optional
 install: daemon
 
 # The protected Nexus: its custom resource, and the kind of that.
@@ -29,9 +30,18 @@ settings:
 settingsFrom: ""
 
 # Your build of deploy/Containerfile.
-image: understudy:0.1.0
+image: understudy:0.2.0
 # Names of Secrets for its registry.
 imagePullSecrets: []
+
+# Empty: a new installation gets 2, and an upgrade keeps the number. It gets 1 if nodeSelector names one node, or if the settings lack
+# `replication`, which two replicas need unless they are a watchdog. On a cluster of one node, write 1. With `helm template`, which Argo CD
+# uses, the chart cannot see what is installed: write the number.
+replicas:
+# Whether each replica needs a node of its own: `required` or `preferred`. An `affinity.podAntiAffinity` replaces it.
+separateNodes: required
+# With more than one replica, a drain leaves one running.
+podDisruptionBudget: true
 
 # Names of Secrets with the files that the settings name. The pod has them where a machine has them, below /etc/understudy, and waits
 # until they exist. docs/container.md has the commands that create them.
@@ -40,19 +50,56 @@ secrets:
   own: understudy             # the directory secrets/: passwords, tokens, keys
   bundle: understudy-bundle   # the directory nexus-ddrs/: the exported objects of Nexus
 
-# The volume of the journal. It must not be on the mirrored pool, because the daemon must work while that pool is promoted: choose
-# a class that does not depend on the mirrored Ceph cluster. Neither value can be changed later. Uninstalling keeps the volume.
+# Each replica has its journal on a volume of its own. It must not be on the mirrored pool, because the daemon must work while that pool
+# is promoted: choose a class that does not depend on the mirrored Ceph cluster. A failover needs only one of the volumes. These values
+# cannot be changed later. Uninstalling keeps the volumes.
 state:
   storageClass: local-path
   size: 1Gi
+  # No volumes: a pod can move to any node, but its journal, and with it the history and the reports, ends with the pod.
+  emptyDir: false
 
 # Request and limit at once. Each image is promoted by its own `rbd`, all at the same time: with more images, raise `memory`.
 resources:
   cpu: "1"
   memory: 2Gi
 
-# Keep the pod on one node: on another one the difference between the clocks is unknown until the active site was probed again.
+# As in a pod.
 nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+# For example hooks, a CA or a TLS certificate.
+extraVolumes: []
+extraVolumeMounts: []
+
+# For every object but the namespace of Nexus and the claims.
+commonLabels: {}
+commonAnnotations: {}
+podLabels: {}
+podAnnotations: {}
+
+# The web UI and the API. The settings need `listen: { address: '0.0.0.0:7070', tls: …, tokens: … }`, and the controller must use HTTPS
+# to reach the pods. The chart sets the annotation for ingress-nginx.
+ingress:
+  enabled: false
+  host: ""
+  className: ""
+  tlsSecret: ""   # empty: the controller's default certificate
+  labels: {}
+  annotations: {}
+
+# For the Prometheus Operator. The settings need `listen: { address: '0.0.0.0:7070', metrics: true }`.
+serviceMonitor:
+  enabled: false
+  labels: {}     # those that your Prometheus selects, such as { release: prometheus }
+  endpoint: {}   # more fields of the endpoint, such as `interval`; with `listen.tls`: `scheme: https` and `tlsConfig`
+# The rules of alerts.yaml beside this file.
+prometheusRule:
+  enabled: false
+  labels: {}
+  alertLabels: {}   # added to every alert, such as { team: platform }
+  runbookUrl: ""    # where you publish docs/on-call.md; every alert links to its section there
 
 # Environment variables of the daemon, such as HTTPS_PROXY and NO_PROXY.
 env: {}

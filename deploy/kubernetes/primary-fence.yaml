@@ -9,7 +9,7 @@ metadata: { name: understudy-fence, namespace: nexus-dr }
 # The control plane writes the token of the account here. It does not expire; to revoke it, delete this Secret.
 apiVersion: v1
 kind: Secret
-metadata: { name: understudy-fence, namespace: nexus-dr, annotations: { kubernetes.io/service-account.name: understudy-fence } }
+metadata: { name: understudy-fence, namespace: nexus-dr, annotations: {"kubernetes.io/service-account.name":"understudy-fence"} }
 type: kubernetes.io/service-account-token
 ---
 apiVersion: rbac.authorization.k8s.io/v1

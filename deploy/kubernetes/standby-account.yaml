@@ -17,7 +17,7 @@ metadata: { name: understudy, namespace: understudy }
 # The control plane writes the token of the account here. It does not expire; to revoke it, delete this Secret.
 apiVersion: v1
 kind: Secret
-metadata: { name: understudy-token, namespace: understudy, annotations: { kubernetes.io/service-account.name: understudy } }
+metadata: { name: understudy-token, namespace: understudy, annotations: {"kubernetes.io/service-account.name":"understudy"} }
 type: kubernetes.io/service-account-token
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -86,12 +86,14 @@ rules:
   # Only `understudy reprotect` deletes one, for the volume that an operator has named: csi-addons then disables its mirror.
   - { apiGroups: [replication.storage.openshift.io], resources: [volumereplications], verbs: [delete] }
 ---
-# The lease of each pair is in the daemon's own namespace: `limits: { lease_namespace: understudy }`.
+# The lease and the state of each pair are in the daemon's own namespace: `limits: { lease_namespace: understudy }`.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: { name: understudy-lease, namespace: understudy }
 rules:
   - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
+  # For `replication`: state, exports and forwarded commands, which another replica or a new machine needs for a failover.
+  - { apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update] }
 ---
 # With `quiesce: { deployment: … }`, rbd-mirror is scaled down during the promote. Meanwhile a label on the Deployment prevents Rook's operator
 # from scaling it up again. Kubernetes can not grant the right to set a label only. Without the second rule the step continues and reports

@@ -1,8 +1,9 @@
 # Made from deploy/chart by deploy/render: edit a copy, or install the chart, which takes your names as values.
-# understudy for the cluster of the standby site: one replica, with its journal on a volume of its own.
+# understudy for the cluster of the standby site: two replicas on different nodes, each with its journal on a volume of its own.
+# They need `replication` in the settings. Without it, or on a cluster of one node, set `replicas: 1` and remove the PodDisruptionBudget.
 #
-# The volume must not be on the mirrored pool, because the daemon must work while that pool is promoted. It must not be an emptyDir
-# either: a failover in progress would be lost. Set storageClassName to a class that does not depend on the mirrored Ceph cluster.
+# The volumes must not be on the mirrored pool, because the daemon must work while that pool is promoted. Set storageClassName to a
+# class that does not depend on the mirrored Ceph cluster.
 # The namespace of the pair is `nexus-dr` here, as in the examples. If your cluster has no namespace `rook-ceph` or `csi-addons-system`,
 # remove the objects in it: the API server refuses them.
 apiVersion: v1
@@ -13,6 +14,11 @@ metadata: { name: understudy }
 apiVersion: v1
 kind: Namespace
 metadata: { name: nexus-dr, annotations: { helm.sh/resource-policy: keep } }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: understudy, namespace: understudy }
+spec: { minAvailable: 1, selector: { matchLabels: { app.kubernetes.io/name: understudy } } }
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -84,12 +90,14 @@ rules:
   # Only `understudy reprotect` deletes one, for the volume that an operator has named: csi-addons then disables its mirror.
   - { apiGroups: [replication.storage.openshift.io], resources: [volumereplications], verbs: [delete] }
 ---
-# The lease of each pair is in the daemon's own namespace: `limits: { lease_namespace: understudy }`.
+# The lease and the state of each pair are in the daemon's own namespace: `limits: { lease_namespace: understudy }`.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: { name: understudy-lease, namespace: understudy }
 rules:
   - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
+  # For `replication`: state, exports and forwarded commands, which another replica or a new machine needs for a failover.
+  - { apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update] }
 ---
 # With `quiesce: { deployment: … }`, rbd-mirror is scaled down during the promote. Meanwhile a label on the Deployment prevents Rook's operator
 # from scaling it up again. Kubernetes can not grant the right to set a label only. Without the second rule the step continues and reports
@@ -138,10 +146,10 @@ metadata: { name: understudy-csi-addons, namespace: csi-addons-system }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy-csi-addons }
 subjects: [{ kind: ServiceAccount, name: understudy, namespace: understudy }]
 ---
-# For the StatefulSet, and for a Prometheus that scrapes the metrics.
+# Its name resolves to every replica that is ready. Each of them serves the web UI, the API and its own metrics.
 apiVersion: v1
 kind: Service
-metadata: { name: understudy, namespace: understudy, labels: { app.kubernetes.io/name: understudy } }
+metadata: { name: understudy, namespace: understudy, labels: {"app.kubernetes.io/name":"understudy"} }
 spec: { clusterIP: None, selector: { app.kubernetes.io/name: understudy }, ports: [{ name: http, port: 7070 }] }
 ---
 apiVersion: apps/v1
@@ -149,24 +157,42 @@ kind: StatefulSet
 metadata: { name: understudy, namespace: understudy }
 spec:
   serviceName: understudy
-  replicas: 1
+  replicas: 2
+  # An update stops one pod at a time, and only while all others are ready. With `Parallel` it could stop the last one that runs.
+  podManagementPolicy: OrderedReady
+  # A new pod probes for this long before the next one is stopped.
+  minReadySeconds: 30
   selector: { matchLabels: { app.kubernetes.io/name: understudy } }
   template:
-    metadata: { labels: { app.kubernetes.io/name: understudy } }
+    metadata: { labels: {"app.kubernetes.io/name":"understudy"} }
     spec:
       serviceAccountName: understudy
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/name: understudy
+            topologyKey: kubernetes.io/hostname
       # The daemon stops within seconds. The rest of the time is for a promote in progress, which must not be killed. One that still
       # runs after an hour was paged as hanging long before.
       terminationGracePeriodSeconds: 3600
       securityContext: { runAsNonRoot: true, runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, seccompProfile: { type: RuntimeDefault } }
       containers:
         - name: understudy
-          image: understudy:0.1.0
+          image: understudy:0.2.0
           args: [run, --config, /etc/understudy/understudy.yaml]
+          env:
+            - { name: UNDERSTUDY_REPLICA_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
           securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
           ports: [{ name: http, containerPort: 7070 }]
-          # No readinessProbe: no traffic is routed here. The livenessProbe fails only after three minutes without an answer, and never
-          # while a promote runs.
+          # Asks on the local socket, because the settings need no `listen`. 4 means that no daemon answers.
+          readinessProbe:
+            exec: { command: [sh, -c, 'understudy status >/dev/null; [ $? != 4 ]'] }
+            initialDelaySeconds: 3
+            periodSeconds: 10
+            timeoutSeconds: 10
+          # Fails only after three minutes without an answer, and never while a promote runs.
           livenessProbe:
             exec: { command: [/usr/bin/container-entry, live] }
             initialDelaySeconds: 60

@@ -14,3 +14,40 @@
 {{- define "understudy.subjects" -}}
 subjects: [{ kind: ServiceAccount, name: understudy, namespace: {{ .Release.Namespace }} }]
 {{- end }}
+
+{{/* Not empty if this release runs pods. */}}
+{{- define "understudy.runs" -}}
+{{- if has .Values.install (list "daemon" "watchdog") }}yes{{ end }}
+{{- end }}
+
+{{/*
+The user's labels and annotations, to be put before the closing brace of an object's metadata.
+Takes a list: the root, then optionally the labels and the annotations of this object, which win.
+*/}}
+{{- define "understudy.more" -}}
+{{- $given := concat . (list dict dict) }}
+{{- $values := (first .).Values }}
+{{- with merge dict (index $given 1 | default dict) ($values.commonLabels | default dict) }}, labels: {{ toJson . }}{{ end }}
+{{- with merge dict (index $given 2 | default dict) ($values.commonAnnotations | default dict) }}, annotations: {{ toJson . }}{{ end }}
+{{- end }}
+
+{{/* Not empty if the daemon needs `replication` for a second replica, and its settings can be seen to lack it. */}}
+{{- define "understudy.lacksReplication" -}}
+{{- $settings := .Values.settings }}
+{{- with .Values.settingsFrom }}{{ $settings = dig "data" "understudy.yaml" "" (lookup "v1" "ConfigMap" $.Release.Namespace .) }}{{ end }}
+{{- if and $settings (eq .Values.install "daemon") (not (hasKey (.Values.env | default dict) "UNDERSTUDY__REPLICATION__ENCRYPTION_KEY")) }}
+{{- if kindIs "string" $settings }}{{ $settings = fromYaml $settings }}{{ end }}
+{{- if not $settings.replication }}yes{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* The number of replicas. An upgrade changes it only if the value `replicas` says so. */}}
+{{- define "understudy.replicas" -}}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace "understudy" }}
+{{- $pinned := hasKey (.Values.nodeSelector | default dict) "kubernetes.io/hostname" }}
+{{- if .Values.replicas }}{{ .Values.replicas }}
+{{- else if $installed }}{{ max 1 $installed.spec.replicas }}
+{{- else if or .Release.IsUpgrade $pinned (include "understudy.lacksReplication" .) }}1
+{{- else }}2
+{{- end }}
+{{- end }}

@@ -1,4 +1,4 @@
-{{- if ne .Values.install "fence" }}
+{{- if has .Values.install (list "daemon" "account") }}
 {{- with .Values.nexus }}
 {{- if include "understudy.creates" $ }}
 # Uninstalling the chart keeps it.
@@ -9,20 +9,20 @@ metadata: { name: {{ .namespace }}, annotations: { helm.sh/resource-policy: keep
 {{- end }}
 apiVersion: v1
 kind: ServiceAccount
-metadata: { name: understudy, namespace: {{ $.Release.Namespace }} }
+metadata: { name: understudy, namespace: {{ $.Release.Namespace }}{{ include "understudy.more" (list $) }} }
 ---
 {{- if eq $.Values.install "account" }}
 # The control plane writes the token of the account here. It does not expire; to revoke it, delete this Secret.
 apiVersion: v1
 kind: Secret
-metadata: { name: understudy-token, namespace: {{ $.Release.Namespace }}, annotations: { kubernetes.io/service-account.name: understudy } }
+metadata: { name: understudy-token, namespace: {{ $.Release.Namespace }}{{ include "understudy.more" (list $ dict (dict "kubernetes.io/service-account.name" "understudy")) }} }
 type: kubernetes.io/service-account-token
 ---
 {{- end }}
 # Only the rights that the steps need in the pair's namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata: { name: understudy, namespace: {{ .namespace }} }
+metadata: { name: understudy, namespace: {{ .namespace }}{{ include "understudy.more" (list $) }} }
 rules:
   - { apiGroups: [""], resources: [secrets, configmaps], verbs: [get, create, patch] }
   - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, create, patch] }
@@ -34,7 +34,7 @@ rules:
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata: { name: understudy, namespace: {{ .namespace }} }
+metadata: { name: understudy, namespace: {{ .namespace }}{{ include "understudy.more" (list $) }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy }
 {{ include "understudy.subjects" $ }}
 ---
@@ -42,7 +42,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy }
 # the mark of its run, and no other is touched.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata: { name: understudy-clone, namespace: {{ .namespace }} }
+metadata: { name: understudy-clone, namespace: {{ .namespace }}{{ include "understudy.more" (list $) }} }
 rules:
   - { apiGroups: [""], resources: [secrets, configmaps, persistentvolumeclaims], verbs: [delete] }
   - { apiGroups: [""], resources: [pods], verbs: [create, patch, delete] } # a pod makes the clone read-only before Nexus starts
@@ -57,14 +57,14 @@ rules:
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata: { name: understudy-clone, namespace: {{ .namespace }} }
+metadata: { name: understudy-clone, namespace: {{ .namespace }}{{ include "understudy.more" (list $) }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy-clone }
 {{ include "understudy.subjects" $ }}
 ---
 {{- end }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
-metadata: { name: understudy-clone }
+metadata: { name: understudy-clone{{ include "understudy.more" (list $) }} }
 rules:
   - { apiGroups: [""], resources: [persistentvolumes], verbs: [delete] }
   # `understudy reprotect` stops the Nexus that users have left, and proves that no node has its volume.
@@ -76,20 +76,22 @@ rules:
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
-metadata: { name: understudy-clone }
+metadata: { name: understudy-clone{{ include "understudy.more" (list $) }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: understudy-clone }
 {{ include "understudy.subjects" . }}
 ---
-# The lease of each pair is in the daemon's own namespace: `limits: { lease_namespace: {{ .Release.Namespace }} }`.
+# The lease and the state of each pair are in the daemon's own namespace: `limits: { lease_namespace: {{ .Release.Namespace }} }`.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata: { name: understudy-lease, namespace: {{ .Release.Namespace }} }
+metadata: { name: understudy-lease, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $) }} }
 rules:
   - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
+  # For `replication`: state, exports and forwarded commands, which another replica or a new machine needs for a failover.
+  - { apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata: { name: understudy-lease, namespace: {{ .Release.Namespace }} }
+metadata: { name: understudy-lease, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $) }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy-lease }
 {{ include "understudy.subjects" . }}
 {{- with .Values.rook }}
@@ -100,14 +102,14 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy-lea
 # that the label is missing.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata: { name: understudy-quiesce, namespace: {{ .namespace }} }
+metadata: { name: understudy-quiesce, namespace: {{ .namespace }}{{ include "understudy.more" (list $) }} }
 rules:
   - { apiGroups: [apps], resources: [deployments/scale], resourceNames: [{{ .deployment }}], verbs: [get, patch] }
   - { apiGroups: [apps], resources: [deployments], resourceNames: [{{ .deployment }}], verbs: [get, patch] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata: { name: understudy-quiesce, namespace: {{ .namespace }} }
+metadata: { name: understudy-quiesce, namespace: {{ .namespace }}{{ include "understudy.more" (list $) }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy-quiesce }
 {{ include "understudy.subjects" $ }}
 {{- end }}
@@ -118,13 +120,13 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy-qui
 # If csi-addons promotes: its Lease shows whether it is running.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata: { name: understudy-csi-addons, namespace: {{ .namespace }} }
+metadata: { name: understudy-csi-addons, namespace: {{ .namespace }}{{ include "understudy.more" (list $) }} }
 rules:
   - { apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [{{ .lease }}], verbs: [get] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata: { name: understudy-csi-addons, namespace: {{ .namespace }} }
+metadata: { name: understudy-csi-addons, namespace: {{ .namespace }}{{ include "understudy.more" (list $) }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy-csi-addons }
 {{ include "understudy.subjects" $ }}
 {{- end }}
@@ -133,7 +135,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy-csi
 # Volumes and namespaces are cluster-scoped. Here is no right to delete.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
-metadata: { name: understudy }
+metadata: { name: understudy{{ include "understudy.more" (list $) }} }
 rules:
   - { apiGroups: [""], resources: [persistentvolumes], verbs: [get, create, patch] }
   - { apiGroups: [""], resources: [namespaces], verbs: [get, create, patch] }
@@ -144,7 +146,7 @@ rules:
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
-metadata: { name: understudy }
+metadata: { name: understudy{{ include "understudy.more" (list $) }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: understudy }
 {{ include "understudy.subjects" . }}
 {{- end }}

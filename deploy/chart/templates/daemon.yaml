@@ -1,21 +1,51 @@
-{{- if eq .Values.install "daemon" }}
-# For the StatefulSet, and for a Prometheus that scrapes the metrics.
+{{- /* After `helm upgrade --reuse-values` from an older chart the newer values are absent: absent must mean the default. */}}
+{{- if include "understudy.runs" . }}
+{{- $name := dict "app.kubernetes.io/name" "understudy" }}
+{{- $replicas := include "understudy.replicas" . | int }}
+{{- $watchdog := eq .Values.install "watchdog" }}
+{{- $optional := ternary ", optional: true" "" $watchdog }}
+{{- if and (gt $replicas 1) (include "understudy.lacksReplication" .) }}
+{{- fail "two replicas need `replication: { encryption_key: file:secrets/exports }` in the settings. Add it, or set replicas=1. If the settings name no cluster, set install=watchdog" }}
+{{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "understudy" }}
+{{- if ne (empty .spec.volumeClaimTemplates) (not (empty $.Values.state.emptyDir)) }}
+{{- fail (printf "state.emptyDir cannot be changed by an upgrade: keep it at %t, or uninstall first" (empty .spec.volumeClaimTemplates)) }}
+{{- end }}
+{{- end }}
+# Its name resolves to every replica that is ready. Each of them serves the web UI, the API and its own metrics.
 apiVersion: v1
 kind: Service
-metadata: { name: understudy, namespace: {{ .Release.Namespace }}, labels: { app.kubernetes.io/name: understudy } }
+metadata: { name: understudy, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $ $name) }} }
 spec: { clusterIP: None, selector: { app.kubernetes.io/name: understudy }, ports: [{ name: http, port: 7070 }] }
+{{- if and (gt $replicas 1) (ne (toString .Values.podDisruptionBudget) "false") }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: understudy, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $) }} }
+spec: { minAvailable: 1, selector: { matchLabels: { app.kubernetes.io/name: understudy } } }
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: { name: understudy, namespace: {{ .Release.Namespace }} }
+metadata: { name: understudy, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $) }} }
 spec:
   serviceName: understudy
-  replicas: 1
+  replicas: {{ $replicas }}
+  # An update stops one pod at a time, and only while all others are ready. With `Parallel` it could stop the last one that runs.
+  podManagementPolicy: OrderedReady
+  {{- if gt $replicas 1 }}
+  # A new pod probes for this long before the next one is stopped.
+  minReadySeconds: 30
+  {{- end }}
   selector: { matchLabels: { app.kubernetes.io/name: understudy } }
   template:
-    metadata: { labels: { app.kubernetes.io/name: understudy } }
+    metadata: { {{ include "understudy.more" (list $ (merge dict $name (.Values.podLabels | default dict)) .Values.podAnnotations) | trimPrefix ", " }} }
     spec:
+      {{- if $watchdog }}
+      automountServiceAccountToken: false
+      {{- else }}
       serviceAccountName: understudy
+      {{- end }}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets:
         {{- range . }}
@@ -25,6 +55,22 @@ spec:
       {{- with .Values.nodeSelector }}
       nodeSelector: {{ toJson . }}
       {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{ toJson . }}
+      {{- end }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      {{- $affinity := deepCopy (.Values.affinity | default dict) }}
+      {{- if and (gt $replicas 1) (not (hasKey $affinity "podAntiAffinity")) }}
+      {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $name) }}
+      {{- $required := dict "requiredDuringSchedulingIgnoredDuringExecution" (list $term) }}
+      {{- $preferred := dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term)) }}
+      {{- $_ := set $affinity "podAntiAffinity" (eq (toString .Values.separateNodes) "preferred" | ternary $preferred $required) }}
+      {{- end }}
+      {{- with $affinity }}
+      affinity: {{- toYaml . | nindent 8 }}
+      {{- end }}
       # The daemon stops within seconds. The rest of the time is for a promote in progress, which must not be killed. One that still
       # runs after an hour was paged as hanging long before.
       terminationGracePeriodSeconds: 3600
@@ -33,16 +79,20 @@ spec:
         - name: understudy
           image: {{ .Values.image }}
           args: [run, --config, /etc/understudy/understudy.yaml]
-          {{- with .Values.env }}
           env:
-            {{- range $name, $value := . }}
-            - { name: {{ $name }}, value: {{ $value | toString | toJson }} }
+            - { name: UNDERSTUDY_REPLICA_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            {{- range $variable, $value := .Values.env }}
+            - { name: {{ $variable }}, value: {{ $value | toString | toJson }} }
             {{- end }}
-          {{- end }}
           securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
           ports: [{ name: http, containerPort: 7070 }]
-          # No readinessProbe: no traffic is routed here. The livenessProbe fails only after three minutes without an answer, and never
-          # while a promote runs.
+          # Asks on the local socket, because the settings need no `listen`. 4 means that no daemon answers.
+          readinessProbe:
+            exec: { command: [sh, -c, 'understudy status >/dev/null; [ $? != 4 ]'] }
+            initialDelaySeconds: 3
+            periodSeconds: 10
+            timeoutSeconds: 10
+          # Fails only after three minutes without an answer, and never while a promote runs.
           livenessProbe:
             exec: { command: [/usr/bin/container-entry, live] }
             initialDelaySeconds: 60
@@ -68,23 +118,33 @@ spec:
             - { name: nexus, mountPath: /etc/understudy/nexus, readOnly: true }
             - { name: ceph, mountPath: /etc/ceph, readOnly: true }
             - { name: tmp, mountPath: /tmp }
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         {{- with .Values.secrets }}
         - name: files
           projected:
             defaultMode: 0440
             sources:
-              - secret: { name: {{ .files }} }
+              - secret: { name: {{ .files }}{{ $optional }} }
               - configMap: { name: {{ $.Values.settingsFrom | default "understudy" }} }
-        - { name: secrets, secret: { secretName: {{ .own }}, defaultMode: 0440 } }
-        - { name: bundle, secret: { secretName: {{ .bundle }}, defaultMode: 0440 } }
+        - { name: secrets, secret: { secretName: {{ .own }}, defaultMode: 0440{{ $optional }} } }
+        - { name: bundle, secret: { secretName: {{ .bundle }}, defaultMode: 0440{{ $optional }} } }
         - { name: nexus, secret: { secretName: understudy-nexus, defaultMode: 0440, optional: true } }
-        - { name: ceph, secret: { secretName: {{ .files }}, defaultMode: 0440 } }
+        - { name: ceph, secret: { secretName: {{ .files }}, defaultMode: 0440{{ $optional }} } }
         {{- end }}
         - { name: tmp, emptyDir: { medium: Memory, sizeLimit: 16Mi } }
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+  {{- if .Values.state.emptyDir }}
+        - { name: state, emptyDir: {} }
+  {{- else }}
   volumeClaimTemplates:
     - metadata: { name: state }
       {{- with .Values.state }}
       spec: { accessModes: [ReadWriteOnce], storageClassName: {{ .storageClass }}, resources: { requests: { storage: {{ .size }} } } }
       {{- end }}
+  {{- end }}
 {{- end }}

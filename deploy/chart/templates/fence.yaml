@@ -2,17 +2,17 @@
 {{- with .Values.nexus }}
 apiVersion: v1
 kind: ServiceAccount
-metadata: { name: understudy-fence, namespace: {{ .namespace }} }
+metadata: { name: understudy-fence, namespace: {{ .namespace }}{{ include "understudy.more" (list $) }} }
 ---
 # The control plane writes the token of the account here. It does not expire; to revoke it, delete this Secret.
 apiVersion: v1
 kind: Secret
-metadata: { name: understudy-fence, namespace: {{ .namespace }}, annotations: { kubernetes.io/service-account.name: understudy-fence } }
+metadata: { name: understudy-fence, namespace: {{ .namespace }}{{ include "understudy.more" (list $ dict (dict "kubernetes.io/service-account.name" "understudy-fence")) }} }
 type: kubernetes.io/service-account-token
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata: { name: understudy-fence, namespace: {{ .namespace }} }
+metadata: { name: understudy-fence, namespace: {{ .namespace }}{{ include "understudy.more" (list $) }} }
 rules:
   # Only the custom resource that is fenced, by its name.
   - { apiGroups: [{{ .apiGroup }}], resources: [{{ .plural }}], resourceNames: [{{ .name }}], verbs: [get, delete] }
@@ -29,13 +29,13 @@ rules:
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata: { name: understudy-fence, namespace: {{ .namespace }} }
+metadata: { name: understudy-fence, namespace: {{ .namespace }}{{ include "understudy.more" (list $) }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: understudy-fence }
 subjects: [{ kind: ServiceAccount, name: understudy-fence, namespace: {{ .namespace }} }]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
-metadata: { name: understudy-fence }
+metadata: { name: understudy-fence{{ include "understudy.more" (list $) }} }
 rules:
   - { apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [get, list, watch] }
   # If a pod was deleted by force, a released volume proves that it has ended only while its node is Ready.
@@ -49,7 +49,7 @@ rules:
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
-metadata: { name: understudy-fence }
+metadata: { name: understudy-fence{{ include "understudy.more" (list $) }} }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: understudy-fence }
 subjects: [{ kind: ServiceAccount, name: understudy-fence, namespace: {{ .namespace }} }]
 {{- end }}

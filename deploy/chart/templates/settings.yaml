@@ -1,4 +1,4 @@
-{{- if eq .Values.install "daemon" }}
+{{- if include "understudy.runs" . }}
 {{- if and .Values.settings .Values.settingsFrom }}{{ fail "settings and settingsFrom: only one of them" }}{{ end }}
 {{- if not (or .Values.settings .Values.settingsFrom) }}
 {{- fail "the daemon needs its settings: --set-file settings=understudy.yaml, or --set settingsFrom=CONFIGMAP" }}
@@ -6,7 +6,7 @@
 {{- with .Values.settings }}
 apiVersion: v1
 kind: ConfigMap
-metadata: { name: understudy, namespace: {{ $.Release.Namespace }} }
+metadata: { name: understudy, namespace: {{ $.Release.Namespace }}{{ include "understudy.more" (list $) }} }
 data:
   understudy.yaml: |
     {{- kindIs "string" . | ternary . (toYaml .) | trim | nindent 4 }}
