@@ -1,4 +1,4 @@
-# browser.sh - two outages as people meet them: the link from the pager is opened in a real browser, by a viewer, on a phone, and in
+# browser.sh - two outages that are answered in a real browser: the link from the pager is opened by a viewer, on a phone, and in
 # Chinese by keyboard alone; a real nginx logs people in. Pictures of the screens are left in $LAB/pictures.
 # shellcheck shell=bash
 
@@ -7,7 +7,7 @@ browser() {
   (cd "$root" && cargo build --workspace --quiet --locked "${as[@]}" --bin lab_browser)
   if [ ! -e "$LAB/ready" ]; then LAB_TAKEOVER=clone up; fi
   takes_over_on_a_clone || die "the daemon of this lab promotes: lab down, then again"
-  story=browser
+  scenario=browser
   noted answered_in_a_browser
 }
 
@@ -17,26 +17,26 @@ answered_in_a_browser() {
   ( umask 077
     for person in maria victor; do openssl rand -hex 16 >"$secrets/$person"; done
     silent openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=understudy -keyout "$secrets/page.key" -out "$secrets/page.crt" )
-  told_anew settings_with_page
+  restart_with settings_with_page
   start_login_proxy
   for person in phone keyboard; do
     begin_writing
-    tell "a is killed"; strike KILL a
-    soon 90 "the pager rings" pager_heard understudy.request.v1 "https://$page/questions/"
+    announce "a is killed"; send_signal KILL a
+    soon 90 "the pager is notified" pager_received understudy.request.v1 "https://$page/questions/"
     soon 300 "Nexus is ready at b" answered
     expect "behind nginx maria may answer" shown_by_proxy maria 'value="approve"'
     expect "and victor may not, whoever he claims to be" shown_by_proxy victor 'You may read, but not answer'
     expect "a name from elsewhere counts for nothing" test "$(at users curl -sk -o /dev/null -w '%{http_code}' -H 'X-User: maria' "https://$page/")" = 401
-    expect "a viewer opens the link, and can not answer" opens viewer victor
+    expect "a viewer opens the link, and cannot answer" opens viewer victor
     expect "it is answered by $person, followed to its end, and its report is read" opens $person maria
     expect "the takeover has succeeded" ended_well
     soon 60 "users upload to b" uploads_to b 0
     restart a >/dev/null
     soon 120 "a is seen again" seen '[.signals[] | select(.name == "web" or .name == "api") | .state.state] | all(. == "up")'
-    expect "users are led back" understudy_ return $pair --wait
+    expect "the service returns" understudy_ return $pair --wait
     end_writing
   done
-  expect "the journal keeps every rule" understudy_ journal verify
+  expect "the journal verifies" understudy_ journal verify
 }
 
 opens() { # HOW WHO

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# by-hand.sh - a failover of tests/lab/lab as a perfect operator would do it: the steps of the daemon with kubectl, rbd, nsupdate
-# and curl, without a moment of thinking, looking again each second. What the daemon's times are compared with: tests/lab/measure.
+# by-hand.sh - a failover in the lab as a script: the steps of the daemon with kubectl, rbd, nsupdate
+# and curl, polling once a second. `lab measure` compares the daemon with it.
 #
 #   by-hand.sh blocklist|stop     how the local rbd-mirror is kept from the image: its client is refused by the OSDs, or the
 #                                 daemon is stopped as an orchestrator does it, with SIGTERM, and SIGKILL after 30 s

@@ -11,6 +11,7 @@
 # With a kubelet also: attacher resizer snapshotter snapshot-controller.
 # Environment: CSI_LAB (/tmp/csi-lab), its directory; CEPH_LAB (/tmp/ceph-lab), the LAB of ceph-lab.sh; K8S_LAB (/tmp/k8s-lab), the LAB_DIR
 # of k8s-lab.sh; UNDERSTUDY_CSI and KUBE_BIN, as parts.sh names them; CSI_EVERY (1h), how often a mirrored image has a snapshot;
+# CSI_DATA_POOL: the `dataPool` of the StorageClass, if any;
 # CSI_PLACE: not empty, if it runs in a network of the site's own already; CSI_KUBELET: the directory of a running kubelet, in whose mount
 # namespace this must then run. The driver then mounts volumes for the node node-SITE, each by an rbd-fuse (SITE/run/rbd-fuse-*.pid).
 # SITE/etc holds config.json and cluster-mapping.json in ceph-csi's form; both may be edited while all runs.

@@ -11,7 +11,7 @@ failback() { # [PART...]: they build on each other, in this order
   [ $# -gt 0 ] || parts=(exact interrupted unknown cost)
   if [ ! -e "$LAB/ready" ]; then LAB_TAKEOVER=clone LAB_VOLUME=${LAB_VOLUME:-3Gi} up; fi
   takes_over_on_a_clone || die "the daemon of this lab promotes: lab down, then again"
-  for part in "${parts[@]}"; do story="failback $part"; noted "failback_$part"; done
+  for part in "${parts[@]}"; do scenario="failback $part"; noted "failback_$part"; done
 }
 
 contents() { at users "$here/contents.py" "$1" "http://${address[$2]}:$port" "${@:3}"; } # COMMAND SITE ARGUMENTS...
@@ -33,7 +33,7 @@ old_site_is_back() {
 failback_exact() {
   local lists=$LAB/users/lists own='^file (files/late/|packages/pool/l/late/)'
   mkdir -p "$lists"
-  soon 120 "peace" at_peace
+  soon 120 "the pair is healthy" is_healthy
   expect "users work at a" contents first a "$lists"
   # What is uploaded in the last seconds before a recovery point counts as late.
   has_new_point 10000
@@ -44,7 +44,7 @@ failback_exact() {
   expect "a takes uploads that b does not get" contents late a "$lists"
   contents list a | grep -E "$own" >"$lists/only-at-a"
   soon 30 "they are on its disk" on_volume a 'sleep 1; sync -f .'
-  tell "a is killed"; strike KILL a
+  announce "a is killed"; send_signal KILL a
   expect "the daemon goes on" understudy_ resume "$pair"
   takes_over
   expect "users work at b" contents work b "$lists" 0
@@ -53,12 +53,12 @@ failback_exact() {
   old_site_is_back
   understudy_ return "$pair" --dry-run
   expect "the service returns" returns
-  tell "steps in milliseconds: $(durations)"
+  announce "steps in milliseconds: $(durations)"
   expect "a has all that b had, and its own late uploads" holds a "$lists/expected"
   expect "only the file that both have changed is listed" test \
-    "$(cat "$LAB/$desk"/state/runs/*/only-at-the-old-site.txt)" = "files/both: it was changed at both sites"
+    "$(cat "$LAB/$daemon_dir"/state/runs/*/only-at-the-old-site.txt)" = "files/both: it was changed at both sites"
   from_record=$(newest)
-  tell "a is killed again"; strike KILL a
+  announce "a is killed again"; send_signal KILL a
   takes_over
   expect "b has all of it" holds b "$lists/expected"
 }
@@ -73,25 +73,25 @@ failback_interrupted() {
   expect "the return begins" understudy_ return "$pair"
   crash_in survey carry preserve copy-back
   pause=0.2 soon 200 "a part is copied" has_copied
-  strike KILL us/understudy; restart us/understudy
+  send_signal KILL us/understudy; restart us/understudy
   soon 20 "the daemon answers again" understudy_ status
-  tell "the link to a is cut"; sever a
+  announce "the link to a is cut"; cut_cable a
   soon 400 "the copy has failed, and waits" recorded '.step == "copy-back" and (.key == "interrupted" or .result.failed)'
   expect "users still upload to b" upload during/1
-  mend a
+  repair_cable a
   soon 600 "the copy is complete" recorded '.record == "intent" and .step == "hand-over"'
   crash_in hand-over home verify route-0 discard
   soon 400 "the return has succeeded" ended_well
-  tell "$(detail copy-back)"
+  announce "$(detail copy-back)"
   expect "a has all that b had" holds a "$lists/expected"
   expect "and the large file" test "$(on_volume a 'md5sum <large; rm large')" = "$digest"
   expect "and the upload of meanwhile" comes_from a during/1
   expect "the copy at b is equal, too" mirror_is_equal
   kept=$(rbd_at a snap ls "rbd/$image" --format json | jq -r 'map(.name | select(startswith("understudy-kept-")))[0]')
   opens_kept "$kept"
-  expect "the journal keeps every rule" understudy_ journal verify
+  expect "the journal verifies" understudy_ journal verify
 }
-has_copied() { [ -n "$(find "$LAB/$desk/state/runs" -name '*.blocks' -size +0)" ]; }
+has_copied() { [ -n "$(find "$LAB/$daemon_dir/state/runs" -name '*.blocks' -size +0)" ]; }
 
 mirror_is_equal() {
   local snapshot=rbd/$image@compared-$EPOCHSECONDS
@@ -129,24 +129,24 @@ failback_unknown() {
   expect "Nexus at a is stopped, or stops" eval "detail refence | grep -E 'reports no|is being deleted|ending'"
   clone=rbd/$(image_of b)
   expect "the clone loses its snapshots" rbd_at b snap purge "$clone"
-  strike KILL us/understudy; mv "$LAB/$desk/state" "$LAB/$desk/state-$EPOCHSECONDS"; start_daemon
+  send_signal KILL us/understudy; mv "$LAB/$daemon_dir/state" "$LAB/$daemon_dir/state-$EPOCHSECONDS"; start_daemon
   soon 60 "a new daemon finds that b is active" is_role at_b
   soon 120 "and has the lease" seen '.gates[] | select(.gate == "lease") | .open'
   from_record=$(newest)
   expect "a dry run announces a full copy" eval "understudy_ return $pair --dry-run | grep 'of data are copied'"
   expect "the service returns" returns
-  tell "$(detail survey)"
+  announce "$(detail survey)"
   expect "a has all that b had" holds a "$lists/expected"
   expect "and the upload of meanwhile" comes_from a abandoned/1
   expect_not "the clone is left" rbd_at b info "$clone"
-  expect "the journal keeps every rule" understudy_ journal verify
+  expect "the journal verifies" understudy_ journal verify
 }
 
 failback_cost() {
   local small large
   fill 100 2000; small=$(cost)
   fill 900 18000; large=$(cost)
-  tell "MiB copied, and seconds without uploads"
+  announce "MiB copied, and seconds without uploads"
   printf '%s\n' "1 x the data:  $small" "10 x the data: $large"
   expect "both are within 1.5 x" awk -v small="$small" -v large="$large" \
     'BEGIN { split(small, s); split(large, l); exit !(l[1] <= 1.5 * s[1] && l[2] <= 1.5 * s[2]) }'

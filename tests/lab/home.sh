@@ -1,11 +1,11 @@
-# home.sh - the long way home, with a daemon for each site: the service moves away for good, the old site stands by again, the service
-# comes back, and is taken over once more. Somebody uploads all the time, and all that was acknowledged is there in the end.
+# home.sh - a permanent move and the way back, with a daemon at each site: the service moves, the old site becomes the standby, the service
+# moves back, and is taken over once more. A client uploads all the time, and every acknowledged upload must exist at the end.
 # shellcheck shell=bash
 
 home() {
   if [ ! -e "$LAB/ready" ]; then LAB_TAKEOVER=clone up; fi
   takes_over_on_a_clone || die "the daemon of this lab promotes: lab down, then again"
-  story=home
+  scenario=home
   noted there_and_back
 }
 
@@ -20,41 +20,41 @@ there_and_back() {
   begin_writing
   local all=$numbers moves
   lose a b
-  tell "a is back, and the service stays at b"; restart a >/dev/null
+  announce "a is back, and the service stays at b"; restart a >/dev/null
   stays_and_protects b a
-  tell "the service moves home"; moves=$(now_ms)
+  announce "the service moves home"; moves=$(now_ms)
   expect "it moves" understudy_ switchover $pair --reason "home" --wait
   soon 60 "users upload to a" uploads_to a "$moves"
   awk -v moves="$moves" -v a="${address[a]}" '$2 > moves && $3 == a { print "lab: nobody could upload for", ($2 - last) / 1000, "s"; exit } { last = $2 }' "$all" >&2
   stays_and_protects a b
   soon 60 "there is a recovery point" seen ".point > $(now_ms)"
   lose a b
-  tell "a is back, and the service stays at b for good"; restart a >/dev/null
+  announce "a is back, and the service stays at b for good"; restart a >/dev/null
   stays_with_a_new_pod b
   is_ordinary_volume b
   end_writing
-  expect "the journals keep every rule" understudy_ journal verify
+  expect "the journal verifies" understudy_ journal verify
   daemon_at a
   expect "those of the other daemon, too" understudy_ journal verify
   grep -vxFf "$all.late" "$all" >"$all.old"
-  tell "$(grep -c . "$all.old") uploads, but for those that a site had taken in the last seconds before it was killed"
-  expect "all of them are whole" test "$(lost_at b "$all.old")" = 0
+  announce "$(grep -c . "$all.old") uploads, but for those that a site had taken in the last seconds before it was killed"
+  expect "all of them are intact" test "$(lost_at b "$all.old")" = 0
 }
 
 is_role() { seen ".role.role == \"$1\""; }
 uploads_to() { awk -v since="$2" -v there="${address[$1]}" '$2 > since && $3 == there { found = 1 } END { exit !found }' "$numbers"; } # SITE MS
 
-# The site that users are led to is killed, and the daemon at the other one takes over.
+# The active site is killed, and the daemon at the other one takes over.
 lose() { # SITE OTHER
   daemon_at "$2"; from_record=$(newest)
   local yes point
-  tell "$1 is killed"; strike KILL "$1"
-  soon 90 "a human is asked" recorded '.record == "requested"'
+  announce "$1 is killed"; send_signal KILL "$1"
+  soon 90 "an approval is requested" recorded '.record == "requested"'
   soon 300 "Nexus is ready at $2" answered
   yes=$(now_ms)
-  expect "a human says yes" understudy_ approve "$(asked)" --accept-unfenced "power is off" --accept-loss 10m --wait
+  expect "an operator approves" understudy_ approve "$(asked)" --accept-unfenced "power is off" --accept-loss 10m --wait
   soon 60 "users upload to $2" uploads_to "$2" "$yes"
-  # What a machine without power has not written to its disk is nowhere.
+  # Uploads after the recovery point may be lost.
   point=$(records '.record == "outcome" and .step == "clone"' | tail -n 1 | jq '[.. | .source_time_ms? // empty] | min')
   awk -v from=$((point - 1000)) -v lost="${address[$1]}" '$2 >= from && $3 == lost' "$numbers" >>"$numbers.late"
 }
@@ -75,7 +75,7 @@ stays_and_protects() { # SITE OTHER
   crash_in survey carry clear copy
   soon 400 "it does" ended_well
   expect "what it had is kept" rbd_at "$2" info "rbd/$old"
-  soon 120 "peace" at_peace
+  soon 120 "the pair is healthy" is_healthy
   soon 60 "there is a recovery point" seen '.point != null'
 }
 stays_with_a_new_pod() { # SITE
@@ -101,7 +101,7 @@ YAML
   expect "csi-addons has done so" "${in[@]}" wait --for=jsonpath='{.status.state}'=Primary --timeout=120s "volumereplication/$claim"
   expect "the claim is expanded" "${in[@]}" patch pvc "$claim" -p '{ "spec": { "resources": { "requests": { "storage": "2Gi" } } } }'
   expect "its volume grows" "${in[@]}" wait --for=jsonpath='{.spec.capacity.storage}'=2Gi --timeout=120s "pv/$(volume "$1")"
-  # Without CAP_SYS_RESOURCE a file system grows only when it is mounted anew.
+  # Without CAP_SYS_RESOURCE a file system grows only when it is mounted again.
   remounts "$1"; since=$(now_ms)
   expect "and so does its file system" test "$(on_volume "$1" 'df -m --output=size . | tail -n 1')" -gt 1500
   soon 60 "users upload to $1" uploads_to "$1" "$since"

@@ -1,13 +1,13 @@
-# measure.sh - what tests/lab/lab measures: how long a failover takes, beside a perfect operator and beside the floor.
+# measure.sh - measures a failover by promote, and compares it with a script and with the lower bound.
 #
-# Kinds of runs: killed and frozen are the daemon's, a human answering at once; ten is killed with nine more images in the pair;
+# Kinds: killed and frozen use the daemon, with an immediate approval; ten is killed with nine more images in the pair;
 # blocklist and stop are by-hand.sh's at a killed site.
-# After each run its floor, in the same lab with nothing else going on: another image that was mirrored from a is promoted by force (for ten:
+# The lower bound (`floor`) is measured after each run, in the same idle lab: another mirrored image is promoted by force (for ten:
 # ten of them at once), and the operator starts Nexus on the data image as that was after its promote.
 # shellcheck shell=bash
 
 kinds=(killed frozen ten blocklist stop)
-# A row for each run, of whichever machine and day. Whoever wants to begin anew removes it.
+# A row for each run. Remove the file to start again.
 measured=$root/tests/bench/results/failovers.jsonl
 
 measure() { # [TIMES] [KIND...]: until there are so many rows of each, then the table
@@ -22,14 +22,14 @@ measure() { # [TIMES] [KIND...]: until there are so many rows of each, then the 
       [ "$(jq -s "map(select(.kind == \"$kind\")) | length" "$measured")" -lt "$turn" ] || continue
       down
       up
-      story="measure $kind"
+      scenario="measure $kind"
       noted measure_one "$kind"
       down
     done
   done
   write_failovers
 }
-are_whole_at_b() { # IMAGE...
+are_complete_at_b() { # IMAGE...
   local each
   for each; do rbd_at b snap ls --all "rbd/$each" --format json | jq -e '.[-1].namespace.complete' || return 1; done
 }
@@ -42,19 +42,19 @@ busy_since() { cpu_time | awk -v then="$1" '{ split(then, was); printf "%.2f", (
 measure_one() { # KIND
   local load times floor from each idle=(idle-0)
   touch "$LAB/spent"
-  # Another lab's numbers are no use here.
+  # Record numbers of the previous lab do not apply.
   from_record=0
   if [ "$1" = ten ]; then idle=(idle-{0..9}); nine_more; fi
   for each in "${idle[@]}"; do
     rbd_at a create "rbd/$each" --size 16M
     rbd_at a mirror image enable "rbd/$each" snapshot
   done
-  soon 60 "what the floor is measured with is whole at b" are_whole_at_b "${idle[@]}"
-  soon 60 "peace" at_peace
-  # A Nexus as young as this one has not told the disk yet that it has a blob store.
+  soon 60 "the images for the lower bound are complete at b" are_complete_at_b "${idle[@]}"
+  soon 60 "the pair is healthy" is_healthy
+  # A Nexus that has just started has not yet written its blob store to the disk.
   on_volume a 'sync -f .'
   from=$EPOCHSECONDS; rbd_at a mirror image snapshot "rbd/$image"
-  soon 90 "that is whole at b" snapshot_since "$from"
+  soon 90 "that is complete at b" snapshot_since "$from"
   from_record=$(newest); only_new_pages
   load=$(cut -d' ' -f1 /proc/loadavg)
   case $1 in
@@ -79,31 +79,31 @@ nine_more() {
     images+=", rbd/more-$n"
   done
   sed -i "s|images: \\[.*\\], rbd:|images: [$images], rbd:|; s/^    rpo_max: .*/&\\n    skew_max: 3m/" "$LAB/us/understudy.yaml"
-  sed -i 's/period: 4s, timeout: 3800ms/period: 12s, timeout: 11s/' "$LAB/us/understudy.yaml" # ten images are read in one look
+  sed -i 's/period: 4s, timeout: 3800ms/period: 12s, timeout: 11s/' "$LAB/us/understudy.yaml" # ten images are read in one probe
   restart us/understudy
   soon 150 "the daemon knows how old each of ten images is" eval '[ "$(seen_images)" = 10 ]'
 }
 seen_images() { understudy_ journal show --json | jq -r '.record | select(.record == "source_time").image' | sort -u | grep -c .; }
 
-# Milliseconds: from the hurt to each decision, each step, from the yes to the proof of the route, and from its switch until the cache
-# leads users to B.
+# In milliseconds: from the outage to each decision, each step, from the approval to the verified route, and from the switch until the cache
+# answers with the address of b.
 by_daemon() { # killed|frozen|ten
-  local hurt cpu led=$LAB/run/users/led; hurt=$(now_ms)
-  if [ "$1" = frozen ]; then strike STOP a; else strike KILL a; fi
-  # Whoever looks all the time takes the time of those who work.
-  wait_until 120 eval 'sleep 1; pager_heard understudy.request.v1 $pair' || failed "no question"
-  # They ask all the time, so that A is in the cache when the route is switched.
+  local outage cpu led=$LAB/run/users/led; outage=$(now_ms)
+  if [ "$1" = frozen ]; then send_signal STOP a; else send_signal KILL a; fi
+  # Frequent polling would take processor time from the failover.
+  wait_until 120 eval 'sleep 1; pager_received understudy.request.v1 $pair' || failed "no approval request"
+  # They resolve the name all the time, so that the address of a is cached when the route is switched.
   at users timeout 300 sh -c "until getent ahostsv4 $name | grep -q '^${address[b]} '; do sleep 0.5; done; date +%s%3N" >"$led" & local users=$!
   cpu=$(cpu_time)
   understudy_ approve "$(asked)" --accept-unfenced "measured" --wait >&2 || failed "the run did not succeed"
   cpu=$(busy_since "$cpu")
-  wait $users || failed "users are not led to b"
+  wait $users || failed "the name does not resolve to b"
   expect "users download from b what they had uploaded to a" comes_from b first/1
-  understudy_ journal show --json --after "$from_record" | jq -sc --argjson hurt "$hurt" --argjson led "$(cat "$led")" --argjson busy "$cpu" '
+  understudy_ journal show --json --after "$from_record" | jq -sc --argjson outage "$outage" --argjson led "$(cat "$led")" --argjson busy "$cpu" '
     def first(f): map(select(.record | f))[0].at.wall_ms;
-    map(select(.at.wall_ms >= $hurt)) | . as $all | first(.record == "answered") as $yes
-    | { detected: (first(.record == "signal" and (.to | tostring | test("down"; "i"))) - $hurt),
-        decided: (first(.record == "verdict" and .to == "SiteDown") - $hurt),
+    map(select(.at.wall_ms >= $outage)) | . as $all | first(.record == "answered") as $yes
+    | { detected: (first(.record == "signal" and (.to | tostring | test("down"; "i"))) - $outage),
+        decided: (first(.record == "verdict" and .to == "SiteDown") - $outage),
         steps: (map(select(.record.record == "intent").record.step) | unique | map(. as $step | { key: $step, value:
           ([$all[] | select(.record.record == "outcome" and .record.step == $step).at.wall_ms][-1]
             - ($all | first(.record == "intent" and .step == $step))) }) | from_entries),
@@ -113,8 +113,8 @@ by_daemon() { # killed|frozen|ten
 }
 by_hand() { # blocklist|stop
   local began cpu mirror lines=$LAB/run/us/by-hand.times
-  # One who fails over at a time.
-  strike KILL us/understudy; strike KILL a
+  # The daemon must not fail over at the same time.
+  send_signal KILL us/understudy; send_signal KILL a
   read -r mirror _ <"$LAB/ceph/b/run/rbd-mirror.pid"
   began=$(now_ms) cpu=$(cpu_time)
   at us env PATH="$KUBE_BIN:$PATH" LAB="$LAB" NAMESPACE="$namespace" PAIR="$pair" IMAGE="$image" CLAIM="$claim" NAME="$name" PORT="$port" \
@@ -126,13 +126,13 @@ by_hand() { # blocklist|stop
       '{ steps: ([inputs | split(" ") | { key: .[0], value: (.[1] | tonumber) }] | from_entries), $whole, $busy }'
 }
 
-# Promote and start alone, with nobody else at work at b.
+# The promote and the start of Nexus alone, at an idle site.
 the_floor() { # IMAGE...: to promote
   local undo promote nexus began each
   {
     kubectl_at b -n "$namespace" delete nexus "$pair"
     pause=1 wait_until 200 is_detached b || die "the image stays mounted at b"
-    wait_until 30 eval '[ -z "$(living "$LAB/ceph/b/run/rbd-mirror.pid")" ] || strike KILL b/rbd-mirror'
+    wait_until 30 eval '[ -z "$(live_pid "$LAB/ceph/b/run/rbd-mirror.pid")" ] || send_signal KILL b/rbd-mirror'
     wait_until 60 eval '[ -z "$(rbd_at b status "rbd/$image" --format json | jq -r ".watchers[]?.address")" ]' || die "the image is still watched"
     undo=$(rbd_at b snap ls "rbd/$image" --format json | jq -r '.[-1].name')
     rbd_at b snap rollback --no-progress "rbd/$image@$undo"

@@ -1,4 +1,4 @@
-# mistakes.sh - what tests/lab/lab does to settings, files, rights and left-overs, one mistake at a time: `understudy preflight` must name
+# mistakes.sh - makes mistakes in settings, files, rights and leftover objects, one at a time. `understudy preflight` must report
 # each before any outage.
 #
 # A row of the table: who reports it | words of the report | the mistake. A mistake gets a copy of the settings ($trial), whose bundle is a
@@ -80,20 +80,20 @@ without_right() { # RESOURCE
 tried() { at us "$programs/understudy" preflight --json --config "$trial/understudy.yaml" 2>/dev/null | jq '.[0].proofs'; }
 
 one_mistake() { # ROW
-  local who words what how began=$EPOCHREALTIME told took
+  local who words what how began=$EPOCHREALTIME checks took
   IFS='|' read -r who words what how <<<"$1"
   fresh_trial
   eval "$how"
   began=$EPOCHREALTIME
-  told=$(tried)
+  checks=$(tried)
   took=$(awk -v a="$began" -v b="$EPOCHREALTIME" 'BEGIN { printf "%.1f s", b - a }')
   $undo >&2 || true
-  if [ -n "$told" ] && jq -e --arg who "$who" --arg words "$words" \
-    'any(.[]; .state == "broken" and (.name | startswith($who)) and (.name + .detail | contains($words)))' <<<"$told" >/dev/null; then
+  if [ -n "$checks" ] && jq -e --arg who "$who" --arg words "$words" \
+    'any(.[]; .state == "broken" and (.name | startswith($who)) and (.name + .detail | contains($words)))' <<<"$checks" >/dev/null; then
     printf '%-14s %-52s %6s  %s\n' reported "$what" "$took" "$who"
   else
     printf '%-14s %-52s %6s\n' "NOT REPORTED" "$what" "$took"
-    jq -c '.[] | select(.state != "proven")' <<<"$told" >&2
+    jq -c '.[] | select(.state != "proven")' <<<"$checks" >&2
     return 1
   fi
 }

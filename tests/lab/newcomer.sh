@@ -1,4 +1,4 @@
-# newcomer.sh - from two administrators' kubeconfigs to a guarded Nexus by `understudy init`, then a drill, an outage and a takeover.
+# newcomer.sh - sets up a pair with `understudy init` and two administrators' kubeconfigs, then runs a drill, an outage and a takeover.
 # The daemon runs with the settings that `init` writes: no timer is shortened.
 # shellcheck shell=bash
 
@@ -7,7 +7,7 @@ newcomer() { # [FILES]: how many files the volume holds beside Nexus' own
   [[ $count =~ ^[0-9]+$ ]] || die "not a number of files: $count"
   # ext4 has one inode for each 16 KiB.
   LAB_VOLUME=${LAB_VOLUME:-$((count / 60000 + 1))Gi} LAB_TAKEOVER=clone up_sites
-  story=newcomer
+  scenario=newcomer
   touch "$LAB/spent"
   noted first_day "$count"
 }
@@ -20,7 +20,7 @@ first_day() { # FILES
   run_init --drill
   lap init
   start_daemon
-  soon 240 "the daemon guards the pair" guards
+  soon 240 "the pair is protected" is_protected
   lap "until the first recovery point"
   slowly 600 "the daemon has run the first drill by itself" recorded '.record == "run_ended"'
   expect "it succeeded" ended_well
@@ -44,13 +44,13 @@ run_init() { # [ARGUMENTS...]
     --tsig "$LAB/named/tsig" --notify "http://${address[users]}:8080/" "$@"
   cp "$LAB/run/silent" "$LAB/run/init.log"
   # As if it lay in /etc/understudy and /var/lib/understudy of a machine of its own.
-  ln -sfn "$files/sh" "$LAB/us-newcomer"; desk=us-newcomer
+  ln -sfn "$files/sh" "$LAB/us-newcomer"; daemon_dir=us-newcomer
   echo "state: { file: $files/state }" >>"$files/sh/understudy.yaml"
 }
 
 first_outage() { # FILES
   local pod yes
-  tell "a is killed"; lap; strike KILL a
+  announce "a is killed"; lap; send_signal KILL a
   soon 240 "an approval is requested" recorded '.record == "requested"'
   lap "from the outage to the approval request"
   soon 600 "Nexus is ready at b" answered
@@ -68,8 +68,8 @@ first_outage() { # FILES
   expect "it has the data pool of its class, if there is one" test \
     "$(rbd_at b info "rbd/$(image_of b)" --format json | jq -r '.data_pool // ""')" = "${LAB_DATA_POOL:-}"
   expect "the approval restarted no pod" test "$(pod_identity b)" = "$pod"
-  journal_is_sound
-  tell "with $1 files (steps in milliseconds):"; printf '%s\n' "${laps[@]}"
+  journal_verifies
+  announce "with $1 files (steps in milliseconds):"; printf '%s\n' "${laps[@]}"
 }
 
 exports_follow_changes() {
@@ -85,7 +85,7 @@ is_provisioned() { # SITE
   kubectl_at "$1" get pv "$(volume "$1")" -o json |
     jq -e '(.metadata.name | startswith("pvc-")) and .metadata.annotations["pv.kubernetes.io/provisioned-by"] and .spec.csi.volumeAttributes.staticVolume == null'
 }
-# What the API server at b, or its network, would have against the pods of a takeover.
+# Objects at b that would block the pods of a takeover, or defeat their isolation.
 preflight_finds_obstacles() {
   local b=(kubectl_at b -n "$namespace")
   "${b[@]}" create quota none --hard pods=0 >/dev/null
@@ -101,7 +101,7 @@ preflight_finds_obstacles() {
 }
 preflight_fails_with() { local said; ! said=$(understudy_ preflight --json) && [[ $said == *"$1"* ]]; } # WORDS
 
-guards() { seen '.verdict == "Up" and .point != null'; }
+is_protected() { seen '.verdict == "Up" and .point != null'; }
 pod_processes() { kubectl_at "$1" -n $namespace exec "$pair-nxrm-ha-0" -c nxrm-app -- sh -c 'set -- /proc/[0-9]*; echo $#'; } # SITE
 has_processes() { [ "$(pod_processes "$1")" = "$2" ]; } # SITE COUNT
 # It changes when the pod is replaced or is about to be, and when a container restarts.

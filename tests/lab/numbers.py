@@ -5,7 +5,7 @@ numbers.py write URL FILE       PUT URL/1, URL/2, ... on a new connection each; 
                                 FILE: number, when (milliseconds since 1970), address that took it
 numbers.py crowd URL FILE       the same, but no upload waits for the one before it. FILE.answers gets a line for each
                                 answer of any kind: when the request began, when it ended, status
-numbers.py read URL FILE [IP]   GET each number of FILE that IP took; its line again, and: whole, missing or damaged
+numbers.py read URL FILE [IP]   GET each number of FILE that IP took; its line again, and: intact, missing or damaged
 """
 
 import http.client
@@ -92,7 +92,7 @@ def read(url: str, file: str, taker: str | None = None) -> None:
             time.sleep(1)
         else:
             sys.exit(f"GET {url}/{number}: {status}")
-        print(line, "missing" if status == 404 else "whole" if body == content(int(number)) else "damaged")
+        print(line, "missing" if status == 404 else "intact" if body == content(int(number)) else "damaged")
 
 
 if __name__ == "__main__":

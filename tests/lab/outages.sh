@@ -17,12 +17,12 @@ outages() { # [TIMES] [KIND...]: until there are so many rows of each
   [ $# -gt 0 ] || set -- killed frozen cut lagging unsynced
   for kind in "$@"; do [[ $kind == @(killed|frozen|cut|lagging|unsynced) ]] || die "no kind $kind: killed frozen cut lagging unsynced"; done
   touch "$outage_rows"
-  desk=us-newcomer
+  daemon_dir=us-newcomer
   for ((turn = 1; turn <= times; turn++)); do
     for kind in "$@"; do
       [ "$(jq -s "map(select(.kind == \"$kind\")) | length" "$outage_rows")" -lt "$turn" ] || continue
       [ "$kind" != unsynced ] || [ "$turn" = 1 ] || continue
-      story="outage $kind"
+      scenario="outage $kind"
       [ -e "$LAB/init.yaml" ] || up_by_init
       noted outage_round "$kind" "$turn"
     done
@@ -34,19 +34,19 @@ up_by_init() {
   touch "$LAB/spent"
   add_files 2000
   run_init
-  cp "$LAB/$desk/understudy.yaml" "$LAB/init.yaml"
+  cp "$LAB/$daemon_dir/understudy.yaml" "$LAB/init.yaml"
 }
 
 outage_round() { # KIND TURN
-  local facts=$LAB/run/facts hurt_ms
-  tell "$1, round $2"
+  local facts=$LAB/run/facts outage_ms
+  announce "$1, round $2"
   : >"$facts"
   reset_sites
-  guard_anew "$1"
+  start_new_daemon "$1"
   case $1 in
-    killed) hurt_ms=$(now_ms); strike KILL a ;;
-    frozen) hurt_ms=$(now_ms); strike STOP a ;;
-    cut) hurt_ms=$(now_ms); sever a ;;
+    killed) outage_ms=$(now_ms); send_signal KILL a ;;
+    frozen) outage_ms=$(now_ms); send_signal STOP a ;;
+    cut) outage_ms=$(now_ms); cut_cable a ;;
     lagging) mirror_lags; kill_while_catching_up "$2" ;;
     unsynced) points_without_sync ;;
   esac
@@ -55,7 +55,7 @@ outage_round() { # KIND TURN
     old_site_returns "$1" "$2"
     [ "$1" != lagging ] || expect "the recovery point has the same bytes at both sites" is_mirrored "$(seen .point)"
   fi
-  journal_is_sound
+  journal_verifies
   jq -sc --arg kind "$1" --arg at "$(date -u +%FT%TZ)" --arg commit "$(cat "$programs/commit" 2>/dev/null || commit)" --arg machine "$(machine)" \
     '{ $kind, $at, $commit, $machine } + add' "$facts" | tee -a "$outage_rows" >&2
   # After the row, so that a figure that is missed is kept.
@@ -64,10 +64,10 @@ outage_round() { # KIND TURN
 }
 fact() { jq -nc --argjson value "$2" "{ $1: \$value }" >>"$facts"; } # KEY JSON
 last_row() { tail -n 1 "$outage_rows" | jq -e "$1"; } # FILTER
-stop_part() { local pid; if pid=$(living "$LAB/run/$1.pid"); then kill -KILL -- "-$pid"; wait_until 10 gone "$LAB/run/$1.pid"; fi; } # PLACE/PART of spawn
+stop_part() { local pid; if pid=$(live_pid "$LAB/run/$1.pid"); then kill -KILL -- "-$pid"; wait_until 10 gone "$LAB/run/$1.pid"; fi; } # PLACE/PART of spawn
 nexus_at() { at users curl -fsS -m 10 -u admin:admin123 "${@:3}" "http://$1:$port/service/rest/v1/$2"; } # SITE PATH ARGUMENTS...
 is_read_only() { nexus_at "$1" read-only | jq -e .frozen; } # SITE
-# Each question starts the daemon's program, which would take its share of the processors from what is measured.
+# Like `soon`, but polls less often: each poll starts a program, which takes processor time from what is measured.
 slowly() { # SECONDS WHAT COMMAND...
   local since=$SECONDS
   pause=2 wait_until "$1" silent "${@:3}" || failed "not within $1 s: $2"
@@ -79,8 +79,8 @@ slowly() { # SECONDS WHAT COMMAND...
 # a is active and takes writes, and b has only its copy. That is faster than `return`, and drops what b has taken.
 reset_sites() {
   local part
-  for part in "us/$desk" users/crowd users/direct users/bulk; do stop_part "${part/#us\/us/us/understudy}"; done
-  mend; strike CONT a
+  for part in "us/$daemon_dir" users/crowd users/direct users/bulk; do stop_part "${part/#us\/us/us/understudy}"; done
+  repair_cable; send_signal CONT a
   silent runs a osd || restart a >/dev/null
   silent runs a apiserver || restart a/apiserver >/dev/null
   ceph_lab start-one b rbd-mirror
@@ -90,14 +90,14 @@ reset_sites() {
   silent kubectl_at a -n "$namespace" get nexus "$pair" || expect "a has its resource again" kubectl_at a apply -f "$LAB/nexus.yaml"
   slowly 300 "Nexus at a answers" nexus_at a read-only
   if silent is_read_only a; then expect "and takes writes" nexus_at a read-only/release -X POST; fi
-  expect "the route leads to a" at witness nsupdate -y "hmac-sha256:understudy:$(cat "$LAB/named/tsig")" <<UPDATE
+  expect "the route points to a" at witness nsupdate -y "hmac-sha256:understudy:$(cat "$LAB/named/tsig")" <<UPDATE
 server ${address[witness]}
 zone ${name#*.}
 update delete $name. A
 update add $name. 2 A ${address[a]}
 send
 UPDATE
-  soon 10 "users are at a" leads_to a
+  soon 10 "users are at a" routes_to a
   writer=by-$EPOCHSECONDS numbers=$LAB/users/by-$EPOCHSECONDS
   spawn users crowd "$here/numbers.py" crowd "$(url "$writer")" "$numbers"
   soon 60 "they upload" test -s "$numbers"
@@ -121,7 +121,7 @@ clear_standby() {
 }
 is_replaying() { rbd_at b mirror image status "rbd/$image" --format json | jq -e '.state == "up+replaying"'; }
 
-guard_anew() { # KIND
+start_new_daemon() { # KIND
   local since; since=$(now_ms)
   rm -rf "$LAB/newcomer/state"
   case $1 in
@@ -129,14 +129,14 @@ guard_anew() { # KIND
       sed 's/^    clone:.*/&\n      every: 10s/' "$LAB/init.yaml"
       echo 'doubt: { page_after: 1m }' ;;
     *) cat "$LAB/init.yaml" ;;
-  esac >"$LAB/$desk/understudy.yaml"
+  esac >"$LAB/$daemon_dir/understudy.yaml"
   from_record=0; only_new_pages
   start_daemon
   # Meanwhile it sees its probes come Up.
   finish clear-b
   soon 240 "a new daemon has a recovery point of its own" seen ".point > $since and .bound.at_most?"
   # That takes less time than the mirror lags.
-  [ "$1" = lagging ] || soon 60 "and has seen every probe Up" guards
+  [ "$1" = lagging ] || soon 60 "and has seen every probe Up" is_protected
 }
 
 # --- The takeover
@@ -144,13 +144,13 @@ guard_anew() { # KIND
 timed_takeover() {
   local request=$LAB/run/request cpu yes
   slowly 240 "an approval is requested" seen .request
-  fact requested "$(($(times_of '.record == "requested"' | head -n 1) - hurt_ms))"
+  fact requested "$(($(times_of '.record == "requested"' | head -n 1) - outage_ms))"
   slowly 600 "Nexus is ready at b, unless a promotion is requested" \
     seen '.request.kind == "failover" or (.run | .phase.phase == "forward" and any(.steps[]; .step == "check" and .status.state == "done"))'
   slowly 20 "the request is 10 s old" seen '.request.asked.wall_ms < now * 1000 - 10000'
   seen .request >"$request"
   fact way "$(jq .kind "$request")"
-  fact ready "$(times_of '.record == "outcome" and .step == "check"' | jq -s "map(. - $hurt_ms)[-1]")"
+  fact ready "$(times_of '.record == "outcome" and .step == "check"' | jq -s "map(. - $outage_ms)[-1]")"
   cpu=$(cpu_time)
   expect "an operator approves" understudy_ approve "$(jq -r .id "$request")" --accept-unfenced "power is off" --accept-loss 30m --wait
   fact busy "$(busy_since "$cpu")"
@@ -169,10 +169,10 @@ times_of() { understudy_ journal show --json | jq "select(.record | $1) | .at.wa
 count_loss() { # REQUEST
   local named safe
   named=$(jq .bound.at_most "$1")
-  safe=$(jq "[$hurt_ms - $named, (select(.kind == \"takeover\") | .evidence.points[0].source_time_ms - 1000)] | max" "$1")
+  safe=$(jq "[$outage_ms - $named, (select(.kind == \"takeover\") | .evidence.points[0].source_time_ms - 1000)] | max" "$1")
   at users "$here/numbers.py" read "http://b:$port/repository/releases/$writer" "$numbers" "${address[a]}" >"$numbers.found"
-  fact loss "$(awk -v safe="$safe" -v hurt="$hurt_ms" -v named="$named" '
-    $2 < safe { old++ } $4 != "whole" { lost++; if ($2 < safe) beyond++; if (hurt - $2 > oldest) oldest = hurt - $2 }
+  fact loss "$(awk -v safe="$safe" -v outage="$outage_ms" -v named="$named" '
+    $2 < safe { old++ } $4 != "intact" { lost++; if ($2 < safe) beyond++; if (outage - $2 > oldest) oldest = outage - $2 }
     END { printf "{ \"uploads\": %d, \"lost\": %d, \"oldest\": %d, \"named\": %d, \"old\": %d, \"beyond\": %d }", NR, lost, oldest, named, old, beyond }' "$numbers.found")"
 }
 
@@ -183,8 +183,8 @@ old_site_returns() { # KIND TURN
   : >"$fences"
   case $1 in
     killed | lagging) is_fenced_after rebooted restart a ;;
-    frozen) is_fenced_after thawed strike CONT a ;;
-    cut) is_fenced_after reconnected mend a ;;
+    frozen) is_fenced_after thawed send_signal CONT a ;;
+    cut) is_fenced_after reconnected repair_cable a ;;
   esac
   # After a promotion the fence stops Nexus.
   if silent is_read_only a; then
@@ -199,7 +199,7 @@ old_site_returns() { # KIND TURN
 # Notes for how long after its first answer a accepted uploads. A request counts as answered from its start on.
 is_fenced_after() { # WAY COMMAND...
   local way=$1 file=$LAB/users/$writer-$1 since first; shift
-  tell "a takes writes again: $way"
+  announce "a takes writes again: $way"
   spawn users direct "$here/numbers.py" crowd "http://a:$port/repository/releases/$writer-$way" "$file"
   since=$(now_ms)
   expect "$*" "$@"
@@ -234,7 +234,7 @@ mirror_lags() {
   local since newest most_a=0 most_b=0 count
   head -c 2M /dev/urandom >"$LAB/users/large"
   spawn users bulk sh -c "while sleep 2; do curl -sS -m 10 -u admin:admin123 -T $LAB/users/large $(url "$writer-large")-\$(date +%s); done"
-  tell "rbd-mirror at b stops"
+  announce "rbd-mirror at b stops"
   ceph_lab stop-one b rbd-mirror; since=$(now_ms)
   sleep 10; newest=understudy-point-$(seen .point)
   while [ "$(now_ms)" -lt $((since + 100000)) ]; do
@@ -260,7 +260,7 @@ kill_while_catching_up() { # TURN
   last=$(rbd_at b snap ls --all "rbd/$image" --format json | jq 'map(.id) | max')
   # Without it the copies would be over before a moment can be chosen.
   set_cables "loss 5" a b
-  tell "rbd-mirror at b starts"
+  announce "rbd-mirror at b starts"
   started=$(now_ms); ceph_lab start-one b rbd-mirror
   case $((($1 - 1) % 5)) in
     0) moment="in the first copy"; pause=0.1 wait_until 180 copies_are "$last" . ;;
@@ -270,16 +270,16 @@ kill_while_catching_up() { # TURN
     4) moment="before the first copy"; sleep 1 ;;
   esac || failed "the moment has not come: $moment"
   # To find all processes of a takes longer than some copies.
-  hurt_ms=$(now_ms); ceph_lab kill-one a osd; strike KILL a
-  mend; stop_part users/bulk
-  fact killed "{ \"moment\": \"$moment\", \"after\": $((hurt_ms - started)), \"copies\": \"$(copies_after "$last")\", \"points\": $(count_points b) }"
-  tell "a was killed $moment"
+  outage_ms=$(now_ms); ceph_lab kill-one a osd; send_signal KILL a
+  repair_cable; stop_part users/bulk
+  fact killed "{ \"moment\": \"$moment\", \"after\": $((outage_ms - started)), \"copies\": \"$(copies_after "$last")\", \"points\": $(count_points b) }"
+  announce "a was killed $moment"
 }
 
 points_without_sync() {
   local since arrived
-  tell "the API server at a is killed"
-  strike KILL a/apiserver; since=$(now_ms)
+  announce "the API server at a is killed"
+  send_signal KILL a/apiserver; since=$(now_ms)
   # Until then they are dated earlier than the last one that was synced.
   slowly 240 "a recovery point that is dated later is complete at b" seen ".point > $since"
   arrived=$(($(now_ms) - since))

@@ -6,7 +6,7 @@
 switchovers() { # [TIMES] [rbd|volume_replication]
   if [ ! -e "$LAB/ready" ]; then up; fi
   ! takes_over_on_a_clone || die "the daemon of this lab clones: lab down, then again"
-  story=switchovers moves=${1:-10} promoter=${2:-rbd}
+  scenario=switchovers moves=${1:-10} promoter=${2:-rbd}
   noted moved_by_promote
 }
 
@@ -14,26 +14,26 @@ moved_by_promote() {
   local turn before; before=$(image_id)
   touch "$LAB/spent"
   # With csi-addons the user of the probe, who may only read, is all that the daemon has of Ceph at a.
-  if [ "$promoter" != rbd ]; then told_anew eval "settings $promoter | grep -v '^    clone:'"; fi
+  if [ "$promoter" != rbd ]; then restart_with eval "settings $promoter | grep -v '^    clone:'"; fi
   second_daemon
   start_writing
   is_abandoned
-  leads_back
+  rolls_back
   moves_through_crashes switchover restore catch-up stop demote clean-promote deploy verify route-0 route-check
   moves_through_crashes return catch-up stop demote clean-promote home verify route-0 route-check
   for ((turn = 1; turn < moves; turn++)); do
     if ((turn % 2)); then moves_to b switchover; else moves_to a return; fi
   done
   if ((moves % 2)); then moves_to b switchover; fi
-  tell "the last move is ordered from the daemon at a"
+  announce "the last move is requested from the daemon at a"
   daemon_at a
   soon 150 "it has followed the route" is_role at_a
   moves_to a switchover
   both_at_once
   end_writing
-  expect "all $(grep -c . "$numbers") uploads are whole" test "$(lost_at b "$numbers")" = 0
-  expect "the image at a was never copied anew" test "$(image_id)" = "$before"
-  expect "its journal keeps every rule" understudy_ journal verify
+  expect "all $(grep -c . "$numbers") uploads are intact" test "$(lost_at b "$numbers")" = 0
+  expect "the image at a was never copied again" test "$(image_id)" = "$before"
+  expect "its journal verifies" understudy_ journal verify
   daemon_at b
   expect "that of the other daemon, too" understudy_ journal verify
 }
@@ -44,36 +44,36 @@ moves_to() { # SITE ORDER
   from_record=$(newest); since=$(now_ms)
   expect "the service moves to $1" understudy_ "$2" $pair --wait
   soon 60 "users upload to $1" uploads_to "$1" "$since"
-  tell "no Nexus for $(gap "$since" "$1") ms: $(durations)"
+  announce "no Nexus for $(gap "$since" "$1") ms: $(durations)"
 }
 
 moves_through_crashes() { # ORDER STEP...
   soon 120 "the active site is up" seen '.verdict == "Up"'
   from_record=$(newest)
-  expect "a $1 is ordered" understudy_ "$1" $pair
+  expect "a $1 is requested" understudy_ "$1" $pair
   crash_in "${@:2}"
   soon 200 "it has succeeded" ended_well
 }
 
-# As late as can be: b has promoted the image, and Nexus has run on it.
-leads_back() {
+# A rollback at the last moment: b has promoted the image, and Nexus has run on it.
+rolls_back() {
   local since good=$LAB/us/good.yaml
   cp "$LAB/us/understudy.yaml" "$good"
-  told_anew sed 's/repositories: .releases,/& none-such,/; s/within: 1m/within: 10s/' "$good"
+  restart_with sed 's/repositories: .releases,/& none-such,/; s/within: 1m/within: 10s/' "$good"
   from_record=$(newest)
-  expect "a switchover is ordered that can not be verified" understudy_ switchover $pair
-  soon 300 "it is taken back" recorded '.record == "run_stopping" and (.why | startswith("verify failed"))'
+  expect "a switchover is requested that cannot be verified" understudy_ switchover $pair
+  soon 300 "it is rolled back" recorded '.record == "run_stopping" and (.why | startswith("verify failed"))'
   crash_in roll-back
   soon 300 "it has ended" recorded '.record == "run_ended"'
   since=$(now_ms)
   soon 60 "users upload to a" uploads_to a "$since"
-  told_anew cat "$good"
+  restart_with cat "$good"
 }
 
 # Both images are demoted then.
 is_abandoned() {
   from_record=$(newest)
-  expect "a switchover is ordered" understudy_ switchover $pair
+  expect "a switchover is requested" understudy_ switchover $pair
   soon 120 "the demotion begins" recorded '.record == "noted" and .step == "demote" and .key == "begun"'
   expect "it is paused" understudy_ pause $pair --reason "wait"
   soon 60 "the demotion is complete" recorded '.record == "outcome" and .step == "demote"'
