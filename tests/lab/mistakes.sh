@@ -7,11 +7,12 @@
 
 trial=$LAB/us/trial
 
-mistakes() {
+mistakes() { # [PATTERN]: only the rows of the table that match
   local found=0 all=0 rows row broken
   if [ ! -e "$LAB/ready" ]; then LAB_TAKEOVER=promote up; fi
   ! takes_over_on_a_clone || die "a volume that is left over is no mistake where a clone is made: lab down, then again"
-  mapfile -t rows < <(table_of_mistakes)
+  mapfile -t rows < <(table_of_mistakes | grep -E "${1:-}")
+  [ ${#rows[@]} -gt 0 ] || die "no mistake matches $1"
   fresh_trial
   broken=$(tried | jq -c 'map(select(.state == "broken"))')
   [ "$broken" = '[]' ] || die "something is broken before any mistake: $broken"

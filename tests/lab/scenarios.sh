@@ -23,7 +23,7 @@ scenario_split() {
   announce "now the witness is silent, too"
   cut_cable us witness
   soon 60 "without the witness an approval is requested" recorded "$(verdict_is SiteDown)"
-  soon 10 "the pager is notified" pager_received understudy.request.v1 nexus-ddrs-1
+  soon 10 "the pager is notified" pager_received understudy.request.v1 $pair
   never 10 "a run without an answer" '.record == "run_started"'
   expect "the journal says why mode auto would not act" recorded '.record == "shadow" and .would_act == false'
   repair_cable us witness
@@ -248,7 +248,7 @@ scenario_killed() {
   on_disk_at_b
   outage send_signal KILL a
   soon 60 "the verdict is SiteDown" recorded "$(verdict_is SiteDown)"
-  soon 10 "the pager is notified" pager_received understudy.request.v1 nexus-ddrs
+  soon 10 "the pager is notified" pager_received understudy.request.v1 $pair
   never 5 "a run without an answer" '.record == "run_started"'
   expect "the route still points to a" routes_to a
   approved
@@ -274,7 +274,7 @@ scenario_hung() {
   on_disk_at_b
   outage send_signal STOP a
   soon 80 "the verdict is SiteDown" recorded "$(verdict_is SiteDown)"
-  soon 10 "the pager is notified" pager_received understudy.request.v1 nexus-ddrs
+  soon 10 "the pager is notified" pager_received understudy.request.v1 $pair
   approved
   moved_to_b
   expect "users download from b what they had uploaded to a" comes_from b hung/1
@@ -293,7 +293,7 @@ scenario_isolated() {
   on_disk_at_b
   outage cut_cable a
   soon 80 "the verdict is SiteDown" recorded "$(verdict_is SiteDown)"
-  soon 10 "the pager is notified" pager_received understudy.request.v1 nexus-ddrs
+  soon 10 "the pager is notified" pager_received understudy.request.v1 $pair
   expect_not "users reach a" download isolated/1
   approved
   moved_to_b
