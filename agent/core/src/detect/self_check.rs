@@ -145,10 +145,15 @@ impl SelfCheckState {
             None => "every self-check succeeds".into(),
             Some(FailureCause::Stall) => "the daemon itself was not running for a while".into(),
             Some(FailureCause::ClockJump) => "the system clock was set, or jumped".into(),
-            Some(FailureCause::SelfCheck(n)) => {
-                let name = policy.self_checks.get(n).map_or("?", |check| &check.name);
-                let state = self.signals.get(n).map_or_else(String::new, |signal| signal.state.to_string());
-                format!("self-check {name} is {state}")
+            Some(FailureCause::SelfCheck(first)) => {
+                let name = |n: usize| policy.self_checks.get(n).map_or("?", |check| &check.name);
+                // The check that failed first may have recovered since.
+                match self.failing(policy) {
+                    Some(n) => format!("self-check {} is {}", name(n), self.signals[n].state),
+                    None => {
+                        format!("self-check {} has been Up for less than {} s", name(first), policy.doubt.as_secs())
+                    }
+                }
             }
         }
     }

@@ -90,6 +90,18 @@ fn a_failed_self_check_and_a_flapping_signal_are_named() {
 }
 
 #[test]
+fn a_self_check_that_has_just_recovered_is_said_to_need_more_time() {
+    let mut world = World::healthy(Policy { doubt: secs(5), ..policy() });
+    world.fit = DOWN;
+    world.second();
+
+    world.fit = Reading::Up;
+    world.run(2);
+
+    assert_eq!(flips(&world)[0], "the self-check succeeds again: self-check own-api has been Up for less than 5 s");
+}
+
+#[test]
 fn a_sign_of_life_older_than_the_veto_blocks_nothing() {
     let life = |world: &World| flips(world).iter().any(|flip| flip.starts_with("no sign of life"));
     let mut world = World::healthy(policy());
