@@ -4,7 +4,8 @@ mod daemon;
 mod otlp;
 mod schema;
 
-use std::process::Output;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Output, Stdio};
 
 use daemon::Daemon;
 use serde_json::{Value, json};
@@ -127,4 +128,59 @@ fn the_report_of_a_period_is_written_as_html_in_both_languages_and_as_json() {
     let journal = std::fs::read_to_string(daemon.file("state/journal-000001.jsonl")).unwrap();
     assert!(journal.contains(report["journal"][1]["hash"].as_str().unwrap()));
     assert_eq!(["week", "1999"].map(|period| ended(&daemon.local(&["report", "--period", period])).0), [2, 2]);
+}
+
+#[test]
+fn with_json_notify_test_lists_each_receiver_and_whether_it_was_reached() {
+    let daemon = Daemon::prepare(true);
+    let settings = std::fs::read_to_string(daemon.file("understudy.yaml")).unwrap();
+    let two = settings.replace("{ command: [/bin/true] }", "{ command: [/bin/true] }, { command: [/bin/false] }");
+    std::fs::write(daemon.file("understudy.yaml"), two).unwrap();
+
+    let output = daemon.local(&["notify", "test", "--json"]);
+
+    let receivers = json_of(&output);
+    let delivered: Vec<&Value> = receivers.as_array().unwrap().iter().map(|one| &one["delivered"]).collect();
+    assert_eq!((ended(&output).0, delivered), (5, vec![&json!(true), &json!(false)]));
+    assert!(receivers[1]["receiver"].is_string() && receivers[1]["detail"].is_string(), "{receivers}");
+}
+
+#[test]
+fn with_json_status_watch_prints_a_line_for_each_update_and_outlasts_the_daemon() {
+    let daemon = Daemon::after_a_takeover();
+    let mut watch = daemon.command(&["status", "--watch", "--json"]).stdout(Stdio::piped()).spawn().unwrap();
+    let lines = BufReader::new(watch.stdout.take().unwrap()).lines().take(60);
+    let mut updates = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).ok());
+
+    let first = updates.next().flatten();
+    drop(daemon);
+    let last = updates.find(|update| update.as_ref().is_none_or(|update| update["view"].is_null())).flatten();
+
+    watch.kill().unwrap();
+    watch.wait().unwrap();
+    assert_eq!(first.unwrap()["view"]["pairs"][0]["name"], "nexus-ddrs");
+    assert!(last.unwrap()["error"].is_string());
+}
+
+#[test]
+fn with_json_init_names_its_settings_and_what_is_missing_and_reports_progress_elsewhere() {
+    let machine = Daemon::prepare(true);
+    let sites = ["--active", "gz=no-kubeconfig", "--standby", "sh=no-kubeconfig"];
+    let nexus = ["--nexus", "nexus-dr/nexus-ddrs", "--url", "https://127.0.0.3:9/"];
+
+    let output = machine.local(&[&["init", "made", "--yes", "--json"][..], &sites, &nexus].concat());
+
+    let printed = json_of(&output);
+    assert!(machine.file(printed["settings"].as_str().unwrap()).is_file(), "{printed}");
+    assert!(printed["missing"].to_string().contains("--notify"), "{printed}");
+    assert_eq!((ended(&output).0, &printed["preflight"]), (5, &json!([])));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("made/sh"), "{output:?}");
+}
+
+#[test]
+fn the_version_is_followed_by_what_it_was_built_from() {
+    let (code, version) = ended(&Daemon::prepare(true).local(&["--version"]));
+
+    let origin = version.strip_prefix(concat!("understudy ", env!("CARGO_PKG_VERSION"), " ("));
+    assert!(code == 0 && origin.is_some_and(|origin| origin.len() > 8 && origin.ends_with(")\n")), "{version}");
 }

@@ -325,16 +325,21 @@ impl Rehearsal {
 
     /// Runs an operator's command with the real command line. Returns its exit code and output.
     pub async fn command(&self, args: &[&str]) -> anyhow::Result<(i32, String)> {
-        let output = Command::new(&self.program)
-            .arg("understudy")
-            .args(args)
-            .arg("--config")
-            .arg(self.testbed.settings())
-            .stdin(Stdio::null())
-            .output()
-            .await?;
+        let output = self.output(args).await?;
         let text = [output.stdout, output.stderr].concat();
         Ok((output.status.code().unwrap_or(-1), String::from_utf8_lossy(&text).trim().to_owned()))
+    }
+
+    /// What the command line prints on standard output with `--json`.
+    pub async fn json(&self, args: &[&str]) -> anyhow::Result<serde_json::Value> {
+        let output = self.output(&[args, &["--json"]].concat()).await?;
+        serde_json::from_slice(&output.stdout).with_context(|| format!("not one JSON document: {output:?}"))
+    }
+
+    async fn output(&self, args: &[&str]) -> std::io::Result<std::process::Output> {
+        let mut command = Command::new(&self.program);
+        command.arg("understudy").args(args).arg("--config").arg(self.testbed.settings());
+        command.stdin(Stdio::null()).output().await
     }
 
     /// As [`command`](Self::command), but prints the command and fails if it is refused.
