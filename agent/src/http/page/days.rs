@@ -12,6 +12,8 @@ use crate::store::period::{DAY_MS, Day};
 
 /// How many days the bar of a pair has.
 pub const DAYS: i64 = 30;
+/// The most days that a month has.
+const MONTH: i64 = 31;
 /// A state that is no outage colours its day only after this long: a restart or one failed reading does not.
 const NOTABLE_MS: u64 = 300_000;
 
@@ -27,11 +29,15 @@ pub fn recent(days: &Days, pair: &str, now_ms: i64, language: Language) -> Marku
 /// `count` days from `first_ms`. A day without data stays grey.
 pub fn bar(days: &[Day], first_ms: i64, count: i64, label: &str, language: Language) -> Markup {
     let shown = days.iter().map(|day| ((day.wall_ms - first_ms) / DAY_MS, day)).filter(|(n, _)| (0..count).contains(n));
+    // A day is five units wide. The last one is a gap, if there is room for gaps.
+    let width = if count <= MONTH { 4 } else { 5 };
+    let end = 5 * (count - 1) + width;
     html! {
-        svg.days.month[count == DAYS] viewBox={ "0 0 " (count) " 1" } preserveAspectRatio="none" role="img" aria-label=(label) {
+        svg.days viewBox={ "0 0 " (end) " 1" } preserveAspectRatio="none" role="img" aria-label=(label) {
+            path d={ "M0 .5H" (end) } stroke-dasharray={ (width) " " (5 - width) } {}
             @for (n, day) in shown {
                 @let (state, ms) = worst(day);
-                rect class=(state.map_or(Tone::Idle, Tone::of).class()) x=(n) width="1" height="1" {
+                rect class=(state.map_or(Tone::Idle, Tone::of).class()) x=(5 * n) width=(width) height="1" {
                     title {
                         (date(day.wall_ms)) " " (state.map_or(language.not_observed(), |state| language.state(state)))
                         " " (language.length(ms))
