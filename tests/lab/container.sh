@@ -35,7 +35,8 @@ while read -r instruction rest; do
       set -- $rest
       [ "$1" = --from=build ] && [ $# = 3 ] || die "another COPY"
       case $2 in
-        */release/understudy) install -m 0755 "$program" "$folder$3" ;;
+        */dist/understudy) install -m 0755 "$program" "$folder$3" ;;
+        /out/usr/share) "$here/../../deploy/packaging/share" "$program" "$folder" ;;
         *) install -m 0755 "$here/../../${2#/src/}" "$folder$3" ;;
       esac ;;
     USER) user=$rest ;;
@@ -52,6 +53,8 @@ within() { chroot --userspec="$user" "$folder" "$@" </dev/null; }
 within $entry --version | grep '^understudy '
 within rbd --version
 within ceph --version
+within python3 -c 'import rados, rbd'
+within test -x /usr/share/understudy/compare-copy.py -a -s /usr/share/doc/understudy/on-call.md || die "no runbook"
 within test -w /var/lib/understudy || die "the user can not write its state"
 ! within test -w /etc || die "the user can write /etc"
 # The certificates of public web hooks.

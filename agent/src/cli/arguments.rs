@@ -28,7 +28,7 @@ First steps:
 ///
 /// By default an operator approves each failover.
 #[derive(Debug, Parser)]
-#[command(name = "understudy", version, after_help = EXIT_CODES, max_term_width = 120)]
+#[command(name = "understudy", version = env!("UNDERSTUDY_VERSION"), after_help = EXIT_CODES, max_term_width = 120)]
 pub struct Arguments {
     #[command(flatten)]
     pub global: GlobalArgs,

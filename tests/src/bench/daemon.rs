@@ -92,6 +92,16 @@ const PAIR: &str = "  - name: pair-@N@
     probes:
 ";
 
+/// The `understudy` that is measured: the one that `BENCH_DAEMON` names, or this program in that role.
+pub(super) fn program() -> anyhow::Result<std::process::Command> {
+    if let Some(other) = std::env::var_os("BENCH_DAEMON") {
+        return Ok(std::process::Command::new(other));
+    }
+    let mut own = std::process::Command::new(std::env::current_exe()?);
+    own.arg("understudy");
+    Ok(own)
+}
+
 /// A daemon that runs; killed when dropped.
 pub struct Daemon {
     directory: PathBuf,
@@ -108,12 +118,7 @@ impl Daemon {
         std::fs::write(&path, settings.text())?;
         let log = std::fs::File::create(directory.join("understudy.log"))?;
         let started_ms = clock::now().boot_ms;
-        let (program, role) = match std::env::var_os("BENCH_DAEMON") {
-            Some(other) => (other.into(), None),
-            None => (std::env::current_exe()?, Some("understudy")),
-        };
-        let process = Command::new(program)
-            .args(role)
+        let process = Command::from(program()?)
             .args(["run", "--config"])
             .arg(path)
             .stdin(Stdio::null())

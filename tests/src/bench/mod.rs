@@ -12,6 +12,7 @@ pub mod history;
 pub mod listeners;
 pub mod memory;
 pub mod pages;
+pub mod period;
 pub mod probes;
 pub mod report;
 pub mod serve;

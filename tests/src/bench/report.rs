@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -68,6 +68,15 @@ fn cost(records: u32) -> anyhow::Result<Cost> {
     write(directory.path(), records)?;
     let mut process =
         Command::new(std::env::current_exe()?).arg(ROLE).arg(directory.path()).stdout(Stdio::piped()).spawn()?;
+    let peak_mib = peak_mib(&mut process)?;
+    let output = process.wait_with_output()?;
+    ensure!(output.status.success(), "the account of a run behind {records} records failed");
+    let SelfReport { cpu_s, moments } = serde_json::from_slice(&output.stdout)?;
+    Ok(Cost { peak_mib, cpu_s, moments })
+}
+
+/// Waits for the end of `process`, and returns the most memory that it had.
+pub(super) fn peak_mib(process: &mut Child) -> anyhow::Result<f64> {
     let (status, mut peak_kib) = (format!("/proc/{}/status", process.id()), 0.0_f64);
     while process.try_wait()?.is_none() {
         // Anonymous memory only: the resident part of the binary depends on the build and the page cache.
@@ -75,10 +84,7 @@ fn cost(records: u32) -> anyhow::Result<Cost> {
             std::fs::read_to_string(&status).ok().and_then(|text| kib(&text, "RssAnon:")).unwrap_or(0.0).max(peak_kib);
         std::thread::sleep(POLL_INTERVAL);
     }
-    let output = process.wait_with_output()?;
-    ensure!(output.status.success(), "the account of a run behind {records} records failed");
-    let SelfReport { cpu_s, moments } = serde_json::from_slice(&output.stdout)?;
-    Ok(Cost { peak_mib: peak_kib / 1024.0, cpu_s, moments })
+    Ok(peak_kib / 1024.0)
 }
 
 /// A journal in which a probe of the pair flaps `records` times before the failover begins.
@@ -86,9 +92,18 @@ fn write(directory: &Path, records: u32) -> anyhow::Result<()> {
     let mut world = World::failing_over(policy());
     world.play_until(None);
     let pair = world.journal.iter().find_map(|(_, record)| record.pair().cloned()).context("no pair did anything")?;
+    store(directory, &pair, (0..records).map(|n| flap(&pair, n)).chain(world.journal.clone()))
+}
+
+/// Writes the records of one pair as a journal, in segments as the daemon does.
+pub(super) fn store(
+    directory: &Path,
+    pair: &PairName,
+    records: impl Iterator<Item = (Now, Record)>,
+) -> anyhow::Result<()> {
     let (mut journal, _) = Journal::open(directory, SEGMENT_BYTES)?;
     let mut durable = DurablePair::default();
-    for (at, record) in (0..records).map(|n| flap(&pair, n)).chain(world.journal.clone()) {
+    for (at, record) in records {
         journal.append(at, std::slice::from_ref(&record), false)?;
         durable.apply(&record, at);
         if journal.is_full() {

@@ -1,4 +1,4 @@
-//! Searches every small world: `cargo run --release -p understudy-tests --bin small_worlds -- [--scope NAME] [--faults
+//! Searches every small world: `cargo run --release --bin small_worlds -- [--scope NAME] [--faults
 //! N] [--depth N] [--patience N] [--states N] [--account]`.
 //!
 //! The first table is the one in `docs/internals/verification.md`. Exit code 1: an invariant was violated (the shortest case is

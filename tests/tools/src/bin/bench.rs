@@ -4,16 +4,18 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use understudy_tests::bench::{
-    Row, detection, failover, growth, haproxy, history, listeners, memory, pages, probes, report, serve, simulate, step,
+    Row, detection, failover, growth, haproxy, history, listeners, memory, pages, period, probes, report, serve,
+    simulate, step,
 };
 use understudy_tests::roles;
 
-const PARTS: [&str; 12] = [
+const PARTS: [&str; 13] = [
     "step",
     "growth",
     "simulate",
     "history",
     "report",
+    "year",
     "looks",
     "whole",
     "detection",
@@ -27,7 +29,7 @@ const PARTS: [&str; 12] = [
 #[derive(Debug, Parser)]
 #[command(
     name = "bench",
-    after_help = "Parts: step, growth, simulate, history, report, looks, whole, detection, memory, doors, pages, failover"
+    after_help = "Parts: step, growth, simulate, history, report, year, looks, whole, detection, memory, doors, pages, failover"
 )]
 struct Arguments {
     /// Only these parts.
@@ -110,6 +112,7 @@ async fn measure(arguments: &Arguments) -> Vec<Row> {
             "simulate" => simulate::rows(),
             "history" => history::rows(),
             "report" => report::rows(),
+            "year" => period::rows(),
             "looks" => probes::rows().await,
             "whole" => haproxy::rows().await,
             "detection" => detection::rows().await,

@@ -22,7 +22,7 @@ fn main() -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let verdicts = place.with_file_name("mutants").join("verdicts.tsv");
-    let proof = Proof::collect(&place, &Path::new(env!("CARGO_MANIFEST_DIR")).join("mutants"), &verdicts)?;
+    let proof = Proof::collect(&place, &Path::new(env!("CARGO_MANIFEST_DIR")).join("../mutants"), &verdicts)?;
     println!("{proof}");
     let lacks = proof.lacks();
     lacks.iter().for_each(|what| println!("LACKS: {what}"));
