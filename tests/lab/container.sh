@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# container.sh PROGRAM - no container engine is at hand: runs the steps of the last stage of deploy/Containerfile in a folder
+# container.sh PROGRAM [LAYER] - no container engine is at hand: runs the steps of the last stage of deploy/Containerfile in a folder
 # that debootstrap fills, with PROGRAM in the place of what the build stage would have left, and then looks at the result as
 # its user does: the entry point, and the programs that the drivers run.
-# Needs root, debootstrap and Debian's packages; two minutes. Leaves nothing behind.
+# Needs root, debootstrap and Debian's packages; two minutes. Leaves nothing behind but LAYER, a tar archive of the folder.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")" && pwd)
 file=$here/../../deploy/Containerfile
-program=${1:?usage: container.sh PROGRAM}
+program=${1:?usage: container.sh PROGRAM [LAYER]} layer=${2:-}
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 
 say() { echo "container: $*"; }
@@ -59,6 +59,7 @@ within test -w /var/lib/understudy || die "the user can not write its state"
 ! within test -w /etc || die "the user can write /etc"
 # The certificates of public web hooks.
 within test -s /etc/ssl/certs/ca-certificates.crt || die "no certificates"
+[ -z "$layer" ] || { tar -C "$folder" --exclude='./dev/*' --exclude='./var/cache/apt/archives/*.deb' -cf "$layer.new" .; mv "$layer.new" "$layer"; }
 # Its entry point as the first process of a namespace, with which everything else in it would end: a daemon that is killed in the
 # middle of a promote is started again, and the promote, a real keeper's, comes to its own end.
 cat >"$folder/usr/local/bin/killed" <<'DAEMON'

@@ -19,7 +19,7 @@ replicas() { # [PART...]
   for part in "$@"; do declare -F "replicas_$part" >/dev/null || die "no part $part: idle takeover return stalls alone chart"; done
   for part in "$@"; do
     scenario="replicas $part"
-    if [ "$part" != return ] && [ ! -e "$LAB/replicas-unused" ]; then
+    if [ "$part" = chart ] || [[ $part != return && ! -e $LAB/replicas-unused ]]; then
       up_by_init
       separate_state_directories
     fi
@@ -107,7 +107,7 @@ replicas_alone() {
 
 # --- Replicas
 
-other_than() { if [ "$1" = us ]; then echo us2; else echo us; fi; } # PLACE
+other_than() { case $1 in us) echo us2 ;; us2) echo us ;; understudy-*) echo "understudy-$((1 - ${1#*-}))" ;; esac; } # PLACE or POD
 at_follower() { local daemon_place; daemon_place=$(other_than "$leader"); "$@"; } # COMMAND...
 replica() { understudy_ status --json | jq -er ".replica | $1"; } # FILTER
 follows() { replica ".role == \"follower\" and .leader == \"$leader\""; }
