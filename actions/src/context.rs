@@ -91,7 +91,7 @@ pub trait Gatekeeper: Send + Sync {
 pub struct Context {
     pub read: ReadContext,
     /// The command from the core.
-    pub order: Arc<StepInput>,
+    pub input: Arc<StepInput>,
     /// The path of this program, which is started again to supervise a promotion.
     pub program: PathBuf,
     /// Lease, journal and progress.
@@ -126,7 +126,7 @@ impl Context {
     /// [`StepError::Permanent`] if a route cannot be reversed.
     pub fn turned(&self) -> Result<Self, StepError> {
         let mut pair = self.pair.turned().map_err(StepError::permanent)?;
-        if self.order.kind.swaps_roles() {
+        if self.input.kind.swaps_roles() {
             // This check has an address of this site, where Nexus is stopped by then.
             pair.verify.http = None;
         }
@@ -142,11 +142,11 @@ impl Context {
     /// What an earlier attempt of this step has noted.
     #[must_use]
     pub fn noted(&self, key: &str) -> Option<&str> {
-        self.noted_by(self.order.step, key)
+        self.noted_by(self.input.step, key)
     }
 
     /// What `step` has noted.
     pub(crate) fn noted_by(&self, step: Step, key: &str) -> Option<&str> {
-        self.order.notes.get(&format!("{step}/{key}")).map(String::as_str)
+        self.input.notes.get(&format!("{step}/{key}")).map(String::as_str)
     }
 }

@@ -29,10 +29,10 @@ pub async fn run(ctx: Context) -> StepResult {
 
 /// Boxed one by one: otherwise the compiler cannot prove that all of them are `Send`.
 fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
-    let is_return = ctx.order.kind.is_return();
-    match ctx.order.step {
+    let is_return = ctx.input.kind.is_return();
+    match ctx.input.step {
         Step::Recheck | Step::PromoteRecheck => {
-            let what = format!("{} is the core's own step: nothing was done", ctx.order.step);
+            let what = format!("{} is the core's own step: nothing was done", ctx.input.step);
             Box::pin(ready(Err(StepError::permanent(what))))
         }
         Step::Fence => Box::pin(fence::run(ctx)),
@@ -62,7 +62,7 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
         Step::Demote => Box::pin(switchover::demote::run(ctx)),
         Step::CleanPromote => Box::pin(switchover::clean_promote::run(ctx)),
         Step::RollBack => Box::pin(switchover::roll_back::run(ctx)),
-        Step::Home if ctx.order.kind.swaps_roles() => Box::pin(switchover::home::run(ctx)),
+        Step::Home if ctx.input.kind.swaps_roles() => Box::pin(switchover::home::run(ctx)),
         Step::Survey if is_return => Box::pin(failback::survey::run(ctx)),
         Step::Carry if is_return => Box::pin(failback::carry::run(ctx)),
         Step::Preserve => Box::pin(failback::preserve::run(ctx)),
@@ -83,9 +83,9 @@ fn dispatch(ctx: &Context) -> BoxFuture<'_, Result<StepDone, StepError>> {
 
 /// Runs the steps that verify the destination site and route traffic to it.
 async fn verify_and_route(ctx: &Context) -> Result<StepDone, StepError> {
-    let turned = if ctx.order.kind.is_return() { Some(ctx.turned()?) } else { None };
+    let turned = if ctx.input.kind.is_return() { Some(ctx.turned()?) } else { None };
     let ctx = turned.as_ref().unwrap_or(ctx);
-    match ctx.order.step {
+    match ctx.input.step {
         Step::Route(number) => route::run(ctx, number).await,
         Step::RouteCheck => route_check::run(ctx).await,
         // The step `release` has asked the operator to publish Nexus, and has not waited for it.

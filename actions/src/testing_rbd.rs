@@ -239,15 +239,15 @@ impl Site {
     /// Like `context`, with changes to the command. It contains the notes so far.
     pub fn context_with(&self, step: Step, change: impl FnOnce(&mut StepInput)) -> Context {
         let mut ctx = context(pair(""), step, &self.gate);
-        let mut order = (*ctx.order).clone();
-        order.images = self.images.iter().map(|image| ImageName::from(image.as_str())).collect();
-        order.points = order.images.iter().map(point).collect();
+        let mut input = (*ctx.input).clone();
+        input.images = self.images.iter().map(|image| ImageName::from(image.as_str())).collect();
+        input.points = input.images.iter().map(point).collect();
         for (key, value) in self.gate.notes.lock().unwrap().iter() {
             let of = if step == Step::MirrorBack { Step::Quiesce } else { step };
-            order.notes.insert(format!("{of}/{key}"), value.clone());
+            input.notes.insert(format!("{of}/{key}"), value.clone());
         }
-        change(&mut order);
-        ctx.order = Arc::new(order);
+        change(&mut input);
+        ctx.input = Arc::new(input);
         ctx.state = self.path("state");
         ctx.program = self.path("understudy");
         ctx

@@ -14,7 +14,7 @@ use understudy_scenario::{Scenario, file};
 
 use crate::cli::text::status_text;
 use crate::http::api::auth::{bearer, role_for};
-use crate::http::bodies::{OrderBody, Status};
+use crate::http::bodies::{CommandBody, Status};
 use crate::store::history::history;
 use crate::store::journal::line::{self, Link};
 use crate::store::journal::segment::{self, Segment};
@@ -28,7 +28,7 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("journal", "recording", of_recording),
     Boundary::new("config", "scenario", of_scenario),
     Boundary::new("records", "records", of_records),
-    Boundary::new("orders", "order", of_order),
+    Boundary::new("orders", "order", of_command),
     Boundary::new("orders", "token", of_token),
     Boundary::new("orders", "status at the command line", of_status),
 ];
@@ -53,7 +53,7 @@ fn of_scenario(bytes: &[u8]) -> Read {
     if read.content.config.is_some() {
         return Err("names a configuration".into());
     }
-    said(Scenario::of(Path::new("s.yaml"), &read, crate::cli::typed::orders_in_words).map(|story| story.name))
+    said(Scenario::of(Path::new("s.yaml"), &read, crate::cli::typed::parse_commands).map(|story| story.name))
 }
 
 /// Lines of records, each of which is sealed here: what a digest keeps out otherwise.
@@ -80,14 +80,14 @@ fn of_records(bytes: &[u8]) -> Read {
 }
 
 /// The order, and the records that came before it.
-fn of_order(bytes: &[u8]) -> Read {
-    let [order, records] = parts(bytes);
-    let OrderBody { pair, order } = OrderBody::read(order)?;
-    let role = role_for(&order);
+fn of_command(bytes: &[u8]) -> Read {
+    let [command, records] = parts(bytes);
+    let CommandBody { pair, command } = CommandBody::read(command)?;
+    let role = role_for(&command);
     let entries = entries(records).map_err(|error| error.to_string())?;
     let policy = policy_for(&entries);
     let (state, _) = resumed(&policy, entries);
-    let event = Event::Ordered { pair: PairId(0), by: "uid 0".into(), order, ticket: Ticket(1) };
+    let event = Event::Commanded { pair: PairId(0), by: "uid 0".into(), command, ticket: Ticket(1) };
     let (_, commands) = step(&policy, state, event, NOW);
     write_and_read(&commands);
     Ok(format!("{pair} {role:?} {commands:?}"))

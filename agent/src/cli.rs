@@ -6,11 +6,11 @@
 mod arguments;
 mod capture;
 mod client;
+mod commands;
 mod dry_run;
 mod effects;
 mod init;
 mod notify;
-mod orders;
 mod outcome;
 mod peer;
 mod period;
@@ -137,12 +137,12 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
             if watch { talk(status::watch(&daemon, &options)) } else { talk(status::status(&daemon, &options)) }
         }
         Command::Why { pair } => talk(status::why(&endpoint(global)?, &pair, json)),
-        Command::Order(arguments::Order::Return { planned, dry_run: true }) => {
+        Command::Change(arguments::Change::Return { planned, dry_run: true }) => {
             let mut loaded = local_settings(global)?;
             preflight::follow_images(&mut loaded)?;
             talk(dry_run::of_return(&loaded, &planned.pair, json))
         }
-        Command::Order(order) => talk(orders::give(&endpoint(global)?, order, json)),
+        Command::Change(change) => talk(commands::send(&endpoint(global)?, change, json)),
         Command::History { pair } if global.server.is_some() => {
             talk(remote::history(&endpoint(global)?, pair.as_deref(), json))
         }

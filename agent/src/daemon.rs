@@ -24,8 +24,8 @@ use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use understudy_config::Loaded;
 use understudy_core::{
-    Command, DataEffect, Ending, Event, Now, Order, PairId, PairName, Policy, Record, Refusal, Role, State, Ticket,
-    resume, step,
+    Command, DataEffect, Ending, Event, Now, OperatorCommand, PairId, PairName, Policy, Record, Refusal, Role, State,
+    Ticket, resume, step,
 };
 use understudy_probes::clock;
 use understudy_words::sites::Sites;
@@ -314,17 +314,23 @@ impl Core {
         }
     }
 
-    fn order(&mut self, pair: &PairName, by: String, order: Order, reply: oneshot::Sender<Result<String, Refusal>>) {
+    fn order(
+        &mut self,
+        pair: &PairName,
+        by: String,
+        order: OperatorCommand,
+        reply: oneshot::Sender<Result<String, Refusal>>,
+    ) {
         let ticket = self.ticket(Waiter::Answer(reply));
         if let Some(pair) = self.pair_named(pair.as_str()) {
-            return self.step(Event::Ordered { pair, by, order, ticket });
+            return self.step(Event::Commanded { pair, by, command: order, ticket });
         }
         let refusal =
             Refusal::new(no_such_pair(pair.as_str(), self.policy.pairs.iter().map(|pair| pair.name.as_str())));
         // A record needs a known pair: the first one stands for the daemon.
         let order = serde_json::to_string(&order).unwrap_or_default();
         let record = self.policy.pairs.first().map(|first| {
-            Command::Journal(Record::Refused { pair: first.name.clone(), by, order, why: refusal.why.clone() })
+            Command::Journal(Record::Refused { pair: first.name.clone(), by, command: order, why: refusal.why.clone() })
         });
         let answer = Command::Answer { ticket, answer: Err(refusal) };
         self.carry_out(clock::now(), record.into_iter().chain([answer]).collect());
@@ -425,15 +431,15 @@ impl Core {
                     self.runner.background(pair, 0, resources).read_writers(answers);
                 }
             }
-            Command::Refence { pair, order } => {
+            Command::Refence { pair, input } => {
                 if let Some(resources) = self.resources.get(pair.at()) {
-                    self.runner.background(pair, order.epoch, resources).refence(*order);
+                    self.runner.background(pair, input.epoch, resources).refence(*input);
                 }
             }
-            Command::RunStep { pair, order } => {
+            Command::RunStep { pair, input } => {
                 if let Some(resources) = self.resources.get(pair.at()) {
-                    let span = self.observer.span(&order.run, order.step);
-                    self.runner.start(pair, resources, *order, self.run_began(pair), span);
+                    let span = self.observer.span(&input.run, input.step);
+                    self.runner.start(pair, resources, *input, self.run_began(pair), span);
                 }
             }
             Command::Withdraw { pair, step } => self.runner.withdraw(pair, step),

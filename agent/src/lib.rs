@@ -19,7 +19,7 @@ mod samples;
 mod store;
 mod telemetry;
 
-pub use cli::typed::orders_in_words;
+pub use cli::typed::parse_commands;
 pub use cli::{main, main_with};
 pub use daemon::check;
 pub use daemon::watcher::Watcher;

@@ -211,7 +211,7 @@ pub fn every_kind() -> Vec<Record> {
         Record::Escalated { pair: pair(), request: "nexus-1".into() },
         approved(),
         Record::Voided { pair: pair(), request: "nexus-1".into(), why: "web is Up".into() },
-        Record::Refused { pair: pair(), by: "uid 7".into(), order: "approve".into(), why: "expired".into() },
+        Record::Refused { pair: pair(), by: "uid 7".into(), command: "approve".into(), why: "expired".into() },
         run_started(),
         intent(Step::Route(0), 1),
         Record::Noted { pair: pair(), run: run_id(), step: Step::Promote, key: "pid".into(), value: "4711".into() },

@@ -316,7 +316,12 @@ fn a_broken_rule_is_told_with_the_last_records_of_its_pair() {
     let started = Record::Started { version: "0.1.0".into(), config_digest: "d".into() };
     let life = (1..=12).map(|n| {
         let pair = if n % 6 == 0 { "other" } else { "nexus" };
-        Record::Refused { pair: pair.into(), by: format!("uid {n}"), order: "resume".into(), why: "not paused".into() }
+        Record::Refused {
+            pair: pair.into(),
+            by: format!("uid {n}"),
+            command: "resume".into(),
+            why: "not paused".into(),
+        }
     });
     let at_b = Record::RoleChanged { pair: "nexus".into(), role: Role::AtLocal, epoch: 7 };
     for (n, record) in (1..).zip([started].into_iter().chain(life).chain([at_b])) {

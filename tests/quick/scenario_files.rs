@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
-use understudy_agent::orders_in_words;
+use understudy_agent::parse_commands;
 use understudy_config::Document;
 use understudy_scenario::*;
 
 fn read(text: &str) -> Result<Scenario, String> {
     let read: Document<file::File> = Document::from_text("s.yaml", text).map_err(|error| error.to_string())?;
-    Scenario::of(Path::new("s.yaml"), &read, orders_in_words).map_err(|problem| problem.to_string())
+    Scenario::of(Path::new("s.yaml"), &read, parse_commands).map_err(|problem| problem.to_string())
 }
 
 fn refusal(text: &str) -> String {
@@ -188,7 +188,7 @@ fn the_rules_of_a_configuration_are_those_that_are_used() {
     )
     .unwrap();
 
-    let scenario = load(&path, orders_in_words).unwrap();
+    let scenario = load(&path, parse_commands).unwrap();
 
     assert_eq!(scenario.policy.pairs[0].name.as_str(), "nexus-ddrs");
     assert_eq!(play(&scenario).failures, []);

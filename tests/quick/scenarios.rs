@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use understudy_agent::orders_in_words;
+use understudy_agent::parse_commands;
 use understudy_scenario::{load, play, render_report};
 
 /// A scenario must fit on one screen.
@@ -20,7 +20,7 @@ fn files() -> Vec<PathBuf> {
 fn every_scenario_is_as_expected() {
     let mut wrong = String::new();
     for path in files() {
-        let scenario = load(&path, orders_in_words).unwrap_or_else(|error| panic!("{error}"));
+        let scenario = load(&path, parse_commands).unwrap_or_else(|error| panic!("{error}"));
         let played = play(&scenario);
         if !played.failures.is_empty() {
             wrong += &format!("{}\n{}\n", scenario.name, render_report(&scenario, &played));
@@ -44,7 +44,7 @@ fn there_are_at_least_sixty_each_short_and_described() {
 #[test]
 fn every_scenario_fails_when_what_it_expects_is_turned_round() {
     for path in files() {
-        let mut scenario = load(&path, orders_in_words).unwrap_or_else(|error| panic!("{error}"));
+        let mut scenario = load(&path, parse_commands).unwrap_or_else(|error| panic!("{error}"));
         // Turn each expectation into a `never` and drop the original ones: at least one must fail.
         scenario.never = scenario.moments.iter_mut().filter_map(|moment| moment.expect.take()).collect();
         scenario.moments.iter_mut().for_each(|moment| moment.said.iter_mut().for_each(|said| said.refused = None));

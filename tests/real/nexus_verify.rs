@@ -24,7 +24,7 @@ use understudy_tests::lab::Parts;
 #[path = "../../actions/tests/support/context.rs"]
 mod support;
 
-use support::{context, order};
+use support::{context, step_input};
 
 const MANUAL: &str = include_str!("../../docs/manual-setup.md");
 const CONTENT: &str = "the bytes of a known artifact";
@@ -270,9 +270,9 @@ impl RealNexus {
     async fn step(&self, step: Step, settings: &str, notes: &Notes) -> StepResult {
         let pair: Pair = serde_saphyr::from_str(settings).unwrap();
         let bound = Some(LossBound::AtMost(60_000));
-        let order = StepInput { notes: notes.taken(), bound, ..order("nexus-1-failover", step) };
+        let input = StepInput { notes: notes.taken(), bound, ..step_input("nexus-1-failover", step) };
         let gate = Arc::new(Gate { notes: notes.clone(), step });
-        run(context(order, pair, gate).with(|read| read.state = self.dir.path().into())).await
+        run(context(input, pair, gate).with(|read| read.state = self.dir.path().into())).await
     }
 }
 

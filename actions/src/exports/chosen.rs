@@ -71,17 +71,17 @@ pub(super) fn readable(pair: &Pair) -> Result<(), Fault> {
 /// [`StepError::NotNoted`] if the choice cannot be journaled.
 pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError> {
     // Nothing is journaled before a step that is urgent and restores nothing.
-    if !ctx.order.step.spec().uses_exports {
+    if !ctx.input.step.spec().uses_exports {
         return Ok(ctx);
     }
-    let name = match noted(&ctx.order) {
+    let name = match noted(&ctx.input) {
         Some(name) => name.to_owned(),
         None if ctx.pair.restore.as_ref().is_none_or(|restore| restore.capture.is_none()) => return Ok(ctx),
         None => {
             let InUse { version, unusable, .. } = proven_by(&ctx.pair, &ctx.state, began);
             unusable.iter().for_each(|why| tracing::error!(pair = ctx.pair.name, "a failover cannot use {why}"));
             let name = version.map_or(FILES.to_owned(), |version| version.name);
-            ctx.gate.note(NOTE, format!("{} {name}", ctx.order.run)).await?;
+            ctx.gate.note(NOTE, format!("{} {name}", ctx.input.run)).await?;
             name
         }
     };
@@ -93,11 +93,11 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
 }
 
 /// What the run has chosen. One that takes a clone back, or keeps it, continues with the objects of that clone.
-fn noted(order: &StepInput) -> Option<&str> {
-    let mut notes = order.notes.iter().filter(|(key, _)| key.rsplit('/').next() == Some(NOTE));
-    let own = notes.find_map(|(_, note)| note.split_once(' ').filter(|(run, _)| *run == order.run.as_str()));
+fn noted(input: &StepInput) -> Option<&str> {
+    let mut notes = input.notes.iter().filter(|(key, _)| key.rsplit('/').next() == Some(NOTE));
+    let own = notes.find_map(|(_, note)| note.split_once(' ').filter(|(run, _)| *run == input.run.as_str()));
     let of_clone = || {
-        let note = order.notes.get(&format!("{}/{NOTE}", Step::Clone)).filter(|_| order.kind.continues_on_clone());
+        let note = input.notes.get(&format!("{}/{NOTE}", Step::Clone)).filter(|_| input.kind.continues_on_clone());
         note?.split_once(' ')
     };
     own.or_else(of_clone).map(|(_, name)| name)

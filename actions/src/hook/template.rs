@@ -61,18 +61,18 @@ impl TemplateVars {
     /// The values for a running step.
     #[must_use]
     pub fn of_step(ctx: &Context, message: impl Into<String>) -> Self {
-        Self::of(ctx, Some(&ctx.order), message)
+        Self::of(ctx, Some(&ctx.input), message)
     }
 
     /// The values for a hook that only reads, which is also called outside a run.
-    pub(crate) fn of(ctx: &ReadContext, order: Option<&StepInput>, message: impl Into<String>) -> Self {
+    pub(crate) fn of(ctx: &ReadContext, input: Option<&StepInput>, message: impl Into<String>) -> Self {
         Self {
             pair: ctx.pair.name.clone(),
             site: ctx.sites.local.clone().unwrap_or_default(),
-            run: order.map_or(NO_RUN, |order| order.run.as_str()).to_owned(),
-            step: order.map_or(Step::Recheck, |order| order.step).to_string(),
-            epoch: order.map_or(0, |order| order.epoch).to_string(),
-            key: order.map(|order| order.key.clone()).unwrap_or_default(),
+            run: input.map_or(NO_RUN, |input| input.run.as_str()).to_owned(),
+            step: input.map_or(Step::Recheck, |input| input.step).to_string(),
+            epoch: input.map_or(0, |input| input.epoch).to_string(),
+            key: input.map(|input| input.key.clone()).unwrap_or_default(),
             event: "step".into(),
             message: message.into(),
             ..Self::default()

@@ -142,7 +142,7 @@ impl Object {
 
 /// The annotations of each of our writes: its run and epoch.
 pub(crate) fn marks(ctx: &Context) -> BTreeMap<String, String> {
-    marks_of(ctx.order.run.as_str(), ctx.order.epoch)
+    marks_of(ctx.input.run.as_str(), ctx.input.epoch)
 }
 
 fn marks_of(run: &str, epoch: u64) -> BTreeMap<String, String> {

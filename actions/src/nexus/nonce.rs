@@ -17,8 +17,8 @@ pub(crate) const NOTE: &str = "nonce";
 pub(crate) const REFUSED: &str = "nonce-refused";
 
 /// Whether this run has no nonce because Nexus refused it.
-pub(crate) fn was_refused(order: &StepInput) -> bool {
-    order.nonce.is_none() && order.notes.contains_key(&format!("{}/{REFUSED}", Step::Verify))
+pub(crate) fn was_refused(input: &StepInput) -> bool {
+    input.nonce.is_none() && input.notes.contains_key(&format!("{}/{REFUSED}", Step::Verify))
 }
 
 /// A random artifact.
@@ -40,8 +40,8 @@ impl Nonce {
     ///
     /// # Errors
     /// [`StepError::Permanent`] if the note cannot be parsed.
-    pub(crate) fn noted(order: &StepInput) -> Result<Option<Self>, StepError> {
-        let Some(note) = order.notes.get(&format!("{}/{NOTE}", Step::Verify)) else { return Ok(None) };
+    pub(crate) fn noted(input: &StepInput) -> Result<Option<Self>, StepError> {
+        let Some(note) = input.notes.get(&format!("{}/{NOTE}", Step::Verify)) else { return Ok(None) };
         serde_json::from_str(note).map(Some).map_err(|source| {
             StepError::permanent("the journal's note of the nonce artifact cannot be read").because(source)
         })

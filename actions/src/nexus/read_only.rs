@@ -17,7 +17,7 @@ pub(crate) const FROZEN: &str = "frozen";
 pub(crate) async fn freeze(ctx: &Context, api: &NexusApi) -> Result<(), StepError> {
     let permit = ctx.gate.permit().await?;
     let told = api.freeze(permit.remaining()).await;
-    told.map_err(|error| of_order("failed to make Nexus read-only", error))?;
+    told.map_err(|error| of_command("failed to make Nexus read-only", error))?;
     match state(api).await? {
         ReadOnly::Frozen { .. } => Ok(()),
         ReadOnly::Absent => Err(StepError::permanent("this Nexus has no read-only mode")),
@@ -38,7 +38,7 @@ pub(crate) async fn state(api: &NexusApi) -> Result<ReadOnly, StepError> {
 /// Ends the read-only mode of a Nexus, and reads that back. One without the mode takes writes anyway.
 pub(crate) async fn release(ctx: &Context, api: &NexusApi) -> Result<(), StepError> {
     let permit = ctx.gate.permit().await?;
-    api.release(permit.remaining()).await.map_err(|error| of_order("failed to end the read-only mode", error))?;
+    api.release(permit.remaining()).await.map_err(|error| of_command("failed to end the read-only mode", error))?;
     match state(api).await? {
         ReadOnly::Frozen { .. } => Err(StepError::transient("Nexus was released, but is still read-only")),
         ReadOnly::Absent | ReadOnly::Off | ReadOnly::ByTask => Ok(()),
@@ -46,7 +46,7 @@ pub(crate) async fn release(ctx: &Context, api: &NexusApi) -> Result<(), StepErr
 }
 
 /// Maps the failure of a command that is safe to repeat.
-fn of_order(what: &str, error: NexusError) -> StepError {
+fn of_command(what: &str, error: NexusError) -> StepError {
     match error {
         NexusError::Http(error) => error.of_write(what),
         error if error.again() == Again::Never => {

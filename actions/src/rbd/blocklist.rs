@@ -91,7 +91,7 @@ pub(crate) async fn clear(
     let began = Instant::now();
     let mut unheard = None;
     loop {
-        let open = opened(cli, &ctx.order.images).await?;
+        let open = opened(cli, &ctx.input.images).await?;
         if open.is_empty() {
             return Ok(noted);
         }

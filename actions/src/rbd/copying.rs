@@ -45,14 +45,14 @@ impl Timeouts {
 /// [`StepError::Transient`] if the copy of a demotion still makes progress at the timeout. A promotion cannot roll back
 /// a part of it, so the next attempt continues to wait.
 pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, timeouts: Timeouts) -> Result<bool, StepError> {
-    if !ctx.order.other_storage_up {
+    if !ctx.input.other_storage_up {
         return Ok(false);
     }
     let left = interrupted::noted(ctx)?;
     let began = Instant::now();
     let (mut last, mut news) = (String::new(), began);
     loop {
-        let copies = under_way(cli, &ctx.order.images, &left).await?;
+        let copies = under_way(cli, &ctx.input.images, &left).await?;
         if copies.is_empty() {
             return Ok(true);
         }
@@ -83,7 +83,7 @@ pub(crate) async fn wait(ctx: &Context, cli: &Cli<'_>, timeouts: Timeouts) -> Re
 /// Whether the previous step saw the same state. On a retry, the operator may have changed something.
 fn stood_still(ctx: &Context, text: &str) -> bool {
     let noted = ctx.noted_by(Step::ConsistencyPoint, STALLED);
-    ctx.order.step != Step::ConsistencyPoint && !ctx.order.resumed && noted == Some(text)
+    ctx.input.step != Step::ConsistencyPoint && !ctx.input.resumed && noted == Some(text)
 }
 
 /// The copies in progress, except those that a quiesce has `left` interrupted: rbd-mirror is stopped.

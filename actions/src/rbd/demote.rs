@@ -26,20 +26,20 @@ const DEMOTE_WITHIN: Duration = Duration::from_secs(30);
 /// Only if the lease is lost.
 pub async fn demote_primary(ctx: &Context, rbd: &[String]) -> Result<Verdict, StepError> {
     let cli = Cli::of_rbd(rbd, LOOK_WITHIN);
-    let results = join_all(ctx.order.images.iter().map(|image| demote(ctx, &cli, image))).await;
+    let results = join_all(ctx.input.images.iter().map(|image| demote(ctx, &cli, image))).await;
     let mut open = Vec::new();
-    for (image, result) in ctx.order.images.iter().zip(results) {
+    for (image, result) in ctx.input.images.iter().zip(results) {
         match result {
             Ok(()) => {}
             Err(error @ StepError::NoLease(_)) => return Err(error),
             Err(error) => open.push(format!("{image} at {}: {}", ctx.active_site(), error.with_causes())),
         }
     }
-    if ctx.order.images.is_empty() {
+    if ctx.input.images.is_empty() {
         return Ok(Verdict::Unconfirmed("the pair has no images to demote".into()));
     }
     if open.is_empty() {
-        let images = ctx.order.images.iter().map(ImageName::as_str).collect::<Vec<_>>().join(", ");
+        let images = ctx.input.images.iter().map(ImageName::as_str).collect::<Vec<_>>().join(", ");
         let site = ctx.active_site();
         return Ok(Verdict::Confirmed(format!("rbd of {site} reports that it is not primary for {images}")));
     }

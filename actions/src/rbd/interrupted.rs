@@ -59,9 +59,9 @@ impl<'a> Copies<'a> {
 /// A stop whose response was lost may have interrupted a copy that started later. That copy is noted before rbd-mirror
 /// resumes it.
 pub(crate) async fn note_late_interruptions(ctx: &Context, cli: &Cli<'_>) -> Result<(), StepError> {
-    let images = images::read_all(cli, &ctx.order.images).await?;
+    let images = images::read_all(cli, &ctx.input.images).await?;
     let copied = images.iter().any(|facts| under_way(facts).is_some());
-    if !copied || blocklist::opened(cli, &ctx.order.images).await?.iter().any(|open| open.mirror) {
+    if !copied || blocklist::opened(cli, &ctx.input.images).await?.iter().any(|open| open.mirror) {
         return Ok(());
     }
     Copies::noted(ctx)?.note(&images, true).await
@@ -94,7 +94,7 @@ pub(crate) fn under_way(facts: &ImageFacts) -> Option<InterruptedCopy> {
 /// [`StepError::Permanent`] if a note cannot be parsed.
 pub(crate) fn noted(ctx: &Context) -> Result<BTreeMap<ImageName, InterruptedCopy>, StepError> {
     let mut copies = BTreeMap::new();
-    for image in &ctx.order.images {
+    for image in &ctx.input.images {
         let Some(note) = ctx.noted_by(Step::Quiesce, &CopyNote::key(image)) else { continue };
         let note = note.parse().map_err(|error| {
             StepError::permanent(format!("failed to read what was noted of the copy of {image}")).because(error)

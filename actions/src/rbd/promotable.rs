@@ -47,7 +47,7 @@ fn not_half_demoted(ctx: &Context, facts: &ImageFacts) -> Result<(), StepError> 
     }
     let image = &facts.image;
     let progress = facts.progress.map_or_else(String::new, |(copied, of)| format!(", {copied} of {of} objects so far"));
-    let then = match ctx.order.step == Step::Promote || has_begun(ctx) {
+    let then = match ctx.input.step == Step::Promote || has_begun(ctx) {
         true => "abandon this run, which starts rbd-mirror again, wait until the copy is complete, and start a new one",
         false => "wait until the copy is complete, then retry",
     };

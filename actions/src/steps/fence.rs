@@ -33,7 +33,7 @@ const WITHIN: Duration = Duration::from_secs(20);
 /// # Errors
 /// Only if the lease is lost or the journal is not writable.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let method = ctx.order.kind.plan().fence;
+    let method = ctx.input.kind.plan().fence;
     let outcome = apply(ctx, &parts::of(&ctx.pair, method), method).await?;
     let detail = match &outcome {
         FenceOutcome::Confirmed { how, .. } => how.clone(),

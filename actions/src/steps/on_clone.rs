@@ -114,7 +114,7 @@ impl CloneRef {
     /// The clone that this run creates. Its name includes the site: the other site's daemon numbers its runs the same
     /// way, and its clone may be mirrored here.
     fn new(ctx: &Context) -> Self {
-        Self::named(ctx, ctx.order.run.as_str())
+        Self::named(ctx, ctx.input.run.as_str())
     }
 
     fn named(ctx: &ReadContext, run: &str) -> Self {

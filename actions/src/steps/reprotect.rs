@@ -99,7 +99,7 @@ pub(crate) async fn image_at(
 ) -> Result<Option<ImageName>, StepError> {
     let (_, Some((at, volume))) = claim_and_volume(client, bundle).await? else { return Ok(None) };
     let name = image_of(&json!(volume)).ok_or_else(|| StepError::permanent(format!("{at} names no image of Ceph")))?;
-    let pool = ctx.order.images.first().map_or("rbd", pool_of);
+    let pool = ctx.input.images.first().map_or("rbd", pool_of);
     Ok(Some(format!("{pool}/{name}").into()))
 }
 

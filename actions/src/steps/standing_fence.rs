@@ -45,7 +45,7 @@ async fn writes_at(ctx: &ReadContext, place: fn(&Nexus) -> &Place) -> Writes {
 /// the hooks.
 pub async fn apply(ctx: &Context) -> FenceOutcome {
     let mut parts = parts::of(&ctx.pair, FenceMethod::Mildest);
-    if let Some(rbd) = ctx.pair.fence.demote.as_deref().filter(|_| ctx.order.kind.is_failover()) {
+    if let Some(rbd) = ctx.pair.fence.demote.as_deref().filter(|_| ctx.input.kind.is_failover()) {
         parts.insert(parts.len() - ctx.pair.fence.hooks.len(), Part::Demote(rbd));
     }
     let applied = fence::apply(ctx, &parts, FenceMethod::Mildest).await;

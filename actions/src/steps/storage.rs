@@ -160,14 +160,14 @@ pub async fn mirror_back(ctx: &Context) -> Result<StepDone, StepError> {
 }
 
 fn no_storage(ctx: &Context) -> StepError {
-    StepError::permanent(format!("{} has no storage, and so no step {}", ctx.pair.name, ctx.order.step))
+    StepError::permanent(format!("{} has no storage, and so no step {}", ctx.pair.name, ctx.input.step))
 }
 
 fn mirrored(ctx: &Context) -> Result<&Rbd, StepError> {
     ctx.pair.storage.rbd().ok_or_else(|| {
         StepError::permanent(format!(
             "storage by hooks has no step {}: the settings changed while the run was in progress",
-            ctx.order.step
+            ctx.input.step
         ))
     })
 }

@@ -80,7 +80,7 @@ impl FakeNexus {
             .route("/service/rest/v1/status/writable", get(writable))
             .route("/service/rest/v1/status/check", get(checks))
             .route("/service/rest/v1/read-only", get(read_only))
-            .route("/service/rest/v1/read-only/{order}", post(order))
+            .route("/service/rest/v1/read-only/{action}", post(action))
             .route("/service/rest/v1/system/node", get(node))
             .route("/service/rest/v1/repositories", get(repositories))
             .route("/service/rest/v1/blobstores", get(blob_stores))
@@ -188,8 +188,8 @@ async fn read_only(State(inside): State<Shared>) -> String {
     json!({ "frozen": frozen.is_some(), "systemInitiated": by_task, "summaryReason": frozen }).to_string()
 }
 
-async fn order(State(inside): State<Shared>, Path(order): Path<String>) -> StatusCode {
-    inside.lock().unwrap().frozen = (order == "freeze").then_some("understudy");
+async fn action(State(inside): State<Shared>, Path(action): Path<String>) -> StatusCode {
+    inside.lock().unwrap().frozen = (action == "freeze").then_some("understudy");
     StatusCode::NO_CONTENT
 }
 

@@ -19,7 +19,7 @@ use understudy_core::{
     CopyNote, Finding, ImageName, ImagePoint, Promoted, SourceTimes, Step, StepInput, StepResult, consistency_point,
 };
 
-use crate::support::{context, order, until};
+use crate::support::{context, step_input, until};
 
 /// A wrapper passes its arguments to the supervisor process in this variable.
 pub const SUPERVISOR_ARGS: &str = "UNDERSTUDY_TEST_KEEPER_ARGS";
@@ -418,18 +418,18 @@ impl Trial<'_> {
                verify: {{}}, limits: {{ step_overdue: {} }}, storage: {{ {storage} }} }}",
             self.step_overdue
         );
-        let order = StepInput {
+        let input = StepInput {
             attempt,
             resumed: attempt > 1,
             images: self.images.iter().map(|image| ImageName::from(image.as_str())).collect(),
             points: self.points.clone(),
             notes: self.notes.lock().unwrap().clone(),
             other_storage_up: self.other_storage_up,
-            ..order(&self.run, step)
+            ..step_input(&self.run, step)
         };
         let pair: Pair = serde_saphyr::from_str(&pair).unwrap();
         let gate = Arc::new(Gate { step, notes: self.notes.clone(), told: self.told.clone() });
-        Context { program: self.program.clone(), ..context(order, pair, gate) }.with(|read| {
+        Context { program: self.program.clone(), ..context(input, pair, gate) }.with(|read| {
             read.state = self.state.path().to_owned();
             read.standby = self.csi_addons.as_ref().map(|by| by.standby.clone());
         })

@@ -15,7 +15,7 @@ use understudy_actions::{Gatekeeper, Permit, StepError, run};
 use understudy_config::{Cluster, Pair};
 use understudy_core::{Failure, Finding, Step, StepResult};
 
-use crate::support::{context, order, until};
+use crate::support::{context, step_input, until};
 
 /// Nothing here takes longer on a shared machine with two cores.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -136,8 +136,8 @@ impl Bench {
     }
 
     pub async fn run(&self, step: Step) -> StepResult {
-        let order = order(&format!("{}-1-failover", self.name), step);
-        run(context(order, self.pair.clone(), Arc::new(Open)).with(|read| {
+        let input = step_input(&format!("{}-1-failover", self.name), step);
+        run(context(input, self.pair.clone(), Arc::new(Open)).with(|read| {
             read.primary = Some(self.a.clone());
             read.standby = Some(self.b.clone());
             read.state = self.directory.path().into();

@@ -124,7 +124,7 @@ async fn the_programs_for_alibaba_and_tencent_switch_every_line_and_finish_after
         let (failure, message) = failed(example::switch(&settings, first.clone()).await);
         let (_, by_a_stranger) = failed(example::switch(&settings, Arc::default()).await);
         let mut again = context_of(Step::Route(0), &settings, Arc::default());
-        Arc::get_mut(&mut again.order).unwrap().notes.insert("route-0/before".into(), first.notes().remove(0).1);
+        Arc::get_mut(&mut again.input).unwrap().notes.insert("route-0/before".into(), first.notes().remove(0).1);
         detail(run(again.clone()).await);
 
         assert_eq!(failure, Failure::Unknown, "{message}");

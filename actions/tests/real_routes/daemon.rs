@@ -53,17 +53,17 @@ pub async fn is_killed_in_both_directions(trip: &RoundTrip<'_>, kubeconfig: Opti
     let mut daemon =
         Started::new(files, words(&[&program().to_string_lossy(), "run", "--config", &settings.to_string_lossy()]));
 
-    for (order, value, role) in
+    for (arguments, value, role) in
         [(&["failover", "--force"][..], trip.values[1], "at_b"), (&["return"], trip.values[0], "at_a")]
     {
         trip.relay.hold_the_next_write();
         // It is refused until the daemon has read its probes.
-        let (order, mut pause) =
-            ([order, &["web", "--reason", "a test"]].concat(), tokio::time::interval(Duration::from_millis(500)));
+        let (arguments, mut pause) =
+            ([arguments, &["web", "--reason", "a test"]].concat(), tokio::time::interval(Duration::from_millis(500)));
         let taken = async || {
             pause.tick().await;
-            let answer = understudy(&settings, &order).await;
-            println!("{order:?}: {}", String::from_utf8_lossy(&answer.stderr));
+            let answer = understudy(&settings, &arguments).await;
+            println!("{arguments:?}: {}", String::from_utf8_lossy(&answer.stderr));
             answer.status.success().then_some(())
         };
         until("the command is taken", PATIENCE, taken).await;

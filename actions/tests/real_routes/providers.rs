@@ -100,7 +100,7 @@ async fn every_line_is_switched_also_after_a_provider_has_deleted_records_and_cr
         let (failure, _) = failed(example::switch(&settings, interrupted.clone()).await);
         let mut again = context_of(Step::Route(0), &settings, Arc::default());
         let (_, note) = interrupted.notes().remove(0);
-        Arc::get_mut(&mut again.order).unwrap().notes.insert("route-0/before".into(), note);
+        Arc::get_mut(&mut again.input).unwrap().notes.insert("route-0/before".into(), note);
         detail(run(again).await);
 
         assert!(tried.contains("nexus.example.net has a TTL of 10m"), "{tried}");

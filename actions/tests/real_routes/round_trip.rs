@@ -161,9 +161,9 @@ impl RoundTrip<'_> {
     /// - `earlier`: the gate of the attempt before, with its notes.
     pub fn context(&self, kind: RunKind, gate: Arc<Gate>, earlier: &Gate) -> Context {
         let mut ctx = context_of(Step::Route(0), self.settings, gate).with(|read| read.standby = self.cluster.clone());
-        let order = Arc::get_mut(&mut ctx.order).unwrap();
-        order.kind = kind;
-        order.notes.extend(earlier.notes().into_iter().map(|(key, value)| (format!("route-0/{key}"), value)));
+        let input = Arc::get_mut(&mut ctx.input).unwrap();
+        input.kind = kind;
+        input.notes.extend(earlier.notes().into_iter().map(|(key, value)| (format!("route-0/{key}"), value)));
         // Only the route is tried.
         Arc::get_mut(&mut ctx.pair).unwrap().storage = understudy_config::Storage::None;
         ctx

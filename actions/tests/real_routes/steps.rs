@@ -10,7 +10,7 @@ use understudy_actions::{Context, Gatekeeper, Permit, StepError, run};
 use understudy_config::Pair;
 use understudy_core::{Failure, Step, StepResult};
 
-use crate::support::{context, order};
+use crate::support::{context, step_input};
 
 /// The address of the active site.
 pub const A: &str = "10.1.0.20";
@@ -149,9 +149,9 @@ pub fn context_of(step: Step, settings: &str, gate: Arc<Gate>) -> Context {
          promote: {{ command: {{ command: ['true'] }} }} }} }}\n{settings}\n"
     );
     let pair: Pair = serde_saphyr::from_str(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-    let mut order = order("nexus-1", step);
-    order.notes.insert("verify/nonce".into(), NONCE.into());
-    context(order, pair, gate)
+    let mut input = step_input("nexus-1", step);
+    input.notes.insert("verify/nonce".into(), NONCE.into());
+    context(input, pair, gate)
 }
 
 /// The detail of a successful step.

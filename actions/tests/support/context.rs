@@ -7,7 +7,7 @@ use understudy_config::Pair;
 use understudy_core::{RunKind, SiteNames, Step, StepInput};
 
 /// The first attempt of `step` in the run of this name.
-pub fn order(run: &str, step: Step) -> StepInput {
+pub fn step_input(run: &str, step: Step) -> StepInput {
     StepInput {
         run: run.into(),
         kind: RunKind::Failover,
@@ -28,7 +28,7 @@ pub fn order(run: &str, step: Step) -> StepInput {
 }
 
 /// The context of a step that needs no API server and stores nothing.
-pub fn context(order: StepInput, pair: impl Into<Arc<Pair>>, gate: Arc<dyn Gatekeeper>) -> Context {
+pub fn context(input: StepInput, pair: impl Into<Arc<Pair>>, gate: Arc<dyn Gatekeeper>) -> Context {
     Context {
         read: ReadContext {
             pair: pair.into(),
@@ -37,7 +37,7 @@ pub fn context(order: StepInput, pair: impl Into<Arc<Pair>>, gate: Arc<dyn Gatek
             standby: None,
             state: std::env::temp_dir(),
         },
-        order: Arc::new(order),
+        input: Arc::new(input),
         program: "understudy".into(),
         gate,
     }

@@ -4,5 +4,5 @@
 mod context;
 mod until;
 
-pub use context::{context, order};
+pub use context::{context, step_input};
 pub use until::until;

@@ -31,7 +31,7 @@ pub struct Progress {
     pub attempts: u32,
     pub begun: bool,
     /// Another attempt may start without a failure, because of a retry command or a restart.
-    pub ordered: bool,
+    pub retried: bool,
 }
 
 impl Progress {
@@ -45,7 +45,7 @@ impl Progress {
 
     /// The state of an undo step, which is added to the run when it is due.
     pub fn new() -> Self {
-        Self { state: StepState::Pending, attempt: 0, attempts: 0, begun: false, ordered: false }
+        Self { state: StepState::Pending, attempt: 0, attempts: 0, begun: false, retried: false }
     }
 
     fn of(entry: &StepEntry, epoch: u64, at: Now) -> Self {
@@ -58,8 +58,8 @@ impl Progress {
             StepStatus::Skipped { .. } => (StepState::Skipped, 0),
         };
         // The entry does not record why a step waits.
-        let ordered = matches!(entry.status, StepStatus::Waiting { .. });
-        Self { state, attempt, attempts: attempt, begun: entry.began.is_some(), ordered }
+        let retried = matches!(entry.status, StepStatus::Waiting { .. });
+        Self { state, attempt, attempts: attempt, begun: entry.began.is_some(), retried }
     }
 }
 
@@ -277,7 +277,7 @@ impl TrackedRun {
             if let StepState::Running { since } = &mut progress.state {
                 *since = now;
                 if rule(*step).rechecks {
-                    (progress.ordered, progress.attempts) = (true, 0);
+                    (progress.retried, progress.attempts) = (true, 0);
                 }
             }
         }

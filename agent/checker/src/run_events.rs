@@ -96,9 +96,9 @@ impl Pair {
             run.proof = None;
         }
         run.mirror_restored &= step != Step::Quiesce;
-        let attempts = if progress.ordered { 1 } else { progress.attempts.saturating_add(1) };
+        let attempts = if progress.retried { 1 } else { progress.attempts.saturating_add(1) };
         let state = StepState::Running { since: context.at };
-        run.steps.insert(step, Progress { state, attempt, attempts, begun: true, ordered: false });
+        run.steps.insert(step, Progress { state, attempt, attempts, begun: true, retried: false });
         Ok(())
     }
 
@@ -297,7 +297,7 @@ impl Pair {
             format!("{step} is repeated automatically while the run waits for an operator")
         })?;
         if let Some(progress) = run.steps.get_mut(&step) {
-            (progress.state, progress.ordered) = (StepState::Failed, true);
+            (progress.state, progress.retried) = (StepState::Failed, true);
         }
         Ok(())
     }

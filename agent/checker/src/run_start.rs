@@ -37,8 +37,8 @@ impl Pair {
         context.rule(Invariant::S2, !observes, || format!("run {id} was started in observe"))?;
         let unapproved = run.authority == Authority::Unapproved;
         context.rule(Invariant::X3, !unapproved, || format!("run {id} was started without authority"))?;
-        if let Authority::Ordered { by, reason } = &run.authority {
-            self.check_ordered(context, run, !by.is_empty() && !reason.is_empty())?;
+        if let Authority::Commanded { by, reason } = &run.authority {
+            self.check_commanded(context, run, !by.is_empty() && !reason.is_empty())?;
         } else if steps::has(run, |step| step.changes_service) {
             self.check_change(context, run)?;
         }
@@ -70,7 +70,7 @@ impl Pair {
 
     /// Checks a run that an operator or the schedule started and that is no failover: a drill or a reprotect while the
     /// other site is active, or a return or a stay while this site is.
-    fn check_ordered(&self, context: &mut Context<'_>, run: &Run, named: bool) -> Checked {
+    fn check_commanded(&self, context: &mut Context<'_>, run: &Run, named: bool) -> Checked {
         let id = &run.id;
         context.rule(Invariant::S2, named, || format!("run {id} lacks an operator or a reason"))?;
         // The service leaves a healthy site only after a last recovery point, so nothing is lost.
@@ -136,7 +136,7 @@ impl Pair {
                 check_unfenced(context, unfenced, "", None)?;
                 self.check_automatic(context, witness, gates)
             }
-            Authority::Forced { .. } | Authority::Ordered { .. } | Authority::Unapproved => Ok(()),
+            Authority::Forced { .. } | Authority::Commanded { .. } | Authority::Unapproved => Ok(()),
         }
     }
 

@@ -214,7 +214,7 @@ fn check_loss(context: &mut Context<'_>, run: &TrackedRun, step: Step) -> Checke
 /// A new attempt needs a failed attempt or a retry command. A step that must run only once needs the command (S10).
 pub fn check_attempt(context: &mut Context<'_>, step: Step, attempt: u32, progress: Progress) -> Checked {
     let fits = match progress.state {
-        _ if progress.ordered => true,
+        _ if progress.retried => true,
         StepState::Pending => attempt == 1,
         StepState::Failed => attempt == progress.attempt.saturating_add(1),
         StepState::Running { .. } | StepState::Done { .. } | StepState::Stuck | StepState::Skipped => false,
@@ -222,6 +222,6 @@ pub fn check_attempt(context: &mut Context<'_>, step: Step, attempt: u32, progre
     context.rule(Invariant::S10, fits, || {
         format!("attempt {attempt} of {step} was begun while an earlier one had no outcome")
     })?;
-    let repeated = rule(step).once && progress.begun && !progress.ordered;
+    let repeated = rule(step).once && progress.begun && !progress.retried;
     context.rule(Invariant::S10, !repeated, || format!("the {step} was repeated without a retry command"))
 }

@@ -450,17 +450,17 @@ impl NexusApi {
 
     /// Makes it read-only: it serves downloads, and refuses uploads also after a restart. Safe to repeat.
     pub async fn freeze(&self, left: Duration) -> Result<(), NexusError> {
-        self.order("read-only/freeze", left).await
+        self.post_command("read-only/freeze", left).await
     }
 
     /// Ends the read-only mode. Safe to repeat.
     pub async fn release(&self, left: Duration) -> Result<(), NexusError> {
-        self.order("read-only/release", left).await
+        self.post_command("read-only/release", left).await
     }
 
     /// Sends a command. Nexus responds with 404 if there is nothing to do or it has no read-only mode;
     /// [`Self::read_only`] shows which.
-    async fn order(&self, what: &str, left: Duration) -> Result<(), NexusError> {
+    async fn post_command(&self, what: &str, left: Duration) -> Result<(), NexusError> {
         let request = self.request(Method::POST, &format!("service/rest/v1/{what}"), &[]);
         let answer = self.endpoint.clone().at_most(left).call(request, LONGEST_ANSWER).await?;
         unless(StatusCode::NOT_FOUND, self.judged(what, answer).await).map(drop)

@@ -81,12 +81,12 @@ impl Pair<'_> {
             Event::Refenced { outcome, .. } => context.refenced(outcome),
             Event::StepNoted { run, step, key, value, ticket, .. } => context.note(&run, step, key, value, ticket),
             Event::StepEnded { run, step, attempt, result, .. } => context.step_ended(&run, step, attempt, result),
-            Event::Ordered { by, order, ticket, .. } => {
+            Event::Commanded { by, command, ticket, .. } => {
                 // Update the state before handling the command: the approval request may have expired since the last
                 // event.
                 self.evaluate();
                 self.decision.reconcile_request(self.run, &mut self.context);
-                self.decision.handle_command(self.run, &mut self.context, by, order, ticket);
+                self.decision.handle_command(self.run, &mut self.context, by, command, ticket);
             }
             Event::Tick | Event::SelfRead { .. } => {}
         }

@@ -179,7 +179,7 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
         | Event::Lease { pair, .. }
         | Event::StepNoted { pair, .. }
         | Event::StepEnded { pair, .. }
-        | Event::Ordered { pair, .. } => Some((pair, event)),
+        | Event::Commanded { pair, .. } => Some((pair, event)),
     };
     let all = one.is_none();
     if all || unsettled || state.self_check.failure().is_some() {

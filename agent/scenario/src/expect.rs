@@ -331,7 +331,7 @@ fn authority_is(authority: &Authority) -> &'static str {
         Authority::Automatic { .. } => "automatic",
         Authority::Approved { .. } => "approved",
         Authority::Forced { .. } => "forced",
-        Authority::Ordered { .. } => "ordered",
+        Authority::Commanded { .. } => "ordered",
         Authority::Unapproved => "nobody",
     }
 }

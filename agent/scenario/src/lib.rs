@@ -25,9 +25,9 @@ use understudy_config::{Document, LoadError};
 ///
 /// # Errors
 /// What is wrong with the file, with its line and the remedy.
-pub fn load(path: &Path, orders: ParseCommand) -> Result<Scenario, LoadError> {
+pub fn load(path: &Path, parse_command: ParseCommand) -> Result<Scenario, LoadError> {
     let read: Document<file::File> = Document::load(path)?;
-    Scenario::of(path, &read, orders).map_err(LoadError::File)
+    Scenario::of(path, &read, parse_command).map_err(LoadError::File)
 }
 
 /// The JSON Schema of a scenario, for editors.

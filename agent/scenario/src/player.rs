@@ -314,7 +314,7 @@ impl<'a> Player<'a> {
         let answer = if self.runs() {
             self.tickets += 1;
             let ticket = Ticket(self.tickets);
-            self.take(Event::Ordered { pair: said.pair, by: said.by.clone(), order: said.order.clone(), ticket });
+            self.take(Event::Commanded { pair: said.pair, by: said.by.clone(), command: said.command.clone(), ticket });
             self.answers.remove(&ticket).unwrap_or_else(|| Err(Refusal::new("no answer")))
         } else {
             Err(Refusal::new("the daemon is not running"))
@@ -439,7 +439,7 @@ impl<'a> Player<'a> {
                     self.soon(Event::Refenced { pair, outcome }, STEP);
                 }
                 Command::HoldLease { pair } => self.hold_lease(pair.at()),
-                Command::RunStep { pair, order } => self.run_step(pair.at(), &order),
+                Command::RunStep { pair, input } => self.run_step(pair.at(), &input),
                 Command::Notify { pair, notice } => self.notify(pair.as_ref().map(|pair| pair.as_str()), notice),
                 Command::TakePoint { pair, point, .. } => self.take_point(pair, point),
                 Command::Answer { ticket, answer } => drop(self.answers.insert(ticket, answer)),
@@ -497,11 +497,11 @@ impl<'a> Player<'a> {
         }
     }
 
-    fn run_step(&mut self, pair: usize, order: &StepInput) {
+    fn run_step(&mut self, pair: usize, input: &StepInput) {
         let now = self.now();
-        let ended = self.world.run(pair, &self.policy.pairs[pair], order.step, now);
+        let ended = self.world.run(pair, &self.policy.pairs[pair], input.step, now);
         if let Some((result, after)) = ended {
-            let (run, step, attempt) = (order.run.clone(), order.step, order.attempt);
+            let (run, step, attempt) = (input.run.clone(), input.step, input.attempt);
             let event = Event::StepEnded { pair: pair_id(pair), run, step, attempt, result };
             self.push(self.boot_ms + millis(after), Action::Arrive { event, generation: self.generation });
         }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use understudy_config::{Config, Document, Key, Problem};
-use understudy_core::{ImageName, Order, PairId, PairName, Policy, Site, Step};
+use understudy_core::{ImageName, OperatorCommand, PairId, PairName, Policy, Site, Step};
 
 use crate::expect::{self, Check};
 use crate::file::{Entry, Expect, File, Mirror, Words};
@@ -19,7 +19,7 @@ const HEALTHY: Duration = Duration::from_secs(120);
 const LONGEST: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// Parses an operator's command like the command line does. A command that names no pair applies to all given pairs.
-pub type ParseCommand = fn(&str, &[PairName]) -> Result<Vec<(PairName, Order)>, String>;
+pub type ParseCommand = fn(&str, &[PairName]) -> Result<Vec<(PairName, OperatorCommand)>, String>;
 
 /// A scenario that can be played.
 #[derive(Debug, Clone)]
@@ -74,7 +74,7 @@ pub struct CommandEntry {
     /// By whom.
     pub by: String,
     /// The command.
-    pub order: Order,
+    pub command: OperatorCommand,
     /// What the refusal must contain; none = the command must be accepted.
     pub refused: Option<String>,
 }
@@ -170,14 +170,14 @@ impl Scenario {
     ///
     /// # Errors
     /// What is wrong, with its line and the fix.
-    pub fn of(path: &Path, read: &Document<File>, orders: ParseCommand) -> Result<Self, Problem> {
+    pub fn of(path: &Path, read: &Document<File>, parse_command: ParseCommand) -> Result<Self, Problem> {
         let wrong = |key: &str, message: &str| Err(read.problem(&Key::root().key(key), message));
         let base = policy_of(path, read)?;
         let policy = changed(read, &Key::root().key("policy"), base, &read.content.policy)?;
         if policy.pairs.is_empty() {
             return wrong("pairs", "no pair: name at least one");
         }
-        let mut reader = Reader { read, orders, policy: policy.clone(), moments: vec![] };
+        let mut reader = Reader { read, parse_command, policy: policy.clone(), moments: vec![] };
         for (n, entry) in read.content.timeline.iter().enumerate() {
             reader.entry(&Key::root().key("timeline").item(n), entry)?;
         }
@@ -235,7 +235,7 @@ fn healthy_before(policy: &Policy, written: Option<Duration>) -> Duration {
 
 struct Reader<'a> {
     read: &'a Document<File>,
-    orders: ParseCommand,
+    parse_command: ParseCommand,
     /// The policy in force at the entry that is being read.
     policy: Policy,
     moments: Vec<Moment>,
@@ -418,13 +418,13 @@ impl Reader<'_> {
         };
         let at = at.key("order");
         let all: Vec<_> = self.policy.pairs.iter().map(|pair| pair.name.clone()).collect();
-        let orders = (self.orders)(text, &all).map_err(|message| self.read.problem(&at, message))?;
+        let commands = (self.parse_command)(text, &all).map_err(|message| self.read.problem(&at, message))?;
         let line = self.read.place(&at).line;
         let by = entry.by.clone().unwrap_or_else(|| "somebody".into());
-        let said = orders.into_iter().map(|(pair, order)| {
+        let said = commands.into_iter().map(|(pair, command)| {
             let number = self.pair_named(&at, pair.as_str())?;
             let pair = PairId(u32::try_from(number).unwrap_or(u32::MAX));
-            Ok(CommandEntry { line, pair, by: by.clone(), order, refused: entry.refused.clone() })
+            Ok(CommandEntry { line, pair, by: by.clone(), command, refused: entry.refused.clone() })
         });
         said.collect()
     }

@@ -87,7 +87,7 @@ pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Resu
     });
     let known = call(place, admin, Method::GET, &format!("service/rest/v1/repositories/{CANARIES}"), None).await?.0;
     if known == StatusCode::NOT_FOUND {
-        order(place, admin, "service/rest/v1/repositories/raw/hosted", repository).await?;
+        post_command(place, admin, "service/rest/v1/repositories/raw/hosted", repository).await?;
     }
     let users =
         call(place, admin, Method::GET, &format!("service/rest/v1/security/users?userId={USER}"), None).await?.1;
@@ -103,7 +103,7 @@ pub async fn make(place: &Place, admin: &Login, password: &SecretString) -> Resu
         // Only an administrator can set and release the read-only mode, which fences the old site.
         "status": "active", "roles": ["nx-admin"], "password": password.expose_secret(),
     });
-    order(place, admin, "service/rest/v1/security/users", user).await
+    post_command(place, admin, "service/rest/v1/security/users", user).await
 }
 
 /// Whether Nexus accepts this password for the daemon's user.
@@ -115,7 +115,7 @@ pub async fn takes(place: &Place, password: &SecretString) -> Result<bool> {
     Ok(call(place, &login, Method::GET, NODE, None).await?.0.is_success())
 }
 
-async fn order(place: &Place, admin: &Login, path: &str, body: Value) -> Result<()> {
+async fn post_command(place: &Place, admin: &Login, path: &str, body: Value) -> Result<()> {
     let (status, said) = call(place, admin, Method::POST, path, Some(body)).await?;
     if !status.is_success() {
         bail!("Nexus refuses {path} with {status}: {said}");

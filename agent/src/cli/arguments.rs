@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 
+mod commands;
 mod init;
-mod orders;
+pub use commands::*;
 pub use init::*;
-pub use orders::*;
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -162,7 +162,7 @@ pub enum Command {
         pair: String,
     },
     #[command(flatten)]
-    Order(Order),
+    Change(Change),
     /// List all failovers and all questions with their answers.
     #[command(
         after_help = "Example:\n  understudy history --pair nexus-ddrs\n\nIt also works while the daemon is down."

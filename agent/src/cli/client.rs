@@ -18,7 +18,7 @@ use url::Url;
 
 use super::outcome::{Exit, Failure};
 use super::peer;
-use crate::http::bodies::{AnswerBody, ErrorBody, OrderBody, Status};
+use crate::http::bodies::{AnswerBody, CommandBody, ErrorBody, Status};
 
 /// Longer than the daemon's own limits.
 const TIMEOUT: Duration = Duration::from_secs(25);
@@ -66,8 +66,8 @@ pub async fn status(daemon: &Endpoint) -> Result<Status, Failure> {
 }
 
 /// Sends a command and returns the answer.
-pub async fn order(daemon: &Endpoint, order: &OrderBody) -> Result<String, Failure> {
-    let body = serde_json::to_vec(order).map_err(|error| Failure::new(Exit::Failed, error))?;
+pub async fn command(daemon: &Endpoint, command: &CommandBody) -> Result<String, Failure> {
+    let body = serde_json::to_vec(command).map_err(|error| Failure::new(Exit::Failed, error))?;
     let AnswerBody { answer } = parse(&request(daemon, Method::POST, "/v1/orders", body).await?)?;
     Ok(one_line(&answer).into_owned())
 }

@@ -14,7 +14,7 @@ pub fn test(named: &[PathBuf], json: bool, always_show: bool) -> Outcome {
     let mut stories = Vec::new();
     for path in files(named)? {
         // Every file is read before any is played, so that a mistake shows at once.
-        stories.push(load(&path, super::typed::orders_in_words).map_err(|error| Failure::new(Exit::Usage, error))?);
+        stories.push(load(&path, super::typed::parse_commands).map_err(|error| Failure::new(Exit::Usage, error))?);
     }
     let played: Vec<(Scenario, Played)> = stories.into_iter().map(|story| (story.clone(), play(&story))).collect();
     let failed = played.iter().filter(|(_, played)| !played.failures.is_empty()).count();

@@ -1,52 +1,57 @@
-//! Converts parsed arguments into the core's [`Order`].
+//! Converts parsed arguments into the core's [`OperatorCommand`].
 
 use clap::Parser as _;
-use understudy_core::{Order, PairName};
+use understudy_core::{OperatorCommand, PairName};
 
-use super::arguments::{Accept, Arguments, Command, Order as Typed};
+use super::arguments::{Accept, Arguments, Change as Typed, Command};
 
-/// The meaning of a command: the pair, and its order. Without a pair it is for each that it concerns.
-pub fn meant(typed: Typed) -> Result<(Option<String>, Order), String> {
-    let (pair, order) = match typed {
+/// The meaning of a command: the pair, and the command. Without a pair it is for each that it concerns.
+pub fn meant(typed: Typed) -> Result<(Option<String>, OperatorCommand), String> {
+    let (pair, command) = match typed {
         Typed::Approve { request, accept, reason, .. } => {
             let Accept { accept_unfenced, accept_loss: accept_loss_ms } = accept;
             let pair = pair_in(&request, "question")?;
-            (pair, Order::Approve { request: request.into(), accept_unfenced, accept_loss_ms, reason })
+            (pair, OperatorCommand::Approve { request: request.into(), accept_unfenced, accept_loss_ms, reason })
         }
         Typed::Deny { request, reason } => {
-            (pair_in(&request, "question")?, Order::Deny { request: request.into(), reason })
+            (pair_in(&request, "question")?, OperatorCommand::Deny { request: request.into(), reason })
         }
         Typed::Failover { pair, force, reason, accept, .. } => {
             let Accept { accept_unfenced, accept_loss: accept_loss_ms } = accept;
-            (pair, Order::Failover { force, reason, accept_unfenced, accept_loss_ms })
+            (pair, OperatorCommand::Failover { force, reason, accept_unfenced, accept_loss_ms })
         }
-        Typed::Drill(planned) => (planned.pair, Order::Drill { reason: planned.reason }),
+        Typed::Drill(planned) => (planned.pair, OperatorCommand::Drill { reason: planned.reason }),
         Typed::Inspect { planned, snapshot, for_ms } => {
-            (planned.pair, Order::Inspect { reason: planned.reason, snapshot, for_ms })
+            (planned.pair, OperatorCommand::Inspect { reason: planned.reason, snapshot, for_ms })
         }
-        Typed::Return { planned, .. } => (planned.pair, Order::Return { reason: planned.reason }),
-        Typed::Stay(planned) => (planned.pair, Order::Stay { reason: planned.reason }),
+        Typed::Return { planned, .. } => (planned.pair, OperatorCommand::Return { reason: planned.reason }),
+        Typed::Stay(planned) => (planned.pair, OperatorCommand::Stay { reason: planned.reason }),
         Typed::Switchover { planned, cancel: true, .. } => {
-            (planned.pair, Order::CancelSwitchover { reason: planned.reason })
+            (planned.pair, OperatorCommand::CancelSwitchover { reason: planned.reason })
         }
         Typed::Switchover { planned, at_wall_ms, promote, cancel: false } => {
-            (planned.pair, Order::Switchover { reason: planned.reason, at_wall_ms, promote })
+            (planned.pair, OperatorCommand::Switchover { reason: planned.reason, at_wall_ms, promote })
         }
         Typed::Reprotect { planned, set_aside } => {
-            (planned.pair, Order::Reprotect { reason: planned.reason, set_aside: set_aside.map(Into::into) })
+            (planned.pair, OperatorCommand::Reprotect { reason: planned.reason, set_aside: set_aside.map(Into::into) })
         }
-        Typed::Retry { run, step, .. } => (pair_in(&run, "run")?, Order::Retry { run: run.into(), step }),
-        Typed::Skip { run, step, reason, .. } => (pair_in(&run, "run")?, Order::Skip { run: run.into(), step, reason }),
-        Typed::Abandon { run, reason } => (pair_in(&run, "run")?, Order::Abandon { run: run.into(), reason }),
-        Typed::Unblock { pair } => (pair, Order::Unblock),
-        Typed::TrustCopy { pair, image, reason } => (pair, Order::TrustCopy { image: image.into(), reason }),
-        Typed::Pause { pair, for_ms, reason } => return Ok((pair, Order::Pause { for_ms, reason })),
-        Typed::Resume { pair } => return Ok((pair, Order::Resume)),
+        Typed::Retry { run, step, .. } => (pair_in(&run, "run")?, OperatorCommand::Retry { run: run.into(), step }),
+        Typed::Skip { run, step, reason, .. } => {
+            (pair_in(&run, "run")?, OperatorCommand::Skip { run: run.into(), step, reason })
+        }
+        Typed::Abandon { run, reason } => (pair_in(&run, "run")?, OperatorCommand::Abandon { run: run.into(), reason }),
+        Typed::Unblock { pair } => (pair, OperatorCommand::Unblock),
+        Typed::TrustCopy { pair, image, reason } => (pair, OperatorCommand::TrustCopy { image: image.into(), reason }),
+        Typed::Pause { pair, for_ms, reason } => return Ok((pair, OperatorCommand::Pause { for_ms, reason })),
+        Typed::Resume { pair } => return Ok((pair, OperatorCommand::Resume)),
         Typed::Silence { pair, for_ms, reason, .. } => {
-            return Ok((pair, for_ms.map_or(Order::EndSilence, |for_ms| Order::Silence { for_ms, reason })));
+            return Ok((
+                pair,
+                for_ms.map_or(OperatorCommand::EndSilence, |for_ms| OperatorCommand::Silence { for_ms, reason }),
+            ));
         }
     };
-    Ok((Some(pair), order))
+    Ok((Some(pair), command))
 }
 
 /// The pair in the name of a run or an approval request.
@@ -59,17 +64,17 @@ fn pair_in(name: &str, of: &str) -> Result<String, String> {
 ///
 /// # Errors
 /// What is wrong with the line.
-pub fn orders_in_words(line: &str, pairs: &[PairName]) -> Result<Vec<(PairName, Order)>, String> {
+pub fn parse_commands(line: &str, pairs: &[PairName]) -> Result<Vec<(PairName, OperatorCommand)>, String> {
     let words = split(line)?;
     let parsed = Arguments::try_parse_from(std::iter::once("understudy".to_owned()).chain(words));
-    let Command::Order(order) = parsed.map_err(|error| first_line(&error.to_string()))?.command else {
+    let Command::Change(change) = parsed.map_err(|error| first_line(&error.to_string()))?.command else {
         return Err(format!(
             "{line:?} is not an order: write approve, deny, failover, drill, return, switchover, stay, reprotect, retry, skip, abandon, unblock, trust-copy, pause, resume or silence"
         ));
     };
-    match meant(order)? {
-        (Some(pair), order) => Ok(vec![(pair.into(), order)]),
-        (None, order) => Ok(pairs.iter().map(|pair| (pair.clone(), order.clone())).collect()),
+    match meant(change)? {
+        (Some(pair), command) => Ok(vec![(pair.into(), command)]),
+        (None, command) => Ok(pairs.iter().map(|pair| (pair.clone(), command.clone())).collect()),
     }
 }
 
@@ -121,17 +126,17 @@ mod tests {
         ] {
             let request = Request { question, bound_at_expiry: bound, needs_loss_consent: over, ..request() };
 
-            let command = approve(&request);
+            let line = approve(&request);
 
-            let words = command.strip_prefix("understudy ").expect("it is a command of ours");
-            let order = Order::Approve {
+            let words = line.strip_prefix("understudy ").expect("it is a command of ours");
+            let command = OperatorCommand::Approve {
                 request: "nexus-1".into(),
                 accept_unfenced: unfenced.map(str::to_owned),
                 accept_loss_ms: loss_ms,
                 reason: (loss_ms == Some(u64::MAX)).then(|| "REASON".to_owned()),
             };
-            let orders = orders_in_words(words, &[]).expect("the command line takes it");
-            assert_eq!(orders, [(PairName::from("nexus"), order)], "{command}");
+            let commands = parse_commands(words, &[]).expect("the command line takes it");
+            assert_eq!(commands, [(PairName::from("nexus"), command)], "{line}");
         }
     }
 }

@@ -55,7 +55,7 @@ impl Background {
         self.spawn("standing fence", async move |this| {
             let (pair, read) = (this.pair, this.resources.with_exports().await.context());
             // Only a promotion starts this program again.
-            let ctx = Context { read, order: Arc::new(order), program: PathBuf::new(), gate: this };
+            let ctx = Context { read, input: Arc::new(order), program: PathBuf::new(), gate: this };
             Event::Refenced { pair, outcome: standing_fence::apply(&ctx).await }
         });
     }

@@ -100,7 +100,7 @@ impl Runner {
                 standby: resources.standby.clone(),
                 state: self.state.clone(),
             },
-            order: order.clone(),
+            input: order.clone(),
             program: self.program.clone(),
             gate: Arc::new(gate),
         };

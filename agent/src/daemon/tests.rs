@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::{JoinHandle, block_in_place};
 use tokio::time::timeout;
-use understudy_core::{Observation, Order, PairName, Reading, Run, StepEntry, StepStatus, possible_steps};
+use understudy_core::{Observation, OperatorCommand, PairName, Reading, Run, StepEntry, StepStatus, possible_steps};
 
 use super::*;
 use crate::samples;
@@ -135,7 +135,7 @@ async fn the_heart_follows_a_reload_to_another_receiver_and_to_none() {
 async fn an_order_for_a_pair_that_there_is_not_is_journaled_before_it_is_refused() {
     let (saw, seen) = std_mpsc::channel();
     let watcher = Watcher::new(move |record| {
-        if let Record::Refused { by, order, why, .. } = record {
+        if let Record::Refused { by, command: order, why, .. } = record {
             saw.send((by.clone(), order.clone(), why.clone())).unwrap();
         }
     });
@@ -143,7 +143,12 @@ async fn an_order_for_a_pair_that_there_is_not_is_journaled_before_it_is_refused
     let running = trial.run(Arc::default(), watcher).await;
     let (reply, answer) = oneshot::channel();
 
-    let order = Order::Approve { request: "typo-1".into(), accept_unfenced: None, accept_loss_ms: None, reason: None };
+    let order = OperatorCommand::Approve {
+        request: "typo-1".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        reason: None,
+    };
     running.asks.send(LoopRequest::Order { pair: "typo".into(), by: "uid 7".into(), order, reply }).await.unwrap();
 
     let refusal = timeout(PATIENCE, answer).await.unwrap().unwrap().unwrap_err();
@@ -293,7 +298,7 @@ fn reload(daemon: &mut Daemon, path: &Path) -> anyhow::Result<()> {
 }
 
 fn pause(reply: oneshot::Sender<Result<String, Refusal>>) -> LoopRequest {
-    let order = Order::Pause { for_ms: None, reason: "a trial".into() };
+    let order = OperatorCommand::Pause { for_ms: None, reason: "a trial".into() };
     LoopRequest::Order { pair: PairName::from("nexus"), by: "uid 0".into(), order, reply }
 }
 

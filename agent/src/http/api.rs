@@ -15,7 +15,7 @@
 //! | `GET /v1/report?period=P` | everybody | viewer | - | [`PeriodReport`](crate::store::period::PeriodReport) |
 //! | `GET /v1/openapi.json` | everybody | viewer | - | the description of `/v1` |
 //! | `GET /v1/journal?after=N&limit=N` | everybody | viewer | - | journal entries |
-//! | `POST /v1/orders` | everybody | approver or operator | - | [`OrderBody`](crate::http::bodies::OrderBody) in, `{"answer"}` out |
+//! | `POST /v1/orders` | everybody | approver or operator | - | [`CommandBody`](crate::http::bodies::CommandBody) in, `{"answer"}` out |
 //! | `GET /`, `/pairs/PAIR`, `/pairs/PAIR/history`, `/runs/RUN`, `/runs/RUN/file` | everybody | viewer | what to set | the [page](crate::http::page) |
 //! | `POST /pairs/PAIR/answer` | everybody | approver | - | the web UI's answer to an approval request |
 //! | `GET`, `POST /pairs/PAIR/actions/ACTION` | everybody | operator | - | confirms an action, and carries it out |

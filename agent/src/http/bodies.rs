@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use understudy_core::{Order, PairName, Step, View};
+use understudy_core::{OperatorCommand, PairName, Step, View};
 
 /// What `GET /v1/status` answers.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -27,12 +27,13 @@ pub struct Status {
 
 /// What `POST /v1/orders` takes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct OrderBody {
+#[serde(rename = "OrderBody", deny_unknown_fields)]
+pub struct CommandBody {
     /// The pair.
     pub pair: PairName,
-    /// What is ordered.
-    pub order: Order,
+    /// The command.
+    #[serde(rename = "order")]
+    pub command: OperatorCommand,
 }
 
 /// What `POST /v1/orders` answers.
@@ -49,7 +50,7 @@ pub struct ErrorBody {
     pub error: String,
 }
 
-impl OrderBody {
+impl CommandBody {
     /// Reads the body of a request.
     ///
     /// # Errors

@@ -56,7 +56,7 @@ messages! {
     approved_by(by, request): "{by} approved {request}", "{by} 批准了 {request}";
     denied_by(by, request, reason): "{by} denied {request}: {reason}", "{by} 拒绝了 {request}：{reason}";
     forced_by(by, reason): "forced by {by}: {reason}", "由 {by} 强制执行：{reason}";
-    ordered_by(by, reason): "ordered by {by}: {reason}", "由 {by} 发起：{reason}";
+    commanded_by(by, reason): "ordered by {by}: {reason}", "由 {by} 发起：{reason}";
     by_nobody: "nobody yet: the run only prepares", "尚无：运行仅在准备";
     accepting_unfenced(reason): ", accepting an unconfirmed fence: {reason}", "，并接受未确认的隔离：{reason}";
     accepting_loss(loss): ", accepting a loss of {loss}", "，并接受丢失量：{loss}";
@@ -125,7 +125,7 @@ impl Language {
             Authority::Automatic { witness } => self.by_witness(witness),
             Authority::Approved { request, by } => self.approved_by(self.person(by), request),
             Authority::Forced { by, reason } => self.forced_by(self.person(by), self.given_reason(reason)),
-            Authority::Ordered { by, reason } => self.ordered_by(self.person(by), self.given_reason(reason)),
+            Authority::Commanded { by, reason } => self.commanded_by(self.person(by), self.given_reason(reason)),
             Authority::Unapproved => self.by_nobody().into(),
         }
     }

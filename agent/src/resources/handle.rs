@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
-use understudy_core::{Order, PairName, Record, Refusal, View};
+use understudy_core::{OperatorCommand, PairName, Record, Refusal, View};
 
 /// Asks that may wait. The loop takes thousands a second, so that a full channel means that it hangs.
 const WAITING: usize = 64;
@@ -29,14 +29,14 @@ pub enum LoopRequest {
         /// Who waits for it.
         reply: oneshot::Sender<Arc<View>>,
     },
-    /// A command: becomes an [`Event::Ordered`](understudy_core::Event::Ordered); its answer goes back.
+    /// A command: becomes an [`Event::Commanded`](understudy_core::Event::Commanded); its answer goes back.
     Order {
         /// The pair. One that is not configured is refused.
         pair: PairName,
         /// Who: the peer's uid or the token's subject.
         by: String,
         /// What.
-        order: Order,
+        order: OperatorCommand,
         /// Who waits for the answer.
         reply: oneshot::Sender<Result<String, Refusal>>,
     },
@@ -97,7 +97,7 @@ impl Handle {
         &self,
         pair: PairName,
         by: String,
-        order: Order,
+        order: OperatorCommand,
     ) -> Result<Result<String, Refusal>, LoopUnavailable> {
         self.ask(|reply| LoopRequest::Order { pair, by, order, reply }).await
     }
@@ -167,13 +167,13 @@ mod tests {
     async fn an_order_comes_back_with_its_answer() {
         let (handle, mut asks) = channel();
         let answering = tokio::spawn(async move {
-            let Some(LoopRequest::Order { pair, by, order: Order::Resume, reply }) = asks.recv().await else {
+            let Some(LoopRequest::Order { pair, by, order: OperatorCommand::Resume, reply }) = asks.recv().await else {
                 return false;
             };
             reply.send(Ok(format!("{pair} by {by}"))).is_ok()
         });
 
-        let answer = handle.order("nexus".into(), "uid 1".into(), Order::Resume).await.unwrap();
+        let answer = handle.order("nexus".into(), "uid 1".into(), OperatorCommand::Resume).await.unwrap();
 
         assert_eq!(answer, Ok("nexus by uid 1".to_owned()));
         assert!(answering.await.unwrap());

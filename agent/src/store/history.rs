@@ -126,7 +126,7 @@ fn begun(entry: &Entry) -> Option<HistoryItem> {
 fn word_of(authority: &Authority) -> String {
     match authority {
         Authority::Automatic { witness } => format!("automatic, witness {witness}"),
-        Authority::Approved { by, .. } | Authority::Ordered { by, .. } => by.clone(),
+        Authority::Approved { by, .. } | Authority::Commanded { by, .. } => by.clone(),
         Authority::Forced { by, .. } => format!("{by}, forced"),
         Authority::Unapproved => "nobody yet".into(),
     }

@@ -214,7 +214,7 @@ fn moved(mut event: Event, from: &Policy, to: &Policy) -> Option<Event> {
         | Event::Lease { pair, .. }
         | Event::StepNoted { pair, .. }
         | Event::StepEnded { pair, .. }
-        | Event::Ordered { pair, .. } => *pair = pair_of(*pair)?,
+        | Event::Commanded { pair, .. } => *pair = pair_of(*pair)?,
     }
     Some(event)
 }
@@ -305,7 +305,7 @@ fn essence(record: &Record) -> String {
 mod tests {
     use std::time::Duration;
 
-    use understudy_core::{Observation, Order, Reading, Reason, Ticket, resume};
+    use understudy_core::{Observation, OperatorCommand, Reading, Reason, Ticket, resume};
 
     use super::*;
     use crate::samples::{at, policy};
@@ -340,8 +340,8 @@ mod tests {
             }
         }
         let (request, reason) = ("nexus-1".into(), "no".to_owned());
-        let order = Order::Deny { request, reason };
-        tell(40_001, Event::Ordered { pair: PairId(0), by: "anna".into(), order, ticket: Ticket(1) });
+        let command = OperatorCommand::Deny { request, reason };
+        tell(40_001, Event::Commanded { pair: PairId(0), by: "anna".into(), command, ticket: Ticket(1) });
         tell(41_000, Event::Tick);
         if let Some(finished) = recorder.finish() {
             journal.append(at(41_001), &[finished], false).unwrap();

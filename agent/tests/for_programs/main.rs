@@ -25,7 +25,7 @@ async fn every_operation_of_the_openapi_document_answers_as_it_is_described() {
     let document = json_of(&daemon.local(&["schema", "--openapi"]));
     let tls = understudy_clients::tls::trust(Some(&daemon.file("tls.crt"))).unwrap();
     let client = reqwest::Client::builder().no_proxy().tls_backend_preconfigured(tls).build().unwrap();
-    let order = json!({ "pair": "nexus-ddrs", "order": { "order": "pause", "reason": "upgrade" } });
+    let command = json!({ "pair": "nexus-ddrs", "order": { "order": "pause", "reason": "upgrade" } });
     let paths = document["paths"].as_object().unwrap();
     assert!(paths.len() >= 9, "{paths:?}");
 
@@ -46,8 +46,8 @@ async fn every_operation_of_the_openapi_document_answers_as_it_is_described() {
             assert!(schema.is_object(), "{path}: {part}");
             schema::check(value, schema, &document, path).unwrap_or_else(|why| panic!("{why}"));
         };
-        let request = || if method == "post" { client.post(&url).json(&order) } else { client.get(&url) };
-        operation.get("requestBody").into_iter().for_each(|body| conforms(&order, body));
+        let request = || if method == "post" { client.post(&url).json(&command) } else { client.get(&url) };
+        operation.get("requestBody").into_iter().for_each(|body| conforms(&command, body));
 
         let (known, unknown) = (request().bearer_auth("olga-may-operate").send().await, request().send().await);
 

@@ -52,7 +52,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
             format!("{by} denied {request}: {reason}")
         }
         Record::Voided { request, why, .. } => format!("approval request {request} was withdrawn: {why}"),
-        Record::Refused { by, order, why, .. } => format!("{order} by {by} was refused: {why}"),
+        Record::Refused { by, command, why, .. } => format!("{command} by {by} was refused: {why}"),
         Record::RunStarted { run, .. } => format!("run {} started, {} steps", run.id, run.steps.len()),
         Record::PreparationBegan { run, .. } => {
             format!("run {} prepares Nexus at {}, before any approval", run.id, to(sites))

@@ -102,7 +102,7 @@ async fn slowest(endpoint: &Endpoint, body: &'static str) -> anyhow::Result<f64>
                 let asked = Instant::now();
                 let answer = match body {
                     LIVE => timeout(NO_ANSWER, endpoint.ask("GET /live", "", "")).await,
-                    order => timeout(NO_ANSWER, endpoint.ask("POST /v1/orders", "answer", order)).await,
+                    command => timeout(NO_ANSWER, endpoint.ask("POST /v1/orders", "answer", command)).await,
                 };
                 let answer = answer.context("no answer")??;
                 let expected = if body == LIVE { "HTTP/1.1 204" } else { "HTTP/1.1 409" };

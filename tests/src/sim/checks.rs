@@ -261,29 +261,29 @@ impl Sim<'_> {
     }
 
     /// A step is about to run.
-    pub fn check_order(&mut self, order: &StepInput) {
+    pub fn check_input(&mut self, input: &StepInput) {
         let journal = &self.daemon.journal;
         let intended = journal.kept[..journal.flushed].iter().rev().any(|kept| {
             matches!(&kept.record, Record::Intent { run, step, attempt, .. }
-                if *run == order.run && *step == order.step && *attempt == order.attempt)
+                if *run == input.run && *step == input.step && *attempt == input.attempt)
         });
         // A segment that was rotated away holds the intent of a step that is resumed; its snapshot knows of it.
-        let intended = intended || order.resumed;
+        let intended = intended || input.resumed;
         self.judge_that("world S10: intent on disk before the effect", intended, || {
-            format!("{} try {} runs without an intent on disk", order.step, order.attempt)
+            format!("{} try {} runs without an intent on disk", input.step, input.attempt)
         });
-        if matches!(order.step, Step::Promote | Step::Release) {
-            self.check_state.promised = order.bound;
+        if matches!(input.step, Step::Promote | Step::Release) {
+            self.check_state.promised = input.bound;
         }
     }
 
     /// A write is about to be sent.
-    pub fn check_write(&mut self, order: &StepInput, write: Write) {
+    pub fn check_write(&mut self, input: &StepInput, write: Write) {
         let (t, lease) = (self.world.t, self.lease);
         let within =
-            lease.holder == WE && lease.epoch == order.epoch && t < lease.renewed + self.case.environment.lease;
+            lease.holder == WE && lease.epoch == input.epoch && t < lease.renewed + self.case.environment.lease;
         self.judge_that("world S1: writes within the lease", within, || {
-            format!("{write:?} of epoch {} is sent under {lease:?}", order.epoch)
+            format!("{write:?} of epoch {} is sent under {lease:?}", input.epoch)
         });
         let observes = self.case.policy.pairs[0].mode == Mode::Observe;
         self.judge_that("world S2: no write in observe", !observes, || format!("{write:?} is sent in observe"));
@@ -593,11 +593,11 @@ impl Sim<'_> {
             });
         }
         if self.is_plain_in_auto() {
-            let orders = self.stats.orders + self.stats.orders_refused;
+            let commands = self.stats.commands + self.stats.commands_refused;
             // This one answers the alert of the outage, which may come before the hold-down is complete.
-            let unaided = orders == 0 || self.case.environment.operator == OperatorKind::Forces;
+            let unaided = commands == 0 || self.case.environment.operator == OperatorKind::Forces;
             self.judge_that("world L2: in auto it needs no human", role == Role::AtLocal && unaided, || {
-                format!("A is dead, the witness says so, nothing else is wrong; {orders} orders, and now {role:?}")
+                format!("A is dead, the witness says so, nothing else is wrong; {commands} orders, and now {role:?}")
             });
         }
     }

@@ -31,7 +31,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use serde::{Deserialize, Serialize};
-use understudy_core::{Event, Observation, Order, Reading, Reason, RecoveryPoint, Step};
+use understudy_core::{Event, Observation, OperatorCommand, Reading, Reason, RecoveryPoint, Step};
 
 use self::case::{Case, FAULTS_END};
 use self::checks::{CheckState, UNNOTICED};
@@ -43,7 +43,7 @@ use self::rng::Rng;
 use self::shell::{Daemon, LeaseAtB};
 use self::standing_fence::Exposure;
 use self::stats::Stats;
-use self::steps::{Input, Promote, Sent, Write, WriteGrant};
+use self::steps::{Promote, Sent, Wakeup, Write, WriteGrant};
 use self::world::{FLAP_EVERY, RouteTarget, World};
 
 /// Milliseconds since the case began.
@@ -96,7 +96,7 @@ enum SimEvent {
     ProbeNow { generation: u32 },
     Overlap { generation: u32 },
     Received { generation: u32, event: Box<Event> },
-    Go { generation: u32, id: u32, input: Input },
+    Go { generation: u32, id: u32, wakeup: Wakeup },
     Send { generation: u32, id: u32, write: Write, grant: WriteGrant },
     Land { generation: u32, id: u32, sent: Sent },
     PromoteEnds(usize),
@@ -128,13 +128,13 @@ impl SimEvent {
 
 struct Scheduled {
     at: Ms,
-    order: u64,
+    sequence: u64,
     what: SimEvent,
 }
 
 impl PartialEq for Scheduled {
     fn eq(&self, other: &Self) -> bool {
-        (self.at, self.order) == (other.at, other.order)
+        (self.at, self.sequence) == (other.at, other.sequence)
     }
 }
 
@@ -148,7 +148,7 @@ impl PartialOrd for Scheduled {
 
 impl Ord for Scheduled {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.at, self.order).cmp(&(other.at, other.order))
+        (self.at, self.sequence).cmp(&(other.at, other.sequence))
     }
 }
 
@@ -175,7 +175,7 @@ pub struct Sim<'p> {
     case: &'p Case,
     rng: Rng,
     queue: BinaryHeap<Reverse<Scheduled>>,
-    ordered: u64,
+    scheduled: u64,
     world: World,
     daemon: Daemon,
     lease: LeaseAtB,
@@ -208,7 +208,7 @@ impl<'p> Sim<'p> {
             case,
             rng: Rng::new(case.seed, 2),
             queue: BinaryHeap::with_capacity(64),
-            ordered: 0,
+            scheduled: 0,
             world: World::new(&case.policy.pairs[0].images, environment),
             daemon: Daemon::new(Journal::new(environment.bytes, environment.segment)),
             lease: LeaseAtB { holder: 0, epoch: 0, version: 0, renewed: 0 },
@@ -233,8 +233,8 @@ impl<'p> Sim<'p> {
     }
 
     fn at(&mut self, at: Ms, what: SimEvent) {
-        self.ordered += 1;
-        self.queue.push(Reverse(Scheduled { at, order: self.ordered, what }));
+        self.scheduled += 1;
+        self.queue.push(Reverse(Scheduled { at, sequence: self.scheduled, what }));
     }
 
     /// Adds a line to the trace, if it is on.
@@ -288,7 +288,7 @@ impl<'p> Sim<'p> {
             SimEvent::ProbeNow { generation } => self.probe_now(generation),
             SimEvent::Overlap { .. } => self.probe_a(),
             SimEvent::Received { event, .. } => self.take(*event),
-            SimEvent::Go { generation, id, input } => self.go(generation, id, input),
+            SimEvent::Go { generation, id, wakeup } => self.go(generation, id, wakeup),
             SimEvent::Send { generation, id, write, grant } => self.send_now(generation, id, write, grant),
             SimEvent::Land { generation, id, sent } => self.land(generation, id, &sent),
             SimEvent::PromoteEnds(n) => self.end_promote(n),
@@ -424,11 +424,11 @@ impl<'p> Sim<'p> {
             Kind::OperatorDrills | Kind::OperatorSwitches => {
                 self.pager.pending += 1;
                 let reason = "friday".to_owned();
-                let order = match kind {
-                    Kind::OperatorDrills => Order::Drill { reason },
-                    _ => Order::Switchover { reason, at_wall_ms: None, promote: false },
+                let command = match kind {
+                    Kind::OperatorDrills => OperatorCommand::Drill { reason },
+                    _ => OperatorCommand::Switchover { reason, at_wall_ms: None, promote: false },
                 };
-                let act = Box::new(Act::Give(order));
+                let act = Box::new(Act::Give(command));
                 self.at(self.world.t, SimEvent::Operator { act, tries: 0 });
                 self.world.faults.note_effect(kind);
             }
@@ -477,12 +477,16 @@ impl<'p> Sim<'p> {
     }
 
     fn pause(&mut self, begins: bool) {
-        let order = if begins { Order::Pause { for_ms: None, reason: "wait".into() } } else { Order::Resume };
+        let command = if begins {
+            OperatorCommand::Pause { for_ms: None, reason: "wait".into() }
+        } else {
+            OperatorCommand::Resume
+        };
         if begins {
             self.world.faults.note_effect(Kind::OperatorPauses);
         }
         self.pager.pending += 1;
-        self.at(self.world.t, SimEvent::Operator { act: Box::new(Act::Give(order)), tries: 0 });
+        self.at(self.world.t, SimEvent::Operator { act: Box::new(Act::Give(command)), tries: 0 });
     }
 
     /// Whether everything is at rest.

@@ -2,7 +2,9 @@
 //!
 //! In: notifications. Out: delayed commands. An operator knows only what notifications and the status show.
 
-use understudy_core::{ANY_LOSS, Event, LossBound, Notice, Order, PageKind, Request, RequestId, RequestKind, Ticket};
+use understudy_core::{
+    ANY_LOSS, Event, LossBound, Notice, OperatorCommand, PageKind, Request, RequestId, RequestKind, Ticket,
+};
 
 use super::case::OperatorKind;
 use super::shell::PAIR;
@@ -20,7 +22,7 @@ const MAX_TRIES: u32 = 3;
 #[derive(Debug, Clone)]
 pub enum Act {
     /// Send a command.
-    Give(Order),
+    Give(OperatorCommand),
     /// Retry the stuck steps, or abandon the run.
     Unstick,
 }
@@ -70,13 +72,13 @@ impl Sim<'_> {
                     {
                         self.pager.forced = true;
                         let accept_unfenced = self.case.environment.accepts_unfenced.then(|| "by force".to_owned());
-                        let order = Order::Failover {
+                        let command = OperatorCommand::Failover {
                             force: true,
                             reason: "we know better".into(),
                             accept_unfenced,
                             accept_loss_ms: Some(any),
                         };
-                        self.schedule_act(after, Act::Give(order));
+                        self.schedule_act(after, Act::Give(command));
                     }
                     _ => {}
                 }
@@ -97,7 +99,7 @@ impl Sim<'_> {
         }
         let environment = &self.case.environment;
         let after = environment.acts_after;
-        let deny = || Order::Deny { request: request.id.clone(), reason: "not now".into() };
+        let deny = || OperatorCommand::Deny { request: request.id.clone(), reason: "not now".into() };
         let unwilling = request.question == RequestKind::Unfenced && !environment.accepts_unfenced;
         let right = approval(request, environment.accepts_unfenced, self.case.by_hooks());
         match environment.operator {
@@ -118,7 +120,7 @@ impl Sim<'_> {
                 let id = RequestId::from("nexus-999");
                 self.schedule_act(
                     after,
-                    Act::Give(Order::Approve {
+                    Act::Give(OperatorCommand::Approve {
                         request: id,
                         accept_unfenced: None,
                         accept_loss_ms: None,
@@ -126,7 +128,7 @@ impl Sim<'_> {
                     }),
                 );
                 // The operator forgets to accept the loss.
-                let bare = Order::Approve {
+                let bare = OperatorCommand::Approve {
                     request: request.id.clone(),
                     accept_unfenced: (request.question == RequestKind::Unfenced).then(|| "power is cut".to_owned()),
                     accept_loss_ms: None,
@@ -142,7 +144,7 @@ impl Sim<'_> {
     pub fn operator_acts(&mut self, act: Act, tries: u8) {
         let deaf = !self.daemon.runs || self.world.t < self.daemon.hangs_until;
         // The operator who paused the pair knows that it is waiting.
-        let patient = tries < TRIES || matches!(act, Act::Give(Order::Resume));
+        let patient = tries < TRIES || matches!(act, Act::Give(OperatorCommand::Resume));
         if deaf && patient && self.daemon.refuses.is_none() {
             let tries = tries.saturating_add(1);
             return self.at(self.world.t + TRY_AGAIN, SimEvent::Operator { act: Box::new(act), tries });
@@ -153,13 +155,15 @@ impl Sim<'_> {
             return;
         }
         match act {
-            Act::Give(order) => {
-                let again = Act::Give(order.clone());
-                if matches!(order, Order::Pause { .. }) && !self.world.faults.on(super::fault::Kind::OperatorPauses) {
+            Act::Give(command) => {
+                let again = Act::Give(command.clone());
+                if matches!(command, OperatorCommand::Pause { .. })
+                    && !self.world.faults.on(super::fault::Kind::OperatorPauses)
+                {
                     // The command is late and no longer intended when it arrives.
-                    self.schedule_act(1_000, Act::Give(Order::Resume));
+                    self.schedule_act(1_000, Act::Give(OperatorCommand::Resume));
                 }
-                if !self.order(order) && tries < TRIES {
+                if !self.command(command) && tries < TRIES {
                     // The daemon crashed and the result is unknown, so the command is repeated.
                     self.pager.pending += 1;
                     self.at(self.world.t + TRY_AGAIN, SimEvent::Operator { act: Box::new(again), tries: tries + 1 });
@@ -179,22 +183,22 @@ impl Sim<'_> {
         let run = run.id.clone();
         if self.pager.retried < self.case.environment.retries {
             self.pager.retried += 1;
-            self.schedule_act(0, Act::Give(Order::Retry { run, step: None }));
+            self.schedule_act(0, Act::Give(OperatorCommand::Retry { run, step: None }));
         } else {
-            self.schedule_act(0, Act::Give(Order::Abandon { run, reason: "it does not get on".into() }));
+            self.schedule_act(0, Act::Give(OperatorCommand::Abandon { run, reason: "it does not get on".into() }));
         }
     }
 
     /// Sends a command. Returns whether it was answered.
-    pub fn order(&mut self, order: Order) -> bool {
-        self.say(|| format!("an operator sends {order:?}"));
+    pub fn command(&mut self, command: OperatorCommand) -> bool {
+        self.say(|| format!("an operator sends {command:?}"));
         self.daemon.tickets += 1;
         let ticket = Ticket(self.daemon.tickets);
         self.pager.obeyed = None;
-        self.take(Event::Ordered { pair: PAIR, by: "anna".into(), order, ticket });
+        self.take(Event::Commanded { pair: PAIR, by: "anna".into(), command, ticket });
         let obeyed = self.pager.obeyed;
-        self.stats.orders += u64::from(obeyed == Some(true));
-        self.stats.orders_refused += u64::from(obeyed == Some(false));
+        self.stats.commands += u64::from(obeyed == Some(true));
+        self.stats.commands_refused += u64::from(obeyed == Some(false));
         obeyed.is_some()
     }
 
@@ -204,7 +208,7 @@ impl Sim<'_> {
     }
 }
 
-fn approval(request: &Request, accepts_unfenced: bool, by_hooks: bool) -> Order {
+fn approval(request: &Request, accepts_unfenced: bool, by_hooks: bool) -> OperatorCommand {
     let accept_loss_ms = match request.bound_at_expiry {
         LossBound::AtMost(ms) if request.needs_loss_consent => Some(ms),
         // An operator who accepts an unfenced site also accepts an unknown loss.
@@ -213,7 +217,7 @@ fn approval(request: &Request, accepts_unfenced: bool, by_hooks: bool) -> Order 
     };
     let accept_unfenced = accepts_unfenced.then(|| "power is cut".to_owned());
     let reason = (accept_loss_ms == Some(ANY_LOSS)).then(|| "the site is lost".to_owned());
-    Order::Approve { request: request.id.clone(), accept_unfenced, accept_loss_ms, reason }
+    OperatorCommand::Approve { request: request.id.clone(), accept_unfenced, accept_loss_ms, reason }
 }
 
 /// A notification as text.

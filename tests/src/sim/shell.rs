@@ -308,9 +308,9 @@ impl Sim<'_> {
                 return self.at(self.world.t + 1, SimEvent::Overlap { generation: self.daemon.generation });
             }
             Command::ReadWriters { .. } => return self.read_writers(),
-            Command::Refence { order, .. } => self.refence(&order),
-            Command::TakePoint { point, protected, epoch, .. } => self.order_point(point, protected, epoch),
-            Command::RunStep { order, .. } => self.start_task(*order),
+            Command::Refence { input, .. } => self.refence(&input),
+            Command::TakePoint { point, protected, epoch, .. } => self.request_point(point, protected, epoch),
+            Command::RunStep { input, .. } => self.start_task(*input),
             Command::Notify { notice, .. } => self.notify(notice),
             Command::Withdraw { step, .. } => self.withdraw(step),
             Command::Ack { ticket, go_on } => self.daemon.acks.push((ticket, go_on)),

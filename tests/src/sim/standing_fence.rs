@@ -44,15 +44,15 @@ impl Sim<'_> {
     }
 
     /// The core orders the fence. The call takes no time here: the steps show what late and lost calls do.
-    pub(super) fn refence(&mut self, order: &StepInput) {
+    pub(super) fn refence(&mut self, input: &StepInput) {
         let answers = self.world.reaches_a() && self.world.heard_of_a() && self.world.nexus_a_runs();
-        let outcome = match self.permit(order.epoch) {
+        let outcome = match self.permit(input.epoch) {
             Err(why) => FenceOutcome::Unconfirmed { why },
             Ok(_) if !answers || self.world.faults.hit(Kind::FenceFails) => {
                 FenceOutcome::Unconfirmed { why: "Nexus at A does not answer, or refuses".into() }
             }
             Ok(_) => {
-                self.check_write(order, Write::FreezeA);
+                self.check_write(input, Write::FreezeA);
                 let has_left = self.durable().is_some_and(|pair| pair.role != Role::AtRemote);
                 self.judge_that("world X7: the active site is not fenced", has_left, || {
                     "A is active, and is fenced".into()

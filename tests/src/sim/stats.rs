@@ -39,9 +39,9 @@ pub struct Stats {
     /// Starts that were refused for a damaged journal.
     pub refused_starts: u64,
     /// Operator commands that were accepted.
-    pub orders: u64,
+    pub commands: u64,
     /// Operator commands that were refused.
-    pub orders_refused: u64,
+    pub commands_refused: u64,
     /// How cases ended.
     pub endings: BTreeMap<String, u64>,
     /// The kinds of operators who got a request, and what power losses left of the journal.
@@ -99,8 +99,8 @@ impl Stats {
         self.promotes_by_hooks += other.promotes_by_hooks;
         self.crashes += other.crashes;
         self.refused_starts += other.refused_starts;
-        self.orders += other.orders;
-        self.orders_refused += other.orders_refused;
+        self.commands += other.commands;
+        self.commands_refused += other.commands_refused;
     }
 
     fn to_meet() -> impl Iterator<Item = &'static str> {
@@ -136,11 +136,19 @@ impl fmt::Display for Stats {
         )?;
         writeln!(f, "|---|---|---|---|---|---|---|---|")?;
         let Self {
-            cases, events, promotes, promotes_by_hooks, crashes, refused_starts, orders, orders_refused, ..
+            cases,
+            events,
+            promotes,
+            promotes_by_hooks,
+            crashes,
+            refused_starts,
+            commands,
+            commands_refused,
+            ..
         } = self;
         writeln!(
             f,
-            "| {cases} | {events} | {promotes} | {promotes_by_hooks} | {crashes} | {refused_starts} | {orders} | {orders_refused} |\n"
+            "| {cases} | {events} | {promotes} | {promotes_by_hooks} | {crashes} | {refused_starts} | {commands} | {commands_refused} |\n"
         )?;
         let table = |f: &mut fmt::Formatter<'_>, head: &str, rows: Vec<(&str, u64)>| {
             writeln!(f, "| {head} | count |\n|---|---|")?;

@@ -47,7 +47,7 @@ pub struct Task {
     /// Its number.
     pub id: u32,
     /// Its order.
-    pub order: StepInput,
+    pub input: StepInput,
     stage: u8,
     deadline: Ms,
     answered: Ms,
@@ -136,7 +136,7 @@ pub struct Sent {
 
 /// An input of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Input {
+pub enum Wakeup {
     /// Time went by.
     Timer,
     /// Whether its note reached the disk.
@@ -172,14 +172,14 @@ fn failed(failure: Failure, message: impl Into<String>) -> Next {
 
 impl Sim<'_> {
     /// Starts an attempt of a step, and ends any earlier one.
-    pub fn start_task(&mut self, order: StepInput) {
-        self.daemon.tasks.retain(|task| task.order.step != order.step);
-        self.check_order(&order);
+    pub fn start_task(&mut self, input: StepInput) {
+        self.daemon.tasks.retain(|task| task.input.step != input.step);
+        self.check_input(&input);
         self.tasks += 1;
         let (id, t) = (self.tasks, self.world.t);
         let task = Task {
             id,
-            order,
+            input,
             stage: 0,
             deadline: 0,
             answered: t,
@@ -191,28 +191,28 @@ impl Sim<'_> {
         };
         self.daemon.tasks.push(task);
         let generation = self.daemon.generation;
-        self.at(t + 1, SimEvent::Go { generation, id, input: Input::Timer });
+        self.at(t + 1, SimEvent::Go { generation, id, wakeup: Wakeup::Timer });
     }
 
     /// Cancels the step's attempt: it sends nothing more.
     pub fn withdraw(&mut self, step: Step) {
-        self.daemon.tasks.iter_mut().filter(|task| task.order.step == step).for_each(|task| task.withdrawn = true);
+        self.daemon.tasks.iter_mut().filter(|task| task.input.step == step).for_each(|task| task.withdrawn = true);
     }
 
     fn grant(&mut self, task: &Task, write: Write) -> Result<WriteGrant, String> {
         if task.withdrawn {
             return Err("it was called off".into());
         }
-        let until = self.now().boot_ms + self.permit(task.order.epoch)?;
+        let until = self.now().boot_ms + self.permit(task.input.epoch)?;
         let lease_ends = self.lease.renewed + self.case.environment.lease;
         let until_boot_ms = match write {
             // The supervisor of a promote also enforces when the order's checks expire, and that the grant is used at
             // once.
             Write::StartPromote(_) => {
                 let begins = self.now().boot_ms + PROMPTLY;
-                until.min(begins).min(task.order.start_before_ms.unwrap_or(Ms::MAX))
+                until.min(begins).min(task.input.start_before_ms.unwrap_or(Ms::MAX))
             }
-            _ => until.min(task.order.start_before_ms.unwrap_or(Ms::MAX)),
+            _ => until.min(task.input.start_before_ms.unwrap_or(Ms::MAX)),
         };
         // A step sends nothing with an expired grant. For a promote, its supervisor enforces this.
         if until_boot_ms <= self.now().boot_ms && !matches!(write, Write::StartPromote(_)) {
@@ -222,19 +222,19 @@ impl Sim<'_> {
     }
 
     /// A step continues.
-    pub fn go(&mut self, generation: u32, id: u32, input: Input) {
-        let mut input = input;
+    pub fn go(&mut self, generation: u32, id: u32, wakeup: Wakeup) {
+        let mut wakeup = wakeup;
         loop {
             let Some(mut task) = self.task(id) else { return };
-            let next = self.advance(&mut task, input);
+            let next = self.advance(&mut task, wakeup);
             match next {
                 Next::Wait(ms) => {
                     self.daemon.tasks.push(task);
-                    self.at(self.world.t + ms, SimEvent::Go { generation, id, input: Input::Timer });
+                    self.at(self.world.t + ms, SimEvent::Go { generation, id, wakeup: Wakeup::Timer });
                     return;
                 }
                 Next::Note(key, value) => {
-                    let (run, step) = (task.order.run.clone(), task.order.step);
+                    let (run, step) = (task.input.run.clone(), task.input.step);
                     self.daemon.tasks.push(task);
                     self.daemon.tickets += 1;
                     let ticket = Ticket(self.daemon.tickets);
@@ -244,7 +244,7 @@ impl Sim<'_> {
                     }
                     let acks = std::mem::take(&mut self.daemon.acks);
                     let go_on = acks.iter().any(|(given, go_on)| *given == ticket && *go_on);
-                    input = Input::Noted(go_on);
+                    wakeup = Wakeup::Noted(go_on);
                 }
                 Next::Send(write) => {
                     // Pending readings are handled before the grant, and may cancel this attempt.
@@ -253,18 +253,18 @@ impl Sim<'_> {
                     let Some(task) = self.task(id) else { return };
                     let why = match self.grant(&task, write) {
                         Ok(grant) => {
-                            self.check_write(&task.order, write);
+                            self.check_write(&task.input, write);
                             self.daemon.tasks.push(task);
                             return self.send(generation, id, write, grant);
                         }
                         Err(why) => format!("no write permission: {why}"),
                     };
-                    if task.order.step != Step::Promote {
+                    if task.input.step != Step::Promote {
                         return self.end_task(generation, &task, failed(Failure::Transient, why));
                     }
                     self.daemon.tasks.push(task);
                     self.say(|| format!("  {why}"));
-                    input = Input::NoGrant;
+                    wakeup = Wakeup::NoGrant;
                 }
                 next @ Next::End(_) => return self.end_task(generation, &task, next),
             }
@@ -283,7 +283,7 @@ impl Sim<'_> {
         if self.boundary(generation) {
             return;
         }
-        let (run, step, attempt) = (task.order.run.clone(), task.order.step, task.order.attempt);
+        let (run, step, attempt) = (task.input.run.clone(), task.input.step, task.input.attempt);
         self.take(Event::StepEnded { pair: PAIR, run, step, attempt, result });
     }
 
@@ -303,25 +303,25 @@ impl Sim<'_> {
     pub fn send_now(&mut self, generation: u32, id: u32, write: Write, grant: WriteGrant) {
         let left = grant.until_boot_ms.saturating_sub(self.now().boot_ms);
         if left == 0 {
-            return self.go(generation, id, Input::NoGrant);
+            return self.go(generation, id, Wakeup::NoGrant);
         }
         self.check_lease(write, grant.lease_ends, 0);
         let t = self.world.t;
         let arrives = if write.goes_to_a() { self.world.reaches_a() } else { true };
         let refused = write.needs_api_at_b() && self.world.faults.hit(Kind::OwnApiDown);
         if !arrives {
-            return self.at(t + CALL, SimEvent::Go { generation, id, input: Input::Lost });
+            return self.at(t + CALL, SimEvent::Go { generation, id, wakeup: Wakeup::Lost });
         }
         if refused {
-            return self.at(t + 1, SimEvent::Go { generation, id, input: Input::Failed(Failure::Transient) });
+            return self.at(t + 1, SimEvent::Go { generation, id, wakeup: Wakeup::Failed(Failure::Transient) });
         }
         let Some(task) = self.daemon.tasks.iter().find(|task| task.id == id) else { return };
-        let run = task.order.run.as_str().to_owned();
+        let run = task.input.run.as_str().to_owned();
         let travels = if write.goes_to_a() { self.case.environment.latency } else { 1 };
         let given_up = t + travels + CALL.min(left);
         let lands = t + self.delay(write).unwrap_or(travels);
         if lands > given_up {
-            self.at(given_up, SimEvent::Go { generation, id, input: Input::Lost });
+            self.at(given_up, SimEvent::Go { generation, id, wakeup: Wakeup::Lost });
         }
         self.at(lands, SimEvent::Land { generation, id, sent: Sent { write, run, grant, given_up } });
     }
@@ -343,11 +343,11 @@ impl Sim<'_> {
         self.check_lease(write, grant.lease_ends, millis(self.case.policy.pairs[0].plan.lease_margin));
         let local = matches!(write, Write::StartPromote(_));
         let error = if local { None } else { self.error_answer(write) };
-        let mut answer = error.map_or(Input::Landed, Input::Failed);
+        let mut answer = error.map_or(Wakeup::Landed, Wakeup::Failed);
         let lands = error.is_none_or(|failure| failure == Failure::Unknown && self.rng.chance(50));
         if lands {
             if let Err(failure) = self.effect(write, run) {
-                answer = Input::Failed(failure);
+                answer = Wakeup::Failed(failure);
             }
             self.world.update_writers();
             self.check_data();
@@ -366,8 +366,8 @@ impl Sim<'_> {
         }
         // A sender that has given up gets no answer.
         if t <= given_up {
-            let (input, at) = if lost { (Input::Lost, given_up) } else { (answer, t + 1) };
-            self.at(at, SimEvent::Go { generation, id, input });
+            let (wakeup, at) = if lost { (Wakeup::Lost, given_up) } else { (answer, t + 1) };
+            self.at(at, SimEvent::Go { generation, id, wakeup });
         }
     }
 
@@ -443,35 +443,35 @@ impl Sim<'_> {
     }
 
     /// The next operation of a step.
-    fn advance(&mut self, task: &mut Task, input: Input) -> Next {
-        let step = task.order.step;
-        match input {
-            Input::Noted(false) if step != Step::Promote => {
+    fn advance(&mut self, task: &mut Task, wakeup: Wakeup) -> Next {
+        let step = task.input.step;
+        match wakeup {
+            Wakeup::Noted(false) if step != Step::Promote => {
                 return failed(Failure::Transient, "failed to journal a note: the run is paused or was stopped");
             }
-            Input::NoGrant if step != Step::Promote => {
+            Wakeup::NoGrant if step != Step::Promote => {
                 return failed(Failure::Transient, "no write permission: the lease leaves no time");
             }
             // An error from A does not fail the step: it reads the state again and retries.
-            Input::Failed(_) if step == Step::Fence => return Next::Wait(1_000),
-            Input::Lost if step != Step::Fence => return failed(Failure::Unknown, format!("{step}: no answer")),
-            Input::Failed(failure) => return failed(failure, format!("{step}: an error answer")),
+            Wakeup::Failed(_) if step == Step::Fence => return Next::Wait(1_000),
+            Wakeup::Lost if step != Step::Fence => return failed(Failure::Unknown, format!("{step}: no answer")),
+            Wakeup::Failed(failure) => return failed(failure, format!("{step}: an error answer")),
             _ => {}
         }
         match step {
             Step::Recheck | Step::PromoteRecheck => failed(Failure::Permanent, "the core's own step"),
-            Step::Fence if matches!(task.order.kind, RunKind::Takeover | RunKind::Switchover) => self.freeze(task),
+            Step::Fence if matches!(task.input.kind, RunKind::Takeover | RunKind::Switchover) => self.freeze(task),
             Step::Fence => self.fence(task),
             Step::ConsistencyPoint => self.consistency_point(task),
             Step::Quiesce => self.quiesce(task),
             Step::Restore if self.world.clone.is_some() && on_clone::has_leftover(task) => Next::Send(Write::Discard),
-            Step::Restore => self.restore(input),
+            Step::Restore => self.restore(wakeup),
             Step::Bound => self.bound(task),
-            Step::Promote => self.promote(task, input),
+            Step::Promote => self.promote(task, wakeup),
             Step::UndoPoint => self.undo_point(),
             Step::Deploy => self.deploy(task),
-            Step::Verify => self.verify(task, input),
-            Step::Route(n) => self.route(n, input),
+            Step::Verify => self.verify(task, wakeup),
+            Step::Route(n) => self.route(n, wakeup),
             Step::RouteCheck => self.route_check(task),
             Step::MirrorBack => self.mirror_back(task),
             Step::Report => done(""),
@@ -481,7 +481,7 @@ impl Sim<'_> {
             | Step::Release
             | Step::Discard
             | Step::Unfence
-            | Step::LastPoint => self.on_clone(task, input),
+            | Step::LastPoint => self.on_clone(task, wakeup),
             Step::Home
             | Step::Carry
             | Step::Preserve
@@ -519,7 +519,7 @@ impl Sim<'_> {
         };
         let answers = self.world.reaches_a() && self.world.heard_of_a() && !self.world.faults.hit(dead);
         if !answers {
-            let is_given_up = task.sent == 0 && task.order.silent.contains(&domain);
+            let is_given_up = task.sent == 0 && task.input.silent.contains(&domain);
             let over = t >= task.answered + GIVE_UP || t >= task.deadline || is_given_up;
             return if over { unconfirmed("A does not answer") } else { Next::Wait(1_000) };
         }
@@ -564,11 +564,15 @@ impl Sim<'_> {
         found("read", Finding::Mirror(facts))
     }
 
-    fn restore(&mut self, input: Input) -> Next {
+    fn restore(&mut self, wakeup: Wakeup) -> Next {
         if self.world.faults.hit(Kind::OwnApiDown) {
             return failed(Failure::Transient, "B's API server does not answer");
         }
-        if self.world.restored || input == Input::Landed { done("as it should be") } else { Next::Send(Write::Restore) }
+        if self.world.restored || wakeup == Wakeup::Landed {
+            done("as it should be")
+        } else {
+            Next::Send(Write::Restore)
+        }
     }
 
     fn bound(&mut self, task: &mut Task) -> Next {
@@ -602,7 +606,7 @@ impl Sim<'_> {
         if t >= task.deadline { failed(Failure::Permanent, "Nexus is not ready in time") } else { Next::Wait(1_000) }
     }
 
-    fn verify(&mut self, task: &mut Task, input: Input) -> Next {
+    fn verify(&mut self, task: &mut Task, wakeup: Wakeup) -> Next {
         let t = self.world.t;
         if task.deadline == 0 {
             task.deadline = t + VERIFY_WITHIN;
@@ -612,18 +616,18 @@ impl Sim<'_> {
             let over = t >= task.deadline;
             return if over { failed(Failure::Transient, "verify did not end in time") } else { Next::Wait(1_000) };
         }
-        if input != Input::Landed {
+        if wakeup != Wakeup::Landed {
             return Next::Send(Write::Nonce);
         }
         self.verified = Some(t);
         found("the right data", Finding::Nonce("dr-canary/nonce".into()))
     }
 
-    fn route(&mut self, n: u8, input: Input) -> Next {
-        match (self.world.route[usize::from(n)], input) {
+    fn route(&mut self, n: u8, wakeup: Wakeup) -> Next {
+        match (self.world.route[usize::from(n)], wakeup) {
             (RouteTarget::ToB, _) => done("leads to B"),
             (RouteTarget::Elsewhere, _) => failed(Failure::Permanent, "it leads to neither A nor B"),
-            (RouteTarget::ToA, Input::Landed) => failed(Failure::Unknown, "it took the switch and leads to A"),
+            (RouteTarget::ToA, Wakeup::Landed) => failed(Failure::Unknown, "it took the switch and leads to A"),
             (RouteTarget::ToA, _) => Next::Send(Write::Route(n)),
         }
     }
@@ -653,7 +657,7 @@ impl Sim<'_> {
     }
 
     fn mirror_back(&mut self, task: &mut Task) -> Next {
-        let stopped = task.order.notes.contains_key("quiesce/command");
+        let stopped = task.input.notes.contains_key("quiesce/command");
         if stopped
             && !self.world.mirror_runs
             && let Some(note) = self.note_late(task)
@@ -662,7 +666,7 @@ impl Sim<'_> {
         }
         let world = &self.world;
         let promoted = world.images.iter().all(|image| image.primary_b && !image.half);
-        if world.mirror_refused && task.order.notes.contains_key("quiesce/blocklisted") {
+        if world.mirror_refused && task.input.notes.contains_key("quiesce/blocklisted") {
             Next::Send(Write::LiftBlocklist)
         } else if stopped && !world.mirror_runs {
             Next::Send(Write::StartMirror)

@@ -5,8 +5,8 @@ use std::time::Duration;
 use understudy_checker::{Checker, JournalEntry, Violation};
 use understudy_core::{
     Command, Domain, DurablePair, Event, Failure, FenceOutcome, Finding, ImageFacts, ImagePoint, MirrorFacts, Mode,
-    Now, Observation, Order, PairId, Phase, Policy, Reading, Reason, Record, RecoveryPoint, Role, Routed, Site, State,
-    Step, StepResult, StepStatus, Ticket, WitnessReport, Writers, Writes, resume, step,
+    Now, Observation, OperatorCommand, PairId, Phase, Policy, Reading, Reason, Record, RecoveryPoint, Role, Routed,
+    Site, State, Step, StepResult, StepStatus, Ticket, WitnessReport, Writers, Writes, resume, step,
 };
 
 use super::digest::{START, digest};
@@ -233,7 +233,7 @@ impl World {
         let request = self.durable(one.pair).request.as_ref().map(|request| request.id.clone());
         let run = self.durable(one.pair).open_run().map(|run| run.id.clone());
         let reason = || "so".to_owned();
-        let order = match (one.act, request, run) {
+        let command = match (one.act, request, run) {
             (Act::Second(condition), ..) => return self.second(scope, condition),
             (Act::Moment, ..) => {
                 self.now = self.now + Duration::from_secs(1);
@@ -241,22 +241,25 @@ impl World {
             }
             (Act::Restart, ..) => return self.start(scope),
             (Act::Reload, ..) => return self.reload(scope),
-            (Act::Approve { unfenced }, Some(request), _) => {
-                Order::Approve { request, accept_unfenced: unfenced.then(reason), accept_loss_ms: None, reason: None }
-            }
-            (Act::Deny, Some(request), _) => Order::Deny { request, reason: reason() },
+            (Act::Approve { unfenced }, Some(request), _) => OperatorCommand::Approve {
+                request,
+                accept_unfenced: unfenced.then(reason),
+                accept_loss_ms: None,
+                reason: None,
+            },
+            (Act::Deny, Some(request), _) => OperatorCommand::Deny { request, reason: reason() },
             (Act::Failover | Act::Force, ..) => {
                 let force = one.act == Act::Force;
-                Order::Failover { force, reason: reason(), accept_unfenced: None, accept_loss_ms: None }
+                OperatorCommand::Failover { force, reason: reason(), accept_unfenced: None, accept_loss_ms: None }
             }
             (Act::Pause | Act::Rest, ..) => {
-                Order::Pause { for_ms: (one.act == Act::Rest).then_some(2000), reason: reason() }
+                OperatorCommand::Pause { for_ms: (one.act == Act::Rest).then_some(2000), reason: reason() }
             }
-            (Act::Resume, ..) => Order::Resume,
-            (Act::Unblock, ..) => Order::Unblock,
-            (Act::Abandon, _, Some(run)) => Order::Abandon { run, reason: reason() },
-            (Act::Retry, _, Some(run)) => Order::Retry { run, step: None },
-            (Act::Skip(step), _, Some(run)) => Order::Skip { run, step, reason: reason() },
+            (Act::Resume, ..) => OperatorCommand::Resume,
+            (Act::Unblock, ..) => OperatorCommand::Unblock,
+            (Act::Abandon, _, Some(run)) => OperatorCommand::Abandon { run, reason: reason() },
+            (Act::Retry, _, Some(run)) => OperatorCommand::Retry { run, step: None },
+            (Act::Skip(step), _, Some(run)) => OperatorCommand::Skip { run, step, reason: reason() },
             (Act::Done(step), ..) => return self.end(scope, one.pair, step, self.done(one.pair, step)),
             (Act::Fenced, ..) => {
                 let outcome = FenceOutcome::Confirmed { how: "off".into(), at_wall_ms: self.now.wall_ms };
@@ -268,7 +271,7 @@ impl World {
             (Act::Approve { .. } | Act::Deny | Act::Abandon | Act::Retry | Act::Skip(_), ..) => return,
         };
         let (pair, by, ticket) = (PairId(one.pair), "anna".to_owned(), Ticket(1));
-        self.event(scope, Event::Ordered { pair, by, order, ticket });
+        self.event(scope, Event::Commanded { pair, by, command, ticket });
     }
 
     fn done(&self, pair: u32, step: Step) -> StepResult {
@@ -445,8 +448,8 @@ impl World {
         for command in commands {
             match command {
                 Command::Journal(record) => self.records.push((self.now, record)),
-                Command::RunStep { pair, order } if !self.around.sent.contains(&(pair.0, order.step)) => {
-                    self.around.sent.push((pair.0, order.step));
+                Command::RunStep { pair, input } if !self.around.sent.contains(&(pair.0, input.step)) => {
+                    self.around.sent.push((pair.0, input.step));
                 }
                 _ => {}
             }

@@ -12,8 +12,8 @@ fn noted_by(gate: &crate::testing::Gate, step: Step) -> BTreeMap<String, String>
 }
 
 fn with_notes(ctx: Context, notes: BTreeMap<String, String>) -> Context {
-    let order = StepInput { notes, ..(*ctx.order).clone() };
-    Context { order: Arc::new(order), ..ctx }
+    let input = StepInput { notes, ..(*ctx.input).clone() };
+    Context { input: Arc::new(input), ..ctx }
 }
 
 #[tokio::test]
@@ -74,9 +74,9 @@ async fn a_note_of_another_run_counts_only_where_its_clone_is_taken_back_or_kept
         (RunKind::Takeover, "clone", None),
     ] {
         let (ctx, _) = sites.step(Step::Release);
-        let order = StepInput { kind, notes: note(of), ..(*ctx.order).clone() };
+        let input = StepInput { kind, notes: note(of), ..(*ctx.input).clone() };
 
-        assert_eq!(noted(&order), expected, "{kind:?} {of}");
+        assert_eq!(noted(&input), expected, "{kind:?} {of}");
     }
 }
 

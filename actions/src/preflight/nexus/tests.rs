@@ -322,9 +322,9 @@ impl Site {
             read.standby = client;
             read.state = self.state.path().into();
         });
-        let order = Arc::make_mut(&mut ctx.order);
-        order.kind = kind;
-        order.notes = self.gate.notes().into_iter().map(|(key, value)| (format!("fence/{key}"), value)).collect();
+        let input = Arc::make_mut(&mut ctx.input);
+        input.kind = kind;
+        input.notes = self.gate.notes().into_iter().map(|(key, value)| (format!("fence/{key}"), value)).collect();
         ctx
     }
 

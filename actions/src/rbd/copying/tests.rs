@@ -42,9 +42,9 @@ async fn a_stalled_copy_is_given_up_and_not_waited_for_by_the_next_step() {
     assert!(!observe(&site, Step::ConsistencyPoint, STANDS).await.unwrap());
 
     let (_, stood) = site.gate.notes()[0].clone();
-    let known = |order: &mut understudy_core::StepInput| {
-        order.other_storage_up = true;
-        order.notes = [("consistency-point/stalled".to_owned(), stood.clone())].into();
+    let known = |input: &mut understudy_core::StepInput| {
+        input.other_storage_up = true;
+        input.notes = [("consistency-point/stalled".to_owned(), stood.clone())].into();
     };
     let (cli, settings) = (Cli::of, site.settings(""));
     assert!(!wait(&site.context_with(Step::Quiesce, known), &cli(&settings), PATIENCE).await.unwrap());
@@ -79,6 +79,6 @@ async fn a_copy_that_this_run_has_interrupted_is_not_waited_for() {
 }
 
 async fn observe(site: &Site, step: Step, timeouts: Timeouts) -> Result<bool, StepError> {
-    let ctx = site.context_with(step, |order| order.other_storage_up = true);
+    let ctx = site.context_with(step, |input| input.other_storage_up = true);
     wait(&ctx, &Cli::of(&site.settings("")), timeouts).await
 }

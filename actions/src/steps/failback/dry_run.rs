@@ -13,7 +13,7 @@ use crate::{Context, Gatekeeper, Permit, ReadContext, StepError};
 pub(super) fn context(read: ReadContext) -> Context {
     let images =
         read.pair.storage.rbd().iter().flat_map(|rbd| &rbd.images).map(|image| image.as_str().into()).collect();
-    let order = StepInput {
+    let input = StepInput {
         run: NO_RUN.into(),
         kind: RunKind::Return,
         step: Step::Survey,
@@ -30,7 +30,7 @@ pub(super) fn context(read: ReadContext) -> Context {
         other_storage_up: true,
         silent: Vec::new(),
     };
-    Context { read, order: Arc::new(order), program: PathBuf::new(), gate: Arc::new(RefuseWrites) }
+    Context { read, input: Arc::new(input), program: PathBuf::new(), gate: Arc::new(RefuseWrites) }
 }
 
 struct RefuseWrites;

@@ -69,7 +69,7 @@ impl Passes {
         let (local, remote, gate) = (sites.here.cli(), sites.there.cli(), &*ctx.gate);
         sites.confirm_stopped().await?;
         let pass = self.begin(ctx).await?;
-        let path = ctx.folder_of(ctx.order.run.as_str()).join(format!("{}.blocks", pass.name));
+        let path = ctx.folder_of(ctx.input.run.as_str()).join(format!("{}.blocks", pass.name));
         let mut ledger = Ledger::open(&path).map_err(unwritable(&path))?;
         if !snapshots::names(&remote, &sites.image).await?.contains(&pass.name) {
             if self.equal.is_none() {

@@ -41,7 +41,7 @@ impl ReturnSites {
 
     pub async fn with(ctx: &Context, clone: &CloneRef) -> Result<Self, StepError> {
         let ((here, there), clone) = (Side::both(ctx)?, clone.image()?.clone());
-        let [image] = &ctx.order.images[..] else {
+        let [image] = &ctx.input.images[..] else {
             return Err(StepError::permanent("only a pair with one image returns from a clone"));
         };
         let base = snapshots::names(&here.cli(), &clone).await?.iter().find_map(|name| snapshots::point_of_base(name));

@@ -18,8 +18,8 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (here, nexus) = (ctx.standby_site(), ctx.nexus()?);
     if ctx.noted_by(Step::HandOver, STOPPED).is_some() {
         // The resource must keep the mark of the run that made the clone, or no later `discard` would remove it.
-        let order = StepInput { run: CloneRef::of(ctx)?.run.as_str().into(), ..(*ctx.order).clone() };
-        let (side, _) = Side::both(&Context { order: Arc::new(order), ..ctx.clone() })?;
+        let input = StepInput { run: CloneRef::of(ctx)?.run.as_str().into(), ..(*ctx.input).clone() };
+        let (side, _) = Side::both(&Context { input: Arc::new(input), ..ctx.clone() })?;
         return service::start(&side).await.map(StepDone::with_detail);
     }
     if ctx.noted_by(Step::HandOver, FROZEN).is_none() {

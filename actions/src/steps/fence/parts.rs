@@ -85,7 +85,7 @@ impl Part<'_> {
 
     /// Whether it need not be waited for: the core allows that for its domain, and its own address does not answer either (X7).
     pub(super) async fn is_silent(&self, ctx: &Context) -> bool {
-        let may_skip = |domain| ctx.order.silent.contains(&domain);
+        let may_skip = |domain| ctx.input.silent.contains(&domain);
         let answers = async {
             match self {
                 Part::ReadOnly(nexus) if may_skip(Domain::Service) => match api_of(&nexus.primary, nexus).await {

@@ -143,7 +143,7 @@ pub(super) async fn start_again(ctx: &Context) -> Result<bool, StepError> {
     if ctx.noted_by(Step::Fence, DELETED).is_none() {
         return Ok(false);
     }
-    let path = copy_path(ctx, ctx.order.run.as_str());
+    let path = copy_path(ctx, ctx.input.run.as_str());
     let kept: Value =
         load(&path).map_err(|error| StepError::permanent(format!("{} cannot be read: {error}", path.display())))?;
     let (site, at, mut poller) = (site_of(ctx).await?, ctx.active_site(), Poller::within(BEYOND_GRACE));

@@ -138,8 +138,8 @@ async fn a_pod_deleted_by_force_without_an_attached_volume_proves_nothing() {
 #[tokio::test(start_paused = true)]
 async fn what_was_forced_before_a_crash_is_still_known_after_it() {
     let mut site = Site::new(|shelf, asked| shelf.answer(asked));
-    let order = Arc::get_mut(&mut site.ctx.order).unwrap();
-    order.notes.insert("fence/forced".into(), r#"{"attached":false,"nodes":["a-1"]}"#.into());
+    let input = Arc::get_mut(&mut site.ctx.input).unwrap();
+    input.notes.insert("fence/forced".into(), r#"{"attached":false,"nodes":["a-1"]}"#.into());
 
     let (outcome, _) = site.fence().await;
 
@@ -329,7 +329,7 @@ async fn a_successful_hook_counts_once_the_active_site_reports_nothing_or_is_sil
 async fn a_silent_api_server_is_not_waited_for_where_the_core_allows_that_and_one_that_answers_is() {
     for answers in [false, true] {
         let mut site = Site::new(move |shelf, asked| if answers { shelf.answer(asked) } else { Reply::Never });
-        Arc::make_mut(&mut site.ctx.order).silent = vec![understudy_core::Domain::ControlPlane];
+        Arc::make_mut(&mut site.ctx.input).silent = vec![understudy_core::Domain::ControlPlane];
 
         let (outcome, took) = site.fence().await;
 
@@ -344,7 +344,7 @@ async fn a_takeover_deletes_no_resource_that_would_take_its_claim_along() {
     let owner = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "name": "nexus", "uid": "u" });
     let claim = json!({ "metadata": { "name": "data", "ownerReferences": [owner] } });
     site.shelf.put("/api/v1/namespaces/nexus-dr/persistentvolumeclaims/data", claim);
-    Arc::make_mut(&mut site.ctx.order).kind = understudy_core::RunKind::Takeover;
+    Arc::make_mut(&mut site.ctx.input).kind = understudy_core::RunKind::Takeover;
 
     let (outcome, _) = site.fence().await;
 

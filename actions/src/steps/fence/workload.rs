@@ -253,7 +253,7 @@ impl Stop<'_> {
         }
         self.deletes += 1;
         // The original resource is needed to bring the active site back.
-        state_file::save(&copy_path(self.ctx, self.ctx.order.run.as_str()), &json!(resource).to_string())?;
+        state_file::save(&copy_path(self.ctx, self.ctx.input.run.as_str()), &json!(resource).to_string())?;
         let uid = resource.uid().unwrap_or_default();
         self.ctx.gate.note(DELETED, format!("{} with uid {uid}", self.site.title())).await?;
         self.ctx.gate.progress(format!("deleting {} at {}", self.site.title(), self.ctx.active_site()));

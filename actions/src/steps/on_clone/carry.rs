@@ -80,7 +80,7 @@ pub(crate) async fn copy_new_files(ctx: &Context, parted: Timestamp) -> Result<S
     let carried = under_lease::hold(&*ctx.gate, ctx.gate.permit().await?, "the files", carrier.carry()).await?;
     let Totals { copied, there, mut left } = carried.unwrap_or_else(|why| Err(StepError::NoLease(why)))?;
     left.sort_unstable();
-    let path = ctx.folder_of(ctx.order.run.as_str()).join(LIST);
+    let path = ctx.folder_of(ctx.input.run.as_str()).join(LIST);
     save(&path, &left.iter().map(|line| format!("{line}\n")).collect::<String>())?;
     let mut detail = format!("files copied to {}: {copied}, there already: {there}", ctx.active_site());
     if !left.is_empty() {

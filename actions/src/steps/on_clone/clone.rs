@@ -44,7 +44,7 @@ const STALLED: Duration = Duration::from_secs(3);
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     discard::leftover(ctx).await?;
     let cli = cli(ctx)?;
-    let [source] = &ctx.order.images[..] else {
+    let [source] = &ctx.input.images[..] else {
         return Err(StepError::permanent("only a pair with one image can be cloned: set takeover: promote"));
     };
     let exported = ctx.bundle()?;
@@ -131,7 +131,7 @@ async fn choose_volume(
     claim: &Claim,
     source: &ImageName,
 ) -> Result<(), StepError> {
-    let is_outage = ctx.order.kind.is_takeover();
+    let is_outage = ctx.input.kind.is_takeover();
     let configured = ctx.pair.restore.as_ref().map_or(PROVISIONER_WITHIN, |restore| restore.bound_within.0);
     let within = if is_outage { configured.min(PROVISIONER_WITHIN) } else { configured };
     let why = match provision::obstacle(ctx, cli, claim, source).await? {
@@ -188,7 +188,7 @@ async fn make(ctx: &Context, cli: &Cli<'_>, source: &ImageName, clone: &CloneRef
 /// The name of the snapshot to clone: the one that an operator has named, or the newest recovery point.
 async fn chosen(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<String, StepError> {
     let all = cli.snapshots(source).await?;
-    match ctx.order.notes.get(SNAPSHOT) {
+    match ctx.input.notes.get(SNAPSHOT) {
         None => Ok(newest_usable(ctx, source, &recovery_points(&all))?.to_string()),
         Some(named) if complete(&all).any(|name| name == named) => Ok(named.clone()),
         Some(named) => Err(StepError::permanent(format!("{source}@{named} is not complete at {}", ctx.standby_site()))),
@@ -196,7 +196,7 @@ async fn chosen(ctx: &Context, cli: &Cli<'_>, source: &ImageName) -> Result<Stri
 }
 
 fn newest_usable(ctx: &Context, source: &ImageName, points: &[RecoveryPoint]) -> Result<RecoveryPoint, StepError> {
-    let damaged = ctx.order.notes.get(OLDER_THAN).and_then(|name| RecoveryPoint::named(name));
+    let damaged = ctx.input.notes.get(OLDER_THAN).and_then(|name| RecoveryPoint::named(name));
     let usable = damaged.and_then(|damaged| points.iter().position(|point| *point == damaged)).unwrap_or(points.len());
     points[..usable].last().copied().ok_or_else(|| {
         let which = if damaged.is_some() { "older" } else { "complete" };

@@ -64,13 +64,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// [`StepError`] if an object is left.
 pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
     let notes =
-        ctx.order.notes.iter().filter_map(|(key, value)| Some((key.strip_prefix(LEFTOVER)?.to_owned(), value.clone())));
-    let ctx = &Context { order: Arc::new(StepInput { notes: notes.collect(), ..(*ctx.order).clone() }), ..ctx.clone() };
+        ctx.input.notes.iter().filter_map(|(key, value)| Some((key.strip_prefix(LEFTOVER)?.to_owned(), value.clone())));
+    let ctx = &Context { input: Arc::new(StepInput { notes: notes.collect(), ..(*ctx.input).clone() }), ..ctx.clone() };
     let Some(clone) = CloneRef::noted(ctx) else { return Ok(()) };
     ctx.gate.note("waits-leftover", WITHIN.as_secs().to_string()).await?;
     ctx.gate.progress(format!("removing what run {} has left", clone.run));
     let needed =
-        if ctx.order.notes.contains_key(KEEP_IMAGE) { Some(BY_FILES) } else { changed_after_return(ctx).await? };
+        if ctx.input.notes.contains_key(KEEP_IMAGE) { Some(BY_FILES) } else { changed_after_return(ctx).await? };
     remove_objects(ctx, &clone).await?;
     let Some(image) = &clone.image else { return Ok(()) };
     let why = match needed {
@@ -85,7 +85,7 @@ pub(crate) async fn leftover(ctx: &Context) -> Result<(), StepError> {
 
 /// Why the image may hold the only copy of something, if it may (X8).
 async fn why_needed(ctx: &Context) -> Result<Option<&'static str>, StepError> {
-    if ctx.order.kind.is_return() && ctx.noted_by(Step::Replicate, REPLICATED).is_none() {
+    if ctx.input.kind.is_return() && ctx.noted_by(Step::Replicate, REPLICATED).is_none() {
         return Ok(Some(BY_FILES));
     }
     changed_after_return(ctx).await
@@ -97,7 +97,7 @@ async fn changed_after_return(ctx: &Context) -> Result<Option<&'static str>, Ste
         return Ok(None);
     }
     let nexus = ctx.nexus()?;
-    let was_noted = ctx.order.notes.keys().any(|key| key.ends_with(WRITABLE));
+    let was_noted = ctx.input.notes.keys().any(|key| key.ends_with(WRITABLE));
     if !was_noted && !matches!(read_only::state(&api_of(&nexus.standby, nexus).await?).await, Ok(ReadOnly::Off)) {
         return Ok(None);
     }

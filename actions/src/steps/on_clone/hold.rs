@@ -35,7 +35,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
          `understudy abandon {} --reason done` ends it",
         left.as_secs().div_ceil(60),
         ctx.standby_site(),
-        ctx.order.run
+        ctx.input.run
     ));
     sleep(left).await;
     Ok(StepDone::with_detail("the time is over"))

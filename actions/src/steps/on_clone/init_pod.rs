@@ -70,7 +70,7 @@ pub(super) async fn run(
     let client = ctx.standby()?;
     let at = Object::core(client, &bundle.namespace, "Pod", &clone.name);
     let mut pod =
-        accepted(ctx, &at, manifest(ctx, ctx.order.run.as_str(), &clone.name, bundle, template, resource)).await?;
+        accepted(ctx, &at, manifest(ctx, ctx.input.run.as_str(), &clone.name, bundle, template, resource)).await?;
     ctx.gate.note("waits-init-pod", WITHIN.as_secs().to_string()).await?;
     loop {
         objects::delete_and_wait(ctx, &at, clone, &mut Poller::within(GONE_WITHIN)).await?;

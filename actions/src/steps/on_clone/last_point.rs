@@ -22,7 +22,7 @@ const WITHIN: Duration = Duration::from_secs(900);
 /// # Errors
 /// [`StepError`] if it cannot be taken, or does not arrive in time.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
-    let [image] = &ctx.order.images[..] else {
+    let [image] = &ctx.input.images[..] else {
         return Err(StepError::permanent("only a pair with one image can be cloned"));
     };
     let site = ctx.active_site();

@@ -106,7 +106,7 @@ pub(super) async fn claim(
     let (client, name) = (ctx.standby()?, &claim.claim.name);
     let at = Object::core(client, &bundle.namespace, &claim.claim.kind, name);
     match at.get().await? {
-        Some(found) if run_of(&found) == Some(ctx.order.run.as_str()) => {}
+        Some(found) if run_of(&found) == Some(ctx.input.run.as_str()) => {}
         Some(_) => return Err(exists_already(ctx, &at)),
         None => drop(at.apply(ctx, &unbound(claim)).await?),
     }

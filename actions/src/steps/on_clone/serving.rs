@@ -27,7 +27,7 @@ pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
     };
     let (run, volume) = (run_of(&claim).ok_or_else(|| refusal("understudy did not make its claim"))?, json!(volume));
     let name = image_of(&volume).ok_or_else(|| refusal("its volume names no image of Ceph"))?;
-    let image: ImageName = format!("{}/{name}", ctx.order.images.first().map_or("rbd", pool_of)).into();
+    let image: ImageName = format!("{}/{name}", ctx.input.images.first().map_or("rbd", pool_of)).into();
     let info = cli(ctx)?.info(&image).await?;
     if !info.is_clone || info.mirroring.is_some() {
         return Err(refusal(&format!("{image} is an ordinary image")));

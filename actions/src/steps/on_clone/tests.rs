@@ -87,13 +87,13 @@ impl Site {
         settings.storage = understudy_config::Storage::Rbd(self.ceph.settings(""));
         let notes = self.ceph.gate.notes().into_iter().map(|(key, value)| (format!("clone/{key}"), value));
         let base = context(settings, step, &self.ceph.gate);
-        let order = StepInput {
+        let input = StepInput {
             kind: RunKind::Takeover,
             images: vec!["rbd/data".into()],
             notes: notes.collect(),
-            ..(*base.order).clone()
+            ..(*base.input).clone()
         };
-        Context { order: Arc::new(order), ..base }.with(|read| read.standby = Some(self.client.clone()))
+        Context { input: Arc::new(input), ..base }.with(|read| read.standby = Some(self.client.clone()))
     }
 }
 
@@ -204,7 +204,7 @@ async fn a_provisioner_that_hangs_fails_a_drill_and_does_not_stop_a_takeover() {
         site.shelf.take(NEW_VOLUME);
         site.settings = site.settings.replace("bound_within: 10s", "bound_within: 1s");
         let mut ctx = site.context(Step::Clone);
-        Arc::make_mut(&mut ctx.order).kind = kind;
+        Arc::make_mut(&mut ctx.input).kind = kind;
 
         let said = clone::run(&ctx).await.map_or_else(|error| error.with_causes(), |done| done.detail);
 
@@ -277,7 +277,7 @@ async fn a_clone_that_an_earlier_release_has_noted_is_discarded() {
         let mut ctx = named(Step::Discard);
         let image = ctx.noted_by(Step::Clone, IMAGE).unwrap().to_owned();
         let notes = notes.iter().copied().chain([("image", image.as_str())]);
-        Arc::make_mut(&mut ctx.order).notes =
+        Arc::make_mut(&mut ctx.input).notes =
             notes.map(|(key, value)| (format!("clone/{key}"), value.into())).collect();
 
         let done = discard::run(&ctx).await.unwrap();
@@ -328,7 +328,7 @@ async fn where_a_point_was_damaged_the_one_before_it_is_cloned() {
     let site = Site::new();
     let with = |damaged: &str| {
         let mut ctx = site.context(Step::Clone);
-        Arc::make_mut(&mut ctx.order).notes.insert(OLDER_THAN.into(), damaged.into());
+        Arc::make_mut(&mut ctx.input).notes.insert(OLDER_THAN.into(), damaged.into());
         ctx
     };
 
@@ -429,8 +429,8 @@ async fn no_attempt_deletes_the_image_of_a_return_that_has_not_replicated_it() {
 
     for attempt in [1, 2] {
         let mut ctx = site.context(Step::Discard);
-        let order = Arc::make_mut(&mut ctx.order);
-        (order.kind, order.attempt) = (RunKind::Return, attempt);
+        let input = Arc::make_mut(&mut ctx.input);
+        (input.kind, input.attempt) = (RunKind::Return, attempt);
         let done = discard::run(&ctx).await.unwrap();
 
         assert!(done.detail.contains(&format!("the clone {CLONE} at sh is kept")), "{}", done.detail);
@@ -444,7 +444,7 @@ async fn what_an_earlier_run_has_left_goes_unless_its_image_is_needed() {
         let site = Site::new();
         clone::run(&site.context(Step::Clone)).await.unwrap();
         let mut ctx = site.context(Step::Restore);
-        let notes = &mut Arc::make_mut(&mut ctx.order).notes;
+        let notes = &mut Arc::make_mut(&mut ctx.input).notes;
         notes.extend(keeps.then(|| ("keep-image".to_owned(), "true".to_owned())));
         *notes = notes.iter().map(|(key, value)| (format!("leftover/{key}"), value.clone())).collect();
 

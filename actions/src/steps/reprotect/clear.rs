@@ -96,7 +96,7 @@ async fn replication_of(
 
 /// Saves a copy of an object before it is deleted, so that the old Nexus can be started again.
 fn keep(ctx: &Context, kind: &str, object: &DynamicObject) -> Result<(), StepError> {
-    let path = ctx.folder_of(ctx.order.run.as_str()).join(format!("{kind}.json"));
+    let path = ctx.folder_of(ctx.input.run.as_str()).join(format!("{kind}.json"));
     if path.exists() {
         return Ok(());
     }
@@ -107,7 +107,7 @@ fn keep(ctx: &Context, kind: &str, object: &DynamicObject) -> Result<(), StepErr
 async fn set_aside(ctx: &Context, here: &ImageName) -> Result<ImageName, StepError> {
     let cli = Cli::of(storage(ctx)?);
     let needs_name = image_there(ctx)? == *here;
-    let aside = if needs_name { format!("{here}-before-{}", ctx.order.run).into() } else { here.clone() };
+    let aside = if needs_name { format!("{here}-before-{}", ctx.input.run).into() } else { here.clone() };
     let mut poller = Poller::within(WITHIN);
     while exists(&cli, here).await? {
         match cli.info(here).await?.mirroring {

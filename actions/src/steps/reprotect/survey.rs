@@ -46,7 +46,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     if is_copy && here == there {
         return follows(ctx, &local, &here).await;
     }
-    if ctx.order.notes.get(SET_ASIDE).map(String::as_str) != Some(here.as_str()) {
+    if ctx.input.notes.get(SET_ASIDE).map(String::as_str) != Some(here.as_str()) {
         return Err(StepError::permanent(format!(
             "{site} has data of its own on {here}, which would no longer be used; the image is kept. If it is not needed: \
              `understudy reprotect {} --set-aside {here}`",

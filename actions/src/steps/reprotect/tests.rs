@@ -63,13 +63,13 @@ impl Sites {
         let notes = self.here.gate.notes().into_iter().map(|(key, value)| (format!("survey/{key}"), value));
         let said = set_aside.map(|image| (SET_ASIDE.to_owned(), image.to_owned()));
         let base = context(settings, step, &self.here.gate);
-        let order = StepInput {
+        let input = StepInput {
             kind: RunKind::Reprotect,
             images: vec!["rbd/data".into()],
             notes: notes.chain(said).collect(),
-            ..(*base.order).clone()
+            ..(*base.input).clone()
         };
-        Context { order: Arc::new(order), ..base }.with(|read| {
+        Context { input: Arc::new(input), ..base }.with(|read| {
             read.primary = Some(self.api_there.clone());
             read.standby = Some(self.api.clone());
             read.state = self.state.path().into();

@@ -23,7 +23,7 @@ pub trait Route: Send + Sync {
     fn read<'a>(
         &'a self,
         ctx: &'a ReadContext,
-        order: Option<&'a StepInput>,
+        input: Option<&'a StepInput>,
     ) -> BoxFuture<'a, Result<RouteValue, StepError>>;
 
     /// Routes traffic to the standby site. If the backend supports compare-and-set, only while it still has the value

@@ -57,13 +57,13 @@ pub(crate) async fn by_those_that_answer(ctx: &ReadContext) -> Routed {
 
 /// The site that each readable target points to.
 pub(crate) async fn each(ctx: &Context) -> Vec<Option<Site>> {
-    readings(ctx, Some(&ctx.order)).await.into_iter().map(|one| one.site).collect()
+    readings(ctx, Some(&ctx.input)).await.into_iter().map(|one| one.site).collect()
 }
 
 /// Describes which name points where, unless all targets point to the active site.
 pub(crate) async fn account(ctx: &Context) -> Option<String> {
     let read =
-        |target| async move { timeout(ACCOUNT_WITHIN, of(ctx, Some(&ctx.order), target)).await.unwrap_or_default() };
+        |target| async move { timeout(ACCOUNT_WITHIN, of(ctx, Some(&ctx.input), target)).await.unwrap_or_default() };
     let all = join_all(ctx.pair.route.iter().map(read)).await;
     let said = ctx.pair.route.iter().zip(&all).map(|(target, reading)| {
         let name = if reading.names.is_empty() { name(target) } else { reading.names.join(", ") };
@@ -84,14 +84,14 @@ fn name(target: &RouteTarget) -> String {
     }
 }
 
-async fn readings(ctx: &ReadContext, order: Option<&StepInput>) -> Vec<Reading> {
-    join_all(ctx.pair.route.iter().filter(|target| can_be_read(target)).map(|target| of(ctx, order, target))).await
+async fn readings(ctx: &ReadContext, input: Option<&StepInput>) -> Vec<Reading> {
+    join_all(ctx.pair.route.iter().filter(|target| can_be_read(target)).map(|target| of(ctx, input, target))).await
 }
 
-async fn of(ctx: &ReadContext, order: Option<&StepInput>, target: &RouteTarget) -> Reading {
+async fn of(ctx: &ReadContext, input: Option<&StepInput>, target: &RouteTarget) -> Reading {
     let read = match target {
         RouteTarget::DnsUpdate(update) => dns_update::read(ctx, update).await,
-        RouteTarget::Switch(switch) => switch::read(ctx, order, switch).await,
+        RouteTarget::Switch(switch) => switch::read(ctx, input, switch).await,
         RouteTarget::Webhook(route) => {
             let Some(read) = &route.read else { return Reading::default() };
             webhook::points_to(ctx, &route.call, read).await.map(|site| Reading { site, ..Reading::default() })

@@ -140,7 +140,7 @@ impl<'a> View<'a> {
         };
         let (authoritative, resolvers): (Vec<Server>, Vec<Server>) =
             (servers(&check.authoritative), servers(&check.resolvers));
-        let refused = nonce::was_refused(&ctx.order);
+        let refused = nonce::was_refused(&ctx.input);
         let nexus = ctx.pair.nexus.as_ref().filter(|_| check.nonce_through_public && !refused);
         if authoritative.is_empty() && nexus.is_none() && !refused {
             return Err(StepError::permanent(
@@ -230,7 +230,7 @@ impl<'a> View<'a> {
         if let Some(sought) = &self.nonce {
             said.push(format!("the nonce came back through {}", sought.nexus.public.url));
         }
-        if nonce::was_refused(&self.ctx.order) {
+        if nonce::was_refused(&self.ctx.input) {
             let site = self.ctx.standby_site();
             said.push(format!(
                 "Nexus took no artifact that shows which site answers: see for yourself that users reach {site}"
@@ -282,8 +282,8 @@ impl Server {
 impl<'a> NonceSearch<'a> {
     async fn of(ctx: &Context, nexus: &'a Nexus, ways: Vec<Place>) -> Result<Self, StepError> {
         let what = || "failed to prepare calls of the public address".to_owned();
-        let nonce = Nonce::noted(&ctx.order)?
-            .filter(|nonce| ctx.order.nonce.as_ref().is_none_or(|path| *path == nonce.path))
+        let nonce = Nonce::noted(&ctx.input)?
+            .filter(|nonce| ctx.input.nonce.as_ref().is_none_or(|path| *path == nonce.path))
             .ok_or_else(|| StepError::permanent("verify left no nonce artifact in this run: retry it"))?;
         let opening = ways.iter().map(|way| NexusApi::open(way, nexus.credentials.as_ref()));
         let ways = try_join_all(opening).await.map_err(|error| match error {
@@ -359,7 +359,7 @@ fn expected(ctx: &Context, check: &RouteCheck, name: &Name) -> Destination {
     let of_site = || {
         let of_nexus = ctx.pair.nexus.as_ref().and_then(|nexus| nexus.standby.connect_to);
         let to = of_nexus.or(ctx.pair.verify.http.as_ref().and_then(|http| http.connect_to))?;
-        ctx.order.kind.is_return().then(|| Destination { addresses: [to.ip].into(), alias: None })
+        ctx.input.kind.is_return().then(|| Destination { addresses: [to.ip].into(), alias: None })
     };
     of_name.or_else(of_updates).or_else(of_any).or_else(of_site).unwrap_or_default()
 }
@@ -368,7 +368,7 @@ fn expected(ctx: &Context, check: &RouteCheck, name: &Name) -> Destination {
 /// the switch keeps the old answer for this long.
 fn old_ttl(ctx: &Context) -> Duration {
     let notes = ctx.pair.route.iter().enumerate().filter_map(|(number, target)| match target {
-        RouteTarget::DnsUpdate(_) => ctx.order.notes.get(&format!("route-{number}/before")),
+        RouteTarget::DnsUpdate(_) => ctx.input.notes.get(&format!("route-{number}/before")),
         RouteTarget::Webhook(_) | RouteTarget::Switch(_) => None,
     });
     let seconds = notes.filter_map(|note| note.split_whitespace().nth(1)?.parse().ok()).max();

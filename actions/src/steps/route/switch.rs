@@ -38,7 +38,7 @@ pub fn make(switch: &Switch) -> Result<Box<dyn Route>, Fault> {
 /// [`StepError::Permanent`] if the settings are wrong or the value means neither site.
 pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, StepError> {
     let (route, Switch { from, to, .. }) = (made(switch)?, switch);
-    let (name, seen) = (route.name(), route.read(ctx, Some(&ctx.order)).await?);
+    let (name, seen) = (route.name(), route.read(ctx, Some(&ctx.input)).await?);
     let has_begun = ctx.noted(BEFORE).is_some();
     match seen.reading.site {
         Some(Site::Local) => return Ok(StepDone::with_detail(format!("{name} points to {to} already"))),
@@ -55,8 +55,8 @@ pub(crate) async fn run(ctx: &Context, switch: &Switch) -> Result<StepDone, Step
 }
 
 /// The site to which it points.
-pub(crate) async fn read(ctx: &ReadContext, order: Option<&StepInput>, switch: &Switch) -> Result<Reading, StepError> {
-    Ok(made(switch)?.read(ctx, order).await?.reading)
+pub(crate) async fn read(ctx: &ReadContext, input: Option<&StepInput>, switch: &Switch) -> Result<Reading, StepError> {
+    Ok(made(switch)?.read(ctx, input).await?.reading)
 }
 
 /// Where it points now, and whether it can be switched.
@@ -105,11 +105,11 @@ fn shown(seen: &RouteValue) -> String {
 /// Reads until the value means the standby site, for as long as a call may take.
 async fn await_done(ctx: &Context, route: &dyn Route, switch: &Switch, before: &RouteValue) -> Result<(), StepError> {
     // Let the backend compare with the original value, as it does in a later attempt.
-    let mut order = (*ctx.order).clone();
-    order.notes.entry(format!("{}/{BEFORE}", order.step)).or_insert_with(|| before.details.to_string());
+    let mut input = (*ctx.input).clone();
+    input.notes.entry(format!("{}/{BEFORE}", input.step)).or_insert_with(|| before.details.to_string());
     let mut poller = Poller::within(switch.timeout.0);
     loop {
-        let seen = route.read(ctx, Some(&order)).await?;
+        let seen = route.read(ctx, Some(&input)).await?;
         match seen.reading.site {
             Some(Site::Local) => return Ok(()),
             None if !seen.is_partial => return Err(neither(ctx, route, switch, &seen)),

@@ -73,7 +73,7 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext, route: &RouteWebhook) -> Re
 /// The answer to the switch must prove the result, by `expect` and `expect_json` of the call. A missing answer is never
 /// followed by a second switch: only an operator can check the result of the first one (S10).
 async fn run_unread(ctx: &Context, call: &Webhook) -> Result<StepDone, StepError> {
-    let attempt = ctx.order.attempt;
+    let attempt = ctx.input.attempt;
     let note = |what: SentUnread| ctx.gate.note(SentUnread::KEY, what.to_string());
     if ctx.noted(SentUnread::KEY).is_some_and(|known| SentUnread::needs_operator(known, attempt)) {
         note(SentUnread::Told { attempt }).await?;
@@ -136,7 +136,7 @@ async fn apply(ctx: &Context, call: &Webhook, change: Option<(&str, &str)>) -> R
     let message = format!("route of {} to {}", ctx.pair.name, ctx.standby_site());
     let words = TemplateVars { before: value(before), to: value(to), ..TemplateVars::of_step(ctx, message) };
     let data = json!({
-        "run": words.run, "step": words.step, "epoch": ctx.order.epoch, "message": words.message, "before": before, "to": to,
+        "run": words.run, "step": words.step, "epoch": ctx.input.epoch, "message": words.message, "before": before, "to": to,
     });
     let left =
         ctx.gate.permit().await?.time_or("no time is left for the switch: the lease ends, or verify is too old")?;

@@ -19,7 +19,7 @@ use crate::{Context, StepDone, StepError};
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
     let cli = Cli::of(settings);
     copying::wait(ctx, &cli, copying::Timeouts::of(ctx)).await?;
-    let images = read_facts(&cli, &ctx.order.images).await?;
+    let images = read_facts(&cli, &ctx.input.images).await?;
     if images.is_empty() {
         return Err(StepError::permanent("the pair has no images: name them in storage.rbd.images"));
     }

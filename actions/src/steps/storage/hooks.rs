@@ -75,7 +75,7 @@ async fn by_webhook(
     if is_primary(&hooks.status, words).await.map_err(begun)? {
         return Ok(StepDone::with_detail("the status hook says primary"));
     }
-    let attempt = ctx.order.attempt.to_string();
+    let attempt = ctx.input.attempt.to_string();
     // The daemon stopped during this attempt. Only an operator's retry calls the webhook again.
     if asked == Some(attempt.as_str()) {
         return was_asked(hooks, words).await;

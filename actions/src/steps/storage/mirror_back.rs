@@ -33,7 +33,7 @@ pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepE
     quiesce::remove_skip_label(ctx, settings).await?;
     let mut detail = format!("{lifted} addresses off the blocklist; {started}");
     if let Some(interval) = &settings.schedule {
-        let scheduled = try_join_all(ctx.order.images.iter().map(|image| schedule(ctx, &cli, image, interval))).await?;
+        let scheduled = try_join_all(ctx.input.images.iter().map(|image| schedule(ctx, &cli, image, interval))).await?;
         let scheduled: Vec<String> = scheduled.into_iter().flatten().collect();
         if !scheduled.is_empty() {
             detail.push_str(&format!("; mirror snapshots each {interval} of {}", scheduled.join(", ")));

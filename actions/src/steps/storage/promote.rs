@@ -31,7 +31,7 @@ use crate::{Context, StepDone, StepError};
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
     let cli = Cli::of(settings);
     let image = |image| Promote { ctx, subject: Image { cli, image } };
-    let promotes: Vec<Promote<'_, Image<'_>>> = ctx.order.images.iter().map(image).collect();
+    let promotes: Vec<Promote<'_, Image<'_>>> = ctx.input.images.iter().map(image).collect();
     promote_all(ctx, &promotes).await.map_err(|error| {
         // If this is unknown, it counts as started.
         classify_by_progress(promotes.iter().any(|promote| promote.may_have_begun().unwrap_or(true)), error)
@@ -122,7 +122,7 @@ impl Image<'_> {
             return Err(still_open(&open));
         }
         promotable::check(ctx, &self.cli, &facts).await?;
-        let point = ctx.order.points.iter().find(|point| point.image == *self.image).ok_or_else(|| {
+        let point = ctx.input.points.iter().find(|point| point.image == *self.image).ok_or_else(|| {
             StepError::permanent(format!("nothing was promoted: no consistency point of {} was read", self.image))
         })?;
         match same_copy(point, &facts) {
@@ -134,7 +134,7 @@ impl Image<'_> {
     }
 
     async fn are_all_demoted(&self, ctx: &Context) -> Result<bool, StepError> {
-        let images = ctx.order.images.iter().map(|image| async move {
+        let images = ctx.input.images.iter().map(|image| async move {
             let image = Image { cli: self.cli, image };
             // An earlier attempt has promoted it, after the same checks.
             let is_primary = matches!(image.read_with_retries().await?, ImageState::Primary);

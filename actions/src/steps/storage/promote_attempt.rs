@@ -71,7 +71,7 @@ pub(crate) struct Promote<'a, S> {
 /// # Errors
 /// [`StepError::NotBegun`], which [`classify_by_progress`] corrects if an attempt has started.
 pub(crate) fn in_time(ctx: &Context) -> Result<(), StepError> {
-    match ctx.order.start_before_ms {
+    match ctx.input.start_before_ms {
         Some(limit) if boot_ms() >= limit => Err(StepError::NotBegun("its last recheck is too old".into())),
         _ => Ok(()),
     }
@@ -265,7 +265,7 @@ impl<'a, S: Subject> Promote<'a, S> {
     /// Whether an operator was notified of the end of that attempt before requesting the current one.
     fn is_spent(&self, folder: &Folder) -> Result<bool, StepError> {
         let judged = folder.judged().map_err(|source| self.unreadable(folder.path(), source))?;
-        Ok(judged.is_some_and(|attempt| attempt < self.ctx.order.attempt))
+        Ok(judged.is_some_and(|attempt| attempt < self.ctx.input.attempt))
     }
 
     /// Prepares the start of a supervisor; this does not start a promotion.
@@ -279,7 +279,7 @@ impl<'a, S: Subject> Promote<'a, S> {
         let leave_ends = boot_ms() + u64::try_from(left.as_millis()).unwrap_or(u64::MAX / 2);
         // However long the daemon or the supervisor is delayed from now on, the promotion must not start after the
         // lease or its preconditions have expired (S1, S2).
-        let start_before_ms = self.ctx.order.start_before_ms.unwrap_or(u64::MAX).min(leave_ends);
+        let start_before_ms = self.ctx.input.start_before_ms.unwrap_or(u64::MAX).min(leave_ends);
         Ok(Ready { promote: self, folder, start_before_ms })
     }
 
@@ -296,7 +296,7 @@ impl<'a, S: Subject> Promote<'a, S> {
             Err(error) => error.with_causes(),
         };
         // From now on only an operator continues. This is on disk before the notification.
-        folder.judge(self.ctx.order.attempt).map_err(|source| self.unreadable(folder.path(), source))?;
+        folder.judge(self.ctx.input.attempt).map_err(|source| self.unreadable(folder.path(), source))?;
         Err(StepError::permanent(format!("the promote of {} {}: {why}", self.name(), text(how.as_ref()))))
     }
 
@@ -374,7 +374,7 @@ impl<'a, S: Subject> Promote<'a, S> {
     }
 
     fn run_folder(&self) -> PathBuf {
-        self.ctx.state.join("runs").join(as_file_name(self.ctx.order.run.as_str()))
+        self.ctx.state.join("runs").join(as_file_name(self.ctx.input.run.as_str()))
     }
 
     fn state(&self, folder: &Folder) -> Result<State, StepError> {

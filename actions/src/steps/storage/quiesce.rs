@@ -57,7 +57,7 @@ fn stopping() -> String {
 /// The command reported to this run that rbd-mirror is stopped. After an earlier run an operator may have started it
 /// again.
 fn stopped(ctx: &Context) -> String {
-    format!("stopped for {}", ctx.order.run)
+    format!("stopped for {}", ctx.input.run)
 }
 
 /// Stops rbd-mirror and waits until there is no watcher.
@@ -73,7 +73,7 @@ async fn run_with(ctx: &Context, settings: &Rbd, timeouts: Timeouts) -> Result<S
     let cli = Cli::of(settings);
     let (noted, has_begun) = (blocklist::noted(ctx)?, has_begun(ctx));
     let mirror_works = copying::wait(ctx, &cli, timeouts.copy).await?;
-    let observe = || images::read_all(&cli, &ctx.order.images);
+    let observe = || images::read_all(&cli, &ctx.input.images);
     let (mut copies, images) = (Copies::noted(ctx)?, observe().await?);
     promotable::check_all(ctx, &cli, &images).await?;
     copies.note(&images, has_begun).await?;
@@ -84,7 +84,7 @@ async fn run_with(ctx: &Context, settings: &Rbd, timeouts: Timeouts) -> Result<S
         }
         let refused = blocklist::clear(ctx, &cli, timeouts.open, noted).await?;
         // Before rbd-mirror can restart and continue, which takes some seconds.
-        if ctx.order.other_storage_up || !copies.is_empty() {
+        if ctx.input.other_storage_up || !copies.is_empty() {
             copies.note(&observe().await?, has_begun).await?;
         }
         Ok(refused)
@@ -96,7 +96,7 @@ async fn run_with(ctx: &Context, settings: &Rbd, timeouts: Timeouts) -> Result<S
         // It may have restarted while it was being stopped.
         refused = blocklist::clear(ctx, &cli, timeouts.open, refused).await?;
     }
-    let images = images::read_facts(&cli, &ctx.order.images).await?;
+    let images = images::read_facts(&cli, &ctx.input.images).await?;
     copies.note(&images, true).await?;
     let detail = format!("{stopped}; blocklisted {}; no watcher left{}", words(&refused), copies.detail());
     Ok(StepDone::finding(detail, Finding::Mirror(MirrorFacts { images })))
@@ -106,7 +106,7 @@ async fn run_with(ctx: &Context, settings: &Rbd, timeouts: Timeouts) -> Result<S
 async fn until_it_ends(ctx: &Context, cli: &Cli<'_>, within: Duration, pause: Duration) -> Result<(), StepError> {
     let began = Instant::now();
     while began.elapsed() < within {
-        let open = blocklist::opened(cli, &ctx.order.images).await?;
+        let open = blocklist::opened(cli, &ctx.input.images).await?;
         if !open.iter().any(|open| open.mirror) {
             break;
         }

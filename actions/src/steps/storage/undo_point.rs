@@ -19,7 +19,7 @@ use crate::{Context, StepDone, StepError};
 pub(crate) async fn run(ctx: &Context, settings: &Rbd) -> Result<StepDone, StepError> {
     let cli = Cli::of(settings);
     let name = snapshot_name(ctx);
-    let taken = try_join_all(ctx.order.images.iter().map(|image| take(ctx, &cli, image, &name))).await?;
+    let taken = try_join_all(ctx.input.images.iter().map(|image| take(ctx, &cli, image, &name))).await?;
     Ok(StepDone::with_detail(format!("{} kept", taken.join(", "))))
 }
 
@@ -41,7 +41,7 @@ async fn is_there(cli: &Cli<'_>, image: &ImageName, name: &str) -> Result<bool, 
 
 /// `@` and `/` would end the name of a snapshot.
 fn snapshot_name(ctx: &Context) -> String {
-    format!("understudy-{}", ctx.order.run.as_str().replace(['@', '/'], "_"))
+    format!("understudy-{}", ctx.input.run.as_str().replace(['@', '/'], "_"))
 }
 
 #[cfg(test)]

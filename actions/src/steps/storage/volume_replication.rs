@@ -85,12 +85,12 @@ pub(crate) async fn run(ctx: &Context, settings: &VolumeReplication) -> Result<S
 }
 
 async fn run_with(ctx: &Context, settings: &VolumeReplication, timeouts: Timeouts) -> Result<StepDone, StepError> {
-    let noted = ctx.order.images.iter().any(|image| ctx.noted(image.as_str()).is_some());
+    let noted = ctx.input.images.iter().any(|image| ctx.noted(image.as_str()).is_some());
     let promoter = Promoter::at(ctx, settings, timeouts).map_err(|error| classify_by_progress(noted, error))?;
     match promoter.promote().await {
         Ok(done) => Ok(done),
         Err(error) => {
-            let begun = noted || promoter.sent.load(Ordering::Relaxed) || promoter.has_order().await;
+            let begun = noted || promoter.sent.load(Ordering::Relaxed) || promoter.is_requested().await;
             Err(classify_by_progress(begun, error))
         }
     }
@@ -189,7 +189,7 @@ impl<'a> Promoter<'a> {
             if !chosen.writes() && self.asked(volume).is_some() {
                 continue;
             }
-            match self.ctx.gate.note(volume.image.as_str(), self.ctx.order.attempt.to_string()).await {
+            match self.ctx.gate.note(volume.image.as_str(), self.ctx.input.attempt.to_string()).await {
                 // A volume that is already primary needs no permission.
                 Err(error) if !chosen.writes() => {
                     tracing::warn!(%error, image = %volume.image, "not journaled as promoted")
@@ -208,7 +208,7 @@ impl<'a> Promoter<'a> {
     /// Every claim with its image, and every image with its claim.
     async fn volumes(&self) -> Result<Vec<Volume<'_>>, StepError> {
         let volumes = all(join_all(self.settings.volumes.iter().map(|volume| self.volume(volume))).await)?;
-        let images = &self.ctx.order.images;
+        let images = &self.ctx.input.images;
         if images.is_empty() {
             return Err(StepError::permanent(
                 "the pair has no images: name them in storage.volume_replication.rbd.images",
@@ -247,7 +247,7 @@ impl<'a> Promoter<'a> {
             StepError::permanent(format!("the image of claim {claim} is unknown: its volume {name} does not name one"))
         })?;
         let is_it = |image: &&ImageName| image.as_str().rsplit('/').next() == Some(points_to.as_str());
-        let image = self.ctx.order.images.iter().find(is_it).ok_or_else(|| {
+        let image = self.ctx.input.images.iter().find(is_it).ok_or_else(|| {
             StepError::permanent(format!("claim {claim} points to image {points_to}, which the pair does not promote"))
         })?;
         Ok(Volume { claim, object, image })
@@ -265,7 +265,7 @@ impl<'a> Promoter<'a> {
 
     /// Whether csi-addons has a request to promote a copy. If this cannot be read, it is checked again before
     /// rbd-mirror starts.
-    async fn has_order(&self) -> bool {
+    async fn is_requested(&self) -> bool {
         matches!(self.refuse_pending_promotion().await, Err(StepError::Permanent { .. }))
     }
 
@@ -326,7 +326,7 @@ impl<'a> Promoter<'a> {
     async fn choose(&self, volume: &Volume<'_>) -> Result<Action, StepError> {
         let Some(object) = self.object(volume).await? else { return Ok(Action::Create) };
         let seen = self.image(volume).read_with_retries().await?;
-        let asked_now = self.asked(volume) == Some(&self.ctx.order.attempt.to_string());
+        let asked_now = self.asked(volume) == Some(&self.ctx.input.attempt.to_string());
         Ok(match (object.word(), seen) {
             _ if !object.asks_for_primary() => Action::Turn,
             // An interrupted trigger. If it stayed like this, the next planned move would destroy the healthy copy.

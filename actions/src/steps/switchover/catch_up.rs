@@ -7,7 +7,7 @@ use crate::{Context, StepDone, StepError};
 
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (from, to) = Side::both(ctx)?;
-    if ctx.order.kind.is_return() {
+    if ctx.input.kind.is_return() {
         if ctx.turned()?.pair.nexus.is_none() {
             let site = to.name();
             return Err(StepError::permanent(format!(

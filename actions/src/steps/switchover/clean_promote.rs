@@ -12,7 +12,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     ctx.gate.note(BEGUN, to.name().into()).await?;
     roles::promote(&to).await?;
     if let Some(interval) = ctx.pair.storage.rbd().and_then(|rbd| rbd.schedule.as_ref()).filter(|_| to.is_local) {
-        for image in &ctx.order.images {
+        for image in &ctx.input.images {
             mirror_back::schedule(ctx, &to.cli(), image, interval).await?;
         }
     }

@@ -26,7 +26,7 @@ const LOCKED: Duration = Duration::from_secs(10);
 /// Takes a mirror snapshot, and waits until it is copied and mirroring in the reverse direction is possible.
 pub(super) async fn catch_up(from: &Side, to: &Side) -> Result<(), StepError> {
     let by_addons = !of_claims(&from.ctx).await?.is_empty();
-    for image in &from.ctx.order.images {
+    for image in &from.ctx.input.images {
         let taken = change_again(from.cli().mirror_snapshot(image), from.ctx.gate.permit().await?).await;
         let (source, copy) = both(from, to, image).await?;
         let (Newest::Primary(wanted), Newest::Copy { .. } | Newest::Demoted(_)) = (source, copy) else {
@@ -68,7 +68,7 @@ pub(super) async fn demote(side: &Side) -> Result<(), StepError> {
     if addons::ask(side, Role::Secondary).await? {
         return Ok(());
     }
-    for image in &side.ctx.order.images {
+    for image in &side.ctx.input.images {
         demote::demote(&side.ctx, &side.cli(), image).await?;
     }
     Ok(())
@@ -81,7 +81,7 @@ pub(super) async fn until_complete(from: &Side, to: &Side) -> Result<(), StepErr
 
 /// Waits until `follower` copies what was promoted at `side`. A demotion before that would never be copied.
 pub(super) async fn until_followed(side: &Side, follower: &Side) -> Result<(), StepError> {
-    for image in &side.ctx.order.images {
+    for image in &side.ctx.input.images {
         let hangs = |_| {
             StepError::permanent(format!("the promote of {image} at {} still runs, and is not killed", side.name()))
         };
@@ -95,7 +95,7 @@ pub(super) async fn until_followed(side: &Side, follower: &Side) -> Result<(), S
 
 /// Refuses if something other than this run has promoted an image at `side`, or may have.
 pub(super) async fn is_untouched(side: &Side, origin: &Side) -> Result<(), StepError> {
-    for image in &side.ctx.order.images {
+    for image in &side.ctx.input.images {
         let own = with_retries(|| newest(origin, image)).await?;
         let untouched = match with_retries(|| newest(side, image)).await {
             Ok(other) => own.has_all_of(other),
@@ -122,13 +122,13 @@ pub(super) async fn is_untouched(side: &Side, origin: &Side) -> Result<(), StepE
 
 /// Promotes the images of `side`. The caller has checked that they hold all data.
 pub(super) async fn promote(side: &Side) -> Result<(), StepError> {
-    let images = &side.ctx.order.images;
+    let images = &side.ctx.input.images;
     for image in images {
         until_unlocked(side, image).await?;
     }
     let by_addons = match addons::ask(side, Role::Primary).await {
         // A csi-addons that is down has demoted nothing, and need not be back before Nexus is.
-        Err(StepError::Permanent { .. }) if side.ctx.order.step == Step::RollBack && stays_primary(side).await? => true,
+        Err(StepError::Permanent { .. }) if side.ctx.input.step == Step::RollBack && stays_primary(side).await? => true,
         asked => asked?,
     };
     for image in images {
@@ -153,7 +153,7 @@ pub(super) async fn promote(side: &Side) -> Result<(), StepError> {
 
 /// Whether every image is primary, and no object asks for anything else.
 async fn stays_primary(side: &Side) -> Result<bool, StepError> {
-    let newest = try_join_all(side.ctx.order.images.iter().map(|image| newest(side, image))).await?;
+    let newest = try_join_all(side.ctx.input.images.iter().map(|image| newest(side, image))).await?;
     let wanted = of_claims(&side.ctx).await?.iter().all(|object| object.asks_for_primary());
     Ok(wanted && newest.iter().all(|newest| matches!(newest, Newest::Primary(_))))
 }
@@ -168,7 +168,7 @@ async fn until_unlocked(side: &Side, image: &ImageName) -> Result<(), StepError>
 }
 
 async fn until(from: &Side, to: &Side, holds: fn(Newest, Newest) -> bool) -> Result<(), StepError> {
-    for image in &from.ctx.order.images {
+    for image in &from.ctx.input.images {
         let left = || async {
             let (source, copy) = both(from, to, image).await?;
             let is = words(image, (from, source), (to, copy));

@@ -36,7 +36,7 @@ impl Side {
         let timeout = own.timeout.0;
         let local = Side { ctx: ctx.clone(), is_local: true, rbd: own.rbd.clone(), timeout };
         let remote = Side { ctx: ctx.with_sites_swapped(), is_local: false, rbd: other, timeout };
-        Ok(if ctx.order.kind.is_return() { (local, remote) } else { (remote, local) })
+        Ok(if ctx.input.kind.is_return() { (local, remote) } else { (remote, local) })
     }
 
     pub fn name(&self) -> &str {

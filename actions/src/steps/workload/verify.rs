@@ -110,7 +110,7 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
     };
     let checks = api.as_ref().map(|(nexus, api)| Checks { ctx, gate: Some(&*ctx.gate), nexus, api, deadline });
     if let Some(checks) = &checks {
-        if ctx.order.kind.serves_from_clone() {
+        if ctx.input.kind.serves_from_clone() {
             published::wait(ctx, checks.api, deadline).await?;
         }
         checks.identity(&mut summary).await?;
@@ -351,7 +351,7 @@ impl Checks<'_> {
     /// Uploads the nonce artifact of this run and reads it back. The path is noted first, so that there is only one for
     /// each run. A Nexus at the limit of its licence takes none, which is no reason to leave users without it.
     async fn plant(&self, ctx: &Context, summary: &mut Summary) -> Result<Finding, StepError> {
-        let nonce = match Nonce::noted(&ctx.order)? {
+        let nonce = match Nonce::noted(&ctx.input)? {
             Some(nonce) => nonce,
             None => {
                 let nonce = Nonce::new(&format!("{}/{}", self.nexus.canary_repository, folder(self.ctx)));

@@ -131,7 +131,7 @@ fn a_pause_that_expires_early_breaks_s2() {
     breaks(&journal, S2, "a pause expired early");
 
     let mut world = World::healthy(policy());
-    world.order(Order::Pause { for_ms: Some(600_000), reason: "so".into() }).expect("it can be paused");
+    world.command(OperatorCommand::Pause { for_ms: Some(600_000), reason: "so".into() }).expect("it can be paused");
     world.now = world.now + secs(600);
     world.restart();
     world.run(2);
@@ -485,7 +485,7 @@ fn an_unreported_second_return_or_one_during_an_incomplete_failover_breaks_s12()
     world.sees = ALIVE;
     world.run(90);
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     breaks(&without(&world.journal, is_told), S12, "serves again, and this was not reported");
 }
 

@@ -380,7 +380,7 @@ fn a_run_without_the_quiesce_notes_of_an_earlier_run_breaks_s6() {
     world.play_until(Some(Step::MirrorBack));
     world.fail(Step::MirrorBack, Failure::Permanent);
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "it does not get on".into() }).expect("it is stuck");
+    world.command(OperatorCommand::Abandon { run, reason: "it does not get on".into() }).expect("it is stuck");
     world.primary = true;
     world.run(3);
     world.force(None).expect("it is within the limit");
@@ -483,8 +483,8 @@ fn an_automatically_retried_promote_breaks_s10() {
 
     let run = run_of(&approved()).id;
     let by = "understudy: it takes long".into();
-    let ordered = Record::Retried { pair: name(), run, step: Step::Promote, by };
-    breaks(&after(&approved(), is_intent(Step::Promote), vec![ordered]), S10, "retried promote");
+    let retried = Record::Retried { pair: name(), run, step: Step::Promote, by };
+    breaks(&after(&approved(), is_intent(Step::Promote), vec![retried]), S10, "retried promote");
 }
 
 #[test]

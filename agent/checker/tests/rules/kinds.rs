@@ -59,7 +59,7 @@ fn a_run_that_changes_the_service_and_moves_no_pair_breaks_s9() {
 fn a_copy_is_promoted_without_force_only_after_the_demotion_has_arrived() {
     let mut world = World::healthy(swapping());
     world
-        .order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false })
+        .command(OperatorCommand::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false })
         .expect("both sites are up");
     world.play_until(None);
     let journal = world.journal.clone();

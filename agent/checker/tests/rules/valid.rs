@@ -115,9 +115,9 @@ fn retried() -> Journal {
         }
         world.second();
     }
-    world.order(Order::Retry { run: run.clone(), step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run: run.clone(), step: None }).expect("it is stuck");
     world.fail(Step::UndoPoint, Failure::Permanent);
-    world.order(Order::Skip { run, step: Step::UndoPoint, reason: "no room".into() }).expect("it is stuck");
+    world.command(OperatorCommand::Skip { run, step: Step::UndoPoint, reason: "no room".into() }).expect("it is stuck");
     world.play_until(None);
     world.journal.clone()
 }

@@ -269,7 +269,7 @@ impl PairContext<'_> {
             return Cause::Absent;
         }
         let Some((since, problem)) = points.failing_since.zip(points.problem.as_ref()) else {
-            return if points.ordered_ms.is_some() && !points.under_way { Cause::Absent } else { Cause::Undecided };
+            return if points.requested_ms.is_some() && !points.under_way { Cause::Absent } else { Cause::Undecided };
         };
         if !self.is_long_ago(since) || self.is_in_outage() {
             return Cause::Undecided;

@@ -7,9 +7,9 @@ use super::start::{last_run, start};
 use super::state::DecisionState;
 use crate::detect::PairContext;
 use crate::model::{
-    ANY_LOSS, Answer, Authority, Command, Consent, Ending, ImageName, LossBound, Notice, Order, PageKind, PairPolicy,
-    Pause, Phase, PlannedSwitchover, Purpose, Record, Refusal, Request, RequestId, RequestKind, Role, Run, RunId,
-    RunKind, SET_ASIDE, Site, Step, StepStatus, Ticket, millis, signed,
+    ANY_LOSS, Answer, Authority, Command, Consent, Ending, ImageName, LossBound, Notice, OperatorCommand, PageKind,
+    PairPolicy, Pause, Phase, PlannedSwitchover, Purpose, Record, Refusal, Request, RequestId, RequestKind, Role, Run,
+    RunId, RunKind, SET_ASIDE, Site, Step, StepStatus, Ticket, millis, signed,
 };
 use crate::run::RunState;
 
@@ -60,33 +60,42 @@ impl DecisionState {
         run: &mut RunState,
         pair: &mut PairContext<'_>,
         by: String,
-        order: Order,
+        command: OperatorCommand,
         ticket: Ticket,
     ) {
-        let named = name_of(&order);
-        let answer = self.execute(run, pair, &by, order);
+        let named = name_of(&command);
+        let answer = self.execute(run, pair, &by, command);
         if let Err(refusal) = &answer {
-            pair.journal(Record::Refused { pair: pair.name(), by, order: named, why: refusal.why.clone() });
+            pair.journal(Record::Refused { pair: pair.name(), by, command: named, why: refusal.why.clone() });
         }
         pair.out.push(Command::Answer { ticket, answer });
     }
 
-    fn execute(&mut self, run: &mut RunState, pair: &mut PairContext<'_>, by: &str, order: Order) -> Outcome {
-        if pair.is_only_watched() && matches!(order, Order::Pause { .. } | Order::Resume) {
+    fn execute(
+        &mut self,
+        run: &mut RunState,
+        pair: &mut PairContext<'_>,
+        by: &str,
+        command: OperatorCommand,
+    ) -> Outcome {
+        if pair.is_only_watched() && matches!(command, OperatorCommand::Pause { .. } | OperatorCommand::Resume) {
             let pair = &pair.rules.name;
             return Err(Refusal::new(format!(
                 "{pair} is only watched, so there is no failover to pause: `understudy silence {pair} --for 2h` keeps planned work quiet"
             )));
         }
-        if pair.is_only_watched() && !matches!(order, Order::Silence { .. } | Order::EndSilence) {
+        if pair.is_only_watched() && !matches!(command, OperatorCommand::Silence { .. } | OperatorCommand::EndSilence) {
             return Err(Refusal::new(format!(
                 "{} is only watched, and its settings name nothing to move: config/short.yaml shows what a failover needs",
                 pair.rules.name
             )));
         }
         let of_data = matches!(
-            order,
-            Order::Drill { .. } | Order::Switchover { .. } | Order::Stay { .. } | Order::Reprotect { .. }
+            command,
+            OperatorCommand::Drill { .. }
+                | OperatorCommand::Switchover { .. }
+                | OperatorCommand::Stay { .. }
+                | OperatorCommand::Reprotect { .. }
         );
         if of_data && pair.rules.plan.purpose == Purpose::Route {
             let pair = &pair.rules.name;
@@ -95,34 +104,34 @@ impl DecisionState {
                  leads them back"
             )));
         }
-        match order {
-            Order::Approve { request, accept_unfenced, accept_loss_ms, reason } => {
+        match command {
+            OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms, reason } => {
                 approve(pair, by, &request, Accepts { unfenced: accept_unfenced, loss_ms: accept_loss_ms, reason })
             }
-            Order::Deny { request, reason } => self.deny(run, pair, by, &request, reason),
-            Order::Failover { force, reason, accept_unfenced, accept_loss_ms } => {
+            OperatorCommand::Deny { request, reason } => self.deny(run, pair, by, &request, reason),
+            OperatorCommand::Failover { force, reason, accept_unfenced, accept_loss_ms } => {
                 let accepts = Accepts { unfenced: accept_unfenced, loss_ms: accept_loss_ms, reason: Some(reason) };
                 failover(pair, by, force, accepts)
             }
-            Order::Retry { run, step } => retry(pair, by, &run, step),
-            Order::Skip { run, step, reason } => skip(pair, by, &run, step, reason),
-            Order::Abandon { run: id, reason } => abandon(run, pair, by, &id, reason),
-            Order::Pause { for_ms, reason } => {
+            OperatorCommand::Retry { run, step } => retry(pair, by, &run, step),
+            OperatorCommand::Skip { run, step, reason } => skip(pair, by, &run, step, reason),
+            OperatorCommand::Abandon { run: id, reason } => abandon(run, pair, by, &id, reason),
+            OperatorCommand::Pause { for_ms, reason } => {
                 let until_wall_ms = for_ms.map(|ms| pair.now.wall_ms.saturating_add(signed(ms)));
                 let pause = Pause { by: by.into(), reason, until_wall_ms };
                 pair.journal(Record::Paused { pair: pair.name(), pause });
                 Ok("paused: no new step begins; what is under way ends".into())
             }
-            Order::Resume => {
+            OperatorCommand::Resume => {
                 if pair.durable.pause.is_none() {
                     return Err(Refusal::new("not paused"));
                 }
                 pair.journal(Record::Resumed { pair: pair.name(), by: Some(by.into()) });
                 Ok("resumed".into())
             }
-            Order::Silence { for_ms, reason } => pair.begin_silence(by, for_ms, reason),
-            Order::EndSilence => pair.end_silence(by),
-            Order::Unblock => {
+            OperatorCommand::Silence { for_ms, reason } => pair.begin_silence(by, for_ms, reason),
+            OperatorCommand::EndSilence => pair.end_silence(by),
+            OperatorCommand::Unblock => {
                 if pair.durable.blocked_until_wall_ms.is_none() && !pair.durable.denied {
                     return Err(Refusal::new("no recovery block is in force"));
                 }
@@ -130,21 +139,25 @@ impl DecisionState {
                 pair.journal(Record::Unblocked { pair: pair.name(), by: by.into() });
                 Ok("the recovery block is lifted".into())
             }
-            Order::TrustCopy { image, reason } => trust_copy(pair, by, image, reason),
-            Order::Drill { reason } => planned::order(pair, RunKind::Drill, by, reason, Vec::new()),
-            Order::Inspect { reason, snapshot, for_ms } => planned::inspect(pair, by, reason, &snapshot, for_ms),
-            Order::Return { reason } => planned::order(pair, RunKind::Return, by, reason, Vec::new()),
-            Order::Switchover { reason, at_wall_ms: None, promote } => {
-                planned::order(pair, planned::switchover(promote), by, reason, Vec::new())
+            OperatorCommand::TrustCopy { image, reason } => trust_copy(pair, by, image, reason),
+            OperatorCommand::Drill { reason } => planned::start_kind(pair, RunKind::Drill, by, reason, Vec::new()),
+            OperatorCommand::Inspect { reason, snapshot, for_ms } => {
+                planned::inspect(pair, by, reason, &snapshot, for_ms)
             }
-            Order::Switchover { reason, at_wall_ms: Some(at_wall_ms), promote } => {
+            OperatorCommand::Return { reason } => planned::start_kind(pair, RunKind::Return, by, reason, Vec::new()),
+            OperatorCommand::Switchover { reason, at_wall_ms: None, promote } => {
+                planned::start_kind(pair, planned::switchover(promote), by, reason, Vec::new())
+            }
+            OperatorCommand::Switchover { reason, at_wall_ms: Some(at_wall_ms), promote } => {
                 planned::plan(pair, PlannedSwitchover { at_wall_ms, by: by.into(), promote }, reason)
             }
-            Order::CancelSwitchover { reason } => planned::cancel(pair, format!("cancelled by {by}: {reason}")),
-            Order::Stay { reason } => planned::order(pair, RunKind::Stay, by, reason, Vec::new()),
-            Order::Reprotect { reason, set_aside } => {
+            OperatorCommand::CancelSwitchover { reason } => {
+                planned::cancel(pair, format!("cancelled by {by}: {reason}"))
+            }
+            OperatorCommand::Stay { reason } => planned::start_kind(pair, RunKind::Stay, by, reason, Vec::new()),
+            OperatorCommand::Reprotect { reason, set_aside } => {
                 let notes = set_aside.iter().map(|image| (SET_ASIDE.to_owned(), image.to_string())).collect();
-                planned::order(pair, RunKind::Reprotect, by, reason, notes)
+                planned::start_kind(pair, RunKind::Reprotect, by, reason, notes)
             }
         }
     }
@@ -365,28 +378,28 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
     Ok(format!("abandoned after {after}: the move is incomplete; {how_to_continue}"))
 }
 
-fn name_of(order: &Order) -> String {
-    match order {
-        Order::Approve { request, .. } => format!("approve {request}"),
-        Order::Deny { request, .. } => format!("deny {request}"),
-        Order::Failover { force: true, .. } => "failover --force".into(),
-        Order::Failover { force: false, .. } => "failover".into(),
-        Order::Retry { run, step: Some(step) } => format!("retry {run} {step}"),
-        Order::Retry { run, step: None } => format!("retry {run}"),
-        Order::Skip { run, step, .. } => format!("skip {run} {step}"),
-        Order::Abandon { run, .. } => format!("abandon {run}"),
-        Order::Pause { .. } => "pause".into(),
-        Order::Resume => "resume".into(),
-        Order::Silence { .. } => "silence".into(),
-        Order::EndSilence => "silence --end".into(),
-        Order::Unblock => "unblock".into(),
-        Order::TrustCopy { image, .. } => format!("trust-copy {image}"),
-        Order::Drill { .. } => "drill".into(),
-        Order::Inspect { snapshot, .. } => format!("inspect {snapshot}"),
-        Order::Return { .. } => "return".into(),
-        Order::Switchover { .. } => "switchover".into(),
-        Order::CancelSwitchover { .. } => "switchover --cancel".into(),
-        Order::Stay { .. } => "stay".into(),
-        Order::Reprotect { .. } => "reprotect".into(),
+fn name_of(command: &OperatorCommand) -> String {
+    match command {
+        OperatorCommand::Approve { request, .. } => format!("approve {request}"),
+        OperatorCommand::Deny { request, .. } => format!("deny {request}"),
+        OperatorCommand::Failover { force: true, .. } => "failover --force".into(),
+        OperatorCommand::Failover { force: false, .. } => "failover".into(),
+        OperatorCommand::Retry { run, step: Some(step) } => format!("retry {run} {step}"),
+        OperatorCommand::Retry { run, step: None } => format!("retry {run}"),
+        OperatorCommand::Skip { run, step, .. } => format!("skip {run} {step}"),
+        OperatorCommand::Abandon { run, .. } => format!("abandon {run}"),
+        OperatorCommand::Pause { .. } => "pause".into(),
+        OperatorCommand::Resume => "resume".into(),
+        OperatorCommand::Silence { .. } => "silence".into(),
+        OperatorCommand::EndSilence => "silence --end".into(),
+        OperatorCommand::Unblock => "unblock".into(),
+        OperatorCommand::TrustCopy { image, .. } => format!("trust-copy {image}"),
+        OperatorCommand::Drill { .. } => "drill".into(),
+        OperatorCommand::Inspect { snapshot, .. } => format!("inspect {snapshot}"),
+        OperatorCommand::Return { .. } => "return".into(),
+        OperatorCommand::Switchover { .. } => "switchover".into(),
+        OperatorCommand::CancelSwitchover { .. } => "switchover --cancel".into(),
+        OperatorCommand::Stay { .. } => "stay".into(),
+        OperatorCommand::Reprotect { .. } => "reprotect".into(),
     }
 }

@@ -126,7 +126,12 @@ impl PairContext<'_> {
         let move_is_near = self.durable.planned.as_ref().is_some_and(|plan| plan.at_wall_ms < self.ahead(HOUR));
         let is_calm = self.watch.hold.is_none() && self.watch.verdict == Verdict::Up;
         if due <= self.now.wall_ms && is_calm && !move_is_near && self.is_idle() {
-            begin(self, RunKind::Drill, Authority::Ordered { by: SCHEDULE.into(), reason: reason.into() }, Vec::new());
+            begin(
+                self,
+                RunKind::Drill,
+                Authority::Commanded { by: SCHEDULE.into(), reason: reason.into() },
+                Vec::new(),
+            );
         }
     }
 

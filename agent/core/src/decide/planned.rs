@@ -29,7 +29,7 @@ const CANNOT_DEMOTE: &str = "a planned move by promote needs RBD images, restore
 /// has moved here.
 ///
 /// - `notes`: the operator's arguments, for the steps of the run.
-pub(super) fn order(
+pub(super) fn start_kind(
     pair: &mut PairContext<'_>,
     kind: RunKind,
     by: &str,
@@ -84,7 +84,7 @@ pub(super) fn order(
         gates.push(pair.readiness_gate(false));
     }
     refuse_if_closed(&gates)?;
-    begin(pair, kind, Authority::Ordered { by: by.into(), reason }, notes);
+    begin(pair, kind, Authority::Commanded { by: by.into(), reason }, notes);
     Ok(format!("run {} begins", last_run(pair)))
 }
 
@@ -111,16 +111,16 @@ pub(super) fn inspect(
         return Err(Refusal::new("a snapshot stays open for 24 hours at most"));
     }
     let waits = (format!("{}/{WAITS}", Step::Hold), for_ms.div_ceil(1000).to_string());
-    order(pair, RunKind::Inspect, by, reason, vec![(SNAPSHOT.into(), snapshot.into()), waits])
+    start_kind(pair, RunKind::Inspect, by, reason, vec![(SNAPSHOT.into(), snapshot.into()), waits])
 }
 
 /// The kind of run to use. A pair without clones moves by promotion, and a return uses the method of the last move.
-fn effective_kind(pair: &PairContext<'_>, ordered: RunKind) -> RunKind {
+fn effective_kind(pair: &PairContext<'_>, requested: RunKind) -> RunKind {
     let swapped = pair.durable.run.as_ref().is_some_and(|run| run.kind.swaps_roles());
-    match ordered {
+    match requested {
         RunKind::Switchover if pair.rules.plan.clone.is_none() => RunKind::SwitchoverByPromote,
         RunKind::Return if swapped && pair.durable.role == Role::AtLocal => RunKind::ReturnByPromote,
-        _ => ordered,
+        _ => requested,
     }
 }
 
@@ -180,7 +180,7 @@ impl PairContext<'_> {
         // The start of the run also clears the schedule, so a crash cannot lose one of the two.
         let begun = match late {
             true => Err(Refusal::new("its time was more than 10 minutes ago")),
-            false => order(self, switchover(planned.promote), &planned.by, "as planned".into(), Vec::new()),
+            false => start_kind(self, switchover(planned.promote), &planned.by, "as planned".into(), Vec::new()),
         };
         // Right after a restart, the daemon does not know the state of the sites yet.
         if let Err(refusal) = begun

@@ -13,7 +13,7 @@ impl PairContext<'_> {
         if self.watch.verdict == Verdict::Up {
             points.healthy = self.durable.point;
         }
-        let is_due = !points.under_way && points.ordered_ms.is_none_or(|at| self.now.since(at) >= *every);
+        let is_due = !points.under_way && points.requested_ms.is_none_or(|at| self.now.since(at) >= *every);
         if !is_due
             || !self.may_write()
             || !self.durable.open_run().is_none_or(leaves_image_alone)
@@ -21,7 +21,7 @@ impl PairContext<'_> {
         {
             return;
         }
-        (self.watch.points.ordered_ms, self.watch.points.under_way) = (Some(self.now.boot_ms), true);
+        (self.watch.points.requested_ms, self.watch.points.under_way) = (Some(self.now.boot_ms), true);
         let (point, protected) = (RecoveryPoint { taken_ms: self.now.wall_ms }, self.protected_points());
         self.journal(Record::PointBegun { pair: self.name(), point, protected: Some(protected.clone()) });
         self.out.push(Command::TakePoint { pair: self.id, point, protected, epoch: self.durable.epoch });

@@ -24,8 +24,8 @@ impl PairContext<'_> {
             self.watch.fence.reading = None;
             return;
         };
-        if self.watch.fence.ordered_ms.is_none_or(|at| self.now.since(at) >= self.between_readings()) {
-            self.watch.fence.ordered_ms = Some(self.now.boot_ms);
+        if self.watch.fence.requested_ms.is_none_or(|at| self.now.since(at) >= self.between_readings()) {
+            self.watch.fence.requested_ms = Some(self.now.boot_ms);
             let answers = self.watch.seen.remote(self.rules, Domain::Service).any(|(_, signal)| signal.last.is_up());
             self.out.push(Command::ReadWriters { pair: self.id, answers });
         }
@@ -68,10 +68,10 @@ impl PairContext<'_> {
         let Some(run) = &self.durable.run else { return };
         let (epoch, lease_until_ms) = (self.durable.epoch, self.watch.lease_until_ms);
         let key = format!("{}/standing-fence/{}", run.id, self.now.wall_ms);
-        let order = StepInput { epoch, key, ..self.order_for(run, Step::Fence, 1) };
+        let input = StepInput { epoch, key, ..self.input_for(run, Step::Fence, 1) };
         self.watch.fence.under_way = true;
         self.journal(Record::RefenceBegun { pair: self.name(), writers, epoch, lease_until_ms });
-        self.out.push(Command::Refence { pair: self.id, order: Box::new(order) });
+        self.out.push(Command::Refence { pair: self.id, input: Box::new(input) });
     }
 
     /// An attempt has ended. The next reading starts at once, and shows whether the fence holds.
@@ -83,7 +83,7 @@ impl PairContext<'_> {
         let (interval, fence) = (self.between_readings(), &mut self.watch.fence);
         let pause =
             if fence.attempts == 0 { Duration::ZERO } else { backoff(interval, fence.attempts).min(LONGEST_PAUSE) };
-        (fence.ordered_ms, fence.ended_ms, fence.pause_ms) = (None, self.now.boot_ms, millis(pause));
+        (fence.requested_ms, fence.ended_ms, fence.pause_ms) = (None, self.now.boot_ms, millis(pause));
         fence.attempts = fence.attempts.saturating_add(1);
         fence.problem = match outcome {
             FenceOutcome::Unconfirmed { why } => Some(why),

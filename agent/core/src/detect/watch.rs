@@ -25,7 +25,7 @@ pub(crate) struct Hold {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct Points {
     /// When the last one was requested, in milliseconds of `Now::boot_ms`.
-    pub ordered_ms: Option<u64>,
+    pub requested_ms: Option<u64>,
     /// It is being taken.
     pub under_way: bool,
     /// Why it could not be taken, or only without a sync.
@@ -42,7 +42,7 @@ pub(crate) struct Points {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct StandingFence {
     /// When the last reading was requested.
-    pub ordered_ms: Option<u64>,
+    pub requested_ms: Option<u64>,
     /// The newest reading, and when it began.
     pub reading: Option<(u64, Writers)>,
     /// The start of the first reading that found the old site in its current state.

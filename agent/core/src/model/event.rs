@@ -172,13 +172,15 @@ pub enum Event {
         outcome: FenceOutcome,
     },
     /// An operator sent a command.
-    Ordered {
+    #[serde(rename = "ordered")]
+    Commanded {
         /// The pair.
         pair: PairId,
         /// Who: the peer's uid or the token's subject.
         by: String,
         /// The command.
-        order: Order,
+        #[serde(rename = "order")]
+        command: OperatorCommand,
         /// Who waits for the [`Command::Answer`].
         ticket: Ticket,
     },
@@ -186,8 +188,8 @@ pub enum Event {
 
 /// An operator's command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(rename_all = "snake_case", tag = "order", deny_unknown_fields)]
-pub enum Order {
+#[serde(rename = "Order", rename_all = "snake_case", tag = "order", deny_unknown_fields)]
+pub enum OperatorCommand {
     /// Approve a request.
     Approve {
         /// The request.
@@ -345,7 +347,7 @@ pub enum Command {
         /// The pair.
         pair: PairId,
         /// The last run, whose authority and objects it uses.
-        order: Box<StepInput>,
+        input: Box<StepInput>,
     },
     /// Take the pair's lease and keep it.
     HoldLease {
@@ -368,7 +370,7 @@ pub enum Command {
         /// The pair.
         pair: PairId,
         /// The step's input.
-        order: Box<StepInput>,
+        input: Box<StepInput>,
     },
     /// Start nothing more in this attempt, if that is still possible. The attempt ends and reports what it has started.
     Withdraw {

@@ -182,7 +182,8 @@ pub enum Record {
         /// Who sent it.
         by: String,
         /// The command.
-        order: String,
+        #[serde(rename = "order")]
+        command: String,
         /// Why it was refused.
         why: String,
     },

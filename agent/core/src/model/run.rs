@@ -234,7 +234,7 @@ impl Run {
     /// Whether the daemon started it on its own schedule.
     #[must_use]
     pub fn is_scheduled(&self) -> bool {
-        matches!(&self.authority, Authority::Ordered { by, .. } if by == SCHEDULE)
+        matches!(&self.authority, Authority::Commanded { by, .. } if by == SCHEDULE)
     }
 
     /// What its steps have noted as [`WARNING`].
@@ -339,7 +339,8 @@ pub enum Authority {
         reason: String,
     },
     /// An operator, by a command such as `drill`, `return` or `stay`; or the schedule, for a drill that is due.
-    Ordered {
+    #[serde(rename = "ordered")]
+    Commanded {
         /// Who sent the command.
         by: String,
         /// Why.

@@ -52,7 +52,7 @@ impl PairContext<'_> {
 
     pub(super) fn send(&mut self, step: Step, attempt: u32, resumed: bool, start_before_ms: Option<u64>) {
         let Some(run) = self.durable.open_run() else { return };
-        let order = StepInput {
+        let input = StepInput {
             resumed,
             // The daemon may hang between this command and the write (S9).
             start_before_ms: match step {
@@ -60,13 +60,13 @@ impl PairContext<'_> {
                 _ => start_before_ms,
             },
             silent: if step == Step::Fence { self.not_waited_for(run) } else { Vec::new() },
-            ..self.order_for(run, step, attempt)
+            ..self.input_for(run, step, attempt)
         };
-        self.out.push(Command::RunStep { pair: self.id, order: Box::new(order) });
+        self.out.push(Command::RunStep { pair: self.id, input: Box::new(input) });
     }
 
     /// The input for an attempt that resumes no earlier one.
-    pub(crate) fn order_for(&self, run: &Run, step: Step, attempt: u32) -> StepInput {
+    pub(crate) fn input_for(&self, run: &Run, step: Step, attempt: u32) -> StepInput {
         // The other site's daemon numbers its runs in the same way, so the key includes the destination.
         let to: String = run.destination.iter().map(|site| format!("/{site}")).collect();
         StepInput {

@@ -86,7 +86,9 @@ fn a_crash_loop_is_one_outage() {
 #[test]
 fn a_switchover_that_ends_before_the_probes_have_followed_it_is_no_outage() {
     let mut world = World::healthy(swapping());
-    world.order(Order::Switchover { reason: "work".into(), at_wall_ms: None, promote: false }).expect("all is up");
+    world
+        .command(OperatorCommand::Switchover { reason: "work".into(), at_wall_ms: None, promote: false })
+        .expect("all is up");
     world.play_until(Some(Step::Verify));
     (world.sees.web, world.standby) = (DOWN, DOWN);
     world.run(5);
@@ -124,7 +126,7 @@ fn a_standby_that_would_not_serve_is_an_alert_and_is_named_in_the_request() {
 #[test]
 fn a_silence_holds_an_outage_back_until_it_ends_and_survives_a_restart() {
     let mut world = World::healthy(watched());
-    world.order(Order::Silence { for_ms: 100_000, reason: "upgrade".into() }).expect("it has a length");
+    world.command(OperatorCommand::Silence { for_ms: 100_000, reason: "upgrade".into() }).expect("it has a length");
     world.sees = DEAD;
     world.run(30);
     world.restart();

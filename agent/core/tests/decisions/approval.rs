@@ -18,8 +18,9 @@ fn observe_never_writes_and_refuses_even_force() {
     world.sees = DEAD;
     world.run(60);
 
-    let force = Order::Failover { force: true, reason: "now".into(), accept_unfenced: None, accept_loss_ms: None };
-    let refusal = world.order(force).expect_err("observe never writes");
+    let force =
+        OperatorCommand::Failover { force: true, reason: "now".into(), accept_unfenced: None, accept_loss_ms: None };
+    let refusal = world.command(force).expect_err("observe never writes");
 
     assert!(refusal.why.contains("mode: confirm"), "{refusal}");
     assert_eq!(world.writes(), 0);
@@ -187,8 +188,8 @@ fn one_approval_starts_one_run_and_is_spent() {
     let mut world = down_and_asked();
     let request = world.request().expect("it is open").id;
 
-    world.order(approve(request.clone())).expect("it is good");
-    let again = world.order(approve(request)).expect_err("it is spent");
+    world.command(approve(request.clone())).expect("it is good");
+    let again = world.command(approve(request)).expect_err("it is spent");
 
     assert!(again.why.contains("not open"), "{again}");
     assert_eq!(world.records(|r| matches!(r, Record::RunStarted { .. })), 1);
@@ -199,7 +200,7 @@ fn one_approval_starts_one_run_and_is_spent() {
 fn an_answer_to_an_unknown_request_is_refused() {
     let mut world = down_and_asked();
 
-    let refusal = world.order(approve("nexus-99".into())).expect_err("nobody asked that");
+    let refusal = world.command(approve("nexus-99".into())).expect_err("nobody asked that");
 
     assert!(refusal.why.contains("nexus-req1"), "{refusal}");
 }
@@ -213,7 +214,7 @@ fn a_request_is_void_after_a_sign_of_life() {
     world.second();
 
     assert!(world.request().is_none());
-    assert!(world.order(approve(request)).is_err());
+    assert!(world.command(approve(request)).is_err());
 }
 
 #[test]
@@ -263,7 +264,7 @@ fn an_unanswered_request_escalates_then_expires_and_is_reissued() {
     assert!(world.request().expect("it is open").escalated);
     world.run(61);
 
-    assert!(world.order(approve(first)).is_err());
+    assert!(world.command(approve(first)).is_err());
     assert_eq!(world.request().expect("it is asked anew").id, "nexus-req2".into());
 }
 
@@ -272,7 +273,7 @@ fn a_denial_is_kept_until_another_hold_down() {
     let mut world = down_and_asked();
     let request = world.request().expect("it is open").id;
 
-    world.order(Order::Deny { request, reason: "they are mending it".into() }).expect("it is open");
+    world.command(OperatorCommand::Deny { request, reason: "they are mending it".into() }).expect("it is open");
     world.run(300);
     assert!(world.request().is_none());
     world.sees = ALIVE;
@@ -292,7 +293,7 @@ fn a_restart_voids_an_open_request_and_reissues_it() {
     world.restart();
 
     assert!(world.request().is_none());
-    assert!(world.order(approve(first)).is_err());
+    assert!(world.command(approve(first)).is_err());
     world.run(30);
     assert_eq!(world.request().expect("it is asked anew").id, "nexus-req2".into());
 }
@@ -301,11 +302,11 @@ fn a_restart_voids_an_open_request_and_reissues_it() {
 fn a_spent_approval_stays_spent_over_a_restart() {
     let mut world = down_and_asked();
     let request = world.request().expect("it is open").id;
-    world.order(approve(request.clone())).expect("it is good");
+    world.command(approve(request.clone())).expect("it is good");
 
     world.restart();
 
-    assert!(world.order(approve(request)).is_err());
+    assert!(world.command(approve(request)).is_err());
     assert_eq!(world.records(|r| matches!(r, Record::RunStarted { .. })), 1);
 }
 
@@ -366,7 +367,7 @@ fn a_recovery_block_holds_auto_back_until_an_operator_lifts_it() {
     world.sees = DEAD;
     world.run(7200);
     assert_eq!(runs(&world), 1, "the block does not end by itself");
-    world.order(Order::Unblock).expect("there is one");
+    world.command(OperatorCommand::Unblock).expect("there is one");
     world.run(30);
 
     assert_eq!(runs(&world), 2);
@@ -395,7 +396,9 @@ fn automatic_failovers_of_many_pairs_are_bounded() {
 #[test]
 fn a_wall_clock_that_is_set_forward_ends_no_pause() {
     let mut world = World::healthy(policy());
-    world.order(Order::Pause { for_ms: Some(600_000), reason: "maintenance".into() }).expect("it can be paused");
+    world
+        .command(OperatorCommand::Pause { for_ms: Some(600_000), reason: "maintenance".into() })
+        .expect("it can be paused");
 
     world.now.wall_ms += 3_600_000;
     world.run(60);
@@ -408,7 +411,9 @@ fn a_wall_clock_that_is_set_forward_ends_no_pause() {
 #[test]
 fn a_wall_clock_that_is_set_forward_around_a_restart_ends_no_pause_within_the_same_boot() {
     let mut world = World::healthy(policy());
-    world.order(Order::Pause { for_ms: Some(600_000), reason: "maintenance".into() }).expect("it can be paused");
+    world
+        .command(OperatorCommand::Pause { for_ms: Some(600_000), reason: "maintenance".into() })
+        .expect("it can be paused");
     world.now = world.now + secs(300);
     world.now.wall_ms += 3_600_000;
     world.restart();
@@ -423,7 +428,9 @@ fn a_wall_clock_that_is_set_forward_around_a_restart_ends_no_pause_within_the_sa
 #[test]
 fn over_a_reboot_a_pause_ends_by_the_wall_clock_alone() {
     let mut world = World::healthy(policy());
-    world.order(Order::Pause { for_ms: Some(600_000), reason: "maintenance".into() }).expect("it can be paused");
+    world
+        .command(OperatorCommand::Pause { for_ms: Some(600_000), reason: "maintenance".into() })
+        .expect("it can be paused");
     reboot(&mut world, 599_000);
     world.restart();
     assert!(world.durable().pause.is_some());
@@ -436,7 +443,9 @@ fn over_a_reboot_a_pause_ends_by_the_wall_clock_alone() {
 #[test]
 fn a_pause_closes_every_gate_survives_a_restart_and_expires() {
     let mut world = World::healthy(policy());
-    world.order(Order::Pause { for_ms: Some(600_000), reason: "maintenance".into() }).expect("it can be paused");
+    world
+        .command(OperatorCommand::Pause { for_ms: Some(600_000), reason: "maintenance".into() })
+        .expect("it can be paused");
     world.restart();
     world.sees = DEAD;
 
@@ -467,7 +476,7 @@ fn a_denial_binds_auto_too_whichever_gate_opens_afterwards() {
     world.sees = DEAD;
     world.run(20);
     let request = world.request().expect("without a witness it is asked").id;
-    world.order(Order::Deny { request, reason: "they are mending it".into() }).expect("it is open");
+    world.command(OperatorCommand::Deny { request, reason: "they are mending it".into() }).expect("it is open");
 
     world.witness = Says::Down;
     world.run(60);
@@ -502,7 +511,7 @@ fn after_a_denial_auto_needs_approval_until_the_site_recovers_or_an_unblock() {
     world.sees = DEAD;
     world.run(20);
     let request = world.request().expect("without a witness it is asked").id;
-    world.order(Order::Deny { request, reason: "they are mending it".into() }).expect("it is open");
+    world.command(OperatorCommand::Deny { request, reason: "they are mending it".into() }).expect("it is open");
 
     world.witness = Says::Down;
     world.sees.api = UNKNOWN;
@@ -515,7 +524,7 @@ fn after_a_denial_auto_needs_approval_until_the_site_recovers_or_an_unblock() {
     world.run(30);
     assert!(world.durable().run.is_none());
 
-    world.order(Order::Unblock).expect("his word can be lifted");
+    world.command(OperatorCommand::Unblock).expect("his word can be lifted");
     world.run(2);
     assert!(world.durable().run.is_some());
 }
@@ -524,11 +533,11 @@ fn after_a_denial_auto_needs_approval_until_the_site_recovers_or_an_unblock() {
 fn lifting_a_denial_reissues_the_request_in_the_same_outage() {
     let mut world = down_and_asked();
     let request = world.request().expect("it is open").id;
-    world.order(Order::Deny { request, reason: "they are mending it".into() }).expect("it is open");
+    world.command(OperatorCommand::Deny { request, reason: "they are mending it".into() }).expect("it is open");
     world.run(30);
     assert!(world.request().is_none());
 
-    world.order(Order::Unblock).expect("his word can be lifted");
+    world.command(OperatorCommand::Unblock).expect("his word can be lifted");
     world.run(2);
 
     assert!(world.request().is_some());
@@ -539,6 +548,6 @@ fn a_request_never_has_the_name_of_a_run_and_its_old_name_still_works() {
     let mut world = down_and_asked();
     assert_eq!(world.request().unwrap().id.as_str(), "nexus-req1");
 
-    assert!(world.order(approve("nexus-2".into())).is_err());
-    assert!(world.order(approve("nexus-1".into())).is_ok());
+    assert!(world.command(approve("nexus-2".into())).is_err());
+    assert!(world.command(approve("nexus-1".into())).is_ok());
 }

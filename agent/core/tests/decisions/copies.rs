@@ -50,12 +50,12 @@ fn a_copy_interrupted_by_a_cancelled_run_is_in_doubt_until_compared() {
     assert!(!rpo(&world).open, "a restart forgets nothing");
     assert_eq!(world.view().copies_in_doubt, ["rbd/data".into()]);
 
-    let trust = |reason: &str| Order::TrustCopy { image: "rbd/data".into(), reason: reason.into() };
-    world.order(trust(" ")).expect_err("on what evidence?");
-    world.order(trust("object 57 is the same at both sites")).expect("it is marked");
+    let trust = |reason: &str| OperatorCommand::TrustCopy { image: "rbd/data".into(), reason: reason.into() };
+    world.command(trust(" ")).expect_err("on what evidence?");
+    world.command(trust("object 57 is the same at both sites")).expect("it is marked");
 
     assert!(rpo(&world).open && world.view().copies_in_doubt.is_empty(), "{}", rpo(&world).value);
-    world.order(trust("again")).expect_err("there is nothing to clear");
+    world.command(trust("again")).expect_err("there is nothing to clear");
 }
 
 #[test]
@@ -66,11 +66,11 @@ fn the_request_names_a_copy_in_doubt_and_an_operator_can_accept_it() {
 
     let request = world.request().expect("it is asked all the same");
     assert!(request.why_unknown.as_ref().is_some_and(|why| why.contains("may lack object 57")), "{request:?}");
-    world.order(approve(request.id.clone())).expect_err("a plain yes does not accept it");
+    world.command(approve(request.id.clone())).expect_err("a plain yes does not accept it");
     let reason = Some("the other site is lost".into());
     let accept_unfenced = Some("power is off, says Bo".into());
-    let yes = Order::Approve { request: request.id, accept_unfenced, accept_loss_ms: Some(ANY_LOSS), reason };
-    world.order(yes).expect("who and why are known");
+    let yes = OperatorCommand::Approve { request: request.id, accept_unfenced, accept_loss_ms: Some(ANY_LOSS), reason };
+    world.command(yes).expect("who and why are known");
     world.play_until(None);
 
     assert_eq!(ending(&world), Some(Ending::Succeeded));
@@ -112,7 +112,7 @@ fn a_copy_that_resumed_after_its_run_was_abandoned_is_in_doubt() {
     world.play_until(Some(Step::Promote));
     world.fail(Step::Promote, Failure::Permanent);
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "it does not get on".into() }).expect("it is stuck");
+    world.command(OperatorCommand::Abandon { run, reason: "it does not get on".into() }).expect("it is stuck");
 
     let stands = ImageFacts { syncing: Some(11), progress: Some((57, 256)), ..world.image() };
     let went_on = ImageFacts { progress: Some((58, 256)), ..stands.clone() };
@@ -163,7 +163,7 @@ fn a_copy_is_waited_for_only_while_the_storage_of_the_other_site_answers() {
         world.second();
         world.confirm_fence();
         world.play_until(Some(Step::Quiesce));
-        world.orders().into_iter().find(|order| order.step == Step::Quiesce).expect("it was sent").other_storage_up
+        world.inputs().into_iter().find(|input| input.step == Step::Quiesce).expect("it was sent").other_storage_up
     };
 
     assert!(quiesce(Sees { ceph: Reading::Up, ..DEAD }));
@@ -176,8 +176,9 @@ fn no_switchover_promotes_a_copy_in_doubt() {
     world.reload(swapping());
     world.run(10);
 
-    let refusal =
-        world.order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false }).unwrap_err();
+    let refusal = world
+        .command(OperatorCommand::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false })
+        .unwrap_err();
 
     assert!(refusal.why.contains("A copy in doubt"), "{refusal:?}");
 }

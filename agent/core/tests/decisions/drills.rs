@@ -10,7 +10,7 @@ const DAY: u64 = 24 * HOUR;
 #[test]
 fn settings_that_ask_for_no_drill_begin_none() {
     let mut world = World::with_a_point(cloning());
-    world.order(drill()).expect("all is well");
+    world.command(drill()).expect("all is well");
     fail(&mut world);
     export(&mut world, "1");
     export(&mut world, "2");
@@ -59,9 +59,11 @@ fn a_failed_drill_is_repeated_later_each_time_but_at_least_daily() {
 #[test]
 fn a_cancelled_drill_is_repeated_and_changes_no_result() {
     for (mut world, state) in [(drilled(), DrillState::Passed), (failed(), DrillState::Failed)] {
-        world.order(drill()).expect("all is well");
+        world.command(drill()).expect("all is well");
 
-        world.order(Order::Abandon { run: world.run_state().id, reason: "not now".into() }).expect("it is open");
+        world
+            .command(OperatorCommand::Abandon { run: world.run_state().id, reason: "not now".into() })
+            .expect("it is open");
         world.play_until(None);
 
         assert_eq!(status(&world).state, state);
@@ -118,7 +120,7 @@ fn a_drill_does_not_prove_what_changed_while_it_ran() {
 fn a_drill_grows_old_and_closes_no_gate() {
     let mut world = World::with_a_point(cloning());
     assert_eq!(status(&world).state, DrillState::Never);
-    world.order(drill()).expect("all is well");
+    world.command(drill()).expect("all is well");
     world.play_until(None);
 
     wait(&mut world, 29 * DAY);
@@ -182,7 +184,7 @@ fn no_automatic_drill_starts_in_the_hour_before_a_planned_switchover() {
     let mut world = failed();
     let at_wall_ms = Some(world.now.wall_ms + 90 * 60_000);
     world
-        .order(Order::Switchover { reason: "maintenance".into(), at_wall_ms, promote: false })
+        .command(OperatorCommand::Switchover { reason: "maintenance".into(), at_wall_ms, promote: false })
         .expect("that time is to come");
 
     wait(&mut world, 70 * MINUTE);
@@ -209,7 +211,7 @@ fn an_outage_is_paged_during_drill_cleanup_and_approval_is_requested_after_it() 
 #[test]
 fn a_drill_that_cannot_be_removed_is_tried_once_more_in_an_outage_and_then_left_to_the_failover() {
     let mut world = World::with_a_point(cloning());
-    world.order(drill()).expect("all is well");
+    world.command(drill()).expect("all is well");
     world.play_until(Some(Step::Discard));
     world.fail(Step::Discard, Failure::Permanent);
     assert!(status(&world).next.is_some_and(|next| next.contains("understudy retry nexus-1")));
@@ -241,10 +243,10 @@ fn the_removal_of_a_drill_is_tried_again_like_a_drill() {
 
 #[test]
 fn a_scheduled_drill_ends_when_nexus_is_down_and_a_manual_one_continues() {
-    let mut ordered = World::with_a_point(cloning());
-    ordered.order(drill()).expect("all is well");
+    let mut commanded = World::with_a_point(cloning());
+    commanded.command(drill()).expect("all is well");
 
-    for (mut world, goes_on) in [(World::with_a_point(weekly(false)), false), (ordered, true)] {
+    for (mut world, goes_on) in [(World::with_a_point(weekly(false)), false), (commanded, true)] {
         world.sees.web = DOWN;
         world.run(6);
 
@@ -324,7 +326,7 @@ fn status(world: &World) -> DrillStatus {
 fn reasons(world: &World) -> Vec<String> {
     let reasons = world.journal.iter().filter_map(|(_, record)| match record {
         Record::RunStarted { run, .. } => match &run.authority {
-            Authority::Ordered { reason, .. } => Some(reason.clone()),
+            Authority::Commanded { reason, .. } => Some(reason.clone()),
             _ => None,
         },
         _ => None,
@@ -332,6 +334,6 @@ fn reasons(world: &World) -> Vec<String> {
     reasons.collect()
 }
 
-fn drill() -> Order {
-    Order::Drill { reason: "friday".into() }
+fn drill() -> OperatorCommand {
+    OperatorCommand::Drill { reason: "friday".into() }
 }

@@ -3,8 +3,8 @@
 use crate::common::*;
 use understudy_core::*;
 
-fn force(accept_unfenced: Option<&str>) -> Order {
-    Order::Failover {
+fn force(accept_unfenced: Option<&str>) -> OperatorCommand {
+    OperatorCommand::Failover {
         force: true,
         reason: "we know better".into(),
         accept_unfenced: accept_unfenced.map(str::to_owned),
@@ -19,7 +19,7 @@ fn approved_without_consent(policy: Policy) -> World {
     world.run(20);
     let request = world.request().expect("it is asked").id;
     world
-        .order(Order::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None })
+        .command(OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None })
         .expect("it is good");
     world.second();
     world
@@ -77,7 +77,7 @@ fn a_forced_run_with_the_api_down_continues_with_consent() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
-    world.order(force(Some("power is off"))).expect("force skips the verdict");
+    world.command(force(Some("power is off"))).expect("force skips the verdict");
     world.second();
 
     world.done(Step::Fence);
@@ -90,7 +90,7 @@ fn a_forced_run_with_the_api_down_requests_consent() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
-    world.order(force(None)).expect("force skips the verdict");
+    world.command(force(None)).expect("force skips the verdict");
     world.second();
 
     world.done(Step::Fence);
@@ -128,11 +128,11 @@ fn no_consent_is_requested_for_a_running_or_accepted_fence() {
 fn no_consent_is_requested_while_paused_or_for_a_cancelled_run() {
     let asked = |r: &Record| matches!(r, Record::Requested { request } if request.question == RequestKind::Unfenced);
     let mut world = approved_without_consent(policy());
-    world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
     world.done(Step::Fence);
     world.run(3);
     assert_eq!(world.records(asked), 0);
-    world.order(Order::Resume).expect("it is paused");
+    world.command(OperatorCommand::Resume).expect("it is paused");
     assert_eq!(world.records(asked), 1);
 
     let mut world = approved_without_consent(policy());
@@ -142,7 +142,7 @@ fn no_consent_is_requested_while_paused_or_for_a_cancelled_run() {
     world.play_until(Some(Step::Quiesce));
     world.witness = Says::Nothing;
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "A is back".into() }).expect("it can still be");
+    world.command(OperatorCommand::Abandon { run, reason: "A is back".into() }).expect("it can still be");
     world.run(3);
     assert_eq!(world.records(asked), 0);
 }
@@ -164,7 +164,7 @@ fn a_recheck_skipped_by_force_records_no_readings() {
     let mut world = World::healthy(policy());
     world.sees = DEAD;
     world.run(20);
-    world.order(force(Some("power is off"))).expect("force skips the verdict");
+    world.command(force(Some("power is off"))).expect("force skips the verdict");
     world.second();
 
     let claimed = |r: &Record| {
@@ -299,9 +299,9 @@ fn after_a_reboot_a_promote_does_not_start_on_the_earlier_recheck() {
     world.restart();
     world.second();
 
-    let orders = world.orders();
+    let inputs = world.inputs();
     assert_eq!(
-        orders.iter().map(|order| (order.step, order.start_before_ms)).collect::<Vec<_>>(),
+        inputs.iter().map(|input| (input.step, input.start_before_ms)).collect::<Vec<_>>(),
         [(Step::Promote, Some(0))]
     );
 }
@@ -451,16 +451,16 @@ fn a_step_is_overdue_at_any_tick_after_its_limit() {
 fn a_rollback_waits_for_the_lease_and_for_the_end_of_a_pause() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
-    world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "A is back".into() }).expect("it can still be");
+    world.command(OperatorCommand::Abandon { run, reason: "A is back".into() }).expect("it can still be");
     world.done(Step::Quiesce);
     world.run(3);
     assert_eq!(world.status(Step::MirrorBack), StepStatus::Pending, "it is paused");
 
     world.lease = false;
     lease(&mut world, 0);
-    world.order(Order::Resume).expect("it is paused");
+    world.command(OperatorCommand::Resume).expect("it is paused");
     world.run(3);
     assert_eq!(world.status(Step::MirrorBack), StepStatus::Pending, "the lease is gone");
 
@@ -474,7 +474,7 @@ fn a_rollback_is_retried_after_a_delay() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "A is back".into() }).expect("it can still be");
+    world.command(OperatorCommand::Abandon { run, reason: "A is back".into() }).expect("it can still be");
     world.done(Step::Quiesce);
     assert!(is_running(&world, Step::MirrorBack));
 
@@ -548,7 +548,8 @@ fn a_stuck_safety_step_cannot_be_skipped() {
         assert!(is_stuck(&world, step), "{step}");
         let run = world.run_state().id;
 
-        let refusal = world.order(Order::Skip { run, step, reason: "I say so".into() }).expect_err("it is needed");
+        let refusal =
+            world.command(OperatorCommand::Skip { run, step, reason: "I say so".into() }).expect_err("it is needed");
 
         assert!(refusal.why.contains("the safety of the data depends on it"), "{}", refusal.why);
     }
@@ -557,10 +558,10 @@ fn a_stuck_safety_step_cannot_be_skipped() {
 #[test]
 fn a_command_for_a_run_that_is_not_open_is_refused_and_journaled() {
     let mut world = World::failing_over(policy());
-    let refused = |r: &Record| matches!(r, Record::Refused { order, .. } if order == "abandon nexus-77");
+    let refused = |r: &Record| matches!(r, Record::Refused { command, .. } if command == "abandon nexus-77");
 
-    let other = Order::Abandon { run: RunId::from("nexus-77"), reason: "a mistake".into() };
-    world.order(other).expect_err("it is not open");
+    let other = OperatorCommand::Abandon { run: RunId::from("nexus-77"), reason: "a mistake".into() };
+    world.command(other).expect_err("it is not open");
 
     assert_eq!(world.records(refused), 1);
     assert!(!is_stopped(&world));

@@ -15,8 +15,9 @@ fn read(probe: u16, reading: Reading) -> impl Fn(&World) -> Event {
 
 /// A forced failover that does not accept an unconfirmed fence.
 fn force(world: &mut World) {
-    let order = Order::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
-    world.order(order).expect("force skips the verdict");
+    let command =
+        OperatorCommand::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
+    world.command(command).expect("force skips the verdict");
     world.second();
 }
 
@@ -46,10 +47,10 @@ fn without_a_witness_the_loss_keeps_growing_after_a_recheck() {
         world.run(3600);
 
         let run = world.run_state().id;
-        world.order(Order::Retry { run, step: None }).expect("it is stuck");
+        world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
         world.run(3);
 
-        let last = world.orders().last().map(|order| order.step);
+        let last = world.inputs().last().map(|input| input.step);
         assert_eq!(last, Some(Step::MirrorBack), "case {n}: nobody has accepted to lose an hour of A's writes");
     }
 }

@@ -269,7 +269,7 @@ fn a_sign_of_life_during_a_forced_run_is_ignored() {
     let before = lives(&world);
     let reason = "Ceph is gone".to_owned();
     world
-        .order(Order::Failover { force: true, reason, accept_unfenced: None, accept_loss_ms: None })
+        .command(OperatorCommand::Failover { force: true, reason, accept_unfenced: None, accept_loss_ms: None })
         .expect("force skips the verdict");
 
     world.run(5);

@@ -278,7 +278,7 @@ fn an_incomplete_failover_causes_no_request_and_no_site_down_page() {
     world.play_until(Some(Step::Promote));
     world.fail(Step::Promote, Failure::Permanent);
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "we look ourselves".into() }).expect("it is stuck");
+    world.command(OperatorCommand::Abandon { run, reason: "we look ourselves".into() }).expect("it is stuck");
     world.sent.clear();
 
     world.run(40);
@@ -322,17 +322,17 @@ fn storage_without_snapshots_accepts_any_loss_without_a_reason() {
     let mut world = unmirrored(secs(900));
     let request = world.request().expect("it is asked");
     assert_eq!(request.bound, LossBound::Infinite);
-    let approve = |accept_loss_ms| Order::Approve {
+    let approve = |accept_loss_ms| OperatorCommand::Approve {
         request: request.id.clone(),
         accept_unfenced: Some("power is off".into()),
         accept_loss_ms,
         reason: None,
     };
 
-    let refusal = world.order(approve(None)).expect_err("nobody knows the loss");
+    let refusal = world.command(approve(None)).expect_err("nobody knows the loss");
     assert!(refusal.why.contains("--accept-loss unlimited"), "{}", refusal.why);
-    world.order(approve(Some(600_000))).expect_err("a number says nothing here");
-    world.order(approve(Some(u64::MAX))).expect("it is named");
+    world.command(approve(Some(600_000))).expect_err("a number says nothing here");
+    world.command(approve(Some(u64::MAX))).expect("it is named");
 
     assert_eq!(world.run_state().accepted, LossBound::Infinite);
 }
@@ -347,13 +347,13 @@ fn an_unknown_loss_of_images_that_have_snapshots_is_accepted_only_with_a_reason(
 
     let any = |reason: Option<&str>| {
         let (request, reason) = (request.clone(), reason.map(str::to_owned));
-        Order::Approve { request, accept_unfenced: None, accept_loss_ms: Some(u64::MAX), reason }
+        OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: Some(u64::MAX), reason }
     };
 
-    let refusal = world.order(any(None)).expect_err("no clock was ever compared");
+    let refusal = world.command(any(None)).expect_err("no clock was ever compared");
     assert!(refusal.why.contains("never compared") && refusal.why.contains("--accept-loss unknown"), "{refusal}");
-    world.order(any(Some(" "))).expect_err("that is no reason");
-    world.order(any(Some("the site burns"))).expect("who and why are known");
+    world.command(any(Some(" "))).expect_err("that is no reason");
+    world.command(any(Some("the site burns"))).expect("who and why are known");
 
     assert_eq!(world.run_state().accepted, LossBound::Infinite);
     let why = |r: &Record| matches!(r, Record::Answered { by, answer: Answer::Approved { reason: Some(why), .. }, .. } if by == "anna" && why == "the site burns");

@@ -18,9 +18,9 @@ fn a_site_outage_is_approved_and_failed_over_step_by_step() {
 
     assert_eq!(world.durable().role, Role::AtLocal);
     assert!(matches!(world.run_state().phase, Phase::Ended { ending: Ending::Succeeded, .. }));
-    let order: Vec<Step> = world.orders().iter().map(|o| o.step).collect();
-    assert_eq!(order.last(), Some(&Step::Report));
-    let at = |step| order.iter().position(|s| *s == step).expect("the step was run");
+    let steps: Vec<Step> = world.inputs().iter().map(|o| o.step).collect();
+    assert_eq!(steps.last(), Some(&Step::Report));
+    let at = |step| steps.iter().position(|s| *s == step).expect("the step was run");
     assert!(at(Step::Fence) < at(Step::ConsistencyPoint));
     assert!(at(Step::ConsistencyPoint) < at(Step::Quiesce));
     assert!(at(Step::Quiesce) < at(Step::Promote) && at(Step::Bound) < at(Step::Promote));

@@ -74,7 +74,7 @@ fn an_outage_after_the_route_switch_requests_approval_and_the_next_run_removes_t
 fn a_switchover_whose_site_goes_down_does_not_wait_to_unfence_it() {
     let mut world = World::with_a_point(cloning());
     world
-        .order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false })
+        .command(OperatorCommand::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false })
         .expect("it is up");
     world.confirm_fence();
     world.sees = DEAD;
@@ -93,20 +93,24 @@ fn a_switchover_whose_site_goes_down_does_not_wait_to_unfence_it() {
 fn return_and_stay_work_after_an_abandoned_takeover_and_with_a_new_state_directory() {
     let abandoned = || {
         let mut world = taking_over(Some(Step::RouteCheck));
-        world.order(Order::Abandon { run: world.run_state().id, reason: "no resolver".into() }).expect("it is open");
+        world
+            .command(OperatorCommand::Abandon { run: world.run_state().id, reason: "no resolver".into() })
+            .expect("it is open");
         world.sees = ALIVE;
         world.run(5);
         world
     };
     for start in [abandoned, || World::healthy(cloning())] {
-        for (order, role) in [(back(), Role::AtRemote), (Order::Stay { reason: "for good".into() }, Role::AtLocal)] {
+        for (command, role) in
+            [(back(), Role::AtRemote), (OperatorCommand::Stay { reason: "for good".into() }, Role::AtLocal)]
+        {
             let mut world = start();
 
-            world.order(order).expect("the claim may be on a clone");
+            world.command(command).expect("the claim may be on a clone");
             world.play_until(None);
 
             assert_eq!((ending(&world), &world.durable().role), (Some(Ending::Succeeded), &role));
-            assert!(world.order(back()).is_err() && world.durable().half_way.is_none());
+            assert!(world.command(back()).is_err() && world.durable().half_way.is_none());
         }
     }
 }
@@ -114,7 +118,7 @@ fn return_and_stay_work_after_an_abandoned_takeover_and_with_a_new_state_directo
 #[test]
 fn a_return_that_finds_no_clone_changes_no_role() {
     let mut world = World::healthy(cloning());
-    world.order(back()).expect("only the claim can tell");
+    world.command(back()).expect("only the claim can tell");
 
     world.fail(Step::Survey, Failure::Permanent);
     world.play_until(None);
@@ -141,11 +145,14 @@ fn a_return_of_an_earlier_release_is_cancelled_or_ends_without_deleting_the_imag
 #[test]
 fn only_a_kept_snapshot_is_opened_and_that_is_no_drill() {
     let mut world = World::with_a_point(cloning());
-    let inspect =
-        |snapshot: &str| Order::Inspect { reason: "a file".into(), snapshot: snapshot.into(), for_ms: 3_600_000 };
-    assert!(world.order(inspect("daily")).is_err());
+    let inspect = |snapshot: &str| OperatorCommand::Inspect {
+        reason: "a file".into(),
+        snapshot: snapshot.into(),
+        for_ms: 3_600_000,
+    };
+    assert!(world.command(inspect("daily")).is_err());
 
-    world.order(inspect("rbd/data@understudy-kept-5-1MiB")).expect("it is one");
+    world.command(inspect("rbd/data@understudy-kept-5-1MiB")).expect("it is one");
     world.play_until(Some(Step::Hold));
     world.run(900);
     assert!(is_running(&world, Step::Hold), "its time limit is the time that was asked for");
@@ -155,8 +162,8 @@ fn only_a_kept_snapshot_is_opened_and_that_is_no_drill() {
     assert_eq!((ending(&world), world.durable().drill), (Some(Ending::Succeeded), None));
 }
 
-fn back() -> Order {
-    Order::Return { reason: "it is repaired".into() }
+fn back() -> OperatorCommand {
+    OperatorCommand::Return { reason: "it is repaired".into() }
 }
 
 fn taking_over(until: Option<Step>) -> World {
@@ -178,7 +185,7 @@ fn on_a_clone() -> World {
 
 fn returning(until: Step) -> World {
     let mut world = on_a_clone();
-    world.order(back()).expect("it runs on a clone");
+    world.command(back()).expect("it runs on a clone");
     world.play_until(Some(until));
     world
 }
@@ -186,7 +193,7 @@ fn returning(until: Step) -> World {
 /// The daemon starts on the journal of a return of commit ca979f2, in which these steps are done and the next one was begun.
 fn by_files(done: &[Step]) -> World {
     let mut world = on_a_clone();
-    world.order(back()).expect("it runs on a clone");
+    world.command(back()).expect("it runs on a clone");
     let steps = [
         Step::Home,
         Step::Carry,

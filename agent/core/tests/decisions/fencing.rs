@@ -20,16 +20,20 @@ fn an_unconfirmed_fence_without_consent_waits_and_requests_approval() {
     let request = world.request().expect("it is asked again");
     assert_eq!(request.question, RequestKind::Unfenced);
     assert_eq!(world.status(Step::ConsistencyPoint), StepStatus::Pending);
-    let plain =
-        Order::Approve { request: request.id.clone(), accept_unfenced: None, accept_loss_ms: None, reason: None };
-    assert!(world.order(plain).is_err());
-    let accepted = Order::Approve {
+    let plain = OperatorCommand::Approve {
+        request: request.id.clone(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+        reason: None,
+    };
+    assert!(world.command(plain).is_err());
+    let accepted = OperatorCommand::Approve {
         request: request.id,
         accept_unfenced: Some("power is off".into()),
         accept_loss_ms: None,
         reason: None,
     };
-    world.order(accepted).expect("it names the reason");
+    world.command(accepted).expect("it names the reason");
 
     assert!(is_running(&world, Step::ConsistencyPoint));
 }
@@ -43,16 +47,16 @@ fn the_second_request_includes_a_loss_that_is_not_yet_accepted() {
     let request = world.request().expect("it is asked again");
     let LossBound::AtMost(bound) = request.bound_at_expiry else { panic!("the bound is known") };
     assert!(request.needs_loss_consent && bound > 186_000, "{request:?}");
-    let accept = |accept_loss_ms| Order::Approve {
+    let accept = |accept_loss_ms| OperatorCommand::Approve {
         request: request.id.clone(),
         accept_unfenced: Some("power is off".into()),
         accept_loss_ms,
         reason: None,
     };
 
-    let refusal = world.order(accept(None)).expect_err("the loss was not accepted");
+    let refusal = world.command(accept(None)).expect_err("the loss was not accepted");
     assert!(refusal.why.contains("--accept-loss"), "{refusal}");
-    world.order(accept(Some(bound))).expect("the loss is accepted by name");
+    world.command(accept(Some(bound))).expect("the loss is accepted by name");
 
     assert_eq!(world.run_state().accepted, LossBound::AtMost(bound));
     assert!(is_running(&world, Step::ConsistencyPoint));
@@ -117,9 +121,13 @@ fn fenced_by_force() -> World {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: Reading::Up, api: Reading::Up, ceph: DOWN };
     world.run(20);
-    let force =
-        Order::Failover { force: true, reason: "Ceph is gone".into(), accept_unfenced: None, accept_loss_ms: None };
-    world.order(force).expect("force skips the verdict");
+    let force = OperatorCommand::Failover {
+        force: true,
+        reason: "Ceph is gone".into(),
+        accept_unfenced: None,
+        accept_loss_ms: None,
+    };
+    world.command(force).expect("force skips the verdict");
     world.second();
     world.confirm_fence();
     world
@@ -180,10 +188,10 @@ fn an_old_fence_is_confirmed_again_before_the_promote_if_the_site_is_reachable()
         let mut world = fenced_by_force();
         world.sees = Sees { web: DOWN, api, ceph: DOWN };
         world.play_until(Some(Step::Quiesce));
-        world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
+        world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
         world.done(Step::Quiesce);
         world.run(70);
-        world.order(Order::Resume).expect("it is paused");
+        world.command(OperatorCommand::Resume).expect("it is paused");
         world.run(3);
 
         assert_eq!(is_running(&world, Step::Fence), anew);
@@ -203,10 +211,10 @@ fn an_old_fence_does_not_allow_a_promote_if_the_site_writes_again() {
     let mut world = fenced_by_force();
     world.sees.web = DOWN;
     world.play_until(Some(Step::Quiesce));
-    world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
     world.done(Step::Quiesce);
     world.run(70);
-    world.order(Order::Resume).expect("it is paused");
+    world.command(OperatorCommand::Resume).expect("it is paused");
     world.run(3);
 
     world.done(Step::Fence);
@@ -221,10 +229,10 @@ fn without_a_confirmed_fence_the_loss_grows_until_the_promote() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     let read = world.run_state().bound.expect("it was read");
-    world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
     world.done(Step::Quiesce);
     world.run(300);
-    world.order(Order::Resume).expect("it is paused");
+    world.command(OperatorCommand::Resume).expect("it is paused");
 
     world.play_until(None);
 
@@ -287,11 +295,13 @@ fn force_skips_the_verdict_but_a_running_api_must_confirm_the_fence() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: Reading::Up, api: Reading::Up, ceph: DOWN };
     world.run(20);
-    let plain = Order::Failover { force: false, reason: "now".into(), accept_unfenced: None, accept_loss_ms: None };
-    assert!(world.order(plain).is_err());
+    let plain =
+        OperatorCommand::Failover { force: false, reason: "now".into(), accept_unfenced: None, accept_loss_ms: None };
+    assert!(world.command(plain).is_err());
     let accept_unfenced = Some("never mind".to_owned());
-    let force = Order::Failover { force: true, reason: "Ceph is gone".into(), accept_unfenced, accept_loss_ms: None };
-    world.order(force).expect("force skips the verdict");
+    let force =
+        OperatorCommand::Failover { force: true, reason: "Ceph is gone".into(), accept_unfenced, accept_loss_ms: None };
+    world.command(force).expect("force skips the verdict");
     world.second();
 
     world.done(Step::Fence);
@@ -305,8 +315,9 @@ fn fence_notes_pass_to_later_runs_until_the_site_has_fully_recovered() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: Reading::Up, api: Reading::Up, ceph: DOWN };
     world.run(20);
-    let force = || Order::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
-    world.order(force()).expect("force skips the verdict");
+    let force =
+        || OperatorCommand::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
+    world.command(force()).expect("force skips the verdict");
     world.second();
     let run = world.run_state().id;
     let (key, value) = ("forced".to_owned(), "pod a-1".to_owned());
@@ -315,7 +326,7 @@ fn fence_notes_pass_to_later_runs_until_the_site_has_fully_recovered() {
     world.play_until(None);
     assert!(matches!(ending(&world), Some(Ending::Stopped { .. })));
 
-    world.order(force()).expect("force skips the verdict");
+    world.command(force()).expect("force skips the verdict");
 
     assert_eq!(world.run_state().notes.get("fence/forced").map(String::as_str), Some("pod a-1"));
 
@@ -323,7 +334,7 @@ fn fence_notes_pass_to_later_runs_until_the_site_has_fully_recovered() {
     world.play_until(None);
     world.sees = Sees { web: Reading::Up, api: Reading::Up, ceph: Reading::Up };
     world.run(20);
-    world.order(force()).expect("force skips the verdict");
+    world.command(force()).expect("force skips the verdict");
 
     assert!(world.run_state().notes.is_empty(), "A was well since: its pods are others");
 }
@@ -333,8 +344,9 @@ fn snapshots_taken_by_a_fenced_site_keep_the_loss_bounded() {
     let mut world = World::healthy(policy());
     world.sees = Sees { web: DOWN, api: Reading::Up, ceph: Reading::Up };
     world.run(20);
-    let force = Order::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
-    world.order(force).expect("force skips the verdict");
+    let force =
+        OperatorCommand::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
+    world.command(force).expect("force skips the verdict");
     world.second();
     // One snapshot is seen by the probe, and the one after it by the step alone.
     world.newest += 1;
@@ -384,7 +396,9 @@ fn with_a_witness_that_says_down_the_loss_is_counted_to_the_last_sign_of_life_in
     let mut auto = policy();
     auto.pairs[0].mode = Mode::Auto;
     let mut world = World::healthy(auto);
-    world.order(Order::Pause { for_ms: Some(3_600_000), reason: "maintenance".into() }).expect("it can be paused");
+    world
+        .command(OperatorCommand::Pause { for_ms: Some(3_600_000), reason: "maintenance".into() })
+        .expect("it can be paused");
     (world.sees, world.witness) = (DEAD, Says::Down);
     world.run(3500);
     while world.durable().run.is_none() {
@@ -405,11 +419,14 @@ fn cancelling_a_forced_run_leaves_an_incomplete_failover_incomplete() {
     world.play_until(Some(Step::Promote));
     world.fail(Step::Promote, Failure::Permanent);
     let first = world.run_state().id;
-    world.order(Order::Abandon { run: first.clone(), reason: "it does not get on".into() }).expect("it is stuck");
+    world
+        .command(OperatorCommand::Abandon { run: first.clone(), reason: "it does not get on".into() })
+        .expect("it is stuck");
     world.sees.api = Reading::Up;
     world.run(5);
-    let order = Order::Failover { force: true, reason: "again".into(), accept_unfenced: None, accept_loss_ms: None };
-    world.order(order).expect("force goes on from half-way");
+    let command =
+        OperatorCommand::Failover { force: true, reason: "again".into(), accept_unfenced: None, accept_loss_ms: None };
+    world.command(command).expect("force goes on from half-way");
     world.second();
 
     world.done(Step::Fence);
@@ -453,7 +470,9 @@ fn a_copy_whose_age_becomes_unknown_cancels_the_run_unless_any_loss_was_accepted
         world.sees = DEAD;
         world.run(20);
         let (request, accept_unfenced) = (world.request().expect("it is open").id, Some("power is off".into()));
-        world.order(Order::Approve { request, accept_unfenced, accept_loss_ms, reason: None }).expect("it is good");
+        world
+            .command(OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms, reason: None })
+            .expect("it is good");
         world.second();
         world.done(Step::Fence);
 
@@ -482,7 +501,7 @@ fn a_fence_is_repeated_only_after_the_operator_has_retried() {
     world.run(200);
     assert_eq!(world.records(|r| matches!(r, Record::Retried { .. })), 0);
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     world.second();
 
     assert!(is_running(&world, Step::Fence));
@@ -525,8 +544,9 @@ fn a_forced_run_ignores_the_witness_if_its_own_probes_find_the_site_up() {
     let mut world = World::healthy(policy());
     (world.sees, world.witness) = (Sees { web: Reading::Up, api: DOWN, ceph: DOWN }, Says::Down);
     world.run(20);
-    let order = Order::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
-    world.order(order).expect("force skips the verdict");
+    let command =
+        OperatorCommand::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
+    world.command(command).expect("force skips the verdict");
     world.second();
 
     world.done(Step::Fence);
@@ -566,9 +586,9 @@ fn retried_after_another_outage(world: &mut World) -> StepInput {
     world.run(600);
     world.sent.clear();
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     world.run(5);
-    world.orders().pop().expect("it is sent, if only to read what is done")
+    world.inputs().pop().expect("it is sent, if only to read what is done")
 }
 
 #[test]
@@ -638,9 +658,9 @@ fn a_retried_promote_counts_the_writes_since_the_site_was_seen_up() {
     world.sees.web = Reading::Up;
     world.run(2);
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     world.run(5);
 
-    let again = world.orders().pop().expect("it is sent, to read what is done");
+    let again = world.inputs().pop().expect("it is sent, to read what is done");
     assert_eq!((again.step, again.start_before_ms), (Step::Promote, Some(0)), "nothing more may be begun");
 }

@@ -67,7 +67,7 @@ fn a_promote_that_was_seen_running_counts_as_having_promoted_its_image() {
     let (step, key, value) = (Step::Promote, "rbd/data".into(), "{}".into());
     world.event(Event::StepNoted { pair: PAIR, run: run.clone(), step, key, value, ticket: Ticket(900) });
     world.fail(Step::Promote, Failure::Permanent);
-    world.order(Order::Abandon { run, reason: "it does not get on".into() }).expect("it is stuck");
+    world.command(OperatorCommand::Abandon { run, reason: "it does not get on".into() }).expect("it is stuck");
     world.primary = true;
     world.run(3);
 
@@ -90,7 +90,7 @@ fn quiesce_notes_pass_to_later_runs_until_the_mirror_is_restored() {
     world.play_until(Some(Step::MirrorBack));
     world.fail(Step::MirrorBack, Failure::Permanent);
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "it does not get on".into() }).expect("it is stuck");
+    world.command(OperatorCommand::Abandon { run, reason: "it does not get on".into() }).expect("it is stuck");
     world.primary = true;
     world.restart();
     world.run(3);
@@ -117,7 +117,7 @@ fn an_image_that_is_a_copy_again_no_longer_counts_as_promoted() {
     world.play_until(Some(Step::Quiesce));
     world.fail(Step::Quiesce, Failure::Permanent);
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "not now".into() }).expect("nothing was promoted");
+    world.command(OperatorCommand::Abandon { run, reason: "not now".into() }).expect("nothing was promoted");
     world.play_until(None);
 
     world.primary = true;

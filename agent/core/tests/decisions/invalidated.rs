@@ -45,7 +45,7 @@ fn a_promote_sent_before_a_restart_starts_nothing_after_it() {
     world.restart();
     world.event(lease(&world, None));
     assert_eq!(
-        world.orders().iter().map(|o| (o.step, o.start_before_ms)).collect::<Vec<_>>(),
+        world.inputs().iter().map(|o| (o.step, o.start_before_ms)).collect::<Vec<_>>(),
         [(Step::Promote, Some(0))]
     );
     world.fail(Step::Promote, Failure::NotBegun);
@@ -163,7 +163,7 @@ fn a_crash_right_after_a_lease_change_does_not_keep_the_old_verify() {
     world.restart();
     world.run(3);
 
-    let begun: Vec<Step> = world.orders().iter().map(|order| order.step).collect();
+    let begun: Vec<Step> = world.inputs().iter().map(|input| input.step).collect();
     assert_eq!(begun, [Step::Verify]);
 }
 
@@ -217,8 +217,9 @@ fn a_forced_promote_after_a_restart_waits_for_a_reading_of_the_api_that_confirme
     let mut world = World::healthy(policy());
     world.sees = Sees { web: DOWN, api: Reading::Up, ceph: DOWN };
     world.run(20);
-    let order = Order::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
-    world.order(order).expect("A's API fences");
+    let command =
+        OperatorCommand::Failover { force: true, reason: "r".into(), accept_unfenced: None, accept_loss_ms: None };
+    world.command(command).expect("A's API fences");
     world.second();
     world.confirm_fence();
     world.play_until(Some(Step::Promote));
@@ -227,7 +228,7 @@ fn a_forced_promote_after_a_restart_waits_for_a_reading_of_the_api_that_confirme
 
     world.restart();
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     for event in [lease(&world, None), Event::Readiness { pair: PAIR, missing: vec![] }] {
         world.event(event);
     }

@@ -13,20 +13,24 @@ fn a_stale_copy_closes_the_gate_and_only_a_named_loss_opens_it() {
     let request = world.request().expect("it is asked, with its price");
     assert!(request.needs_loss_consent);
 
-    let refusal = world.order(approve(request.id.clone())).expect_err("the loss was not accepted");
+    let refusal = world.command(approve(request.id.clone())).expect_err("the loss was not accepted");
     assert!(refusal.why.contains("--accept-loss"), "{refusal}");
     let LossBound::AtMost(bound) = request.bound_at_expiry else { panic!("the bound is known") };
-    let too_little = Order::Approve {
+    let too_little = OperatorCommand::Approve {
         request: request.id.clone(),
         accept_unfenced: None,
         accept_loss_ms: Some(bound - 1),
         reason: None,
     };
-    assert!(world.order(too_little).is_err());
-    let enough =
-        Order::Approve { request: request.id, accept_unfenced: None, accept_loss_ms: Some(bound), reason: None };
+    assert!(world.command(too_little).is_err());
+    let enough = OperatorCommand::Approve {
+        request: request.id,
+        accept_unfenced: None,
+        accept_loss_ms: Some(bound),
+        reason: None,
+    };
 
-    world.order(enough).expect("the loss is accepted by name");
+    world.command(enough).expect("the loss is accepted by name");
 }
 
 #[test]
@@ -36,7 +40,7 @@ fn an_unlimited_loss_never_stands_for_an_unknown_one_of_images_that_have_snapsho
     let accept_unfenced = Some("power is off".into());
 
     world
-        .order(Order::Approve { request, accept_unfenced, accept_loss_ms: Some(ANY_LOSS), reason: None })
+        .command(OperatorCommand::Approve { request, accept_unfenced, accept_loss_ms: Some(ANY_LOSS), reason: None })
         .expect("the bound is known");
 
     assert_eq!(world.run_state().accepted, LossBound::AtMost(u64::MAX), "an infinite bound exceeds it");
@@ -51,9 +55,10 @@ fn an_unknown_loss_is_not_accepted_without_a_reason() {
     world.run(20);
     let request = world.request().expect("it is asked").id;
 
-    let order = Order::Approve { request, accept_unfenced: None, accept_loss_ms: Some(ANY_LOSS), reason: None };
+    let command =
+        OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: Some(ANY_LOSS), reason: None };
 
-    assert!(world.order(order).is_err());
+    assert!(world.command(command).is_err());
     assert_eq!(world.writes(), 0);
 }
 
@@ -244,9 +249,13 @@ fn a_wall_clock_that_is_set_back_over_a_reboot_leaves_a_loss_that_no_number_acce
     assert_eq!((world.view().bound, world.durable().clock_error_ms), (LossBound::Infinite, None));
     let request = world.request().expect("it is asked").id;
     let accept_loss_ms = Some(3_600_000);
-    let order =
-        Order::Approve { request, accept_unfenced: Some("power is off, says Bo".into()), accept_loss_ms, reason: None };
-    assert!(world.order(order).expect_err("no number accepts it").why.contains("--accept-loss unknown"));
+    let command = OperatorCommand::Approve {
+        request,
+        accept_unfenced: Some("power is off, says Bo".into()),
+        accept_loss_ms,
+        reason: None,
+    };
+    assert!(world.command(command).expect_err("no number accepts it").why.contains("--accept-loss unknown"));
 }
 
 #[test]
@@ -370,16 +379,17 @@ fn a_loss_that_is_unknown_for_lack_of_a_clock_comparison_names_cause_and_fix() {
     world.restart();
     world.run(20);
 
-    let order = Order::Failover { force: true, reason: "go".into(), accept_unfenced: None, accept_loss_ms: None };
-    let refused = world.order(order).expect_err("the loss is unknown").why;
+    let command =
+        OperatorCommand::Failover { force: true, reason: "go".into(), accept_unfenced: None, accept_loss_ms: None };
+    let refused = world.command(command).expect_err("the loss is unknown").why;
 
     assert!(refused.contains("another machine") && refused.contains("--accept-loss unknown"), "{refused}");
-    let order = Order::Failover {
+    let command = OperatorCommand::Failover {
         force: true,
         reason: "the site burns".into(),
         accept_unfenced: None,
         accept_loss_ms: Some(ANY_LOSS),
     };
-    world.order(order).expect("an operator can always decide");
+    world.command(command).expect("an operator can always decide");
     world.play_until(Some(Step::Verify));
 }

@@ -46,7 +46,7 @@ fn a_skipped_route_switch_is_ignored_until_the_route_has_pointed_to_the_active_s
     world.play_until(Some(Step::Route(0)));
     world.fail(Step::Route(0), Failure::Permanent);
     let run = world.run_state().id;
-    world.order(Order::Skip { run, step: Step::Route(0), reason: "by hand".into() }).expect("it is stuck");
+    world.command(OperatorCommand::Skip { run, step: Step::Route(0), reason: "by hand".into() }).expect("it is stuck");
     world.play_until(None);
     world.sees = ALIVE;
 
@@ -95,7 +95,7 @@ fn a_clone_that_was_deleted_does_not_keep_the_role_from_following_the_route() {
     false_alarm.run(4);
     let mut returned = taking_over_on_a_clone();
     returned.play_until(None);
-    returned.order(Order::Return { reason: "it is back".into() }).expect("it runs on a clone");
+    returned.command(OperatorCommand::Return { reason: "it is back".into() }).expect("it runs on a clone");
 
     for mut world in [false_alarm, returned] {
         world.sees = ALIVE;
@@ -116,11 +116,11 @@ fn a_kept_clone_is_not_forgotten_when_traffic_is_routed_to_it_again() {
     world.sees = ALIVE;
     world.run(5);
     world.play_until(None);
-    world.order(Order::Return { reason: "it is back".into() }).expect("it runs on a clone");
+    world.command(OperatorCommand::Return { reason: "it is back".into() }).expect("it runs on a clone");
     world.play_until(Some(Step::Discard));
     world.fail(Step::Discard, Failure::Permanent);
     world
-        .order(Order::Skip { run: world.run_state().id, step: Step::Discard, reason: "keep it".into() })
+        .command(OperatorCommand::Skip { run: world.run_state().id, step: Step::Discard, reason: "keep it".into() })
         .expect("it is stuck");
     world.play_until(None);
 

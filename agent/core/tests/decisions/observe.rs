@@ -7,12 +7,12 @@ use crate::common::*;
 #[test]
 fn observe_cancels_a_run_of_any_kind_and_only_undo_steps_follow() {
     let reason = || "planned".to_owned();
-    for (is_moved, order) in [
-        (false, Order::Drill { reason: reason() }),
-        (false, Order::Switchover { reason: reason(), at_wall_ms: None, promote: false }),
-        (false, Order::Reprotect { reason: reason(), set_aside: None }),
-        (true, Order::Return { reason: reason() }),
-        (true, Order::Stay { reason: reason() }),
+    for (is_moved, command) in [
+        (false, OperatorCommand::Drill { reason: reason() }),
+        (false, OperatorCommand::Switchover { reason: reason(), at_wall_ms: None, promote: false }),
+        (false, OperatorCommand::Reprotect { reason: reason(), set_aside: None }),
+        (true, OperatorCommand::Return { reason: reason() }),
+        (true, OperatorCommand::Stay { reason: reason() }),
     ] {
         let mut world = World::with_a_point(cloning());
         if is_moved {
@@ -21,16 +21,16 @@ fn observe_cancels_a_run_of_any_kind_and_only_undo_steps_follow() {
             world.approve().unwrap();
             world.play_until(None);
         }
-        world.order(order.clone()).unwrap();
+        world.command(command.clone()).unwrap();
 
         set_mode(&mut world, Mode::Observe);
         world.sent.clear();
         world.second();
         world.play_until(None);
 
-        assert_eq!(ending(&world), Some(Ending::Stopped { why: "mode is observe".into() }), "{order:?}");
+        assert_eq!(ending(&world), Some(Ending::Stopped { why: "mode is observe".into() }), "{command:?}");
         let undoes = |step| world.run_state().plan().rows.iter().any(|row| row.undone_by == Some(step));
-        assert!(world.orders().iter().all(|sent| undoes(sent.step)), "{order:?}: {:?}", world.orders());
+        assert!(world.inputs().iter().all(|sent| undoes(sent.step)), "{input:?}: {:?}", world.inputs());
     }
 }
 

@@ -122,18 +122,18 @@ fn once_the_clone_takes_writes_a_site_that_returns_stops_nothing() {
 
 #[test]
 fn a_drill_cleans_up_and_ends_at_once_when_an_outage_is_suspected() {
-    let drill = || Order::Drill { reason: "friday".into() };
-    let refusal = World::healthy(cloning()).order(drill()).expect_err("there is no recovery point");
+    let drill = || OperatorCommand::Drill { reason: "friday".into() };
+    let refusal = World::healthy(cloning()).command(drill()).expect_err("there is no recovery point");
     assert!(refusal.to_string().contains("there is no recovery point"), "{refusal}");
 
     let mut world = World::with_a_point(cloning());
-    world.order(drill()).expect("all is well");
+    world.command(drill()).expect("all is well");
     world.play_until(None);
     assert_eq!(begun(&world), [Step::Clone, Step::Start, Step::Check, Step::Discard, Step::Report]);
     assert!(world.durable().drill.is_some() && world.durable().role == Role::AtRemote);
 
     let mut world = World::with_a_point(cloning());
-    world.order(drill()).expect("all is well");
+    world.command(drill()).expect("all is well");
     world.second();
     world.sees = DEAD;
     world.run(4);
@@ -150,14 +150,15 @@ fn return_and_stay_work_after_a_clone_but_not_after_a_promote() {
     world.sees = ALIVE;
     world.run(5);
 
-    world.order(Order::Return { reason: "A is back".into() }).expect("the service runs on a clone");
+    world.command(OperatorCommand::Return { reason: "A is back".into() }).expect("the service runs on a clone");
     world.play_until(None);
 
     assert_eq!(world.durable().role, Role::AtRemote);
     let mut promoted = World::failing_over(policy());
     promoted.play_until(None);
-    for order in [Order::Return { reason: "back".into() }, Order::Stay { reason: "here".into() }] {
-        promoted.order(order).expect_err("nothing leads back from a promote");
+    for command in [OperatorCommand::Return { reason: "back".into() }, OperatorCommand::Stay { reason: "here".into() }]
+    {
+        promoted.command(command).expect_err("nothing leads back from a promote");
     }
 }
 
@@ -220,7 +221,9 @@ fn a_release_needs_an_operator_if_the_site_is_back_and_refuses_its_fence() {
 /// The active site is up, an operator has started a switchover, and the fence has ended.
 fn switching_over(confirmed: bool) -> World {
     let mut world = World::with_a_point(cloning());
-    world.order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false }).expect("A is up");
+    world
+        .command(OperatorCommand::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false })
+        .expect("A is up");
     assert!(is_running(&world, Step::Fence) && matches!(world.durable().role, Role::Moving { .. }));
     if confirmed {
         world.confirm_fence()
@@ -243,7 +246,7 @@ fn a_switchover_uses_a_last_recovery_point_and_can_return() {
     assert_eq!((&world.durable().role, world.durable().runs_on_a_clone()), (&Role::AtLocal, true));
     world.run(30);
     assert!(!world.pages().contains(&PageKind::OldPrimaryReturned), "A is up, as everybody knows");
-    world.order(Order::Return { reason: "done".into() }).expect("it runs on a clone");
+    world.command(OperatorCommand::Return { reason: "done".into() }).expect("it runs on a clone");
 }
 
 #[test]
@@ -260,14 +263,14 @@ fn a_service_that_cannot_be_made_read_only_is_not_moved() {
 fn a_planned_switchover_begins_at_its_time_once_and_may_be_dropped() {
     let mut world = World::with_a_point(cloning());
     let at = |world: &World, seconds: i64| Some(world.now.wall_ms + seconds * 1000);
-    let order = |at_wall_ms| Order::Switchover { reason: "tonight".into(), at_wall_ms, promote: false };
-    assert!(world.order(order(at(&world, -1))).is_err(), "that time is over");
-    world.order(order(at(&world, 20))).expect("A is up");
-    world.order(Order::CancelSwitchover { reason: "not tonight".into() }).expect("one is planned");
+    let command = |at_wall_ms| OperatorCommand::Switchover { reason: "tonight".into(), at_wall_ms, promote: false };
+    assert!(world.command(command(at(&world, -1))).is_err(), "that time is over");
+    world.command(command(at(&world, 20))).expect("A is up");
+    world.command(OperatorCommand::CancelSwitchover { reason: "not tonight".into() }).expect("one is planned");
     world.run(30);
     assert_eq!((begun(&world).len(), &world.durable().planned), (0, &None));
 
-    world.order(order(at(&world, 20))).expect("A is up");
+    world.command(command(at(&world, 20))).expect("A is up");
     world.run(15);
     world.restart();
     assert!(begun(&world).is_empty() && world.view().planned.is_some());
@@ -281,7 +284,9 @@ fn a_planned_switchover_begins_at_its_time_once_and_may_be_dropped() {
 fn a_planned_switchover_from_a_site_that_is_down_is_reported_and_not_started() {
     let mut world = World::with_a_point(cloning());
     let at_wall_ms = Some(world.now.wall_ms + 10_000);
-    world.order(Order::Switchover { reason: "tonight".into(), at_wall_ms, promote: false }).expect("A is up");
+    world
+        .command(OperatorCommand::Switchover { reason: "tonight".into(), at_wall_ms, promote: false })
+        .expect("A is up");
     world.sees = DEAD;
 
     world.run(75);
@@ -293,15 +298,18 @@ fn a_planned_switchover_from_a_site_that_is_down_is_reported_and_not_started() {
 #[test]
 fn reprotect_needs_another_active_site_and_consent_to_touch_the_image() {
     let mut world = World::with_a_point(cloning());
-    let order = |image: Option<&str>| Order::Reprotect { reason: "for good".into(), set_aside: image.map(Into::into) };
-    world.order(order(None)).expect("A is active");
+    let command = |image: Option<&str>| OperatorCommand::Reprotect {
+        reason: "for good".into(),
+        set_aside: image.map(Into::into),
+    };
+    world.command(command(None)).expect("A is active");
     world.fail(Step::Survey, Failure::Permanent);
     world.run(5);
     assert_eq!(begun(&world), [Step::Survey]);
     assert!(matches!(ending(&world), Some(Ending::Stopped { .. })));
 
-    world.order(order(Some("p/old"))).expect("A is active");
-    assert_eq!(world.orders().last().map(|order| order.notes[SET_ASIDE].clone()), Some("p/old".into()));
+    world.command(command(Some("p/old"))).expect("A is active");
+    assert_eq!(world.inputs().last().map(|input| input.notes[SET_ASIDE].clone()), Some("p/old".into()));
     world.play_until(None);
 
     let steps = begun(&world);
@@ -310,7 +318,7 @@ fn reprotect_needs_another_active_site_and_consent_to_touch_the_image() {
 
     let mut here = switching_over(true);
     here.play_until(None);
-    assert!(here.order(order(None)).is_err(), "this site is active");
+    assert!(here.command(command(None)).is_err(), "this site is active");
 }
 
 #[test]
@@ -324,7 +332,7 @@ fn a_recovery_point_with_a_damaged_database_gives_way_to_an_older_one() {
     world.play_until(Some(Step::Clone));
     world.run(12);
 
-    let again = world.orders().into_iter().rfind(|order| order.step == Step::Clone).expect("it is tried again");
+    let again = world.inputs().into_iter().rfind(|input| input.step == Step::Clone).expect("it is tried again");
     assert_eq!((again.notes.get(OLDER_THAN).map(String::as_str), again.attempt), (Some(point), 1));
     assert_eq!(world.request().map(|request| request.kind), Some(RunKind::Takeover));
     prepare(&mut world);

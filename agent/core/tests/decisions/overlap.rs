@@ -88,11 +88,11 @@ fn the_fence_does_not_wait_for_what_is_silent_only_if_that_was_accepted() {
     ] {
         let mut world = asked(Sees { web, ..FROZEN });
         let request = world.request().unwrap().id;
-        if is_accepted { world.approve() } else { world.order(approve(request)) }.unwrap();
+        if is_accepted { world.approve() } else { world.command(approve(request)) }.unwrap();
 
         world.second();
 
-        let fence = world.orders().into_iter().find(|order| order.step == Step::Fence).unwrap();
+        let fence = world.inputs().into_iter().find(|input| input.step == Step::Fence).unwrap();
         assert_eq!(fence.silent, expected);
     }
 }

@@ -15,15 +15,15 @@ fn a_refused_command_names_its_cause_and_starts_nothing() {
     let mut can_not_demote = moved_here(swapping());
     can_not_demote.reload(policy());
 
-    for (mut world, order, cause) in [
+    for (mut world, command, cause) in [
         (moved_here(cloning()), drill(), "nothing to drill"),
         (World::healthy(policy()), drill(), "set `takeover: clone`"),
         (after(|world| world.sees = DEAD), drill(), "an outage is suspected"),
-        (after(|world| drop(world.order(drill()))), drill(), "run nexus-1 is open"),
+        (after(|world| drop(world.command(drill()))), drill(), "run nexus-1 is open"),
         (after(|world| world.sees.web = DOWN), switchover(None), "must be up"),
         (after(|world| world.missing = vec!["no room".into()]), switchover(None), "gate readiness"),
         (moved_here(cloning()), switchover(None), "is active already"),
-        (with_a_point(), Order::CancelSwitchover { reason: "no".into() }, "no switchover is planned"),
+        (with_a_point(), OperatorCommand::CancelSwitchover { reason: "no".into() }, "no switchover is planned"),
         (
             after(|world| world.event(Event::RouteRead { pair: PAIR, leads: Some(Site::Remote), ttl_s: None })),
             return_command(),
@@ -33,7 +33,7 @@ fn a_refused_command_names_its_cause_and_starts_nothing() {
     ] {
         let before = runs(&world);
 
-        let refusal = world.order(order).expect_err(cause);
+        let refusal = world.command(command).expect_err(cause);
 
         assert!(refusal.why.contains(cause), "{refusal:?} is not about {cause}");
         assert_eq!(runs(&world), before, "{cause}");
@@ -44,28 +44,28 @@ fn a_refused_command_names_its_cause_and_starts_nothing() {
 fn a_service_that_has_returned_does_not_return_again() {
     for policy in [cloning(), swapping()] {
         let mut world = moved_here(policy);
-        assert_eq!(world.order(return_command()), Ok("run nexus-3 begins".into()));
+        assert_eq!(world.command(return_command()), Ok("run nexus-3 begins".into()));
         world.play_until(None);
 
-        world.order(return_command()).expect_err("it is back");
+        world.command(return_command()).expect_err("it is back");
     }
 }
 
 #[test]
 fn a_service_that_stays_can_no_longer_return() {
     let mut world = moved_here(cloning());
-    world.order(Order::Stay { reason: "for good".into() }).expect("it runs on a clone");
+    world.command(OperatorCommand::Stay { reason: "for good".into() }).expect("it runs on a clone");
     assert!(world.durable().runs_on_a_clone(), "not all data is copied yet");
 
     world.play_until(None);
 
-    world.order(return_command()).expect_err("the clone is a volume like any other");
+    world.command(return_command()).expect_err("the clone is a volume like any other");
 }
 
 #[test]
 fn a_return_knows_what_clone_and_fence_have_noted_and_nothing_else() {
     let mut world = World::with_a_point(cloning());
-    world.order(switchover(None)).expect("both sites are up");
+    world.command(switchover(None)).expect("both sites are up");
     world.note(Step::Fence, "it", "x");
     world.confirm_fence();
     for step in [Step::Clone, Step::Verify] {
@@ -74,7 +74,7 @@ fn a_return_knows_what_clone_and_fence_have_noted_and_nothing_else() {
     }
     world.play_until(None);
 
-    world.order(return_command()).expect("it runs on a clone");
+    world.command(return_command()).expect("it runs on a clone");
 
     assert_eq!(world.run_state().notes.into_keys().collect::<Vec<_>>(), ["clone/it", "fence/it"]);
 }
@@ -93,7 +93,7 @@ fn a_planned_switchover_waits_for_another_run_but_for_ten_minutes_at_most() {
         policy.pairs[0].plan.step_overdue = secs(3600);
         let mut world = World::with_a_point(policy);
         plan_in(&mut world, 1);
-        world.order(drill()).expect("all is well");
+        world.command(drill()).expect("all is well");
 
         world.run(1 + late);
         assert_eq!(world.pages().contains(&PageKind::Warning), last == RunKind::Drill, "{late}");
@@ -154,7 +154,7 @@ fn a_scheduled_drill_waits_for_a_recovery_point_and_a_healthy_site() {
 #[test]
 fn a_drill_measures_how_long_nexus_takes_until_it_is_checked() {
     let mut world = World::with_a_point(cloning());
-    world.order(drill()).expect("all is well");
+    world.command(drill()).expect("all is well");
     for step in [Step::Clone, Step::Start, Step::Check, Step::Discard] {
         world.run(2);
         world.done(step);
@@ -166,17 +166,19 @@ fn a_drill_measures_how_long_nexus_takes_until_it_is_checked() {
 
 #[test]
 fn an_abandoned_move_says_how_to_continue() {
-    for (mut world, order, words) in [
+    for (mut world, command, words) in [
         (World::with_a_point(cloning()), switchover(None), ["took uploads on the clone", "`understudy return` or"]),
         (moved_here(cloning()), return_command(), ["the route switch had started", "`understudy return` tries again"]),
         (moved_here(swapping()), return_command(), ["the route switch had started", "switch the route to it by hand"]),
     ] {
-        begin(&mut world, order);
+        begin(&mut world, command);
         world.play_until(Some(Step::Route(0)));
         world.fail(Step::Route(0), Failure::Permanent);
         world.sent.clear();
 
-        world.order(Order::Abandon { run: world.run_state().id, reason: "no DNS".into() }).expect("it is stuck");
+        world
+            .command(OperatorCommand::Abandon { run: world.run_state().id, reason: "no DNS".into() })
+            .expect("it is stuck");
 
         let told = format!("{:?}", world.sent);
         assert!(words.iter().all(|words| told.contains(words)), "{told}");
@@ -190,7 +192,7 @@ fn a_preflight_result_during_or_right_after_a_run_is_ignored() {
         world.event(Event::Tried { pair: PAIR, broken: vec!["a claim is in the way".into()] });
         !world.view().broken.is_empty()
     };
-    world.order(drill()).expect("all is well");
+    world.command(drill()).expect("all is well");
     assert!(!believed(&mut world));
 
     world.play_until(None);
@@ -227,29 +229,29 @@ fn moved_here(policy: Policy) -> World {
     world
 }
 
-fn begin(world: &mut World, order: Order) {
-    world.order(order).expect("both sites are up");
+fn begin(world: &mut World, command: OperatorCommand) {
+    world.command(command).expect("both sites are up");
     if world.run_state().kind == RunKind::Switchover {
         world.confirm_fence();
     }
 }
 
 fn plan_in(world: &mut World, seconds: i64) -> String {
-    world.order(switchover(Some(world.now.wall_ms + seconds * 1000))).expect("that time is to come")
+    world.command(switchover(Some(world.now.wall_ms + seconds * 1000))).expect("that time is to come")
 }
 
 fn runs(world: &World) -> usize {
     world.records(|record| matches!(record, Record::RunStarted { .. }))
 }
 
-fn drill() -> Order {
-    Order::Drill { reason: "friday".into() }
+fn drill() -> OperatorCommand {
+    OperatorCommand::Drill { reason: "friday".into() }
 }
 
-fn switchover(at_wall_ms: Option<i64>) -> Order {
-    Order::Switchover { reason: "maintenance".into(), at_wall_ms, promote: false }
+fn switchover(at_wall_ms: Option<i64>) -> OperatorCommand {
+    OperatorCommand::Switchover { reason: "maintenance".into(), at_wall_ms, promote: false }
 }
 
-fn return_command() -> Order {
-    Order::Return { reason: "done".into() }
+fn return_command() -> OperatorCommand {
+    OperatorCommand::Return { reason: "done".into() }
 }

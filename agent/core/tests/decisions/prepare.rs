@@ -9,8 +9,12 @@ type Change = fn(&mut World);
 fn a_recovery_point_needs_storage_that_answers_and_write_permission() {
     let cases: [(&str, Change, bool); 6] = [
         ("all is well", |_| {}, true),
-        ("a drill", |world| drop(world.order(Order::Drill { reason: "friday".into() })), true),
-        ("a reprotect", |world| drop(world.order(Order::Reprotect { reason: "anew".into(), set_aside: None })), false),
+        ("a drill", |world| drop(world.command(OperatorCommand::Drill { reason: "friday".into() })), true),
+        (
+            "a reprotect",
+            |world| drop(world.command(OperatorCommand::Reprotect { reason: "anew".into(), set_aside: None })),
+            false,
+        ),
         ("its storage is down", |world| world.sees.ceph = DOWN, false),
         ("no lease", |world| world.lease = false, false),
         ("observe", observe, false),
@@ -71,7 +75,7 @@ fn nothing_is_prepared_in_observe_or_if_the_settings_say_so() {
 fn a_preparation_is_removed_when_the_suspicion_ends_and_does_not_restart() {
     let deny: Change = |world| {
         let request = world.request().expect("it is open").id;
-        world.order(Order::Deny { request, reason: "no".into() }).expect("it is open");
+        world.command(OperatorCommand::Deny { request, reason: "no".into() }).expect("it is open");
     };
     let cases: [(Change, &str); 3] = [
         (deny, "an operator declined the failover"),
@@ -138,7 +142,7 @@ fn the_possible_loss_is_that_of_the_point_which_was_cloned() {
 #[test]
 fn a_clone_takes_no_writes_without_a_fence_proof() {
     let mut world = prepared();
-    world.order(approve(world.request().expect("it is open").id)).expect("it is good");
+    world.command(approve(world.request().expect("it is open").id)).expect("it is good");
     world.play_until(Some(Step::Fence));
 
     world.done(Step::Fence);
@@ -160,8 +164,8 @@ fn a_release_must_begin_at_once_unless_the_fence_is_confirmed() {
 
         fence(&mut world);
 
-        let order = world.orders().pop().expect("it goes on");
-        assert_eq!((order.step, order.start_before_ms), (Step::Release, within_ms.map(|ms| world.now.boot_ms + ms)));
+        let input = world.inputs().pop().expect("it goes on");
+        assert_eq!((input.step, input.start_before_ms), (Step::Release, within_ms.map(|ms| world.now.boot_ms + ms)));
     }
 }
 

@@ -14,7 +14,7 @@ fn protection(world: &World) -> Protection {
 
 fn drilled(policy: Policy) -> World {
     let mut world = World::with_a_point(policy);
-    world.order(Order::Drill { reason: "friday".into() }).expect("the pair is healthy");
+    world.command(OperatorCommand::Drill { reason: "friday".into() }).expect("the pair is healthy");
     world.play_until(None);
     world.run(2);
     world
@@ -56,7 +56,7 @@ fn a_pair_that_would_miss_a_target_is_at_risk() {
 #[test]
 fn what_keeps_a_failover_from_starting_is_a_risk() {
     let mut world = World::healthy(policy());
-    world.order(Order::Pause { for_ms: None, reason: "upgrade".into() }).expect("it is not paused");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "upgrade".into() }).expect("it is not paused");
     let paused = protection(&world);
     assert_eq!((paused.state, paused.next.as_deref()), (AtRisk, Some("understudy resume nexus")));
 
@@ -79,7 +79,7 @@ fn a_failover_goes_from_down_through_moving_to_unprotected_and_two_writers() {
     let (stuck, run) = (protection(&world), world.run_state().id);
     assert_eq!((stuck.state, stuck.next), (Down, Some(format!("understudy retry {run} deploy"))));
 
-    world.order(Order::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     world.play_until(None);
     world.standby = Reading::Up;
     world.run(30);

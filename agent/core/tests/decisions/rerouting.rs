@@ -15,7 +15,7 @@ fn asked() -> World {
 fn approve_request(world: &mut World) {
     let request = world.request().expect("an operator is asked");
     assert!(!request.needs_loss_consent, "nothing can be lost");
-    world.order(approve(request.id)).expect("a plain yes is enough");
+    world.command(approve(request.id)).expect("a plain yes is enough");
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn an_approval_routes_traffic_here_and_a_return_routes_it_back() {
 
     world.sees = ALIVE;
     world.run(20);
-    world.order(Order::Return { reason: "A is repaired".into() }).expect("users can be led back");
+    world.command(OperatorCommand::Return { reason: "A is repaired".into() }).expect("users can be led back");
     let steps: Vec<String> = world.run_state().steps.iter().map(|entry| entry.step.to_string()).collect();
     world.play_until(None);
 
@@ -102,8 +102,8 @@ fn a_restart_during_the_route_switch_resumes_it() {
 fn what_moves_data_is_refused() {
     let mut world = World::healthy(routed());
 
-    for order in [Order::Drill { reason: "try".into() }, Order::Stay { reason: "stay".into() }] {
-        let refusal = world.order(order).expect_err("there is no data");
+    for command in [OperatorCommand::Drill { reason: "try".into() }, OperatorCommand::Stay { reason: "stay".into() }] {
+        let refusal = world.command(command).expect_err("there is no data");
 
         assert!(refusal.why.contains("moves no data"), "{}", refusal.why);
     }

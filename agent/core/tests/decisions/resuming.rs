@@ -35,7 +35,7 @@ fn forget_all_after_the_recheck(world: &mut World) {
 }
 
 fn steps_sent(world: &World) -> Vec<Step> {
-    world.orders().iter().map(|order| order.step).collect()
+    world.inputs().iter().map(|input| input.step).collect()
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn an_interrupted_quiesce_is_undone_if_the_site_came_back_meanwhile() {
 fn a_cancelled_run_resumes_only_its_rollback() {
     let mut world = World::failing_over(policy());
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "A is back".into() }).expect("it can still be");
+    world.command(OperatorCommand::Abandon { run, reason: "A is back".into() }).expect("it can still be");
     assert!(is_running(&world, Step::Fence), "what is under way ends first");
 
     restart_after(&mut world, 60, DEAD);
@@ -97,7 +97,7 @@ fn a_rollback_resumes_after_a_restart() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Quiesce));
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "A is back".into() }).expect("it can still be");
+    world.command(OperatorCommand::Abandon { run, reason: "A is back".into() }).expect("it can still be");
     world.done(Step::Quiesce);
     assert!(is_running(&world, Step::MirrorBack));
 
@@ -109,13 +109,13 @@ fn a_rollback_resumes_after_a_restart() {
 #[test]
 fn a_step_that_became_overdue_before_resuming_waits_for_an_operator() {
     let mut world = World::failing_over(policy());
-    world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
     restart_after(&mut world, 10, DEAD);
     world.run(120);
     assert!(matches!(world.status(Step::Fence), StepStatus::Stuck { .. }));
     assert!(world.pages().contains(&PageKind::Stuck));
 
-    world.order(Order::Resume).expect("it is paused");
+    world.command(OperatorCommand::Resume).expect("it is paused");
     world.run(10);
 
     assert_eq!(steps_sent(&world), []);
@@ -124,13 +124,13 @@ fn a_step_that_became_overdue_before_resuming_waits_for_an_operator() {
 #[test]
 fn an_overdue_step_does_not_end_twice_when_the_run_is_abandoned() {
     let mut world = World::failing_over(policy());
-    world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be");
     restart_after(&mut world, 5, DEAD);
     world.run(120);
     assert!(is_stuck(&world, Step::Fence));
 
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "too late".into() }).expect("it can still be");
+    world.command(OperatorCommand::Abandon { run, reason: "too late".into() }).expect("it can still be");
 
     let ends = world.records(|record| matches!(record, Record::Outcome { step: Step::Fence, .. }));
     assert_eq!(ends, 0, "nobody has heard of it");
@@ -143,7 +143,7 @@ fn a_reading_from_before_a_pause_passes_no_recheck_after_it() {
     world.play_until(Some(Step::Quiesce));
     world.done(Step::Quiesce);
     assert!(is_running(&world, Step::PromoteRecheck));
-    world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
     world.second();
 
     // Every probe except that of Ceph is read again.
@@ -156,7 +156,7 @@ fn a_reading_from_before_a_pause_passes_no_recheck_after_it() {
             world.event(Event::Read { pair: PAIR, probe, observation: world.observe(DOWN) });
         }
     }
-    world.order(Order::Resume).expect("it is paused");
+    world.command(OperatorCommand::Resume).expect("it is paused");
 
     assert_eq!(world.status(Step::Promote), StepStatus::Pending);
 }
@@ -165,19 +165,19 @@ fn a_reading_from_before_a_pause_passes_no_recheck_after_it() {
 fn a_promote_that_never_started_is_rechecked_before_its_retry() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
-    let first = world.orders().pop().expect("it was sent").start_before_ms.expect("a promote has a limit");
+    let first = world.inputs().pop().expect("it was sent").start_before_ms.expect("a promote has a limit");
     assert!(first > world.now.boot_ms);
 
     restart_after(&mut world, 60, DEAD);
-    let order = world.orders().pop().expect("an earlier try may live: it is looked for at once");
-    assert!(order.resumed && order.start_before_ms.expect("a limit") < world.now.boot_ms, "{order:?}");
+    let input = world.inputs().pop().expect("an earlier try may live: it is looked for at once");
+    assert!(input.resumed && input.start_before_ms.expect("a limit") < world.now.boot_ms, "{input:?}");
     world.fail(Step::Promote, Failure::NotBegun);
     assert!(!is_running(&world, Step::Promote), "the recheck comes first");
     world.run(5);
 
-    let order = world.orders().pop().expect("it is tried again");
-    assert_eq!((order.step, order.attempt), (Step::Promote, 2));
-    assert!(order.start_before_ms > Some(world.now.boot_ms));
+    let input = world.inputs().pop().expect("it is tried again");
+    assert_eq!((input.step, input.attempt), (Step::Promote, 2));
+    assert!(input.start_before_ms > Some(world.now.boot_ms));
 }
 
 #[test]
@@ -220,7 +220,7 @@ fn a_promote_refused_before_it_started_can_be_rolled_back() {
     assert!(world.pages().contains(&PageKind::Stuck));
     assert_eq!(world.records(|r| matches!(r, Record::Retried { .. })), 0);
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     world.run(3);
     assert!(is_running(&world, Step::Promote), "rechecked, and begun");
     world.fail(Step::Promote, Failure::Refused);
@@ -292,13 +292,13 @@ fn an_answer_after_the_expiry_is_refused_even_before_the_next_tick() {
     world.run(left / 1000 - 1);
 
     world.now = world.now + secs(1);
-    let late = Order::Approve {
+    let late = OperatorCommand::Approve {
         request: request.id,
         accept_unfenced: Some("power is off".into()),
         accept_loss_ms: None,
         reason: None,
     };
-    world.order(late).expect_err("it has expired");
+    world.command(late).expect_err("it has expired");
 
     assert!(world.run_state().unfenced.is_none());
 }
@@ -376,9 +376,9 @@ fn an_interrupted_step_reads_the_actual_state_after_a_restart() {
     world.restart();
     world.second();
 
-    let orders = world.orders();
-    assert_eq!(orders.len(), 1);
-    assert_eq!((orders[0].step, orders[0].attempt, orders[0].resumed), (Step::Promote, 1, true));
+    let inputs = world.inputs();
+    assert_eq!(inputs.len(), 1);
+    assert_eq!((inputs[0].step, inputs[0].attempt, inputs[0].resumed), (Step::Promote, 1, true));
 }
 
 #[test]
@@ -389,11 +389,11 @@ fn a_restart_waits_for_the_lease_before_it_goes_on() {
 
     world.restart();
     world.run(5);
-    assert_eq!(world.orders(), []);
+    assert_eq!(world.inputs(), []);
     world.lease = true;
     world.second();
 
-    assert_eq!(world.orders().len(), 1);
+    assert_eq!(world.inputs().len(), 1);
 }
 
 /// Only a reading can show whether a promotion has started, and reading needs no write permission.
@@ -401,19 +401,19 @@ fn a_restart_waits_for_the_lease_before_it_goes_on() {
 fn a_promote_that_never_started_before_a_restart_can_be_rolled_back_after_any_pause() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
-    world.order(Order::Pause { for_ms: None, reason: "who is at it?".into() }).expect("it is not paused");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "who is at it?".into() }).expect("it is not paused");
     (world.lease, world.sent) = (false, vec![]);
 
     world.restart();
     world.run(600);
-    assert!(is_stuck(&world, Step::Promote) && world.orders().is_empty(), "B cannot be read");
+    assert!(is_stuck(&world, Step::Promote) && world.inputs().is_empty(), "B cannot be read");
     world.lease = true;
     world.second();
-    assert_eq!(world.orders().iter().map(|o| o.start_before_ms).collect::<Vec<_>>(), [Some(0)], "it is only looked at");
+    assert_eq!(world.inputs().iter().map(|o| o.start_before_ms).collect::<Vec<_>>(), [Some(0)], "it is only looked at");
     world.fail(Step::Promote, Failure::NotBegun);
     world.sees = ALIVE;
     world.run(10);
-    world.order(Order::Resume).expect("it is paused");
+    world.command(OperatorCommand::Resume).expect("it is paused");
     world.play_until(None);
 
     assert_eq!(world.durable().role, Role::AtRemote);
@@ -428,7 +428,7 @@ fn an_overdue_promote_is_checked_after_a_restart_and_when_a_retry_was_held_back(
         assert!(is_stuck(&world, Step::Promote), "it is overdue");
         world
     };
-    let looks = |world: &World| world.orders().iter().map(|o| (o.attempt, o.start_before_ms)).collect::<Vec<_>>();
+    let looks = |world: &World| world.inputs().iter().map(|o| (o.attempt, o.start_before_ms)).collect::<Vec<_>>();
 
     let mut restarted = overdue();
     restarted.sent.clear();
@@ -437,16 +437,16 @@ fn an_overdue_promote_is_checked_after_a_restart_and_when_a_retry_was_held_back(
     assert_eq!(looks(&restarted), [(1, Some(0))]);
 
     let mut held = overdue();
-    held.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it is not paused");
+    held.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it is not paused");
     let run = held.run_state().id;
-    held.order(Order::Retry { run, step: None }).expect("it is stuck");
+    held.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     held.end(Step::Promote, 1, StepResult::Failed { failure: Failure::NotBegun, message: "too late".into() });
     held.sees = ALIVE;
     held.sent.clear();
     held.run(2);
     assert_eq!(looks(&held), [(1, Some(0))]);
     held.fail(Step::Promote, Failure::NotBegun);
-    held.order(Order::Resume).expect("it is paused");
+    held.command(OperatorCommand::Resume).expect("it is paused");
     held.run(2);
     held.play_until(None);
     assert_eq!(held.durable().role, Role::AtRemote);
@@ -591,13 +591,13 @@ fn a_switch_that_cannot_be_read_back_is_not_resent_without_an_operator() {
     assert!(!steps_sent(&world).contains(&step));
 
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: Some(step) }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: Some(step) }).expect("it is stuck");
     world.run(5);
     world.play_until(Some(step));
 
-    let order = world.orders().pop().expect("the human ordered it");
-    let note = &order.notes[&format!("{step}/{}", SentUnread::KEY)];
-    assert!(!SentUnread::needs_operator(note, order.attempt), "one retry is enough: {note:?} in try {}", order.attempt);
+    let input = world.inputs().pop().expect("the human ordered it");
+    let note = &input.notes[&format!("{step}/{}", SentUnread::KEY)];
+    assert!(!SentUnread::needs_operator(note, input.attempt), "one retry is enough: {note:?} in try {}", input.attempt);
 }
 
 #[test]
@@ -628,7 +628,7 @@ fn a_promote_retry_right_after_a_restart_waits_for_a_reading_of_the_site() {
     let run = world.run_state().id;
 
     restart_after(&mut world, 60, ALIVE);
-    world.order(Order::Retry { run, step: Some(Step::Promote) }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: Some(Step::Promote) }).expect("it is stuck");
     assert_eq!(steps_sent(&world), []);
     world.run(5);
 
@@ -642,13 +642,13 @@ fn a_retried_promote_starts_nothing_new_after_a_restart() {
     world.play_until(Some(Step::Promote));
     world.fail(Step::Promote, Failure::Permanent);
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: Some(Step::Promote) }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: Some(Step::Promote) }).expect("it is stuck");
     world.second();
-    let order = world.orders().pop().expect("it is tried again");
-    assert!(order.start_before_ms > Some(world.now.boot_ms), "a human ordered it just now");
+    let input = world.inputs().pop().expect("it is tried again");
+    assert!(input.start_before_ms > Some(world.now.boot_ms), "a human ordered it just now");
 
     restart_after(&mut world, 60, ALIVE);
-    let order = world.orders().pop().expect("what may live is looked for");
+    let input = world.inputs().pop().expect("what may live is looked for");
 
-    assert!(order.start_before_ms < Some(world.now.boot_ms), "{order:?}");
+    assert!(input.start_before_ms < Some(world.now.boot_ms), "{input:?}");
 }

@@ -74,7 +74,7 @@ fn a_serving_old_site_is_reported_during_an_incomplete_failover() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Deploy));
     let run = world.run_state().id;
-    world.order(Order::Abandon { run, reason: "by hand".into() }).expect("it can be");
+    world.command(OperatorCommand::Abandon { run, reason: "by hand".into() }).expect("it can be");
     world.restart();
     world.run(10);
     assert_eq!(reported(&world), 0);

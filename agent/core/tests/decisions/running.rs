@@ -100,7 +100,7 @@ fn a_promote_is_never_retried_automatically() {
         world.run(20);
 
         assert!(is_stuck(&world, Step::Promote));
-        assert_eq!(world.orders().iter().filter(|o| o.step == Step::Promote).count(), 1);
+        assert_eq!(world.inputs().iter().filter(|o| o.step == Step::Promote).count(), 1);
         assert!(world.pages().contains(&PageKind::Stuck));
     }
 }
@@ -116,11 +116,11 @@ fn an_overdue_promote_is_stuck_and_paged_and_its_late_end_waits_for_an_operator(
     world.end(Step::Promote, 1, StepResult::Done { detail: "promoted".into(), finding: Finding::Nothing });
     assert!(is_stuck(&world, Step::Promote));
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     world.second();
 
-    let order = world.orders().pop().expect("it is run again");
-    assert_eq!((order.step, order.attempt, order.resumed), (Step::Promote, 2, true));
+    let input = world.inputs().pop().expect("it is run again");
+    assert_eq!((input.step, input.attempt, input.resumed), (Step::Promote, 2, true));
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn attempts_are_bounded_and_each_retry_reads_the_actual_state() {
         world.run(10);
     }
 
-    let tries: Vec<_> = world.orders().into_iter().filter(|o| o.step == Step::Deploy).collect();
+    let tries: Vec<_> = world.inputs().into_iter().filter(|o| o.step == Step::Deploy).collect();
     assert_eq!(tries.iter().map(|o| o.resumed).collect::<Vec<_>>(), [false, true, true]);
     assert!(tries.iter().all(|o| o.key == tries[0].key));
     assert!(is_stuck(&world, Step::Deploy));
@@ -156,7 +156,7 @@ fn a_stuck_step_stops_its_successors_and_the_run_does_not_report_success() {
 fn safety_steps_cannot_be_skipped_and_others_only_when_stuck() {
     let mut world = World::failing_over(policy());
     let run = world.run_state().id;
-    let skip = |step| Order::Skip { run: run.clone(), step, reason: "I say so".into() };
+    let skip = |step| OperatorCommand::Skip { run: run.clone(), step, reason: "I say so".into() };
     for step in [
         Step::Recheck,
         Step::Fence,
@@ -167,14 +167,14 @@ fn safety_steps_cannot_be_skipped_and_others_only_when_stuck() {
         Step::Promote,
         Step::Verify,
     ] {
-        let refused = world.order(skip(step)).expect_err("it may not be skipped").to_string();
+        let refused = world.command(skip(step)).expect_err("it may not be skipped").to_string();
         assert!(refused.ends_with("can not be skipped: the safety of the data depends on it"), "{step}: {refused}");
     }
     world.play_until(Some(Step::UndoPoint));
-    assert!(world.order(skip(Step::UndoPoint)).is_err(), "it is under way");
+    assert!(world.command(skip(Step::UndoPoint)).is_err(), "it is under way");
     world.fail(Step::UndoPoint, Failure::Permanent);
 
-    world.order(skip(Step::UndoPoint)).expect("it is stuck and may be skipped");
+    world.command(skip(Step::UndoPoint)).expect("it is stuck and may be skipped");
     world.play_until(None);
 
     assert_eq!(ending(&world), Some(Ending::Succeeded));
@@ -197,7 +197,7 @@ fn a_route_step_expires_with_its_verification() {
     let StepStatus::Done { at, .. } = world.status(Step::Verify) else { panic!("it is verified") };
     let until = (at + world.policy.pairs[0].plan.verify_valid).boot_ms;
 
-    let last = |world: &World| world.orders().pop().map(|order| (order.step, order.start_before_ms));
+    let last = |world: &World| world.inputs().pop().map(|input| (input.step, input.start_before_ms));
     assert_eq!(last(&world), Some((Step::Route(0), Some(until))));
 
     world.restart();
@@ -213,7 +213,7 @@ fn a_route_is_not_switched_on_an_old_verification() {
     world.run(90);
     let run = world.run_state().id;
 
-    world.order(Order::Retry { run, step: Some(Step::Route(0)) }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: Some(Step::Route(0)) }).expect("it is stuck");
     world.second();
 
     assert!(is_running(&world, Step::Verify), "{:?}", world.status(Step::Verify));
@@ -227,7 +227,7 @@ fn abandon_before_the_promote_restores_the_mirror() {
     world.play_until(Some(Step::Quiesce));
     let run = world.run_state().id;
 
-    world.order(Order::Abandon { run, reason: "A will be back".into() }).expect("it can still be");
+    world.command(OperatorCommand::Abandon { run, reason: "A will be back".into() }).expect("it can still be");
     world.play_until(None);
 
     assert!(matches!(world.status(Step::MirrorBack), StepStatus::Done { .. }));
@@ -240,7 +240,7 @@ fn abandon_after_the_promote_leaves_the_failover_incomplete_and_pages() {
     world.play_until(Some(Step::Deploy));
     let run = world.run_state().id;
 
-    world.order(Order::Abandon { run, reason: "by hand".into() }).expect("it can be");
+    world.command(OperatorCommand::Abandon { run, reason: "by hand".into() }).expect("it can be");
     world.run(60);
 
     assert!(matches!(world.durable().role, Role::Moving { .. }));
@@ -257,7 +257,7 @@ fn abandon_says_what_to_remove_before_another_run_can_succeed() {
         world.play_until(Some(Step::Deploy));
         let run = world.run_state().id;
 
-        let answer = world.order(Order::Abandon { run, reason: "by hand".into() }).expect("it can be");
+        let answer = world.command(OperatorCommand::Abandon { run, reason: "by hand".into() }).expect("it can be");
 
         let gate = world.view().gates.into_iter().find(|gate| gate.gate == Gate::Role).expect("it is asked");
         for said in [answer, gate.value] {
@@ -273,13 +273,13 @@ fn a_running_promote_cannot_be_abandoned() {
     world.play_until(Some(Step::Promote));
     let run = world.run_state().id;
 
-    assert!(world.order(Order::Abandon { run, reason: "stop".into() }).is_err());
+    assert!(world.command(OperatorCommand::Abandon { run, reason: "stop".into() }).is_err());
 }
 
 #[test]
 fn a_pause_lets_the_running_step_end_and_records_no_new_intent() {
     let mut world = World::failing_over(policy());
-    world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
     let intents = world.records(|r| matches!(r, Record::Intent { .. }));
 
     world.done(Step::Fence);
@@ -288,7 +288,7 @@ fn a_pause_lets_the_running_step_end_and_records_no_new_intent() {
     world.run(30);
     assert_eq!(world.records(|r| matches!(r, Record::Intent { .. })), intents);
 
-    world.order(Order::Resume).expect("it is paused");
+    world.command(OperatorCommand::Resume).expect("it is paused");
     world.run(2);
     assert!(is_running(&world, Step::ConsistencyPoint));
 }
@@ -309,7 +309,7 @@ fn note(world: &mut World, step: Step) -> bool {
 fn a_note_is_refused_while_paused_so_that_nothing_is_sent() {
     let mut world = World::failing_over(policy());
     assert!(note(&mut world, Step::Fence));
-    world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
 
     assert!(!note(&mut world, Step::Fence));
 }
@@ -318,7 +318,7 @@ fn a_note_is_refused_while_paused_so_that_nothing_is_sent() {
 fn the_process_of_a_promote_is_noted_while_paused_since_it_runs_already() {
     let mut world = World::failing_over(policy());
     world.play_until(Some(Step::Promote));
-    world.order(Order::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
+    world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
 
     assert!(note(&mut world, Step::Promote));
 }
@@ -340,7 +340,7 @@ fn every_write_of_a_run_carries_its_epoch_and_each_change_of_role_raises_it() {
     let epoch = world.run_state().epoch;
     world.play_until(None);
 
-    assert!(world.orders().iter().all(|o| o.epoch == epoch));
+    assert!(world.inputs().iter().all(|o| o.epoch == epoch));
     assert!(world.durable().epoch > epoch);
 }
 
@@ -354,7 +354,7 @@ fn writes_get_a_new_epoch_after_another_lease_holder() {
     world.sent.clear();
     world.play_until(None);
 
-    assert!(world.orders().iter().all(|o| o.epoch == before + 4), "of those that are sent from here on");
+    assert!(world.inputs().iter().all(|o| o.epoch == before + 4), "of those that are sent from here on");
     let led = |r: &Record| matches!(r, Record::LeaseTakenOver { epoch, .. } if *epoch == before + 4);
     assert_eq!(world.journal.iter().filter(|(_, r)| led(r)).count(), 1);
     assert!(world.durable().epoch > before + 4);
@@ -372,7 +372,7 @@ fn verify_is_repeated_before_the_route_switch_after_another_lease_holder() {
     world.event(Event::Lease { pair: PAIR, until_ms, holder: None, epoch });
     world.run(3);
 
-    let begun: Vec<Step> = world.orders().iter().map(|order| order.step).collect();
+    let begun: Vec<Step> = world.inputs().iter().map(|input| input.step).collect();
     assert_eq!(begun, [Step::Verify]);
 }
 
@@ -450,9 +450,10 @@ fn after_the_failover_this_site_is_monitored() {
 fn with_this_site_active_even_force_starts_no_other_failover() {
     let mut world = World::failing_over(policy());
     world.play_until(None);
-    let force = Order::Failover { force: true, reason: "again".into(), accept_unfenced: None, accept_loss_ms: None };
+    let force =
+        OperatorCommand::Failover { force: true, reason: "again".into(), accept_unfenced: None, accept_loss_ms: None };
 
-    let refusal = world.order(force).expect_err("there is nowhere to fail over to");
+    let refusal = world.command(force).expect_err("there is nowhere to fail over to");
 
     assert!(refusal.why.contains("this site is active"), "{refusal}");
 }
@@ -498,14 +499,14 @@ fn a_retried_promote_pages_and_waits_if_the_site_came_back() {
     world.fail(Step::Promote, Failure::Permanent);
     world.sees = ALIVE;
     world.run(2);
-    let (orders, pages) = (world.orders().len(), world.pages().len());
+    let (inputs, pages) = (world.inputs().len(), world.pages().len());
 
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     world.run(5);
 
     assert!(matches!(world.status(Step::Promote), StepStatus::Stuck { .. }), "{:?}", world.status(Step::Promote));
-    assert_eq!(world.orders().len(), orders, "nothing is sent");
+    assert_eq!(world.inputs().len(), inputs, "nothing is sent");
     assert!(world.pages()[pages..].contains(&PageKind::Stuck), "{:?}", world.pages());
 }
 
@@ -522,7 +523,7 @@ fn a_retried_promote_pages_and_waits_without_its_witness() {
     world.run(10);
 
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     world.run(5);
 
     assert!(matches!(world.status(Step::Promote), StepStatus::Stuck { .. }), "{:?}", world.status(Step::Promote));
@@ -537,19 +538,19 @@ fn tried_again_after(seconds: u64) -> World {
     world.run(10);
     world.sent.clear();
     let run = world.run_state().id;
-    world.order(Order::Retry { run, step: None }).expect("it is stuck");
+    world.command(OperatorCommand::Retry { run, step: None }).expect("it is stuck");
     world
 }
 
 #[test]
 fn a_retried_promote_waits_for_new_readings() {
     let mut world = tried_again_after(0);
-    assert!(world.orders().is_empty(), "nobody has looked at A");
+    assert!(world.inputs().is_empty(), "nobody has looked at A");
 
     world.second();
 
-    let order = world.orders().pop().expect("A is still dead");
-    assert!(order.start_before_ms > Some(world.now.boot_ms));
+    let input = world.inputs().pop().expect("A is still dead");
+    assert!(input.start_before_ms > Some(world.now.boot_ms));
 }
 
 #[test]
@@ -557,8 +558,8 @@ fn a_retried_promote_starts_nothing_new_beyond_the_accepted_loss() {
     let mut world = tried_again_after(3600);
     world.second();
 
-    let order = world.orders().pop().expect("what lives is waited for, and what is done is read");
-    assert_eq!((order.step, order.start_before_ms), (Step::Promote, Some(0)));
+    let input = world.inputs().pop().expect("what lives is waited for, and what is done is read");
+    assert_eq!((input.step, input.start_before_ms), (Step::Promote, Some(0)));
     world.sent.clear();
     world.fail(Step::Promote, Failure::Permanent);
     let reported = |c: &Command| matches!(c, Command::Notify { notice: Notice::Page { message, .. }, .. } if message.contains("--force"));

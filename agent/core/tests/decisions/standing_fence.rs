@@ -82,7 +82,7 @@ fn a_clone_has_no_copy_so_that_only_the_route_keeps_the_old_site_from_being_fenc
 #[test]
 fn a_pause_and_observe_stop_the_fence_and_the_alert_says_so() {
     let (mut paused, mut observing) = (promoted(), promoted());
-    paused.order(Order::Pause { for_ms: None, reason: "I need it".into() }).unwrap();
+    paused.command(OperatorCommand::Pause { for_ms: None, reason: "I need it".into() }).unwrap();
     let mut policy = observing.policy.clone();
     policy.pairs[0].mode = Mode::Observe;
     observing.reload(policy);
@@ -118,7 +118,7 @@ fn the_fence_stands_after_a_restart_and_ends_with_a_return() {
     assert_eq!(fences(&world), 1);
 
     world.sees = ALIVE;
-    world.order(Order::Return { reason: "it is repaired".into() }).unwrap();
+    world.command(OperatorCommand::Return { reason: "it is repaired".into() }).unwrap();
     world.play_until(Some(Step::Verify));
     read(&mut world, TWO_WRITERS);
 
@@ -155,7 +155,9 @@ fn taken_over() -> World {
 
 fn switched_over() -> World {
     let mut world = World::with_a_point(fencing(cloning()));
-    world.order(Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false }).unwrap();
+    world
+        .command(OperatorCommand::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false })
+        .unwrap();
     world.confirm_fence();
     finished(world)
 }

@@ -5,19 +5,19 @@ use crate::common::*;
 use understudy_core::*;
 
 /// The run has just begun.
-fn ordered(kind: RunKind) -> World {
+fn commanded(kind: RunKind) -> World {
     let mut world = World::healthy(swapping());
-    world.order(switchover()).expect("both sites are up");
+    world.command(switchover()).expect("both sites are up");
     if kind.is_return() {
         world.play_until(None);
-        world.order(Order::Return { reason: "done".into() }).expect("it was moved here");
+        world.command(OperatorCommand::Return { reason: "done".into() }).expect("it was moved here");
     }
     assert_eq!(world.run_state().kind, kind);
     world
 }
 
-fn switchover() -> Order {
-    Order::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false }
+fn switchover() -> OperatorCommand {
+    OperatorCommand::Switchover { reason: "maintenance".into(), at_wall_ms: None, promote: false }
 }
 
 /// Each step of both directions, with the roles before and after the run.
@@ -34,7 +34,7 @@ fn every_step() -> impl Iterator<Item = (RunKind, Step, [Role; 2])> {
 #[test]
 fn a_restart_in_any_step_completes_the_move_without_a_page() {
     for (kind, step, [_, after]) in every_step() {
-        let mut world = ordered(kind);
+        let mut world = commanded(kind);
         world.play_until(Some(step));
 
         world.restart();
@@ -48,7 +48,7 @@ fn a_restart_in_any_step_completes_the_move_without_a_page() {
 
 #[test]
 fn after_a_return_nexus_counts_as_down_only_when_it_is_read_so_again() {
-    let mut world = ordered(RunKind::ReturnByPromote);
+    let mut world = commanded(RunKind::ReturnByPromote);
     (world.sees.web, world.standby) = (DOWN, Reading::Up);
     world.run(5);
 
@@ -64,7 +64,7 @@ fn after_a_return_nexus_counts_as_down_only_when_it_is_read_so_again() {
 #[test]
 fn a_failure_rolls_back_until_the_route_switch_and_waits_for_an_operator_afterwards() {
     for (kind, step, [before, _]) in every_step() {
-        let mut world = ordered(kind);
+        let mut world = commanded(kind);
         world.play_until(Some(step));
 
         world.fail(step, Failure::Permanent);
@@ -88,7 +88,7 @@ fn a_failure_rolls_back_until_the_route_switch_and_waits_for_an_operator_afterwa
 
 #[test]
 fn a_site_lost_during_the_move_is_failed_over_although_the_rollback_is_stuck() {
-    let mut world = ordered(RunKind::SwitchoverByPromote);
+    let mut world = commanded(RunKind::SwitchoverByPromote);
     world.play_until(Some(Step::Demote));
     world.sees = DEAD;
     world.fail(Step::Demote, Failure::Permanent);
@@ -104,14 +104,14 @@ fn a_site_lost_during_the_move_is_failed_over_although_the_rollback_is_stuck() {
 fn a_switchover_is_refused_if_the_settings_cannot_demote() {
     let mut world = World::healthy(policy());
 
-    let refusal = world.order(switchover()).expect_err("nothing can be demoted");
+    let refusal = world.command(switchover()).expect_err("nothing can be demoted");
 
     assert!(refusal.why.contains("fence.demote"), "{refusal:?}");
 }
 
 #[test]
 fn a_site_whose_images_the_other_daemon_has_demoted_follows_the_route_and_is_not_sent_to_reprotect() {
-    let mut world = ordered(RunKind::SwitchoverByPromote);
+    let mut world = commanded(RunKind::SwitchoverByPromote);
     world.play_until(None);
 
     for _ in 0..5 {
@@ -121,5 +121,5 @@ fn a_site_whose_images_the_other_daemon_has_demoted_follows_the_route_and_is_not
 
     let told = format!("{:?}", world.sent);
     assert!(told.contains("`understudy switchover") && !told.contains("reprotect"));
-    world.order(switchover()).expect("it stands by");
+    world.command(switchover()).expect("it stands by");
 }

@@ -26,13 +26,13 @@ impl Two {
         two.run(10, ALIVE);
         two.run(20, DEAD);
         for pair in [PAIR, OTHER] {
-            let force = Order::Failover {
+            let force = OperatorCommand::Failover {
                 force: true,
                 reason: "both are dead".into(),
                 accept_unfenced: Some("power is off".into()),
                 accept_loss_ms: None,
             };
-            two.event(Event::Ordered { pair, by: "anna".into(), order: force, ticket: Ticket(1) });
+            two.event(Event::Commanded { pair, by: "anna".into(), command: force, ticket: Ticket(1) });
         }
         two.run(2, DEAD);
         two
@@ -198,8 +198,8 @@ fn a_pair_stops_the_mirror_again_if_another_pair_has_restored_it() {
         assert!(matches!(two.status(OTHER, Step::Quiesce), StepStatus::Done { .. }), "not while a human is waited for");
 
         let run = two.state.durable(OTHER).and_then(|durable| durable.run.clone()).expect("it runs").id;
-        let retry = Order::Retry { run, step: None };
-        two.event(Event::Ordered { pair: OTHER, by: "anna".into(), order: retry, ticket: Ticket(2) });
+        let retry = OperatorCommand::Retry { run, step: None };
+        two.event(Event::Commanded { pair: OTHER, by: "anna".into(), command: retry, ticket: Ticket(2) });
         two.run(1, DEAD);
 
         assert!(two.runs(OTHER, Step::Quiesce), "restarts: {restarts}");
@@ -214,13 +214,13 @@ fn a_run_that_waits_for_a_paused_pair_is_reported_once_and_names_it() {
         two.play(PAIR, UNTIL_QUIESCE);
         two.play(OTHER, UNTIL_QUIESCE);
         two.play(OTHER, &[Step::Quiesce]);
-        let pause = Order::Pause { for_ms: None, reason: "wait".into() };
-        two.event(Event::Ordered { pair: OTHER, by: "anna".into(), order: pause, ticket: Ticket(2) });
+        let pause = OperatorCommand::Pause { for_ms: None, reason: "wait".into() };
+        two.event(Event::Commanded { pair: OTHER, by: "anna".into(), command: pause, ticket: Ticket(2) });
         if stops {
             two.play(PAIR, &[Step::Quiesce]);
             let run = two.state.durable(PAIR).and_then(|durable| durable.run.clone()).expect("it runs").id;
-            let abandon = Order::Abandon { run, reason: "no".into() };
-            two.event(Event::Ordered { pair: PAIR, by: "anna".into(), order: abandon, ticket: Ticket(3) });
+            let abandon = OperatorCommand::Abandon { run, reason: "no".into() };
+            two.event(Event::Commanded { pair: PAIR, by: "anna".into(), command: abandon, ticket: Ticket(3) });
         } else {
             two.play(PAIR, UNTIL_PROMOTE);
             two.play(PAIR, &[Step::UndoPoint]);
@@ -267,8 +267,8 @@ fn a_rollback_also_waits_for_the_promote_of_the_other_pair() {
         two.play(pair, &[Step::Quiesce]);
     }
     let run = two.state.durable(PAIR).and_then(|durable| durable.run.clone()).expect("it runs").id;
-    let abandon = Order::Abandon { run, reason: "it does not get on".into() };
-    two.event(Event::Ordered { pair: PAIR, by: "anna".into(), order: abandon, ticket: Ticket(2) });
+    let abandon = OperatorCommand::Abandon { run, reason: "it does not get on".into() };
+    two.event(Event::Commanded { pair: PAIR, by: "anna".into(), command: abandon, ticket: Ticket(2) });
     two.run(5, DEAD);
     assert_eq!(two.status(PAIR, Step::MirrorBack), StepStatus::Pending);
 

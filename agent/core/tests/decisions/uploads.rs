@@ -105,27 +105,29 @@ fn play(seed: u64, omitted: Option<Omitted>) -> Result<Played, String> {
 /// Sends a random command. The core refuses most of them.
 fn operate(world: &mut World, dice: &mut Dice) {
     let reason = || "simulated".to_owned();
-    let order = match (world.request(), world.durable().open_run().map(|run| run.id.clone())) {
-        (Some(request), _) if dice.one_in(3) => Order::Approve {
+    let command = match (world.request(), world.durable().open_run().map(|run| run.id.clone())) {
+        (Some(request), _) if dice.one_in(3) => OperatorCommand::Approve {
             request: request.id,
             accept_unfenced: Some(reason()),
             accept_loss_ms: Some(3_600_000),
             reason: None,
         },
-        (_, Some(run)) if dice.one_in(60) => Order::Abandon { run, reason: reason() },
-        (_, Some(run)) if dice.one_in(5) => Order::Retry { run, step: None },
+        (_, Some(run)) if dice.one_in(60) => OperatorCommand::Abandon { run, reason: reason() },
+        (_, Some(run)) if dice.one_in(5) => OperatorCommand::Retry { run, step: None },
         (_, Some(_)) => return,
         (_, None) => match dice.below(100) {
-            0..=1 => Order::Drill { reason: reason() },
-            2..=3 => Order::Inspect { reason: reason(), snapshot: "understudy-kept-1-1MiB".into(), for_ms: 1000 },
-            4..=7 => Order::Switchover { reason: reason(), at_wall_ms: None, promote: dice.one_in(4) },
-            8 => Order::Stay { reason: reason() },
-            9 => Order::Reprotect { reason: reason(), set_aside: None },
-            10..=24 => Order::Return { reason: reason() },
+            0..=1 => OperatorCommand::Drill { reason: reason() },
+            2..=3 => {
+                OperatorCommand::Inspect { reason: reason(), snapshot: "understudy-kept-1-1MiB".into(), for_ms: 1000 }
+            }
+            4..=7 => OperatorCommand::Switchover { reason: reason(), at_wall_ms: None, promote: dice.one_in(4) },
+            8 => OperatorCommand::Stay { reason: reason() },
+            9 => OperatorCommand::Reprotect { reason: reason(), set_aside: None },
+            10..=24 => OperatorCommand::Return { reason: reason() },
             _ => return,
         },
     };
-    drop(world.order(order));
+    drop(world.command(command));
 }
 
 fn end_steps(world: &mut World, sites: &mut Sites, dice: &mut Dice) -> Result<(), String> {

@@ -52,8 +52,9 @@ fn no_failover_is_shown_or_can_be_started() {
     let mut world = World::healthy(watched());
 
     let view = world.view();
-    let order = Order::Failover { force: true, reason: "now".into(), accept_unfenced: None, accept_loss_ms: None };
-    let refusal = world.order(order).expect_err("there is nothing to move");
+    let command =
+        OperatorCommand::Failover { force: true, reason: "now".into(), accept_unfenced: None, accept_loss_ms: None };
+    let refusal = world.command(command).expect_err("there is nothing to move");
 
     assert_eq!((view.purpose, view.gates, view.automatic), (Purpose::Watch, vec![], vec![]));
     assert!(refusal.why.contains("is only watched"), "{}", refusal.why);

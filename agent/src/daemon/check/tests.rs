@@ -16,7 +16,7 @@ use understudy_config::fuzzing::example;
 use understudy_config::{Config, Pair};
 use understudy_core::{SiteNames, Step, StepResult};
 
-use self::context::{context, order};
+use self::context::{context, step_input};
 use super::*;
 use crate::monitor::readiness;
 use crate::resources::lease::Lease;
@@ -462,7 +462,7 @@ impl Site {
         for step in [Step::Restore, Step::Deploy] {
             let asked = Arc::new(AtomicUsize::new(0));
             let client = api_server(asked.clone());
-            let ctx = context(order("nexus-1", step), self.pair(), Arc::new(Open));
+            let ctx = context(step_input("nexus-1", step), self.pair(), Arc::new(Open));
             let result = understudy_actions::run(ctx.with(|read| read.standby = Some(client))).await;
             if let (StepResult::Failed { message, .. }, 0) = (result, asked.load(Ordering::Relaxed)) {
                 refused.push(message);

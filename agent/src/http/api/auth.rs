@@ -7,7 +7,7 @@ use axum::http::header::AUTHORIZATION;
 use secrecy::ExposeSecret;
 use sha2::{Digest, Sha256};
 use understudy_config::{ApiRole, Token};
-use understudy_core::Order;
+use understudy_core::OperatorCommand;
 
 /// Where a request comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -114,26 +114,26 @@ pub fn same(a: &[u8], b: &[u8]) -> bool {
 }
 
 /// The role that a command needs.
-pub fn role_for(order: &Order) -> ApiRole {
-    match order {
-        Order::Approve { .. } | Order::Deny { .. } => ApiRole::Approver,
-        Order::Failover { .. }
-        | Order::Drill { .. }
-        | Order::Inspect { .. }
-        | Order::Return { .. }
-        | Order::Switchover { .. }
-        | Order::CancelSwitchover { .. }
-        | Order::Stay { .. }
-        | Order::Reprotect { .. }
-        | Order::Retry { .. }
-        | Order::Skip { .. }
-        | Order::Abandon { .. }
-        | Order::Pause { .. }
-        | Order::Resume
-        | Order::Silence { .. }
-        | Order::EndSilence
-        | Order::Unblock
-        | Order::TrustCopy { .. } => ApiRole::Operator,
+pub fn role_for(command: &OperatorCommand) -> ApiRole {
+    match command {
+        OperatorCommand::Approve { .. } | OperatorCommand::Deny { .. } => ApiRole::Approver,
+        OperatorCommand::Failover { .. }
+        | OperatorCommand::Drill { .. }
+        | OperatorCommand::Inspect { .. }
+        | OperatorCommand::Return { .. }
+        | OperatorCommand::Switchover { .. }
+        | OperatorCommand::CancelSwitchover { .. }
+        | OperatorCommand::Stay { .. }
+        | OperatorCommand::Reprotect { .. }
+        | OperatorCommand::Retry { .. }
+        | OperatorCommand::Skip { .. }
+        | OperatorCommand::Abandon { .. }
+        | OperatorCommand::Pause { .. }
+        | OperatorCommand::Resume
+        | OperatorCommand::Silence { .. }
+        | OperatorCommand::EndSilence
+        | OperatorCommand::Unblock
+        | OperatorCommand::TrustCopy { .. } => ApiRole::Operator,
     }
 }
 

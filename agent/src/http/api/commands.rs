@@ -43,10 +43,10 @@ pub async fn carry_out(
     if fields.get("situation") != situation(pair) {
         return Err(refuse(StatusCode::CONFLICT, language.not_offered(), language.not_offered_how()));
     }
-    let order = action.order(pair, fields.get("reason"), fields.get("hours").parse().ok());
-    let order =
-        order.ok_or_else(|| refuse(StatusCode::BAD_REQUEST, language.missing(), language.action_needs_reason()))?;
-    let answer = state.order(caller, PairName::from(pair.name.as_str()), order).await;
+    let command = action.command(pair, fields.get("reason"), fields.get("hours").parse().ok());
+    let command =
+        command.ok_or_else(|| refuse(StatusCode::BAD_REQUEST, language.missing(), language.action_needs_reason()))?;
+    let answer = state.command(caller, PairName::from(pair.name.as_str()), command).await;
     answer.map_err(|error| browser.error_page(error, &back))?;
     Ok(see(&browser.reader.link(&back)))
 }

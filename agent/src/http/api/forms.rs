@@ -15,7 +15,7 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::http::header::{LOCATION, SET_COOKIE};
 use axum::response::{IntoResponse, Response};
-use understudy_core::{LossBound, Order, PairName, PairView, Request};
+use understudy_core::{LossBound, OperatorCommand, PairName, PairView, Request};
 use understudy_words::question::{Consents, accepted_loss};
 
 use super::auth::{Caller, holder, token_digest};
@@ -80,19 +80,21 @@ pub async fn give(
     }
     let open = pair.request.as_ref().filter(|request| request.id.as_str() == fields.get("request"));
     let closed = || refuse(StatusCode::CONFLICT, (language.closed(), language.closed_how()));
-    let order = order_of(fields, open.ok_or_else(closed)?, language)
+    let command = command_of(fields, open.ok_or_else(closed)?, language)
         .map_err(|why| refuse(StatusCode::BAD_REQUEST, (language.missing(), why)))?;
-    let given = state.order(caller, PairName::from(pair.name.as_str()), order).await;
+    let given = state.command(caller, PairName::from(pair.name.as_str()), command).await;
     given.map(drop).map_err(|answer| browser.error_page(answer, back))
 }
 
 /// What the form orders, or which consent it lacks.
-fn order_of(fields: &Fields, request: &Request, language: Language) -> Result<Order, &'static str> {
+fn command_of(fields: &Fields, request: &Request, language: Language) -> Result<OperatorCommand, &'static str> {
     let (request_id, reason) = (request.id.clone(), fields.get("reason").to_owned());
     match fields.get("answer") {
         "approve" => {}
-        "reject" if reason.is_empty() => return Ok(Order::Deny { request: request_id, reason: NO_REASON.into() }),
-        "reject" => return Ok(Order::Deny { request: request_id, reason }),
+        "reject" if reason.is_empty() => {
+            return Ok(OperatorCommand::Deny { request: request_id, reason: NO_REASON.into() });
+        }
+        "reject" => return Ok(OperatorCommand::Deny { request: request_id, reason }),
         _ => return Err(language.old_form_how()),
     }
     let asked = Consents::of(request);
@@ -105,7 +107,7 @@ fn order_of(fields: &Fields, request: &Request, language: Language) -> Result<Or
         Some((word, _)) if !fields.get("loss").eq_ignore_ascii_case(&word) => return Err(language.missing_loss()),
         accepted => accepted.map(|(_, ms)| ms),
     };
-    Ok(Order::Approve {
+    Ok(OperatorCommand::Approve {
         request: request_id,
         accept_unfenced: consents.unfenced.then(|| reason.clone()),
         accept_loss_ms,
@@ -163,36 +165,36 @@ mod tests {
     use super::*;
     use crate::samples::request;
 
-    fn order(body: &str, request: &Request) -> Result<Order, &'static str> {
-        order_of(&Fields::read(body.as_bytes()), request, Language::English)
+    fn command(body: &str, request: &Request) -> Result<OperatorCommand, &'static str> {
+        command_of(&Fields::read(body.as_bytes()), request, Language::English)
     }
 
     #[test]
     fn a_yes_carries_the_consents_that_were_typed_and_none_without_them() {
         let over = Request { needs_loss_consent: true, question: RequestKind::Unfenced, ..request() };
-        let approve = |loss_ms: Option<u64>, unfenced: Option<&str>, reason: Option<&str>| Order::Approve {
+        let approve = |loss_ms: Option<u64>, unfenced: Option<&str>, reason: Option<&str>| OperatorCommand::Approve {
             request: "nexus-1".into(),
             accept_unfenced: unfenced.map(str::to_owned),
             accept_loss_ms: loss_ms,
             reason: reason.map(str::to_owned),
         };
 
-        assert_eq!(order("answer=approve", &request()), Ok(approve(None, None, None)));
+        assert_eq!(command("answer=approve", &request()), Ok(approve(None, None, None)));
         assert_eq!(
-            order("answer=approve&loss=960S+&reason=power+is+off", &over),
+            command("answer=approve&loss=960S+&reason=power+is+off", &over),
             Ok(approve(Some(960_000), Some("power is off"), None))
         );
         assert_eq!(
-            order("answer=approve&unfenced=yes&reason=power+is+off", &request()),
+            command("answer=approve&unfenced=yes&reason=power+is+off", &request()),
             Ok(approve(None, Some("power is off"), None))
         );
-        assert_eq!(order("answer=approve&unfenced=yes", &request()), Err(Language::English.missing_reason()));
-        assert_eq!(order("answer=approve&loss=96s&reason=off", &over), Err(Language::English.missing_loss()));
-        assert_eq!(order("answer=approve&loss=960s&reason=+", &over), Err(Language::English.missing_reason()));
+        assert_eq!(command("answer=approve&unfenced=yes", &request()), Err(Language::English.missing_reason()));
+        assert_eq!(command("answer=approve&loss=96s&reason=off", &over), Err(Language::English.missing_loss()));
+        assert_eq!(command("answer=approve&loss=960s&reason=+", &over), Err(Language::English.missing_reason()));
 
         let unknown = Request { needs_loss_consent: true, bound_at_expiry: LossBound::Infinite, ..request() };
         assert_eq!(
-            order("answer=approve&loss=unknown&reason=no+other+way", &unknown),
+            command("answer=approve&loss=unknown&reason=no+other+way", &unknown),
             Ok(approve(Some(ANY_LOSS), None, Some("no other way")))
         );
     }
@@ -201,11 +203,11 @@ mod tests {
     fn a_no_needs_no_consent_and_anything_else_is_no_answer() {
         let over = Request { needs_loss_consent: true, ..request() };
 
-        let deny = |reason: &str| Ok(Order::Deny { request: "nexus-1".into(), reason: reason.into() });
-        assert_eq!(order("answer=reject&reason=maintenance", &over), deny("maintenance"));
-        assert_eq!(order("answer=reject", &over), deny(NO_REASON));
-        assert!(order("", &over).is_err());
-        assert!(order("answer=maybe", &over).is_err());
+        let deny = |reason: &str| Ok(OperatorCommand::Deny { request: "nexus-1".into(), reason: reason.into() });
+        assert_eq!(command("answer=reject&reason=maintenance", &over), deny("maintenance"));
+        assert_eq!(command("answer=reject", &over), deny(NO_REASON));
+        assert!(command("", &over).is_err());
+        assert!(command("answer=maybe", &over).is_err());
     }
 
     #[test]

@@ -198,7 +198,7 @@ async fn serve_request(
         async move {
             match request.uri().path() {
                 // Its body is still to come: the route takes the slot once the command is whole.
-                path if path == routes::ORDERS || request.method() == Method::POST => {
+                path if path == routes::COMMANDS || request.method() == Method::POST => {
                     request.extensions_mut().insert(slot);
                 }
                 path if is_short(path) => slot.serve().await,

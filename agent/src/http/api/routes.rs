@@ -19,14 +19,14 @@ use super::slots::FullBody;
 use super::state::{ApiError, Authenticated, SharedState, State, pair_of};
 use super::witness;
 use super::{local, pages};
-use crate::http::bodies::{AnswerBody, OrderBody, Status};
+use crate::http::bodies::{AnswerBody, CommandBody, Status};
 use crate::store::history::{self, HistoryItem};
 use crate::store::journal::{Entry, read_after};
 use crate::store::period::PeriodReport;
 use crate::store::report::Report;
 
 /// Where orders are given.
-pub const ORDERS: &str = "/v1/orders";
+pub const COMMANDS: &str = "/v1/orders";
 /// A command is a few hundred bytes.
 const MAX_BODY_BYTES: usize = 64 * 1024;
 /// Entries that one answer holds at most.
@@ -68,11 +68,11 @@ fn operations() -> Vec<Operation> {
             get(period),
         ),
         Operation::get::<JournalQuery, Entries>("/v1/journal", "journal", "Records of the journal.", get(journal)),
-        Operation::post::<OrderBody, AnswerBody>(
-            ORDERS,
+        Operation::post::<CommandBody, AnswerBody>(
+            COMMANDS,
             "order",
             "Sends a command. Approve and deny need the role approver, all others the role operator.",
-            post(order),
+            post(command),
         ),
         Operation::get::<NoQuery, JsonObject>("/v1/openapi.json", "openapi", "This document.", get(describe)),
         Operation {
@@ -239,14 +239,14 @@ async fn journal(
     Ok(Json(Entries { entries }))
 }
 
-async fn order(
+async fn command(
     state: SharedState,
     Authenticated(caller): Authenticated,
     FullBody(body): FullBody,
 ) -> Result<Json<AnswerBody>, ApiError> {
     let unreadable = |why| ApiError::error(StatusCode::BAD_REQUEST, format!("failed to read the command: {why}"));
-    let OrderBody { pair, order } = OrderBody::read(&body).map_err(unreadable)?;
-    let answer = state.order(caller, pair, order).await?;
+    let CommandBody { pair, command } = CommandBody::read(&body).map_err(unreadable)?;
+    let answer = state.command(caller, pair, command).await?;
     Ok(Json(AnswerBody { answer }))
 }
 

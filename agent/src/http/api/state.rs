@@ -1,6 +1,6 @@
 //! The state that all handlers share, authentication as an extractor, and the error type.
 //!
-//! Every command from the API or the web UI goes through [`State::order`].
+//! Every command from the API or the web UI goes through [`State::command`].
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Json, extract};
 use tokio::sync::{Mutex, Semaphore};
 use understudy_config::{ApiRole, Config, LoginProxy, Token, WitnessServer};
-use understudy_core::{Order, PairName, PairView, Record, Speaker, View};
+use understudy_core::{OperatorCommand, PairName, PairView, Record, Speaker, View};
 use understudy_words::text::no_such_pair;
 
 use super::auth::{AuthError, Caller, Peer, identify, role_for, role_name};
@@ -36,7 +36,7 @@ use crate::telemetry::metrics::Metrics;
 /// For so long all pages show one and the same state: many viewers cost the event loop no more than one.
 const SHARED: Duration = Duration::from_secs(1);
 /// How much of a refused order is journaled, in characters.
-const SHOWN_ORDER: usize = 500;
+const SHOWN_COMMAND: usize = 500;
 
 /// What the API needs of the daemon.
 pub struct ApiDeps {
@@ -134,12 +134,12 @@ impl State {
     }
 
     /// Sends a command in the name of `caller`, if the caller's role allows it; returns the core's answer.
-    pub async fn order(&self, caller: Caller, pair: PairName, order: Order) -> Result<String, ApiError> {
-        let needed = role_for(&order);
+    pub async fn command(&self, caller: Caller, pair: PairName, command: OperatorCommand) -> Result<String, ApiError> {
+        let needed = role_for(&command);
         if caller.role < needed {
-            return Err(forbid(self, caller, pair, &order, needed).await);
+            return Err(forbid(self, caller, pair, &command, needed).await);
         }
-        let answer = self.deps.handle.order(pair, caller.name, order).await;
+        let answer = self.deps.handle.order(pair, caller.name, command).await;
         *self.shown.lock().await = None;
         answer?.map_err(|refusal| ApiError::error(StatusCode::CONFLICT, refusal.why))
     }
@@ -249,7 +249,7 @@ pub async fn note_bad_link(state: &State, peer: Peer, path: &str, why: &str) {
 async fn note_unauthenticated(state: &State, peer: Peer, path: &str, why: &str, ration: &RateLimiter) {
     let Peer::Remote { address } = peer else { return };
     let by = format!("{why} from {}", address.ip());
-    let path: String = path.chars().take(SHOWN_ORDER).collect();
+    let path: String = path.chars().take(SHOWN_COMMAND).collect();
     tracing::warn!(by, path, "{why}");
     let Some(more) = ration.next(Instant::now()) else { return };
     let Ok(view) = state.deps.handle.view().await else { return };
@@ -257,7 +257,7 @@ async fn note_unauthenticated(state: &State, peer: Peer, path: &str, why: &str, 
     let Some(pair) = view.pairs.first().map(|pair| PairName::from(pair.name.as_str())) else { return };
     let why = format!("{why}{more}");
     // The answer is the same whether it could be journaled or not.
-    drop(state.deps.handle.note(Record::Refused { pair, by, order: path, why }).await);
+    drop(state.deps.handle.note(Record::Refused { pair, by, command: path, why }).await);
 }
 
 /// The pair of this name.
@@ -266,22 +266,22 @@ pub fn pair_of<'a>(view: &'a View, name: &str) -> Result<&'a PairView, ApiError>
     view.pairs.iter().find(|pair| pair.name == name).ok_or_else(|| ApiError::error(StatusCode::NOT_FOUND, unknown()))
 }
 
-async fn forbid(state: &State, caller: Caller, pair: PairName, order: &Order, needed: ApiRole) -> ApiError {
+async fn forbid(state: &State, caller: Caller, pair: PairName, command: &OperatorCommand, needed: ApiRole) -> ApiError {
     let why = format!(
         "{} has the role {}, but this command needs the role {}",
         caller.name,
         role_name(caller.role),
         role_name(needed)
     );
-    let order: String = serde_json::to_string(order).unwrap_or_default().chars().take(SHOWN_ORDER).collect();
-    tracing::warn!(by = caller.name, order, "command refused: the caller's role does not allow it");
+    let command: String = serde_json::to_string(command).unwrap_or_default().chars().take(SHOWN_COMMAND).collect();
+    tracing::warn!(by = caller.name, order = command, "command refused: the caller's role does not allow it");
     // A record of an unknown pair would stay in every snapshot.
     let is_known = match state.view().await {
         Ok(view) => pair_of(&view, pair.as_str()).is_ok(),
         Err(unavailable) => return unavailable,
     };
     if is_known && let Some(more) = state.beyond.next(Instant::now()) {
-        let record = Record::Refused { pair, by: caller.name, order, why: format!("{why}{more}") };
+        let record = Record::Refused { pair, by: caller.name, command, why: format!("{why}{more}") };
         if let Err(unavailable) = state.deps.handle.note(record).await {
             return unavailable.into();
         }

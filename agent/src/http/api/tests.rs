@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::{mpsc, oneshot};
-use understudy_core::{Order, PairId, PairName, Record, Refusal, RequestId, Step, View};
+use understudy_core::{OperatorCommand, PairId, PairName, Record, Refusal, RequestId, Step, View};
 
 use super::*;
 use crate::http::bodies::Status;
@@ -61,7 +61,7 @@ async fn an_order_is_given_in_the_name_of_the_peers_uid() {
     let (status, body) = daemon.post(r#"{"pair":"nexus","order":{"order":"resume"}}"#).await;
 
     assert_eq!((status, body.as_str()), (200, r#"{"answer":"resumed"}"#));
-    let [(pair, by, Order::Resume)] = &daemon.orders()[..] else { panic!("{:?}", daemon.orders()) };
+    let [(pair, by, OperatorCommand::Resume)] = &daemon.commands()[..] else { panic!("{:?}", daemon.commands()) };
     assert_eq!((pair.as_str(), by.split(" (").next()), ("nexus", Some(format!("uid {uid}").as_str())));
 }
 
@@ -85,7 +85,7 @@ async fn what_is_no_order_is_refused_and_never_reaches_the_loop() {
     assert_eq!(status, 400);
     assert!(why.contains("unknown field `force`"), "{why}");
     assert_eq!(daemon.post(&" ".repeat(100_000)).await.0, 413);
-    assert_eq!(daemon.orders(), []);
+    assert_eq!(daemon.commands(), []);
 }
 
 #[tokio::test]
@@ -156,7 +156,7 @@ async fn each_role_may_do_what_it_includes_and_nothing_more() {
     }
 
     assert_eq!(allowed, [403, 403, 200, 403, 200, 200]);
-    let authors: Vec<String> = daemon.orders().into_iter().map(|(_, by, _)| by).collect();
+    let authors: Vec<String> = daemon.commands().into_iter().map(|(_, by, _)| by).collect();
     assert_eq!(authors, ["token annie", "token olga", "token olga"]);
 }
 
@@ -355,7 +355,7 @@ struct Heard {
     waiting: Vec<oneshot::Sender<Arc<View>>>,
     /// The open approval request.
     request: Option<understudy_core::Request>,
-    orders: Vec<(PairName, String, Order)>,
+    commands: Vec<(PairName, String, OperatorCommand)>,
     noted: Vec<Record>,
 }
 
@@ -393,8 +393,8 @@ impl Daemon {
         self.dir.path().join(SOCKET)
     }
 
-    fn orders(&self) -> Vec<(PairName, String, Order)> {
-        self.heard.lock().unwrap().orders.clone()
+    fn commands(&self) -> Vec<(PairName, String, OperatorCommand)> {
+        self.heard.lock().unwrap().commands.clone()
     }
 
     fn noted(&self) -> Vec<Record> {
@@ -454,13 +454,15 @@ async fn answer(mut asks: mpsc::Receiver<LoopRequest>, heard: Arc<Mutex<Heard>>)
                 view.pairs[0].request = heard.lock().unwrap().request.clone();
                 drop(reply.send(Arc::new(view)));
             }
-            LoopRequest::Order { pair, by, order, reply } => {
-                let answer = match &order {
-                    Order::Resume => Ok("resumed".to_owned()),
-                    Order::Approve { request, .. } if *request == RequestId::from("nexus-1") => Ok("approved".into()),
+            LoopRequest::Order { pair, by, order: command, reply } => {
+                let answer = match &command {
+                    OperatorCommand::Resume => Ok("resumed".to_owned()),
+                    OperatorCommand::Approve { request, .. } if *request == RequestId::from("nexus-1") => {
+                        Ok("approved".into())
+                    }
                     _ => Err(Refusal::new("no recovery block is in force")),
                 };
-                heard.lock().unwrap().orders.push((pair, by, order));
+                heard.lock().unwrap().commands.push((pair, by, command));
                 drop(reply.send(answer));
             }
             LoopRequest::Note { record } => heard.lock().unwrap().noted.push(record),

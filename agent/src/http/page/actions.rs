@@ -1,7 +1,7 @@
 //! What an operator can do in the web UI: which actions a pair offers now, what each will do, and the command that it sends.
 
 use maud::{Markup, html};
-use understudy_core::{Concern, DrillState, Mode, Order, PairView, Phase, Purpose, Role, Run, Step};
+use understudy_core::{Concern, DrillState, Mode, OperatorCommand, PairView, Phase, Purpose, Role, Run, Step};
 use understudy_words::text::one_line;
 
 use super::frame::{Page, Reader};
@@ -100,25 +100,27 @@ impl Action {
     }
 
     /// The command; none if the form lacks something.
-    pub fn order(self, pair: &PairView, reason: &str, hours: Option<u64>) -> Option<Order> {
+    pub fn command(self, pair: &PairView, reason: &str, hours: Option<u64>) -> Option<OperatorCommand> {
         if reason.is_empty() && self.needs_reason() {
             return None;
         }
         let reason = if reason.is_empty() { Language::English.no_reason() } else { reason }.to_owned();
         let for_ms = hours.map(|hours| hours.saturating_mul(HOUR_MS));
         Some(match self {
-            Self::Retry => stuck(pair).map(|(run, step)| Order::Retry { run: run.id.clone(), step: Some(step) })?,
-            Self::Skip => stuck(pair).map(|(run, step)| Order::Skip { run: run.id.clone(), step, reason })?,
-            Self::Abandon => Order::Abandon { run: open_run(pair)?.id.clone(), reason },
-            Self::Return => Order::Return { reason },
-            Self::Stay => Order::Stay { reason },
-            Self::Drill => Order::Drill { reason },
-            Self::Switchover => Order::Switchover { reason, at_wall_ms: None, promote: false },
-            Self::CancelSwitchover => Order::CancelSwitchover { reason },
-            Self::Pause => Order::Pause { for_ms, reason },
-            Self::Resume => Order::Resume,
-            Self::Silence => Order::Silence { for_ms: for_ms?, reason },
-            Self::EndSilence => Order::EndSilence,
+            Self::Retry => {
+                stuck(pair).map(|(run, step)| OperatorCommand::Retry { run: run.id.clone(), step: Some(step) })?
+            }
+            Self::Skip => stuck(pair).map(|(run, step)| OperatorCommand::Skip { run: run.id.clone(), step, reason })?,
+            Self::Abandon => OperatorCommand::Abandon { run: open_run(pair)?.id.clone(), reason },
+            Self::Return => OperatorCommand::Return { reason },
+            Self::Stay => OperatorCommand::Stay { reason },
+            Self::Drill => OperatorCommand::Drill { reason },
+            Self::Switchover => OperatorCommand::Switchover { reason, at_wall_ms: None, promote: false },
+            Self::CancelSwitchover => OperatorCommand::CancelSwitchover { reason },
+            Self::Pause => OperatorCommand::Pause { for_ms, reason },
+            Self::Resume => OperatorCommand::Resume,
+            Self::Silence => OperatorCommand::Silence { for_ms: for_ms?, reason },
+            Self::EndSilence => OperatorCommand::EndSilence,
         })
     }
 

@@ -102,7 +102,7 @@ fn served_at(run: &Run) -> Option<Now> {
 #[must_use]
 pub fn approver(authority: &Authority) -> Option<String> {
     match authority {
-        Authority::Approved { by, .. } | Authority::Forced { by, .. } | Authority::Ordered { by, .. } => {
+        Authority::Approved { by, .. } | Authority::Forced { by, .. } | Authority::Commanded { by, .. } => {
             (by != SCHEDULE).then(|| Language::English.person(by))
         }
         Authority::Automatic { .. } | Authority::Unapproved => None,

@@ -44,7 +44,7 @@ pub fn line(record: &Record, sites: &SiteNames) {
             info!(pair, %request, by, cause = reason, "denied");
         }
         Record::Voided { request, why, .. } => info!(pair, %request, cause = why, "approval request withdrawn"),
-        Record::Refused { by, order, why, .. } => warn!(pair, by, order, cause = why, "refused"),
+        Record::Refused { by, command, why, .. } => warn!(pair, by, order = command, cause = why, "refused"),
         Record::RunStarted { run, .. } => {
             warn!(pair, run = %run.id, epoch = run.epoch, authority = ?run.authority, "run started");
         }

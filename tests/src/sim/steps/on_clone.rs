@@ -5,7 +5,7 @@ use understudy_core::{
     retention, signed,
 };
 
-use super::{Input, Next, Task, Write, done, failed, found};
+use super::{Next, Task, Wakeup, Write, done, failed, found};
 use crate::sim::fault::Kind;
 use crate::sim::shell::PAIR;
 use crate::sim::stats::TAKEN_OVER;
@@ -43,7 +43,7 @@ impl Clone {
 
 impl Sim<'_> {
     /// The core has ordered a recovery point.
-    pub fn order_point(&mut self, point: RecoveryPoint, protected: Vec<RecoveryPoint>, epoch: u64) {
+    pub fn request_point(&mut self, point: RecoveryPoint, protected: Vec<RecoveryPoint>, epoch: u64) {
         let problem = match self.permit(epoch) {
             Err(why) => Some(why),
             Ok(_) if !self.world.reaches_a() || !self.world.heard_of_a() => Some("A does not answer".into()),
@@ -83,8 +83,8 @@ impl Sim<'_> {
         }
     }
 
-    pub(super) fn on_clone(&mut self, task: &mut Task, input: Input) -> Next {
-        let (step, t, clone) = (task.order.step, self.world.t, self.world.clone);
+    pub(super) fn on_clone(&mut self, task: &mut Task, wakeup: Wakeup) -> Next {
+        let (step, t, clone) = (task.input.step, self.world.t, self.world.clone);
         if self.world.faults.hit(Kind::OwnApiDown) && step != Step::Unfence {
             return failed(Failure::Transient, "B's API server does not answer");
         }
@@ -117,7 +117,7 @@ impl Sim<'_> {
             (Step::Release, _) => Next::Send(Write::Release),
             (Step::Discard, None) => done("gone"),
             (Step::Discard, Some(_)) => Next::Send(Write::Discard),
-            (Step::Unfence, _) if !self.world.a_frozen || input == Input::Landed => done("A takes writes"),
+            (Step::Unfence, _) if !self.world.a_frozen || wakeup == Wakeup::Landed => done("A takes writes"),
             (Step::Unfence, _) => Next::Send(Write::ThawA),
             (Step::LastPoint, _) => self.last_point(task),
             (step, _) => failed(Failure::Permanent, format!("{step} is not played here")),
@@ -150,7 +150,7 @@ impl Sim<'_> {
             let outcome = FenceOutcome::Confirmed { how: "A is read-only".into(), at_wall_ms: self.now().wall_ms };
             return found("A is read-only", Finding::Fence(outcome));
         }
-        let is_given_up = !answers && task.order.silent.contains(&Domain::Service);
+        let is_given_up = !answers && task.input.silent.contains(&Domain::Service);
         if t >= task.deadline || task.sent >= 3 || is_given_up {
             let why = "Nexus at A does not answer".to_owned();
             return found(&why, Finding::Fence(FenceOutcome::Unconfirmed { why: why.clone() }));
@@ -198,5 +198,5 @@ impl Sim<'_> {
 
 /// Whether an earlier run has left its clone, which this one removes first.
 pub(super) fn has_leftover(task: &Task) -> bool {
-    task.order.notes.keys().any(|key| key.starts_with(LEFTOVER))
+    task.input.notes.keys().any(|key| key.starts_with(LEFTOVER))
 }

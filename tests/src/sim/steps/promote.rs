@@ -3,7 +3,7 @@
 
 use understudy_core::{Failure, StepInput, StepResult};
 
-use super::{Input, Next, Task, Write, done, failed};
+use super::{Next, Task, Wakeup, Write, done, failed};
 use crate::sim::fault::Kind;
 use crate::sim::world::Image;
 use crate::sim::{Ms, Sim, SimEvent};
@@ -113,9 +113,9 @@ impl Sim<'_> {
     }
 
     /// If an attempt ends without a promote and the run has never started one, a rollback is still possible.
-    pub(super) fn promote(&mut self, task: &mut Task, input: Input) -> Next {
-        let next = self.try_promote(task, input);
-        let begun = self.promotes.iter().any(|p| p.run == task.order.run.as_str());
+    pub(super) fn promote(&mut self, task: &mut Task, wakeup: Wakeup) -> Next {
+        let next = self.try_promote(task, wakeup);
+        let begun = self.promotes.iter().any(|p| p.run == task.input.run.as_str());
         match next {
             Next::End(StepResult::Failed { failure: Failure::Permanent, message }) if !begun => {
                 failed(Failure::Refused, message)
@@ -128,15 +128,15 @@ impl Sim<'_> {
         }
     }
 
-    fn try_promote(&mut self, task: &mut Task, input: Input) -> Next {
+    fn try_promote(&mut self, task: &mut Task, wakeup: Wakeup) -> Next {
         const PAUSE: Ms = 250;
-        let ours = |p: &Promote| p.run == task.order.run.as_str();
+        let ours = |p: &Promote| p.run == task.input.run.as_str();
         match task.stage {
             0 => {
                 if self.promotes.iter().any(|p| ours(p) && p.state == Process::Runs) {
                     return Next::Wait(PAUSE);
                 }
-                if let Some(why) = self.judge(&task.order) {
+                if let Some(why) = self.judge(&task.input) {
                     return failed(Failure::Permanent, why);
                 }
                 let images = &self.world.images;
@@ -146,7 +146,7 @@ impl Sim<'_> {
                 if let Some(why) = self.earlier_run_promotes() {
                     return failed(Failure::Permanent, why);
                 }
-                if self.now().boot_ms >= task.order.start_before_ms.unwrap_or(u64::MAX) {
+                if self.now().boot_ms >= task.input.start_before_ms.unwrap_or(u64::MAX) {
                     return failed(Failure::NotBegun, "what it was to rest on is too old by now");
                 }
                 let images = &self.world.images;
@@ -155,10 +155,10 @@ impl Sim<'_> {
                     return failed(Failure::Permanent, why);
                 }
                 task.stage = 1;
-                self.try_promote(task, Input::Timer)
+                self.try_promote(task, Wakeup::Timer)
             }
             1 => {
-                task.no_grant |= input == Input::NoGrant;
+                task.no_grant |= wakeup == Wakeup::NoGrant;
                 match task.left.pop() {
                     Some(image) => Next::Send(Write::StartPromote(image)),
                     None => {
@@ -169,7 +169,7 @@ impl Sim<'_> {
             }
             // A promote that runs is waited for whatever the journal says.
             _ if self.promotes.iter().any(|p| ours(p) && p.state == Process::Runs) => Next::Wait(PAUSE),
-            _ => match self.judge(&task.order) {
+            _ => match self.judge(&task.input) {
                 Some(why) => failed(Failure::Permanent, why),
                 None if task.no_grant => failed(Failure::Transient, "no leave to promote every image"),
                 None => done("every image is primary"),
@@ -178,16 +178,16 @@ impl Sim<'_> {
     }
 
     /// Reports what is wrong with a finished promote and the images. An operator must act from here on.
-    fn judge(&mut self, order: &StepInput) -> Option<String> {
+    fn judge(&mut self, input: &StepInput) -> Option<String> {
         let mut wrong = None;
         for promote in &mut self.promotes {
-            let spent = promote.judged.is_some_and(|attempt| attempt < order.attempt);
-            if promote.run != order.run.as_str() || promote.state == Process::Runs || spent {
+            let spent = promote.judged.is_some_and(|attempt| attempt < input.attempt);
+            if promote.run != input.run.as_str() || promote.state == Process::Runs || spent {
                 continue;
             }
             let image = &self.world.images[promote.image];
             if !image.primary_b || image.half || image.orphan {
-                promote.judged = Some(order.attempt);
+                promote.judged = Some(input.attempt);
                 wrong = Some(format!("the promote of {} ended: it is not primary", image.name));
             }
         }
@@ -214,7 +214,7 @@ impl Sim<'_> {
         if images.iter().any(Image::is_half_demoted) {
             return Some("nothing was promoted: only a part of A's demotion is here".into());
         }
-        let changed = task.left.iter().any(|n| !images[*n].is_copy_of(&task.order.points))
+        let changed = task.left.iter().any(|n| !images[*n].is_copy_of(&task.input.points))
             && !images.iter().all(Image::is_left_by_a_demotion);
         changed.then(|| "nothing was promoted: the copy changed since it was read".into())
     }

@@ -17,7 +17,7 @@ impl Sim<'_> {
             task.deadline = self.world.t + COPY_WITHIN;
         }
         let copying = self.world.images.iter().any(|image| image.syncing.is_some());
-        (task.order.other_storage_up && copying && self.world.t < task.deadline).then_some(Next::Wait(500))
+        (task.input.other_storage_up && copying && self.world.t < task.deadline).then_some(Next::Wait(500))
     }
 
     pub(super) fn quiesce(&mut self, task: &mut Task) -> Next {
@@ -30,9 +30,9 @@ impl Sim<'_> {
             }
         }
         task.stage += 1;
-        let stopped = format!("stopped for {}", task.order.run);
+        let stopped = format!("stopped for {}", task.input.run);
         match task.stage {
-            1 if task.order.notes.get("quiesce/command") == Some(&stopped) => {
+            1 if task.input.notes.get("quiesce/command") == Some(&stopped) => {
                 task.stage = 3;
                 self.quiesce(task)
             }
@@ -60,7 +60,7 @@ impl Sim<'_> {
 
     /// Journals the next copy that was interrupted by a stop whose answer was lost.
     pub(super) fn note_late(&self, task: &mut Task) -> Option<Next> {
-        let known = |image: &Image| task.order.notes.get(&format!("quiesce/{}", CopyNote::key(&image.name)));
+        let known = |image: &Image| task.input.notes.get(&format!("quiesce/{}", CopyNote::key(&image.name)));
         let intact = |image: &Image| known(image).is_none_or(|note| *note == CopyNote::Intact.to_string());
         let late =
             |(n, image): &(usize, &Image)| image.syncing.is_some() && intact(image) && !task.copies.contains_key(n);

@@ -35,7 +35,7 @@ impl Sites {
         let ctx = context(pair(&settings), Step::Carry, &Arc::<Gate>::default())
             .with(|read| read.state = self.state.path().into());
         let done = copy_new_files(&ctx, Timestamp::from_second(PARTED).unwrap()).await.unwrap();
-        (done.detail, std::fs::read_to_string(ctx.folder_of(ctx.order.run.as_str()).join(LIST)).unwrap())
+        (done.detail, std::fs::read_to_string(ctx.folder_of(ctx.input.run.as_str()).join(LIST)).unwrap())
     }
 
     fn served(&self, path: &str) -> Option<Vec<u8>> {

@@ -56,7 +56,7 @@ fn the_pod_has_the_labels_resources_and_placement_of_nexus_and_changes_no_owner(
     let ctx = context(pair(&format!("{settings} {deploy}")), Step::Start, &Arc::default());
     let resource = CustomResource::of(&ctx.pair, None).unwrap();
 
-    let pod = manifest(&ctx, ctx.order.run.as_str(), "init", &ctx.bundle().unwrap(), &template, &resource);
+    let pod = manifest(&ctx, ctx.input.run.as_str(), "init", &ctx.bundle().unwrap(), &template, &resource);
 
     let spec = &pod["spec"];
     assert_eq!(pod["metadata"]["labels"], json!({ "app": "nexus", TEST_LABEL: "true" }));

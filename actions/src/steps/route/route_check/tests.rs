@@ -335,17 +335,17 @@ impl Try {
             self.route
         ));
         let mut ctx = context(pair, Step::RouteCheck, gate);
-        let order = Arc::get_mut(&mut ctx.order).unwrap();
+        let input = Arc::get_mut(&mut ctx.input).unwrap();
         if self.nonce {
             let nonce = Nonce { path: NONCE.into(), content: "random".into() };
-            order.nonce = Some(nonce.path.clone());
-            order.notes.insert("verify/nonce".into(), nonce.note().unwrap());
+            input.nonce = Some(nonce.path.clone());
+            input.notes.insert("verify/nonce".into(), nonce.note().unwrap());
         }
         if self.refused {
-            order.notes.insert("verify/nonce-refused".into(), String::new());
+            input.notes.insert("verify/nonce-refused".into(), String::new());
         }
         if let Some(ttl) = self.old_ttl {
-            order.notes.insert("route-0/before".into(), format!("nexus.example.net. {ttl} 10.1.0.20"));
+            input.notes.insert("route-0/before".into(), format!("nexus.example.net. {ttl} 10.1.0.20"));
         }
         run(&ctx).await
     }

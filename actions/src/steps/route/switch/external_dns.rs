@@ -162,8 +162,8 @@ impl Provider {
     }
 
     /// The records before the first write of this step. The step may be that of another target.
-    fn first_read(&self, order: Option<&StepInput>) -> Vec<RecordSet> {
-        let note = order.and_then(|order| order.notes.get(&format!("{}/{BEFORE}", order.step)));
+    fn first_read(&self, input: Option<&StepInput>) -> Vec<RecordSet> {
+        let note = input.and_then(|input| input.notes.get(&format!("{}/{BEFORE}", input.step)));
         note.and_then(|note| self.sets_in(note.as_bytes()).ok()).unwrap_or_default()
     }
 
@@ -232,7 +232,7 @@ impl Route for Provider {
     fn read<'a>(
         &'a self,
         _: &'a ReadContext,
-        order: Option<&'a StepInput>,
+        input: Option<&'a StepInput>,
     ) -> BoxFuture<'a, Result<RouteValue, StepError>> {
         Box::pin(async move {
             let what = format!("failed to read {}", self.with.name);
@@ -244,7 +244,7 @@ impl Route for Provider {
             let sets = self.sets_in(&answer.body)?;
             let mut seen = self.seen(&sets);
             // An identifier that an interrupted attempt has deleted leaves no trace, so compare with the first read.
-            if self.first_read(order).iter().any(|first| sets.iter().all(|set| set.identifier() != first.identifier()))
+            if self.first_read(input).iter().any(|first| sets.iter().all(|set| set.identifier() != first.identifier()))
             {
                 seen.is_partial |= seen.reading.site.take().is_some();
             }
@@ -261,7 +261,7 @@ impl Route for Provider {
         Box::pin(async move {
             let what = format!("failed to switch {}", self.with.name);
             let now = Vec::<RecordSet>::deserialize(&seen.details).unwrap_or_default();
-            let changes = json!(self.changes(&now, &self.first_read(Some(&ctx.order))));
+            let changes = json!(self.changes(&now, &self.first_read(Some(&ctx.input))));
             let within = permit.time_or("the lease leaves no time for the switch")?.min(self.timeout);
             let answer = self.call("records", Some(changes), within, LONGEST_ANSWER).await;
             match answer.map_err(|error| error.of_write(&what))? {

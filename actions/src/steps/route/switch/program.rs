@@ -47,8 +47,8 @@ impl Program {
     }
 }
 
-fn words(ctx: &ReadContext, order: Option<&StepInput>) -> TemplateVars {
-    TemplateVars::of(ctx, order, format!("route of {} to {}", ctx.pair.name, ctx.standby_site()))
+fn words(ctx: &ReadContext, input: Option<&StepInput>) -> TemplateVars {
+    TemplateVars::of(ctx, input, format!("route of {} to {}", ctx.pair.name, ctx.standby_site()))
 }
 
 /// A program that switches a DNS record may print `ttl SECONDS` in a second line.
@@ -65,10 +65,10 @@ impl Route for Program {
     fn read<'a>(
         &'a self,
         ctx: &'a ReadContext,
-        order: Option<&'a StepInput>,
+        input: Option<&'a StepInput>,
     ) -> BoxFuture<'a, Result<RouteValue, StepError>> {
         Box::pin(async move {
-            let printed = hook::read(&self.hook(&["get"]), &words(ctx, order)).await?;
+            let printed = hook::read(&self.hook(&["get"]), &words(ctx, input)).await?;
             let (value, ttl) = value_and_ttl(printed.trim());
             let reading = Reading {
                 site: backend::site_of(&self.switch, |meant| meant == value),
@@ -88,7 +88,7 @@ impl Route for Program {
         permit: Permit,
     ) -> BoxFuture<'a, Result<(), StepError>> {
         Box::pin(async move {
-            let words = TemplateVars { before: seen.value.clone(), ..words(ctx, Some(&ctx.order)) };
+            let words = TemplateVars { before: seen.value.clone(), ..words(ctx, Some(&ctx.input)) };
             hook::write(&self.hook(&["set", &self.switch.to]), &words, permit, &*ctx.gate).await.map(drop)
         })
     }

@@ -197,10 +197,10 @@ async fn a_switch_without_a_read_call_is_sent_once_per_attempt_even_if_the_daemo
     let mut ctx = step(&gate);
     run(&ctx, &route).await.unwrap();
     let remember = |ctx: &mut Context, attempt| {
-        let order = Arc::make_mut(&mut ctx.order);
+        let input = Arc::make_mut(&mut ctx.input);
         let (key, value) = gate.notes().pop().unwrap();
-        order.notes.insert(format!("{}/{key}", Step::Route(0)), value);
-        order.attempt = attempt;
+        input.notes.insert(format!("{}/{key}", Step::Route(0)), value);
+        input.attempt = attempt;
     };
 
     // The core may have ended the running attempt by itself, and started another one.
@@ -209,9 +209,9 @@ async fn a_switch_without_a_read_call_is_sent_once_per_attempt_even_if_the_daemo
         assert_eq!(run(&ctx, &route).await.unwrap_err().failure(), Failure::Permanent);
     }
     remember(&mut ctx, 3);
-    let ordered = run(&ctx, &route).await;
+    let retried = run(&ctx, &route).await;
 
-    assert!(ordered.is_ok(), "a human's retry is another try: {ordered:?}");
+    assert!(retried.is_ok(), "a human's retry is another try: {retried:?}");
     assert_eq!(balancer.switches().len(), 2);
 }
 

@@ -152,7 +152,7 @@ async fn a_webhook_that_was_not_sent_has_started_nothing_and_is_called_again() {
     let noted = site.gate.notes();
     assert_eq!(noted, [("asked".into(), "1".into()), ("asked".into(), "in vain".into())]);
     let in_vain =
-        |order: &mut understudy_core::StepInput| drop(order.notes.insert("promote/asked".into(), "in vain".into()));
+        |input: &mut understudy_core::StepInput| drop(input.notes.insert("promote/asked".into(), "in vain".into()));
     let again = run_hooks_with(&site, &format!("webhook: {{ url: 'http://{address}/' }}"), in_vain).await.unwrap_err();
     assert_eq!((again.failure(), site.gate.permits()), (Failure::NotBegun, 2));
 }
@@ -173,7 +173,7 @@ async fn a_webhook_is_not_called_by_an_attempt_that_was_cancelled_while_it_was_n
 async fn neither_a_program_nor_a_webhook_is_called_first_on_a_recheck_that_is_too_old() {
     for hook in ["command: { command: ['true'] }", "webhook: { url: 'http://127.0.0.1:1/' }"] {
         let site = site("echo secondary");
-        let late = |order: &mut understudy_core::StepInput| order.start_before_ms = Some(1);
+        let late = |input: &mut understudy_core::StepInput| input.start_before_ms = Some(1);
 
         let error = run_hooks_with(&site, hook, late).await.unwrap_err();
 
@@ -185,7 +185,7 @@ async fn neither_a_program_nor_a_webhook_is_called_first_on_a_recheck_that_is_to
 #[tokio::test]
 async fn a_webhook_that_was_called_before_a_crash_is_not_called_again_by_itself() {
     let site = site(SAYS_NO_ROLE_LATER);
-    let asked = |order: &mut understudy_core::StepInput| drop(order.notes.insert("promote/asked".into(), "1".into()));
+    let asked = |input: &mut understudy_core::StepInput| drop(input.notes.insert("promote/asked".into(), "1".into()));
 
     let error = run_hooks_with(&site, "webhook: { url: 'http://127.0.0.1:1/' }", asked).await.unwrap_err();
 
@@ -271,17 +271,17 @@ fn run(site: &Site, promote: &str, attempt: u32) -> impl Future<Output = Result<
 }
 
 fn run_hooks(site: &Site, hook: &str, attempt: u32) -> impl Future<Output = Result<StepDone, StepError>> + use<> {
-    run_hooks_with(site, hook, move |order| order.attempt = attempt)
+    run_hooks_with(site, hook, move |input| input.attempt = attempt)
 }
 
 fn run_hooks_with<F: FnOnce(&mut understudy_core::StepInput)>(
     site: &Site,
     hook: &str,
-    order: F,
+    input: F,
 ) -> impl Future<Output = Result<StepDone, StepError>> + use<F> {
     let status = site.path("status.sh");
     let hooks: StorageHooks =
         yaml(&format!("{{ status: {{ command: {{ command: [sh, {}] }} }}, promote: {{ {hook} }} }}", status.display()));
-    let ctx = site.context_with(Step::Promote, order);
+    let ctx = site.context_with(Step::Promote, input);
     async move { promote(&ctx, &hooks).await }
 }

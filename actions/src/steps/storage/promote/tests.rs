@@ -135,7 +135,7 @@ async fn the_permit_that_expires_first_applies_to_all_images() {
 async fn a_copy_in_the_middle_of_a_sync_is_promoted_if_it_was_so_when_it_was_read() {
     let site = Site::quiesced(&[IMAGE]);
     site.write("rbd/data/snaps", MID_SYNC);
-    let ctx = site.context_with(Step::Promote, |order| order.points[0].mid_sync = true);
+    let ctx = site.context_with(Step::Promote, |input| input.points[0].mid_sync = true);
 
     run(&ctx, &site.settings("")).await.unwrap();
 
@@ -147,7 +147,7 @@ async fn a_copy_in_the_middle_of_a_sync_is_promoted_if_it_was_so_when_it_was_rea
 async fn half_of_a_demotion_is_never_promoted_whatever_was_read_before() {
     let site = Site::quiesced(BOTH);
     site.write("rbd/db/snaps", &half_demoted());
-    let ctx = site.context_with(Step::Promote, |order| order.points[1].mid_sync = true);
+    let ctx = site.context_with(Step::Promote, |input| input.points[1].mid_sync = true);
 
     let message = refused(run(&ctx, &site.settings("")).await);
 
@@ -171,7 +171,7 @@ async fn half_of_a_demotion_that_an_operator_has_promoted_by_hand_is_taken_as_it
 async fn a_snapshot_at_which_this_client_would_crash_is_named_before_the_promote_with_the_way_out() {
     let site = Site::quiesced(&[IMAGE]);
     site.write("rbd/data/snaps", &with_a_user_snapshot_in_the_way());
-    let ctx = site.context_with(Step::Promote, |order| order.points[0].mid_sync = true);
+    let ctx = site.context_with(Step::Promote, |input| input.points[0].mid_sync = true);
 
     let message = refused(run(&ctx, &site.settings("")).await);
 
@@ -187,7 +187,7 @@ async fn a_snapshot_at_which_this_client_would_crash_is_named_before_the_promote
 #[tokio::test]
 async fn nothing_is_promoted_without_a_consistency_point() {
     let site = Site::quiesced(&[IMAGE]);
-    let ctx = site.context_with(Step::Promote, |order| order.points.clear());
+    let ctx = site.context_with(Step::Promote, |input| input.points.clear());
 
     let message = refused(run(&ctx, &site.settings("")).await);
 
@@ -507,7 +507,7 @@ async fn nothing_is_promoted_beside_a_promote_that_an_earlier_run_left_behind() 
     running(&site).await;
     gone.abort();
 
-    let ctx = site.context_with(Step::Promote, |order| order.run = "nexus-8-failover".into());
+    let ctx = site.context_with(Step::Promote, |input| input.run = "nexus-8-failover".into());
     let settings = site.settings("");
     let tried = tokio::time::timeout(Duration::from_secs(20), run(&ctx, &settings)).await;
     let error = tried.expect("it is not waited for").unwrap_err();
@@ -522,15 +522,15 @@ async fn nothing_is_promoted_beside_a_promote_that_an_earlier_run_left_behind() 
 async fn the_supervisor_starts_nothing_after_the_lease_or_the_preconditions_have_expired() {
     let site = Site::quiesced(&[IMAGE]);
     let now = boot_ms();
-    for (order_ends, counts) in [(now + 30_000, true), (now + 3_600_000, false)] {
-        let mut ctx = site.context_with(Step::Promote, |order| order.start_before_ms = Some(order_ends));
+    for (deadline, counts) in [(now + 30_000, true), (now + 3_600_000, false)] {
+        let mut ctx = site.context_with(Step::Promote, |input| input.start_before_ms = Some(deadline));
         let asked = site.path("asked");
         let text = format!("#!/bin/sh\necho \"$*\" > '{}'\nexit 3\n", asked.display());
         ctx.program = script(&site.path("refuses"), &text);
 
         run(&ctx, &site.settings("")).await.unwrap_err();
 
-        let told = site.read("asked").contains(&format!("--start-before {order_ends} --"));
+        let told = site.read("asked").contains(&format!("--start-before {deadline} --"));
         assert_eq!(told, counts, "{}", site.read("asked"));
     }
 }
@@ -548,7 +548,7 @@ fn a_name_in_a_path_cannot_escape_its_directory() {
 }
 
 fn promote(site: &Site, attempt: u32) -> impl Future<Output = Result<StepDone, StepError>> + use<> {
-    let ctx = site.context_with(Step::Promote, |order| order.attempt = attempt);
+    let ctx = site.context_with(Step::Promote, |input| input.attempt = attempt);
     let settings = site.settings("");
     async move { run(&ctx, &settings).await }
 }
@@ -567,7 +567,7 @@ exec "$@"
 }
 
 fn promote_in_toolbox(site: &Site, attempt: u32) -> impl Future<Output = Result<StepDone, StepError>> + use<> {
-    let ctx = site.context_with(Step::Promote, |order| order.attempt = attempt);
+    let ctx = site.context_with(Step::Promote, |input| input.attempt = attempt);
     let mut settings = site.settings("");
     let kubectl = site.path("bin/kubectl").display().to_string();
     let prefix = [kubectl.as_str(), "-n", "rook-ceph", "exec", "deploy/rook-ceph-tools", "--"];
@@ -577,7 +577,7 @@ fn promote_in_toolbox(site: &Site, attempt: u32) -> impl Future<Output = Result<
 
 /// Promotes as a daemon would whose recheck was long ago.
 fn promote_late(site: &Site, attempt: u32) -> impl Future<Output = Result<StepDone, StepError>> + use<> {
-    let ctx = site.context_with(Step::Promote, |order| (order.attempt, order.start_before_ms) = (attempt, Some(1)));
+    let ctx = site.context_with(Step::Promote, |input| (input.attempt, input.start_before_ms) = (attempt, Some(1)));
     let settings = site.settings("");
     async move { run(&ctx, &settings).await }
 }

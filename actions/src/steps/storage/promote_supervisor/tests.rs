@@ -157,11 +157,11 @@ fn a_folder_in_which_a_supervisor_has_started_cannot_be_closed() {
 #[test]
 fn a_program_that_is_not_there_was_not_run() {
     let place = Place::new();
-    let orders =
+    let request =
         Arguments { folder: place.folder.clone(), start_before: later(), words: vec!["/nonexistent/rbd".into()] };
     let lock = place.folder.lock().unwrap().unwrap();
 
-    let ended = promote(&orders, &lock).unwrap();
+    let ended = promote(&request, &lock).unwrap();
 
     assert!(matches!(ended.ending, Ending::NotRun { again: false, .. }), "{ended}");
     assert!(ended.to_string().contains("/nonexistent/rbd"), "{ended}");

@@ -257,7 +257,7 @@ async fn a_command_stops_the_daemon_beside_the_blocklist() {
     assert_eq!(site.calls("ceph osd blocklist add").len(), 1);
     let noted = site.gate.notes.lock().unwrap().clone();
     let command: Vec<_> = noted.iter().filter(|(key, _)| key == "command").map(|(_, value)| value.as_str()).collect();
-    let stopped = format!("stopped for {}", site.context(Step::Quiesce).order.run);
+    let stopped = format!("stopped for {}", site.context(Step::Quiesce).input.run);
     assert!(command[0].starts_with("stopping, by the daemon that runs since "), "{command:?}");
     assert_eq!((command.len(), command[1], command[3]), (4, &*stopped, &*stopped), "each time it is stopped");
 }
@@ -410,7 +410,7 @@ async fn quiesce(site: &Site, more: &str) -> Result<StepDone, StepError> {
 }
 
 async fn quiesce_near_a_living_site(site: &Site, more: &str, timeouts: Timeouts) -> Result<StepDone, StepError> {
-    let ctx = site.context_with(Step::Quiesce, |order| order.other_storage_up = true);
+    let ctx = site.context_with(Step::Quiesce, |input| input.other_storage_up = true);
     run_with(&ctx, &site.settings(more), timeouts).await
 }
 

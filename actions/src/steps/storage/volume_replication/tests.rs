@@ -186,7 +186,7 @@ async fn nothing_is_asked_while_anybody_has_the_image_open_or_where_a_promote_ha
 #[tokio::test]
 async fn a_copy_that_changed_since_it_was_read_is_not_promoted() {
     let mut bench = Bench::new();
-    bench.order(|order| order.points[0].newest_complete = Some(4));
+    bench.input(|input| input.points[0].newest_complete = Some(4));
 
     let message = refused(bench.run().await);
 
@@ -201,7 +201,7 @@ async fn csi_addons_is_neither_asked_nor_woken_for_a_promote_that_would_leave_a_
         [(half_demoted(), "a mixture of two generations"), (crash, "the release of ceph-csi's client cannot be read")]
     {
         let mut bench = Bench::new();
-        bench.order(|order| order.points[0].mid_sync = true);
+        bench.input(|input| input.points[0].mid_sync = true);
         bench.rbd.write("rbd/data/snaps", &snapshots);
         let message = refused(bench.run().await);
         assert!(message.contains(why), "{message}");
@@ -222,7 +222,7 @@ async fn a_second_attempt_checks_the_copy_even_if_the_first_wrote_nothing() {
     *bench.rbd.gate.lease_lasts.lock().unwrap() = None;
     assert_ne!(bench.rbd.gate.notes(), [], "it was about to write");
 
-    bench.order(|order| order.points[0].newest_complete = Some(4));
+    bench.input(|input| input.points[0].newest_complete = Some(4));
     let changed = permanent(bench.again(2).run().await);
     bench.rbd.write("rbd/data/snaps", ORPHANED);
     let marked = permanent(bench.again(3).run().await);
@@ -279,14 +279,14 @@ async fn an_image_that_is_only_waited_for_is_noted_as_promoted_by_this_run_too()
 #[tokio::test]
 async fn nothing_is_written_once_the_recheck_is_too_old() {
     let mut bench = Bench::new();
-    bench.order(|order| order.start_before_ms = Some(1));
+    bench.input(|input| input.start_before_ms = Some(1));
 
     let error = bench.run().await.unwrap_err();
     assert_eq!(error.failure(), Failure::NotBegun);
     bench.nothing_was_written();
 
     // If an attempt may have written, an operator decides.
-    bench.order(|order| drop(order.notes.insert(format!("{}/{IMAGE}", Step::Promote), "1".into())));
+    bench.input(|input| drop(input.notes.insert(format!("{}/{IMAGE}", Step::Promote), "1".into())));
     let message = permanent(bench.run().await);
     assert!(message.contains("failed or expired"), "{message}");
     bench.nothing_was_written();
@@ -514,19 +514,19 @@ impl Bench {
     /// Another attempt, with the notes so far.
     fn again(&self, attempt: u32) -> Again {
         let mut ctx = self.ctx.clone();
-        let mut order = (*ctx.order).clone();
-        order.attempt = attempt;
-        order
+        let mut input = (*ctx.input).clone();
+        input.attempt = attempt;
+        input
             .notes
             .extend(self.rbd.gate.notes().into_iter().map(|(key, value)| (format!("{}/{key}", Step::Promote), value)));
-        ctx.order = Arc::new(order);
+        ctx.input = Arc::new(input);
         Again { ctx }
     }
 
-    fn order(&mut self, change: impl FnOnce(&mut understudy_core::StepInput)) {
-        let mut order = (*self.ctx.order).clone();
-        change(&mut order);
-        self.ctx.order = Arc::new(order);
+    fn input(&mut self, change: impl FnOnce(&mut understudy_core::StepInput)) {
+        let mut input = (*self.ctx.input).clone();
+        change(&mut input);
+        self.ctx.input = Arc::new(input);
     }
 
     async fn run(&self) -> Result<StepDone, StepError> {

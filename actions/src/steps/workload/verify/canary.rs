@@ -52,7 +52,7 @@ pub(super) fn describe(survivors: &ReplicatedCanaries, ctx: &Context) -> String 
         return format!("no canary was replicated completely ({listed} listed)");
     };
     match measured(*newest, ctx) {
-        None if ctx.order.kind.swaps_roles() => format!("newest canary of {newest}{lost}"),
+        None if ctx.input.kind.swaps_roles() => format!("newest canary of {newest}{lost}"),
         None => format!("newest canary of {newest}{lost}; the reported loss is {}", named(ctx)),
         Some(loss) => {
             let over = if loss.exceeds(bound_after(named(ctx), period(ctx))) {
@@ -69,7 +69,7 @@ pub(super) fn describe(survivors: &ReplicatedCanaries, ctx: &Context) -> String 
 }
 
 fn named(ctx: &Context) -> LossBound {
-    ctx.order.bound.unwrap_or(LossBound::Infinite)
+    ctx.input.bound.unwrap_or(LossBound::Infinite)
 }
 
 /// How often a canary is written.
@@ -85,7 +85,7 @@ fn period(ctx: &Context) -> Duration {
 /// one period.
 fn measured(newest: jiff::Timestamp, ctx: &Context) -> Option<LossBound> {
     let LossBound::AtMost(named) = named(ctx) else { return None };
-    let points: Option<Vec<i64>> = ctx.order.points.iter().map(|point| point.source_time_ms).collect();
+    let points: Option<Vec<i64>> = ctx.input.points.iter().map(|point| point.source_time_ms).collect();
     let oldest = points?.into_iter().min()?;
     let behind = oldest - newest.as_millisecond();
     let window = i64::try_from(ctx.pair.writeback_window.0.as_millis()).ok()?;
@@ -143,9 +143,9 @@ mod tests {
 
     fn ctx(bound: LossBound, source_time_ms: Option<i64>) -> Context {
         let mut ctx = context(pair(""), Step::Verify, &Arc::<Gate>::default());
-        let order = Arc::get_mut(&mut ctx.order).unwrap();
-        order.bound = Some(bound);
-        order.points = vec![ImagePoint {
+        let input = Arc::get_mut(&mut ctx.input).unwrap();
+        input.bound = Some(bound);
+        input.points = vec![ImagePoint {
             image: "pool/image".into(),
             newest_complete: Some(1),
             mid_sync: false,

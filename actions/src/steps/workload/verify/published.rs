@@ -22,7 +22,7 @@ const AT_MOST: Duration = Duration::from_secs(20);
 /// # Errors
 /// Only if the journal is not writable.
 pub(super) async fn wait(ctx: &Context, api: &NexusApi, deadline: Instant) -> Result<(), StepError> {
-    if ctx.order.attempt > 1 {
+    if ctx.input.attempt > 1 {
         return Ok(());
     }
     ctx.gate.progress(format!("waiting until the cluster at {} has published Nexus", ctx.standby_site()));

@@ -416,8 +416,8 @@ impl Try {
             })]),
         });
         ctx.standby = Some(client);
-        let order = Arc::get_mut(&mut ctx.order).unwrap();
-        order.notes = self.notes.into_iter().map(|(key, value)| (format!("verify/{key}"), value)).collect();
+        let input = Arc::get_mut(&mut ctx.input).unwrap();
+        input.notes = self.notes.into_iter().map(|(key, value)| (format!("verify/{key}"), value)).collect();
         Tried { result: run(&ctx).await, gate }
     }
 }

@@ -55,7 +55,7 @@ pub fn automatic() -> Journal {
 /// A forced failover. The active site is up and confirms its fence.
 pub fn forced() -> Journal {
     let mut world = World::healthy(policy());
-    world.order(force(None)).expect("nothing is in the way");
+    world.command(force(None)).expect("nothing is in the way");
     world.play_until(Some(Step::Fence));
     let at_wall_ms = world.now.wall_ms;
     let finding = Finding::Fence(FenceOutcome::Confirmed { how: "no pod".into(), at_wall_ms });
@@ -66,8 +66,8 @@ pub fn forced() -> Journal {
     world.journal.clone()
 }
 
-pub fn force(accept_unfenced: Option<String>) -> Order {
-    Order::Failover { force: true, reason: "Ceph is lost".into(), accept_unfenced, accept_loss_ms: None }
+pub fn force(accept_unfenced: Option<String>) -> OperatorCommand {
+    OperatorCommand::Failover { force: true, reason: "Ceph is lost".into(), accept_unfenced, accept_loss_ms: None }
 }
 
 /// A failover that is cancelled after the quiesce, because the active site is up again.

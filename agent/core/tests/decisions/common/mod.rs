@@ -238,10 +238,10 @@ impl World {
         }
     }
 
-    pub fn order(&mut self, order: Order) -> Result<String, Refusal> {
+    pub fn command(&mut self, command: OperatorCommand) -> Result<String, Refusal> {
         self.tickets += 1;
         let ticket = Ticket(self.tickets);
-        self.event(Event::Ordered { pair: PAIR, by: "anna".into(), order, ticket });
+        self.event(Event::Commanded { pair: PAIR, by: "anna".into(), command, ticket });
         let answer = self.sent.iter().rev().find_map(|command| match command {
             Command::Answer { ticket: given, answer } if *given == ticket => Some(answer.clone()),
             _ => None,
@@ -251,7 +251,7 @@ impl World {
 
     pub fn approve(&mut self) -> Result<String, Refusal> {
         let request = self.request().expect("a request is open").id;
-        self.order(Order::Approve {
+        self.command(OperatorCommand::Approve {
             request,
             accept_unfenced: Some("power is off, says Bo".into()),
             accept_loss_ms: None,
@@ -291,7 +291,7 @@ impl World {
         world.play_until(Some(given_up));
         world.fail(given_up, Failure::Permanent);
         let run = world.run_state().id;
-        world.order(Order::Abandon { run, reason: "it does not get on".into() }).expect("it is stuck");
+        world.command(OperatorCommand::Abandon { run, reason: "it does not get on".into() }).expect("it is stuck");
         world.primary = true;
         world.run(3);
         world
@@ -300,13 +300,13 @@ impl World {
     /// Forces a failover, accepting the given loss.
     pub fn force(&mut self, accept_loss_ms: Option<u64>) -> Result<String, Refusal> {
         let accept_unfenced = Some("power is off, says Bo".into());
-        self.order(Order::Failover { force: true, reason: "go on".into(), accept_unfenced, accept_loss_ms })
+        self.command(OperatorCommand::Failover { force: true, reason: "go on".into(), accept_unfenced, accept_loss_ms })
     }
 
     /// The steps that the core has started and that have no result yet.
-    pub fn orders(&self) -> Vec<StepInput> {
+    pub fn inputs(&self) -> Vec<StepInput> {
         let sent = self.sent.iter().filter_map(|c| match c {
-            Command::RunStep { order, .. } => Some((**order).clone()),
+            Command::RunStep { input, .. } => Some((**input).clone()),
             _ => None,
         });
         sent.collect()
@@ -400,7 +400,7 @@ impl World {
         world.run(20);
         let request = world.request().expect("it is open").id;
         world
-            .order(Order::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None })
+            .command(OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None })
             .expect("it is good");
         world.second();
         world.done(Step::Fence);
@@ -459,8 +459,8 @@ pub fn down_and_asked() -> World {
 }
 
 /// An approval that accepts no extra risk.
-pub fn approve(request: RequestId) -> Order {
-    Order::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None }
+pub fn approve(request: RequestId) -> OperatorCommand {
+    OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None }
 }
 
 /// The machine reboots, and its wall clock advances by `wall_ms`.

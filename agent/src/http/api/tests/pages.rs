@@ -91,8 +91,8 @@ async fn an_approver_answers_the_question_in_his_own_name() {
 
     assert_eq!(status, 303, "{page}");
     let request = RequestId::from("nexus-1");
-    let order = Order::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None };
-    assert_eq!(daemon.orders(), [("nexus".into(), "token annie".into(), order)]);
+    let command = OperatorCommand::Approve { request, accept_unfenced: None, accept_loss_ms: None, reason: None };
+    assert_eq!(daemon.commands(), [("nexus".into(), "token annie".into(), command)]);
 }
 
 #[tokio::test]
@@ -106,7 +106,7 @@ async fn a_viewer_reads_the_question_and_his_answer_is_refused_and_journaled() {
     assert!(page.contains("Start the failover to sh?") && !page.contains("value=\"approve\""), "{page}");
     let (status, _) = vera.post("/pairs/nexus/answer", "request=nexus-1&answer=approve").await;
 
-    assert_eq!((status, daemon.orders()), (403, vec![]));
+    assert_eq!((status, daemon.commands()), (403, vec![]));
     assert_eq!(daemon.noted().iter().map(refused_by).collect::<Vec<_>>(), ["token vera"]);
 }
 
@@ -126,7 +126,7 @@ async fn an_answer_that_no_page_of_ours_has_sent_is_none() {
         annie.send("POST", "/pairs/nexus/answer", &format!("{body}&form={field}"), Some("cross-site")).await.0;
 
     assert_eq!([without, forged, foreign], [403; 3]);
-    assert_eq!(daemon.orders(), []);
+    assert_eq!(daemon.commands(), []);
 }
 
 #[tokio::test]
@@ -139,7 +139,7 @@ async fn an_answer_to_a_question_that_is_closed_changes_nothing_and_says_so() {
     let (status, page) = annie.post("/pairs/nexus/answer", "request=nexus-1&answer=approve").await;
 
     assert!(status == 409 && page.contains("no longer open"), "{status} {page}");
-    assert_eq!(daemon.orders(), []);
+    assert_eq!(daemon.commands(), []);
 }
 
 #[tokio::test]
@@ -172,7 +172,7 @@ async fn whoever_a_login_proxy_names_may_read_and_its_approvers_answer_in_their_
         assert_eq!(browser.post("/pairs/nexus/answer", "request=nexus-1&answer=approve").await.0, status, "{user}");
         assert_eq!(browser.send("POST", "/v1/orders", APPROVE, None).await.0, 401, "the API needs a token");
     }
-    let authors: Vec<_> = daemon.orders().into_iter().map(|(_, by, _)| by).collect();
+    let authors: Vec<_> = daemon.commands().into_iter().map(|(_, by, _)| by).collect();
     assert_eq!(authors, ["user maria", "user 李伟"]);
 }
 
@@ -283,9 +283,9 @@ async fn an_action_is_confirmed_first_and_needs_an_operator_our_form_and_the_sam
         olga.post(PAUSE, &body.replace("upgrade", "")).await.0,
         olga.post("/pairs/nexus/actions/abandon", &body).await.0,
     ];
-    assert_eq!((refused, daemon.orders()), ([403, 403, 409, 400, 409], vec![]));
+    assert_eq!((refused, daemon.commands()), ([403, 403, 409, 400, 409], vec![]));
 
     olga.post(PAUSE, &body).await;
-    let order = Order::Pause { for_ms: Some(7_200_000), reason: "upgrade".into() };
-    assert_eq!(daemon.orders(), [("nexus".into(), "token olga".into(), order)]);
+    let command = OperatorCommand::Pause { for_ms: Some(7_200_000), reason: "upgrade".into() };
+    assert_eq!(daemon.commands(), [("nexus".into(), "token olga".into(), command)]);
 }

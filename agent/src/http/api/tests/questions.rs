@@ -32,7 +32,7 @@ async fn a_link_shows_its_question_and_nothing_else_and_opening_it_changes_nothi
     assert!(page.contains("name=\"token\"") && !page.contains("value=\"approve\""), "{page}");
     assert!(!page.contains("<script") && !page.contains("connection refused"), "{page}");
     assert_eq!(preview.get("/pairs/nexus").await.0, 401);
-    assert_eq!((daemon.orders(), daemon.noted().len()), (vec![], 0));
+    assert_eq!((daemon.commands(), daemon.noted().len()), (vec![], 0));
     let (_, headers, _) = send(daemon.handshake().await, "GET", &path, &[("host", "x".to_owned())], "").await;
     assert_eq!(headers["referrer-policy"], "no-referrer");
     let policy = headers["content-security-policy"].to_str().unwrap();
@@ -50,11 +50,11 @@ async fn whoever_logs_in_on_the_page_of_a_link_answers_there_in_his_own_name() {
     let (_, page) = annie.get(&path).await;
     assert!(page.contains("value=\"approve\"") && page.contains("value=\"reject\""), "{page}");
     let forged = annie.send("POST", &path, ANSWER, None).await.0;
-    assert_eq!((forged, daemon.orders()), (403, vec![]), "the field of the form is missing");
+    assert_eq!((forged, daemon.commands()), (403, vec![]), "the field of the form is missing");
     let (status, page) = annie.post(&path, ANSWER).await;
 
     assert!(status == 200 && page.contains("Your answer was accepted"), "{status} {page}");
-    let authors: Vec<String> = daemon.orders().into_iter().map(|(_, by, _)| by).collect();
+    let authors: Vec<String> = daemon.commands().into_iter().map(|(_, by, _)| by).collect();
     assert_eq!(authors, ["token annie"]);
 }
 
@@ -68,7 +68,7 @@ async fn the_holder_of_a_link_answers_without_a_log_in_only_where_the_settings_s
     assert_eq!(holder.post("/pairs/nexus/answer", ANSWER).await.0, 401, "the link alone allows it");
     assert_eq!(holder.post(&path, ANSWER).await.0, 200);
 
-    let authors: Vec<String> = daemon.orders().into_iter().map(|(_, by, _)| by).collect();
+    let authors: Vec<String> = daemon.commands().into_iter().map(|(_, by, _)| by).collect();
     assert_eq!(authors, ["link from 127.0.0.1"]);
 }
 
@@ -95,7 +95,7 @@ async fn a_link_that_does_not_hold_says_what_to_do_and_is_journaled_without_its_
         let noted = daemon.noted();
         assert!(noted.len() == 1 && refused_by(&noted[0]).contains("link"), "{noted:?}");
         assert!(!format!("{noted:?}").contains(&code), "{noted:?}");
-        assert_eq!(daemon.orders(), []);
+        assert_eq!(daemon.commands(), []);
     }
 }
 

@@ -6,7 +6,7 @@ use understudy_core::{ANY_LOSS, Step};
 
 /// Commands that change something. The daemon decides on each, journals it and answers.
 #[derive(Debug, Subcommand)]
-pub enum Order {
+pub enum Change {
     /// Approve a failover that the daemon asks for.
     ///
     /// The approval request shows the possible data loss and how the active site will be fenced. An approval starts one failover. It
@@ -271,17 +271,17 @@ pub struct Planned {
     pub follow: Follow,
 }
 
-impl Order {
+impl Change {
     /// Whether the command waits for the run.
     pub fn waits(&self) -> bool {
         match self {
-            Order::Approve { follow, .. } | Order::Failover { follow, .. } => follow.wait,
-            Order::Retry { follow, .. } | Order::Skip { follow, .. } => follow.wait,
-            Order::Drill(planned) | Order::Stay(planned) => planned.follow.wait,
-            Order::Return { planned, .. } | Order::Inspect { planned, .. } => planned.follow.wait,
-            Order::Switchover { planned, .. } | Order::Reprotect { planned, .. } => planned.follow.wait,
-            Order::Deny { .. } | Order::Abandon { .. } | Order::Unblock { .. } | Order::TrustCopy { .. } => false,
-            Order::Pause { .. } | Order::Resume { .. } | Order::Silence { .. } => false,
+            Change::Approve { follow, .. } | Change::Failover { follow, .. } => follow.wait,
+            Change::Retry { follow, .. } | Change::Skip { follow, .. } => follow.wait,
+            Change::Drill(planned) | Change::Stay(planned) => planned.follow.wait,
+            Change::Return { planned, .. } | Change::Inspect { planned, .. } => planned.follow.wait,
+            Change::Switchover { planned, .. } | Change::Reprotect { planned, .. } => planned.follow.wait,
+            Change::Deny { .. } | Change::Abandon { .. } | Change::Unblock { .. } | Change::TrustCopy { .. } => false,
+            Change::Pause { .. } | Change::Resume { .. } | Change::Silence { .. } => false,
         }
     }
 }

@@ -1,42 +1,42 @@
 //! Sends a command to the daemon, which may refuse it.
 
 use serde_json::json;
-use understudy_core::{Order, PairName, PairView, Phase, Purpose, Role, RunId};
+use understudy_core::{OperatorCommand, PairName, PairView, Phase, Purpose, Role, RunId};
 
 use super::client::Endpoint;
 use super::outcome::{Exit, Failure, Outcome, print_json, progress};
 use super::typed::meant;
 use super::{arguments, client, wait};
-use crate::http::bodies::OrderBody;
+use crate::http::bodies::CommandBody;
 
 /// Sends the command, prints the answer, and follows the run if that was asked for.
-pub async fn give(daemon: &Endpoint, typed: arguments::Order, json: bool) -> Outcome {
+pub async fn send(daemon: &Endpoint, typed: arguments::Change, json: bool) -> Outcome {
     let say = |text: &str| progress(json, text);
     let mut answers = Vec::new();
     let waits = typed.waits();
-    let (pair, order) = meant(typed).map_err(Failure::usage)?;
+    let (pair, command) = meant(typed).map_err(Failure::usage)?;
     let pairs = match pair {
         Some(pair) => vec![pair.into()],
-        None => concerned(daemon, &order).await?,
+        None => concerned(daemon, &command).await?,
     };
     let Some(first) = pairs.first() else {
         return Err(Failure::new(Exit::Refused, anyhow::anyhow!("there is no pair for this command")));
     };
     if waits
-        && matches!(order, Order::Drill { .. })
+        && matches!(command, OperatorCommand::Drill { .. })
         && let Some(run) = scheduled_drill(daemon, first).await
     {
         say(&format!("drill {run} has begun by itself: following it\n"));
         return finish(daemon, answers, Some(first), json).await;
     }
-    if matches!(order, Order::Switchover { promote: false, .. }) && moves_on_a_clone(daemon, first).await {
+    if matches!(command, OperatorCommand::Switchover { promote: false, .. }) && moves_on_a_clone(daemon, first).await {
         say(&format!(
             "After this switchover the service runs on a clone, and no standby protects it until `understudy return {first}`, or `stay` and \
              `reprotect`. With --promote the pair stays protected.\n"
         ));
     }
     for pair in &pairs {
-        let answer = client::order(daemon, &OrderBody { pair: pair.clone(), order: order.clone() }).await?;
+        let answer = client::command(daemon, &CommandBody { pair: pair.clone(), command: command.clone() }).await?;
         let named = if pairs.len() > 1 { format!("{pair}: ") } else { String::new() };
         say(&format!("{named}{answer}\n"));
         answers.push(json!({ "pair": pair, "answer": answer }));
@@ -75,14 +75,14 @@ async fn scheduled_drill(daemon: &Endpoint, pair: &PairName) -> Option<RunId> {
 }
 
 /// The pairs of a command that names none: all, or those that have what it ends.
-async fn concerned(daemon: &Endpoint, order: &Order) -> Result<Vec<PairName>, Failure> {
+async fn concerned(daemon: &Endpoint, command: &OperatorCommand) -> Result<Vec<PairName>, Failure> {
     let all = client::status(daemon).await?.view.pairs;
     // If all are only watched, the refusal says what to do instead.
     let moves = all.iter().any(|pair| pair.purpose != Purpose::Watch);
-    let concerns = |pair: &PairView| match order {
-        Order::Resume => pair.pause.is_some(),
-        Order::EndSilence => pair.silence.is_some(),
-        Order::Pause { .. } => pair.purpose != Purpose::Watch || !moves,
+    let concerns = |pair: &PairView| match command {
+        OperatorCommand::Resume => pair.pause.is_some(),
+        OperatorCommand::EndSilence => pair.silence.is_some(),
+        OperatorCommand::Pause { .. } => pair.purpose != Purpose::Watch || !moves,
         _ => true,
     };
     Ok(all.into_iter().filter(concerns).map(|pair| pair.name.into()).collect())
