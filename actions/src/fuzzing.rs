@@ -138,8 +138,8 @@ fn of_switch(bytes: &[u8]) -> Read {
     let end = bytes.iter().position(|byte| *byte == b'\n').ok_or("no status")?;
     let status = StatusCode::from_bytes(&bytes[..end]).map_err(|error| error.to_string())?;
     let answer = Answer { status, headers: HeaderMap::new(), body: bytes[end + 1..].to_vec().into() };
-    let judged = hook::webhook::judge(&route().call, "the balancer", answer);
-    judged.map(|_| "done".into()).map_err(|error| error.of_write("the switch").with_causes())
+    let result = hook::webhook::interpret(&route().call, "the balancer", answer);
+    result.map(|_| "done".into()).map_err(|error| error.of_write("the switch").with_causes())
 }
 
 fn of_read_back(body: &[u8]) -> Read {

@@ -72,11 +72,11 @@ fn of_records(bytes: &[u8]) -> Read {
         _ => None,
     });
     let reports: Vec<_> = runs.filter_map(|run| report(&entries, &run)).map(|report| report.to_text()).collect();
-    let judged =
+    let result =
         check(entries.iter().map(|entry| JournalEntry { seq: entry.seq, at: entry.at, record: entry.record.clone() }));
     let policy = policy_for(&entries);
     let (state, commands) = resumed(&policy, entries);
-    Ok(format!("{told} {reports:?} {judged:?} {commands:?} {:?}", state.view(&policy, NOW)))
+    Ok(format!("{told} {reports:?} {result:?} {commands:?} {:?}", state.view(&policy, NOW)))
 }
 
 /// The order, and the records that came before it.

@@ -39,7 +39,7 @@ use understudy_config::{Config, Loaded, LogFormat, Severity};
 use understudy_core::{Purpose, millis};
 use understudy_scenario::forecast::forecast;
 use understudy_words::sites;
-use understudy_words::text::{Page, duration, say, say_json as say_verbatim};
+use understudy_words::text::{Page, duration, print_json_line as print_verbatim, print_text};
 
 use crate::daemon::check::check;
 use crate::daemon::watcher::Watcher;
@@ -128,7 +128,7 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
             if json {
                 return print_json(&serde_json::json!({ "shell": shell.to_string(), "script": script }));
             }
-            say_verbatim(script.trim_end());
+            print_verbatim(script.trim_end());
             Ok(Exit::Done)
         }
         Command::Status { pair, watch, exit_code, require_protected, verbose } => {
@@ -202,7 +202,7 @@ fn explain(path: &Path, json: bool) -> Outcome {
         let settings: serde_json::Value = serde_saphyr::from_str(&yaml).context("failed to convert the settings")?;
         return print_json(&settings);
     }
-    say(&yaml);
+    print_text(&yaml);
     Ok(Exit::Done)
 }
 
@@ -218,9 +218,9 @@ fn lint(path: &Path, json: bool) -> Outcome {
     if json {
         print_json(&findings)?;
     } else {
-        findings.iter().for_each(|finding| say(&format!("{finding}\n")));
-        say(&format!("{}: {errors} errors, {} warnings\n", path.display(), findings.len() - errors));
-        say(&expected_times(&loaded));
+        findings.iter().for_each(|finding| print_text(&format!("{finding}\n")));
+        print_text(&format!("{}: {errors} errors, {} warnings\n", path.display(), findings.len() - errors));
+        print_text(&expected_times(&loaded));
     }
     Ok(if errors == 0 { Exit::Done } else { Exit::Usage })
 }

@@ -5,11 +5,11 @@
 
 mod chinese;
 mod event;
+mod filter;
 pub mod links;
 mod sender;
 mod shared;
 mod store;
-mod wishes;
 mod wording;
 
 use std::collections::{BTreeMap, HashMap};
@@ -137,7 +137,7 @@ impl Notices {
         let wall_ms = clock::now().wall_ms;
         self.shared.set_has_alerts(scope, !alerts.is_empty());
         for ReceiverTask { receiver, store, .. } in self.tasks_of(scope) {
-            let wanted = alerts.iter().filter(|alert| wishes::wants_alert(receiver, alert));
+            let wanted = alerts.iter().filter(|alert| filter::wants_alert(receiver, alert));
             store.change(|outbox| outbox.sync_alerts(scope, wanted, wall_ms));
         }
     }
@@ -157,7 +157,7 @@ impl Notices {
         let (name, body) = body_of(&notice, known, sites, now);
         let mut event = self.event(name, scope, body);
         if let Notice::Request { request, .. } = notice {
-            self.shared.links.iter().for_each(|links| event.body["link"] = json!(links.question(&request)));
+            self.shared.links.iter().for_each(|links| event.body["link"] = json!(links.approval(&request)));
             event.request = Some(Box::new((*request, sites.clone())));
             self.shared.set_request(scope, event.clone());
         }
@@ -197,7 +197,7 @@ impl Notices {
     fn post(&self, scope: &str, event: &Event) {
         let is_urgent = matches!(event.name, EventName::Page | EventName::Request);
         for receiver_task in
-            self.tasks_of(scope).into_iter().filter(|receiver_task| wishes::wants_event(&receiver_task.receiver, event))
+            self.tasks_of(scope).into_iter().filter(|receiver_task| filter::wants_event(&receiver_task.receiver, event))
         {
             let news = if is_urgent { Payload::Urgent(event.clone()) } else { Payload::Progress(event.clone()) };
             receiver_task.store.change(|outbox| {

@@ -67,7 +67,7 @@ pub fn request() -> Request {
         bound_on_clone: None,
         id: "nexus-1".into(),
         pair: pair(),
-        question: RequestKind::Failover,
+        request_kind: RequestKind::Failover,
         evidence: evidence(),
         asked: at(100),
         expires_ms: 900_100,
@@ -287,7 +287,7 @@ pub fn view() -> View {
     ];
     View {
         now: at(1000),
-        doubt: None,
+        self_check_failure: None,
         self_checks: vec![SignalView { site: None, domain: None, votes: false, ..signal_view("own-api", Reading::Up) }],
         pairs: vec![PairView {
             name: "nexus".into(),
@@ -466,7 +466,7 @@ pub fn policy() -> Policy {
         self_checks: vec![],
         stall: second,
         clock_jump: second,
-        doubt: second,
+        suspend_for: second,
         blind_page: second,
         automatic_max: 1,
         automatic_window: second,

@@ -36,7 +36,7 @@ impl Loaded {
             self_checks: config.self_checks.iter().map(self_check).collect(),
             stall: stall.0,
             clock_jump: clock_jump.0,
-            doubt: blind_for.0,
+            suspend_for: blind_for.0,
             blind_page: page_after.0,
             automatic_max,
             automatic_window: automatic_window.0,

@@ -16,9 +16,9 @@ use understudy_config::NodeId;
 use understudy_config::fuzzing::{Boundary, Read, example, parts, said};
 use understudy_core::{Reading, Reason};
 
-use crate::kinds::nexus::canary::{judge_get, judge_put};
-use crate::kinds::nexus::judge_checks;
-use crate::kinds::nexus::server::{clock_error, judge_node, success};
+use crate::kinds::nexus::canary::{interpret_get, interpret_put};
+use crate::kinds::nexus::interpret_checks;
+use crate::kinds::nexus::server::{clock_error, interpret_node, success};
 use crate::kinds::{ceph, kubernetes, rook};
 use crate::measurement::Measurement;
 use crate::net::Net;
@@ -31,12 +31,14 @@ pub const ALL: &[Boundary] = &[
     Boundary::new("http", "answer", answer),
     Boundary::new("http", "nexus status", |bytes| nexus(bytes, |answer| success(answer, Reason::NotWritable))),
     Boundary::new("http", "nexus checks", |bytes| nexus(bytes, checks)),
-    Boundary::new("http", "nexus canary put", |bytes| nexus(bytes, judge_put)),
+    Boundary::new("http", "nexus canary put", |bytes| nexus(bytes, interpret_put)),
     Boundary::new("http", "nexus canary get", canary_get),
-    Boundary::new("http", "kubernetes readyz", |bytes| of_measurement(kubernetes::judge_ready(&whole(bytes)?))),
-    Boundary::new("http", "kubernetes quorum read", |bytes| of_measurement(kubernetes::judge_read(&whole(bytes)?))),
-    Boundary::new("http", "rook pool", |bytes| of_measurement(rook::judge_pool(&whole(bytes)?))),
-    Boundary::new("http", "nexus node", |bytes| nexus(bytes, |answer| judge_node(answer, &NodeId::One(NODE.into())))),
+    Boundary::new("http", "kubernetes readyz", |bytes| of_measurement(kubernetes::interpret_ready(&whole(bytes)?))),
+    Boundary::new("http", "kubernetes quorum read", |bytes| of_measurement(kubernetes::interpret_read(&whole(bytes)?))),
+    Boundary::new("http", "rook pool", |bytes| of_measurement(rook::interpret_pool(&whole(bytes)?))),
+    Boundary::new("http", "nexus node", |bytes| {
+        nexus(bytes, |answer| interpret_node(answer, &NodeId::One(NODE.into())))
+    }),
     Boundary::new("http", "rook daemons", |bytes| rook::daemons_in(&whole(bytes)?).ok_or_else(|| "no list".into())),
     Boundary::new("http", "volume replication", |bytes| {
         rook::synced_in("data", &whole(bytes)?).ok_or_else(|| "no object".into())
@@ -75,19 +77,19 @@ fn answer(bytes: &[u8]) -> Read {
     said(heard.as_ref().map(|answer| (answer.status, answer.body.len(), date.ok().flatten())).map_err(shown))
 }
 
-fn nexus(bytes: &[u8], judge: impl Fn(&Answer) -> Result<(), Measurement>) -> Read {
-    judge(&whole(bytes)?).map_or_else(of_measurement, |()| Ok("success".into()))
+fn nexus(bytes: &[u8], interpret: impl Fn(&Answer) -> Result<(), Measurement>) -> Read {
+    interpret(&whole(bytes)?).map_or_else(of_measurement, |()| Ok("success".into()))
 }
 
 fn checks(answer: &Answer) -> Result<(), Measurement> {
     success(answer, Reason::ServerError)?;
     let named = example().config.pairs.first().and_then(|pair| pair.nexus.as_ref()).map(NamedChecks::of);
-    judge_checks(&answer.body, &named.unwrap_or_default())
+    interpret_checks(&answer.body, &named.unwrap_or_default())
 }
 
 fn canary_get(bytes: &[u8]) -> Read {
-    let judged = judge_get(hear(bytes, Keep::Beginning), &Bytes::from_static(b"what was written"));
-    judged.map_or_else(of_measurement, |()| Ok("success".into()))
+    let result = interpret_get(hear(bytes, Keep::Beginning), &Bytes::from_static(b"what was written"));
+    result.map_or_else(of_measurement, |()| Ok("success".into()))
 }
 
 fn witness_over_http(bytes: &[u8]) -> Read {

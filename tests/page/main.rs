@@ -74,7 +74,7 @@ async fn the_link_in_a_notice_is_answered_in_chinese_by_keyboard_alone() {
 async fn answered_by_link(person: Person) {
     let Outage { mut rehearsal, _place } = Outage::begin().await;
     rehearsal.kill_a().await;
-    let request = rehearsal.question(RequestKind::Failover, SOON).await.unwrap();
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await.unwrap();
     let notice = rehearsal.notice_of(&request).await.unwrap();
 
     let link = notice["data"]["link"].as_str().expect("it has a link");

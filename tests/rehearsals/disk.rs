@@ -143,7 +143,7 @@ async fn asked(rehearsal: &mut Rehearsal) -> String {
     rehearsal.kill_a().await;
     let down = |r: &Record| matches!(r, Record::Verdict { to: Verdict::SiteDown, .. });
     rehearsal.until("the verdict is SiteDown", TIMEOUT, down).await.unwrap();
-    rehearsal.question(RequestKind::Failover, TIMEOUT).await.unwrap().id.to_string()
+    rehearsal.approval_request(RequestKind::Failover, TIMEOUT).await.unwrap().id.to_string()
 }
 
 /// Approves every request until B is active, then checks that B has the user's artifact.

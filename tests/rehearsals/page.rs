@@ -26,7 +26,7 @@ async fn an_outage_is_read_answered_and_followed_on_the_page() {
     assert!(browser.get("/").await.contains("No problems"));
 
     rehearsal.kill_a().await;
-    let request = rehearsal.question(RequestKind::Failover, SOON).await.expect("an operator is asked");
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await.expect("an operator is asked");
     let path = format!("/pairs/{}", request.pair);
     assert!(browser.get("/").await.contains(&format!("href=\"{path}\"")));
     let asked = browser.get(&path).await;

@@ -115,11 +115,11 @@ async fn refusal(ctx: &ReadContext) -> Option<String> {
     if let Err(fault) = readable(&ctx.pair) {
         return Some(fault.to_string());
     }
-    let judged = dry_run::all(ctx).await;
-    if judged.is_empty() {
+    let result = dry_run::all(ctx).await;
+    if result.is_empty() {
         return Some("the settings name no API server of the standby site: add it".into());
     }
-    let refused = judged.iter().filter(|result| result.severity != Severity::Ok).map(ToString::to_string);
+    let refused = result.iter().filter(|result| result.severity != Severity::Ok).map(ToString::to_string);
     Some(refused.collect::<Vec<_>>().join("; ")).filter(|why| !why.is_empty())
 }
 

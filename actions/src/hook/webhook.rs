@@ -143,7 +143,7 @@ async fn send(
     let headers = headers_of(hook, id, &body, kind).map_err(unusable)?;
     let request = endpoint.request(method).headers(headers).body(body);
     let answer = take(&endpoint, request, hook.expect_json.is_some()).await?;
-    judge(hook, endpoint.target(), answer)
+    interpret(hook, endpoint.target(), answer)
 }
 
 const JSON: &str = "application/json";
@@ -291,7 +291,7 @@ pub(crate) fn signature(key: impl AsRef<[u8]>, text: &str) -> String {
     STANDARD.encode(code.finalize().into_bytes())
 }
 
-pub(crate) fn judge(hook: &Webhook, target: &str, answer: Answer) -> Result<Bytes, WebhookError> {
+pub(crate) fn interpret(hook: &Webhook, target: &str, answer: Answer) -> Result<Bytes, WebhookError> {
     let Answer { status, headers, body, .. } = answer;
     let (target, said) = (target.to_owned(), said(hook, status, &body));
     let expected = if hook.expect.is_empty() { status.is_success() } else { hook.expect.contains(&status.as_u16()) };
@@ -310,7 +310,7 @@ pub(crate) fn judge(hook: &Webhook, target: &str, answer: Answer) -> Result<Byte
         });
     }
     if let Some(expected) = &hook.expect_json {
-        judge_json(hook, expected, target, said, &body)?;
+        interpret_json(hook, expected, target, said, &body)?;
     }
     Ok(body)
 }
@@ -320,7 +320,7 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     headers.get(RETRY_AFTER)?.to_str().ok()?.trim().parse().ok().map(Duration::from_secs)
 }
 
-fn judge_json(
+fn interpret_json(
     hook: &Webhook,
     expected: &ExpectJson,
     target: String,

@@ -161,8 +161,8 @@ where
     api.patch(name, &params, &Patch::Merge(change)).await
 }
 
-/// Sends a server-side dry run.
-pub(crate) async fn judged<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, CallFault> {
+/// Sends a read or a server-side dry run, without a permit and without a retry.
+pub(crate) async fn send_once<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, CallFault> {
     within(READ_WITHIN, call).await
 }
 

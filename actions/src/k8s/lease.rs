@@ -16,7 +16,7 @@ use kube::api::{ObjectMeta, PostParams};
 use tokio::time::{Instant, timeout};
 use understudy_clients::clock::since_boot;
 
-use crate::k8s::call::{get, judged};
+use crate::k8s::call::{get, send_once};
 use crate::{Permit, StepError};
 
 /// Limit of a call: far shorter than a lease.
@@ -37,10 +37,10 @@ pub(crate) async fn dry_run_check(client: &kube::Client, namespace: &str, name: 
     let found = get(&leases, "Lease", name).await?;
     let params = PostParams { dry_run: true, ..PostParams::default() };
     let tried = match &found {
-        Some(lease) => judged(leases.replace(name, &params, lease)).await,
+        Some(lease) => send_once(leases.replace(name, &params, lease)).await,
         None => {
             let metadata = ObjectMeta { name: Some(name.to_owned()), ..ObjectMeta::default() };
-            judged(leases.create(&params, &Lease { metadata, spec: None })).await
+            send_once(leases.create(&params, &Lease { metadata, spec: None })).await
         }
     };
     match tried {

@@ -12,7 +12,7 @@ use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 
 use crate::context::read::NO_RUN;
-use crate::k8s::call::{FIELD_MANAGER, OURS, get, judged, merge_patch, only, try_write, write};
+use crate::k8s::call::{FIELD_MANAGER, OURS, get, merge_patch, only, send_once, try_write, write};
 use crate::{Context, ReadContext, StepError};
 
 /// The collection of a kind, cluster-wide or of one namespace.
@@ -95,7 +95,8 @@ impl Object {
     pub(crate) async fn try_apply(&self, ctx: &ReadContext, object: &Value) -> Result<(), StepError> {
         let params = PatchParams::apply(FIELD_MANAGER).dry_run();
         let fault =
-            match judged(self.api.patch(&self.name, &params, &Patch::Apply(marked(marks_of(NO_RUN, 0), object)))).await
+            match send_once(self.api.patch(&self.name, &params, &Patch::Apply(marked(marks_of(NO_RUN, 0), object))))
+                .await
             {
                 Ok(_) => return Ok(()),
                 Err(fault) if self.kind == "Secret" => fault.without_content(),

@@ -1,6 +1,6 @@
 //! Interprets the responses of notification services.
 //!
-//! Many return 200 even for a failure, and report it in the body. Start reading at [`ResponseFormat::judge`].
+//! Many return 200 even for a failure, and report it in the body. Start reading at [`ResponseFormat::interpret`].
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ pub enum Rejection {
 
 impl ResponseFormat {
     /// Interprets the body of a 2xx response.
-    pub fn judge(self, body: &str) -> Result<(), Rejection> {
+    pub fn interpret(self, body: &str) -> Result<(), Rejection> {
         let json = serde_json::from_str::<Value>(body).unwrap_or_default();
         let start: String = body.trim_start_matches(['\u{feff}', ' ', '\t', '\r', '\n']).chars().take(16).collect();
         let is_page =
@@ -78,7 +78,7 @@ mod tests {
     #[test]
     fn an_answer_of_200_is_a_delivery_only_if_its_body_agrees() {
         let (feishu, status) = (ResponseFormat::Code(&["code", "StatusCode"]), ResponseFormat::Status);
-        for (response_format, body, judged) in [
+        for (response_format, body, result) in [
             (status, "ok", Ok(())),
             (status, "", Ok(())),
             (status, r#"{"success":true}"#, Ok(())),
@@ -92,7 +92,7 @@ mod tests {
             (feishu, r#"{"code":19021}"#, Err(Rejection::Failure)),
             (feishu, "ok", Err(Rejection::Foreign)),
         ] {
-            assert_eq!(response_format.judge(body), judged, "{body}");
+            assert_eq!(response_format.interpret(body), result, "{body}");
         }
     }
 }

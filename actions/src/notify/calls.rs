@@ -83,7 +83,7 @@ impl Call {
         })?;
         let answer = String::from_utf8_lossy(&answer);
         let (target, said) = (shown(&self.hook.url), webhook::excerpt(&self.hook, &answer));
-        match self.response_format.judge(&answer) {
+        match self.response_format.interpret(&answer) {
             Ok(()) => Ok(said),
             Err(Rejection::TooMany) => Err(WebhookError::NotNow { target, said, after: None }),
             Err(Rejection::Failure) => Err(WebhookError::Refused { target, said }),

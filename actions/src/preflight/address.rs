@@ -32,12 +32,12 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
         Err(_) => expected(ctx, nexus),
     };
     let address =
-        standby.connect_to.map(|to| judged(SocketAddr::new(to.ip, port), ctx.standby_site(), connected.map(drop)));
+        standby.connect_to.map(|to| result_of(SocketAddr::new(to.ip, port), ctx.standby_site(), connected.map(drop)));
     let named = [("address", address), ("scheme", scheme)];
     named.into_iter().filter_map(|(name, found)| Some(found?.named(name))).collect()
 }
 
-fn judged(address: SocketAddr, site: &str, connected: io::Result<()>) -> CheckResult {
+fn result_of(address: SocketAddr, site: &str, connected: io::Result<()>) -> CheckResult {
     match connected {
         Ok(()) => CheckResult::ok(format!("{address} answers")),
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
@@ -110,7 +110,7 @@ mod tests {
 
             assert!(matches!(&results[..], [CheckResult { severity: Severity::Ok, .. }]), "{results:?}");
         }
-        let late = judged("192.0.2.1:80".parse().unwrap(), "sh", Err(ErrorKind::TimedOut.into()));
+        let late = result_of("192.0.2.1:80".parse().unwrap(), "sh", Err(ErrorKind::TimedOut.into()));
         assert!(
             matches!(&late, CheckResult { severity: Severity::Warning, message: why, .. } if why.contains("correct the address of Nexus at sh")),
             "{late:?}"

@@ -34,10 +34,10 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let Some((site, ahead)) = read.into_iter().flatten().max_by_key(|(_, ahead)| ahead.abs()) else {
         return vec![CheckResult::skipped("neither site reports its time".into()).named("clocks")];
     };
-    vec![judged(site, ahead, ctx.pair.rpo_max.0).named("clocks")]
+    vec![result_of(site, ahead, ctx.pair.rpo_max.0).named("clocks")]
 }
 
-fn judged(site: &str, ahead: SignedDuration, rpo_max: Duration) -> CheckResult {
+fn result_of(site: &str, ahead: SignedDuration, rpo_max: Duration) -> CheckResult {
     if ahead.abs() <= SMALL {
         return CheckResult::ok("those of both sites and of this machine agree".into());
     }
@@ -96,14 +96,14 @@ mod tests {
 
     #[test]
     fn a_difference_is_reported_and_one_of_half_the_accepted_loss_is_a_fault() {
-        let judged = |seconds| judged("gz", SignedDuration::from_secs(seconds), Duration::from_secs(600));
+        let result_of = |seconds| result_of("gz", SignedDuration::from_secs(seconds), Duration::from_secs(600));
 
-        assert!(matches!(judged(-4), CheckResult { severity: Severity::Ok, .. }));
+        assert!(matches!(result_of(-4), CheckResult { severity: Severity::Ok, .. }));
         assert!(
-            matches!(judged(-60), CheckResult { severity: Severity::Warning, message: why, .. } if why.starts_with("the clock of gz is 60 s behind"))
+            matches!(result_of(-60), CheckResult { severity: Severity::Warning, message: why, .. } if why.starts_with("the clock of gz is 60 s behind"))
         );
         assert!(
-            matches!(judged(400), CheckResult { severity: Severity::Error, message: why, .. } if why.starts_with("the clock of gz is 400 s ahead of"))
+            matches!(result_of(400), CheckResult { severity: Severity::Error, message: why, .. } if why.starts_with("the clock of gz is 400 s ahead of"))
         );
     }
 }

@@ -45,7 +45,7 @@ impl<'a> Copies<'a> {
     pub(crate) async fn note(&mut self, images: &[ImageFacts], interrupted: bool) -> Result<(), StepError> {
         // For a primary it no longer matters how its copy ended.
         for facts in images.iter().filter(|facts| !facts.primary) {
-            let Some(note) = judge(self.noted.get(&facts.image), under_way(facts), interrupted) else { continue };
+            let Some(note) = next_note(self.noted.get(&facts.image), under_way(facts), interrupted) else { continue };
             self.ctx.gate.note(&CopyNote::key(&facts.image), note.to_string()).await?;
             match note {
                 CopyNote::Intact => self.noted.remove(&facts.image),
@@ -68,7 +68,7 @@ pub(crate) async fn note_late_interruptions(ctx: &Context, cli: &Cli<'_>) -> Res
 }
 
 /// The new note for an image; `None` if the old one is still correct.
-fn judge(noted: Option<&InterruptedCopy>, now: Option<InterruptedCopy>, interrupted: bool) -> Option<CopyNote> {
+fn next_note(noted: Option<&InterruptedCopy>, now: Option<InterruptedCopy>, interrupted: bool) -> Option<CopyNote> {
     match (noted, now) {
         (None, now) => now.map(CopyNote::Interrupted),
         (Some(noted), _) if noted.resumed => None,
@@ -130,7 +130,7 @@ mod tests {
         for (noted, now, interrupted, due) in table {
             let case = format!("{noted:?} {now:?} {interrupted}");
 
-            assert_eq!(judge(noted.as_ref(), now, interrupted), due, "{case}");
+            assert_eq!(next_note(noted.as_ref(), now, interrupted), due, "{case}");
         }
     }
 }

@@ -105,7 +105,7 @@ impl Lab {
         let program = state.path().join("understudy");
         let me = std::env::current_exe().unwrap();
         let wrapper = format!(
-            "#!/bin/sh\nexport {SUPERVISOR_ARGS}=\"$(printf '%s\\n' \"$@\")\"\nexec '{}' --exact keeper_process --ignored --nocapture\n",
+            "#!/bin/sh\nexport {SUPERVISOR_ARGS}=\"$(printf '%s\\n' \"$@\")\"\nexec '{}' --exact supervisor_process --ignored --nocapture\n",
             me.display()
         );
         fs::write(&program, wrapper).unwrap();
@@ -445,7 +445,7 @@ impl Trial<'_> {
         serde_json::from_slice(&fs::read(self.folder(image).join("running")).ok()?).ok()
     }
 
-    pub fn kill_keeper_and_promote(&self, image: usize) {
+    pub fn kill_supervisor_and_promote(&self, image: usize) {
         let started: Value = serde_json::from_slice(&fs::read(self.folder(image).join("started")).unwrap()).unwrap();
         let supervisor = serde_json::from_value(started["by"].clone()).unwrap();
         // Either may have ended by itself meanwhile.

@@ -22,8 +22,8 @@ use lab::{LARGE, Lab, PATIENCE, Trial};
 use support::until;
 
 #[test]
-#[ignore = "is the keeper process that other tests run"]
-fn keeper_process() {
+#[ignore = "is the supervisor process that other tests run"]
+fn supervisor_process() {
     let args = std::env::var(lab::SUPERVISOR_ARGS).expect("other tests run this one as a process");
 
     let code = supervisor_main(args.lines().skip(1).map(OsString::from));
@@ -208,7 +208,7 @@ impl Trial<'_> {
         let runs_since = Instant::now();
         let hit = async || (runs_since.elapsed() >= after || !promote.lives()).then_some(());
         until("the promote is to be hit, or has ended", PATIENCE, hit).await;
-        self.kill_keeper_and_promote(0);
+        self.kill_supervisor_and_promote(0);
         promoting.await.unwrap()
     }
 

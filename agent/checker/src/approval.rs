@@ -18,12 +18,12 @@ impl Pair {
                 self.permission.gates = Some(Gates { at: *at, gates: gates.clone() });
                 Ok(())
             }
-            Record::Requested { request } => self.question(context, request),
+            Record::Requested { request } => self.requested(context, request),
             Record::Escalated { request, .. } => self.check_open(context, request, "was escalated"),
             Record::Answered { request, by, answer, .. } => self.answer(context, request, by, answer),
             Record::Voided { request, .. } => {
                 self.check_open(context, request, "became void")?;
-                self.permission.question = None;
+                self.permission.open_request = None;
                 Ok(())
             }
             Record::Paused { pause, .. } => {
@@ -56,20 +56,20 @@ impl Pair {
     }
 
     fn check_open(&self, context: &mut Context<'_>, id: &RequestId, what: &str) -> Checked {
-        let open = self.permission.question.as_ref().is_some_and(|open| open.request.id == *id);
+        let open = self.permission.open_request.as_ref().is_some_and(|open| open.request.id == *id);
         context.rule(Invariant::S2, open, || format!("{id} {what} although it is not open"))
     }
 
-    fn question(&mut self, context: &mut Context<'_>, request: &Request) -> Checked {
-        let other = self.permission.question.is_some();
+    fn requested(&mut self, context: &mut Context<'_>, request: &Request) -> Checked {
+        let other = self.permission.open_request.is_some();
         context
             .rule(Invariant::S2, !other, || format!("{} was requested while another request was open", request.id))?;
-        if request.question == RequestKind::Failover {
+        if request.request_kind == RequestKind::Failover {
             self.check_failover_request(context, request)?;
         }
         self.check_asks_for_loss(context, request)?;
         self.permission.requests += 1;
-        self.permission.question = Some(OpenRequest { request: request.clone(), answerable: true });
+        self.permission.open_request = Some(OpenRequest { request: request.clone(), answerable: true });
         Ok(())
     }
 
@@ -95,13 +95,13 @@ impl Pair {
     }
 
     fn answer(&mut self, context: &mut Context<'_>, id: &RequestId, by: &str, answer: &Answer) -> Checked {
-        let open = self.permission.question.take().filter(|open| open.request.id == *id && open.answerable);
+        let open = self.permission.open_request.take().filter(|open| open.request.id == *id && open.answerable);
         context.rule(Invariant::S2, open.is_some(), || {
             format!("{id} was answered although it was unknown, already answered, void, or older than a restart")
         })?;
         let Some(OpenRequest { request, .. }) = open else { return Ok(()) };
         let Answer::Approved { accept_unfenced, accept_loss_ms, reason } = answer else {
-            self.permission.denied |= request.question == RequestKind::Failover;
+            self.permission.denied |= request.request_kind == RequestKind::Failover;
             return Ok(());
         };
         let in_time = match context.at.boot_id == request.asked.boot_id {
@@ -111,7 +111,7 @@ impl Pair {
         context.rule(Invariant::S2, in_time, || format!("{id} was approved after it had expired"))?;
         let has_reason = reason.as_ref().is_some_and(|reason| !reason.trim().is_empty());
         check_consent(context, &request, *accept_loss_ms, has_reason)?;
-        match request.question {
+        match request.request_kind {
             RequestKind::Failover => {
                 self.check_evidence(context, id, &request.evidence)?;
                 let approval = Approval {

@@ -17,7 +17,7 @@ pub struct Pair {
     /// This site was the active one from the beginning.
     pub at_home: bool,
     /// The run that was abandoned after its promote had begun.
-    pub half_way: Option<RunId>,
+    pub incomplete_run: Option<RunId>,
     pub observed: Observed,
     pub permission: Permission,
     pub storage: Storage,
@@ -44,10 +44,10 @@ impl Pair {
             epoch: durable.epoch,
             seen_alive: durable.seen_alive,
             at_home: durable.at_home,
-            half_way: durable.half_way.clone(),
+            incomplete_run: durable.incomplete_run.clone(),
             observed: Observed::default(),
             permission: Permission {
-                question: durable.request.clone().map(|request| OpenRequest { request, answerable: true }),
+                open_request: durable.request.clone().map(|request| OpenRequest { request, answerable: true }),
                 requests: durable.requests,
                 pause: durable.pause.clone(),
                 paused_at: durable.paused_at,
@@ -83,7 +83,7 @@ impl Pair {
             return false;
         }
         let moving = self.open_run().is_some_and(|run| run.is_moving() && !run.returns());
-        self.role == Role::AtLocal && !self.at_home || self.half_way.is_some() || moving
+        self.role == Role::AtLocal && !self.at_home || self.incomplete_run.is_some() || moving
     }
 
     /// The daemon has restarted: volatile state is reset (S5), and open approval requests are void (S2).

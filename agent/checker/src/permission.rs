@@ -8,7 +8,7 @@ use understudy_core::{Consent, Evidence, GateState, Now, Pause, Request, Request
 pub struct Permission {
     /// The last evaluation of the gates.
     pub gates: Option<Gates>,
-    pub question: Option<OpenRequest>,
+    pub open_request: Option<OpenRequest>,
     /// How many approval requests were made.
     pub requests: u64,
     /// Approvals that no run has used.
@@ -66,6 +66,6 @@ impl Permission {
     pub fn restart(&mut self) {
         (self.gates, self.consent) = (None, None);
         self.approvals.clear();
-        self.question.iter_mut().for_each(|open| open.answerable = false);
+        self.open_request.iter_mut().for_each(|open| open.answerable = false);
     }
 }

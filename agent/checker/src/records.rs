@@ -142,7 +142,7 @@ impl Pair {
     /// The role changes at the start and end of a run, and during a return. This record only reports the change.
     fn check_role(&mut self, context: &mut Context<'_>, role: &Role, epoch: u64) -> Checked {
         if let Some(reached) = self.open_run().and_then(TrackedRun::role_in_return) {
-            (self.role, self.half_way) = (reached, None);
+            (self.role, self.incomplete_run) = (reached, None);
         }
         self.at_home &= *role == Role::AtLocal;
         let (ours, known) = (self.epoch, &self.role);

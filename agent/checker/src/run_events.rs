@@ -374,24 +374,24 @@ impl Pair {
         if returned {
             (self.role, self.next_record) = (Role::AtRemote, Some(NextRecord::Role));
         } else if stayed && self.role != Role::AtLocal {
-            (self.role, self.half_way, self.next_record) = (Role::AtLocal, None, Some(NextRecord::Role));
+            (self.role, self.incomplete_run, self.next_record) = (Role::AtLocal, None, Some(NextRecord::Role));
         }
         if !moves {
             return Ok(());
         }
         match ending {
             Ending::Succeeded => {
-                (self.role, self.half_way, self.next_record) = (Role::AtLocal, None, Some(NextRecord::Role));
+                (self.role, self.incomplete_run, self.next_record) = (Role::AtLocal, None, Some(NextRecord::Role));
                 self.storage.promoted.clear();
             }
             // If an earlier run left the failover incomplete, cancelling a later run does not change that.
             Ending::Stopped { .. } => {
-                let back = self.half_way.clone().map_or(Role::AtRemote, |run| Role::Moving { run });
+                let back = self.incomplete_run.clone().map_or(Role::AtRemote, |run| Role::Moving { run });
                 (self.role, self.next_record) = (back, Some(NextRecord::Role));
             }
             Ending::Abandoned { .. } => {
                 let Some(run) = self.run.clone() else { return Ok(()) };
-                self.half_way = Some(id.clone());
+                self.incomplete_run = Some(id.clone());
                 self.storage.copies.retain(|image| !run.has_promoted(image));
                 self.storage.promoted.extend(run.promoted());
                 self.next_record = Some(NextRecord::Page(PageKind::Stuck, Invariant::L2));

@@ -17,7 +17,7 @@ pub fn compare(pair: &Pair, tally: &mut Tally, name: &PairName, theirs: &Durable
 
 fn difference(pair: &Pair, theirs: &DurablePair) -> Option<&'static str> {
     let Pair { permission, storage, .. } = pair;
-    let question = permission.question.as_ref().map(|open| &open.request.id);
+    let open_request = permission.open_request.as_ref().map(|open| &open.request.id);
     let interrupted = theirs.interrupted.marks().map(|(image, _)| image);
     let same = [
         ("role", pair.role == theirs.role),
@@ -27,7 +27,7 @@ fn difference(pair: &Pair, theirs: &DurablePair) -> Option<&'static str> {
         ("block", permission.block_recorded == theirs.blocked_until_wall_ms.is_some()),
         ("denial", permission.denied == theirs.denied),
         ("number of requests", permission.requests == theirs.requests),
-        ("open request", question == theirs.request.as_ref().map(|request| &request.id)),
+        ("open request", open_request == theirs.request.as_ref().map(|request| &request.id)),
         ("clock error", storage.recorded_clock_error_ms() == theirs.clock_error_ms),
         ("first sign of life", pair.seen_alive == theirs.seen_alive),
         ("account of interrupted copies", storage.copies.are_of(interrupted)),

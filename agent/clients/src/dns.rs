@@ -156,20 +156,20 @@ async fn ask(
     key: Option<&TSigner>,
     within: Duration,
 ) -> Result<Message, DnsError> {
-    let mut question = Message::query();
-    question.metadata.recursion_desired = carried == Transport::ByDatagram;
-    question.add_query(Query::query(name.clone(), kind));
+    let mut query = Message::query();
+    query.metadata.recursion_desired = carried == Transport::ByDatagram;
+    query.add_query(Query::query(name.clone(), kind));
     if let Some(key) = key {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-        question.finalize(key, now).map_err(|why| DnsError::NotSent { server, source: io::Error::other(why) })?;
+        query.finalize(key, now).map_err(|why| DnsError::NotSent { server, source: io::Error::other(why) })?;
     }
     let deadline = Instant::now() + within;
     let mut answer = match carried {
-        Transport::ByDatagram => by_datagram(server, &question, deadline).await?,
-        Transport::ByTcp => by_tcp(server, &question, deadline).await?,
+        Transport::ByDatagram => by_datagram(server, &query, deadline).await?,
+        Transport::ByTcp => by_tcp(server, &query, deadline).await?,
     };
     if answer.metadata.truncation && carried == Transport::ByDatagram {
-        answer = by_tcp(server, &question, deadline).await?;
+        answer = by_tcp(server, &query, deadline).await?;
     }
     said_something(server, name, answer)
 }
@@ -190,32 +190,32 @@ fn said_something(server: SocketAddr, name: &Name, answer: Message) -> Result<Me
 
 /// Parses `bytes` as the answer to a query for `name` with that number; for [`crate::fuzzing`].
 pub fn parse_for_fuzzing(server: SocketAddr, name: &Name, number: u16, bytes: &[u8]) -> Result<Resolution, DnsError> {
-    let mut question = Message::query();
-    question.metadata.id = number;
-    question.add_query(Query::query(name.clone(), RecordType::A));
-    let answer = answer_to(server, &question, bytes)?;
+    let mut query = Message::query();
+    query.metadata.id = number;
+    query.add_query(Query::query(name.clone(), RecordType::A));
+    let answer = answer_to(server, &query, bytes)?;
     let answer = said_something(server, name, answer)?;
     Ok(found(name, &answer, &answer))
 }
 
-async fn by_tcp(server: SocketAddr, question: &Message, deadline: Instant) -> Result<Message, DnsError> {
-    let bytes = encode(server, question)?;
+async fn by_tcp(server: SocketAddr, query: &Message, deadline: Instant) -> Result<Message, DnsError> {
+    let bytes = encode(server, query)?;
     let within = deadline.saturating_duration_since(Instant::now());
-    answer_to(server, question, &exchange(server, &bytes, within).await?)
+    answer_to(server, query, &exchange(server, &bytes, within).await?)
 }
 
-fn answer_to(server: SocketAddr, question: &Message, bytes: &[u8]) -> Result<Message, DnsError> {
+fn answer_to(server: SocketAddr, query: &Message, bytes: &[u8]) -> Result<Message, DnsError> {
     let answer = decode(server, bytes)?;
-    if !answers(&answer, question) {
+    if !answers(&answer, query) {
         return Err(DnsError::Garbled { server, why: "it is the answer to another query".into() });
     }
     Ok(answer)
 }
 
-async fn by_datagram(server: SocketAddr, question: &Message, deadline: Instant) -> Result<Message, DnsError> {
+async fn by_datagram(server: SocketAddr, query: &Message, deadline: Instant) -> Result<Message, DnsError> {
     let not_sent = |source| DnsError::NotSent { server, source };
     let lost = |source| DnsError::Lost { server, source };
-    let bytes = encode(server, question)?;
+    let bytes = encode(server, query)?;
     let any: IpAddr = if server.is_ipv4() { [0, 0, 0, 0].into() } else { [0u16; 8].into() };
     let socket = UdpSocket::bind((any, 0)).await.map_err(not_sent)?;
     socket.connect(server).await.map_err(not_sent)?;
@@ -227,7 +227,7 @@ async fn by_datagram(server: SocketAddr, question: &Message, deadline: Instant) 
         while let Ok(length) = timeout_at(again, socket.recv(&mut datagram)).await {
             let length = length.map_err(lost)?;
             match Message::from_vec(&datagram[..length]) {
-                Ok(answer) if answers(&answer, question) => return Ok(answer),
+                Ok(answer) if answers(&answer, query) => return Ok(answer),
                 _ => {}
             }
         }
@@ -237,10 +237,10 @@ async fn by_datagram(server: SocketAddr, question: &Message, deadline: Instant) 
     }
 }
 
-fn answers(answer: &Message, question: &Message) -> bool {
-    answer.metadata.id == question.metadata.id
+fn answers(answer: &Message, query: &Message) -> bool {
+    answer.metadata.id == query.metadata.id
         && answer.metadata.message_type == MessageType::Response
-        && (answer.queries.is_empty() || answer.queries == question.queries)
+        && (answer.queries.is_empty() || answer.queries == query.queries)
 }
 
 /// Sends a message by TCP and returns the answer, which is at most 64 KiB long by its own length field.

@@ -416,7 +416,7 @@ impl NexusApi {
         };
         let head = self.downloads.stream(request, take).await.map_err(|error| broken(error, artifact))?;
         let is_whole = head.whole;
-        self.judged(artifact, head.with(beginning.into())).await?;
+        self.checked(artifact, head.with(beginning.into())).await?;
         if !is_whole {
             return Err(NexusError::Garbled { what: artifact.into(), why: format!("it is longer than {limit} bytes") });
         }
@@ -427,7 +427,7 @@ impl NexusApi {
     pub async fn content(&self, artifact: &str) -> Result<Bytes, NexusError> {
         let request = self.of_artifact(Method::GET, artifact);
         let answer = self.endpoint.call(request, LONGEST_ANSWER).await.map_err(|error| broken(error, artifact))?;
-        Ok(self.judged(artifact, answer).await?.body)
+        Ok(self.checked(artifact, answer).await?.body)
     }
 
     /// Uploads a file to `REPOSITORY/PATH`, within `left`.
@@ -439,7 +439,7 @@ impl NexusApi {
     async fn put(&self, endpoint: Endpoint, artifact: &str, body: reqwest::Body) -> Result<(), NexusError> {
         // Sent as a form, anything over 200,000 bytes fails with status 500.
         let request = self.of_artifact(Method::PUT, artifact).header(CONTENT_TYPE, "application/octet-stream");
-        match self.judged(artifact, endpoint.call(request.body(body), LONGEST_ANSWER).await?).await {
+        match self.checked(artifact, endpoint.call(request.body(body), LONGEST_ANSWER).await?).await {
             Err(NexusError::Said { what, status, said }) if said.is_empty() => {
                 let said = causes_of_refused_upload(status).map_or(said, |causes| format!(" ({causes})"));
                 Err(NexusError::Said { what, status, said })
@@ -463,7 +463,7 @@ impl NexusApi {
     async fn post_command(&self, what: &str, left: Duration) -> Result<(), NexusError> {
         let request = self.request(Method::POST, &format!("service/rest/v1/{what}"), &[]);
         let answer = self.endpoint.clone().at_most(left).call(request, LONGEST_ANSWER).await?;
-        unless(StatusCode::NOT_FOUND, self.judged(what, answer).await).map(drop)
+        unless(StatusCode::NOT_FOUND, self.checked(what, answer).await).map(drop)
     }
 
     /// A request that Nexus answers with a status and no body. A response with a body comes from another service.
@@ -488,7 +488,7 @@ impl NexusApi {
     }
 
     async fn call(&self, what: &str, request: RequestBuilder, limit: usize) -> Result<Answer, NexusError> {
-        self.judged(what, self.endpoint.call(request, limit).await?).await
+        self.checked(what, self.endpoint.call(request, limit).await?).await
     }
 
     /// A request of `REPOSITORY/PATH`.
@@ -505,11 +505,17 @@ impl NexusApi {
         }
     }
 
-    async fn judged(&self, what: &str, answer: Answer) -> Result<Answer, NexusError> {
-        self.judge(what, answer.status, &answer.headers, &answer.body).await.map(|()| answer)
+    async fn checked(&self, what: &str, answer: Answer) -> Result<Answer, NexusError> {
+        self.check_status(what, answer.status, &answer.headers, &answer.body).await.map(|()| answer)
     }
 
-    async fn judge(&self, what: &str, status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Result<(), NexusError> {
+    async fn check_status(
+        &self,
+        what: &str,
+        status: StatusCode,
+        headers: &HeaderMap,
+        body: &[u8],
+    ) -> Result<(), NexusError> {
         if status.is_success() {
             return Ok(());
         }

@@ -162,9 +162,9 @@ async fn listen(call: &Call, child: &mut Child) -> Result<Answer, CallError> {
     };
     let (mut out, mut err) = (Vec::new(), Vec::new());
     // Write and read concurrently: a program may produce output before it has read all input.
-    let telling = tell(&call.stdin, child.stdin.take());
+    let writing = write_stdin(&call.stdin, child.stdin.take());
     let mut reading = Box::pin(async {
-        tokio::try_join!(telling, read(call, stdout, &mut out), read(call, stderr, &mut err)).map(drop)
+        tokio::try_join!(writing, read(call, stdout, &mut out), read(call, stderr, &mut err)).map(drop)
     });
     let status = if call.may_start_daemons {
         tokio::select! {
@@ -190,7 +190,7 @@ async fn listen(call: &Call, child: &mut Child) -> Result<Answer, CallError> {
 }
 
 /// Writes `stdin` to the program and closes the pipe.
-async fn tell(input: &[u8], stdin: Option<ChildStdin>) -> Result<(), CallError> {
+async fn write_stdin(input: &[u8], stdin: Option<ChildStdin>) -> Result<(), CallError> {
     if let Some(mut stdin) = stdin {
         // A program may stop reading early. Its exit code shows whether that was an error.
         drop(stdin.write_all(input).await);

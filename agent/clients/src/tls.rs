@@ -121,15 +121,15 @@ impl ServerCertVerifier for PinnedRoots {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let judged = self.by_roots.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
+        let result = self.by_roots.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
         // The validity period has been checked at this point, but the name has not.
         let is_root = |error: &rustls::Error| format!("{error:?}").contains("CaUsedAsEndEntity");
-        match judged {
+        match result {
             Err(error) if is_root(&error) && self.themselves.contains(end_entity) => {
                 verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
                 Ok(ServerCertVerified::assertion())
             }
-            judged => judged,
+            result => result,
         }
     }
 

@@ -9,7 +9,7 @@ use understudy_core::{
     Authority, Ending, Gate, LossBound, PageKind, PairPolicy, PairView, Phase, RequestKind, Role, Step, StepStatus,
     Verdict, millis,
 };
-use understudy_words::tell::{READING_WORDS, VERDICTS, ending_word, reading_word, step_word};
+use understudy_words::records::{READING_WORDS, VERDICTS, ending_word, reading_word, step_word};
 use understudy_words::text;
 
 use crate::file::Expect;
@@ -67,7 +67,7 @@ pub enum Loss {
     Over(Duration),
 }
 
-const QUESTIONS: [(&str, Option<RequestKind>); 3] =
+const REQUEST_KINDS: [(&str, Option<RequestKind>); 3] =
     [("failover", Some(RequestKind::Failover)), ("unfenced", Some(RequestKind::Unfenced)), ("nothing", None)];
 const GATES: [Gate; 11] = [
     Gate::Verdict,
@@ -111,7 +111,7 @@ pub fn checks(written: &Expect, rules: &PairPolicy) -> Result<Vec<Check>, Invali
     }
     all.extend(written.since.map(|span| Check::Since(span.0)));
     if let Some(text) = &written.asked {
-        all.push(Check::Asked(values::one_of(text, "question", &QUESTIONS).map_err(at("asked"))?));
+        all.push(Check::Asked(values::one_of(text, "question", &REQUEST_KINDS).map_err(at("asked"))?));
     }
     if let Some(text) = &written.loss {
         all.push(Check::Loss(loss(text).map_err(at("loss"))?));
@@ -191,8 +191,8 @@ impl Check {
                 (since.abs_diff(wanted) > millis(ABOUT)).then(|| verdict_words(seen))
             }
             Check::Asked(wanted) => {
-                let asked = pair.request.as_ref().map(|request| request.question);
-                (asked != *wanted).then(|| name_in(&QUESTIONS, asked))
+                let asked = pair.request.as_ref().map(|request| request.request_kind);
+                (asked != *wanted).then(|| name_in(&REQUEST_KINDS, asked))
             }
             Check::Loss(wanted) => loss_found(pair.bound, *wanted),
             Check::Gate { gate, open } => {
@@ -243,7 +243,7 @@ impl fmt::Display for Check {
         match self {
             Check::Verdict(verdict) => write!(f, "verdict {verdict}"),
             Check::Since(time) => write!(f, "verdict since {}", text::duration(millis(*time))),
-            Check::Asked(question) => write!(f, "asked: {}", name_in(&QUESTIONS, *question)),
+            Check::Asked(request_kind) => write!(f, "asked: {}", name_in(&REQUEST_KINDS, *request_kind)),
             Check::Loss(Loss::Unknown) => f.write_str("loss unknown"),
             Check::Loss(Loss::Under(limit)) => write!(f, "loss under {}", text::duration(millis(*limit))),
             Check::Loss(Loss::Over(limit)) => write!(f, "loss over {}", text::duration(millis(*limit))),

@@ -10,8 +10,8 @@ use understudy_core::{
     Command, Event, Notice, Now, Observation, PageKind, PairId, PairView, Policy, Reading, Reason, Record,
     RecoveryPoint, Refusal, State, StepInput, StepResult, Ticket, Verdict, WitnessReport, millis, resume, signed, step,
 };
+use understudy_words::records::sentence;
 use understudy_words::sites::Sites;
-use understudy_words::tell::sentence;
 
 use crate::chart::Chart;
 use crate::expect::Actual;
@@ -255,7 +255,7 @@ impl<'a> Player<'a> {
                     self.take(Event::Tick);
                 }
             }
-            Action::Judge(n) => self.judge(n),
+            Action::Judge(n) => self.check_expectations(n),
         }
     }
 
@@ -560,7 +560,7 @@ impl<'a> Player<'a> {
         }
     }
 
-    fn judge(&mut self, n: usize) {
+    fn check_expectations(&mut self, n: usize) {
         let Some(wanted) = &self.scenario.moments[n].expect else { return };
         let at_ms = self.at_ms();
         let fail = |expected: String, found: String| Failure { line: wanted.line, at_ms, expected, found };

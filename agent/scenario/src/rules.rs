@@ -60,7 +60,7 @@ pub fn sample(pairs: &[String]) -> Policy {
 pub fn changed(mut policy: Policy, rules: &Rules) -> Result<Policy, InvalidKey> {
     set(&mut policy.stall, rules.stall);
     set(&mut policy.clock_jump, rules.clock_jump);
-    set(&mut policy.doubt, rules.blind_for);
+    set(&mut policy.suspend_for, rules.blind_for);
     set(&mut policy.blind_page, rules.page_after);
     set(&mut policy.automatic_window, rules.automatic_window);
     policy.automatic_max = rules.automatic_max.unwrap_or(policy.automatic_max);

@@ -266,18 +266,18 @@ impl Reader<'_> {
         for pair in &pairs {
             self.change_pair(at, *pair, entry, &mut changes)?;
         }
-        let say = |key: &str, message: String| self.read.problem(&at.key(key), message);
+        let problem = |key: &str, message: String| self.read.problem(&at.key(key), message);
         if let Some(jump) = &entry.wall_clock {
-            changes.push(Change::WallClock(values::jump(jump).map_err(|m| say("wall_clock", m))?));
+            changes.push(Change::WallClock(values::jump(jump).map_err(|m| problem("wall_clock", m))?));
         }
         if let Some(fault) = &entry.daemon {
-            changes.push(Change::Daemon(values::parse_daemon_fault(fault).map_err(|m| say("daemon", m))?));
+            changes.push(Change::Daemon(values::parse_daemon_fault(fault).map_err(|m| problem("daemon", m))?));
         }
         let said = self.said(at, entry)?;
         let expect =
             entry.expect.as_ref().map(|expect| self.wanted(&at.key("expect"), pairs[0], expect)).transpose()?;
         if changes.is_empty() && said.is_empty() && expect.is_none() {
-            return Err(say("at", "this entry is empty: write a change, an `order` or an expectation".into()));
+            return Err(problem("at", "this entry is empty: write a change, an `order` or an expectation".into()));
         }
         self.moments.push(Moment { at: time, changes, said, expect });
         Ok(())

@@ -32,7 +32,7 @@ impl<T: Clone> Cycle<T> {
         Self { words: vec![word], next: 0 }
     }
 
-    fn say(&mut self) -> T {
+    fn next_value(&mut self) -> T {
         let word = self.words[self.next % self.words.len()].clone();
         self.next += 1;
         word
@@ -138,12 +138,12 @@ impl World {
 
     /// What a self-check sees now, and after which time; none = no reading.
     pub fn read_self_check(&mut self, check: usize, timeout: Duration) -> Option<(Reading, Duration)> {
-        read(self.own[check].say(), timeout)
+        read(self.own[check].next_value(), timeout)
     }
 
     /// What a probe sees now, and after which time; none = no reading.
     pub fn read_probe(&mut self, pair: usize, probe: usize, timeout: Duration) -> Option<(Reading, Duration)> {
-        read(self.pairs[pair].probes[probe].say(), timeout)
+        read(self.pairs[pair].probes[probe].next_value(), timeout)
     }
 
     /// What a witness answers now.
@@ -151,7 +151,7 @@ impl World {
         let sees = |domains: Vec<Domain>, reading| WitnessReport::Sees {
             domains: domains.into_iter().map(|domain| (domain, reading)).collect(),
         };
-        match self.pairs[pair].witnesses[witness].say() {
+        match self.pairs[pair].witnesses[witness].next_value() {
             WitnessAnswer::Up(domains) => sees(domains, Reading::Up),
             WitnessAnswer::Down(domains) => sees(domains, Reading::Down(Reason::Refused)),
             WitnessAnswer::Unknown => {

@@ -129,33 +129,35 @@ pub struct Output {
 ///
 /// # Errors
 /// If the active site has no Nexus, or files cannot be written.
-pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, say: &dyn Fn(&str)) -> Result<Output> {
+pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, show: &dyn Fn(&str)) -> Result<Output> {
     let mut missing = Vec::new();
     let (active, standby) = futures::join!(Site::open(&wanted.active), Site::open(&wanted.standby));
     let active = match active {
         Ok(active) => active,
-        Err(why) => return offline::set_up(wanted, prompter, &why, say).await,
+        Err(why) => return offline::set_up(wanted, prompter, &why, show).await,
     };
     let standby =
         standby.inspect_err(|error| missing.push(format!("{} is out of reach: {error:#}", wanted.standby.name))).ok();
 
     let workload = choose(&active, &wanted, prompter).await?;
     let resource = format!("{}/{}", workload.namespace, workload.name);
-    say(&format!(
+    show(&format!(
         "Nexus        {resource} ({} at {})",
         workload.object["kind"].as_str().unwrap_or_default(),
         active.name
     ));
     let mut parts = workload.parts(&active.cluster).await?;
     for volume in &parts.volumes {
-        say(&format!("volume       {}/{} (claim {})", volume.pool, volume.image, volume.claim));
+        show(&format!("volume       {}/{} (claim {})", volume.pool, volume.image, volume.claim));
     }
     if parts.volumes.is_empty() {
         bail!("{resource} has no volume: start Nexus first");
     }
     let takeover = Takeover::of(&workload.object, &parts.pod, &parts.volumes);
-    say(&takeover.no_clone.map_or("takeover     on a clone".into(), |why| format!("takeover     by promotion: {why}")));
-    let (place, other_hosts) = public_place(&active, &workload, &parts, &wanted, say).await?;
+    show(
+        &takeover.no_clone.map_or("takeover     on a clone".into(), |why| format!("takeover     by promotion: {why}")),
+    );
+    let (place, other_hosts) = public_place(&active, &workload, &parts, &wanted, show).await?;
     let host = place.url.host_str().unwrap_or_default().to_owned();
     let public = names::addresses(&host).await;
     if wanted.active.address.is_none() {
@@ -166,12 +168,12 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, say: &dyn Fn(&
     if let Some(standby) = &standby {
         offered.inspect(standby).await;
     }
-    let route = ask(&mut wanted, &host, &offered, prompter, &mut missing, say).await?;
+    let route = ask(&mut wanted, &host, &offered, prompter, &mut missing, show).await?;
     let sites: Vec<&Site> = [Some(&active), standby.as_ref()].into_iter().flatten().collect();
     let mut accounts = site_accounts::Accounts::of(&sites, &workload)?;
     accounts.allow_route(&wanted.standby.name, &route.objects());
     wanted.apply = wanted.apply || {
-        accounts.lines().iter().for_each(|line| say(line));
+        accounts.lines().iter().for_each(|line| show(line));
         prompter.agrees("Make these accounts and rights now?")?
     };
     if wanted.drill.is_none() && takeover.no_clone.is_none() {
@@ -183,12 +185,12 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, say: &dyn Fn(&
     }
     let folders = wanted.folders()?;
     if wanted.apply {
-        accounts.make(say).await?;
+        accounts.make(show).await?;
     }
     let admin = account::find_login(&place, wanted.login.take(), &parts.secrets).await?;
     // A restored Nexus needs this Secret for its password, even if no object refers to it.
     admin.iter().filter_map(|admin| admin.secret.as_deref()).for_each(|name| parts.keep_secret(name));
-    nexus_password(&folders, &place, admin.filter(|_| wanted.apply), &mut missing, say).await?;
+    nexus_password(&folders, &place, admin.filter(|_| wanted.apply), &mut missing, show).await?;
     exports_key(&folders)?;
     let mut settings = wanted.settings(resource, place.url.clone(), &route);
     settings.images = parts.volumes.iter().map(|volume| format!("{}/{}", volume.pool, volume.image)).collect();
@@ -202,7 +204,7 @@ pub async fn set_up(mut wanted: InitOptions, prompter: &Prompter, say: &dyn Fn(&
         for site in &sites {
             missing.extend(accounts.write(site, here, folder, wanted.apply).await?);
         }
-        write(folder, &Settings { here: here.clone(), ..settings.clone() }, &wanted, route.key.as_ref(), say)?;
+        write(folder, &Settings { here: here.clone(), ..settings.clone() }, &wanted, route.key.as_ref(), show)?;
     }
     if !wanted.apply {
         accounts.leave(&wanted.directory)?;
@@ -221,7 +223,7 @@ async fn ask(
     offered: &RouteOptions,
     prompter: &Prompter,
     missing: &mut Vec<String>,
-    say: &dyn Fn(&str),
+    show: &dyn Fn(&str),
 ) -> Result<Route> {
     for access in [&mut wanted.active, &mut wanted.standby] {
         if access.address.is_none() {
@@ -229,11 +231,11 @@ async fn ask(
             access.address = answer.map(|answer| answer.parse()).transpose().context("this is no IP address")?;
         }
         match access.address {
-            Some(address) => say(&format!("address      {address} (Nexus at {})", access.name)),
+            Some(address) => show(&format!("address      {address} (Nexus at {})", access.name)),
             None => missing.push(format!("the address of Nexus at {0}: use --address {0}=IP", access.name)),
         }
     }
-    let route = route::choose(host, offered, wanted, prompter, missing, say).await?;
+    let route = route::choose(host, offered, wanted, prompter, missing, show).await?;
     if wanted.notify.is_empty() {
         let answer =
             prompter.text("The URL of Alertmanager, of a chat room's webhook or of another webhook, for alerts")?;
@@ -246,7 +248,7 @@ async fn ask(
 }
 
 /// Writes the settings of a site, and the secrets that they name.
-fn write(folder: &Folder, own: &Settings, wanted: &InitOptions, tsig: Option<&Key>, say: &dyn Fn(&str)) -> Result<()> {
+fn write(folder: &Folder, own: &Settings, wanted: &InitOptions, tsig: Option<&Key>, show: &dyn Fn(&str)) -> Result<()> {
     tsig.iter().try_for_each(|key| folder.renew("secrets/tsig", &key.secret))?;
     receivers::secrets(&wanted.notify).try_for_each(|(file, address)| folder.renew(&file, address))?;
     if let Some(ca) = &wanted.ca {
@@ -255,8 +257,8 @@ fn write(folder: &Folder, own: &Settings, wanted: &InitOptions, tsig: Option<&Ke
     }
     if let Put::Beside { new, diff } = folder.put("understudy.yaml", &own.text())? {
         let path = folder.path.join("understudy.yaml");
-        say(&format!("{} was edited, and stays as it is. The new content is in {}:", path.display(), new.display()));
-        diff.lines().for_each(|line| say(&format!("  {line}")));
+        show(&format!("{} was edited, and stays as it is. The new content is in {}:", path.display(), new.display()));
+        diff.lines().for_each(|line| show(&format!("  {line}")));
     }
     Ok(())
 }
@@ -287,7 +289,7 @@ async fn public_place(
     workload: &Workload,
     parts: &Parts,
     wanted: &InitOptions,
-    say: &dyn Fn(&str),
+    show: &dyn Fn(&str),
 ) -> Result<(Place, BTreeSet<String>)> {
     let published = workload.published(&active.cluster, &parts.pod).await?;
     let (url, from) = match &wanted.url {
@@ -303,7 +305,7 @@ async fn public_place(
             place.url, active.name
         )
     })?;
-    say(&format!("URL          {} ({from}, Nexus {})", place.url, version.as_deref().unwrap_or("behind a proxy")));
+    show(&format!("URL          {} ({from}, Nexus {})", place.url, version.as_deref().unwrap_or("behind a proxy")));
     let others = published.other_hosts(place.url.host_str().unwrap_or_default());
     Ok((place, others))
 }
@@ -336,7 +338,7 @@ async fn nexus_password(
     place: &Place,
     admin: Option<Login>,
     missing: &mut Vec<String>,
-    say: &dyn Fn(&str),
+    show: &dyn Fn(&str),
 ) -> Result<()> {
     let known = folders.iter().find_map(|folder| std::fs::read_to_string(folder.path.join("secrets/nexus")).ok());
     let known = known.map(SecretString::from);
@@ -352,7 +354,7 @@ async fn nexus_password(
         Some(admin) => {
             account::make(place, &admin, &password).await?;
             let from = admin.secret.map_or(String::new(), |name| format!(", whose password the Secret {name} has"));
-            say(&format!("made         user {} and repository dr-canary in Nexus, as {}{from}", account::USER, admin.user));
+            show(&format!("made         user {} and repository dr-canary in Nexus, as {}{from}", account::USER, admin.user));
         }
         None => missing.push(format!(
             "the user {} in Nexus, with the role nx-admin and the password in secrets/nexus: use --apply with --admin USER:PASSWORD-FILE",

@@ -19,10 +19,10 @@ pub async fn set_up(
     mut wanted: InitOptions,
     prompter: &Prompter,
     why: &anyhow::Error,
-    say: &dyn Fn(&str),
+    show: &dyn Fn(&str),
 ) -> Result<Output> {
     let there = wanted.active.name.clone();
-    say(&format!("{there} is out of reach: {why:#}"));
+    show(&format!("{there} is out of reach: {why:#}"));
     let known =
         [&wanted.active, &wanted.standby].map(|access| wanted.directory.join(&access.name).join("understudy.yaml"));
     if let Some(settings) = known.iter().find(|path| path.exists()) {
@@ -47,12 +47,12 @@ pub async fn set_up(
     )];
     let host = url.host_str().unwrap_or_default().to_owned();
     let offered = RouteOptions { new_endpoint: resource.replace('/', "/understudy-"), ..RouteOptions::default() };
-    let route = ask(&mut wanted, &host, &offered, prompter, &mut missing, say).await?;
+    let route = ask(&mut wanted, &host, &offered, prompter, &mut missing, show).await?;
     let settings = wanted.settings(resource, url, &route);
     let folders = wanted.folders()?;
     exports_key(&folders)?;
     for (folder, access) in folders.iter().zip([&wanted.active, &wanted.standby]) {
-        write(folder, &Settings { here: access.name.clone(), ..settings.clone() }, &wanted, route.key.as_ref(), say)?;
+        write(folder, &Settings { here: access.name.clone(), ..settings.clone() }, &wanted, route.key.as_ref(), show)?;
     }
     leave_endpoint(&route, &wanted)?;
     Ok(Output { settings: folders[1].path.join("understudy.yaml"), missing })

@@ -104,12 +104,12 @@ pub async fn choose(
     wanted: &InitOptions,
     prompter: &Prompter,
     missing: &mut Vec<String>,
-    say: &dyn Fn(&str),
+    show: &dyn Fn(&str),
 ) -> Result<Route> {
     let (active, standby) = (&wanted.active.name, &wanted.standby.name);
     let is_name = host.parse::<IpAddr>().is_err() && !host.starts_with('[');
     let primary = if is_name { primary_of(host, wanted).await } else { None };
-    let kind = if is_name { kind(host, primary.as_ref(), offered, wanted, prompter, say)? } else { RouteKind::Later };
+    let kind = if is_name { kind(host, primary.as_ref(), offered, wanted, prompter, show)? } else { RouteKind::Later };
     let mut route = Route::default();
     if kind == RouteKind::Later || (kind == RouteKind::DnsUpdate && primary.is_none()) {
         let server = if kind == RouteKind::Later { "--route KIND" } else { "--dns-server IP" };
@@ -117,7 +117,7 @@ pub async fn choose(
             "how users are routed to {standby}: use {server}, or add `route` to the settings, see docs/routes.md"
         ));
         for host in &offered.other_hosts {
-            say(&format!("other name   {host} stays at {active} in a failover unless you add it to `route`"));
+            show(&format!("other name   {host} stays at {active} in a failover unless you add it to `route`"));
         }
         return Ok(route);
     }
@@ -139,7 +139,7 @@ pub async fn choose(
     for (name, records) in &now {
         let is_public = *name == host;
         if let Some(why) = without_target(records, &now, wanted.active.address, active).filter(|_| !is_public) {
-            say(&format!("other name   {name} {why}"));
+            show(&format!("other name   {name} {why}"));
             continue;
         }
         let mut values = values(records, addresses, to.as_ref());
@@ -147,7 +147,7 @@ pub async fn choose(
             RouteKind::DnsUpdate => {
                 let Some((zone, server)) = (if is_public { primary.clone() } else { primary_of(name, wanted).await })
                 else {
-                    say(&format!("other name   {name} stays at {active}: its zone was not found"));
+                    show(&format!("other name   {name} stays at {active}: its zone was not found"));
                     continue;
                 };
                 let by = format!("in the zone {zone}, changed at {server}");
@@ -178,7 +178,7 @@ pub async fn choose(
                 (Method::ExternalDns { url: url.into() }, format!("by the provider of external-dns at {url}"))
             }
         };
-        say(&format!("name         {name} {by}"));
+        show(&format!("name         {name} {by}"));
         route.targets.push(Target { how, name: (!is_public).then(|| (*name).to_owned()), values });
     }
     if let Some((namespace, name)) = offered.new_endpoint.split_once('/').filter(|_| !endpoints.is_empty()) {
@@ -206,7 +206,7 @@ fn kind(
     offered: &RouteOptions,
     wanted: &InitOptions,
     prompter: &Prompter,
-    say: &dyn Fn(&str),
+    show: &dyn Fn(&str),
 ) -> Result<RouteKind> {
     let by_flags = wanted.external_dns.as_ref().map(|_| RouteKind::ExternalDns);
     let by_flags = by_flags.or((wanted.tsig.is_some() || wanted.dns_server.is_some()).then_some(RouteKind::DnsUpdate));
@@ -214,12 +214,12 @@ fn kind(
         return Ok(kind);
     }
     if let Some((zone, server)) = primary {
-        say(&format!("route        dns-update: signed updates at {server}, the primary that the zone {zone} names"));
+        show(&format!("route        dns-update: signed updates at {server}, the primary that the zone {zone} names"));
     }
     for instance in offered.external_dns.iter().filter(|instance| instance.manages(host)) {
         let needs = if instance.reads_dns_endpoints() { "" } else { "; it needs --source=crd first" };
         let (name, site, provider) = (&instance.name, &wanted.standby.name, instance.provider());
-        say(&format!("route        dns-endpoint: external-dns {name} at {site} publishes it to {provider}{needs}"));
+        show(&format!("route        dns-endpoint: external-dns {name} at {site} publishes it to {provider}{needs}"));
     }
     let usual = if primary.is_some() { "dns-update" } else { "later" };
     let answer = prompter.text(&format!(

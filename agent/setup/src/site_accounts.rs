@@ -65,7 +65,7 @@ impl<'s> Accounts<'s> {
     ///
     /// # Errors
     /// If a site refuses.
-    pub async fn make(&self, say: &dyn Fn(&str)) -> Result<()> {
+    pub async fn make(&self, show: &dyn Fn(&str)) -> Result<()> {
         for SiteAccounts { site, own, other } in &self.0 {
             for object in own.objects.iter().chain(&other.objects) {
                 let made = site.cluster.apply(object).await;
@@ -74,7 +74,7 @@ impl<'s> Accounts<'s> {
             if let Some(ceph) = &site.ceph {
                 ceph.keyring(true).await.with_context(|| format!("{CLIENT} could not be made at {}", site.name))?;
             }
-            say(&format!("made         accounts and rights at {}", site.name));
+            show(&format!("made         accounts and rights at {}", site.name));
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ use crate::http::bodies::CommandBody;
 
 /// Sends the command, prints the answer, and follows the run if that was asked for.
 pub async fn send(daemon: &Endpoint, typed: arguments::Change, json: bool) -> Outcome {
-    let say = |text: &str| progress(json, text);
+    let show = |text: &str| progress(json, text);
     let mut answers = Vec::new();
     let waits = typed.waits();
     let (pair, command) = meant(typed).map_err(Failure::usage)?;
@@ -26,11 +26,11 @@ pub async fn send(daemon: &Endpoint, typed: arguments::Change, json: bool) -> Ou
         && matches!(command, OperatorCommand::Drill { .. })
         && let Some(run) = scheduled_drill(daemon, first).await
     {
-        say(&format!("drill {run} has begun by itself: following it\n"));
+        show(&format!("drill {run} has begun by itself: following it\n"));
         return finish(daemon, answers, Some(first), json).await;
     }
     if matches!(command, OperatorCommand::Switchover { promote: false, .. }) && moves_on_a_clone(daemon, first).await {
-        say(&format!(
+        show(&format!(
             "After this switchover the service runs on a clone, and no standby protects it until `understudy return {first}`, or `stay` and \
              `reprotect`. With --promote the pair stays protected.\n"
         ));
@@ -38,7 +38,7 @@ pub async fn send(daemon: &Endpoint, typed: arguments::Change, json: bool) -> Ou
     for pair in &pairs {
         let answer = client::command(daemon, &CommandBody { pair: pair.clone(), command: command.clone() }).await?;
         let named = if pairs.len() > 1 { format!("{pair}: ") } else { String::new() };
-        say(&format!("{named}{answer}\n"));
+        show(&format!("{named}{answer}\n"));
         answers.push(json!({ "pair": pair, "answer": answer }));
     }
     finish(daemon, answers, waits.then_some(first), json).await

@@ -19,7 +19,7 @@ use super::preflight::check_pairs;
 pub async fn init(wanted: Init, json: bool) -> Outcome {
     let line = |text: &str| text.split('\n').for_each(|one| progress(json, &format!("{}\n", one_line(one))));
     let person = Prompter::new(wanted.yes);
-    let wanted = told(wanted, &person)?;
+    let wanted = options_of(wanted, &person)?;
     let (active, standby, directory) =
         (wanted.active.name.clone(), wanted.standby.name.clone(), wanted.directory.clone());
     let made = set_up(wanted, &person, &line).await?;
@@ -60,7 +60,7 @@ fn announce(loaded: &Loaded, line: &dyn Fn(&str)) {
 }
 
 /// What the arguments say, and what somebody answers where they are silent.
-fn told(init: Init, person: &Prompter) -> Result<InitOptions, Failure> {
+fn options_of(init: Init, person: &Prompter) -> Result<InitOptions, Failure> {
     let site = |given: Option<PerSite<PathBuf>>, flag: &str, question: &str| match given {
         Some(given) => Ok(given),
         None => match person.text(question)? {

@@ -27,7 +27,7 @@ pub async fn test(loaded: &Loaded, pair: Option<&str>, json: bool) -> Outcome {
     let public = config.listen.as_ref().and_then(|listen| listen.public_url.as_ref());
     let told = receivers.into_iter().map(|(pair, notify)| {
         let link = public.map(|public| page_of(public, pair)).unwrap_or_default();
-        tell(&config.site, pair, link, notify)
+        send_test(&config.site, pair, link, notify)
     });
     let told = join_all(told).await;
     print(json, &told, |all| {
@@ -50,7 +50,7 @@ struct Delivery {
     detail: String,
 }
 
-async fn tell(site: &str, pair: &str, link: String, to: Receiver) -> Delivery {
+async fn send_test(site: &str, pair: &str, link: String, to: Receiver) -> Delivery {
     let sent = notify::send(&to.to, &test_message(&to, site, pair, link)).await;
     let delivered = sent.is_ok();
     let detail = sent.unwrap_or_else(|error| format!("{:#}", anyhow::Error::from(error)));

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use understudy_words::text::{printable, say, say_json};
+use understudy_words::text::{print_json_line, print_text, printable};
 
 /// What the exit code says; also in `understudy --help`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,14 +58,14 @@ pub fn print<T: serde::Serialize>(json: bool, value: &T, text: impl FnOnce(&T) -
     if json {
         return print_json(value);
     }
-    say(&text(value));
+    print_text(&text(value));
     Ok(Exit::Done)
 }
 
 /// Prints `value` for a program to read.
 pub fn print_json(value: &impl serde::Serialize) -> Outcome {
     let text = serde_json::to_string_pretty(value).context("failed to write JSON")?;
-    say_json(&text);
+    print_json_line(&text);
     Ok(Exit::Done)
 }
 
@@ -74,6 +74,6 @@ pub fn progress(json: bool, text: &str) {
     if json {
         eprint!("{}", printable(text));
     } else {
-        say(text);
+        print_text(text);
     }
 }

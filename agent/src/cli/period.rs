@@ -4,7 +4,7 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 
 use anyhow::Context as _;
-use understudy_words::text::say_line;
+use understudy_words::text::print_line;
 
 use super::outcome::{Exit, Failure, Outcome, print};
 use super::records::failed;
@@ -36,7 +36,7 @@ pub fn show(report: &PeriodReport, html: Option<&str>, json: bool, output: Optio
     ] {
         let path = output.unwrap_or(Path::new("")).join(format!("understudy-{}.{ending}", file_name(&report.period)));
         std::fs::write(&path, content).with_context(|| format!("failed to write {}", path.display()))?;
-        say_line(&path.display().to_string());
+        print_line(&path.display().to_string());
     }
     Ok(Exit::Done)
 }

@@ -10,7 +10,7 @@ use understudy_clients::text::chain;
 use understudy_config::{CheckResult, Config, Key, Loaded, Pair, Severity};
 use understudy_core::{ProbeFault, Purpose, Reading, Reason, Site, SiteNames};
 use understudy_probes::{Probe, Shared};
-use understudy_words::text::{Page, no_such_pair, say};
+use understudy_words::text::{Page, no_such_pair, print_text};
 
 use super::outcome::{Exit, Failure, Outcome, print_json};
 use crate::monitor::probes::Clients;
@@ -50,7 +50,7 @@ pub(super) async fn check_pairs(
     }
     let is_broken = all.iter().flat_map(|(_, results)| results).any(CheckResult::is_error);
     if !json {
-        all.iter().for_each(|(pair, results)| say(&page(&pair.name, results)));
+        all.iter().for_each(|(pair, results)| print_text(&page(&pair.name, results)));
     }
     let pairs = all.into_iter().map(|(pair, results)| {
         let results: Vec<_> = results.iter().map(json_of).collect();

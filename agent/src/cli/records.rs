@@ -6,9 +6,9 @@ use std::path::Path;
 use serde_json::json;
 use understudy_checker::{Counts, JournalEntry, Violation, check};
 use understudy_core::{PairName, Record, RunId};
+use understudy_words::records::sentence;
 use understudy_words::sites::Sites;
-use understudy_words::tell::sentence;
-use understudy_words::text::{Page, date_time, say, say_json, say_line};
+use understudy_words::text::{Page, date_time, print_json_line, print_line, print_text};
 
 use super::outcome::{Exit, Failure, Outcome, print, print_json};
 use crate::http::page::report_file;
@@ -22,7 +22,7 @@ const LEAD: usize = 10;
 
 /// `history`.
 pub fn history(directory: &Path, pair: Option<&str>, json: bool) -> Outcome {
-    let decisions = read_some(directory, crate::store::history::tells)?;
+    let decisions = read_some(directory, crate::store::history::is_relevant)?;
     print(json, &crate::store::history::history(&decisions, pair), |events| crate::store::history::to_text(events))
 }
 
@@ -58,9 +58,9 @@ pub fn verify(directory: &Path, as_json: bool) -> Outcome {
         }
         read => read?,
     };
-    let judged = judged(&entries);
-    let lead = judged.as_ref().err().map(|broken| lead_to(broken.seq, &entries)).unwrap_or_default();
-    let found = judged
+    let checked = check_rules(&entries);
+    let lead = checked.as_ref().err().map(|broken| lead_to(broken.seq, &entries)).unwrap_or_default();
+    let found = checked
         .map_err(|broken| format!("{broken}; the rule is that {}", broken.invariant.promise()))
         .and_then(|counts| Ok((counts, compare(directory, &entries).map_err(|altered| altered.to_string())?)));
     let (exit, sound) = if found.is_ok() { (Exit::Done, true) } else { (Exit::Failed, false) };
@@ -68,31 +68,31 @@ pub fn verify(directory: &Path, as_json: bool) -> Outcome {
     let runs = entries.iter().filter(|entry| matches!(entry.record, Record::RunStarted { .. })).count();
     if as_json {
         let violation = found.as_ref().err();
-        let judged: BTreeMap<String, u64> =
+        let checked: BTreeMap<String, u64> =
             found.iter().flat_map(|(counts, _)| counts).map(|(invariant, n)| (invariant.to_string(), *n)).collect();
         print_json(
-            &json!({ "sound": sound, "records": records, "runs": runs, "judged": judged, "violation": violation }),
+            &json!({ "sound": sound, "records": records, "runs": runs, "judged": checked, "violation": violation }),
         )?;
         return Ok(exit);
     }
     match found {
         Ok((counts, recordings)) => {
-            say(&format!(
+            print_text(&format!(
                 "sound: {records} records, {runs} runs, {recordings} recordings; the hash chain and every rule hold\n"
             ));
             let times = |n: u64| if n == 0 { "never".to_owned() } else { n.to_string() };
-            let judged: Vec<String> = counts.iter().map(|(one, n)| format!("{one} {}", times(*n))).collect();
-            say(&format!("how often each rule of docs/safety.md was checked: {}\n", judged.join(", ")));
+            let checked: Vec<String> = counts.iter().map(|(one, n)| format!("{one} {}", times(*n))).collect();
+            print_text(&format!("how often each rule of docs/safety.md was checked: {}\n", checked.join(", ")));
         }
         Err(violation) => {
-            say_line(&format!("NOT SOUND: {violation}"));
-            say(&lead);
+            print_line(&format!("NOT SOUND: {violation}"));
+            print_text(&lead);
         }
     }
     Ok(exit)
 }
 
-fn judged(entries: &[Entry]) -> Result<Counts, Violation> {
+fn check_rules(entries: &[Entry]) -> Result<Counts, Violation> {
     check(entries.iter().map(|entry| JournalEntry { seq: entry.seq, at: entry.at, record: entry.record.clone() }))
 }
 
@@ -124,9 +124,9 @@ pub fn show(directory: &Path, after: u64, pair: Option<&str>, json: bool) -> Out
             continue;
         }
         if json {
-            say_json(&serde_json::to_string(&entry).map_err(anyhow::Error::from)?);
+            print_json_line(&serde_json::to_string(&entry).map_err(anyhow::Error::from)?);
         } else {
-            say_line(&in_words(&entry, &sites));
+            print_line(&in_words(&entry, &sites));
         }
     }
     Ok(Exit::Done)

@@ -2,7 +2,7 @@
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
-use understudy_words::text::say;
+use understudy_words::text::print_text;
 
 use super::client::{Endpoint, get, parse};
 use super::outcome::{Exit, Failure, Outcome, print_json};
@@ -16,7 +16,7 @@ pub async fn history(daemon: &Endpoint, pair: Option<&str>, json: bool) -> Outco
     if json {
         return print_json(&parse::<Value>(&body)?);
     }
-    say(&String::from_utf8_lossy(&body));
+    print_text(&String::from_utf8_lossy(&body));
     Ok(Exit::Done)
 }
 
@@ -32,7 +32,7 @@ pub async fn report(daemon: &Endpoint, run: Option<String>, html: Option<&str>, 
     } else {
         let path =
             html.map_or(format!("/v1/runs/{run}/report?format=text"), |tag| format!("/runs/{run}/file?lang={tag}"));
-        say(&String::from_utf8_lossy(&get(daemon, &path).await?));
+        print_text(&String::from_utf8_lossy(&get(daemon, &path).await?));
     }
     Ok(exit_of(parse(report["outcome"].to_string().as_bytes())?))
 }

@@ -81,11 +81,11 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: RunAs, expor
     let serving = tokio::spawn(stopping_after(stop.clone(), api.serve(deps, stop.clone())));
     let waiting =
         tokio::spawn(stopping_after(stop.clone(), signals.wait(stop.clone(), move || reload_on(role, &reload))));
-    let telling = tokio::spawn(stopping_after(stop.clone(), tell_systemd(handle, stop.clone())));
+    let telling = tokio::spawn(stopping_after(stop.clone(), notify_ready(handle, stop.clone())));
 
     let ended = daemon.run().await;
 
-    notify_systemd::tell(NotifyState::Stopping);
+    notify_systemd::notify(NotifyState::Stopping);
     stop.cancel();
     for ended in futures::future::join_all([serving, waiting, telling]).await {
         ended.context("a task of the daemon panicked")?;
@@ -116,7 +116,7 @@ fn reload_on(role: RunAs, reload: &Notify) {
     }
 }
 
-async fn tell_systemd(handle: Handle, stop: CancellationToken) {
+async fn notify_ready(handle: Handle, stop: CancellationToken) {
     // The loop answers only once it has journaled its start, which may take longer than one question waits on a slow disk.
     let begun = loop {
         match handle.alive().await {
@@ -126,7 +126,7 @@ async fn tell_systemd(handle: Handle, stop: CancellationToken) {
     };
     if begun {
         handle.set_ready();
-        notify_systemd::tell(NotifyState::Ready);
+        notify_systemd::notify(NotifyState::Ready);
     }
     notify_systemd::keep_watchdog_quiet(&handle, &stop).await;
     // Without systemd's watchdog that returns at once.

@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use understudy_core::{AlertKind, Gate, PairView, ProtectionState, Role, Verdict, View};
-use understudy_words::text::{no_such_pair, say, say_anew, say_json};
+use understudy_words::text::{no_such_pair, print_json_line, print_text, redraw};
 
 use super::client::{self, Endpoint};
 use super::outcome::{Exit, Failure, Outcome, print};
@@ -36,14 +36,14 @@ pub async fn status(daemon: &Endpoint, options: &Options) -> Outcome {
 /// `status --watch`. As JSON, each update is one line.
 pub async fn watch(daemon: &Endpoint, options: &Options) -> Outcome {
     let terminal = std::io::stdout().is_terminal();
-    let show = |text: String| if terminal { say_anew(&text) } else { say(&format!("{text}\n")) };
+    let show = |text: String| if terminal { redraw(&text) } else { print_text(&format!("{text}\n")) };
     loop {
         match (fetch(daemon, options.pair.as_deref()).await, options.json) {
-            (Ok(status), true) => say_json(&serde_json::to_string(&status).map_err(anyhow::Error::from)?),
+            (Ok(status), true) => print_json_line(&serde_json::to_string(&status).map_err(anyhow::Error::from)?),
             (Ok(status), false) => show(status_text(&status, options.verbose)),
             // A restart of the daemon does not end the display.
             (Err(Failure { exit: Exit::Unreachable, error }), true) => {
-                say_json(&serde_json::json!({ "error": format!("{error:#}") }).to_string());
+                print_json_line(&serde_json::json!({ "error": format!("{error:#}") }).to_string());
             }
             (Err(Failure { exit: Exit::Unreachable, error }), false) => show(format!("{error:#}\n")),
             (Err(failure), _) => return Err(failure),
@@ -70,19 +70,19 @@ pub async fn why(daemon: &Endpoint, pair: &str, json: bool) -> Outcome {
 
 /// Whether there is nothing to do for an operator.
 fn all_is_well(view: &View) -> bool {
-    view.doubt.is_none() && view.pairs.iter().all(is_well)
+    view.self_check_failure.is_none() && view.pairs.iter().all(is_well)
 }
 
 fn is_well(pair: &PairView) -> bool {
     let open = pair.run.as_ref().filter(|run| !run.has_ended());
     let stuck = open.is_some_and(|run| run.stuck().next().is_some());
-    let half_way = open.is_none() && matches!(pair.role, Role::Moving { .. });
+    let incomplete = open.is_none() && matches!(pair.role, Role::Moving { .. });
     let ready = pair.broken.is_empty() && pair.gates.iter().all(|gate| gate.gate != Gate::Readiness || gate.open);
     let standing_by = pair.role == Role::AtRemote;
     let calm = pair.verdict == Verdict::Up && pair.request.is_none() && pair.copies_in_doubt.is_empty();
     let serves = pair.alerts.iter().all(|alert| alert.kind != AlertKind::Outage);
     let has_one_writer = pair.protection.state != ProtectionState::TwoWriters;
-    calm && serves && has_one_writer && !stuck && !half_way && (ready || !standing_by)
+    calm && serves && has_one_writer && !stuck && !incomplete && (ready || !standing_by)
 }
 
 #[cfg(test)]
@@ -105,7 +105,7 @@ mod tests {
                 let gate = GateState { gate: Gate::Readiness, open: false, value: "a file is missing".into() };
                 view.pairs[0].gates = vec![gate];
             },
-            |view| view.doubt = Some("own-api is Down".into()),
+            |view| view.self_check_failure = Some("own-api is Down".into()),
             |view| view.pairs[0].verdict = Verdict::Suspect,
             |view| view.pairs[0].request = Some(request()),
             |view| view.pairs[0].copies_in_doubt = vec!["rbd/data".into()],

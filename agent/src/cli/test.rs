@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use serde_json::json;
 use understudy_scenario::{Played, Scenario, load, play, render_report};
-use understudy_words::text::{say, say_line};
+use understudy_words::text::{print_line, print_text};
 
 use super::outcome::{Exit, Failure, Outcome, print_json};
 
@@ -19,23 +19,23 @@ pub fn test(named: &[PathBuf], json: bool, always_show: bool) -> Outcome {
     let played: Vec<(Scenario, Played)> = stories.into_iter().map(|story| (story.clone(), play(&story))).collect();
     let failed = played.iter().filter(|(_, played)| !played.failures.is_empty()).count();
     if json {
-        print_json(&played.iter().map(|(story, played)| told(story, played)).collect::<Vec<_>>())?;
+        print_json(&played.iter().map(|(story, played)| to_json(story, played)).collect::<Vec<_>>())?;
     } else {
         played.iter().for_each(|(story, played)| show(story, played, always_show));
-        say(&format!("{} scenarios, {failed} not as expected\n", played.len()));
+        print_text(&format!("{} scenarios, {failed} not as expected\n", played.len()));
     }
     Ok(if failed == 0 { Exit::Done } else { Exit::Failed })
 }
 
 fn show(story: &Scenario, played: &Played, always: bool) {
     let good = played.failures.is_empty();
-    say_line(&format!("{}  {}", if good { "ok    " } else { "FAILED" }, story.name));
+    print_line(&format!("{}  {}", if good { "ok    " } else { "FAILED" }, story.name));
     if always || !good {
-        say(&format!("{}\n", render_report(story, played)));
+        print_text(&format!("{}\n", render_report(story, played)));
     }
 }
 
-fn told(story: &Scenario, played: &Played) -> serde_json::Value {
+fn to_json(story: &Scenario, played: &Played) -> serde_json::Value {
     json!({
         "name": story.name,
         "file": story.file,

@@ -7,9 +7,9 @@ use understudy_core::{
     ImageFacts, Mode, Now, PairName, PairView, Phase, Purpose, Role, Run, RunKind, SignalView, Site, Step, StepEntry,
     StepStatus, Targets, Verdict, WitnessKind, WitnessReport, WitnessView,
 };
-use understudy_words::question;
+use understudy_words::approval;
+use understudy_words::records::ending_words;
 use understudy_words::sites::{role, short};
-use understudy_words::tell::ending_words;
 use understudy_words::text::{Page, bar, between, copy_words, data_words, date_time, duration, ended_at};
 
 use crate::http::bodies::Status;
@@ -24,7 +24,7 @@ pub fn status_text(status: &Status, verbose: bool) -> String {
     let view = &status.view;
     let mut page = Page::default();
     page.line(format!("{}  understudy {}  {}", status.site, status.version, date_time(view.now.wall_ms)));
-    if let Some(why) = &view.doubt {
+    if let Some(why) = &view.self_check_failure {
         page.line(format!("SELF-CHECK FAILED, failover suspended: {why}"));
     }
     let checks: Vec<String> = view.self_checks.iter().map(|c| format!("{} {}", c.name, c.state)).collect();
@@ -40,7 +40,7 @@ pub fn status_text(status: &Status, verbose: bool) -> String {
         page.line("");
         add_headline(&mut page, pair);
         add_alerts(&mut page, pair, view.now);
-        page.add(&question_page(pair, view.now));
+        page.add(&request_page(pair, view.now));
         if verbose || pair.signals.iter().any(|signal| !signal.state.is_up() && !is_idle(pair, signal)) {
             page.table("  ", &signals(pair));
         }
@@ -68,7 +68,7 @@ fn add_headline(page: &mut Page, pair: &PairView) {
         }
     }
     // An approval may need flags, which only the request knows.
-    let next = pair.request.as_ref().map(question::approve).or_else(|| pair.protection.next.clone());
+    let next = pair.request.as_ref().map(approval::approve).or_else(|| pair.protection.next.clone());
     next.into_iter().for_each(|command| page.line(format!("  next: {command}")));
 }
 
@@ -141,7 +141,7 @@ fn facts(pair: &PairView, now: Now, exports: Option<&String>, verbose: bool) -> 
     }
     let Targets { rpo_max_ms, rto_max_ms, recovery } = pair.targets;
     if pair.purpose.is_failover() && (verbose || pair.role == Role::AtRemote) {
-        fact("possible loss", format!("{} ({})", question::loss(pair.bound, None), English.target_or_none(rpo_max_ms)));
+        fact("possible loss", format!("{} ({})", approval::loss(pair.bound, None), English.target_or_none(rpo_max_ms)));
     }
     if let Some(estimate) = recovery {
         let time = English.about(English.rounded(estimate.total_ms));
@@ -190,12 +190,12 @@ fn next_step(pair: &PairView) -> Option<String> {
     if !is_calm || pair.run.as_ref().is_some_and(|run| !run.has_ended()) {
         return None;
     }
-    let has_judge = pair.witnesses.iter().any(|witness| witness.kind == WitnessKind::ThirdSite);
+    let has_third_site = pair.witnesses.iter().any(|witness| witness.kind == WitnessKind::ThirdSite);
     match pair.mode {
         // A drill comes first, and has its own line.
         _ if pair.takeover == RunKind::Takeover && pair.drill.is_none() && pair.mode != Mode::Observe => None,
         Mode::Observe => Some("with `mode: confirm` in the settings you are asked in an outage".into()),
-        Mode::Confirm if !has_judge => Some(
+        Mode::Confirm if !has_third_site => Some(
             "with a witness at a third site and `mode: auto`, a failover needs no approval: docs/operations.md".into(),
         ),
         Mode::Confirm => Some("with `mode: auto` a failover needs no approval".into()),
@@ -240,7 +240,7 @@ fn drill_facts(pair: &PairView, now: Now) -> Vec<(&'static str, String)> {
 }
 
 /// The open approval request, if there is one, with the possible loss and the commands that answer it.
-pub(super) fn question_page(pair: &PairView, now: Now) -> Page {
+pub(super) fn request_page(pair: &PairView, now: Now) -> Page {
     let mut page = Page::default();
     let Some(request) = &pair.request else { return page };
     let left = duration(request.expires_ms.saturating_sub(now.boot_ms));
@@ -248,23 +248,23 @@ pub(super) fn question_page(pair: &PairView, now: Now) -> Page {
     page.line(format!(
         "  APPROVAL REQUEST {}: {}{again} It expires in {left}.",
         request.id,
-        question::asked(request.question, &pair.sites)
+        approval::asked(request.request_kind, &pair.sites)
     ));
     let row = |name: &str, value: String| vec![name.to_owned(), value];
-    let (now, later) = (question::loss(request.bound, None), question::loss(request.bound_at_expiry, None));
+    let (now, later) = (approval::loss(request.bound, None), approval::loss(request.bound_at_expiry, None));
     let mut rows = vec![];
     if pair.purpose.is_failover() {
         rows.push(row("possible loss:", format!("{now} now, {later} when the request expires")));
     }
     let ready = pair.run.as_ref().filter(|run| !run.has_ended()).and_then(Run::ready_at);
     rows.extend(
-        question::readiness(request, ready.map(|at| at.wall_ms), &pair.sites).map(|ready| row("prepared:", ready)),
+        approval::readiness(request, ready.map(|at| at.wall_ms), &pair.sites).map(|ready| row("prepared:", ready)),
     );
     rows.extend(request.why_unknown.iter().map(|why| row("loss unknown:", why.clone())));
     rows.extend(request.obstacles.iter().map(|obstacle| row("WOULD FAIL:", obstacle.clone())));
-    rows.extend(question::caches(request, &pair.sites).map(|caches| row("DNS caches:", caches)));
-    rows.push(row("to approve:", question::approve(request)));
-    rows.push(row("to deny:", question::deny(request)));
+    rows.extend(approval::caches(request, &pair.sites).map(|caches| row("DNS caches:", caches)));
+    rows.push(row("to approve:", approval::approve(request)));
+    rows.push(row("to deny:", approval::deny(request)));
     page.table("    ", &rows);
     page
 }

@@ -108,7 +108,7 @@ fn split(line: &str) -> Result<Vec<String>, String> {
 #[cfg(test)]
 mod tests {
     use understudy_core::{LossBound, Request, RequestKind};
-    use understudy_words::question::approve;
+    use understudy_words::approval::approve;
 
     use super::*;
     use crate::samples::request;
@@ -116,7 +116,7 @@ mod tests {
     #[test]
     fn the_command_that_says_yes_carries_every_consent_that_the_core_asks_for() {
         let (known, unknown) = (LossBound::AtMost(960_001), LossBound::Infinite);
-        for (question, bound, over, unfenced, loss_ms) in [
+        for (request_kind, bound, over, unfenced, loss_ms) in [
             (RequestKind::Failover, known, false, None, None),
             (RequestKind::Failover, known, true, None, Some(961_000)),
             (RequestKind::Failover, unknown, true, None, Some(u64::MAX)),
@@ -124,7 +124,7 @@ mod tests {
             (RequestKind::Unfenced, unknown, false, Some("REASON"), None),
             (RequestKind::Unfenced, known, true, Some("REASON"), Some(961_000)),
         ] {
-            let request = Request { question, bound_at_expiry: bound, needs_loss_consent: over, ..request() };
+            let request = Request { request_kind, bound_at_expiry: bound, needs_loss_consent: over, ..request() };
 
             let line = approve(&request);
 

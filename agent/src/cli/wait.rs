@@ -7,12 +7,12 @@ use tokio::time::Instant;
 use understudy_core::{
     Ending, FenceOutcome, Now, PairName, PairView, Phase, RequestId, Run, SiteNames, Step, StepStatus,
 };
-use understudy_words::tell::ending_words;
+use understudy_words::records::ending_words;
 use understudy_words::text::{Page, duration};
 
 use super::client::{self, Endpoint};
 use super::outcome::{Exit, Failure, progress};
-use super::text::question_page;
+use super::text::request_page;
 use crate::http::bodies::Status;
 
 /// Time between two questions to the daemon.
@@ -23,7 +23,7 @@ const BACK_WITHIN: Duration = Duration::from_secs(300);
 
 /// Prints what changes in the pair's run until it is over or needs an operator.
 pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> Result<(Exit, Run), Failure> {
-    let say = |text: &str| progress(json, text);
+    let show = |text: &str| progress(json, text);
     let mut told = Printed::default();
     loop {
         match client::status(daemon).await {
@@ -33,14 +33,14 @@ pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> R
                     return Err(Failure::new(Exit::Failed, anyhow::anyhow!("pair {pair} has no run to wait for")));
                 };
                 told.silent_since = None;
-                say(&news(run, &mut told.steps));
+                show(&news(run, &mut told.steps));
                 if let Some((exit, text)) = verdict(run, &seen.sites) {
-                    say(&text);
+                    show(&text);
                     return Ok((exit, run.clone()));
                 }
-                say(&told.question(seen, view.now));
+                show(&told.request_page(seen, view.now));
             }
-            Err(failure) => say(&told.silence(failure)?),
+            Err(failure) => show(&told.silence(failure)?),
         }
         tokio::time::sleep(LOOK).await;
     }
@@ -50,20 +50,20 @@ pub async fn until_run_ends(daemon: &Endpoint, pair: &PairName, json: bool) -> R
 #[derive(Debug, Default)]
 struct Printed {
     steps: BTreeMap<Step, String>,
-    question: Option<RequestId>,
+    request: Option<RequestId>,
     /// Since when the daemon does not answer.
     silent_since: Option<Instant>,
 }
 
 impl Printed {
     /// The open approval request, once: the run waits for its answer.
-    fn question(&mut self, pair: &PairView, now: Now) -> Page {
+    fn request_page(&mut self, pair: &PairView, now: Now) -> Page {
         let open = pair.request.as_ref().map(|request| request.id.clone());
-        if open == self.question {
+        if open == self.request {
             return Page::default();
         }
-        self.question = open;
-        question_page(pair, now)
+        self.request = open;
+        request_page(pair, now)
     }
 
     /// That no daemon answers, once.
@@ -166,13 +166,13 @@ mod tests {
     fn a_question_that_the_run_waits_for_is_told_once_with_the_commands_that_answer_it() {
         let mut pair = view().pairs.remove(0);
         let mut told = Printed::default();
-        assert_eq!(&*told.question(&pair, at(0)), "");
-        pair.request = Some(Request { question: RequestKind::Unfenced, ..request() });
+        assert_eq!(&*told.request_page(&pair, at(0)), "");
+        pair.request = Some(Request { request_kind: RequestKind::Unfenced, ..request() });
 
-        let first = told.question(&pair, at(200));
-        let second = told.question(&pair, at(500));
+        let first = told.request_page(&pair, at(200));
+        let second = told.request_page(&pair, at(500));
         pair.request = Some(Request { id: "nexus-2".into(), ..request() });
-        let next = told.question(&pair, at(800));
+        let next = told.request_page(&pair, at(800));
 
         for part in ["understudy approve nexus-1 --accept-unfenced REASON", "understudy deny nexus-1 --reason"] {
             assert!(first.contains(part), "{part} is not in\n{}", &*first);

@@ -27,6 +27,7 @@
 //! `{"error": TEXT}`; 401 no or wrong token, 403 token of a lesser role, 404 no such thing, 409 refused by the core,
 //! 413 too large, 503 the daemon hangs or stops. Start reading at [`Api::bind`].
 
+mod approvals;
 pub(crate) mod auth;
 mod commands;
 mod cookies;
@@ -37,7 +38,6 @@ mod local;
 mod login_proxy;
 mod openapi;
 mod pages;
-mod questions;
 mod rate_limit;
 mod routes;
 mod sessions;

@@ -4,6 +4,7 @@
 //! daemon's state; `api` serves these pages. Start reading at [`overview()`] and [`pair()`].
 
 mod actions;
+mod approval;
 mod chart;
 mod days;
 mod entrance;
@@ -14,7 +15,6 @@ mod overview;
 mod pair;
 mod period;
 mod probes;
-mod question;
 mod report;
 mod run;
 mod sites;
@@ -22,6 +22,7 @@ mod state;
 mod targets;
 
 pub use actions::{Action, confirmation, situation};
+pub use approval::alone as approval;
 pub use days::{DAYS, Days};
 pub use entrance::{again, log_in};
 pub use frame::{POLICY, Reader, STILL_POLICY};
@@ -30,7 +31,6 @@ pub use note::{error, note};
 pub use overview::overview;
 pub use pair::pair;
 pub use period::{period, period_file};
-pub use question::alone as question;
 pub use report::{report, report_file};
 
 #[cfg(test)]

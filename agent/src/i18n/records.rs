@@ -1,4 +1,4 @@
-//! A record of the journal as a Chinese sentence. The English one is [`understudy_words::tell::sentence`].
+//! A record of the journal as a Chinese sentence. The English one is [`understudy_words::records::sentence`].
 
 use understudy_core::{
     Ending, FenceOutcome, FenceProof, Reading, Record, Role, SiteNames, StepResult, WitnessSays, Writes,
@@ -134,7 +134,7 @@ fn reading(reading: Reading) -> String {
 
 #[cfg(test)]
 mod tests {
-    use understudy_words::tell::sentence;
+    use understudy_words::records::sentence;
 
     use super::*;
     use crate::samples::{every_kind, sites};

@@ -150,7 +150,7 @@ messages! {
     // History and reports.
     history_of(pair): "History of {pair}", "{pair} 的历史";
     no_history: "No outages, runs or approval requests yet.", "还没有故障、运行或审批请求。";
-    question: "Approval request", "审批请求";
+    approval_request: "Approval request", "审批请求";
     run: "Run", "运行";
     report_of(run): "Report of {run}", "{run} 的报告";
     detection: "Detection", "发现";

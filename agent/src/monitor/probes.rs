@@ -259,7 +259,7 @@ impl Monitor {
         events: impl Fn(L::Seen, u64) -> [Option<Event>; 3] + Send + Sync + 'static,
     ) -> Arc<ProbeSlot<L>> {
         let (slot, inbox) = (ProbeSlot::of(who), self.inbox.of_monitor(cancel.clone()));
-        let report = Arc::new(move |look, missed| tell(&inbox, events(look, missed)));
+        let report = Arc::new(move |look, missed| send_events(&inbox, events(look, missed)));
         let (on_grid, asked, report_round) = (slot.clone(), slot.clone(), report.clone());
         self.spawn("probe", cancel, async move {
             watch_grid(&*on_grid, grid, &BootClock, move |round: Round<L::Seen>| {
@@ -374,7 +374,7 @@ fn events_of(pair: PairId, probe: u16, site: Site, look: ProbeResult) -> [Option
 }
 
 /// A probe never waits for the event loop. A loop that is thousands of events behind hangs, and systemd's watchdog notices.
-fn tell(inbox: &Inbox, events: [Option<Event>; 3]) {
+fn send_events(inbox: &Inbox, events: [Option<Event>; 3]) {
     for event in events.into_iter().flatten() {
         if !inbox.event_now(event) {
             tracing::error!("the event loop is overloaded: a reading was lost");

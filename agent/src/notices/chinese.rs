@@ -2,7 +2,7 @@
 
 use understudy_config::EventName;
 use understudy_core::{Alert, AlertKind, Request, RequestKind, SiteNames};
-use understudy_words::question;
+use understudy_words::approval;
 
 use super::event::Event;
 use crate::i18n::Language::Chinese;
@@ -45,7 +45,7 @@ pub fn request(
     data: Option<&str>,
 ) -> String {
     let again = if again { "再次提醒：" } else { "" };
-    let asked = match request.question {
+    let asked = match request.request_kind {
         RequestKind::Failover => format!("是否故障切换到 {}？", sites.local.as_deref().unwrap_or("备用站点")),
         RequestKind::Unfenced => {
             format!("未能确认 {} 已被隔离。是否仍要继续？", sites.remote.as_deref().unwrap_or("主用站点"))
@@ -63,7 +63,7 @@ pub fn request(
     let ttl = request.route_ttl_s.filter(|seconds| *seconds > 0);
     lines.extend(ttl.map(|ttl| format!("DNS 记录的 TTL 为 {ttl} 秒：切换后这段时间内，部分用户仍会访问原站点")));
     lines.extend(request.obstacles.iter().map(|one| format!("切换将会失败：{one}")));
-    lines.push(format!("如批准，请在 {expires} 之前执行：`{}`", question::approve(request)));
+    lines.push(format!("如批准，请在 {expires} 之前执行：`{}`", approval::approve(request)));
     lines.join("\n")
 }
 

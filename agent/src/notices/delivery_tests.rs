@@ -149,8 +149,8 @@ async fn a_question_carries_a_link_to_itself_and_any_other_notice_one_to_its_pai
     notices.send(at(0), Some(&pair()), Notice::Request { request: Box::new(request()), escalated: false });
     notices.send(at(0), Some(&pair()), page("act"));
 
-    let question = hook.next().await["to"].as_str().unwrap().to_owned();
-    assert!(question.starts_with("https://dr.example.net/questions/nexus/nexus-1/1700000900100/"), "{question}");
+    let approval = hook.next().await["to"].as_str().unwrap().to_owned();
+    assert!(approval.starts_with("https://dr.example.net/questions/nexus/nexus-1/1700000900100/"), "{approval}");
     assert_eq!(hook.next().await["to"], "https://dr.example.net/pairs/nexus");
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use understudy_actions::describe_fence;
 use understudy_config::{EventName, Pair};
 use understudy_core::{AlertSeverity, Notice, Now, Request, RunKind, SiteNames};
-use understudy_words::question;
+use understudy_words::approval;
 use understudy_words::sites::from;
 
 use crate::store::evidence::evidence_digest;
@@ -71,21 +71,21 @@ pub fn body_of(notice: &Notice, pair: Option<&Pair>, sites: &SiteNames, now: Now
 }
 
 fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: &SiteNames, now: Now) -> Value {
-    let (question, approve) = (question::asked(request.question, sites), question::approve(request));
+    let (asked, approve) = (approval::asked(request.request_kind, sites), approval::approve(request));
     let down_for_s = (now.wall_ms - request.evidence.down_since_wall_ms) / 1000;
     let again = if escalated { "asked again: " } else { "" };
     let site = from(sites);
     let loss = match request.kind {
         RunKind::Reroute => String::new(),
-        _ => format!(" Possible loss: {}.", question::loss(request.bound_at_expiry, request.why_unknown.as_deref())),
+        _ => format!(" Possible loss: {}.", approval::loss(request.bound_at_expiry, request.why_unknown.as_deref())),
     };
-    let ready = question::readiness(request, request.ready_since_wall_ms, sites)
+    let ready = approval::readiness(request, request.ready_since_wall_ms, sites)
         .map_or_else(String::new, |ready| format!(" {ready}"));
     let obstacles: String = request.obstacles.iter().map(|one| format!(" It would fail: {one}.")).collect();
-    let caches = question::caches(request, sites).map_or_else(String::new, |caches| format!(" {caches}"));
+    let caches = approval::caches(request, sites).map_or_else(String::new, |caches| format!(" {caches}"));
     json!({
         "request": request.id,
-        "question": question,
+        "question": asked,
         "escalated": escalated,
         "verdict": request.evidence.verdict,
         "evidence_sha256": evidence_digest(&request.evidence),
@@ -102,12 +102,12 @@ fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: 
         "loss_bound_on_clone": request.bound_on_clone.map(|bound| bound.to_string()),
         "ready_since_unix_ms": request.ready_since_wall_ms,
         "obstacles": request.obstacles,
-        "if_unfenced": question::if_unfenced(request),
+        "if_unfenced": approval::if_unfenced(request),
         "expires_unix_ms": request.expires_wall_ms,
         "approve": approve,
-        "deny": question::deny(request),
+        "deny": approval::deny(request),
         "message": format!(
-            "{again}{}: {question} Down for {down_for_s} s.{ready}{loss}{caches}{obstacles} To approve: `{approve}`",
+            "{again}{}: {asked} Down for {down_for_s} s.{ready}{loss}{caches}{obstacles} To approve: `{approve}`",
             request.pair
         ),
     })

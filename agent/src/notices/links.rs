@@ -1,7 +1,7 @@
 //! Links to the web UI, and signed links to a single approval request.
 //!
 //! A signature covers the request, the pair and the expiry. Its key is in the state directory, so links survive a restart. Start
-//! reading at [`Links::question`].
+//! reading at [`Links::approval`].
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -20,7 +20,7 @@ const KEY: &str = "link.key";
 /// As long as the code: a longer one adds nothing.
 const KEY_BYTES: usize = 32;
 /// Before the parts of a link in its path.
-pub const QUESTIONS: &str = "/questions/";
+pub const APPROVALS: &str = "/questions/";
 
 /// Makes links. Its key is secret, so that there is no `Debug`.
 pub struct Links {
@@ -55,7 +55,7 @@ impl Links {
 
     /// The page of one question, until it expires.
     #[must_use]
-    pub fn question(&self, request: &Request) -> String {
+    pub fn approval(&self, request: &Request) -> String {
         let asked = LinkTarget {
             pair: request.pair.as_str().to_owned(),
             request: request.id.as_str().to_owned(),
@@ -96,7 +96,7 @@ fn at(public: &Url, path: &str) -> String {
 #[must_use]
 pub fn without_code(text: &str, link: &str) -> String {
     match link.rsplit_once('/') {
-        Some((path, code)) if path.contains(QUESTIONS) => text.replace(code, "(hidden)"),
+        Some((path, code)) if path.contains(APPROVALS) => text.replace(code, "(hidden)"),
         _ => text.to_owned(),
     }
 }
@@ -116,7 +116,7 @@ impl LinkTarget {
     /// The path of the link, without its code.
     #[must_use]
     pub fn path(&self) -> String {
-        format!("{QUESTIONS}{}/{}/{}", self.pair, self.request, self.until_ms)
+        format!("{APPROVALS}{}/{}/{}", self.pair, self.request, self.until_ms)
     }
 
     /// Whether the link has ended.
@@ -165,7 +165,7 @@ mod tests {
     #[test]
     fn a_link_holds_after_a_restart_and_its_key_is_for_the_daemon_alone() {
         let directory = tempfile::tempdir().unwrap();
-        let link = links(directory.path()).question(&request());
+        let link = links(directory.path()).approval(&request());
 
         let (asked, code) = read(&link);
 
@@ -179,7 +179,7 @@ mod tests {
     fn whatever_is_changed_in_a_link_it_is_none_any_more() {
         let directory = tempfile::tempdir().unwrap();
         let (own, other) = (links(directory.path()), links(tempfile::tempdir().unwrap().path()));
-        let (asked, code) = read(&own.question(&request()));
+        let (asked, code) = read(&own.approval(&request()));
 
         let changed = [
             LinkTarget { pair: "other".into(), ..asked.clone() },
@@ -194,7 +194,7 @@ mod tests {
 
     #[test]
     fn what_a_receiver_repeats_of_a_link_opens_nothing() {
-        let link = links(tempfile::tempdir().unwrap().path()).question(&request());
+        let link = links(tempfile::tempdir().unwrap().path()).approval(&request());
         let code = link.rsplit('/').next().unwrap();
 
         assert!(!without_code(&format!("400: {link}"), &link).contains(code));

@@ -14,9 +14,9 @@ use understudy_core::{Alert, Delivery, Payload, backoff};
 use understudy_probes::clock;
 
 use super::event::Event;
+use super::filter::wants_end;
 use super::shared::Shared;
 use super::store::Store;
-use super::wishes::wants_end;
 use super::wording::Wording;
 use crate::notices::links::without_code;
 

@@ -72,7 +72,7 @@ fn a_question_that_is_asked_again_says_so_and_how_long_a_is_down_by_then() {
 
 #[test]
 fn a_question_about_the_fence_names_the_word_that_is_needed_and_what_follows_without_it() {
-    let body = told(Request { question: RequestKind::Unfenced, ..request() }, &pair());
+    let body = told(Request { request_kind: RequestKind::Unfenced, ..request() }, &pair());
 
     assert_eq!(body["question"], "Fencing of gz is not confirmed. Continue anyway?");
     assert_eq!(body["approve"], "understudy approve nexus-1 --accept-unfenced REASON");

@@ -9,13 +9,13 @@ use understudy_actions::TemplateVars;
 use understudy_actions::notify::{self, AlertState, Message};
 use understudy_config::{EventName, NoticeLanguage, Receiver};
 use understudy_core::{Alert, AlertKind, AlertSeverity, Delivery, Payload, Request, RunKind, SiteNames};
-use understudy_words::question;
+use understudy_words::approval;
 use understudy_words::text::duration;
 
 use super::chinese;
 use super::event::{Event, new_key};
+use super::filter::Audience;
 use super::shared::Shared;
-use super::wishes::Audience;
 use crate::i18n::Language;
 
 /// How one receiver is addressed.
@@ -148,16 +148,16 @@ impl<'a> Wording<'a> {
             return chinese::request(request, sites, again, [&down, &expires], data.as_deref());
         }
         let again = if again { "Asked again: " } else { "" };
-        let mut lines = vec![format!("{again}{} Down since {down}.", question::asked(request.question, sites))];
+        let mut lines = vec![format!("{again}{} Down since {down}.", approval::asked(request.request_kind, sites))];
         let prepared = if request.ready_since_wall_ms.is_some() { "is ready" } else { "is being prepared" };
         lines.extend(data.map(|data| format!("Nexus {prepared} with the data of {data}.")));
         if request.kind != RunKind::Reroute {
-            let loss = question::loss(request.bound_at_expiry, request.why_unknown.as_deref());
+            let loss = approval::loss(request.bound_at_expiry, request.why_unknown.as_deref());
             lines.push(format!("Possible loss: {loss}."));
         }
-        lines.extend(question::caches(request, sites));
+        lines.extend(approval::caches(request, sites));
         lines.extend(request.obstacles.iter().map(|one| format!("It would fail: {one}.")));
-        lines.push(format!("To approve, until {expires}: `{}`", question::approve(request)));
+        lines.push(format!("To approve, until {expires}: `{}`", approval::approve(request)));
         lines.join("\n")
     }
 

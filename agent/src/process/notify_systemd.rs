@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use crate::resources::handle::Handle;
 
 /// Tells systemd how the daemon is.
-pub fn tell(state: NotifyState<'_>) {
+pub fn notify(state: NotifyState<'_>) {
     if let Err(error) = sd_notify::notify(&[state]) {
         tracing::warn!("failed to notify systemd: {error}");
     }
@@ -18,17 +18,17 @@ pub fn tell(state: NotifyState<'_>) {
 /// Keeps systemd's watchdog quiet as long as the event loop answers, until `stop`. At once over where the unit has none.
 pub async fn keep_watchdog_quiet(handle: &Handle, stop: &CancellationToken) {
     let Some(limit) = sd_notify::watchdog_enabled() else { return };
-    stop.run_until_cancelled(pat(handle, limit, || tell(NotifyState::Watchdog))).await;
+    stop.run_until_cancelled(pat(handle, limit, || notify(NotifyState::Watchdog))).await;
 }
 
 /// Twice within the limit, as systemd advises, and only while the event loop answers.
-async fn pat(handle: &Handle, limit: Duration, mut tell: impl FnMut()) {
+async fn pat(handle: &Handle, limit: Duration, mut notify: impl FnMut()) {
     let mut turns = tokio::time::interval(limit / 2);
     turns.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         turns.tick().await;
         match handle.alive().await {
-            Ok(()) => tell(),
+            Ok(()) => notify(),
             Err(unavailable) => tracing::error!("systemd's watchdog is not notified: {unavailable}"),
         }
     }

@@ -55,7 +55,7 @@ pub fn history(entries: &[Entry], pair: Option<&str>) -> Vec<HistoryItem> {
 }
 
 /// Whether `record` may be part of an [`HistoryItem`].
-pub fn tells(record: &Record) -> bool {
+pub fn is_relevant(record: &Record) -> bool {
     matches!(
         record,
         Record::RunStarted { .. }

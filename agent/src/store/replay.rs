@@ -10,8 +10,8 @@ use anyhow::bail;
 use serde::Serialize;
 use serde_json::{Value, json};
 use understudy_core::{Command, Event, Now, PairId, Policy, Record, State, step};
+use understudy_words::records::sentence;
 use understudy_words::sites::Sites;
-use understudy_words::tell::sentence;
 
 use crate::store::journal::{Entry, read_all};
 use crate::store::recording::{self, Recorded, RecordingError};

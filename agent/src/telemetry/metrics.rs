@@ -56,7 +56,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Metric, Registry, Unit};
 use understudy_core::{Answer, Reading, Record, StepResult, View};
-use understudy_words::tell::{ending_word, reading_word};
+use understudy_words::records::{ending_word, reading_word};
 
 use view::{Labels, PREFIX};
 

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use tracing::{Span, info_span};
 use understudy_core::{Now, Record, RunId, Step, StepResult};
+use understudy_words::records::ending_word;
 use understudy_words::sites::Sites;
-use understudy_words::tell::ending_word;
 
 use crate::telemetry::metrics::Metrics;
 

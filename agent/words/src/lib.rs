@@ -1,8 +1,8 @@
-//! Records, questions, sites and times in plain words: the same in the command line, notices, reports and scenarios.
+//! Records, approval requests, sites and times in plain words: the same in the command line, notices, reports and scenarios.
 //!
-//! Start reading at [`tell::sentence`].
+//! Start reading at [`records::sentence`].
 
-pub mod question;
+pub mod approval;
+pub mod records;
 pub mod sites;
-pub mod tell;
 pub mod text;

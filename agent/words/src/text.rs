@@ -177,22 +177,22 @@ fn is_hidden(c: char) -> bool {
 }
 
 /// Prints `text`, in which only line breaks have an effect. A closed pipe is no error.
-pub fn say(text: &str) {
+pub fn print_text(text: &str) {
     print(&printable(text));
 }
 
 /// Prints one line, whatever `text` holds.
-pub fn say_line(text: &str) {
+pub fn print_line(text: &str) {
     print(&format!("{}\n", one_line(text)));
 }
 
 /// Prints JSON on lines of its own, as it is: a program reads it.
-pub fn say_json(json: &str) {
+pub fn print_json_line(json: &str) {
     print(&format!("{json}\n"));
 }
 
 /// Clears the terminal and prints `text` on it.
-pub fn say_anew(text: &str) {
+pub fn redraw(text: &str) {
     print(&format!("\u{1b}[2J\u{1b}[H{}", printable(text)));
 }
 

@@ -23,11 +23,11 @@ pub(super) fn check(lint: &mut Lint<'_>, pair: &Pair, at: &Key) {
     }
     for (receiver, at) in list.each(&pair.notify) {
         check_receiver(lint, &receiver.to, &at);
-        check_wishes(lint, receiver, &at);
+        check_filter(lint, receiver, &at);
     }
 }
 
-fn check_wishes(lint: &mut Lint<'_>, Receiver { to, options }: &Receiver, at: &Key) {
+fn check_filter(lint: &mut Lint<'_>, Receiver { to, options }: &Receiver, at: &Key) {
     if options.zone().is_none() {
         let remedy =
             "write a name such as Asia/Shanghai, which needs the package tzdata, or an offset such as '+08:00'";

@@ -51,7 +51,7 @@ impl Certificate {
 
     pub(crate) async fn measure(&self) -> Measurement {
         let (detail, warning) = match self.read().await {
-            Ok(certificate) => self.judge(&certificate, clock::now().wall_ms / 1000),
+            Ok(certificate) => self.interpret(&certificate, clock::now().wall_ms / 1000),
             Err(fault) if fault.reading == Reading::Unknown(Reason::Tls) => {
                 let why = format!("the certificate of {} is not accepted: {}", self.host, fault.detail);
                 (why.clone(), Some(why))
@@ -71,7 +71,7 @@ impl Certificate {
     }
 
     /// Describes a DER certificate at the time `now_s`. The second value is a warning if it expires soon.
-    fn judge(&self, certificate: &[u8], now_s: i64) -> (String, Option<String>) {
+    fn interpret(&self, certificate: &[u8], now_s: i64) -> (String, Option<String>) {
         let Ok((_, certificate)) = x509_parser::parse_x509_certificate(certificate) else {
             return (format!("the certificate of {} cannot be read", self.host), None);
         };
@@ -102,12 +102,12 @@ mod tests {
         params.not_after = date_time_ymd(2030, 3, 31);
         let der = params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
         let ends_s = "2030-03-31T00:00:00Z".parse::<Timestamp>().unwrap().as_second();
-        let judged = |days: i64| certificate().judge(&der, ends_s - days * DAY_S).1;
+        let result = |days: i64| certificate().interpret(&der, ends_s - days * DAY_S).1;
 
-        assert_eq!(judged(14), None);
-        let warning = judged(13).unwrap();
+        assert_eq!(result(14), None);
+        let warning = result(13).unwrap();
         assert!(warning.contains("nexus.example.net expires on 2030-03-31, in 13 days"), "{warning}");
-        assert!(judged(-1).is_some());
+        assert!(result(-1).is_some());
     }
 
     #[tokio::test]

@@ -56,7 +56,7 @@ impl Dns {
             Err(error) => return Measurement::unknown(Reason::LocalDns, error.to_string()),
         };
         match time::timeout(within, resolver.lookup_ip(self.name.clone())).await {
-            Ok(Ok(found)) => self.judge(&found.iter().collect::<Vec<_>>()),
+            Ok(Ok(found)) => self.interpret(&found.iter().collect::<Vec<_>>()),
             Ok(Err(error)) => self.of_error(&error),
             Err(_elapsed) => self.of_error(&NetError::Timeout),
         }
@@ -81,7 +81,7 @@ impl Dns {
         builder.build()
     }
 
-    fn judge(&self, found: &[IpAddr]) -> Measurement {
+    fn interpret(&self, found: &[IpAddr]) -> Measurement {
         match self.expect {
             Some(expected) if !found.contains(&expected) => {
                 Measurement::down(Reason::WrongAnswer, format!("{found:?} without {expected}"))

@@ -44,13 +44,13 @@ impl Exec {
         let name = self.words.first().map_or("", String::as_str);
         let env = vec![("LC_ALL".to_owned(), "C".to_owned())];
         match run(Call { env, most_bytes: MOST_BYTES, ..Call::new(name, self.words.clone(), within) }).await {
-            Ok(answer) => judge(&answer),
+            Ok(answer) => interpret(&answer),
             Err(error) => Measurement::unknown(not_run(&error), error.to_string()),
         }
     }
 }
 
-fn judge(answer: &Answer) -> Measurement {
+fn interpret(answer: &Answer) -> Measurement {
     let says = first_line(answer);
     match answer.exit {
         Exit::Code(0) => Measurement { detail: (!says.is_empty()).then(|| brief(&says).into()), ..Measurement::up() },

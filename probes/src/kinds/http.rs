@@ -60,7 +60,7 @@ impl Http {
     pub(crate) async fn measure(&self) -> Measurement {
         match self.target.send(&self.call).await {
             Ok(answer) => match self.redirect(&self.settings.url, &answer) {
-                None => self.judge(&answer),
+                None => self.interpret(&answer),
                 // On the heap, because most probes never need it.
                 Some(to) => Box::pin(self.follow(to)).await,
             },
@@ -100,7 +100,7 @@ impl Http {
             match target.send(&call).await {
                 Ok(answer) => match self.redirect(&to, &answer) {
                     Some(next) => to = next,
-                    None => return self.judge(&answer),
+                    None => return self.interpret(&answer),
                 },
                 Err(fault) => return fault.into(),
             }
@@ -122,12 +122,12 @@ impl Http {
         Ok((target, call))
     }
 
-    fn judge(&self, answer: &Answer) -> Measurement {
+    fn interpret(&self, answer: &Answer) -> Measurement {
         let code = answer.status;
         let expect = &self.settings.expect;
         let expected = if expect.is_empty() { code.is_success() } else { expect.contains(&code.as_u16()) };
         if expected {
-            return self.judge_body(answer);
+            return self.interpret_body(answer);
         }
         match code {
             StatusCode::UNAUTHORIZED => Measurement::unknown(Reason::Unauthorized, "401"),
@@ -137,7 +137,7 @@ impl Http {
         }
     }
 
-    fn judge_body(&self, answer: &Answer) -> Measurement {
+    fn interpret_body(&self, answer: &Answer) -> Measurement {
         let Some(text) = &self.settings.contains else { return Measurement::up() };
         match search(answer, text) {
             Search::Found => Measurement::up(),

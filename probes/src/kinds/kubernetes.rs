@@ -77,8 +77,9 @@ impl Kubernetes {
         };
         let (ready, read) = (current_token.on(&self.ready), current_token.on(&self.read));
         let ready =
-            async { self.target.send(&ready).await.map_or_else(Measurement::from, |answer| judge_ready(&answer)) };
-        let read = async { self.target.send(&read).await.map_or_else(Measurement::from, |answer| judge_read(&answer)) };
+            async { self.target.send(&ready).await.map_or_else(Measurement::from, |answer| interpret_ready(&answer)) };
+        let read =
+            async { self.target.send(&read).await.map_or_else(Measurement::from, |answer| interpret_read(&answer)) };
         let measurement = both(ready, read, end, within).await;
         match measurement.reading {
             Reading::Down(Reason::Refused | Reason::Reset | Reason::TimedOut) if self.access.proxy.is_some() => {
@@ -113,20 +114,20 @@ async fn both(
     }
 }
 
-pub(crate) fn judge_ready(answer: &Answer) -> Measurement {
+pub(crate) fn interpret_ready(answer: &Answer) -> Measurement {
     let body = String::from_utf8_lossy(&answer.body);
     match answer.status {
         StatusCode::OK if body.contains("readyz check passed") => Measurement::up(),
         StatusCode::OK => {
             Measurement::unknown(Reason::Unparsable, "/readyz returns 200 without saying that its checks passed")
         }
-        code if code.is_server_error() && body.contains("readyz check failed") => judge_failed(&body),
+        code if code.is_server_error() && body.contains("readyz check failed") => interpret_failed(&body),
         code => refused(code, "/readyz"),
     }
 }
 
 /// The reading for a list of checks of which some failed, such as `[-]etcd failed: reason withheld`.
-fn judge_failed(body: &str) -> Measurement {
+fn interpret_failed(body: &str) -> Measurement {
     let name = |line: &'_ str| line.strip_prefix("[-]")?.split_whitespace().next().map(str::to_owned);
     let failed: Vec<String> = body.lines().filter_map(name).collect();
     let words = format!("/readyz: {} failed", failed.join(", "));
@@ -143,7 +144,7 @@ fn judge_failed(body: &str) -> Measurement {
     }
 }
 
-pub(crate) fn judge_read(answer: &Answer) -> Measurement {
+pub(crate) fn interpret_read(answer: &Answer) -> Measurement {
     #[derive(Deserialize)]
     struct Object {
         kind: String,

@@ -129,14 +129,14 @@ impl Nexus {
         if answer.cut {
             return Err(Measurement::unknown(Reason::TooLarge, "the answer is longer than 64 KiB"));
         }
-        judge_checks(&answer.body, named)?;
+        interpret_checks(&answer.body, named)?;
         // Only Nexus answers with the configured checks, even if a proxy hides the header.
         self.server.node_is_ours().await?;
         Ok(Measurement { clock_error_ms: error_ms, ..Measurement::up() })
     }
 }
 
-pub(crate) fn judge_checks(body: &[u8], named: &NamedChecks) -> Result<(), Measurement> {
+pub(crate) fn interpret_checks(body: &[u8], named: &NamedChecks) -> Result<(), Measurement> {
     let checks: BTreeMap<String, SystemCheck> = serde_json::from_slice(body)
         .map_err(|error| Measurement::unknown(Reason::Unparsable, format!("the system checks: {error}")))?;
     if let Some((name, check)) = named.among(&checks).find(|(_, check)| !check.healthy) {

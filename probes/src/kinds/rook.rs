@@ -87,7 +87,7 @@ impl Rook {
             join_all(self.replications.iter().map(async |(name, call)| synced_in(name, &get(call).await.ok()?)));
         let (pool, (daemons, synced)) = join(get(&self.pool), join(get(&self.daemons), synced)).await;
         let measurement = match pool {
-            Ok(answer) => judge_pool(&answer),
+            Ok(answer) => interpret_pool(&answer),
             Err(fault) => return fault.into(),
         };
         let daemons = daemons.ok().and_then(|answer| daemons_in(&answer));
@@ -97,7 +97,7 @@ impl Rook {
 }
 
 /// The reading for a `CephBlockPool`.
-pub(crate) fn judge_pool(answer: &Answer) -> Measurement {
+pub(crate) fn interpret_pool(answer: &Answer) -> Measurement {
     if answer.status == StatusCode::NOT_FOUND {
         return Measurement::unknown(Reason::Unmapped, "no such CephBlockPool, or no Rook");
     }

@@ -55,7 +55,7 @@ async fn one(directory: &Path) -> anyhow::Result<Measured> {
     let mut rehearsal = Rehearsal::begin(directory, &at_once(), Console::new(true)).await?;
     let resident = resident_mib(rehearsal.daemon_pid().context("the daemon has ended")?)?;
     rehearsal.kill_a().await;
-    let request = rehearsal.question(RequestKind::Failover, TIMEOUT).await?;
+    let request = rehearsal.approval_request(RequestKind::Failover, TIMEOUT).await?;
     rehearsal
         .run_cli(&["approve", request.id.as_str(), "--accept-unfenced", "a benchmark has no power to cut"])
         .await?;

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use understudy_agent::journal::Entry;
 use understudy_core::SiteNames;
-use understudy_words::tell::sentence;
+use understudy_words::records::sentence;
 
 /// Where lines go.
 #[derive(Debug, Clone, Copy)]

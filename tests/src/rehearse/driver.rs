@@ -316,8 +316,8 @@ impl Rehearsal {
     }
 
     /// Waits for an open approval request of this kind.
-    pub async fn question(&mut self, question: RequestKind, within: Duration) -> anyhow::Result<Request> {
-        let asked = move |r: &Record| matches!(r, Record::Requested { request } if request.question == question);
+    pub async fn approval_request(&mut self, kind: RequestKind, within: Duration) -> anyhow::Result<Request> {
+        let asked = move |r: &Record| matches!(r, Record::Requested { request } if request.request_kind == kind);
         let entry = self.until("approval is requested", within, asked).await?;
         let Record::Requested { request } = entry.record else { bail!("not a request") };
         Ok(*request)

@@ -107,7 +107,7 @@ fn asked(r: &Record) -> bool {
 async fn kill_and_approve(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
     rehearsal.kill_a().await;
     rehearsal.until("the verdict is SiteDown", SOON, verdict(Verdict::SiteDown)).await?;
-    let request = rehearsal.question(RequestKind::Failover, SOON).await?;
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?;
     rehearsal.run_cli(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await
 }
 

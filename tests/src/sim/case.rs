@@ -273,7 +273,7 @@ fn policy(rng: &mut Rng, environment: &Environment) -> Policy {
         self_checks: vec![check("own-api"), check("neutral")],
         stall: secs(3),
         clock_jump: secs(2),
-        doubt: secs(2),
+        suspend_for: secs(2),
         blind_page: secs(20),
         automatic_max: 1,
         automatic_window: secs(3600),

@@ -201,7 +201,7 @@ impl Sim<'_> {
         }
     }
 
-    pub(super) fn judge_that(&mut self, check: &'static str, holds: bool, what: impl FnOnce() -> String) {
+    pub(super) fn check_that(&mut self, check: &'static str, holds: bool, what: impl FnOnce() -> String) {
         *self.check_state.counts.entry(check).or_default() += 1;
         if !holds {
             self.violate(check, what());
@@ -269,7 +269,7 @@ impl Sim<'_> {
         });
         // A segment that was rotated away holds the intent of a step that is resumed; its snapshot knows of it.
         let intended = intended || input.resumed;
-        self.judge_that("world S10: intent on disk before the effect", intended, || {
+        self.check_that("world S10: intent on disk before the effect", intended, || {
             format!("{} try {} runs without an intent on disk", input.step, input.attempt)
         });
         if matches!(input.step, Step::Promote | Step::Release) {
@@ -282,23 +282,23 @@ impl Sim<'_> {
         let (t, lease) = (self.world.t, self.lease);
         let within =
             lease.holder == WE && lease.epoch == input.epoch && t < lease.renewed + self.case.environment.lease;
-        self.judge_that("world S1: writes within the lease", within, || {
+        self.check_that("world S1: writes within the lease", within, || {
             format!("{write:?} of epoch {} is sent under {lease:?}", input.epoch)
         });
         let observes = self.case.policy.pairs[0].mode == Mode::Observe;
-        self.judge_that("world S2: no write in observe", !observes, || format!("{write:?} is sent in observe"));
+        self.check_that("world S2: no write in observe", !observes, || format!("{write:?} is sent in observe"));
         match write {
             Write::Release => self.check_release_sent(),
             Write::ApplyAtB => {
                 let promoted = self.world.images.iter().all(|image| image.primary_b && !image.half && !image.orphan);
-                self.judge_that("world S9: deploy on promoted images", promoted && self.world.restored, || {
+                self.check_that("world S9: deploy on promoted images", promoted && self.world.restored, || {
                     "Nexus is deployed before every image is promoted".into()
                 });
             }
             Write::Route(_) => {
                 let valid = millis(self.case.policy.pairs[0].plan.verify_valid) + ROUTE_TRAVELS;
                 let verified = self.verified.is_some_and(|at| t - at <= valid);
-                self.judge_that("world S9: route to verified data", verified, || {
+                self.check_that("world S9: route to verified data", verified, || {
                     "the route is switched without a verify that is young".into()
                 });
             }
@@ -309,7 +309,7 @@ impl Sim<'_> {
     /// A write must be sent before its lease ends, and lands at most one call timeout later.
     pub fn check_lease(&mut self, write: Write, ends: Ms, call: Ms) {
         let late = self.world.t.saturating_sub(ends);
-        self.judge_that("world S1: writes sent and landed in time", late <= call + CLOCKS_PART, || {
+        self.check_that("world S1: writes sent and landed in time", late <= call + CLOCKS_PART, || {
             format!("{write:?} comes {late} ms after the end of its lease")
         });
     }
@@ -325,19 +325,19 @@ impl Sim<'_> {
         self.check_state.promoted_with = self.check_state.proof.clone();
         let earlier = self.promotes.iter().filter(|p| p.image == image);
         let alone = earlier.clone().all(|p| p.state != Process::Runs && (p.run != run || p.judged.is_some()));
-        self.judge_that("world S10: one promote at a time", alone, || {
+        self.check_that("world S10: one promote at a time", alone, || {
             format!("image {image} is promoted again, and the earlier promote was not reported")
         });
         let proven = self.check_state.proof.is_some();
-        self.judge_that("world S6: proof before a forced promote", proven, || "nothing allows this promote".into());
+        self.check_that("world S6: proof before a forced promote", proven, || "nothing allows this promote".into());
         let seen_for = self.check_state.visible_since.map_or(0, |since| self.world.t - since);
         let unreachable = seen_for <= SURELY_SEEN || self.check_state.forced;
-        self.judge_that("world S2: no promote beside an A in sight", unreachable, || {
+        self.check_that("world S2: no promote beside an A in sight", unreachable, || {
             format!("A is alive and in sight since {seen_for} ms")
         });
         let reported_for = self.check_state.reported_alive_since.map_or(0, |since| self.world.t - since);
         let untold = reported_for <= SURELY_SEEN || self.check_state.forced;
-        self.judge_that("world S4: no promote beside an A that a witness sees", untold, || {
+        self.check_that("world S4: no promote beside an A that a witness sees", untold, || {
             format!("a witness has reported for {reported_for} ms that A serves")
         });
     }
@@ -353,7 +353,7 @@ impl Sim<'_> {
             recently(self.check_state.third_sees_since) || recently(self.world.taken_a.since);
         let seen_for = self.check_state.visible_since.map_or(0, |since| self.world.t - since);
         let allowed = seen_for <= SURELY_SEEN || self.check_state.forced || self.world.a_frozen;
-        self.judge_that("world X4: no release beside an A in sight", allowed, || {
+        self.check_that("world X4: no release beside an A in sight", allowed, || {
             format!("A is alive and in sight since {seen_for} ms, and takes writes")
         });
     }
@@ -374,7 +374,7 @@ impl Sim<'_> {
     pub fn check_copy(&mut self, image: usize) {
         let Image { by_hooks, lacks_object, .. } = self.world.images[image];
         let intact = !self.world.images[image].is_half_demoted() && (!lacks_object || self.check_state.accepts_unknown);
-        self.judge_that("world X5: only a whole copy is promoted unasked", by_hooks || intact, || {
+        self.check_that("world X5: only a whole copy is promoted unasked", by_hooks || intact, || {
             format!("image {image} is being promoted on a copy that is incomplete")
         });
     }
@@ -412,7 +412,7 @@ impl Sim<'_> {
             Some(LossBound::Infinite) | None => self.case.by_hooks() || self.check_state.accepts_unknown,
         };
         let promised = self.check_state.promised;
-        self.judge_that("world S8: lost writes within the bound", within, || {
+        self.check_that("world S8: lost writes within the bound", within, || {
             format!("the writes of {lost} ms are lost, the bound was {promised:?}")
         });
     }
@@ -444,7 +444,7 @@ impl Sim<'_> {
                 None => false,
             };
             let proof = self.check_state.promoted_with.clone();
-            self.judge_that("world S6: one writer of data", allowed, || {
+            self.check_that("world S6: one writer of data", allowed, || {
                 format!("A and B take writes at the same time, although {proof:?}")
             });
         }
@@ -545,7 +545,7 @@ impl Sim<'_> {
 
     /// Checks the final state once the world has settled.
     pub fn check_end(&mut self) {
-        self.judge_that("world L2: the world settles", true, String::new);
+        self.check_that("world L2: the world settles", true, String::new);
         let Some(durable) = self.durable() else {
             return self.ended("the daemon refuses to start");
         };
@@ -562,13 +562,13 @@ impl Sim<'_> {
         if role == Role::AtLocal {
             let well = self.world.nexus_b_serves() && self.world.route == [RouteTarget::ToB; 2];
             let moved = self.check_state.route_moved;
-            self.judge_that("world S9: B serves at the end", well || moved, || "B is active and does not serve".into());
+            self.check_that("world S9: B serves at the end", well || moved, || "B is active and does not serve".into());
             // After a switchover the old site is expected to be up.
             let serves_again =
                 self.check_state.serving_since.is_some_and(|since| self.world.t - since > REPORTED_WITHIN);
             if serves_again && !planned {
                 let reported = self.check_state.returned;
-                self.judge_that("world S12: a returned A is told", reported, || {
+                self.check_that("world S12: a returned A is told", reported, || {
                     "A serves again, and it is not reported".into()
                 });
             }
@@ -576,19 +576,19 @@ impl Sim<'_> {
         if role == Role::AtRemote && stopped && !open {
             let back = self.world.mirror_runs && !self.world.mirror_refused
                 || self.check_state.not_undone.contains(&Step::MirrorBack);
-            self.judge_that("world S6: the mirror is brought back", back, || "rbd-mirror at B was left stopped".into());
+            self.check_that("world S6: the mirror is brought back", back, || "rbd-mirror at B was left stopped".into());
         }
         if role == Role::AtRemote && !open {
             // The next run removes a clone that the journal names as left.
             let is_left = self.durable().is_some_and(|pair| !pair.leftover.is_empty());
             let gone = (self.world.clone.is_none() || is_left)
                 && (!self.world.a_frozen || self.check_state.not_undone.contains(&Step::Unfence));
-            self.judge_that("world X3: what was prepared is gone", gone, || {
+            self.check_that("world X3: what was prepared is gone", gone, || {
                 "A is active, and a clone is left at B, or A was left read-only".into()
             });
         }
         if self.is_plain() {
-            self.judge_that("world L2: a plain failover succeeds", role == Role::AtLocal, || {
+            self.check_that("world L2: a plain failover succeeds", role == Role::AtLocal, || {
                 "A is dead, the human prompt, nothing else is wrong, and B is not active".into()
             });
         }
@@ -596,7 +596,7 @@ impl Sim<'_> {
             let commands = self.stats.commands + self.stats.commands_refused;
             // This one answers the alert of the outage, which may come before the hold-down is complete.
             let unaided = commands == 0 || self.case.environment.operator == OperatorKind::Forces;
-            self.judge_that("world L2: in auto it needs no human", role == Role::AtLocal && unaided, || {
+            self.check_that("world L2: in auto it needs no human", role == Role::AtLocal && unaided, || {
                 format!("A is dead, the witness says so, nothing else is wrong; {commands} orders, and now {role:?}")
             });
         }

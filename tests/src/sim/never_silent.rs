@@ -79,7 +79,7 @@ impl Sim<'_> {
             *since = is_true.then(|| since.unwrap_or(t).max(self.daemon.awake_since));
             if is_delivered && since.is_some_and(|since| t.saturating_sub(since) > within) {
                 let open = if is_known { Vec::new() } else { self.on_call.open.clone() };
-                self.judge_that(check, is_known, || format!("after {within} ms the receiver has {open:?}"));
+                self.check_that(check, is_known, || format!("after {within} ms the receiver has {open:?}"));
             }
         }
     }

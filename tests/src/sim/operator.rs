@@ -100,7 +100,7 @@ impl Sim<'_> {
         let environment = &self.case.environment;
         let after = environment.acts_after;
         let deny = || OperatorCommand::Deny { request: request.id.clone(), reason: "not now".into() };
-        let unwilling = request.question == RequestKind::Unfenced && !environment.accepts_unfenced;
+        let unwilling = request.request_kind == RequestKind::Unfenced && !environment.accepts_unfenced;
         let right = approval(request, environment.accepts_unfenced, self.case.by_hooks());
         match environment.operator {
             OperatorKind::Never => {}
@@ -130,7 +130,7 @@ impl Sim<'_> {
                 // The operator forgets to accept the loss.
                 let bare = OperatorCommand::Approve {
                     request: request.id.clone(),
-                    accept_unfenced: (request.question == RequestKind::Unfenced).then(|| "power is cut".to_owned()),
+                    accept_unfenced: (request.request_kind == RequestKind::Unfenced).then(|| "power is cut".to_owned()),
                     accept_loss_ms: None,
                     reason: None,
                 };
@@ -225,7 +225,7 @@ fn approval(request: &Request, accepts_unfenced: bool, by_hooks: bool) -> Operat
 pub fn words(notice: &Notice) -> String {
     match notice {
         Notice::Request { request, escalated } => {
-            format!("request {} ({:?}){}", request.id, request.question, if *escalated { ", again" } else { "" })
+            format!("request {} ({:?}){}", request.id, request.request_kind, if *escalated { ", again" } else { "" })
         }
         Notice::RequestVoid { request, why } => format!("request {request} is void: {why}"),
         Notice::Page { kind, message } => format!("PAGE {kind:?}: {message}"),

@@ -242,7 +242,7 @@ impl Sim<'_> {
                 return false;
             }
             self.say(|| {
-                understudy_words::tell::sentence(&record, &SiteNames::default())
+                understudy_words::records::sentence(&record, &SiteNames::default())
                     .map_or_else(String::new, |said| format!("  {said}"))
             });
             self.note_record(&record);

@@ -54,7 +54,7 @@ impl Sim<'_> {
             Ok(_) => {
                 self.check_write(input, Write::FreezeA);
                 let has_left = self.durable().is_some_and(|pair| pair.role != Role::AtRemote);
-                self.judge_that("world X7: the active site is not fenced", has_left, || {
+                self.check_that("world X7: the active site is not fenced", has_left, || {
                     "A is active, and is fenced".into()
                 });
                 self.world.a_frozen = true;
@@ -90,7 +90,7 @@ impl Sim<'_> {
         self.exposure.since = (may_fence && has_two_writers).then_some(since);
         if self.exposure.since.is_some() {
             let within = 2 * millis(rules.probes[0].period) + if self.exposure.failed { AFTER_FAILURES } else { 0 };
-            self.judge_that("world X7: the old site is fenced again", t.saturating_sub(since) <= within, || {
+            self.check_that("world X7: the old site is fenced again", t.saturating_sub(since) <= within, || {
                 format!("A has taken writes beside B for more than {within} ms")
             });
         }

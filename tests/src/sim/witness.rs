@@ -43,7 +43,7 @@ impl Sim<'_> {
             DomainState::Unknown => Some(Reading::Unknown(Reason::Unmapped)),
         };
         let domains = view.pairs[0].domains.iter().filter_map(|(domain, state)| Some((*domain, sees(*state)?)));
-        let report = match view.doubt {
+        let report = match view.self_check_failure {
             Some(_) => WitnessReport::Blind,
             None => WitnessReport::Sees { domains: domains.collect() },
         };

@@ -37,7 +37,7 @@ fn a_receiver_says_how_long_it_wants_to_be_left_alone() {
     let busy = |value: &'static str| {
         let headers = [(RETRY_AFTER, HeaderValue::from_static(value))].into_iter().collect();
         let answer = Answer { status: StatusCode::TOO_MANY_REQUESTS, headers, body: Bytes::new() };
-        judge(&hook, "receiver", answer).unwrap_err().retry_after()
+        interpret(&hook, "receiver", answer).unwrap_err().retry_after()
     };
 
     assert_eq!((busy("17"), busy("Thu, 24 Dec 2026 09:00:00 GMT")), (Some(Duration::from_secs(17)), None));

@@ -17,7 +17,7 @@ use understudy_core::Step;
 use super::workload::{self, DELETED, copy_path, site_of};
 use crate::context::poller::Poller;
 use crate::context::state_file::load;
-use crate::k8s::call::{get, judged};
+use crate::k8s::call::{get, send_once};
 use crate::k8s::object::written;
 use crate::nexus::second_instance;
 use crate::rbd::verdict::Verdict;
@@ -92,9 +92,13 @@ pub(crate) async fn dry_run_check(ctx: &ReadContext) -> Result<u64, StepError> {
     let right = |what: String| {
         format!("the account at {at} needs the right to delete {what} (deploy/kubernetes/primary-fence.yaml)")
     };
-    judged(site.nexus.api.delete(&site.nexus.name, &dry)).await.map_err(|fault| fault.of_read(right(site.title())))?;
+    send_once(site.nexus.api.delete(&site.nexus.name, &dry))
+        .await
+        .map_err(|fault| fault.of_read(right(site.title())))?;
     if let Some(pod) = observed.pods.first() {
-        judged(site.pods.delete(&pod.name_any(), &dry)).await.map_err(|fault| fault.of_read(right("pods".into())))?;
+        send_once(site.pods.delete(&pod.name_any(), &dry))
+            .await
+            .map_err(|fault| fault.of_read(right("pods".into())))?;
     }
     site.nexus.try_apply(&ctx.swapped(), &written(json!(resource))).await?;
     let periods = observed.pods.iter().filter_map(|pod| pod.spec.as_ref()?.termination_grace_period_seconds);

@@ -19,7 +19,7 @@ pub trait Route: Send + Sync {
     /// Its name in messages.
     fn name(&self) -> String;
 
-    /// Reads its current value. `order` is that of the running step, if there is one.
+    /// Reads its current value. `input` is that of the running step, if there is one.
     fn read<'a>(
         &'a self,
         ctx: &'a ReadContext,

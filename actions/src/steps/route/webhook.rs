@@ -76,14 +76,14 @@ async fn run_unread(ctx: &Context, call: &Webhook) -> Result<StepDone, StepError
     let attempt = ctx.input.attempt;
     let note = |what: SentUnread| ctx.gate.note(SentUnread::KEY, what.to_string());
     if ctx.noted(SentUnread::KEY).is_some_and(|known| SentUnread::needs_operator(known, attempt)) {
-        note(SentUnread::Told { attempt }).await?;
+        note(SentUnread::Notified { attempt }).await?;
         return Err(unread(ctx, call, "the daemon ended before it had the answer".into()));
     }
     note(SentUnread::UnderWay).await?;
     match apply(ctx, call, None).await {
         Ok(said) => Ok(StepDone::with_detail(format!("switched by {}, which answered {said}", name(call)))),
         Err(error @ StepError::Unknown { .. }) => {
-            note(SentUnread::Told { attempt }).await?;
+            note(SentUnread::Notified { attempt }).await?;
             Err(unread(ctx, call, Box::new(error)))
         }
         Err(error) => {

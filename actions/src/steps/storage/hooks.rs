@@ -82,7 +82,7 @@ async fn by_webhook(
     }
     in_time(ctx).map_err(begun)?;
     ctx.gate.note(ASKED, attempt).await.map_err(begun)?;
-    let doubt = match call(ctx, promote, words).await {
+    let failure = match call(ctx, promote, words).await {
         Ok(()) => StepError::unknown("the promote hook succeeded, yet the status hook does not say primary"),
         Err(NotDone::Unclear(error)) => error,
         Err(NotDone::NotCalled(error)) => {
@@ -95,7 +95,7 @@ async fn by_webhook(
     };
     match becomes_primary(&hooks.status, words).await? {
         true => Ok(StepDone::with_detail("promoted by webhook; the status hook says primary")),
-        false => Err(doubt),
+        false => Err(failure),
     }
 }
 

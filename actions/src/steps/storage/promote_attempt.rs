@@ -264,8 +264,8 @@ impl<'a, S: Subject> Promote<'a, S> {
 
     /// Whether an operator was notified of the end of that attempt before requesting the current one.
     fn is_spent(&self, folder: &Folder) -> Result<bool, StepError> {
-        let judged = folder.judged().map_err(|source| self.unreadable(folder.path(), source))?;
-        Ok(judged.is_some_and(|attempt| attempt < self.ctx.input.attempt))
+        let evaluated = folder.evaluated().map_err(|source| self.unreadable(folder.path(), source))?;
+        Ok(evaluated.is_some_and(|attempt| attempt < self.ctx.input.attempt))
     }
 
     /// Prepares the start of a supervisor; this does not start a promotion.
@@ -296,7 +296,7 @@ impl<'a, S: Subject> Promote<'a, S> {
             Err(error) => error.with_causes(),
         };
         // From now on only an operator continues. This is on disk before the notification.
-        folder.judge(self.ctx.input.attempt).map_err(|source| self.unreadable(folder.path(), source))?;
+        folder.mark_evaluated(self.ctx.input.attempt).map_err(|source| self.unreadable(folder.path(), source))?;
         Err(StepError::permanent(format!("the promote of {} {}: {why}", self.name(), text(how.as_ref()))))
     }
 
@@ -307,7 +307,7 @@ impl<'a, S: Subject> Promote<'a, S> {
         let [mut pause, longest] = PAUSES;
         loop {
             // Checked before the folder, so that the supervisor's last write is seen.
-            let keeper_left = supervisor.as_mut().map(|supervisor| supervisor.try_wait().ok().flatten());
+            let supervisor_left = supervisor.as_mut().map(|supervisor| supervisor.try_wait().ok().flatten());
             match self.state(folder)? {
                 State::Ended(ended) => return Ok(Some(ended)),
                 State::Died(_) => return Ok(None),
@@ -323,14 +323,16 @@ impl<'a, S: Subject> Promote<'a, S> {
                 State::Running(_) => {}
                 State::Closed => return Err(StepError::transient(self.kept_out(folder))),
                 State::Untouched => {
-                    if let Some(Some(status)) = keeper_left {
+                    if let Some(Some(status)) = supervisor_left {
                         return Err(StepError::permanent(format!("{} ({status})", self.kept_out(folder))));
                     }
                 }
             }
             self.ctx.gate.progress(format!("promoting {} for {} s", self.name(), began.elapsed().as_secs()));
             match &mut supervisor {
-                Some(supervisor) if keeper_left == Some(None) => drop(time::timeout(pause, supervisor.wait()).await),
+                Some(supervisor) if supervisor_left == Some(None) => {
+                    drop(time::timeout(pause, supervisor.wait()).await)
+                }
                 _ => time::sleep(pause).await,
             }
             pause = longest.min(2 * pause);

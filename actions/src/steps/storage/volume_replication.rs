@@ -465,7 +465,7 @@ impl<'a> Promoter<'a> {
                             volume.object, volume.image
                         )));
                     };
-                    if let Some(primary) = self.judge(volume, &object, &mut wait).await? {
+                    if let Some(primary) = self.interpret(volume, &object, &mut wait).await? {
                         return Ok(primary);
                     }
                     seen.version
@@ -477,13 +477,13 @@ impl<'a> Promoter<'a> {
                 }
             };
             if wait.news.elapsed() >= self.timeouts.news {
-                self.tell_hanging(volume, &wait).await;
+                self.report_hanging(volume, &wait).await;
             }
             watched.changed(&version).await;
         }
     }
 
-    async fn judge(
+    async fn interpret(
         &self,
         volume: &Volume<'_>,
         object: &Replication,
@@ -535,7 +535,7 @@ impl<'a> Promoter<'a> {
         Ok(None)
     }
 
-    async fn tell_hanging(&self, volume: &Volume<'_>, wait: &Wait) {
+    async fn report_hanging(&self, volume: &Volume<'_>, wait: &Wait) {
         let who = match liveness_of(self.client, &self.settings.leases, self.ctx.standby_site()).await {
             Liveness::Alive => {
                 format!(

@@ -12,7 +12,7 @@ use understudy_config::Span;
 use super::side::Side;
 use crate::StepError;
 use crate::context::state_file::{load, save};
-use crate::k8s::call::judged;
+use crate::k8s::call::send_once;
 use crate::k8s::object::{Object, written};
 use crate::manifests::custom_resource::CustomResource;
 use crate::rbd::verdict::Verdict;
@@ -95,7 +95,7 @@ pub(super) async fn is_absent(side: &Side) -> Result<(), StepError> {
 /// Refuses unless the account may delete the resource.
 pub(crate) async fn may_stop(side: &Side) -> Result<(), StepError> {
     let ((_, nexus), at) = (resource(side).await?, side.name());
-    match judged(nexus.api.delete(&nexus.name, &DeleteParams::default().dry_run())).await {
+    match send_once(nexus.api.delete(&nexus.name, &DeleteParams::default().dry_run())).await {
         Err(fault) if fault.code() != Some(404) => {
             Err(fault.of_read(format!("the way back needs the right to delete {nexus} at {at}")))
         }

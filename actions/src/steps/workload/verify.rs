@@ -56,7 +56,7 @@ struct Summary {
 
 impl Summary {
     /// Takes the results that were added since the last call.
-    fn tell(&mut self) -> String {
+    fn take_new(&mut self) -> String {
         std::mem::take(&mut self.said).join("; ")
     }
 }
@@ -130,7 +130,7 @@ async fn whole(ctx: &Context, deadline: Instant) -> Result<StepDone, StepError> 
         Some(checks) => checks.plant(ctx, &mut summary).await?,
         None => Finding::Nothing,
     };
-    Ok(StepDone::finding(summary.tell(), finding))
+    Ok(StepDone::finding(summary.take_new(), finding))
 }
 
 /// Checks a Nexus that takes no writes yet: everything but what would change it.
@@ -152,7 +152,7 @@ pub(crate) async fn observe(
         summary.unreachable = repositories.into_iter().filter(|one| one.is_fetching()).map(|one| one.name).collect();
     }
     checks.data(ctx, &mut summary).await?;
-    Ok(summary.tell())
+    Ok(summary.take_new())
 }
 
 /// Compares the active Nexus with the settings, part by part. Changes nothing.
@@ -170,14 +170,14 @@ pub(crate) async fn settings(
     if let Err(error) = known.await {
         return vec![("nexus login", Err(error))];
     }
-    let mut parts = vec![("nexus login", checks.may_freeze().await.and(Ok(summary.tell())))];
+    let mut parts = vec![("nexus login", checks.may_freeze().await.and(Ok(summary.take_new())))];
     let mut expected = ctx.pair.verify.repositories.clone();
     if api.has_login() && !expected.contains(&nexus.canary_repository) {
         expected.push(nexus.canary_repository.clone());
     }
-    parts.push(("nexus repositories", checks.repositories(&expected, &mut summary).await.and(Ok(summary.tell()))));
+    parts.push(("nexus repositories", checks.repositories(&expected, &mut summary).await.and(Ok(summary.take_new()))));
     if !ctx.pair.verify.artifacts.is_empty() {
-        parts.push(("nexus artifacts", checks.artifacts(&mut summary).await.and(Ok(summary.tell()))));
+        parts.push(("nexus artifacts", checks.artifacts(&mut summary).await.and(Ok(summary.take_new()))));
     }
     parts
 }

@@ -135,7 +135,7 @@ fn a_pause_that_expires_early_breaks_s2() {
     world.now = world.now + secs(600);
     world.restart();
     world.run(2);
-    judge(&world.journal).expect("it has lasted its time");
+    check_journal(&world.journal).expect("it has lasted its time");
     let by_the_wall = |(at, record): &(Now, Record)| match record {
         Record::Started { .. } | Record::PolicyLoaded { .. } | Record::Resumed { .. } => {
             at.boot_ms - 1_000_000 > 100_000
@@ -249,7 +249,7 @@ fn an_unreported_long_self_check_failure_breaks_l3() {
     world.sees = DEAD;
     world.run(6);
     let blind = world.journal.clone();
-    assert!(judge(&blind).is_ok(), "{:?}", judge(&blind));
+    assert!(check_journal(&blind).is_ok(), "{:?}", check_journal(&blind));
 
     let journal = without(&blind, |r| matches!(r, Record::Paged { pair: None, .. }));
     breaks(&journal, L3, "the self-check has failed for");
@@ -262,7 +262,7 @@ fn an_unreported_unreadable_quorum_breaks_l3() {
     world.run(310);
     world.sees.web = DOWN;
     world.run(4);
-    judge(&world.journal).expect("it is told");
+    check_journal(&world.journal).expect("it is told");
 
     let untold = without(&world.journal, |r| matches!(r, Record::Paged { kind: PageKind::Blind, .. }));
     breaks(&untold, L3, "the quorum has been unreadable for 31");
@@ -513,7 +513,7 @@ fn a_loss_by_a_clock_that_was_set_back_over_a_reboot_breaks_s8() {
     world.approve().expect("the request is good");
     world.play_until(None);
     let sound = world.journal.clone();
-    judge(&sound).expect("the clock went on");
+    check_journal(&sound).expect("the clock went on");
 
     let mut set_back = sound;
     set_back[..before].iter_mut().for_each(|(at, _)| at.wall_ms += 3_600_000);

@@ -111,7 +111,7 @@ fn promote_later(later: fn(&mut Now)) -> Journal {
 fn a_promote_on_an_old_recheck_or_one_of_an_earlier_boot_breaks_s2() {
     breaks(&promote_later(|at| at.boot_ms += 1000), S2, "a recheck that is too old");
     breaks(&promote_later(|at| at.boot_id += 1), S2, "a recheck that is too old");
-    assert!(judge(&promote_later(|at| at.boot_ms += 500)).is_ok());
+    assert!(check_journal(&promote_later(|at| at.boot_ms += 500)).is_ok());
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn a_sign_of_life_that_does_not_stop_the_run_breaks_s4() {
     );
 
     let beyond = after(&approved(), is_intent(Step::Promote), life());
-    assert!(judge(&beyond).is_ok(), "a promote can not be called back: {:?}", judge(&beyond));
+    assert!(check_journal(&beyond).is_ok(), "a promote can not be called back: {:?}", check_journal(&beyond));
 }
 
 #[test]
@@ -311,7 +311,7 @@ fn a_promote_beyond_the_accepted_loss_breaks_s8() {
     breaks(&points(|image| image.newest_complete = Some(3)), S8, "quiesce was begun although the loss bound exceeds");
     breaks(&points(|image| image.orphan = true), S8, "quiesce was begun although the loss bound exceeds");
     let skewed = with_run(&approved(), |run| run.skew_max_ms = 0);
-    assert!(judge(&skewed).is_ok(), "one image is not apart from itself");
+    assert!(check_journal(&skewed).is_ok(), "one image is not apart from itself");
     let apart = changed(&approved(), |record| {
         if let Record::Outcome { result: StepResult::Done { finding: Finding::Mirror(facts), .. }, .. } = record {
             facts.images.push(ImageFacts {
@@ -339,11 +339,11 @@ fn a_primary_image_that_no_run_promoted_breaks_s8() {
     });
     breaks(&primary, S8, "quiesce was begun although the loss bound exceeds");
 
-    let mut world = World::half_way(true);
+    let mut world = World::incomplete_failover(true);
     world.force(None).expect("it is within the limit");
     world.play_until(None);
     let sound = world.journal.clone();
-    judge(&sound).expect("the first run has promoted it");
+    check_journal(&sound).expect("the first run has promoted it");
     let other = |record: &mut Record| {
         if let Record::Outcome { result: StepResult::Done { finding: Finding::Mirror(facts), .. }, .. } = record {
             facts.images[0].image = "rbd/other".into();
@@ -384,7 +384,7 @@ fn a_run_without_the_quiesce_notes_of_an_earlier_run_breaks_s6() {
     world.primary = true;
     world.run(3);
     world.force(None).expect("it is within the limit");
-    judge(&world.journal).expect("it knows");
+    check_journal(&world.journal).expect("it knows");
 
     let forgetful = with_run(&world.journal, |run| run.notes.clear());
     breaks(&forgetful, S6, "lacks a quiesce note of an earlier run: quiesce/replicas");
@@ -520,7 +520,7 @@ fn more_attempts_than_the_policy_allows_break_s11() {
     world.run(2);
     world.fail(Step::Deploy, Failure::Unknown);
     let journal = world.journal.clone();
-    assert!(judge(&journal).is_ok());
+    assert!(check_journal(&journal).is_ok());
 
     breaks(&under(&journal, |policy| policy.pairs[0].plan.attempts = 2), S11, "after 2 attempts, the limit is 2");
     let hopeless = changed(&journal, |record| {
@@ -569,7 +569,7 @@ fn an_unreported_overdue_step_breaks_l2() {
     world.sees = ALIVE;
     world.run(5);
     let journal = world.journal.clone();
-    assert!(judge(&journal).is_ok(), "{:?}", judge(&journal));
+    assert!(check_journal(&journal).is_ok(), "{:?}", check_journal(&journal));
 
     let is_told = |r: &Record| matches!(r, Record::Stuck { .. } | Record::Paged { kind: PageKind::Stuck, .. });
     breaks(&without(&journal, is_told), L2, "promote is under way for");
@@ -583,7 +583,7 @@ fn an_unrecorded_role_change_breaks_x2_unless_the_daemon_crashed() {
     breaks(&without(&approved(), is_told), X2, "the role change of a run is not recorded");
 
     let died = after(&until(&approved(), is_started), is_started, vec![started()]);
-    assert!(judge(&died).is_ok());
+    assert!(check_journal(&died).is_ok());
 }
 
 #[test]
@@ -597,7 +597,7 @@ fn a_snapshot_that_differs_from_the_records_breaks_x2() {
         journal
     };
 
-    assert!(judge(&with(|_| {})).is_ok(), "{:?}", judge(&with(|_| {})));
+    assert!(check_journal(&with(|_| {})).is_ok(), "{:?}", check_journal(&with(|_| {})));
     breaks(&with(|durable| durable.role = Role::AtRemote), X2, "the role in the snapshot of nexus");
     breaks(&with(|durable| durable.epoch += 1), X2, "the epoch in the snapshot of nexus");
     breaks(&with(|durable| durable.blocked_until_wall_ms = None), X2, "the block in the snapshot of nexus");
@@ -625,11 +625,11 @@ fn a_record_that_is_missing_and_a_clock_that_goes_back_break_x2() {
 #[test]
 fn the_entries_up_to_a_violation_are_the_shortest_prefix_that_shows_it() {
     let journal = without(&approved(), is_outcome(Step::Verify));
-    let violation = judge(&journal).expect_err("it is broken");
+    let violation = check_journal(&journal).expect_err("it is broken");
     let prefix = usize::try_from(violation.seq).expect("it is small");
 
-    assert_eq!(judge(&journal[..prefix]), Err(violation.clone()));
-    assert!(judge(&journal[..prefix - 1]).is_ok());
+    assert_eq!(check_journal(&journal[..prefix]), Err(violation.clone()));
+    assert!(check_journal(&journal[..prefix - 1]).is_ok());
     assert_eq!(violation.to_string(), format!("record {prefix} breaks S9: route-0 was begun before verify was done"));
 }
 
@@ -645,7 +645,7 @@ fn every_invariant_has_a_name_and_a_promise_of_its_own() {
 fn an_invariant_that_was_never_checked_is_counted_as_zero() {
     let journal = approved();
     let run = position(&journal, |record| matches!(record, Record::RunStarted { .. }));
-    let counts = judge(&journal[..run]).expect("it is sound");
+    let counts = check_journal(&journal[..run]).expect("it is sound");
 
     assert!(counts.keys().eq(Invariant::ALL.iter()), "{counts:?}");
     assert!(counts[&S5] > 0 && counts[&S9] == 0, "{counts:?}");

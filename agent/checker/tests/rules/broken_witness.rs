@@ -19,8 +19,8 @@ fn witnessed_by(speaker: &Speaker) -> Journal {
 
 #[test]
 fn an_automatic_run_with_an_independent_witness_is_valid() {
-    assert_eq!(judge(&automatic()).err(), None, "as old journals have it: it does not say who it is");
-    assert_eq!(judge(&witnessed_by(&third_party())).err(), None);
+    assert_eq!(check_journal(&automatic()).err(), None, "as old journals have it: it does not say who it is");
+    assert_eq!(check_journal(&witnessed_by(&third_party())).err(), None);
 }
 
 #[test]

@@ -36,7 +36,7 @@ const DRILL: [Step; 5] = [Step::Restore, Step::Bound, Step::Deploy, Step::Verify
 #[test]
 fn a_run_that_changes_nothing_of_the_service_needs_no_outage_and_moves_no_pair() {
     let journal = drill(&DRILL);
-    assert_eq!(judge(&journal).err(), None);
+    assert_eq!(check_journal(&journal).err(), None);
 
     let at = journal[journal.len() - 1].0;
     let moved = [&journal[..], &[(at, Record::RoleChanged { pair: name(), role: Role::AtLocal, epoch: 2 })]].concat();

@@ -11,7 +11,7 @@ fn failovers_of_each_authority_and_a_cancelled_one_are_valid() {
     for (told, journal) in
         [("approved", approved()), ("automatic", automatic()), ("forced", forced()), ("stopped", stopped())]
     {
-        assert!(judge(&journal).is_ok(), "{told}: {:?}", judge(&journal));
+        assert!(check_journal(&journal).is_ok(), "{told}: {:?}", check_journal(&journal));
     }
 }
 
@@ -20,7 +20,7 @@ fn every_invariant_is_exercised_by_these_journals() {
     let journals =
         [approved(), automatic(), forced(), stopped(), blind(), returned(), retried(), on_clone(), fenced_again()];
 
-    let counts = journals.iter().flat_map(|journal| judge(journal).expect("each is sound"));
+    let counts = journals.iter().flat_map(|journal| check_journal(journal).expect("each is sound"));
     let exercised: BTreeSet<Invariant> = counts.filter(|(_, n)| *n > 0).map(|(invariant, _)| invariant).collect();
 
     assert_eq!(exercised, BTreeSet::from(Invariant::ALL));
@@ -28,7 +28,7 @@ fn every_invariant_is_exercised_by_these_journals() {
 
 #[test]
 fn an_empty_journal_breaks_no_rule_and_exercises_none() {
-    assert_eq!(judge(&[]), Ok(Invariant::ALL.into_iter().map(|invariant| (invariant, 0)).collect()));
+    assert_eq!(check_journal(&[]), Ok(Invariant::ALL.into_iter().map(|invariant| (invariant, 0)).collect()));
 }
 
 #[test]
@@ -64,10 +64,10 @@ fn a_journal_with_an_archived_head_is_checked_from_its_snapshot() {
     let mut journal = vec![(world.journal[cut - 1].0, snapshot)];
     journal.extend_from_slice(&world.journal[cut..]);
 
-    assert!(judge(&journal).is_ok(), "{:?}", judge(&journal));
+    assert!(check_journal(&journal).is_ok(), "{:?}", check_journal(&journal));
     let mut whole = world.journal.clone();
     whole.insert(cut, journal[0].clone());
-    assert!(judge(&whole).is_ok(), "{:?}", judge(&whole));
+    assert!(check_journal(&whole).is_ok(), "{:?}", check_journal(&whole));
 }
 
 #[test]

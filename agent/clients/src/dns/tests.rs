@@ -63,10 +63,10 @@ async fn datagrams_of_strangers_are_not_taken_for_the_answer() {
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let server = socket.local_addr().unwrap();
     tokio::spawn(async move {
-        let mut question = vec![0; 512];
+        let mut query = vec![0; 512];
         loop {
-            let (length, from) = socket.recv_from(&mut question).await.unwrap();
-            let asked = Message::from_vec(&question[..length]).unwrap();
+            let (length, from) = socket.recv_from(&mut query).await.unwrap();
+            let asked = Message::from_vec(&query[..length]).unwrap();
             let mut answer = Message::response(asked.metadata.id, OpCode::Query);
             answer.add_query(asked.queries[0].clone());
             let mut stranger = answer.clone();
@@ -74,7 +74,7 @@ async fn datagrams_of_strangers_are_not_taken_for_the_answer() {
             let evil = Record::from_rdata(nexus(), 60, RData::A(A::new(6, 6, 6, 6)));
             stranger.answers.push(evil);
             for message in
-                [b"garbage".to_vec(), question[..length].to_vec(), stranger.to_vec().unwrap(), answer.to_vec().unwrap()]
+                [b"garbage".to_vec(), query[..length].to_vec(), stranger.to_vec().unwrap(), answer.to_vec().unwrap()]
             {
                 socket.send_to(&message, from).await.unwrap();
             }
@@ -92,10 +92,10 @@ async fn a_datagram_that_gets_lost_is_sent_again() {
     let server = socket.local_addr().unwrap();
     tokio::spawn(async move {
         let mut seen = std::collections::BTreeSet::new();
-        let mut question = vec![0; 512];
+        let mut query = vec![0; 512];
         loop {
-            let (length, from) = socket.recv_from(&mut question).await.unwrap();
-            let asked = Message::from_vec(&question[..length]).unwrap();
+            let (length, from) = socket.recv_from(&mut query).await.unwrap();
+            let asked = Message::from_vec(&query[..length]).unwrap();
             if !seen.insert(asked.metadata.id) {
                 let mut answer = Message::response(asked.metadata.id, OpCode::Query);
                 answer.add_query(asked.queries[0].clone());

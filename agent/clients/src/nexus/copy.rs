@@ -63,7 +63,7 @@ impl NexusApi {
     ) -> Result<(), NexusError> {
         let source = self.downloads.clone().within(within);
         let (status, headers, body) = source.pass_on(self.of_artifact(Method::GET, artifact)).await?;
-        self.judge(artifact, status, &headers, &[]).await?;
+        self.check_status(artifact, status, &headers, &[]).await?;
         let target = other.endpoint.clone().within(within);
         let Upload::Form(field) = upload else { return other.put(target, artifact, body).await };
         let repository = artifact.split('/').next().unwrap_or_default();
@@ -73,7 +73,7 @@ impl NexusApi {
             .request(Method::POST, "service/rest/v1/components", &[("repository", repository)])
             .header(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"))
             .body(form(body, content, field, &file_name(artifact, field)));
-        other.judged(artifact, target.call(request, LONGEST_ANSWER).await?).await.map(drop)
+        other.checked(artifact, target.call(request, LONGEST_ANSWER).await?).await.map(drop)
     }
 }
 

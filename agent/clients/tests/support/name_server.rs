@@ -141,21 +141,21 @@ pub async fn wire(server: SocketAddr, wire: Wire) -> SocketAddr {
 
 async fn carry(mut client: TcpStream, server: SocketAddr, wire: &Wire) -> std::io::Result<()> {
     let mut upstream = TcpStream::connect(server).await?;
-    let mut question = read_framed(&mut client).await?;
-    let is_update = question[2] >> 3 & 0xf == 5;
+    let mut query = read_framed(&mut client).await?;
+    let is_update = query[2] >> 3 & 0xf == 5;
     match wire {
         Wire::Overtaken(name_server, addresses) if is_update => name_server.set(addresses, 60).await,
         Wire::Forged if is_update => {
             // The bit that marks an answer; setting the number of records to 0 removes the signature.
-            question[2] |= 0x80;
-            question.truncate(12);
-            question[4..].fill(0);
-            return write_framed(&mut client, &question).await;
+            query[2] |= 0x80;
+            query.truncate(12);
+            query[4..].fill(0);
+            return write_framed(&mut client, &query).await;
         }
         Wire::Garbage if is_update => return write_framed(&mut client, b"garbage").await,
         _ => {}
     }
-    write_framed(&mut upstream, &question).await?;
+    write_framed(&mut upstream, &query).await?;
     let answer = read_framed(&mut upstream).await?;
     if is_update && matches!(wire, Wire::AnswerLost) {
         return Ok(());

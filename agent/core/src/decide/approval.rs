@@ -13,14 +13,14 @@ impl PairContext<'_> {
         self.notify(Notice::Request { request: Box::new(request), escalated: false });
     }
 
-    pub(super) fn request(&self, question: RequestKind, evidence: Evidence) -> Request {
+    pub(super) fn request(&self, request_kind: RequestKind, evidence: Evidence) -> Request {
         let (now, ttl) = (self.now, self.rules.approval_ttl);
         let bound = self.bound();
         let bound_at_expiry = self.bound_at_expiry();
         Request {
             id: RequestId::numbered(&self.rules.name, self.durable.requests + 1),
             pair: self.name(),
-            question,
+            request_kind,
             evidence,
             asked: now,
             expires_ms: (now + ttl).boot_ms,
@@ -60,12 +60,12 @@ impl DecisionState {
         let half = now.boot_ms + millis(pair.rules.approval_ttl) / 2;
         let escalate = !request.escalated && half >= request.expires_ms;
         if now.boot_ms >= request.expires_ms {
-            let unfenced = request.question == RequestKind::Unfenced;
+            let unfenced = request.request_kind == RequestKind::Unfenced;
             pair.void_request("it expired unanswered");
             if unfenced {
                 run.stop(pair, "the unconfirmed fence was not accepted in time");
             }
-        } else if request.question == RequestKind::Failover
+        } else if request.request_kind == RequestKind::Failover
             && (request.kind != pair.run_kind() || !pair.is_evidence_current(&request.evidence))
         {
             pair.void_request("what it was bound to has changed");
@@ -79,7 +79,7 @@ impl DecisionState {
     /// Without a witness, an unconfirmed fence needs an operator's consent (S6). The request becomes void when the run
     /// is cancelled or the fence is proven after all.
     pub fn reconcile_unfenced_request(&mut self, pair: &mut PairContext<'_>) {
-        let asked = pair.durable.request.as_ref().is_some_and(|request| request.question == RequestKind::Unfenced);
+        let asked = pair.durable.request.as_ref().is_some_and(|request| request.request_kind == RequestKind::Unfenced);
         let needed = pair.needs_consent_to_unfenced();
         if asked && !needed {
             let forward = pair.durable.open_run().is_some_and(|run| run.phase == Phase::Forward);

@@ -172,7 +172,7 @@ impl DecisionState {
     ) -> Outcome {
         let request = open_request(pair, id)?;
         record_answer(pair, by, &request, Answer::Denied { reason });
-        match request.question {
+        match request.request_kind {
             RequestKind::Failover => self.denied = pair.watch.hold.map(|hold| hold.since),
             RequestKind::Unfenced => run.stop(pair, &format!("{by} did not accept that the fence is not confirmed")),
         }
@@ -196,7 +196,7 @@ fn record_answer(pair: &mut PairContext<'_>, by: &str, request: &Request, answer
 fn approve(pair: &mut PairContext<'_>, by: &str, id: &RequestId, accepts: Accepts) -> Outcome {
     let request = open_request(pair, id)?;
     let (consent, accept_loss_ms) = (accepts.consent(by), accepts.loss_ms);
-    match request.question {
+    match request.request_kind {
         RequestKind::Failover => {
             refuse_if_run_is_open(pair)?;
             check_loss(pair, &request, &accepts)?;

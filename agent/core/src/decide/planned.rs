@@ -1,6 +1,6 @@
 //! Planned runs, such as a drill or a switchover: started by a command, now or at a scheduled time.
 //!
-//! Start reading at [`order`].
+//! Start reading at [`start_kind`].
 
 use std::time::Duration;
 

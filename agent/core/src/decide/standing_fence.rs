@@ -107,10 +107,10 @@ impl PairContext<'_> {
         // The other site's daemon may have moved the service back, and this daemon must not fence the active site. That
         // is impossible while the service runs on a clone, because the other site has no copy of it.
         let is_only_copy = self.durable.runs_on_a_clone();
-        let is_half_way = matches!(self.durable.role, Role::Moving { .. });
+        let is_incomplete = matches!(self.durable.role, Role::Moving { .. });
         match writers.route {
             Routed::There => Some("the route points to it".into()),
-            Routed::Unknown | Routed::Unreadable if is_half_way => {
+            Routed::Unknown | Routed::Unreadable if is_incomplete => {
                 Some(format!("run {} was abandoned, and nothing shows that the route points to this site", run.id))
             }
             _ if is_only_copy => None,
@@ -126,7 +126,9 @@ impl PairContext<'_> {
     fn has_authority(&self, run: &Run) -> bool {
         let ended = |how: fn(&Ending) -> bool| matches!(&run.phase, Phase::Ended { ending, .. } if how(ending));
         match run.plan().destination {
-            Some(Site::Local) => !ended(|how| matches!(how, Ending::Stopped { .. })) || self.durable.half_way.is_some(),
+            Some(Site::Local) => {
+                !ended(|how| matches!(how, Ending::Stopped { .. })) || self.durable.incomplete_run.is_some()
+            }
             Some(Site::Remote) => !ended(|how| *how == Ending::Succeeded),
             None => run.kind.continues_on_clone(),
         }

@@ -50,8 +50,8 @@ impl PairContext<'_> {
 
     /// Why the hold-down ends, if it does. Anything that breaks the quorum ends it.
     fn breaks_hold(&self, hold: Hold, seen: &Assessment) -> Option<String> {
-        if let Some(doubt) = self.self_check_failure() {
-            Some(format!("self-check failed: {doubt}"))
+        if let Some(failure) = self.self_check_failure() {
+            Some(format!("self-check failed: {failure}"))
         } else if self.durable.role == Role::AtLocal {
             Some(format!("{} is the active site now", self.this_site()))
         } else if hold.alive {

@@ -125,7 +125,7 @@ impl PairContext<'_> {
             (Role::AtLocal, _) => Some(role_since_ms),
             (Role::Moving { .. }, Some(at)) if at.boot_id == self.now.boot_id => Some(at.boot_ms.max(role_since_ms)),
             (Role::Moving { .. }, began) => {
-                (began.is_some() || self.durable.half_way.is_some()).then_some(role_since_ms)
+                (began.is_some() || self.durable.incomplete_run.is_some()).then_some(role_since_ms)
             }
         }
     }

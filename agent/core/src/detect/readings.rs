@@ -162,7 +162,7 @@ impl PairContext<'_> {
         const WORTH_MS: u64 = 1000;
         let known = self.durable.clock_error_ms;
         let is_worth_recording = known.is_none_or(|known| error_ms > known || known - error_ms > WORTH_MS);
-        let lacks = known.is_none() && self.durable.half_way.is_some() && self.durable.open_run().is_none();
+        let lacks = known.is_none() && self.durable.incomplete_run.is_some() && self.durable.open_run().is_none();
         if is_worth_recording && (self.durable.role == Role::AtRemote || lacks) {
             self.journal(Record::ClockError { pair: self.name(), error_ms: Some(error_ms) });
         }

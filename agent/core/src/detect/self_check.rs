@@ -205,7 +205,7 @@ impl SelfCheckState {
         if !is_consequence {
             self.reason = Some(cause);
         }
-        self.until_ms = now.boot_ms + millis(policy.doubt).max(1);
+        self.until_ms = now.boot_ms + millis(policy.suspend_for).max(1);
     }
 }
 

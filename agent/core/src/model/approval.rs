@@ -26,7 +26,8 @@ pub struct Request {
     /// The pair.
     pub pair: PairName,
     /// What needs approval.
-    pub question: RequestKind,
+    #[serde(rename = "question")]
+    pub request_kind: RequestKind,
     /// The evidence that it is bound to.
     pub evidence: Evidence,
     /// When it was made.

@@ -27,8 +27,8 @@ pub struct DurablePair {
     pub run: Option<Run>,
     /// The run that was abandoned after its promotion had started. The failover is incomplete until another run
     /// succeeds.
-    #[serde(default)]
-    pub half_way: Option<RunId>,
+    #[serde(default, rename = "half_way")]
+    pub incomplete_run: Option<RunId>,
     /// The images that such runs have promoted. Their loss is final, and a later run adds nothing to it (S8).
     #[serde(default)]
     pub promoted: Promoted,

@@ -26,7 +26,8 @@ pub struct Policy {
     /// Wall and monotonic clock may drift apart by this much between two events.
     pub clock_jump: Duration,
     /// How long failover stays suspended after a failed self-check, a stall or a clock jump has ended.
-    pub doubt: Duration,
+    #[serde(rename = "doubt")]
+    pub suspend_for: Duration,
     /// The delay before paging about a failed self-check, too many inconclusive voters, or a copy older than the limit
     /// (L3).
     pub blind_page: Duration,

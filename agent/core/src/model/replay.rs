@@ -38,7 +38,7 @@ impl DurablePair {
                 }
             }
             Record::Answered { answer, .. } => {
-                let failover = self.request.take().is_some_and(|request| request.question == RequestKind::Failover);
+                let failover = self.request.take().is_some_and(|request| request.request_kind == RequestKind::Failover);
                 self.denied |= failover && matches!(answer, Answer::Denied { .. });
             }
             Record::Voided { .. } => self.request = None,
@@ -75,7 +75,7 @@ impl DurablePair {
             }
             Record::RoleChanged { role, epoch, .. } => {
                 if !matches!(role, Role::Moving { .. }) {
-                    self.half_way = None;
+                    self.incomplete_run = None;
                 }
                 if *role == Role::AtRemote {
                     self.old_site = OldSite::default();
@@ -216,12 +216,12 @@ impl DurablePair {
     fn end_move(&mut self, ending: &Ending) {
         match ending {
             Ending::Succeeded => {
-                (self.role, self.half_way) = (Role::AtLocal, None);
+                (self.role, self.incomplete_run) = (Role::AtLocal, None);
                 self.promoted.clear();
             }
             Ending::Stopped { .. } => self.role = self.role_before(),
             Ending::Abandoned { .. } => {
-                self.half_way = self.run.as_ref().map(|run| run.id.clone());
+                self.incomplete_run = self.run.as_ref().map(|run| run.id.clone());
                 self.keep_promoted();
             }
         }
@@ -386,7 +386,7 @@ impl DurablePair {
     /// The role that the pair returns to if a run is cancelled before its promotion.
     #[must_use]
     pub fn role_before(&self) -> Role {
-        self.half_way.clone().map_or(Role::AtRemote, |run| Role::Moving { run })
+        self.incomplete_run.clone().map_or(Role::AtRemote, |run| Role::Moving { run })
     }
 
     /// The mark of an image whose copy may lack an object (X5).
@@ -423,7 +423,7 @@ impl DurablePair {
         let succeeded = matches!(run.phase, Phase::Ended { ending: Ending::Succeeded, .. });
         match run.plan().data {
             _ if self.runs_on_a_clone() => true,
-            DataEffect::Clone | DataEffect::ForcedPromote => self.half_way.is_some(),
+            DataEffect::Clone | DataEffect::ForcedPromote => self.incomplete_run.is_some(),
             DataEffect::CopyBack | DataEffect::Flatten => !succeeded && !run.is_past_no_return(),
             _ => false,
         }

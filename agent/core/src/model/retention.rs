@@ -49,31 +49,31 @@ mod tests {
 
     #[test]
     fn while_the_mirror_keeps_up_the_oldest_point_makes_room() {
-        assert_eq!(judged(&[Complete, Complete], 3, &[]), (vec![], true));
-        assert_eq!(judged(&[Complete, Complete, Complete], 3, &[]), (vec![0], true));
-        assert_eq!(judged(&[Complete, Complete], 1, &[]), (vec![0], true));
+        assert_eq!(apply(&[Complete, Complete], 3, &[]), (vec![], true));
+        assert_eq!(apply(&[Complete, Complete, Complete], 3, &[]), (vec![0], true));
+        assert_eq!(apply(&[Complete, Complete], 1, &[]), (vec![0], true));
     }
 
     #[test]
     fn while_the_mirror_lags_the_newest_complete_point_stays_and_none_pile_up() {
-        assert_eq!(judged(&[Complete, Complete, Pending], 3, &[]), (vec![0], true));
-        assert_eq!(judged(&[Complete, Pending, Pending], 3, &[]), (vec![], false));
-        assert_eq!(judged(&[Complete, Pending, Pending, Pending, Pending], 3, &[]), (vec![], false));
-        assert_eq!(judged(&[Complete, Pending], 1, &[]), (vec![], false));
+        assert_eq!(apply(&[Complete, Complete, Pending], 3, &[]), (vec![0], true));
+        assert_eq!(apply(&[Complete, Pending, Pending], 3, &[]), (vec![], false));
+        assert_eq!(apply(&[Complete, Pending, Pending, Pending, Pending], 3, &[]), (vec![], false));
+        assert_eq!(apply(&[Complete, Pending], 1, &[]), (vec![], false));
     }
 
     #[test]
     fn a_point_that_will_not_arrive_is_replaced() {
-        assert_eq!(judged(&[Complete, Failed, Failed], 3, &[]), (vec![1, 2], true));
+        assert_eq!(apply(&[Complete, Failed, Failed], 3, &[]), (vec![1, 2], true));
     }
 
     #[test]
     fn a_protected_point_stays() {
-        assert_eq!(judged(&[Complete, Complete, Complete, Complete], 3, &[0]), (vec![1], true));
+        assert_eq!(apply(&[Complete, Complete, Complete, Complete], 3, &[0]), (vec![1], true));
     }
 
     /// The points are numbered from 0.
-    fn judged(states: &[PointState], keep: usize, protected: &[i64]) -> (Vec<i64>, bool) {
+    fn apply(states: &[PointState], keep: usize, protected: &[i64]) -> (Vec<i64>, bool) {
         let point = |taken_ms| RecoveryPoint { taken_ms };
         let points: Vec<_> = (0..).map(point).zip(states.iter().copied()).collect();
         let protected: Vec<_> = protected.iter().copied().map(point).collect();

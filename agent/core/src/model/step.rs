@@ -308,7 +308,7 @@ pub enum SentUnread {
     Refused,
     /// Its effect is unknown, and an operator was notified when this attempt ended. Only a later attempt is a retry by
     /// the operator.
-    Told {
+    Notified {
         /// The attempt.
         attempt: u32,
     },
@@ -334,7 +334,7 @@ impl fmt::Display for SentUnread {
         match self {
             SentUnread::UnderWay => f.write_str("under way"),
             SentUnread::Refused => f.write_str(Self::REFUSED),
-            SentUnread::Told { attempt } => write!(f, "{}{attempt}", Self::NOTIFIED),
+            SentUnread::Notified { attempt } => write!(f, "{}{attempt}", Self::NOTIFIED),
         }
     }
 }

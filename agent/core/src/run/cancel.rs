@@ -153,7 +153,7 @@ fn page_of_stop(pair: &mut PairContext<'_>, id: &RunId, why: &str) {
         Role::AtRemote | Role::AtLocal => format!("{} remains the active site", pair.site(Site::Remote)),
     };
     let copies: Vec<&str> = pair.durable.interrupted.marks().map(|(image, _)| image.as_str()).collect();
-    let doubt = match copies.is_empty() {
+    let interrupted = match copies.is_empty() {
         true => String::new(),
         false => format!(
             ". The copy of {} was interrupted and may lack an object from now on: compare it or copy it anew \
@@ -162,7 +162,7 @@ fn page_of_stop(pair: &mut PairContext<'_>, id: &RunId, why: &str) {
         ),
     };
     let cancelled = pair.durable.run.as_ref().map_or("cancelled", |run| run.kind.cancelled());
-    let message = format!("run {id} was {cancelled}: {why}. {then}{doubt}");
+    let message = format!("run {id} was {cancelled}: {why}. {then}{interrupted}");
     pair.page(PageKind::Stopped, message);
 }
 

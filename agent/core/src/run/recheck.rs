@@ -45,10 +45,10 @@ impl PairContext<'_> {
         // At the point of no return, a failed self-check cancels the run at once (S2). A daemon that has just started
         // gets time for its first readings.
         let point_of_no_return = step == Step::PromoteRecheck && self.self_check.is_observed();
-        if let Some(doubt) = self.self_check_failure()
+        if let Some(failure) = self.self_check_failure()
             && (point_of_no_return || self.waited_too_long(asked_ms))
         {
-            return Rechecked::Stop(format!("self-check failed: {doubt}"));
+            return Rechecked::Stop(format!("self-check failed: {failure}"));
         }
         let self_check_passed = !self.self_check_fails() && self.self_check.passed_since(self.policy, asked_ms);
         match recheck_quorum(&self.watch.seen, self.rules, asked_ms, self.now) {
@@ -113,7 +113,7 @@ impl PairContext<'_> {
     fn waited_too_long(&self, asked_ms: u64) -> bool {
         let quorum = self.watch.seen.quorum(self.rules).map(|(p, _)| p.period + p.timeout);
         let checks = self.policy.self_checks.iter().map(|c| c.period + c.timeout);
-        let limit = 2 * quorum.chain(checks).max().unwrap_or(Duration::from_secs(1)) + self.policy.doubt;
+        let limit = 2 * quorum.chain(checks).max().unwrap_or(Duration::from_secs(1)) + self.policy.suspend_for;
         self.now.since(asked_ms) > limit
     }
 

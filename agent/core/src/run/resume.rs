@@ -100,7 +100,7 @@ fn send_once_more(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
 /// that the operator's retry is the attempt that sends the switch (S10).
 fn hand_over_unread(pair: &mut PairContext<'_>, step: Step, attempt: u32) {
     let Some(run) = pair.durable.open_run().map(|run| run.id.clone()) else { return };
-    let (key, value) = (SentUnread::KEY.into(), SentUnread::Told { attempt }.to_string());
+    let (key, value) = (SentUnread::KEY.into(), SentUnread::Notified { attempt }.to_string());
     pair.journal(Record::Noted { pair: pair.name(), run, step, key, value });
     let message = format!(
         "it was under way when the daemon ended, and nothing reads it back. Check where the route points: `skip` this step if that is \

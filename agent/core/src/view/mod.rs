@@ -24,7 +24,8 @@ pub struct View {
     /// When.
     pub now: Now,
     /// Why our self-check fails, if it does.
-    pub doubt: Option<String>,
+    #[serde(rename = "doubt")]
+    pub self_check_failure: Option<String>,
     /// Our self-checks.
     pub self_checks: Vec<SignalView>,
     /// The pairs.
@@ -186,7 +187,7 @@ impl State {
         let self_checks = self_check.map(|(check, signal)| SignalView::of(&check.name, None, signal, 0, now));
         View {
             now,
-            doubt: self.self_check.failure().map(|_| self.self_check.why(policy)),
+            self_check_failure: self.self_check.failure().map(|_| self.self_check.why(policy)),
             self_checks: self_checks.collect(),
             pairs: (0..policy.pairs.len()).filter_map(|n| self.pair_view(n, policy, now)).collect(),
         }
@@ -290,16 +291,16 @@ fn copies_in_doubt(pair: &PairContext<'_>) -> Vec<ImageName> {
 fn would_flip(pair: &PairContext<'_>) -> Vec<String> {
     let (rules, now, seen) = (pair.rules, pair.now, &pair.watch.seen);
     let mut flips = Vec::new();
-    if let Some(doubt) = pair.self_check_failure() {
-        flips.push(format!("the self-check succeeds again: {doubt}"));
+    if let Some(failure) = pair.self_check_failure() {
+        flips.push(format!("the self-check succeeds again: {failure}"));
     }
-    let judged = seen.assess(rules, Site::Remote, now);
-    if !judged.quorum_down {
+    let assessment = seen.assess(rules, Site::Remote, now);
+    if !assessment.quorum_down {
         let not_down = seen.quorum(rules).filter(|(_, s)| !s.state.is_down());
         let names: Vec<String> = not_down.map(|(p, s)| format!("{} ({})", p.name, s.state)).collect();
         flips.push(format!("at least {} domains go Down; not Down are: {}", rules.at_least, names.join(", ")));
     }
-    if judged.flapping {
+    if assessment.flapping {
         flips.push(format!("every signal keeps its state for {} s: one is flapping", rules.flap.quiet.as_secs()));
     }
     if let Some((what, at)) = seen.life_source(rules)

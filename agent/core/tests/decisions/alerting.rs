@@ -102,7 +102,7 @@ fn a_switchover_that_ends_before_the_probes_have_followed_it_is_no_outage() {
 
 #[test]
 fn a_stuck_run_is_an_alert_in_addition_to_the_outage() {
-    let mut world = World::half_way(true);
+    let mut world = World::incomplete_failover(true);
 
     world.run(30);
 

@@ -96,14 +96,14 @@ fn a_forced_run_with_the_api_down_requests_consent() {
     world.done(Step::Fence);
 
     assert!(!is_stopped(&world));
-    assert_eq!(world.request().expect("it is asked").question, RequestKind::Unfenced);
+    assert_eq!(world.request().expect("it is asked").request_kind, RequestKind::Unfenced);
 }
 
 #[test]
 fn an_unfenced_request_is_void_when_a_witness_reports_down() {
     let mut world = approved_without_consent(policy());
     world.done(Step::Fence);
-    assert_eq!(world.request().expect("it is asked").question, RequestKind::Unfenced);
+    assert_eq!(world.request().expect("it is asked").request_kind, RequestKind::Unfenced);
 
     world.witness = Says::Down;
     world.run(2);
@@ -126,7 +126,8 @@ fn no_consent_is_requested_for_a_running_or_accepted_fence() {
 
 #[test]
 fn no_consent_is_requested_while_paused_or_for_a_cancelled_run() {
-    let asked = |r: &Record| matches!(r, Record::Requested { request } if request.question == RequestKind::Unfenced);
+    let asked =
+        |r: &Record| matches!(r, Record::Requested { request } if request.request_kind == RequestKind::Unfenced);
     let mut world = approved_without_consent(policy());
     world.command(OperatorCommand::Pause { for_ms: None, reason: "wait".into() }).expect("it can be paused");
     world.done(Step::Fence);
@@ -149,7 +150,8 @@ fn no_consent_is_requested_while_paused_or_for_a_cancelled_run() {
 
 #[test]
 fn no_consent_is_requested_for_a_fence_accepted_in_advance() {
-    let asked = |r: &Record| matches!(r, Record::Requested { request } if request.question == RequestKind::Unfenced);
+    let asked =
+        |r: &Record| matches!(r, Record::Requested { request } if request.request_kind == RequestKind::Unfenced);
     let mut world = World::failing_over(policy());
 
     world.play_until(None);

@@ -118,7 +118,7 @@ fn the_loss_of_a_forced_run_also_grows_with_a_flapping_site() {
 
 #[test]
 fn an_image_that_is_a_copy_again_ignores_its_earlier_promotion() {
-    let mut world = World::half_way(true);
+    let mut world = World::incomplete_failover(true);
     assert!(matches!(world.view().bound, LossBound::AtMost(_)));
 
     (world.primary, world.newest) = (false, 9);
@@ -166,7 +166,7 @@ fn a_clock_jump_is_counted_once_across_a_restart() {
 
 #[test]
 fn an_incomplete_failover_keeps_the_clock_error() {
-    let mut world = World::half_way(true);
+    let mut world = World::incomplete_failover(true);
 
     world.event(Event::ClockCompared { pair: PAIR, error_ms: 90_000 });
 

@@ -110,7 +110,7 @@ fn return_and_stay_work_after_an_abandoned_takeover_and_with_a_new_state_directo
             world.play_until(None);
 
             assert_eq!((ending(&world), &world.durable().role), (Some(Ending::Succeeded), &role));
-            assert!(world.command(back()).is_err() && world.durable().half_way.is_none());
+            assert!(world.command(back()).is_err() && world.durable().incomplete_run.is_none());
         }
     }
 }

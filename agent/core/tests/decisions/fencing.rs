@@ -18,7 +18,7 @@ fn an_unconfirmed_fence_without_consent_waits_and_requests_approval() {
     let mut world = World::unfenced(policy());
 
     let request = world.request().expect("it is asked again");
-    assert_eq!(request.question, RequestKind::Unfenced);
+    assert_eq!(request.request_kind, RequestKind::Unfenced);
     assert_eq!(world.status(Step::ConsistencyPoint), StepStatus::Pending);
     let plain = OperatorCommand::Approve {
         request: request.id.clone(),
@@ -553,7 +553,7 @@ fn a_forced_run_ignores_the_witness_if_its_own_probes_find_the_site_up() {
     world.run(10);
 
     assert_eq!(world.status(Step::ConsistencyPoint), StepStatus::Pending);
-    assert_eq!(world.request().map(|request| request.question), Some(RequestKind::Unfenced), "a human is asked");
+    assert_eq!(world.request().map(|request| request.request_kind), Some(RequestKind::Unfenced), "a human is asked");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use understudy_core::*;
 
 #[test]
 fn a_later_run_loses_no_more_of_an_image_than_the_run_that_promoted_it() {
-    let mut world = World::half_way(true);
+    let mut world = World::incomplete_failover(true);
     let LossBound::AtMost(first) = world.run_state().bound.expect("the first run read it") else {
         panic!("it is known")
     };
@@ -23,7 +23,7 @@ fn a_later_run_loses_no_more_of_an_image_than_the_run_that_promoted_it() {
 
 #[test]
 fn what_an_abandoned_run_promoted_survives_a_restart() {
-    let mut world = World::half_way(true);
+    let mut world = World::incomplete_failover(true);
     world.restart();
     world.run(3);
 
@@ -33,7 +33,7 @@ fn what_an_abandoned_run_promoted_survives_a_restart() {
 
 #[test]
 fn the_loss_of_an_image_that_no_run_was_seen_to_promote_is_unknown() {
-    let mut world = World::half_way(false);
+    let mut world = World::incomplete_failover(false);
 
     assert_eq!(world.view().bound, LossBound::Infinite);
     let refused = world.force(Some(86_400_000)).expect_err("whoever promoted it, it was no run");
@@ -105,7 +105,7 @@ fn quiesce_notes_pass_to_later_runs_until_the_mirror_is_restored() {
 
 #[test]
 fn an_image_that_is_a_copy_again_no_longer_counts_as_promoted() {
-    let mut world = World::half_way(true);
+    let mut world = World::incomplete_failover(true);
     world.primary = false;
     world.sees.api = Reading::Up;
     world.run(3);
@@ -128,7 +128,7 @@ fn an_image_that_is_a_copy_again_no_longer_counts_as_promoted() {
 
 #[test]
 fn an_incomplete_failover_learns_an_unknown_clock_error() {
-    let mut world = World::half_way(true);
+    let mut world = World::incomplete_failover(true);
     world.now = Now { boot_ms: 20_000, wall_ms: world.now.wall_ms + 10_000, boot_id: world.now.boot_id + 1 };
     world.restart();
     world.run(3);

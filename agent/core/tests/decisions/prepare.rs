@@ -149,7 +149,7 @@ fn a_clone_takes_no_writes_without_a_fence_proof() {
     world.run(5);
 
     assert!(!world.run_state().was_begun(Step::Release));
-    assert_eq!(world.request().map(|request| request.question), Some(RequestKind::Unfenced));
+    assert_eq!(world.request().map(|request| request.request_kind), Some(RequestKind::Unfenced));
     let rechecks = world.records(|record| matches!(record, Record::Intent { step: Step::Recheck, .. }));
     assert_eq!(rechecks, 1, "nothing is checked again while an operator thinks");
 }

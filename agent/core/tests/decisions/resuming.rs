@@ -318,13 +318,13 @@ fn a_stuck_step_whose_page_was_lost_in_a_crash_is_reported_again() {
 #[test]
 fn an_unfenced_request_voided_by_a_restart_is_reissued() {
     let mut world = World::unfenced(policy());
-    assert_eq!(world.request().expect("it is asked").question, RequestKind::Unfenced);
+    assert_eq!(world.request().expect("it is asked").request_kind, RequestKind::Unfenced);
 
     world.restart();
     assert!(world.request().is_none());
     world.second();
 
-    assert_eq!(world.request().expect("it is asked again").question, RequestKind::Unfenced);
+    assert_eq!(world.request().expect("it is asked again").request_kind, RequestKind::Unfenced);
 }
 
 #[test]
@@ -611,7 +611,7 @@ fn a_refused_switch_resumes_automatically_after_a_restart() {
 
 #[test]
 fn only_a_retry_after_the_notification_resends_an_unread_switch() {
-    let reported = SentUnread::Told { attempt: 2 }.to_string();
+    let reported = SentUnread::Notified { attempt: 2 }.to_string();
 
     assert!(SentUnread::needs_operator(&reported, 2));
     assert!(!SentUnread::needs_operator(&reported, 3));

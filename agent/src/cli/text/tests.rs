@@ -118,7 +118,7 @@ fn a_status_shows_open_alerts_and_a_silence() {
 #[test]
 fn a_failed_self_check_stands_on_top() {
     let mut status = status(|_| {});
-    status.view.doubt = Some("own-api is Down".into());
+    status.view.self_check_failure = Some("own-api is Down".into());
 
     let text = verbose(&status);
 

@@ -16,7 +16,7 @@ use axum::http::StatusCode;
 use axum::http::header::{LOCATION, SET_COOKIE};
 use axum::response::{IntoResponse, Response};
 use understudy_core::{LossBound, OperatorCommand, PairName, PairView, Request};
-use understudy_words::question::{Consents, accepted_loss};
+use understudy_words::approval::{Consents, accepted_loss};
 
 use super::auth::{Caller, holder, token_digest};
 use super::cookies;
@@ -26,7 +26,7 @@ use super::state::{SharedState, State, note_forged, pair_of};
 use super::visitor::{Browser, Visitor, html};
 use crate::http::page::{log_in, note};
 use crate::i18n::Language;
-use crate::notices::links::QUESTIONS;
+use crate::notices::links::APPROVALS;
 
 /// What a reject without a word says in the journal.
 const NO_REASON: &str = "no reason given";
@@ -154,7 +154,7 @@ pub fn see(path: &str) -> Response {
 /// Where a log-in leads to: one of our pages, whatever the form says.
 fn own_path(next: &str) -> &str {
     let is_plain = next.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-/".contains(&byte));
-    let is_ours = ["/pairs/", "/runs/", "/reports/", QUESTIONS].iter().any(|ours| next.starts_with(ours));
+    let is_ours = ["/pairs/", "/runs/", "/reports/", APPROVALS].iter().any(|ours| next.starts_with(ours));
     if is_plain && is_ours { next } else { "/" }
 }
 
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn a_yes_carries_the_consents_that_were_typed_and_none_without_them() {
-        let over = Request { needs_loss_consent: true, question: RequestKind::Unfenced, ..request() };
+        let over = Request { needs_loss_consent: true, request_kind: RequestKind::Unfenced, ..request() };
         let approve = |loss_ms: Option<u64>, unfenced: Option<&str>, reason: Option<&str>| OperatorCommand::Approve {
             request: "nexus-1".into(),
             accept_unfenced: unfenced.map(str::to_owned),

@@ -23,28 +23,28 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 
+use super::approvals;
 use super::auth::Peer;
 use super::commands;
 use super::cookies::{self, Cookies};
 use super::forms;
-use super::questions;
 use super::sessions::{LASTS, random};
 use super::state::{SharedState, State, pair_of};
 use super::visitor::{Browser, Visitor, html};
 use crate::http::page::{self, POLICY, STILL_POLICY};
-use crate::notices::links::QUESTIONS;
+use crate::notices::links::APPROVALS;
 use crate::store::report::Report;
 
 /// The pages that `peer` may see.
 pub fn routes(peer: Peer) -> Router<Arc<State>> {
     let pages = match peer {
-        Peer::Plain => ["/", "/pairs/{pair}", "/pairs/{pair}/history", "/runs/{run}", questions::PATH]
+        Peer::Plain => ["/", "/pairs/{pair}", "/pairs/{pair}/history", "/runs/{run}", approvals::PATH]
             .into_iter()
             .fold(Router::new(), |pages, path| pages.route(path, get(only_tls))),
         // Whoever uses the local socket needs no log-in.
         Peer::Local { .. } => known(),
         Peer::Remote { .. } => known()
-            .merge(questions::routes())
+            .merge(approvals::routes())
             .route("/login", post(forms::post_login))
             .route("/logout", post(forms::post_logout)),
     };
@@ -70,7 +70,7 @@ async fn security_headers(Extension(peer): Extension<Peer>, mut request: Request
     let comes_from_elsewhere = headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site");
     let is_new = kept.form.is_none() && !comes_from_elsewhere;
     // The address of a link is a secret, and its page runs no script.
-    let is_link = request.uri().path().starts_with(QUESTIONS);
+    let is_link = request.uri().path().starts_with(APPROVALS);
     let (policy, referrer) = if is_link { (&STILL_POLICY, "no-referrer") } else { (&POLICY, "same-origin") };
     let mut answer = if comes_from_elsewhere && request.method() != Method::GET {
         (StatusCode::FORBIDDEN, "this form was sent by another site").into_response()

@@ -27,7 +27,7 @@ use crate::daemon::runner::Progress;
 use crate::http::bodies::{ErrorBody, Status};
 use crate::notices::links::Links;
 use crate::resources::handle::{Handle, LoopUnavailable};
-use crate::store::history::{HistoryItem, history, tells};
+use crate::store::history::{HistoryItem, history, is_relevant};
 use crate::store::journal::{JournalError, read_some};
 use crate::store::period::{self, Period, PeriodReport};
 use crate::store::report::{self, Report};
@@ -146,7 +146,7 @@ impl State {
 
     /// Runs and approval requests of one pair, or of all.
     pub async fn history(&self, pair: Option<String>) -> Result<Vec<HistoryItem>, ApiError> {
-        self.read(move |dir| Ok(history(&read_some(&dir, |entry| tells(&entry.record))?, pair.as_deref()))).await
+        self.read(move |dir| Ok(history(&read_some(&dir, |entry| is_relevant(&entry.record))?, pair.as_deref()))).await
     }
 
     /// The report of a run, if there is such a run.

@@ -20,9 +20,9 @@ use crate::samples::{self, failover};
 use crate::store::journal::Journal;
 use crate::telemetry::status_texts::StatusTexts;
 
+mod approvals;
 mod crowd;
 mod pages;
-mod questions;
 
 const PATHS: [&str; 5] =
     ["/v1/status", "/v1/pairs/nexus/why", "/v1/runs", "/v1/runs/nexus-1/report", "/v1/journal?after=0"];

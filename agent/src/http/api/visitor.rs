@@ -55,8 +55,8 @@ impl<S: Sync> FromRequestParts<S> for Browser {
         // The cookies as they will be with this answer, if the browser had none.
         let kept = parts.extensions.get::<Cookies>().cloned();
         let cookies = kept.unwrap_or_else(|| Cookies::of(&parts.headers, peer));
-        let wishes = url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
-        let asked = wishes.filter(|(key, _)| key == "lang").map(|(_, tag)| tag.into_owned()).next();
+        let filter = url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
+        let asked = filter.filter(|(key, _)| key == "lang").map(|(_, tag)| tag.into_owned()).next();
         let accepted = parts.headers.get(ACCEPT_LANGUAGE).and_then(|header| header.to_str().ok());
         let reader = Reader {
             language: Language::of(asked.as_deref(), accepted),

@@ -38,7 +38,7 @@ pub fn testimony(view: &View, pair: &PairView, kind: WitnessKind, nonce: &str, s
         nonce: nonce.to_owned(),
         pair: pair.name.clone(),
         kind,
-        blind: view.doubt.is_some(),
+        blind: view.self_check_failure.is_some(),
         domains: seen.collect(),
         speaker: Some(Speaker { is_asker: is_our_nonce(nonce), ..speaker.clone() }),
     }
@@ -90,7 +90,7 @@ mod tests {
     #[test]
     fn a_witness_that_doubts_itself_says_so() {
         let mut view = view();
-        view.doubt = Some("own-api is Down".into());
+        view.self_check_failure = Some("own-api is Down".into());
 
         assert!(testimony(&view, &view.pairs[0], WitnessKind::ThirdSite, "12345678", &us()).blind);
     }

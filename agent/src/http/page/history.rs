@@ -32,7 +32,7 @@ fn row(event: &HistoryItem, reader: &Reader) -> Markup {
     let what = match event.kind {
         OUTAGE => language.outage(),
         _ if is_run => language.run(),
-        _ => language.question(),
+        _ => language.approval_request(),
     };
     html! {
         li {

@@ -4,9 +4,9 @@ use maud::{Markup, html};
 use understudy_core::{Now, PairView};
 use understudy_words::text::one_line;
 
+use super::approval;
 use super::days::{Days, recent};
 use super::frame::{Page, Reader};
-use super::question;
 use super::state::{Tone, badge};
 use super::targets::figures;
 use crate::http::bodies::Status;
@@ -31,7 +31,7 @@ pub fn overview(status: &Status, days: &Days, reader: &Reader) -> String {
     let mut parts = vec![("summary".to_owned(), html! { div.hero { h1 { (news) } } })];
     parts.extend(notes(status, language));
     for (pair, request) in pairs.iter().filter_map(|pair| Some((pair, pair.request.as_ref()?))) {
-        parts.push((format!("question-{}", request.id), question::short(pair, request, view.now, reader)));
+        parts.push((format!("question-{}", request.id), approval::short(pair, request, view.now, reader)));
     }
     let rows = pairs.iter().enumerate().map(|(n, pair)| row(pair, (n < DETAILED).then_some(days), view.now, reader));
     parts.push(("pairs".to_owned(), html! { div.pairs { @for row in rows { (row) } } }));
@@ -42,11 +42,11 @@ pub fn overview(status: &Status, days: &Days, reader: &Reader) -> String {
 
 /// What concerns the daemon itself: a failed self-check, and receivers that cannot be reached.
 pub fn notes(status: &Status, language: Language) -> Option<(String, Markup)> {
-    if status.view.doubt.is_none() && status.undelivered.is_empty() {
+    if status.view.self_check_failure.is_none() && status.undelivered.is_empty() {
         return None;
     }
     let notes = html! {
-        @if let Some(why) = &status.view.doubt {
+        @if let Some(why) = &status.view.self_check_failure {
             div.banner role="alert" { strong { (language.self_check_failed()) } span { (diagnostic(why, language)) } }
         }
         @for (receiver, why) in &status.undelivered {

@@ -17,7 +17,7 @@ use super::probes::{Traces, probes};
 use super::sites::sites;
 use super::state::Tone;
 use super::targets::figures;
-use super::{question, run};
+use super::{approval, run};
 use crate::http::bodies::Status;
 use crate::i18n::{Language, alert_summary, diagnostic};
 
@@ -29,7 +29,7 @@ pub fn pair(status: &Status, pair: &PairView, traces: &Traces, days: &Days, read
     parts.extend(notes(status, language));
     if let Some(request) = &pair.request {
         let action = format!("/pairs/{}/answer", pair.name);
-        parts.push((format!("question-{}", request.id), question::card(pair, request, now, &action, reader)));
+        parts.push((format!("question-{}", request.id), approval::card(pair, request, now, &action, reader)));
     }
     let none = BTreeMap::new();
     let progress = status.progress.get(&PairName::from(pair.name.as_str())).unwrap_or(&none);

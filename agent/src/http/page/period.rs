@@ -196,7 +196,7 @@ fn outages(pair: &PairPeriod, language: Language) -> Markup {
 }
 
 fn ending(run: &RunSummary, language: Language) -> Markup {
-    let word = run.ending.as_ref().map_or("under way", understudy_words::tell::ending_word);
+    let word = run.ending.as_ref().map_or("under way", understudy_words::records::ending_word);
     result_badge(word, run.unfenced, language)
 }
 

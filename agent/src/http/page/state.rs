@@ -57,7 +57,7 @@ pub fn from_and_to(pair: &PairView, language: Language) -> (&str, &str) {
 /// What an approval request asks.
 pub fn asked(pair: &PairView, request: &Request, language: Language) -> String {
     let (from, to) = from_and_to(pair, language);
-    match request.question {
+    match request.request_kind {
         RequestKind::Failover => language.ask_failover(to),
         RequestKind::Unfenced => language.ask_unfenced(from),
     }

@@ -70,7 +70,7 @@ async fn one(resources: &PairResources, last: &mut LastExport) {
     let (name, ctx) = (&resources.pair.name, resources.context());
     let trouble = match tokio::time::timeout(WITHIN, Box::pin(round(&ctx))).await {
         Ok(Ok(account)) => {
-            tell(name, &account, last);
+            log_round(name, &account, last);
             None
         }
         Ok(Err(fault)) => Some(format!("not compared: {fault}")),
@@ -82,7 +82,7 @@ async fn one(resources: &PairResources, last: &mut LastExport) {
     last.trouble = trouble;
 }
 
-fn tell(pair: &str, account: &ExportRound, last: &mut LastExport) {
+fn log_round(pair: &str, account: &ExportRound, last: &mut LastExport) {
     let Some(newest) = account.versions.first() else { return };
     let now = Some((newest.name.clone(), matches!(newest.trial, Validation::Proven { .. })));
     if last.newest == now {

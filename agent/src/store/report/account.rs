@@ -9,7 +9,7 @@ use understudy_core::{
     Authority, Drill, DurablePair, Ending, Evidence, Now, PUBLISHED_AFTER, PairName, PairPolicy, Phase, Record,
     RequestId, Run, RunId, SiteNames, Step, StepEntry, StepStatus, Verdict,
 };
-use understudy_words::tell::{sentence, step_word};
+use understudy_words::records::{sentence, step_word};
 use understudy_words::text::{between, ended_at};
 
 use super::content::{Answered, Loss, Moment, Outcome, Report, Stages, StepReport};

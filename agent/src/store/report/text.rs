@@ -1,7 +1,7 @@
 //! A report as text.
 
 use understudy_core::{FenceOutcome, Writes};
-use understudy_words::tell::done_words;
+use understudy_words::records::done_words;
 use understudy_words::text::{Page, date_time, duration, time_of_day};
 
 use super::content::{OldSiteReport, Outcome, Report, StepReport};

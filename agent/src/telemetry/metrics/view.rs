@@ -6,7 +6,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
 use understudy_core::{DrillState, LossBound, PairView, ProtectionState, Purpose, Role, Run, SignalView, Site, View};
-use understudy_words::tell::{READING_WORDS, VERDICTS, reading_word};
+use understudy_words::records::{READING_WORDS, VERDICTS, reading_word};
 
 /// The labels of any metric.
 pub type Labels = Vec<(&'static str, String)>;
@@ -26,7 +26,7 @@ pub fn registry(view: &View) -> Registry {
 }
 
 fn daemon(r: &mut Registry, view: &View) {
-    let blind = [(vec![], flag(view.doubt.is_some()))];
+    let blind = [(vec![], flag(view.self_check_failure.is_some()))];
     gauge(r, "blind", "Whether the self-check fails, so that failover is suspended", blind);
     let checks = view.self_checks.iter().flat_map(|check| {
         let one_of = move |state| flag(reading_word(check.state) == state);

@@ -4,8 +4,8 @@
 
 use tracing::{debug, error, info, warn};
 use understudy_core::{AlertSeverity, Answer, Ending, FenceOutcome, Record, Role, SiteNames, StepResult, Verdict};
+use understudy_words::records::{proof_words, witness_words};
 use understudy_words::sites::{from, role};
-use understudy_words::tell::{proof_words, says_words};
 
 /// Writes the line of `record`; its sites are called `sites`.
 #[allow(clippy::too_many_lines, reason = "one arm for each kind of record, each one statement")]
@@ -20,7 +20,7 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::SelfCheckFailure { why: None } => info!("self-check passed again, failover possible"),
         Record::Signal { probe, from, to, .. } => info!(pair, probe, %from, %to, "signal changed"),
         Record::Witness { witness, says, .. } => {
-            info!(pair, witness, to = says_words(*says, from(sites)), "witness changed")
+            info!(pair, witness, to = witness_words(*says, from(sites)), "witness changed")
         }
         Record::SignOfLife { what, .. } => info!(pair, site = from(sites), cause = what, "sign of life"),
         Record::Verdict { from, to, cause, .. } => verdict(pair, *from, *to, cause),
@@ -36,7 +36,7 @@ pub fn line(record: &Record, sites: &SiteNames) {
         }
         Record::Requested { request } => {
             let (id, bound) = (&request.id, request.bound_at_expiry);
-            warn!(pair, request = %id, question = ?request.question, loss_bound = %bound, "approval needed");
+            warn!(pair, request = %id, question = ?request.request_kind, loss_bound = %bound, "approval needed");
         }
         Record::Escalated { request, .. } => error!(pair, %request, "approval request still unanswered"),
         Record::Answered { request, by, answer: Answer::Approved { .. }, .. } => info!(pair, %request, by, "approved"),

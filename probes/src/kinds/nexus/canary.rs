@@ -98,9 +98,9 @@ impl Canaries {
                 .await
                 .map(|measurement| Measurement { clock_error_ms: error_ms, ..measurement });
         }
-        judge_put(&answer)?;
+        interpret_put(&answer)?;
         nexus.is_ours(&answer).await?;
-        judge_get(nexus.ask(&self.call(Method::GET, number)).await.map(|(answer, _)| answer), &body)?;
+        interpret_get(nexus.ask(&self.call(Method::GET, number)).await.map(|(answer, _)| answer), &body)?;
         self.last.store(number, Ordering::Relaxed);
         let warning = self.at_limit.swap(false, Ordering::Relaxed).then_some(None);
         Ok(Measurement { clock_error_ms: error_ms, warning, ..Measurement::up() })
@@ -166,7 +166,7 @@ impl Canaries {
     }
 }
 
-pub(crate) fn judge_put(answer: &Answer) -> Result<(), Measurement> {
+pub(crate) fn interpret_put(answer: &Answer) -> Result<(), Measurement> {
     if answer.status.is_server_error() && responder(answer) == Responder::Nexus {
         return Err(Measurement::down(
             Reason::CanaryRefused,
@@ -189,7 +189,7 @@ fn no_repository() -> Measurement {
     Measurement::unknown(Reason::Unmapped, "there is no canary repository: create a raw hosted one")
 }
 
-pub(crate) fn judge_get(answer: Result<Answer, Fault>, written: &Bytes) -> Result<(), Measurement> {
+pub(crate) fn interpret_get(answer: Result<Answer, Fault>, written: &Bytes) -> Result<(), Measurement> {
     let damaged = |prober: String| Err(Measurement::down(Reason::CanaryDamaged, prober));
     let answer = match answer {
         Ok(answer) => answer,

@@ -119,12 +119,12 @@ impl Server {
 
     pub(crate) async fn node_is_ours(&self) -> Result<(), Measurement> {
         let Some(Identity { node, id: Some(id), .. }) = &self.identity else { return Ok(()) };
-        judge_node(&self.target.send(node).await?, id)
+        interpret_node(&self.target.send(node).await?, id)
     }
 }
 
 /// The error if an answer names another node.
-pub(crate) fn judge_node(answer: &Answer, ours: &NodeId) -> Result<(), Measurement> {
+pub(crate) fn interpret_node(answer: &Answer, ours: &NodeId) -> Result<(), Measurement> {
     // Only administrators may read it.
     if answer.status == StatusCode::FORBIDDEN && responder(answer) == Responder::Nexus {
         return Ok(());

@@ -52,7 +52,7 @@ pub async fn no_witness(directory: PathBuf, console: Console) -> anyhow::Result<
         |r| matches!(r, Record::Shadow { would_act: false, decided_by: Some(gate), .. } if gate.contains("witness")),
     )
     .await?;
-    rehearsal.question(RequestKind::Failover, SOON).await?;
+    rehearsal.approval_request(RequestKind::Failover, SOON).await?;
 
     rehearsal.never("a run without approval", Duration::from_secs(4), run_started).await?;
     rehearsal.route_is_at(Side::A).await.context("the route was moved")?;
@@ -63,7 +63,7 @@ pub async fn denied(directory: PathBuf, console: Console) -> anyhow::Result<Tabl
     let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
 
     rehearsal.kill_a().await;
-    let request = rehearsal.question(RequestKind::Failover, SOON).await?;
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?;
     rehearsal.run_cli(&["deny", request.id.as_str(), "--reason", "they are mending it"]).await?;
 
     let first = request.id.clone();
@@ -79,7 +79,7 @@ pub async fn expired(directory: PathBuf, console: Console) -> anyhow::Result<Tab
             .await?;
 
     rehearsal.kill_a().await;
-    let first = rehearsal.question(RequestKind::Failover, SOON).await?;
+    let first = rehearsal.approval_request(RequestKind::Failover, SOON).await?;
     rehearsal.until("it is asked louder", SOON, |r| matches!(r, Record::Escalated { .. })).await?;
     rehearsal.until("it expires", SOON, |r| matches!(r, Record::Voided { .. })).await?;
     let second = first.id.clone();
@@ -104,15 +104,15 @@ pub async fn stale_mirror(directory: PathBuf, console: Console) -> anyhow::Resul
     rehearsal.never("a question beside a living A", Duration::from_secs(15), asked).await?;
     rehearsal.kill_a().await;
     rehearsal.until("the verdict is SiteDown", SOON, verdict(Verdict::SiteDown)).await?;
-    let request = rehearsal.question(RequestKind::Failover, SOON).await?;
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?;
     ensure!(request.needs_loss_consent, "the bound at expiry is {}, within the limit", request.bound_at_expiry);
     let (code, said) = rehearsal.command(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await?;
     ensure!(code == REFUSED && said.contains("--accept-loss"), "a plain yes was not refused: exit {code}: {said}");
     ensure!(!rehearsal.has(run_started), "a run was begun");
 
     rehearsal.approve_as_notified(&request).await?;
-    let question = rehearsal.question(RequestKind::Unfenced, SOON).await?;
-    rehearsal.approve_as_notified(&question).await?;
+    let approval_request = rehearsal.approval_request(RequestKind::Unfenced, SOON).await?;
+    rehearsal.approve_as_notified(&approval_request).await?;
     ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");
     b_serves(&mut rehearsal).await?;
     ensure!(rehearsal.has(asked), "nobody was asked");

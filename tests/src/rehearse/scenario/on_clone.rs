@@ -31,7 +31,7 @@ async fn with_a_point(directory: PathBuf, console: Console) -> anyhow::Result<Re
 /// A goes down, and Nexus serves on a clone right after the approval.
 async fn taken_over(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
     rehearsal.kill_a().await;
-    let request = rehearsal.question(RequestKind::Failover, SOON).await?;
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?;
     rehearsal.until("Nexus is ready at B", SOON, has_ended(Step::Check)).await?;
     rehearsal.run_cli(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await?;
     ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");

@@ -138,7 +138,7 @@ pub async fn mid_sync(directory: PathBuf, console: Console) -> anyhow::Result<Ta
 
     rehearsal.kill_a().await;
     rehearsal.until("the verdict is SiteDown", SOON, verdict(Verdict::SiteDown)).await?;
-    let request = rehearsal.question(RequestKind::Failover, SOON).await?;
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?;
     let older =
         |point: &ImagePoint| point.mid_sync && point.snapshot.is_some() && point.snapshot < point.newest_complete;
     ensure!(request.evidence.points.iter().all(older), "the bound does not rest on the snapshot before the newest");
@@ -162,7 +162,7 @@ pub async fn route_refused(directory: PathBuf, console: Console) -> anyhow::Resu
     rehearsal.testbed.world.balancer.set_fault(Fault::Refuse);
 
     rehearsal.kill_a().await;
-    let request = rehearsal.question(RequestKind::Failover, SOON).await?;
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?;
     let waited = rehearsal.command(&["approve", request.id.as_str(), "--accept-unfenced", WORD, "--wait"]).await?;
     says(&waited, FAILED, "route-0 is stuck")?;
     rehearsal.until("the route step needs an operator", RUN, stuck(Step::Route(0))).await?;

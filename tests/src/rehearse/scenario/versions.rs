@@ -20,7 +20,7 @@ pub async fn takeover_on_3_91(directory: PathBuf, console: Console) -> anyhow::R
     let mut rehearsal = with_a_point(directory, Version::V3_91, Header::Dropped, console).await?;
 
     rehearsal.kill_a().await;
-    let request = rehearsal.question(RequestKind::Failover, SOON).await?;
+    let request = rehearsal.approval_request(RequestKind::Failover, SOON).await?;
     rehearsal.until("the clone is checked", SOON, says(Step::Check, "only its isolation")).await?;
     rehearsal.run_cli(&["approve", request.id.as_str(), "--accept-unfenced", WORD]).await?;
     ensure!(rehearsal.run_ends(RUN).await?, "the run did not succeed");

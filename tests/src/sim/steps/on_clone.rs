@@ -63,14 +63,14 @@ impl Sim<'_> {
     pub fn take_point(&mut self, generation: u32, point: RecoveryPoint, protected: &[RecoveryPoint], upto: Ms) {
         let Retention { expired, may_take } = retention(&self.world.point_states(), KEEP, protected);
         let newest = self.world.images[0].point.map(|(newest, _)| newest);
-        self.judge_that(
+        self.check_that(
             "world X8: the newest point at B stays",
             newest.is_none_or(|newest| !expired.contains(&newest)),
             || format!("{newest:?} expires, and B has no newer one"),
         );
         self.world.points_at_a.retain(|(point, _)| !expired.contains(point));
         let piled = self.world.points_at_a.len();
-        self.judge_that("world X8: points do not pile up", piled <= MOST_POINTS, || format!("A has {piled}"));
+        self.check_that("world X8: points do not pile up", piled <= MOST_POINTS, || format!("A has {piled}"));
         // Without its API server the pod is not synced.
         let lacks = if self.world.faults.hit(Kind::ApiCrash) { self.case.environment.writeback_ms } else { 0 };
         let window = if lacks > 0 { millis(self.case.policy.pairs[0].writeback_window) } else { 0 };

@@ -95,7 +95,7 @@ impl<'a> Server<'a> {
 /// Whether `answer` is an acceptance signed with the key.
 fn accept(update: &DnsUpdate, verifier: Option<TSigVerifier>, answer: &[u8], what: &str) -> Result<(), StepError> {
     let heard = dns::decode(update.server, answer).map_err(|error| StepError::unknown(what).because(error))?;
-    judge(&heard, update).map_err(|refused| match refused {
+    interpret(&heard, update).map_err(|refused| match refused {
         Refused::Changed(_) => StepError::transient(what).because(refused),
         // The server had an error, and does not say whether before or after the change.
         Refused::Said(_) => StepError::unknown(what).because(refused),
@@ -120,7 +120,7 @@ pub(crate) fn parse_for_fuzzing(update: &DnsUpdate, key: &[u8], answer: &[u8]) -
 }
 
 /// The two-byte codes of RFC 8945 are in the signature's record, which a refusal carries unsigned.
-pub(super) fn judge(heard: &Message, update: &DnsUpdate) -> Result<(), Refused> {
+pub(super) fn interpret(heard: &Message, update: &DnsUpdate) -> Result<(), Refused> {
     let key = || update.key_name.clone();
     match heard.signature.as_ref().and_then(|record| record.data.error.as_ref()) {
         Some(TsigError::BadKey) => return Err(Refused::UnknownKey(key())),

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use hickory_proto::op::{Message, OpCode};
 use understudy_core::{Failure, Step};
 
-use super::server::judge;
+use super::server::interpret;
 use super::*;
 use crate::testing::dns::{NameServer, Wire, key_text, wire};
 use crate::testing::{Gate, context, nobody, pair, secret_file, yaml};
@@ -253,7 +253,7 @@ fn every_code_of_a_refusal_is_mapped() {
     for (code, expected) in table {
         let heard = Message::error_msg(1, OpCode::Update, code);
 
-        let refused = judge(&heard, &update).unwrap_err();
+        let refused = interpret(&heard, &update).unwrap_err();
 
         assert!(refused.to_string().contains(expected), "{code}: {refused}");
     }

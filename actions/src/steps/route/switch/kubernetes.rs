@@ -144,7 +144,7 @@ impl Object {
         let ((client, site), path) = (self.cluster(ctx)?, self.path(ctx).await?);
         let what = format!("failed to read {} at {site}", self.name());
         let request = Request::get(&path).body(Vec::new()).map_err(|why| StepError::permanent(&what).because(why))?;
-        let object = match call::judged(client.request::<Value>(request)).await {
+        let object = match call::send_once(client.request::<Value>(request)).await {
             Ok(object) => object,
             Err(fault) if fault.code() == Some(404) => {
                 return Err(StepError::permanent(format!("{what}: create it, or correct `object`")).because(fault));
@@ -275,7 +275,7 @@ impl Route for Object {
     ) -> BoxFuture<'a, Result<Option<&'static str>, StepError>> {
         Box::pin(async move {
             let ((client, site), patch) = (self.cluster(ctx)?, self.patch(seen, true)?);
-            let Err(fault) = call::judged(client.request::<Value>(patch)).await else {
+            let Err(fault) = call::send_once(client.request::<Value>(patch)).await else {
                 return Ok(Some("a dry run of the patch succeeds"));
             };
             Err(self

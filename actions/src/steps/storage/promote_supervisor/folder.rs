@@ -201,7 +201,7 @@ impl Folder {
     ///
     /// # Errors
     /// If an existing file cannot be read or parsed.
-    pub fn judged(&self) -> io::Result<Option<u32>> {
+    pub fn evaluated(&self) -> io::Result<Option<u32>> {
         self.read("judged")
     }
 
@@ -210,7 +210,7 @@ impl Folder {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn judge(&self, attempt: u32) -> io::Result<()> {
+    pub fn mark_evaluated(&self, attempt: u32) -> io::Result<()> {
         self.write_once("judged", &attempt).map(|_| ())
     }
 

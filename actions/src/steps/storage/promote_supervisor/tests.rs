@@ -1,4 +1,4 @@
-//! The supervisors are real processes: this test program, started again with [`keeper_process`] as its only test.
+//! The supervisors are real processes: this test program, started again with [`supervisor_process`] as its only test.
 
 use std::ffi::OsString;
 use std::os::unix::fs::PermissionsExt;
@@ -10,12 +10,12 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::*;
 use crate::testing_rbd::until;
 
-/// A wrapper passes its arguments to [`keeper_process`] in this variable.
+/// A wrapper passes its arguments to [`supervisor_process`] in this variable.
 const ARGS: &str = "UNDERSTUDY_TEST_KEEPER_ARGS";
 
 #[test]
-#[ignore = "is the keeper process that other tests run"]
-fn keeper_process() {
+#[ignore = "is the supervisor process that other tests run"]
+fn supervisor_process() {
     let args = std::env::var(ARGS).expect("other tests run this one as a process");
 
     let code = supervisor_main(args.lines().skip(1).map(OsString::from));
@@ -26,7 +26,7 @@ fn keeper_process() {
 /// A program that behaves like `understudy` when called with [`SUPERVISOR_COMMAND`].
 pub(crate) fn program(dir: &Path) -> PathBuf {
     let me = std::env::current_exe().unwrap();
-    let test = "steps::storage::promote_supervisor::tests::keeper_process";
+    let test = "steps::storage::promote_supervisor::tests::supervisor_process";
     let text = format!(
         "#!/bin/sh\nexport {ARGS}=\"$(printf '%s\\n' \"$@\")\"\nexec '{}' --exact {test} --ignored --nocapture\n",
         me.display()
@@ -171,10 +171,10 @@ fn a_program_that_is_not_there_was_not_run() {
 fn the_first_word_of_a_judgement_counts() {
     let place = Place::new();
 
-    place.folder.judge(3).unwrap();
-    place.folder.judge(4).unwrap();
+    place.folder.mark_evaluated(3).unwrap();
+    place.folder.mark_evaluated(4).unwrap();
 
-    assert_eq!(place.folder.judged().unwrap(), Some(3));
+    assert_eq!(place.folder.evaluated().unwrap(), Some(3));
 }
 
 #[test]

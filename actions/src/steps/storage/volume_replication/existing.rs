@@ -4,13 +4,13 @@ use kube::Api;
 use kube::api::{DynamicObject, ListParams};
 
 use super::object::{Replication, resource};
-use crate::k8s::call::judged;
+use crate::k8s::call::send_once;
 use crate::k8s::object::collection;
 use crate::{ReadContext, StepError};
 
 /// The VolumeReplications of the pair's claims.
 pub(crate) async fn of_claims(ctx: &ReadContext) -> Result<Vec<Replication>, StepError> {
-    let all = match judged(api(ctx)?.list(&ListParams::default())).await {
+    let all = match send_once(api(ctx)?.list(&ListParams::default())).await {
         Ok(all) => all.items,
         // csi-addons is not installed.
         Err(fault) if fault.code() == Some(404) => Vec::new(),

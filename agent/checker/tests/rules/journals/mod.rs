@@ -15,14 +15,14 @@ pub fn entries(journal: &[(Now, Record)]) -> Vec<JournalEntry> {
     (1..).zip(journal).map(|(seq, (at, record))| JournalEntry { seq, at: *at, record: record.clone() }).collect()
 }
 
-pub fn judge(journal: &[(Now, Record)]) -> Result<Counts, Violation> {
+pub fn check_journal(journal: &[(Now, Record)]) -> Result<Counts, Violation> {
     check(entries(journal))
 }
 
 /// Asserts that the journal breaks `invariant`, with a message that contains `what`.
 #[track_caller]
 pub fn breaks(journal: &[(Now, Record)], invariant: Invariant, what: &str) {
-    let violation = judge(journal).expect_err("the story is broken");
+    let violation = check_journal(journal).expect_err("the story is broken");
     assert!(
         violation.invariant == invariant && violation.what.contains(what),
         "expected {invariant} {what:?}, found {violation}"

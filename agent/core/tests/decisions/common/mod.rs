@@ -285,7 +285,7 @@ impl World {
     }
 
     /// A run that was abandoned after its promotion had made the image primary, or had only started.
-    pub fn half_way(done: bool) -> Self {
+    pub fn incomplete_failover(done: bool) -> Self {
         let mut world = Self::failing_over(policy());
         let given_up = if done { Step::Deploy } else { Step::Promote };
         world.play_until(Some(given_up));

@@ -41,7 +41,7 @@ pub fn policy() -> Policy {
         self_checks: vec![SelfCheck { name: "own-api".into(), group: None, period: secs(1), timeout: secs(1) }],
         stall: secs(2),
         clock_jump: secs(2),
-        doubt: secs(1),
+        suspend_for: secs(1),
         blind_page: secs(300),
         automatic_max: 1,
         automatic_window: secs(3600),

@@ -17,7 +17,7 @@ async fn asked(more: &str) -> (Daemon, String) {
 
 fn link(daemon: &Daemon, request: &understudy_core::Request) -> String {
     let settings = config(daemon.dir.path(), "listen: { address: 127.0.0.1:0, public_url: 'https://dr.example.net' }");
-    let link = Links::of(&settings).unwrap().question(request);
+    let link = Links::of(&settings).unwrap().approval(request);
     link.strip_prefix("https://dr.example.net").unwrap().to_owned()
 }
 

@@ -9,8 +9,8 @@ use crate::text::{date_time, duration, time_of_day};
 
 /// What is asked.
 #[must_use]
-pub fn asked(question: RequestKind, sites: &SiteNames) -> String {
-    match question {
+pub fn asked(request_kind: RequestKind, sites: &SiteNames) -> String {
+    match request_kind {
         RequestKind::Failover => format!("Start the failover to {}?", to(sites)),
         RequestKind::Unfenced => format!("Fencing of {} is not confirmed. Continue anyway?", from(sites)),
     }
@@ -45,7 +45,7 @@ pub fn caches(request: &Request, sites: &SiteNames) -> Option<String> {
 /// What happens if fencing is not confirmed.
 #[must_use]
 pub fn if_unfenced(request: &Request) -> &'static str {
-    match (request.kind.plan().fence, request.question) {
+    match (request.kind.plan().fence, request.request_kind) {
         (FenceMethod::NotFenced, _) => "nothing is fenced: only the route is switched",
         (FenceMethod::Lossless, _) => "the run is cancelled",
         (FenceMethod::Mildest, RequestKind::Failover) => {
@@ -79,7 +79,7 @@ impl Consents {
         Self {
             loss: request.needs_loss_consent.then_some(request.bound_at_expiry),
             // One question, and not two: an old site that is down confirms no fence, and a clone overwrites nothing of it.
-            unfenced: request.question == RequestKind::Unfenced || request.kind.is_takeover(),
+            unfenced: request.request_kind == RequestKind::Unfenced || request.kind.is_takeover(),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use understudy_core::{Now, PairView, Request, RequestKind, Run, RunKind};
-use understudy_words::question::{Consents, accepted_loss};
+use understudy_words::approval::{Consents, accepted_loss};
 use understudy_words::text::{date_time, one_line};
 
 use super::entrance;
@@ -129,7 +129,7 @@ fn expiry(request: &Request, now: Now, reader: &Reader) -> Markup {
 fn consequences(pair: &PairView, request: &Request, reader: &Reader) -> (String, String) {
     let language = reader.language;
     let (from, to) = from_and_to(pair, language);
-    match (request.question, request.kind) {
+    match (request.request_kind, request.kind) {
         (_, RunKind::Reroute) => (language.yes_reroute(to), language.no_failover(from)),
         (RequestKind::Failover, RunKind::Takeover) => (language.yes_takeover(from, to), language.no_failover(from)),
         (RequestKind::Failover, _) => (language.yes_failover(from, to), language.no_failover(from)),

@@ -5,7 +5,7 @@ use understudy_core::{
     WitnessSays, Writes,
 };
 
-use crate::question;
+use crate::approval;
 use crate::sites::{from, role, to};
 use crate::text::date_time;
 
@@ -22,7 +22,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         Record::SelfCheckFailure { why: Some(why) } => format!("self-check failed, failover suspended: {why}"),
         Record::SelfCheckFailure { why: None } => "self-check passed again, failover possible".into(),
         Record::Signal { probe, from, to, .. } => format!("probe {probe}: {from} → {to}"),
-        Record::Witness { witness, says, .. } => format!("witness {witness} {}", says_words(*says, from)),
+        Record::Witness { witness, says, .. } => format!("witness {witness} {}", witness_words(*says, from)),
         Record::SignOfLife { what, .. } => format!("sign of life from {from}: {what}"),
         Record::Verdict { from, to, cause, .. } => format!("verdict {from} → {to}: {cause}"),
         Record::HoldDownBegan { .. } => "hold-down started".into(),
@@ -37,11 +37,11 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
             format!("gates checked at {at}: {} open, {closed} closed", gates.len() - closed)
         }
         Record::Requested { request } => {
-            let asked = question::asked(request.question, sites);
+            let asked = approval::asked(request.request_kind, sites);
             format!(
                 "approval request {}: {asked} Possible loss: {}",
                 request.id,
-                question::loss(request.bound_at_expiry, None)
+                approval::loss(request.bound_at_expiry, None)
             )
         }
         Record::Escalated { request, .. } => {
@@ -137,7 +137,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
 }
 
 /// What a witness says of `site`.
-pub fn says_words(says: WitnessSays, site: &str) -> String {
+pub fn witness_words(says: WitnessSays, site: &str) -> String {
     match says {
         WitnessSays::Absent => "does not answer".into(),
         WitnessSays::Blind => "reports that its own self-check fails".into(),

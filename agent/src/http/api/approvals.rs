@@ -23,8 +23,8 @@ use super::forms::{Fields, give};
 use super::slots::FullBody;
 use super::state::{FORGED_LINK, SharedState, State, note_bad_link};
 use super::visitor::{Browser, OptionalVisitor, html};
-use crate::http::page::{log_in, note, question};
-use crate::notices::links::{LinkTarget, QUESTIONS};
+use crate::http::page::{approval, log_in, note};
+use crate::notices::links::{APPROVALS, LinkTarget};
 
 /// The path of a link.
 pub const PATH: &str = "/questions/{pair}/{request}/{until}/{code}";
@@ -46,7 +46,7 @@ async fn show(
     let open = OpenRequest::find(&state, &browser, &view, &parts).await?;
     let answers = in_whose_name(&state, browser.peer, caller);
     browser.reader.may_answer = answers.is_some_and(|caller| caller.role >= ApiRole::Approver);
-    let page = question(&state.settings.site, open.pair, open.request, view.now, &open.path, &browser.reader);
+    let page = approval(&state.settings.site, open.pair, open.request, view.now, &open.path, &browser.reader);
     Ok(html(StatusCode::OK, page))
 }
 
@@ -90,7 +90,7 @@ impl<'v> OpenRequest<'v> {
     async fn find(state: &State, browser: &Browser, view: &'v View, parts: &[String; 4]) -> Result<Self, Response> {
         let [pair, request, until, code] = parts;
         let language = browser.reader.language;
-        let without_code = format!("{QUESTIONS}{pair}/{request}/{until}");
+        let without_code = format!("{APPROVALS}{pair}/{request}/{until}");
         let refuse = async |status, cause, (what, why): (&str, &str), back: &str| {
             note_bad_link(state, browser.peer, &without_code, cause).await;
             html(status, note(what, why, Some(back), &browser.reader))
