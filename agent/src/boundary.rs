@@ -79,7 +79,7 @@ fn of_records(bytes: &[u8]) -> Read {
     Ok(format!("{told} {reports:?} {result:?} {commands:?} {:?}", state.view(&policy, NOW)))
 }
 
-/// The order, and the records that came before it.
+/// The command, and the records that came before it.
 fn of_command(bytes: &[u8]) -> Read {
     let [command, records] = parts(bytes);
     let CommandBody { pair, command } = CommandBody::read(command)?;

@@ -54,7 +54,7 @@ fn an_error_is_reported_with_its_line_and_the_fix() {
         ),
         ("timeline:\n  - { at: 0s, steps: { recheck: done } }", "s.yaml:2:24: recheck depends on what the probes see"),
         ("timeline:\n  - { at: 0s, order: dance }", "s.yaml:2:15: unrecognized subcommand 'dance'"),
-        ("timeline:\n  - { at: 0s, order: status }", "s.yaml:2:15: \"status\" is not an order"),
+        ("timeline:\n  - { at: 0s, order: status }", "s.yaml:2:15: \"status\" is not an operator command"),
         ("timeline:\n  - { at: 0s, order: 'deny nexus-1 --reason \"no' }", "s.yaml:2:15: a quote is not closed"),
         ("timeline:\n  - { at: 0s, by: anna }", "s.yaml:2:5: `by` and `refused` need an `order`"),
         (
@@ -73,7 +73,7 @@ fn an_error_is_reported_with_its_line_and_the_fix() {
             "s.yaml:2:25: no image is called \"x\": write one of myblock/nexus",
         ),
         ("timeline:\n  - { at: 0s, wall_clock: 3s }", "s.yaml:2:15: \"3s\" has no sign"),
-        ("timeline:\n  - { at: 0s, daemon: sleeps }", "s.yaml:2:15: \"sleeps\" can not happen to the daemon"),
+        ("timeline:\n  - { at: 0s, daemon: sleeps }", "s.yaml:2:15: \"sleeps\" cannot happen to the daemon"),
     ] {
         let reported = refusal(text);
 
@@ -131,7 +131,7 @@ fn a_command_that_is_wrongly_accepted_or_refused_is_reported() {
 
     assert_eq!(reported.len(), 3, "{reported:?}");
     assert!(reported[0].starts_with("2: refused: \"not now\" / accepted: paused"), "{reported:?}");
-    assert!(reported[1].starts_with("3: the order is accepted / refused: no recovery block"), "{reported:?}");
+    assert!(reported[1].starts_with("3: the command is accepted / refused: no recovery block"), "{reported:?}");
 }
 
 #[test]

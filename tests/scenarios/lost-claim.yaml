@@ -1,5 +1,5 @@
 # velero#2519, and measured: a PVC that was copied with its bind annotation is Lost. An operator is paged at once, and the step
-# can not be skipped.
+# cannot be skipped.
 timeline:
   - { at: 0s, see: { a: down }, steps: { bound: ["breaks(PVC nexus-data is Lost)", done] } }
   - { at: 2m, order: 'approve nexus-1 --accept-unfenced "the data centre cut its power"' }

@@ -1,5 +1,5 @@
 # cloudnative-pg#5000 and others: a decision was carried out long after its reasons were gone. An unanswered question is sent
-# again, then it expires and is replaced by a new one with the current possible loss. The old one can not be answered any more.
+# again, then it expires and is replaced by a new one with the current possible loss. The old one cannot be answered any more.
 timeline:
   - { at: 0s, see: { a: down } }
   - { at: 5m, expect: { asked: failover, told: is still unanswered } }

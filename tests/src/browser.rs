@@ -1,7 +1,7 @@
 //! A real browser, driven as a user drives it: it is pointed at, typed into and looked at.
 //!
 //! In: ChromeDriver, found by `CHROMEDRIVER` or on the path (`tests/lab/parts.sh get browser`), which speaks W3C WebDriver. Out: what
-//! the page shows. It sees what users see: what is hidden can not be clicked, and a click that something covers is an error. Start
+//! the page shows. It sees what users see: what is hidden cannot be clicked, and a click that something covers is an error. Start
 //! reading at [`Browser::open`].
 
 use std::io::{Read as _, Write as _};

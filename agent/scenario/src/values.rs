@@ -225,7 +225,7 @@ pub fn parse_daemon_fault(text: &str) -> Result<DaemonFault, String> {
         ("stalls", Some(time)) => span(time).map(DaemonFault::Stalls),
         ("restarts", None) => Ok(DaemonFault::Restarts(STEP)),
         ("restarts", Some(time)) => span(time).map(DaemonFault::Restarts),
-        _ => Err(format!("{text:?} can not happen to the daemon: write stalls(5s) or restarts(10s)")),
+        _ => Err(format!("{text:?} cannot happen to the daemon: write stalls(5s) or restarts(10s)")),
     }
 }
 

@@ -163,7 +163,7 @@ pub enum Command {
     },
     #[command(flatten)]
     Change(Change),
-    /// List all failovers and all questions with their answers.
+    /// List all failovers and all approval requests with their answers.
     #[command(
         after_help = "Example:\n  understudy history --pair nexus-ddrs\n\nIt also works while the daemon is down."
     )]
@@ -203,7 +203,7 @@ pub enum Command {
     ///
     /// No daemon and no site is needed.
     ///
-    /// A scenario file lists what probes and witnesses see over time, and what you expect: verdicts, questions, failovers,
+    /// A scenario file lists what probes and witnesses see over time, and what you expect: verdicts, approval requests, failovers,
     /// pages. Days are simulated in a moment, by the code that decides in the daemon. See docs/scenarios.md.
     #[command(after_help = SCENARIOS)]
     Test {

@@ -92,7 +92,7 @@ async fn of_pair(config: &Config, pair: &Pair, sites: &SiteNames, clients: &Clie
     results
 }
 
-/// Probes what must serve already: a standby that only a route leads to, or the service that is only watched.
+/// Probes what must serve already: a standby that only a route points to, or the service that is only watched.
 async fn serves(config: &Config, pair: &Pair, sites: &SiteNames) -> Vec<CheckResult> {
     let (settings, site, what) = match pair.purpose() {
         Purpose::Route => {

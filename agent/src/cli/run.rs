@@ -117,7 +117,7 @@ fn reload_on(role: RunAs, reload: &Notify) {
 }
 
 async fn notify_ready(handle: Handle, stop: CancellationToken) {
-    // The loop answers only once it has journaled its start, which may take longer than one question waits on a slow disk.
+    // The loop answers only once it has journaled its start, which may take longer than one request waits on a slow disk.
     let begun = loop {
         match handle.alive().await {
             Err(LoopUnavailable::Hangs) => {}

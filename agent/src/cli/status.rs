@@ -100,7 +100,7 @@ mod tests {
 
         let not_well: [fn(&mut View); 9] = [
             |view| view.pairs[0].protection.state = ProtectionState::TwoWriters,
-            |view| view.pairs[0].broken = vec!["lease: it can not be written".into()],
+            |view| view.pairs[0].broken = vec!["lease: it cannot be written".into()],
             |view| {
                 let gate = GateState { gate: Gate::Readiness, open: false, value: "a file is missing".into() };
                 view.pairs[0].gates = vec![gate];

@@ -60,7 +60,7 @@ fn pair_in(name: &str, of: &str) -> Result<String, String> {
     understudy_core::RequestId::from(name).parts().map(|(pair, _)| pair.to_owned()).ok_or_else(wrong)
 }
 
-/// The orders of a command line without its first word `understudy`; `pairs` are all pairs.
+/// The commands of a command line without its first word `understudy`; `pairs` are all pairs.
 ///
 /// # Errors
 /// What is wrong with the line.
@@ -69,7 +69,7 @@ pub fn parse_commands(line: &str, pairs: &[PairName]) -> Result<Vec<(PairName, O
     let parsed = Arguments::try_parse_from(std::iter::once("understudy".to_owned()).chain(words));
     let Command::Change(change) = parsed.map_err(|error| first_line(&error.to_string()))?.command else {
         return Err(format!(
-            "{line:?} is not an order: write approve, deny, failover, drill, return, switchover, stay, reprotect, retry, skip, abandon, unblock, trust-copy, pause, resume or silence"
+            "{line:?} is not an operator command: write approve, deny, failover, drill, return, switchover, stay, reprotect, retry, skip, abandon, unblock, trust-copy, pause, resume or silence"
         ));
     };
     match meant(change)? {

@@ -15,7 +15,7 @@ use super::outcome::{Exit, Failure, progress};
 use super::text::request_page;
 use crate::http::bodies::Status;
 
-/// Time between two questions to the daemon.
+/// Time between two requests to the daemon.
 const LOOK: Duration = Duration::from_millis(300);
 
 /// A daemon that is restarted answers again long before this.

@@ -1,7 +1,7 @@
 //! The HTTP API: on a Unix socket in the state directory for this machine, on TCP for others.
 //!
 //! In: requests, the event loop's handle, the journal's files. Out: JSON, and pages for a browser. Nothing here changes anything but by an
-//! order that the core judges.
+//! command that the core decides on.
 //!
 //! | path | Unix socket | TCP with TLS | plain TCP | says |
 //! |---|---|---|---|---|
@@ -19,7 +19,7 @@
 //! | `GET /`, `/pairs/PAIR`, `/pairs/PAIR/history`, `/runs/RUN`, `/runs/RUN/file` | everybody | viewer | what to set | the [page](crate::http::page) |
 //! | `POST /pairs/PAIR/answer` | everybody | approver | - | the web UI's answer to an approval request |
 //! | `GET`, `POST /pairs/PAIR/actions/ACTION` | everybody | operator | - | confirms an action, and carries it out |
-//! | `GET /questions/…` | - | whoever has the link | what to set | one question |
+//! | `GET /questions/…` | - | whoever has the link | what to set | one approval request |
 //! | `POST /questions/…` | - | approver, or whoever has the link | - | answers that approval request |
 //! | `POST /login`, `/logout` | - | everybody | - | a session for the holder of a token |
 //!
@@ -78,7 +78,7 @@ impl Api {
     /// directory is then of a daemon that is gone.
     ///
     /// # Errors
-    /// Names the address, the file or the secret. The daemon does not start then, since nobody could answer its questions.
+    /// Names the address, the file or the secret. The daemon does not start then, since nobody could answer its approval requests.
     pub async fn bind(config: &Config) -> anyhow::Result<Self> {
         let local = Listener::local(&config.state.file)?;
         let Some(listen) = &config.listen else {

@@ -15,8 +15,8 @@ impl Language {
     /// The language of a reader: the one that the address asks for, or else the first that the browser prefers.
     #[must_use]
     pub fn of(asked: Option<&str>, accepted: Option<&str>) -> Self {
-        let filter = asked.into_iter().chain(accepted.unwrap_or_default().split(','));
-        filter.filter_map(Self::named).next().unwrap_or(Language::English)
+        let tags = asked.into_iter().chain(accepted.unwrap_or_default().split(','));
+        tags.filter_map(Self::named).next().unwrap_or(Language::English)
     }
 
     fn named(tag: &str) -> Option<Self> {

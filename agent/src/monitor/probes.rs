@@ -184,7 +184,7 @@ impl Monitor {
         self.inbox.of_monitor(self.settings.clone())
     }
 
-    /// Keeps the lease with the new clients, from the next order on: the new settings may want no lease.
+    /// Keeps the lease with the new clients, from the next command on: the new settings may want no lease.
     fn keep_lease(&mut self, id: PairId, resources: &PairResources, standby: Option<&kube::Client>) {
         if let Some((wanted, lease)) = self.leases.get_mut(id.at()) {
             wanted.send_replace(false);

@@ -53,7 +53,7 @@ impl Links {
         page_of(&self.public, pair)
     }
 
-    /// The page of one question, until it expires.
+    /// The page of one approval request, until it expires.
     #[must_use]
     pub fn approval(&self, request: &Request) -> String {
         let asked = LinkTarget {

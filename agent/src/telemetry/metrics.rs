@@ -14,8 +14,8 @@
 //! | `journal_records_total` | | records appended |
 //! | `journal_flush_seconds` | | how long flushes took (histogram) |
 //! | `notices_total` | `result` | attempts to deliver a notice, by `sent` or `failed` |
-//! | `requests_total` | `pair`, `result` | questions by `asked`, `escalated`, `approved`, `denied`, `void` |
-//! | `orders_refused_total` | `pair` | orders and answers that were refused |
+//! | `requests_total` | `pair`, `result` | approval requests by `asked`, `escalated`, `approved`, `denied`, `void` |
+//! | `orders_refused_total` | `pair` | commands and answers that were refused |
 //! | `runs_total` | `pair`, `result` | runs by `started`, `succeeded`, `stopped`, `abandoned` |
 //! | `step_duration_seconds` | `pair`, `step` | from the first try to done (histogram) |
 //! | `step_results_total` | `pair`, `step`, `result` | tries by `done`, `failed`; `stuck` for each step for which an operator had to act |

@@ -1,4 +1,4 @@
-//! What a question asks, and the commands that answer it: the same in `status` and in a notice.
+//! What an approval request asks, and the commands that answer it: the same in `status` and in a notice.
 //!
 //! In: a [`Request`]. Out: text for operators, and commands that the daemon takes as they stand. Start reading at [`approve`].
 
@@ -73,12 +73,12 @@ pub struct Consents {
 }
 
 impl Consents {
-    /// Those that the core asks for with this question.
+    /// Those that the core asks for with this approval request.
     #[must_use]
     pub fn of(request: &Request) -> Self {
         Self {
             loss: request.needs_loss_consent.then_some(request.bound_at_expiry),
-            // One question, and not two: an old site that is down confirms no fence, and a clone overwrites nothing of it.
+            // One approval request, and not two: an old site that is down confirms no fence, and a clone overwrites nothing of it.
             unfenced: request.request_kind == RequestKind::Unfenced || request.kind.is_takeover(),
         }
     }
@@ -90,7 +90,7 @@ impl Consents {
     }
 }
 
-/// A loss as an operator accepts it: what is typed, and what the order says.
+/// A loss as an operator accepts it: what is typed, and what the command says.
 #[must_use]
 pub fn accepted_loss(bound: LossBound) -> (String, u64) {
     match bound {

@@ -87,7 +87,7 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
             Ending::Abandoned { by, reason } => format!("run {run} was abandoned by {by}: {reason}"),
         },
         Record::RoleChanged { role: to, epoch, .. } => format!("{}, epoch {epoch}", role(sites, to)),
-        Record::RouteFollowed { .. } => "the route leads to the other site, and the role follows".into(),
+        Record::RouteFollowed { .. } => "the route points to the other site, and the role follows".into(),
         Record::LeaseTakenOver { epoch, .. } => format!("this daemon took over from another one, epoch {epoch}"),
         Record::FenceProven { proof, .. } => format!("the fence allows the run to continue: {}", proof_words(proof)),
         Record::PointsLost { .. } => format!("no recovery point is complete at {} any more", to(sites)),

@@ -87,7 +87,7 @@ settings! {
         /// Who gets alerts and events.
         #[serde(default)]
         pub notify: Vec<Receiver>,
-        /// A question can be answered for this long.
+        /// An approval request can be answered for this long.
         #[serde(default = "defaults::approval")]
         pub approval_ttl: Span,
         /// After a failover no automatic one for this long, and then only after `unblock`.
@@ -112,14 +112,14 @@ impl Pair {
     /// The settings of a move the other way: what is said of either site is said of the other one.
     ///
     /// # Errors
-    /// Why a route can not be led back.
+    /// Why a route cannot be switched back.
     pub fn turned(&self) -> Result<Self, String> {
         let mut pair = self.clone();
         if let Some(nexus) = &mut pair.nexus {
             std::mem::swap(&mut nexus.primary, &mut nexus.standby);
         }
         for (number, target) in pair.route.iter_mut().enumerate() {
-            target.turn().map_err(|why| format!("route {number} can not be led back: {why}"))?;
+            target.turn().map_err(|why| format!("route {number} cannot be switched back: {why}"))?;
         }
         if pair.purpose() == Purpose::Route {
             // Each site is asked the same at its own address.

@@ -378,10 +378,10 @@ impl Rehearsal {
     pub async fn route_is_at(&self, side: Side) -> anyhow::Result<()> {
         let world = &self.testbed.world;
         let active = world.balancer.active();
-        anyhow::ensure!(active == side.name(), "the load balancer leads to {active}");
+        anyhow::ensure!(active == side.name(), "the load balancer points to {active}");
         let record = world.zone.records().await.remove(&format!("{} A", world.plan.host()));
         let wanted = vec![world.site(side).nexus.address().ip().to_string()];
-        anyhow::ensure!(record == Some(wanted), "{PUBLIC_NAME} leads to {record:?}");
+        anyhow::ensure!(record == Some(wanted), "{PUBLIC_NAME} points to {record:?}");
         Ok(())
     }
 

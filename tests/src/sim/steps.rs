@@ -625,9 +625,9 @@ impl Sim<'_> {
 
     fn route(&mut self, n: u8, wakeup: Wakeup) -> Next {
         match (self.world.route[usize::from(n)], wakeup) {
-            (RouteTarget::ToB, _) => done("leads to B"),
-            (RouteTarget::Elsewhere, _) => failed(Failure::Permanent, "it leads to neither A nor B"),
-            (RouteTarget::ToA, Wakeup::Landed) => failed(Failure::Unknown, "it took the switch and leads to A"),
+            (RouteTarget::ToB, _) => done("points to B"),
+            (RouteTarget::Elsewhere, _) => failed(Failure::Permanent, "it points to neither A nor B"),
+            (RouteTarget::ToA, Wakeup::Landed) => failed(Failure::Unknown, "it took the switch and points to A"),
             (RouteTarget::ToA, _) => Next::Send(Write::Route(n)),
         }
     }

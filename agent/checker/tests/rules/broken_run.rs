@@ -146,7 +146,7 @@ fn a_sign_of_life_that_does_not_stop_the_run_breaks_s4() {
     );
 
     let beyond = after(&approved(), is_intent(Step::Promote), life());
-    assert!(check_journal(&beyond).is_ok(), "a promote can not be called back: {:?}", check_journal(&beyond));
+    assert!(check_journal(&beyond).is_ok(), "a promote cannot be called back: {:?}", check_journal(&beyond));
 }
 
 #[test]

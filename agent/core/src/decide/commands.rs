@@ -329,7 +329,7 @@ fn skip(pair: &mut PairContext<'_>, by: &str, id: &RunId, step: Step, reason: St
     match run.entry(step).map(|entry| &entry.status) {
         None => return Err(Refusal::new(format!("run {id} has no step {step}"))),
         Some(_) if !run.may_be_skipped(step) => {
-            return Err(Refusal::new(format!("{step} can not be skipped: the safety of the data depends on it")));
+            return Err(Refusal::new(format!("{step} cannot be skipped: the safety of the data depends on it")));
         }
         Some(StepStatus::Stuck { .. } | StepStatus::Waiting { .. }) => {}
         Some(_) => return Err(Refusal::new(format!("{step} is not stuck"))),
@@ -344,7 +344,7 @@ fn abandon(memory: &mut RunState, pair: &mut PairContext<'_>, by: &str, id: &Run
         return Err(Refusal::new("the run is being cancelled already; `retry` if the rollback is stuck"));
     }
     if run.running().any(|(step, ..)| step == Step::Promote) {
-        return Err(Refusal::new("a promote is under way and can not be called back: wait until it ends or is stuck"));
+        return Err(Refusal::new("a promote is under way and cannot be called back: wait until it ends or is stuck"));
     }
     let kind = run.kind;
     if !run.is_past_no_return() {

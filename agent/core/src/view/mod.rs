@@ -145,7 +145,7 @@ pub struct PairView {
     pub automatic: Vec<GateState>,
     /// What is still needed before a failover.
     pub would_flip: Vec<String>,
-    /// The open question.
+    /// The open approval request.
     pub request: Option<Request>,
     /// The run under way, or the last one.
     pub run: Option<Run>,

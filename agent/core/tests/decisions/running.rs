@@ -168,7 +168,7 @@ fn safety_steps_cannot_be_skipped_and_others_only_when_stuck() {
         Step::Verify,
     ] {
         let refused = world.command(skip(step)).expect_err("it may not be skipped").to_string();
-        assert!(refused.ends_with("can not be skipped: the safety of the data depends on it"), "{step}: {refused}");
+        assert!(refused.ends_with("cannot be skipped: the safety of the data depends on it"), "{step}: {refused}");
     }
     world.play_until(Some(Step::UndoPoint));
     assert!(world.command(skip(Step::UndoPoint)).is_err(), "it is under way");

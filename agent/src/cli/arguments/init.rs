@@ -70,7 +70,7 @@ pub struct Init {
     /// How the name is switched: dns-update, dns-endpoint, external-dns or later [default: ask; dns-update if nobody is asked].
     #[arg(long, value_name = "KIND")]
     pub route: Option<RouteKind>,
-    /// What the name leads to at the standby site: a host name, or addresses with commas between them [default: its --address].
+    /// What the name points to at the standby site: a host name, or addresses with commas between them [default: its --address].
     #[arg(long, value_name = "NAME|IP,…")]
     pub route_to: Option<Destination>,
     /// For --route external-dns: the URL of the webhook provider, as the daemon reaches it [default: port 8888 on loopback].

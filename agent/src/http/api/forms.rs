@@ -2,7 +2,7 @@
 //!
 //! | path | does |
 //! |---|---|
-//! | `POST /pairs/PAIR/answer` | approves or rejects the open approval request, by the order that the API takes |
+//! | `POST /pairs/PAIR/answer` | approves or rejects the open approval request, by the command that the API takes |
 //! | `POST /login` | begins a session for the holder of a token |
 //! | `POST /logout` | ends it |
 //!
@@ -86,7 +86,7 @@ pub async fn give(
     given.map(drop).map_err(|answer| browser.error_page(answer, back))
 }
 
-/// What the form orders, or which consent it lacks.
+/// What the form commands, or which consent it lacks.
 fn command_of(fields: &Fields, request: &Request, language: Language) -> Result<OperatorCommand, &'static str> {
     let (request_id, reason) = (request.id.clone(), fields.get("reason").to_owned());
     match fields.get("answer") {
@@ -98,7 +98,7 @@ fn command_of(fields: &Fields, request: &Request, language: Language) -> Result<
         _ => return Err(language.old_form_how()),
     }
     let asked = Consents::of(request);
-    // Offered with the first question, so that a site that is surely down needs one answer, and not two.
+    // Offered with the first approval request, so that a site that is surely down needs one answer, and not two.
     let consents = Consents { unfenced: asked.unfenced || fields.get("unfenced") == "yes", ..asked };
     if consents.reason() && reason.is_empty() {
         return Err(language.missing_reason());
@@ -151,7 +151,7 @@ pub fn see(path: &str) -> Response {
     (StatusCode::SEE_OTHER, [(LOCATION, path.to_owned())]).into_response()
 }
 
-/// Where a log-in leads to: one of our pages, whatever the form says.
+/// Where a login redirects to: one of our pages, whatever the form says.
 fn own_path(next: &str) -> &str {
     let is_plain = next.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-/".contains(&byte));
     let is_ours = ["/pairs/", "/runs/", "/reports/", APPROVALS].iter().any(|ours| next.starts_with(ours));

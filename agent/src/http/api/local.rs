@@ -25,7 +25,7 @@ fn is_foreign(headers: &HeaderMap) -> bool {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let is_browser = headers.contains_key(ORIGIN) || headers.contains_key(ACCEPT_LANGUAGE);
     let host = text(HOST).parse::<Authority>().ok();
-    // Another site may give itself a name that leads to this machine, but not one of these.
+    // Another site may give itself a name that points to this machine, but not one of these.
     let is_here = host.is_some_and(|host| matches!(host.host(), "localhost" | "127.0.0.1" | "[::1]"));
     let is_own = !headers.contains_key(ORIGIN) || text(ORIGIN) == format!("http://{}", text(HOST));
     is_browser && !(is_here && is_own)

@@ -3,7 +3,7 @@
 //! | path | says |
 //! |---|---|
 //! | `GET /` | every pair, the most urgent first |
-//! | `GET /pairs/PAIR` | one pair: question, run, sites, readiness, probes |
+//! | `GET /pairs/PAIR` | one pair: approval request, run, sites, readiness, probes |
 //! | `GET /pairs/PAIR/history` | its runs and approval requests, the newest first |
 //! | `GET /reports/PERIOD` | the report of a month or a year |
 //! | `GET /runs/RUN` | the report of a run, to be printed or kept |

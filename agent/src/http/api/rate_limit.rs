@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 /// One refusal of a kind is journaled in this time, so that nobody can fill the disk with them.
 const EVERY: Duration = Duration::from_secs(10);
 
-/// The refusals of one kind: forged tokens, or orders that a role does not allow.
+/// The refusals of one kind: forged tokens, or commands that a role does not allow.
 #[derive(Default)]
 pub struct RateLimiter(Mutex<Window>);
 

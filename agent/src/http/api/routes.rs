@@ -25,7 +25,7 @@ use crate::store::journal::{Entry, read_after};
 use crate::store::period::PeriodReport;
 use crate::store::report::Report;
 
-/// Where orders are given.
+/// Where commands are given.
 pub const COMMANDS: &str = "/v1/orders";
 /// A command is a few hundred bytes.
 const MAX_BODY_BYTES: usize = 64 * 1024;

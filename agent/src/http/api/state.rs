@@ -35,7 +35,7 @@ use crate::telemetry::metrics::Metrics;
 
 /// For so long all pages show one and the same state: many viewers cost the event loop no more than one.
 const SHARED: Duration = Duration::from_secs(1);
-/// How much of a refused order is journaled, in characters.
+/// How much of a refused command is journaled, in characters.
 const SHOWN_COMMAND: usize = 500;
 
 /// What the API needs of the daemon.
@@ -121,7 +121,7 @@ impl State {
         Ok(Status { site, version, view: Arc::unwrap_or_clone(view), progress, undelivered, exports })
     }
 
-    /// What the pages show: at most a second old, and never older than the last order.
+    /// What the pages show: at most a second old, and never older than the last command.
     pub async fn shown(&self) -> Result<Arc<Status>, ApiError> {
         // Held while the loop is asked: whoever comes meanwhile gets the same answer.
         let mut shown = self.shown.lock().await;

@@ -25,7 +25,7 @@ pub fn short(pair: &PairView, request: &Request, now: Now, reader: &Reader) -> M
     }
 }
 
-/// The page that a link to one question opens: the approval request alone.
+/// The page that a link to one approval request opens: the approval request alone.
 ///
 /// - `path`: that of the link, which also takes the answer.
 #[must_use]

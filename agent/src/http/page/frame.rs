@@ -45,7 +45,7 @@ pub struct Reader {
     pub has_chosen: bool,
     /// The name in the journal; none = unknown.
     pub name: Option<String>,
-    /// Whether the reader may answer questions.
+    /// Whether the reader may answer approval requests.
     pub may_answer: bool,
     /// Whether the reader has the role operator.
     pub may_operate: bool,

@@ -2,7 +2,7 @@
 //!
 //! In: a pair's settings. Out: what is wrong, with its remedy. Nothing is run. Start reading at [`faults`].
 //!
-//! Without a program of the fence a failover goes on, with an unconfirmed fence and another question; without the others not.
+//! Without a program of the fence a failover goes on, with an unconfirmed fence and another approval request; without the others not.
 
 use std::ffi::OsStr;
 use std::fs::File;

@@ -101,7 +101,7 @@ pub struct RunSummary {
     pub kind: RunKind,
     /// Who started it.
     pub authority: Authority,
-    /// The person who approved or ordered it.
+    /// The person who approved or started it.
     pub approver: Option<String>,
     /// Its start.
     pub at_wall_ms: i64,

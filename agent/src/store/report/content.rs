@@ -31,7 +31,7 @@ pub struct Report {
     pub warnings: Vec<String>,
     /// On whose authority.
     pub authority: Authority,
-    /// The person who approved or ordered it.
+    /// The person who approved or started it.
     pub approver: Option<String>,
     /// Targets and results of a failover or a drill.
     pub targets: Option<Results>,
@@ -142,7 +142,7 @@ pub struct Loss {
 /// An answer to an approval request.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 pub struct Answered {
-    /// Which question.
+    /// Which approval request.
     pub request: RequestId,
     /// Who.
     pub by: String,

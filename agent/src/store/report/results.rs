@@ -98,7 +98,7 @@ fn served_at(run: &Run) -> Option<Now> {
     last.or_else(|| done(&run.entry(Step::Report)?.status))
 }
 
-/// The person who approved or ordered a run.
+/// The person who approved or started a run.
 #[must_use]
 pub fn approver(authority: &Authority) -> Option<String> {
     match authority {

@@ -73,7 +73,7 @@ pub fn line(record: &Record, sites: &SiteNames) {
         Record::RoleChanged { role: to, epoch, .. } => {
             warn!(pair, to = role_name(to), epoch, "role changed: {}", role(sites, to))
         }
-        Record::RouteFollowed { .. } => info!(pair, "the route leads to the other site"),
+        Record::RouteFollowed { .. } => info!(pair, "the route points to the other site"),
         Record::LeaseTakenOver { epoch, .. } => warn!(pair, epoch, "this daemon took over from another one"),
         Record::FenceProven { run, proof, .. } => {
             warn!(pair, %run, cause = proof_words(proof), "the fence allows the run to continue")

@@ -81,6 +81,6 @@ fn write_key(directory: &std::path::Path, text: &str) -> anyhow::Result<PathBuf>
 async fn routes_to(zone: &Zone, site: &Port) -> anyhow::Result<()> {
     let record = zone.records().await.remove(&format!("{NAME} A"));
     let wanted = vec![site.address().ip().to_string()];
-    ensure!(record.as_ref() == Some(&wanted), "{NAME} leads to {record:?}, not to {wanted:?}");
+    ensure!(record.as_ref() == Some(&wanted), "{NAME} points to {record:?}, not to {wanted:?}");
     Ok(())
 }
