@@ -81,7 +81,7 @@ pub fn permit() -> Permit {
 /// The context of `step` of a pair whose settings are `pair`, with `gate`.
 pub fn context(pair: Pair, step: Step, gate: &Arc<Gate>) -> Context {
     let bound = Some(LossBound::AtMost(65_000));
-    let input = StepInput { epoch: 7, bound, ..support::input("nexus-7-failover", step) };
+    let input = StepInput { epoch: 7, bound, ..support::step_input("nexus-7-failover", step) };
     support::context(input, pair, gate.clone())
 }
 

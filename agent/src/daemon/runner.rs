@@ -189,7 +189,7 @@ impl Runner {
 
 /// The one step that is about the journal, and not about a site.
 async fn reported(ctx: &Context) -> StepResult {
-    let (state, pair, run) = (ctx.state.clone(), PairName::from(ctx.pair.name.as_str()), ctx.order.run.clone());
+    let (state, pair, run) = (ctx.state.clone(), PairName::from(ctx.pair.name.as_str()), ctx.input.run.clone());
     let written = tokio::task::spawn_blocking(move || report::file::write(&state, &pair, &run, clock::now())).await;
     match written {
         Ok(Ok(path)) => StepResult::Done { detail: path.display().to_string(), finding: Finding::Nothing },
