@@ -30,7 +30,7 @@ fn observe_cancels_a_run_of_any_kind_and_only_undo_steps_follow() {
 
         assert_eq!(ending(&world), Some(Ending::Stopped { why: "mode is observe".into() }), "{command:?}");
         let undoes = |step| world.run_state().plan().rows.iter().any(|row| row.undone_by == Some(step));
-        assert!(world.inputs().iter().all(|sent| undoes(sent.step)), "{input:?}: {:?}", world.inputs());
+        assert!(world.inputs().iter().all(|sent| undoes(sent.step)), "{command:?}: {:?}", world.inputs());
     }
 }
 
