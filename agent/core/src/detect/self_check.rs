@@ -151,7 +151,11 @@ impl SelfCheckState {
                 match self.failing(policy) {
                     Some(n) => format!("self-check {} is {}", name(n), self.signals[n].state),
                     None => {
-                        format!("self-check {} has been Up for less than {} s", name(first), policy.doubt.as_secs())
+                        format!(
+                            "self-check {} has been Up for less than {} s",
+                            name(first),
+                            policy.suspend_for.as_secs()
+                        )
                     }
                 }
             }

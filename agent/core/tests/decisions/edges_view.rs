@@ -91,7 +91,7 @@ fn a_failed_self_check_and_a_flapping_signal_are_named() {
 
 #[test]
 fn a_self_check_that_has_just_recovered_is_said_to_need_more_time() {
-    let mut world = World::healthy(Policy { doubt: secs(5), ..policy() });
+    let mut world = World::healthy(Policy { suspend_for: secs(5), ..policy() });
     world.fit = DOWN;
     world.second();
 
