@@ -570,17 +570,16 @@ scenario_forced() {
 
 # The daemon and its promote are killed together. The run resumes by itself, or an operator finishes it.
 scenario_interrupted() {
-  local turn since=$from_record
+  local turn
   users_write
   on_disk_at_b
   outage send_signal KILL a
   kill_the_promote 1
   for turn in 1 2 3; do
-    soon 300 "the run ends or is stuck" eval '[ -n "$(records ".record == \"run_ended\" or .record == \"stuck\"" "$since")" ]'
+    soon 300 "the run ends or is stuck" seen '.run | .phase.phase == "ended" or any(.steps[]; .status.state == "stuck")'
     ! silent ended_well || break
     expect_not "it is stuck after the promote" has_promoted
     [ $turn != 2 ] || silent rbd_at b mirror image promote --force "rbd/$image" || true
-    since=$(newest)
     expect "an operator retries" understudy_ retry "$(running)"
   done
   moved_to_b resumed
@@ -594,7 +593,7 @@ scenario_halfway() {
   announce "a hangs"; send_signal STOP a
   expect "the copy was not over" copy_under_way
   kill_the_promote 2.5
-  soon 300 "the run is stuck at the promote" recorded '.record == "stuck" and .step == "promote"'
+  soon 300 "the run is stuck at the promote" seen 'any(.run.steps[]; .step == "promote" and .status.state == "stuck")'
   expect_not "the promote counts as done" has_promoted
   never 15 "another promote, or a deploy" '.record == "intent" and (.step == "promote" or .step == "deploy")'
   expect "the route still points to a" routes_to a
