@@ -8,6 +8,7 @@ pub(crate) mod read;
 pub mod state_file;
 pub(crate) mod under_lease;
 
+use std::borrow::Borrow;
 use std::ops::{Deref, DerefMut};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -109,6 +110,12 @@ impl Deref for Context {
 impl DerefMut for Context {
     fn deref_mut(&mut self) -> &mut ReadContext {
         &mut self.read
+    }
+}
+
+impl Borrow<ReadContext> for Context {
+    fn borrow(&self) -> &ReadContext {
+        &self.read
     }
 }
 

@@ -16,7 +16,6 @@
 
 pub(crate) mod carry;
 pub(crate) mod copy_back;
-mod dry_run;
 pub(crate) mod hand_over;
 pub(crate) mod home;
 mod ledger;

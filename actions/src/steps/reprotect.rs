@@ -91,15 +91,15 @@ pub(crate) async fn claim_and_volume(
     Ok((claim, volume))
 }
 
-/// The image of Nexus at a site; `None` if it has no volume there.
+/// The image of Nexus at a site, in the pool of `images`; `None` if it has no volume there.
 pub(crate) async fn image_at(
-    ctx: &Context,
+    images: &[ImageName],
     client: &kube::Client,
     bundle: &Bundle,
 ) -> Result<Option<ImageName>, StepError> {
     let (_, Some((at, volume))) = claim_and_volume(client, bundle).await? else { return Ok(None) };
     let name = image_of(&json!(volume)).ok_or_else(|| StepError::permanent(format!("{at} names no image of Ceph")))?;
-    let pool = ctx.input.images.first().map_or("rbd", pool_of);
+    let pool = images.first().map_or("rbd", pool_of);
     Ok(Some(format!("{pool}/{name}").into()))
 }
 

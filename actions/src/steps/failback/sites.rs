@@ -1,5 +1,6 @@
 //! The two ends of a return, and what differs between their images. Start reading at [`ReturnSites::of`].
 
+use std::borrow::Borrow;
 use std::time::Duration;
 
 use understudy_clients::rbd_diff::{Extent, total, union};
@@ -10,13 +11,13 @@ use crate::rbd::snapshots;
 use crate::steps::fence::workload::site_of;
 use crate::steps::on_clone::CloneRef;
 use crate::steps::switchover::side::Side;
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
-pub(super) struct ReturnSites {
+pub(super) struct ReturnSites<C = Context> {
     /// The site that serves from the clone.
-    pub here: Side,
+    pub here: Side<C>,
     /// The old site.
-    pub there: Side,
+    pub there: Side<C>,
     pub clone: ImageName,
     /// The image of the old site. Its copy here has the same name.
     pub image: ImageName,
@@ -33,19 +34,20 @@ pub(super) struct Difference {
     pub is_everything: Option<String>,
 }
 
-impl ReturnSites {
-    /// The sites of a run whose `survey` is done.
-    pub async fn of(ctx: &Context) -> Result<Self, StepError> {
-        Self::with(ctx, &CloneRef::of(ctx)?).await
-    }
-
-    pub async fn with(ctx: &Context, clone: &CloneRef) -> Result<Self, StepError> {
-        let ((here, there), clone) = (Side::both(ctx)?, clone.image()?.clone());
-        let [image] = &ctx.input.images[..] else {
+impl<C: Borrow<ReadContext>> ReturnSites<C> {
+    /// `noted` is the recovery point that the journal names, for a clone that does not show its own.
+    pub async fn new(
+        (here, there): (Side<C>, Side<C>),
+        clone: &CloneRef,
+        images: &[ImageName],
+        noted: Option<RecoveryPoint>,
+    ) -> Result<Self, StepError> {
+        let clone = clone.image()?.clone();
+        let [image] = images else {
             return Err(StepError::permanent("only a pair with one image returns from a clone"));
         };
         let base = snapshots::names(&here.cli(), &clone).await?.iter().find_map(|name| snapshots::point_of_base(name));
-        Ok(Self { here, there, clone, image: image.clone(), point: base.or_else(|| CloneRef::noted_point(ctx)) })
+        Ok(Self { here, there, clone, image: image.clone(), point: base.or(noted) })
     }
 
     /// The difference between the two images as they are, or as they are in these snapshots.
@@ -76,6 +78,17 @@ impl ReturnSites {
             extents.extend(remote.changed(&image, None).await?);
         }
         Ok(Difference { extents: union(extents, 0, info.size), written_there, is_everything })
+    }
+}
+
+impl ReturnSites {
+    /// The sites of a run whose `survey` is done.
+    pub async fn of(ctx: &Context) -> Result<Self, StepError> {
+        Self::with(ctx, &CloneRef::of(ctx)?).await
+    }
+
+    pub async fn with(ctx: &Context, clone: &CloneRef) -> Result<Self, StepError> {
+        Self::new(Side::both(ctx)?, clone, &ctx.input.images, CloneRef::noted_point(ctx)).await
     }
 
     /// Refuses if anything at the old site may have its image mounted.

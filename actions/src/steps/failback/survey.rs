@@ -1,21 +1,22 @@
 //! Step `survey` of a return, and `return --dry-run`: finds the clone, and checks all that can be checked before Nexus at the old site is
 //! stopped. It changes nothing at either site. Start reading at [`run`].
 
+use std::borrow::Borrow;
+
 use k8s_openapi::api::core::v1::Pod;
 use understudy_clients::nexus::ReadOnly;
 use understudy_clients::rbd::blocks::SCAN_WITHIN;
 use understudy_clients::rbd::{self, beside};
 use understudy_clients::rbd_diff::{Diff, total};
-use understudy_core::WAITS;
+use understudy_core::{ImageName, WAITS};
 
-use super::dry_run;
 use super::sites::{Difference, ReturnSites, size};
 use crate::k8s::pods;
 use crate::nexus::api_of;
 use crate::nexus::read_only;
 use crate::steps::fence::stop::refuse_owned_claims;
 use crate::steps::fence::workload::copy_path;
-use crate::steps::on_clone::{CloneRef, serving};
+use crate::steps::on_clone::serving;
 use crate::steps::reprotect::image_at;
 use crate::steps::switchover::service;
 use crate::steps::switchover::side::Side;
@@ -25,8 +26,6 @@ use crate::{Context, ReadContext, StepDone, StepError};
 const BESIDE_START: i64 = 20;
 
 struct Survey {
-    clone: CloneRef,
-    sites: ReturnSites,
     difference: Difference,
     /// What is known of the free space.
     room: String,
@@ -40,7 +39,11 @@ struct Survey {
 /// [`StepError::Permanent`] with what an operator has to do first.
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     ctx.gate.note(WAITS, SCAN_WITHIN.as_secs().to_string()).await?;
-    let Survey { clone, sites, difference, room, interruption } = survey(ctx).await?;
+    ctx.turned()?;
+    let clone = serving::find(ctx).await?;
+    let sites = ReturnSites::with(ctx, &clone).await?;
+    ctx.gate.progress("reading what has changed at both sites".into());
+    let Survey { difference, room, interruption } = survey(ctx, &sites).await?;
     let empty = sites.there.cli().write(&sites.image, Diff::default());
     ctx.gate.permit().await?;
     // An empty diff changes nothing.
@@ -59,8 +62,13 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
 /// # Errors
 /// Why a return is not possible.
 pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
-    let ctx = dry_run::context(ctx);
-    let Survey { sites, difference, room, interruption, .. } = survey(&ctx).await?;
+    ctx.pair.turned().map_err(StepError::permanent)?;
+    let images: Vec<ImageName> =
+        ctx.pair.storage.rbd().iter().flat_map(|rbd| &rbd.images).map(|image| image.as_str().into()).collect();
+    let clone = serving::by_claim(&ctx, &images).await?;
+    serving::confirm_writable(&ctx).await?;
+    let sites = ReturnSites::new(Side::local_and_remote(ctx.clone(), ctx.swapped())?, &clone, &images, None).await?;
+    let Survey { difference, room, interruption } = survey(&ctx, &sites).await?;
     let (here, there, ReturnSites { clone, image, .. }) = (sites.here.name(), sites.there.name(), &sites);
     Ok(vec![
         format!("1. Uploads that only {there} has are copied to {here}. Those that cannot be copied are listed."),
@@ -75,19 +83,15 @@ pub async fn preview(ctx: ReadContext) -> Result<Vec<String>, StepError> {
     ])
 }
 
-async fn survey(ctx: &Context) -> Result<Survey, StepError> {
-    ctx.turned()?;
-    let clone = serving::find(ctx).await?;
-    let sites = ReturnSites::with(ctx, &clone).await?;
-    refuse_other_image(ctx, &sites).await?;
+async fn survey<C: Borrow<ReadContext>>(ctx: &ReadContext, sites: &ReturnSites<C>) -> Result<Survey, StepError> {
+    refuse_other_image(ctx, sites).await?;
     refuse_owned_claims(ctx).await?;
     service::may_stop(&sites.there).await?;
-    ctx.gate.progress("reading what has changed at both sites".into());
     let difference = sites.difference(None, None).await?;
-    let bytes = total(&difference.extents);
-    let room = [room(&sites.there, &sites, bytes).await?, room(&sites.here, &sites, bytes).await?].join(", ");
-    let interruption = interruption(ctx, &sites).await?;
-    Ok(Survey { clone, sites, difference, room, interruption })
+    let (image, bytes) = (&sites.image, total(&difference.extents));
+    let room = [room(&sites.there, image, bytes).await?, room(&sites.here, image, bytes).await?].join(", ");
+    let interruption = interruption(ctx, sites.there.read()).await?;
+    Ok(Survey { difference, room, interruption })
 }
 
 fn amount(difference: &Difference) -> String {
@@ -99,9 +103,9 @@ fn amount(difference: &Difference) -> String {
 }
 
 /// Nexus at the old site must start on the image that is overwritten, and that image must be mirrored to this site.
-async fn refuse_other_image(ctx: &Context, sites: &ReturnSites) -> Result<(), StepError> {
+async fn refuse_other_image(ctx: &ReadContext, sites: &ReturnSites<impl Borrow<ReadContext>>) -> Result<(), StepError> {
     let (image, there) = (&sites.image, sites.there.name());
-    let why = match image_at(ctx, ctx.primary()?, &ctx.bundle()?).await? {
+    let why = match image_at(std::slice::from_ref(image), ctx.primary()?, &ctx.bundle()?).await? {
         None => format!("Nexus has no volume at {there}"),
         Some(used) if used != *image => format!("Nexus at {there} uses {used}, and no longer {image}"),
         Some(_) => {
@@ -125,11 +129,12 @@ async fn refuse_other_image(ctx: &Context, sites: &ReturnSites) -> Result<(), St
 }
 
 /// Both pools keep the old content beside the new one, because of the kept snapshot.
-async fn room(side: &Side, sites: &ReturnSites, bytes: u64) -> Result<String, StepError> {
-    let (site, own) = (side.name(), side.ctx.pair.storage.rbd().filter(|_| side.is_local).map(|rbd| rbd.ceph.clone()));
+async fn room(side: &Side<impl Borrow<ReadContext>>, image: &ImageName, bytes: u64) -> Result<String, StepError> {
+    let (site, own) =
+        (side.name(), side.read().pair.storage.rbd().filter(|_| side.is_local).map(|rbd| rbd.ceph.clone()));
     let ceph = own.or_else(|| beside(&side.rbd, "ceph")).unwrap_or_default();
-    let data_pool = side.cli().info(&sites.image).await?.data_pool;
-    let in_pool = data_pool.map_or(sites.image.clone(), |pool| format!("{pool}/data").into());
+    let data_pool = side.cli().info(image).await?.data_pool;
+    let in_pool = data_pool.map_or(image.clone(), |pool| format!("{pool}/data").into());
     match side.cli().with_ceph(&ceph).room(&in_pool).await {
         Ok(free) if free < bytes => Err(StepError::permanent(format!(
             "the pool at {site} has {} free, and the return needs {}: free space there",
@@ -142,7 +147,7 @@ async fn room(side: &Side, sites: &ReturnSites, bytes: u64) -> Result<String, St
 }
 
 /// Nexus needs about as long to start at the old site as it did here.
-async fn interruption(ctx: &Context, sites: &ReturnSites) -> Result<String, StepError> {
+async fn interruption(ctx: &ReadContext, there: &ReadContext) -> Result<String, StepError> {
     let (nexus, bundle) = (ctx.nexus()?, ctx.bundle()?);
     let all = pods::list(ctx.standby()?, &bundle.namespace).await?;
     let pod = bundle.pods(&all).next();
@@ -154,7 +159,7 @@ async fn interruption(ctx: &Context, sites: &ReturnSites) -> Result<String, Step
     if matches!(read_only::state(&api).await, Ok(ReadOnly::Frozen { .. } | ReadOnly::Off | ReadOnly::ByTask)) {
         return Ok(format!("uploads are refused for {}, and downloads continue", about(0)));
     }
-    refuse_owned_claims(&sites.there.ctx).await?;
+    refuse_owned_claims(there).await?;
     let grace = pod.and_then(|pod| pod.spec.as_ref()?.termination_grace_period_seconds).unwrap_or_default();
     Ok(format!("Nexus is unavailable for {}, because it cannot be made read-only", about(grace)))
 }

@@ -13,13 +13,24 @@ use crate::manifests::ceph_csi::image_of;
 use crate::nexus::api_of;
 use crate::nexus::read_only::FROZEN;
 use crate::steps::reprotect::claim_and_volume;
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
 /// The clone that the claim of Nexus at this site is bound to.
 ///
 /// # Errors
 /// [`StepError::Permanent`] if there is none, or nothing shows that it is the one that serves users.
 pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
+    let clone = by_claim(ctx, &ctx.input.images).await?;
+    let is_known = CloneRef::noted(ctx).is_some_and(|noted| noted.image == clone.image)
+        || ctx.noted_by(Step::HandOver, FROZEN).is_some();
+    if !is_known {
+        confirm_writable(ctx).await?;
+    }
+    Ok(clone)
+}
+
+/// Like [`find`], without evidence that the clone's data is current. It is in the pool of `images`.
+pub(crate) async fn by_claim(ctx: &ReadContext, images: &[ImageName]) -> Result<CloneRef, StepError> {
     let (client, bundle, here) = (ctx.standby()?, ctx.bundle()?, ctx.standby_site());
     let refusal = |why: &str| StepError::permanent(format!("the service does not run on a clone at {here}: {why}"));
     let (Some((_, claim)), Some((at, volume))) = claim_and_volume(client, &bundle).await? else {
@@ -27,7 +38,7 @@ pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
     };
     let (run, volume) = (run_of(&claim).ok_or_else(|| refusal("understudy did not make its claim"))?, json!(volume));
     let name = image_of(&volume).ok_or_else(|| refusal("its volume names no image of Ceph"))?;
-    let image: ImageName = format!("{}/{name}", ctx.input.images.first().map_or("rbd", pool_of)).into();
+    let image: ImageName = format!("{}/{name}", images.first().map_or("rbd", pool_of)).into();
     let info = cli(ctx)?.info(&image).await?;
     if !info.is_clone || info.mirroring.is_some() {
         return Err(refusal(&format!("{image} is an ordinary image")));
@@ -44,12 +55,12 @@ pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
     if policy.get().await?.is_some() {
         return Err(refusal(&format!("run {run} has prepared one, which is still isolated and has never served")));
     }
-    // The clone of a return that has succeeded is left read-only or stopped, and its data is old.
-    let is_known = CloneRef::noted(ctx).is_some_and(|noted| noted.image == clone.image)
-        || ctx.noted_by(Step::HandOver, FROZEN).is_some();
-    if is_known {
-        return Ok(clone);
-    }
+    Ok(clone)
+}
+
+/// The clone of a return that has succeeded is left read-only or stopped, and its data is old.
+pub(crate) async fn confirm_writable(ctx: &ReadContext) -> Result<(), StepError> {
+    let here = ctx.standby_site();
     let nexus = ctx.nexus()?;
     if !matches!(api_of(&nexus.standby, nexus).await?.writable().await, Ok(Writable::Yes)) {
         return Err(StepError::permanent(format!(
@@ -57,5 +68,5 @@ pub(crate) async fn find(ctx: &Context) -> Result<CloneRef, StepError> {
              its read-only mode"
         )));
     }
-    Ok(clone)
+    Ok(())
 }

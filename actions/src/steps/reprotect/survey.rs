@@ -16,7 +16,7 @@ use crate::{Context, StepDone, StepError};
 pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
     let (bundle, local) = (ctx.bundle()?, Cli::of(storage(ctx)?));
     let (site, elsewhere) = (ctx.standby_site(), ctx.active_site());
-    let there = image_at(ctx, ctx.primary()?, &bundle).await?.ok_or_else(|| {
+    let there = image_at(&ctx.input.images, ctx.primary()?, &bundle).await?.ok_or_else(|| {
         StepError::permanent(format!(
             "no volume of Nexus was found at {elsewhere}: is that the site that serves users?"
         ))
@@ -32,7 +32,7 @@ pub(crate) async fn run(ctx: &Context) -> Result<StepDone, StepError> {
             "{there} at {elsewhere} is a copy itself, so that there is nothing to copy"
         )));
     }
-    let here = match image_at(ctx, ctx.standby()?, &bundle).await? {
+    let here = match image_at(&ctx.input.images, ctx.standby()?, &bundle).await? {
         Some(image) if exists(&local, &image).await? => Some(image),
         // Even without a claim, a mirrored image of the same name may still exist.
         _ if exists(&local, &there).await? => Some(there.clone()),

@@ -1,5 +1,6 @@
 //! Stops Nexus at either site by deleting its resource, and starts it again from the copy that was kept. Start reading at [`keep`].
 
+use std::borrow::Borrow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,6 @@ use tokio::time::Instant;
 use understudy_config::Span;
 
 use super::side::Side;
-use crate::StepError;
 use crate::context::state_file::{load, save};
 use crate::k8s::call::send_once;
 use crate::k8s::object::{Object, written};
@@ -20,6 +20,7 @@ use crate::steps::fence::workload;
 use crate::steps::fence::workload::site::Site;
 use crate::steps::storage::promote_attempt::as_file_name;
 use crate::steps::workload::deploy;
+use crate::{ReadContext, StepError};
 
 /// Saves the resource, once the API server has shown that we may apply it again.
 pub(crate) async fn keep(side: &Side) -> Result<(), StepError> {
@@ -93,7 +94,7 @@ pub(super) async fn is_absent(side: &Side) -> Result<(), StepError> {
 }
 
 /// Refuses unless the account may delete the resource.
-pub(crate) async fn may_stop(side: &Side) -> Result<(), StepError> {
+pub(crate) async fn may_stop(side: &Side<impl Borrow<ReadContext>>) -> Result<(), StepError> {
     let ((_, nexus), at) = (resource(side).await?, side.name());
     match send_once(nexus.api.delete(&nexus.name, &DeleteParams::default().dry_run())).await {
         Err(fault) if fault.code() != Some(404) => {
@@ -130,9 +131,9 @@ pub(crate) async fn start(side: &Side) -> Result<String, StepError> {
     Ok(format!("{nexus} at {} is ready", side.name()))
 }
 
-async fn resource(side: &Side) -> Result<(CustomResource, Object), StepError> {
-    let resource = deploy::load(&side.ctx, Some(&side.ctx.bundle()?))?;
-    let at = resource.at(side.ctx.standby()?).await?;
+async fn resource(side: &Side<impl Borrow<ReadContext>>) -> Result<(CustomResource, Object), StepError> {
+    let resource = deploy::load(side.read(), Some(&side.read().bundle()?))?;
+    let at = resource.at(side.read().standby()?).await?;
     Ok((resource, at))
 }
 

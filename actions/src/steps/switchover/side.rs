@@ -1,12 +1,13 @@
 //! One site of a planned move: its API server, its Ceph, and how a step waits for it.
 
+use std::borrow::Borrow;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use understudy_clients::rbd::Cli;
 use understudy_core::Failure;
 
-use crate::{Context, StepError};
+use crate::{Context, ReadContext, StepError};
 
 /// Between two reads. Ceph has no watch for the state of a copy.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -14,37 +15,53 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// rbd-mirror looks for work every 30 s, and its status is as old again.
 const STALLED: Duration = Duration::from_secs(120);
 
-pub(crate) struct Side {
+/// A `Side<ReadContext>` can only read.
+pub(crate) struct Side<C = Context> {
     /// The context with this site as the standby site.
-    pub ctx: Context,
+    pub ctx: C,
     /// Whether the daemon runs here.
     pub is_local: bool,
     pub rbd: Vec<String>,
     timeout: Duration,
 }
 
-impl Side {
-    /// The site that the service leaves, and its destination.
-    pub fn both(ctx: &Context) -> Result<(Side, Side), StepError> {
-        let (Some(own), Some(other), Some(_)) = (ctx.pair.storage.rbd(), ctx.pair.rbd_to_read_active(), &ctx.primary)
+impl<C: Borrow<ReadContext>> Side<C> {
+    /// The daemon's site and the other one. `swapped` is `own` with its sites exchanged.
+    pub fn local_and_remote(own: C, swapped: C) -> Result<(Self, Self), StepError> {
+        let ctx: &ReadContext = own.borrow();
+        let (Some(storage), Some(other), Some(_)) =
+            (ctx.pair.storage.rbd(), ctx.pair.rbd_to_read_active(), &ctx.primary)
         else {
             let site = ctx.active_site();
             return Err(StepError::permanent(format!(
                 "the settings lack the cluster or the Ceph of {site}: add clusters.primary and fence.demote"
             )));
         };
-        let timeout = own.timeout.0;
-        let local = Side { ctx: ctx.clone(), is_local: true, rbd: own.rbd.clone(), timeout };
-        let remote = Side { ctx: ctx.with_sites_swapped(), is_local: false, rbd: other, timeout };
-        Ok(if ctx.input.kind.is_return() { (local, remote) } else { (remote, local) })
+        let (rbd, timeout) = (storage.rbd.clone(), storage.timeout.0);
+        Ok((
+            Side { ctx: own, is_local: true, rbd, timeout },
+            Side { ctx: swapped, is_local: false, rbd: other, timeout },
+        ))
+    }
+
+    pub fn read(&self) -> &ReadContext {
+        self.ctx.borrow()
     }
 
     pub fn name(&self) -> &str {
-        self.ctx.standby_site()
+        self.read().standby_site()
     }
 
     pub fn cli(&self) -> Cli<'_> {
         Cli::of_rbd(&self.rbd, self.timeout)
+    }
+}
+
+impl Side {
+    /// The site that the service leaves, and its destination.
+    pub fn both(ctx: &Context) -> Result<(Side, Side), StepError> {
+        let (local, remote) = Side::local_and_remote(ctx.clone(), ctx.with_sites_swapped())?;
+        Ok(if ctx.input.kind.is_return() { (local, remote) } else { (remote, local) })
     }
 
     /// Waits until `left` returns `None`. It fails if the text that `left` returns stops changing.
