@@ -9,7 +9,7 @@ mod calls;
 mod chat;
 mod mail;
 mod message;
-mod pagerduty;
+mod pager;
 mod text;
 
 use std::time::Duration;
@@ -20,10 +20,9 @@ use understudy_clients::text::brief;
 use understudy_config::{ChatRoom, Heartbeat, Notify, Program, proxy_of_environment};
 use url::Url;
 
-use self::answers::MINUTE;
 use self::calls::Call;
 pub use self::message::{AlertState, Message};
-pub use self::pagerduty::incident;
+pub use self::pager::api::incident;
 use crate::hook::webhook::WebhookError;
 use crate::hook::{self, ProgramError};
 
@@ -105,7 +104,7 @@ pub fn name(to: &Notify) -> String {
         Notify::Chat(service, room) => {
             calls::address(service.key(), room).map_or_else(|_| service.key().to_owned(), |url| shown(&url))
         }
-        Notify::Pagerduty(service) => shown(&service.url),
+        Notify::Pager(_, pager) => shown(&pager.url),
         Notify::Command(Program(hook)) => format!("program {}", hook.command.first().map_or("(none)", String::as_str)),
     }
 }
@@ -115,7 +114,7 @@ pub fn name(to: &Notify) -> String {
 pub fn rate_limits(to: &Notify) -> &'static [(usize, Duration)] {
     match to {
         Notify::Chat(service, _) => chat::api(*service).rate_limits,
-        Notify::Pagerduty(_) => &[(120, MINUTE)],
+        Notify::Pager(service, _) => pager::api(*service).rate_limits,
         Notify::Webhook(_) | Notify::Alertmanager(_) | Notify::Command(_) => &[],
     }
 }

@@ -11,12 +11,12 @@ use base64::engine::general_purpose::STANDARD;
 use secrecy::ExposeSecret;
 use serde_json::Value;
 use understudy_clients::http::shown;
-use understudy_config::{Alertmanager, ChatRoom, ChatService, Notify, Pagerduty, Webhook};
+use understudy_config::{Alertmanager, ChatRoom, ChatService, Notify, Pager, PagerService, Webhook};
 use url::Url;
 
 use super::answers::{Rejection, ResponseFormat, asks_for_fewer};
 use super::message::Message;
-use super::{alertmanager, chat, pagerduty};
+use super::{alertmanager, chat, pager};
 use crate::hook::webhook::{self, WebhookError};
 
 /// The path of Alertmanager's alerts API.
@@ -50,7 +50,7 @@ impl Call {
             }
             Notify::Alertmanager(to) => vec![to_alertmanager(to, words)?],
             Notify::Chat(service, room) => vec![to_room(*service, room, words)?],
-            Notify::Pagerduty(service) => to_pagerduty(service, words)?,
+            Notify::Pager(service, account) => to_pager(*service, account, words)?,
             Notify::Command(_) => Vec::new(),
         })
     }
@@ -166,18 +166,16 @@ fn to_room(service: ChatService, room: &ChatRoom, words: &Message) -> Result<Cal
     Ok(Call { hook, body: Some(body), response_format: api.response_format })
 }
 
-fn to_pagerduty(service: &Pagerduty, words: &Message) -> Result<Vec<Call>, WebhookError> {
-    let key = service.key.read().map_err(|source| unusable("pagerduty", source))?;
-    let hook = Webhook {
-        ca: service.ca.clone(),
-        proxy: service.proxy.clone(),
+fn to_pager(service: PagerService, account: &Pager, words: &Message) -> Result<Vec<Call>, WebhookError> {
+    let key = account.key.read().map_err(|source| unusable(service.key(), source))?;
+    let post = Webhook {
+        ca: account.ca.clone(),
+        proxy: account.proxy.clone(),
         // Listed so that it is masked if a response repeats it.
-        secrets: BTreeMap::from([("key".to_owned(), service.key.clone())]),
-        ..post_to(service.url.clone())
+        secrets: BTreeMap::from([("key".to_owned(), account.key.clone())]),
+        ..post_to(account.url.clone())
     };
-    let events = pagerduty::events(words, key.expose_secret());
-    Ok(events
-        .into_iter()
-        .map(|event| Call { hook: hook.clone(), body: Some(event), response_format: ResponseFormat::Status })
-        .collect())
+    let calls = (pager::api(service).calls)(words, key.expose_secret(), &post);
+    let call = |(hook, body)| Call { hook, body: Some(body), response_format: ResponseFormat::Status };
+    Ok(calls.into_iter().map(call).collect())
 }

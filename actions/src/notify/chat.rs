@@ -1,23 +1,19 @@
-//! Chat services, one file for each. `slack.rs` is a short one to copy.
+//! Chat services, one file for each row of `config/src/settings/services.rs`. `slack.rs` is a short one to copy.
 
 mod api;
-mod dingtalk;
-mod feishu;
-mod slack;
-mod teams;
-mod wecom;
 
 use understudy_config::ChatService;
 
-pub fn api(service: ChatService) -> &'static api::ChatApi {
-    match service {
-        ChatService::Slack => &slack::API,
-        ChatService::Teams => &teams::API,
-        ChatService::Feishu => &feishu::API,
-        ChatService::Dingtalk => &dingtalk::API,
-        ChatService::Wecom => &wecom::API,
-    }
+macro_rules! modules {
+    (chat { $($(#[$doc:meta])* $variant:ident: $key:ident $facts:tt;)* } pager $pager:tt) => {
+        $(mod $key;)*
+
+        pub fn api(service: ChatService) -> &'static api::ChatApi {
+            match service { $(ChatService::$variant => &$key::API,)* }
+        }
+    };
 }
+understudy_config::services!(modules);
 
 #[cfg(test)]
 mod tests;

@@ -27,9 +27,7 @@ pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
                 Ok(url) => answers(reach(&url, room.ca.as_deref(), room.proxy.as_ref())).await,
                 Err(error) => CheckResult::warning(format!("notices would not be delivered: {}", chain(&error))),
             },
-            Notify::Pagerduty(service) => {
-                answers(reach(&service.url, service.ca.as_deref(), service.proxy.as_ref())).await
-            }
+            Notify::Pager(_, pager) => answers(reach(&pager.url, pager.ca.as_deref(), pager.proxy.as_ref())).await,
             Notify::Command(_) => CheckResult::skipped("`understudy notify test` runs it with a message".into()),
         };
         found.named(format!("receiver {}", notify::name(to)))

@@ -20,7 +20,7 @@ impl Audience {
     pub fn of(to: &Notify) -> Self {
         match to {
             Notify::Webhook(_) => Audience::Webhook,
-            Notify::Alertmanager(_) | Notify::Pagerduty(_) => Audience::Pager,
+            Notify::Alertmanager(_) | Notify::Pager(..) => Audience::Pager,
             Notify::Chat(..) | Notify::Command(_) => Audience::People,
         }
     }

@@ -123,7 +123,7 @@ impl Sender {
             scope == letter.scope && open.kind != over.kind && notify::incident(open) == notify::incident(over)
         };
         !wants_end(&self.receiver, over)
-            || matches!(self.receiver.to, Notify::Pagerduty(_)) && self.store.outbox().announced_alerts().any(shares)
+            || matches!(self.receiver.to, Notify::Pager(..)) && self.store.outbox().announced_alerts().any(shares)
     }
 
     /// One attempt, counted and logged.

@@ -41,7 +41,7 @@ pub fn name_of_outbox(to: &Notify, twin: u32) -> String {
         Notify::Webhook(hook) => hook.url.to_string(),
         Notify::Alertmanager(one) => one.url().to_string(),
         Notify::Chat(_, room) => room.url.to_string(),
-        Notify::Pagerduty(service) => service.key.to_string(),
+        Notify::Pager(_, pager) => pager.key.to_string(),
         Notify::Command(Program(hook)) => hook.command.join("\0"),
     };
     let service = to.key();

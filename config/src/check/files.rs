@@ -134,10 +134,10 @@ fn receiver(files: &mut Files, notify: &Notify, at: &Key) {
             certificates(files, &keys.ca, &at);
         }
         Notify::Chat(service, chat) => room(files, chat, &at.key(service.key())),
-        Notify::Pagerduty(service) => {
-            let at = at.key("pagerduty");
-            secret(files, &service.key, &at.key("key"));
-            certificates(files, &service.ca, &at);
+        Notify::Pager(service, pager) => {
+            let at = at.key(service.key());
+            secret(files, &pager.key, &at.key("key"));
+            certificates(files, &pager.ca, &at);
         }
         Notify::Command(Program(hook)) => program(files, &hook.command, &at.key("command")),
     }

@@ -33,7 +33,7 @@ fn check_filter(lint: &mut Lint<'_>, Receiver { to, options }: &Receiver, at: &K
             "write a name such as Asia/Shanghai, which needs the package tzdata, or an offset such as '+08:00'";
         lint.error(&at.key("time_zone"), "this machine does not know that time zone", remedy);
     }
-    if matches!(to, Notify::Webhook(_) | Notify::Alertmanager(_) | Notify::Pagerduty(_)) {
+    if matches!(to, Notify::Webhook(_) | Notify::Alertmanager(_) | Notify::Pager(..)) {
         for (key, _) in [("language", options.language.is_some()), ("time_zone", options.time_zone.is_some())]
             .into_iter()
             .filter(|(_, is_set)| *is_set)
@@ -75,10 +75,10 @@ fn check_receiver(lint: &mut Lint<'_>, notify: &Notify, at: &Key) {
         Notify::Webhook(call) => webhook::check_of_notices(lint, call, &at.key("webhook")),
         Notify::Alertmanager(alertmanager) => check_alertmanager(lint, alertmanager, &at.key("alertmanager")),
         Notify::Chat(service, room) => check_room(lint, *service, room, &at.key(service.key())),
-        Notify::Pagerduty(service) => {
-            let at = at.key("pagerduty");
-            webhook::check_url(lint, &service.url, &at.key("url"));
-            service.proxy.iter().for_each(|proxy| webhook::check_proxy(lint, proxy, &at.key("proxy")));
+        Notify::Pager(service, pager) => {
+            let at = at.key(service.key());
+            webhook::check_url(lint, &pager.url, &at.key("url"));
+            pager.proxy.iter().for_each(|proxy| webhook::check_proxy(lint, proxy, &at.key("proxy")));
         }
         Notify::Command(Program(hook)) => {
             let at = at.key("command");

@@ -230,7 +230,7 @@ fn check_needed(lint: &mut Lint<'_>, of_active: &Machines, pair: &Pair, at: &Key
             }
             // The address of a chat room is a secret, and its server is rarely at a site.
             Notify::Chat(_, room) => need(proxy(&room.proxy), at, to_receiver),
-            Notify::Pagerduty(service) => need(proxy(&service.proxy), at, to_receiver),
+            Notify::Pager(_, pager) => need(proxy(&pager.proxy), at, to_receiver),
             Notify::Command(_) => {}
         }
     }

@@ -130,7 +130,7 @@ records! {
 
     ReceiverOptions as "Wishes" { severity, events, language, time_zone };
     ChatRoom as "Room" { url, secret, ca, proxy };
-    Pagerduty as "Pagerduty" { key, url, ca, proxy };
+    Pager as "Pagerduty" { key, url, ca, proxy };
     AlertmanagerKeys as "AlertmanagerKeys" { url, user, password, secret_headers, headers, ca, proxy, labels, runbook_url, repeat };
 }
 
@@ -196,7 +196,7 @@ impl Canonical for Receiver {
             Notify::Webhook(hook) => wrapped(&name, &**hook),
             Notify::Alertmanager(cluster) => wrapped(&name, &**cluster),
             Notify::Chat(_, room) => wrapped(&name, room),
-            Notify::Pagerduty(service) => wrapped(&name, service),
+            Notify::Pager(_, pager) => wrapped(&name, pager),
             Notify::Command(program) => wrapped(&name, program),
         };
         if is_default(options) { service } else { format!("({service}, {})", options.text()) }

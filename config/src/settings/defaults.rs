@@ -91,8 +91,3 @@ pub(super) fn method() -> String {
 pub(super) fn algorithm() -> String {
     "hmac-sha256".into()
 }
-
-/// The US service region. The EU region has another address.
-pub(super) fn pagerduty() -> url::Url {
-    "https://events.pagerduty.com/v2/enqueue".parse().expect("it is a URL")
-}

@@ -22,7 +22,6 @@ macro_rules! settings {
 
 mod alertmanager;
 mod certificate;
-mod chat;
 pub(crate) mod connect_to;
 pub(crate) mod defaults;
 pub(crate) mod duration;
@@ -34,18 +33,19 @@ mod probe;
 mod receiver;
 mod route;
 pub(crate) mod secret;
+mod services;
 mod sites;
 mod storage;
 
 pub use alertmanager::*;
 pub use certificate::*;
-pub use chat::ChatService;
 pub use login_proxy::*;
 pub use notify::*;
 pub use pair::*;
 pub use probe::*;
 pub use receiver::*;
 pub use route::*;
+pub use services::{ChatService, PagerService};
 pub use sites::*;
 pub use storage::*;
 

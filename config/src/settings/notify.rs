@@ -10,7 +10,7 @@ use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 use url::Url;
 
-use super::{Alertmanager, ChatService, CommandHook, Webhook, defaults};
+use super::{Alertmanager, ChatService, CommandHook, PagerService, Webhook, defaults};
 use crate::SecretRef;
 
 /// The service of a receiver: one key of these.
@@ -22,8 +22,8 @@ pub enum Notify {
     Alertmanager(Box<Alertmanager>),
     /// A chat room.
     Chat(ChatService, ChatRoom),
-    /// A service of PagerDuty.
-    Pagerduty(Pagerduty),
+    /// A paging service.
+    Pager(PagerService, Pager),
     /// A program that gets the message on standard input, such as `sendmail`.
     Command(Program),
 }
@@ -36,7 +36,7 @@ impl Notify {
             Notify::Webhook(_) => "webhook",
             Notify::Alertmanager(_) => "alertmanager",
             Notify::Chat(service, _) => service.key(),
-            Notify::Pagerduty(_) => "pagerduty",
+            Notify::Pager(service, _) => service.key(),
             Notify::Command(_) => "command",
         }
     }
@@ -49,7 +49,7 @@ impl Serialize for Notify {
             Notify::Webhook(hook) => map.serialize_entry(key, hook),
             Notify::Alertmanager(cluster) => map.serialize_entry(key, cluster),
             Notify::Chat(_, room) => map.serialize_entry(key, room),
-            Notify::Pagerduty(service) => map.serialize_entry(key, service),
+            Notify::Pager(service, pager) => map.serialize_entry(key, &WrittenPager::of(*service, pager.clone())),
             Notify::Command(program) => map.serialize_entry(key, program),
         }?;
         map.end()
@@ -115,12 +115,10 @@ impl From<ChatRoom> for WrittenChatRoom {
     }
 }
 
-/// A PagerDuty service: its integration key alone, or a map with more keys.
-#[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
-#[serde(from = "WrittenPagerduty", into = "WrittenPagerduty")]
-#[schemars(with = "WrittenPagerduty")]
-pub struct Pagerduty {
-    /// The integration key of its Events API v2.
+/// An account at a paging service.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Pager {
+    /// The integration key.
     pub key: SecretRef,
     /// Where events go.
     pub url: Url,
@@ -130,24 +128,25 @@ pub struct Pagerduty {
     pub proxy: Option<Url>,
 }
 
+/// An account at a paging service: its integration key alone, or a map with more keys.
 #[derive(Deserialize, Serialize, JsonSchema)]
 #[serde(
     untagged,
     expecting = "the integration key is a secret: write file:PATH, env:NAME, or { key: file:PATH } with url, ca or proxy"
 )]
-enum WrittenPagerduty {
+pub(super) enum WrittenPager {
     Key(SecretRef),
-    More(PagerdutyKeys),
+    More(PagerKeys),
 }
 
 #[derive(Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct PagerdutyKeys {
-    /// The integration key of its Events API v2.
+pub(super) struct PagerKeys {
+    /// The integration key.
     key: SecretRef,
-    /// Where events go; in the EU `https://events.eu.pagerduty.com/v2/enqueue`.
-    #[serde(default = "defaults::pagerduty")]
-    url: Url,
+    /// Where events go, if not to the service's usual URL.
+    #[serde(default)]
+    url: Option<Url>,
     /// PEM file with the roots to trust instead of the system's.
     #[serde(default)]
     ca: Option<PathBuf>,
@@ -156,21 +155,20 @@ struct PagerdutyKeys {
     proxy: Option<Url>,
 }
 
-impl From<WrittenPagerduty> for Pagerduty {
-    fn from(written: WrittenPagerduty) -> Self {
-        match written {
-            WrittenPagerduty::Key(key) => Self { key, url: defaults::pagerduty(), ca: None, proxy: None },
-            WrittenPagerduty::More(PagerdutyKeys { key, url, ca, proxy }) => Self { key, url, ca, proxy },
+impl WrittenPager {
+    fn of(service: PagerService, Pager { key, url, ca, proxy }: Pager) -> Self {
+        if url == service.url() && ca.is_none() && proxy.is_none() {
+            return Self::Key(key);
         }
+        Self::More(PagerKeys { key, url: Some(url), ca, proxy })
     }
-}
 
-impl From<Pagerduty> for WrittenPagerduty {
-    fn from(Pagerduty { key, url, ca, proxy }: Pagerduty) -> Self {
-        if url == defaults::pagerduty() && ca.is_none() && proxy.is_none() {
-            return WrittenPagerduty::Key(key);
-        }
-        WrittenPagerduty::More(PagerdutyKeys { key, url, ca, proxy })
+    pub(super) fn at(self, service: PagerService) -> Notify {
+        let PagerKeys { key, url, ca, proxy } = match self {
+            Self::Key(key) => PagerKeys { key, url: None, ca: None, proxy: None },
+            Self::More(keys) => keys,
+        };
+        Notify::Pager(service, Pager { key, url: url.unwrap_or_else(|| service.url()), ca, proxy })
     }
 }
 

@@ -5,8 +5,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use understudy_core::AlertSeverity;
 
-use super::chat::chat_services;
-use super::{Alertmanager, AlertmanagerKeys, ChatRoom, ChatService, Notify, Pagerduty, Program, Urls, Webhook};
+use super::notify::WrittenPager;
+use super::{Alertmanager, AlertmanagerKeys, ChatRoom, ChatService, Notify, PagerService, Program, Urls, Webhook};
 
 /// A receiver of alerts and events.
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize, JsonSchema)]
@@ -114,7 +114,8 @@ impl Receiver {
 /// The keys of all services.
 fn services() -> Vec<&'static str> {
     let chats = ChatService::ALL.iter().map(|service| service.key());
-    ["webhook", "alertmanager"].into_iter().chain(chats).chain(["pagerduty", "command"]).collect()
+    let pagers = PagerService::ALL.iter().map(|service| service.key());
+    ["webhook", "alertmanager"].into_iter().chain(chats).chain(pagers).chain(["command"]).collect()
 }
 
 /// The schema's rule that exactly one service is set.
@@ -123,7 +124,10 @@ fn one_service() -> Vec<serde_json::Value> {
 }
 
 macro_rules! written_receiver {
-    ($($(#[$doc:meta])* $variant:ident: $key:ident, hosts $hosts:expr, signed $signed:literal;)*) => {
+    (
+        chat { $($(#[$doc:meta])* $variant:ident: $key:ident $facts:tt;)* }
+        pager { $($(#[$pager_doc:meta])* $pager:ident: $pager_key:ident $pager_facts:tt;)* }
+    ) => {
         /// A receiver of alerts and events: one service, and what it is sent.
         #[derive(Deserialize, JsonSchema)]
         #[serde(deny_unknown_fields)]
@@ -140,9 +144,11 @@ macro_rules! written_receiver {
                 #[serde(default)]
                 $key: Option<ChatRoom>,
             )*
-            /// A service of PagerDuty.
-            #[serde(default)]
-            pagerduty: Option<Pagerduty>,
+            $(
+                $(#[$pager_doc])*
+                #[serde(default)]
+                $pager_key: Option<WrittenPager>,
+            )*
             /// A program that gets the message on standard input, such as `sendmail`.
             #[serde(default)]
             command: Option<Program>,
@@ -168,7 +174,7 @@ macro_rules! written_receiver {
                     self.webhook.take().map(Notify::Webhook),
                     self.alertmanager.take().map(Notify::Alertmanager),
                     $(self.$key.take().map(|room| Notify::Chat(ChatService::$variant, room)),)*
-                    self.pagerduty.take().map(Notify::Pagerduty),
+                    $(self.$pager_key.take().map(|pager| pager.at(PagerService::$pager)),)*
                     self.command.take().map(Notify::Command),
                 ];
                 all.into_iter().flatten().collect()
@@ -176,7 +182,7 @@ macro_rules! written_receiver {
         }
     };
 }
-chat_services!(written_receiver);
+crate::services!(written_receiver);
 
 #[derive(JsonSchema)]
 #[serde(rename_all = "snake_case")]

@@ -4,30 +4,28 @@
 //! is harmless, and an outage and its approval requests are one incident. Start reading at [`events`].
 
 use serde_json::{Value, json};
-use understudy_core::{Alert, AlertKind};
+use understudy_config::Webhook;
 
-use super::message::{AlertState, Message};
-use super::text::{cut, label, link, message};
+use crate::notify::answers::MINUTE;
+use crate::notify::pager::api::{PagerApi, incident};
+use crate::notify::message::{AlertState, Message};
+use crate::notify::text::{cut, label, link, message};
 
 /// The longest summary, in characters.
 const SUMMARY: usize = 1024;
 /// The longest `dedup_key`, in characters.
 const KEY: usize = 255;
 
-/// The incident that an alert belongs to, within its pair.
-#[must_use]
-pub fn incident(alert: &Alert) -> String {
-    match (alert.kind, alert.subject.as_str()) {
-        (AlertKind::Approval, _) => AlertKind::Outage.to_string(),
-        (kind, "") => kind.to_string(),
-        (kind, subject) => format!("{kind}/{subject}"),
-    }
+pub const API: PagerApi = PagerApi { calls, rate_limits: &[(120, MINUTE)] };
+
+fn calls(words: &Message, key: &str, post: &Webhook) -> Vec<(Webhook, Value)> {
+    events(words, key).into_iter().map(|event| (post.clone(), event)).collect()
 }
 
 /// The events for `words`, in their order.
 ///
 /// - `key`: the integration key.
-pub fn events(words: &Message, key: &str) -> Vec<Value> {
+fn events(words: &Message, key: &str) -> Vec<Value> {
     let resolve =
         |what: &str| json!({ "routing_key": key, "event_action": "resolve", "dedup_key": dedup_key(words, what) });
     match words.alerts.first() {
@@ -76,6 +74,8 @@ fn dedup_key(words: &Message, what: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use understudy_core::{Alert, AlertKind};
+
     use super::*;
     use crate::TemplateVars;
 
