@@ -1,7 +1,7 @@
 //! Messages in English and Chinese, for the web UI, reports, `status` and notifications.
 //!
 //! A message is a key with arguments: a method of [`Language`], defined in a `messages!` table with both languages side by side.
-//! Steps and probes report plain English text, which the journal stores. [`diagnostic`] translates the common ones.
+//! What steps, probes, checks and the core report is stored in English; [`diagnostic`] renders it from the catalogue.
 
 mod actions;
 mod alert;
@@ -13,7 +13,7 @@ mod reports;
 mod texts;
 
 pub use alert::{alert_cause, alert_summary};
-pub use diagnostics::{diagnostic, translated};
+pub use diagnostics::diagnostic;
 pub use language::{Language, capitalized};
 pub use protection::{is_idle, site_name};
 pub use records::chinese_sentence;

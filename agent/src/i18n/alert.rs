@@ -1,21 +1,22 @@
 //! The cause of an alert in a reader's language, for the web UI and for chat messages.
 
 use understudy_core::{Alert, AlertKind, INTERMITTENT, ProbeFault, Reason};
+use understudy_words::catalogue::in_chinese;
 
 use super::language::Language;
 
-/// What is wrong, in a sentence. What probes, steps and operators have said is quoted as it was said.
+/// What is wrong, in a sentence.
 #[must_use]
 pub fn alert_cause(alert: &Alert, language: Language) -> String {
     let faults: Vec<String> = alert.faults.iter().map(fault).collect();
     match language {
         Language::English => alert.cause.clone(),
-        Language::Chinese if faults.is_empty() => format!("{}。详情：{}", headline(alert), alert.cause),
+        Language::Chinese if faults.is_empty() => format!("{}。详情：{}", headline(alert), in_chinese(&alert.cause)),
         Language::Chinese => format!("{}：{}。", headline(alert), faults.join("；")),
     }
 }
 
-/// The same without quoted English text.
+/// The same without details.
 #[must_use]
 pub fn alert_summary(alert: &Alert, language: Language) -> String {
     match language {
@@ -58,7 +59,7 @@ fn headline(alert: &Alert) -> String {
 fn fault(ProbeFault { probe, reason, detail }: &ProbeFault) -> String {
     let what = chinese_reason(*reason);
     match detail {
-        Some(detail) => format!("{what}（探测 {probe}：{detail}）"),
+        Some(detail) => format!("{what}（探测 {probe}：{}）", in_chinese(detail)),
         None => format!("{what}（探测 {probe}）"),
     }
 }

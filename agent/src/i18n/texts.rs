@@ -12,7 +12,7 @@ messages! {
     log_out: "Log out", "退出";
     as_of(time): "As of {time}", "截至 {time}";
     stale: "The daemon does not answer. This page shows the state of", "守护进程没有应答。本页显示的是此时的状态：";
-    diagnostic: "Original message", "原始诊断信息";
+    diagnostic: "Details", "详细信息";
     // The overview.
     counts(all, troubled): "Pairs that need attention: {troubled} of {all}", "{all} 个配对中有 {troubled} 个需要关注";
     all_well: "No problems", "一切正常";

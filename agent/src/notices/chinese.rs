@@ -1,8 +1,9 @@
-//! Messages in Simplified Chinese. What probes, steps and operators have said is quoted as it was said.
+//! Messages in Simplified Chinese. The words of other programs and of operators are quoted unchanged.
 
 use understudy_config::EventName;
 use understudy_core::{Alert, AlertKind, Request, RequestKind, SiteNames};
 use understudy_words::approval;
+use understudy_words::catalogue::in_chinese;
 
 use super::event::Event;
 use crate::i18n::Language::Chinese;
@@ -26,7 +27,7 @@ fn advice(alert: &Alert) -> String {
         "requested" => "故障切换正在等待审批。\n".into(),
         "unrequested" => "当前没有待审批的请求，可以手动发起故障切换。\n".into(),
         "site up" => "站点本身正常，因此不会请求故障切换。请就地修复，或强制切换。\n".into(),
-        state if state.starts_with("gate ") => format!("无法发起故障切换（{}）。\n", alert.advice),
+        state if state.starts_with("gate ") => format!("无法发起故障切换（{}）。\n", in_chinese(&alert.advice)),
         _ if alert.command.contains("--force") => {
             "无法确认整个站点已故障，因此不会请求故障切换。如确认站点已故障，请强制切换。\n".into()
         }
@@ -55,21 +56,21 @@ pub fn request(
     let prepared = if request.ready_since_wall_ms.is_some() { "已就绪" } else { "正在准备" };
     lines.extend(data.map(|data| format!("Nexus {prepared}，数据截至 {data}")));
     if !request.kind.only_routes() {
-        let why = request.why_unknown.as_ref().map_or_else(String::new, |why| format!("（{why}）"));
+        let why = request.why_unknown.as_ref().map_or_else(String::new, |why| format!("（{}）", in_chinese(why)));
         lines.push(format!("可能丢失的数据：{}{why}", Chinese.loss(request.bound_at_expiry)));
     }
     let instead = request.bound_on_clone.map(|loss| Chinese.clone_loses_more(Chinese.loss(loss)));
     lines.extend(instead.map(|why| format!("将提升副本。{why}")));
     let ttl = request.route_ttl_s.filter(|seconds| *seconds > 0);
     lines.extend(ttl.map(|ttl| format!("DNS 记录的 TTL 为 {ttl} 秒：切换后这段时间内，部分用户仍会访问原站点")));
-    lines.extend(request.obstacles.iter().map(|one| format!("切换将会失败：{one}")));
+    lines.extend(request.obstacles.iter().map(|one| format!("切换将会失败：{}", in_chinese(one))));
     lines.push(format!("如批准，请在 {expires} 之前执行：`{}`", approval::approve(request)));
     lines.join("\n")
 }
 
 /// Any other event.
 pub fn event(event: &Event) -> String {
-    let (request, run, message) = (event.text("request"), event.text("run"), event.text("message"));
+    let (request, run, message) = (event.text("request"), event.text("run"), in_chinese(event.text("message")));
     match event.name {
         EventName::RequestVoid => format!("审批请求 {request} 已撤回。详情：{message}"),
         EventName::RequestAnswered if event.text("answer") == "approved" => {
@@ -80,6 +81,6 @@ pub fn event(event: &Event) -> String {
         EventName::RunEnded if event.body["succeeded"] == true => format!("运行 {run} 已成功完成。详情：{message}"),
         EventName::RunEnded => format!("运行 {run} 未能完成。详情：{message}"),
         EventName::Verdict => format!("判定已改变。详情：{message}"),
-        EventName::Page | EventName::Recovered | EventName::Request => message.to_owned(),
+        EventName::Page | EventName::Recovered | EventName::Request => message,
     }
 }

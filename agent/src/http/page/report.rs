@@ -6,7 +6,7 @@ use understudy_words::text::{one_line, time_of_day};
 use super::frame::{Page, Reader, file};
 use super::state::Tone;
 use crate::i18n::Language;
-use crate::i18n::{diagnostic, translated};
+use crate::i18n::diagnostic;
 use crate::store::report::{Moment, Outcome, Report, StepReport};
 
 /// The page.
@@ -190,7 +190,7 @@ fn row(step: &StepReport, whole: u64, language: Language) -> Markup {
             td colspan="3" {
                 @if let (Some(began), Some(took)) = (step.began_after_ms, step.took_ms) { (bar(began, took, whole)) }
                 @if let Some(ms) = step.expected_ms { div.soft.small { (language.expected(language.length(ms))) } }
-                @if !step.detail.is_empty() && (step.state != "done" || translated(&step.detail, language).is_some()) { div.soft.small { (diagnostic(&step.detail, language)) } }
+                @if !step.detail.is_empty() { div.soft.small { (diagnostic(&step.detail, language)) } }
             }
         }
     }

@@ -126,6 +126,21 @@ fn the_whole_page_is_in_the_language_of_its_reader() {
 }
 
 #[test]
+fn the_error_of_a_stuck_step_is_chinese_except_for_the_words_of_rbd() {
+    let status = status(|pair| {
+        let mut run = run();
+        let message = "failed to read the images: rbd info failed with exit 5: rbd: bad luck".into();
+        run.steps[0].status = StepStatus::Stuck { since: run.started, attempt: 1, message };
+        pair.run = Some(run);
+    });
+
+    let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::Chinese));
+
+    assert!(page.contains("未能读取镜像："), "{page}");
+    assert!(page.contains("失败，退出码 5：<samp lang=\"en\">rbd: bad luck</samp>"), "{page}");
+}
+
+#[test]
 fn after_a_failover_the_state_the_result_and_the_next_step_come_first_and_the_sites_keep_their_places() {
     let mut stored = understudy_core::DurablePair::default();
     failover().iter().for_each(|(at, record)| stored.apply(record, *at));
