@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use understudy_config::Webhook;
 
 use crate::notify::answers::MINUTE;
-use crate::notify::pager::api::{PagerApi, incident};
 use crate::notify::message::{AlertState, Message};
+use crate::notify::pager::api::{PagerApi, incident};
 use crate::notify::text::{cut, label, link, message};
 
 /// The longest summary, in characters.

@@ -3,7 +3,7 @@
 //! Arguments may be messages themselves, so a text can often be read in several ways. The reading whose keys cover most of the text
 //! wins. Start reading at [`Parser::best`].
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -12,6 +12,9 @@ use super::template::{Entry, Slot};
 /// Texts contain the output of other programs, so the search is limited. What is left then is quoted.
 const MOST_STEPS: usize = 100_000;
 const MOST_DEPTH: usize = 48;
+
+/// The score for each character of a key. It outweighs the small deductions that decide between equal readings.
+const PER_CHARACTER: usize = 8;
 
 /// A part of a translated text.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,10 +27,21 @@ pub enum Part {
 
 pub(super) fn translate(text: &str, entries: &[Entry]) -> Vec<Part> {
     let entries: Vec<&Entry> = entries.iter().filter(|entry| entry.may_occur_in(text)).collect();
-    let mut parser = Parser { text, entries: &entries, known: HashMap::new(), steps: 0, depth: 0 };
+    let mut parser =
+        Parser { text, entries: &entries, joints: joints(text, &entries), known: HashMap::new(), steps: 0, depth: 0 };
     let mut parts = Vec::new();
     render(&parser.best(0..text.len()), Slot::Clause, &mut parts);
     parts
+}
+
+/// Where two arguments with nothing between them may meet: one of them is a fragment, such as `, and …`.
+fn joints(text: &str, entries: &[&Entry]) -> BTreeSet<usize> {
+    let firsts = || entries.iter().map(|entry| (entry.key.literals[0].as_str(), entry.slots.is_empty()));
+    let suffixes =
+        firsts().map(|(first, _)| first).filter(|first| first.starts_with(' ')).chain([", ", "; ", ": ", ". "]);
+    let prefixes = firsts().filter(|(first, is_whole)| *is_whole && first.ends_with(' ')).map(|(first, _)| first);
+    let starts = suffixes.flat_map(|suffix| text.match_indices(suffix)).map(|(at, _)| at);
+    starts.chain(prefixes.flat_map(|prefix| text.match_indices(prefix)).map(|(at, prefix)| at + prefix.len())).collect()
 }
 
 /// One way to read a span of the text.
@@ -48,6 +62,7 @@ impl<'a> Reading<'a> {
 struct Parser<'a> {
     text: &'a str,
     entries: &'a [&'a Entry],
+    joints: BTreeSet<usize>,
     known: HashMap<Range<usize>, Rc<Reading<'a>>>,
     steps: usize,
     depth: usize,
@@ -84,6 +99,9 @@ impl<'a> Parser<'a> {
         found: &mut Vec<Range<usize>>,
         best: &mut Rc<Reading<'a>>,
     ) {
+        if self.steps > MOST_STEPS {
+            return;
+        }
         let Some(after) = entry.key.literals.get(found.len() + 1) else {
             let reading = (at == span.end).then(|| self.message(entry, span, found)).flatten();
             if let Some(reading) = reading.filter(|reading| reading.score > best.score) {
@@ -95,9 +113,10 @@ impl<'a> Parser<'a> {
         let lengths: Vec<usize> = if found.len() + 1 == entry.slots.len() {
             rest.strip_suffix(after.as_str()).map(str::len).into_iter().collect()
         } else if after.is_empty() {
-            (0..=rest.len()).filter(|length| self.is_joint(rest, *length)).collect()
+            self.joints.range(at..span.end).map(|joint| joint - at).chain([0, rest.len()]).collect()
         } else {
-            rest.match_indices(after.as_str()).map(|(length, _)| length).collect()
+            let ends = rest.match_indices(after.as_str()).map(|(length, _)| length);
+            ends.take_while(|length| after != " " || !has_clauses(&rest[..=*length])).collect()
         };
         for length in lengths {
             self.steps += 1;
@@ -110,27 +129,14 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Whether two arguments with nothing between them may meet at `at`: one of them is empty, or a fragment such as `, and …`.
-    fn is_joint(&mut self, text: &str, at: usize) -> bool {
-        let Some((left, right)) = text.split_at_checked(at) else { return false };
-        if left.is_empty() || right.is_empty() || [", ", "; ", ": ", ". "].iter().any(|mark| right.starts_with(mark)) {
-            return true;
-        }
-        let meets = |entry: &&Entry| {
-            let first = entry.key.literals[0].as_str();
-            first.starts_with(' ') && right.starts_with(first)
-                || entry.slots.is_empty() && first.ends_with(' ') && left == first
-        };
-        self.steps += 1;
-        self.steps <= MOST_STEPS && (left.ends_with(' ') || right.starts_with(' ')) && self.entries.iter().any(meets)
-    }
-
     /// The reading of `span` as `entry` with these arguments, if they fit.
     fn message(&mut self, entry: &'a Entry, span: &Range<usize>, found: &[Range<usize>]) -> Option<Reading<'a>> {
         let (text, names) = (self.text, &entry.key.names);
         let value = |n: usize| &text[found[n].clone()];
         let differs = |n: usize| (0..n).any(|earlier| names[earlier] == names[n] && value(earlier) != value(n));
-        if found.contains(span) || (0..found.len()).any(differs) {
+        let is_balanced = |text: &str| text.matches('(').count() == text.matches(')').count();
+        let splits_brackets = is_balanced(&text[span.clone()]) && !(0..found.len()).map(value).all(is_balanced);
+        if found.contains(span) || splits_brackets || (0..found.len()).any(differs) {
             return None;
         }
         let mut arguments = Vec::new();
@@ -139,10 +145,11 @@ impl<'a> Parser<'a> {
         }
         let nested: usize = arguments.iter().map(|argument| argument.score).sum();
         // Punctuation alone makes no message. Of two readings with the same words, the one with fewer keys wins, and then the one
-        // that splits at punctuation first.
-        let own = if entry.words == 0 { 0 } else { entry.length * 8 };
-        let run_on = |n: &usize| entry.words > 0 && entry.slots[*n] == Slot::Phrase && has_clauses(value(*n));
-        let score = (own + nested).checked_sub(1 + (0..found.len()).filter(run_on).count())?;
+        // whose phrases are short.
+        let own = if entry.words == 0 { 0 } else { entry.length * PER_CHARACTER };
+        let is_long = |n: usize| has_clauses(value(n)) || arguments[n].message.is_none() && value(n).contains(' ');
+        let run_on = (0..found.len()).filter(|n| entry.words > 0 && entry.slots[*n] == Slot::Phrase && is_long(*n));
+        let score = (own + nested).checked_sub(1 + 2 * run_on.count())?;
         let ends_quoted = entry.key.literals.last().is_some_and(String::is_empty)
             && arguments.last().is_some_and(|last| last.ends_quoted);
         Some(Reading { text: &text[span.clone()], message: Some((entry, arguments)), score, ends_quoted })
@@ -166,7 +173,12 @@ impl<'a> Parser<'a> {
                 let in_command = before.ends_with('`');
                 (is_string || in_command || is_name(text)).then(|| Reading::unchanged(text, false))
             }
-            Slot::Quotation => Some(Reading::unchanged(text, true)),
+            Slot::Quotation if text.starts_with([',', ';']) => None,
+            Slot::Quotation => {
+                // Its first sentence outweighs any key that it happens to contain. Later ones may be ours again.
+                let own = ["; ", ". "].iter().filter_map(|end| text.find(end)).min().unwrap_or(text.len());
+                Some(Rc::new(Reading { text, message: None, score: own * (PER_CHARACTER + 1), ends_quoted: true }))
+            }
             Slot::Clause => Some(self.best(span)),
             Slot::Phrase => {
                 let reading = self.best(span);
@@ -174,10 +186,12 @@ impl<'a> Parser<'a> {
                 // A key of one word, such as `{} at {}`, must not take foreign text apart.
                 let is_distinct = entry.words > 1;
                 let fits = match reading.message {
-                    None if is_fragment || text.ends_with(' ') => false,
+                    None if is_fragment || text.ends_with([' ', ',', ';', ':']) => false,
                     None => !reading.ends_quoted || is_distinct && !has_clauses(text),
                     Some(_) if entry.words == 0 => !reading.ends_quoted || is_last,
-                    Some(_) => is_distinct || is_fragment || !(reading.ends_quoted || has_clauses(text)),
+                    Some(_) if is_fragment => true,
+                    Some(_) if is_distinct => is_last || !(reading.ends_quoted && has_clauses(text)),
+                    Some(_) => !(reading.ends_quoted || has_clauses(text)),
                 };
                 fits.then_some(reading)
             }
@@ -194,7 +208,7 @@ fn is_name(text: &str) -> bool {
     let is_word = |word: &str| word.len() > 1 && word.bytes().all(|byte| byte.is_ascii_lowercase());
     let is_one = |item: &str| match item.split_once(' ') {
         None => true,
-        Some((kind, name)) if !name.contains(' ') && !is_word(kind) => true,
+        Some((kind, name)) if !name.contains(' ') && kind.starts_with(char::is_uppercase) => true,
         Some(_) => !item.split(' ').any(is_word),
     };
     !has_clauses(text) && text.split(", ").all(is_one)

@@ -54,7 +54,7 @@ pub(super) enum Slot {
 }
 
 /// Arguments with these names are never translated.
-const QUOTATIONS: [&str; 4] = ["reason", "said", "says", "last_words"];
+const QUOTATIONS: [&str; 3] = ["reason", "says", "last_words"];
 
 /// A key and its translation.
 #[derive(Debug)]
