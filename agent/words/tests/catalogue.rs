@@ -7,18 +7,20 @@ use std::path::{Path, PathBuf};
 use understudy_words::catalogue::{FILES, Part, Template, in_chinese, translate};
 
 /// The code whose texts can reach the web UI or a chat room, as beginnings of paths.
-const SOURCES: [&str; 14] = [
+const SOURCES: [&str; 16] = [
     "actions/src/",
     "probes/src/",
     "agent/core/src/",
     "agent/clients/src/",
     "agent/src/daemon",
     "agent/src/monitor",
+    "agent/src/replica",
     "agent/src/resources",
     "agent/src/http/api/state.rs",
     "agent/src/notices/event.rs",
     "agent/src/notices/sender.rs",
     "agent/words/src/records.rs",
+    "agent/words/src/text.rs",
     "config/src/check/files.rs",
     "config/src/host/",
     "config/src/settings/secret.rs",
