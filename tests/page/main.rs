@@ -159,6 +159,8 @@ async fn every_screen_leads_an_operator_from_at_risk_through_an_outage_back_to_p
     outage.rehearsal.testbed.world.a.restart().await.expect("power is back");
     becomes(browser, "Two writers").await;
     faults.extend(check(browser, "two-writers", &pair).await);
+    let first = browser.run("return document.querySelector('[data-action]').dataset.action").await.unwrap();
+    assert_eq!(first, "resume", "the end of the pause lets the daemon fence it");
 
     browser.show_on(DESKTOP).await.unwrap();
     act(browser, &pair, "resume", "en", "can start again").await;

@@ -4,7 +4,7 @@
 
 use serde::Serialize;
 use understudy_core::{
-    AlertKind, Answer, Authority, Ending, FenceOutcome, Finding, PairName, Record, Step, StepResult,
+    AlertKind, Answer, Authority, Ending, FenceOutcome, Finding, PairName, Record, RunKind, Step, StepResult,
 };
 use understudy_words::text::{Page, between, date_time, duration};
 
@@ -17,6 +17,9 @@ pub struct HistoryItem {
     pub id: String,
     /// `outage`, `run` or `request`.
     pub kind: &'static str,
+    /// What a run is for.
+    #[serde(skip)]
+    pub run_kind: Option<RunKind>,
     /// Of which pair.
     pub pair: PairName,
     /// When it began, in milliseconds since the Unix epoch.
@@ -80,6 +83,7 @@ fn follow_outage(events: &mut Vec<(HistoryItem, understudy_core::Now)>, entry: &
                 let event = HistoryItem {
                     id: alert.site.clone(),
                     kind: OUTAGE,
+                    run_kind: None,
                     pair: pair.clone(),
                     at_wall_ms: alert.since_wall_ms,
                     by: String::new(),
@@ -113,6 +117,7 @@ fn begun(entry: &Entry) -> Option<HistoryItem> {
     Some(HistoryItem {
         id,
         kind,
+        run_kind: if let Record::RunStarted { run, .. } = &entry.record { Some(run.kind) } else { None },
         pair: pair.clone(),
         at_wall_ms,
         by,

@@ -134,9 +134,9 @@ async fn past(
 ) -> Result<Response, Response> {
     let error_page = |answer| browser.error_page(answer, "/");
     let view = state.view().await.map_err(error_page)?;
-    let pair = pair_of(&view, &name).map_err(error_page)?.name.clone();
-    let events = state.history(Some(pair.clone())).await.map_err(error_page)?;
-    Ok(html(StatusCode::OK, page::past(&pair, &events, &browser.reader)))
+    let pair = pair_of(&view, &name).map_err(error_page)?;
+    let events = state.history(Some(pair.name.clone())).await.map_err(error_page)?;
+    Ok(html(StatusCode::OK, page::past(pair, &events, &browser.reader)))
 }
 
 async fn report(

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use understudy_core::ProtectionState;
+use understudy_core::{PairView, ProtectionState};
 use understudy_words::text::date_time;
 
 use super::state::Tone;
@@ -20,10 +20,20 @@ const NOTABLE_MS: u64 = 300_000;
 /// The days of each pair, by its name.
 pub type Days = BTreeMap<String, Vec<Day>>;
 
-/// The last [`DAYS`] days of a pair.
-pub fn recent(days: &Days, pair: &str, now_ms: i64, language: Language) -> Markup {
-    let first_ms = (now_ms.div_euclid(DAY_MS) - (DAYS - 1)) * DAY_MS;
-    bar(days.get(pair).map_or(&[], Vec::as_slice), first_ms, DAYS, language.last_30_days(), language)
+/// The last [`DAYS`] days of a pair, with their labels.
+pub fn recent(days: &Days, pair: &PairView, now_ms: i64, language: Language) -> Markup {
+    let today_ms = now_ms - now_ms.rem_euclid(DAY_MS);
+    let mut days = days.get(&pair.name).cloned().unwrap_or_default();
+    // The journal is read only now and then, but an outage shows at once.
+    if let Some(today) = days.last_mut().filter(|day| day.wall_ms == today_ms) {
+        today.time_ms.entry(pair.protection.state).or_default();
+    }
+    html! {
+        div {
+            (bar(&days, today_ms - (DAYS - 1) * DAY_MS, DAYS, language.last_30_days(), language))
+            div.line.between.soft.small { span { (language.last_30_days()) } span { (language.today()) } }
+        }
+    }
 }
 
 /// `count` days from `first_ms`. A day without data stays grey.

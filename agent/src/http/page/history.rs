@@ -1,43 +1,46 @@
 //! The history of a pair: its outages, runs and approval requests, the newest first, each run with its report.
 
 use maud::{Markup, html};
+use understudy_core::PairView;
 use understudy_words::text::{date_time, one_line};
 
 use super::frame::{Page, Reader};
 use super::report::result_badge;
+use super::state::from_and_to;
 use crate::i18n::{Language, diagnostic};
 use crate::store::history::{HistoryItem, OUTAGE};
 
-/// The page with the history of `pair`.
+/// The page with the history of a pair.
 ///
 /// - `events`: oldest first.
 #[must_use]
-pub fn past(pair: &str, events: &[HistoryItem], reader: &Reader) -> String {
-    let language = reader.language;
+pub fn past(view: &PairView, events: &[HistoryItem], reader: &Reader) -> String {
+    let (pair, language) = (view.name.as_str(), reader.language);
     let (title, path) = (language.history_of(pair), format!("/pairs/{pair}"));
     let list = html! {
         div.hero { a.small href=(reader.link(&path)) { "← " (pair) } h1 { (title) } }
         div.card {
             @if events.is_empty() { p { (language.no_history()) } }
-            ul.rows { @for event in events.iter().rev() { (row(event, reader)) } }
+            ul.rows { @for event in events.iter().rev() { (row(view, event, reader)) } }
         }
     };
     let (of, path) = (None, format!("{path}/history"));
     Page { of, title: &title, path: &path, news: None, parts: vec![("past".to_owned(), list)] }.render(reader)
 }
 
-fn row(event: &HistoryItem, reader: &Reader) -> Markup {
+fn row(pair: &PairView, event: &HistoryItem, reader: &Reader) -> Markup {
     let language = reader.language;
-    let is_run = event.kind == "run";
-    let what = match event.kind {
-        OUTAGE => language.outage(),
-        _ if is_run => language.run(),
-        _ => language.approval_request(),
+    let (from, to) = from_and_to(pair, language);
+    let is_run = event.run_kind.is_some();
+    let what = match event.run_kind {
+        Some(kind) => language.run_kind(kind, from, to),
+        None if event.kind == OUTAGE => language.outage().into(),
+        None => language.approval_request().into(),
     };
     html! {
         li {
             div.line.between {
-                strong { (what) " " (event.id) }
+                span { strong { (one_line(&what)) } " " span.soft { (event.id) } }
                 span.line { (result_badge(event.outcome, event.unfenced, language)) }
             }
             div.soft.small {

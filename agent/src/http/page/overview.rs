@@ -64,10 +64,7 @@ fn row(pair: &PairView, days: Option<&Days>, now: Now, reader: &Reader) -> Marku
             @if let Some(days) = days {
                 span { (one_line(&language.summary(pair))) }
                 (figures(pair, now, false, language))
-                div {
-                    (recent(days, &pair.name, now.wall_ms, language))
-                    span.line.between.soft.small { span { (language.last_30_days()) } span { (language.today()) } }
-                }
+                (recent(days, pair, now.wall_ms, language))
             }
         }
     }

@@ -67,8 +67,11 @@ fn head(pair: &PairView, reader: &Reader) -> Markup {
     let (language, protection) = (reader.language, &pair.protection);
     // The request stands right below.
     let reasons = protection.reasons.iter().filter(|reason| !matches!(reason, Concern::ApprovalPending { .. }));
-    let remedies: Vec<Action> =
-        protection.reasons.iter().flat_map(Action::remedies).copied().filter(|one| one.fits(pair)).collect();
+    let remedies: Vec<Action> = match protection.state {
+        // During a pause the old site is not fenced again.
+        ProtectionState::TwoWriters if pair.pause.is_some() => vec![Action::Resume],
+        _ => protection.reasons.iter().flat_map(Action::remedies).copied().filter(|one| one.fits(pair)).collect(),
+    };
     let has_button = pair.request.is_some() || reader.may_operate && !remedies.is_empty();
     html! {
         div.hero { a.small href=(reader.link("/")) { "← " (language.overview()) } }
@@ -103,10 +106,7 @@ fn targets(pair: &PairView, days: &Days, now: Now, language: Language) -> Markup
     html! {
         div.card {
             (figures(pair, now, true, language))
-            div {
-                (recent(days, &pair.name, now.wall_ms, language))
-                div.line.between.soft.small { span { (language.last_30_days()) } span { (language.today()) } }
-            }
+            (recent(days, pair, now.wall_ms, language))
         }
     }
 }

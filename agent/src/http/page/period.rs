@@ -102,7 +102,7 @@ fn summary(report: &PeriodReport, pair: &PairPeriod, language: Language) -> Mark
                 (bar(&pair.days, report.from_wall_ms, day_count(report), language.time_by_state(), language))
                 div.line.between.soft.small { span { (date(report.from_wall_ms)) } span { (date(report.to_wall_ms - 1)) } }
             }
-            table {
+            table.shares {
                 caption.hidden { (language.time_by_state()) }
                 tbody {
                     @for (state, ms) in pair.time_ms.iter().rev() {

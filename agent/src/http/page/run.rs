@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use understudy_core::{Now, PairView, Run, Step, StepEntry, StepStatus};
+use understudy_core::{FenceOutcome, Now, PairView, Run, Step, StepEntry, StepStatus};
 use understudy_words::text::{between, one_line};
 
 use super::actions::{Action, buttons};
@@ -37,7 +37,7 @@ pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, Strin
                 @if let Some(left) = left_ms(run, pair.drill, now) {
                     p.soft.small { (language.time_left(left.div_ceil(1000).max(1))) }
                 }
-                ol.steps { @for entry in &run.steps { (step(entry, now, progress.get(&entry.step), language)) } }
+                ol.steps { @for entry in &run.steps { (step(run, entry, now, progress.get(&entry.step), language)) } }
             }
             (buttons(pair, &actions, is_stuck, reader))
             @if is_stuck && !reader.may_operate { p.soft.small { (language.needs_operator()) } }
@@ -45,8 +45,9 @@ pub fn run(pair: &PairView, run: &Run, now: Now, progress: &BTreeMap<Step, Strin
     }
 }
 
-fn step(entry: &StepEntry, now: Now, progress: Option<&String>, language: Language) -> Markup {
+fn step(run: &Run, entry: &StepEntry, now: Now, progress: Option<&String>, language: Language) -> Markup {
     let took = |until: Now| entry.began.map_or(String::new(), |began| language.length(between(began, until)));
+    let is_unconfirmed = entry.step == Step::Fence && matches!(run.fence, Some(FenceOutcome::Unconfirmed { .. }));
     let (class, state, time, detail) = match &entry.status {
         StepStatus::Pending => ("pending", language.step_pending().to_owned(), String::new(), String::new()),
         StepStatus::Running { .. } => {
@@ -54,6 +55,9 @@ fn step(entry: &StepEntry, now: Now, progress: Option<&String>, language: Langua
         }
         StepStatus::Waiting { attempt, message, .. } => {
             ("running", language.step_again(attempt), took(now), message.clone())
+        }
+        StepStatus::Done { at, .. } if is_unconfirmed => {
+            ("unconfirmed", language.fence_not_confirmed().to_owned(), took(*at), String::new())
         }
         // What it has done is in the report.
         StepStatus::Done { at, .. } => ("done", language.step_done().to_owned(), took(*at), String::new()),
@@ -63,7 +67,7 @@ fn step(entry: &StepEntry, now: Now, progress: Option<&String>, language: Langua
             ("done", format!("{} · {}", language.step_skipped(), one_line(&by)), String::new(), String::new())
         }
     };
-    let is_quiet = matches!(entry.status, StepStatus::Pending | StepStatus::Done { .. });
+    let is_quiet = class != "unconfirmed" && matches!(entry.status, StepStatus::Pending | StepStatus::Done { .. });
     html! {
         li class=(class) {
             (mark(class))
@@ -85,7 +89,7 @@ fn mark(class: &str) -> Markup {
             @match class {
                 "done" => path d="M6.5 10.3l2.4 2.4 4.6-5" {},
                 "running" => path d="M10 5.5V10l3 2" {},
-                "stuck" => path d="M10 5.5v5.5M10 14v.2" {},
+                "stuck" | "unconfirmed" => path d="M10 5.5v5.5M10 14v.2" {},
                 _ => {},
             }
         }

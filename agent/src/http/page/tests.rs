@@ -6,6 +6,7 @@ use super::*;
 use crate::http::bodies::Status;
 use crate::i18n::Language;
 use crate::samples::{entries, failover, protection, request, run, run_id, view};
+use crate::store::period::{DAY_MS, Day};
 
 /// What somebody says to become part of the page, or to look like another line of it.
 const FORGED: &str = "</p><script>alert(1)</script>\" onload=\"x\u{202e}";
@@ -155,6 +156,38 @@ fn after_a_failover_the_state_the_result_and_the_next_step_come_first_and_the_si
     let parts = [">Unprotected<", "Return to gz", "Stay at sh", "fencing of gz was not confirmed", "<h3>gz", "<h3>sh"];
     let places = parts.map(|part| main.find(part).unwrap_or_else(|| panic!("{part} is not in {main}")));
     assert!(places.is_sorted() && !main.contains("Succeeded"), "{places:?}");
+}
+
+#[test]
+fn the_history_says_what_each_run_was_for() {
+    let events = crate::store::history::history(&entries(failover()), None);
+
+    let page = past(&view().pairs[0], &events, &reader(Language::English));
+
+    assert!(page.contains("<strong>Failover to sh</strong>"), "{page}");
+}
+
+#[test]
+fn a_fence_that_was_not_confirmed_is_not_ticked_off_while_the_run_is_open() {
+    let mut stored = understudy_core::DurablePair::default();
+    failover().iter().for_each(|(at, record)| stored.apply(record, *at));
+    let status = status(|pair| pair.run = stored.run.map(|run| understudy_core::Run { phase: Phase::Forward, ..run }));
+
+    let page = pair(&status, &status.view.pairs[0], &BTreeMap::new(), &Days::new(), &reader(Language::English));
+
+    assert_eq!(page.matches("<li class=\"unconfirmed\">").count(), 1, "{page}");
+}
+
+#[test]
+fn an_outage_colours_today_before_the_journal_was_read_again() {
+    let status = status(|pair| pair.protection = protection(vec![Concern::Outage]));
+    let wall_ms = status.view.now.wall_ms / DAY_MS * DAY_MS;
+    let today =
+        Day { wall_ms, time_ms: [(understudy_core::ProtectionState::Protected, 1000)].into(), ..Day::default() };
+
+    let page = overview(&status, &[("nexus".to_owned(), vec![today])].into(), &reader(Language::English));
+
+    assert!(page.contains("<rect class=\"bad\" x=\"145\""), "{page}");
 }
 
 #[test]
