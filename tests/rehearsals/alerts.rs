@@ -37,6 +37,7 @@ async fn each_alert_fires_once_and_is_resolved_once_across_restarts_of_daemon_an
     stack.until_notified("UnderstudySiteDown", "firing").await;
     stack.outlast_the_timeout().await;
     stack.check_metrics().await;
+    stack.check_dashboard().await;
 
     daemon.kill().await.unwrap();
     stack.until("Prometheus misses the daemon", async || stack.finds("ALERTS{alertname='UnderstudyGone'}").await).await;
@@ -193,8 +194,28 @@ impl Stack {
     }
 
     async fn finds(&self, query: &str) -> bool {
+        self.query(query).await["data"]["result"][0].is_object()
+    }
+
+    async fn query(&self, query: &str) -> Value {
         let url = url::Url::parse_with_params(&format!("http://{}/api/v1/query", self.prometheus), [("query", query)]);
-        json_at(url.unwrap().as_str()).await["data"]["result"][0].is_object()
+        json_at(url.unwrap().as_str()).await
+    }
+
+    /// Prometheus accepts every query of the dashboard, and none has a series for each replica. gz must be down.
+    async fn check_dashboard(&self) {
+        let dashboard: Value = serde_json::from_str(include_str!("../../deploy/grafana.json")).unwrap();
+        for panel in dashboard["panels"].as_array().unwrap() {
+            for target in panel["targets"].as_array().unwrap() {
+                let answer = self.query(&target["expr"].as_str().unwrap().replace("$pair", ".*")).await;
+                let series = answer["data"]["result"].as_array().unwrap_or_else(|| panic!("{target}: {answer}"));
+                assert!(series.iter().all(|one| one["metric"]["instance"].is_null()), "{target}: {answer}");
+                if panel["title"] == "Protection" {
+                    let value = answer["data"]["result"][0]["value"][1].as_str().unwrap();
+                    assert_eq!(panel["fieldConfig"]["defaults"]["mappings"][0]["options"][value]["text"], "Down");
+                }
+            }
+        }
     }
 
     /// Waits until Alertmanager has the daemon's three alerts, each renewed when it would have timed out.
