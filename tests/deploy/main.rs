@@ -1,4 +1,5 @@
 //! Checks `deploy/` with systemd, Helm and an API server: `tests/run deploy`.
 
 mod chart;
+mod release;
 mod unit;
