@@ -166,11 +166,12 @@ rejoin() { # killed|frozen|cut
   esac
 }
 
-# Whether a replica has begun a step in this run. The files are read directly: a command would take longer than some steps.
+# Whether a step of this run has begun. The files are read directly: a command would take longer than some steps.
 has_begun() { # PLACE STEP
-  local at
-  at=$(grep -hs "\"record\":\"intent\".*\"step\":\"$2\"" "$LAB/state-$1"/journal-*.jsonl | tail -n 1)
-  [[ $at =~ \"wall_ms\":([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge "$run_began" ]
+  local line
+  line=$(grep -hs "\"record\":\"intent\".*\"step\":\"$2\"" "$LAB/state-$1"/journal-*.jsonl | tail -n 1)
+  # The last time in the line: a record that was copied from the other replica has two.
+  [[ $line =~ .*\"wall_ms\":([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge "$run_began" ]
 }
 fail_in() { # killed|frozen|cut STEP...
   local fault=$1 step; shift

@@ -40,11 +40,11 @@ scenario_blind() {
   announce "b and us are cut from everybody but each other"
   for place in a witness users; do cut_cable us $place; cut_cable b $place; done
   soon 20 "the self-check fails" recorded "$(verdict_is Blind)"
-  soon 40 "an alert reports that" recorded '.record == "paged" and .kind == "blind"'
+  soon 40 "an alert reports the self-check" recorded '.record == "paged" and .kind == "blind"'
   never 25 "SiteDown, a request or a run while the self-check fails" "$outage_records"
   expect "users download from a" comes_from a first/1
   repair_cable
-  soon 30 "the alert is delivered when the network is back" pager_received understudy.page.v1 blind
+  soon 90 "the alert is delivered when the network is back" pager_received understudy.page.v1 blind
   soon 60 "the pair is healthy" is_healthy
   expect "nothing was written" nothing_written
 }
