@@ -5,18 +5,40 @@
 
 use std::process::Command;
 
-/// Runs one scenario and asserts that it passes.
-fn passes(scenario: &str) {
+/// Runs `rehearse` with these arguments, asserts that it passes, and returns its output.
+fn passes(arguments: &[&str]) -> String {
     let directory = tempfile::tempdir().expect("there is a place");
     let output = Command::new(env!("CARGO_BIN_EXE_rehearse"))
         .env("REHEARSE_ONE_IN", "10")
-        .args([scenario, "--directory"])
+        .args(arguments)
+        .arg("--directory")
         .arg(directory.path())
         .output()
         .expect("the program runs");
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{said}");
-    assert!(said.contains("as stated"), "{said}");
+    assert!(said.contains("== passed"), "{said}");
+    said.into_owned()
+}
+
+#[test]
+fn the_default_scenario_tells_a_takeover_on_one_screen() {
+    let said = passes(&[]);
+
+    let mut rest = said.as_str();
+    for milestone in
+        ["power goes off", "hold-down", "requests approval", "understudy approve", "takes uploads", "came back intact"]
+    {
+        rest = rest.split_once(milestone).unwrap_or_else(|| panic!("no {milestone:?} in its place:\n{said}")).1;
+    }
+    assert!(said.lines().count() <= 40 && !said.contains("self-check own-api:"), "{said}");
+}
+
+#[test]
+fn a_third_site_witness_needs_no_operator_and_verbose_shows_the_journal() {
+    let said = passes(&["site-down-auto", "--verbose"]);
+
+    assert!(said.contains("> self-check own-api:") && said.contains("total, from the outage"), "{said}");
 }
 
 #[test]
@@ -39,16 +61,14 @@ fn a_scenario_that_does_not_go_as_stated_fails_loudly() {
 
 macro_rules! scenarios {
     (#[$note:meta] $($test:ident $name:literal)*) => {
-        $(#[test] #[$note] fn $test() { passes($name); })*
+        $(#[test] #[$note] fn $test() { passes(&[$name]); })*
     };
     ($($test:ident $name:literal)*) => {
-        $(#[test] fn $test() { passes($name); })*
+        $(#[test] fn $test() { passes(&[$name]); })*
     };
 }
 
 scenarios! {
-    nexus_runs_on_a_clone_before_the_yes "ready-before-the-yes"
-    a_third_site_witness_needs_no_human "site-down-auto"
     a_url_and_a_receiver_make_a_watchdog "watchdog"
     a_name_is_switched_to_the_other_site_and_back "switch"
 }

@@ -11,12 +11,12 @@ use understudy_tests::roles;
 
 /// Runs a failover live: two fake sites on loopback, with the real daemon between them.
 ///
-/// Timers are shortened, and so are the times in the table: hold-down is 3 s instead of the 90 s of
+/// Timers are shortened: hold-down is 3 s instead of the 90 s of
 /// config/example.yaml, and probes run every 0.5 to 1 s instead of 5 to 30 s. The settings are left in the directory.
 #[derive(Debug, Parser)]
 #[command(
     name = "rehearse",
-    after_help = "Examples:\n  rehearse                 the default scenario\n  rehearse --list\n  rehearse --all --json"
+    after_help = "Examples:\n  rehearse                 the default scenario\n  rehearse --verbose\n  rehearse --list\n  rehearse --all --json"
 )]
 struct Arguments {
     /// The scenario to run.
@@ -30,6 +30,9 @@ struct Arguments {
     /// Prints the result as JSON, one line a scenario.
     #[arg(long)]
     json: bool,
+    /// Prints every record of the daemon's journal, and the time of each step.
+    #[arg(long, short, conflicts_with = "json")]
+    verbose: bool,
     /// Where settings, secrets, journal and logs are left.
     #[arg(long, value_name = "DIR")]
     directory: Option<PathBuf>,
@@ -62,6 +65,7 @@ fn main() -> ExitCode {
     };
     let root = arguments
         .directory
+        .clone()
         .unwrap_or_else(|| std::env::temp_dir().join(format!("understudy-rehearsal-{}", std::process::id())));
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
@@ -72,7 +76,7 @@ fn main() -> ExitCode {
     };
     let mut failed = 0;
     for scenario in &chosen {
-        failed += usize::from(!runtime.block_on(run_scenario(scenario, root.join(scenario.name), arguments.json)));
+        failed += usize::from(!runtime.block_on(run_scenario(scenario, root.join(scenario.name), &arguments)));
     }
     if chosen.len() > 1 && !arguments.json {
         println!("{} passed, {failed} failed", chosen.len() - failed);
@@ -90,12 +94,13 @@ fn killed_after(words: &[String]) -> ExitCode {
     }
 }
 
-async fn run_scenario(scenario: &Scenario, directory: PathBuf, json: bool) -> bool {
+async fn run_scenario(scenario: &Scenario, directory: PathBuf, arguments: &Arguments) -> bool {
+    let Arguments { json, verbose, .. } = *arguments;
     if !json {
         println!("== {}: {}", scenario.name, scenario.states);
     }
     let began = std::time::Instant::now();
-    let result = (scenario.run)(directory.clone(), Console::new(json)).await;
+    let result = (scenario.run)(directory.clone(), Console::new(json).verbose(verbose)).await;
     let took_s = began.elapsed().as_secs_f64();
     let passed = result.is_ok();
     if json {
@@ -108,11 +113,15 @@ async fn run_scenario(scenario: &Scenario, directory: PathBuf, json: bool) -> bo
         return passed;
     }
     match result {
-        Ok(table) => println!(
-            "\n{table}\n== {}: as stated, {took_s:.1} s; settings and journal: {}\n",
-            scenario.name,
-            directory.display()
-        ),
+        Ok(table) => {
+            if verbose {
+                println!("\n{table}");
+            }
+            println!("== passed in {took_s:.1} s; settings and journal: {}", directory.display());
+            if !verbose && arguments.name.is_none() && !arguments.all {
+                println!("   --verbose shows every record of the journal, --list the other scenarios");
+            }
+        }
         Err(error) => {
             println!("\n== {}: FAILED after {took_s:.1} s: {error:#}\n   see {}\n", scenario.name, directory.display())
         }

@@ -91,10 +91,11 @@ impl Rehearsal {
         killed_at: Option<Moment>,
         console: Console,
     ) -> anyhow::Result<Self> {
-        console.say("two fake sites on loopback: Nexus, Kubernetes and Ceph at A, mirrored to B");
+        console.say("two fake sites on this machine: Nexus runs at A, and its volume is mirrored to the standby B");
         let testbed = Testbed::up(directory, &program, options).await?;
-        console.say(&format!("settings: {}", testbed.settings().display()));
-        console.say(&format!(
+        console.say("the real daemon runs at B, with shortened timers");
+        console.detail(&format!("settings: {}", testbed.settings().display()));
+        console.detail(&format!(
             "timers are shortened: hold-down {} (example.yaml: 90s), probes every 500ms to 1s (5s to 30s), a request is valid for {} (15m)",
             options.hold_down, options.approval_ttl
         ));
@@ -344,10 +345,10 @@ impl Rehearsal {
 
     /// As [`command`](Self::command), but prints the command and fails if it is refused.
     pub async fn run_cli(&mut self, args: &[&str]) -> anyhow::Result<()> {
-        self.console.event(&format!("human: understudy {}", args.join(" ")));
+        self.console.command(args);
         let (code, said) = self.command(args).await?;
         anyhow::ensure!(code == 0, "`understudy {}` ended with {code}: {said}", args.join(" "));
-        self.console.say(&said);
+        self.console.detail(&said);
         Ok(())
     }
 

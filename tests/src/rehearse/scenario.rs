@@ -49,7 +49,7 @@ macro_rules! scenarios {
 }
 
 scenarios! {
-    "ready-before-the-yes", on_clone::ready_before_approval, "site A goes down; Nexus runs at B on a clone before the approval request, and serves once it is approved";
+    "ready-before-the-yes", on_clone::ready_before_approval, "site A goes down; Nexus starts on a clone at B, and serves after the approval";
     "there-and-back", on_clone::there_and_back, "the same, and once A is back the uploads at B are copied there, and the route is switched back";
     "false-alarm", on_clone::false_alarm, "A comes back before the approval: the clone and its objects are removed";
     "clone-killed-everywhere", killed::clone_killed_everywhere, "the daemon is killed after each record and each effect of a takeover on a clone: the same end each time";
@@ -118,6 +118,6 @@ async fn b_serves(rehearsal: &mut Rehearsal) -> anyhow::Result<()> {
     ensure!(back == PAYLOAD, "other bytes came back");
     rehearsal.say(&format!("user: {ARTIFACT} came back intact through the same public name, from B"));
     rehearsal.route_is_at(Side::B).await?;
-    rehearsal.say("the load balancer and the name's DNS record lead to B, and to B alone");
+    rehearsal.say("both targets, the load balancer and the DNS record, point to B");
     rehearsal.verify_journal().await
 }

@@ -60,7 +60,7 @@ impl Short {
         let state = format!("{{ file: {} }}", directory.join("state").display());
         let variables = variables.iter().copied().chain([("UNDERSTUDY__STATE", state.as_str())]);
         let variables: Vec<_> = variables.map(|(name, value)| (OsString::from(name), OsString::from(value))).collect();
-        console.say(&format!("settings: {}", settings(&directory).display()));
+        console.detail(&format!("settings: {}", settings(&directory).display()));
         let daemon = daemon(&directory, &variables)?;
         let journal = Follower::new(directory.join("state"), console);
         let mut short = Self { pager, journal, directory, variables, daemon, console, fault_wall_ms: None };
@@ -102,7 +102,7 @@ impl Short {
 
     /// Runs an operator's command with the real command line, and returns its output.
     pub async fn run_cli(&self, words: &[&str]) -> anyhow::Result<String> {
-        self.console.event(&format!("human: understudy {}", words.join(" ")));
+        self.console.command(words);
         let mut command = understudy(&self.directory, &self.variables, words)?;
         let output = command.output().await?;
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).trim().to_owned();

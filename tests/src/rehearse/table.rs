@@ -85,12 +85,12 @@ impl fmt::Display for Table {
         };
         row(f, "detection (first signal Down)", self.detection_ms)?;
         row(f, "decision (verdict SiteDown)", self.decision_ms)?;
-        row(f, "human (question to answer)", self.approval_ms)?;
+        row(f, "operator (request to answer)", self.approval_ms)?;
         for (step, ms) in &self.steps_ms {
             row(f, &format!("  {step}"), Some(*ms))?;
         }
         row(f, "plan, start to end", self.run_ms)?;
-        row(f, "total, from the hurt", self.total_ms)?;
+        row(f, "total, from the outage", self.total_ms)?;
         match &self.loss_bound {
             Some(bound) => writeln!(f, "  {:<34} {bound:>10}", "loss at most (as named)"),
             None => Ok(()),

@@ -26,7 +26,7 @@ fn is_declared_down(r: &Record) -> bool {
 pub async fn service_down(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
     let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
 
-    rehearsal.mark_fault("Nexus at A dies and stays dead; its site lives");
+    rehearsal.mark_fault("Nexus at A goes down; its site stays up");
     let name = rehearsal.testbed.world.plan.name.clone();
     rehearsal.testbed.world.a.kill_nexus(&name, true).await;
     rehearsal.until("the verdict is ServiceDown", SOON, verdict(Verdict::ServiceDown)).await?;
@@ -85,7 +85,7 @@ async fn come_or_go(rehearsal: &mut Rehearsal, comes: bool) -> anyhow::Result<()
 pub async fn we_are_cut_off(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
     let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
 
-    rehearsal.mark_fault("our own link dies: neither A nor any neutral address answers");
+    rehearsal.mark_fault("the daemon's own link goes down: neither A nor any neutral address answers");
     rehearsal.testbed.neutral.kill().await;
     rehearsal.testbed.world.a.freeze();
     rehearsal.until("the verdict is Blind", SOON, verdict(Verdict::Blind)).await?;

@@ -64,7 +64,7 @@ pub async fn promote_hangs(directory: PathBuf, console: Console) -> anyhow::Resu
     rehearsal.route_is_at(Side::A).await.context("the route was moved")?;
     ensure!(rehearsal.testbed.world.ledger.of(Kind::Promote).is_empty(), "something was promoted");
 
-    rehearsal.say("what the promote has waited for is mended");
+    rehearsal.say("what the promote has waited for is repaired");
     rehearsal.testbed.world.ceph.set_promote_fault(PromoteFault::None);
     rehearsal.until("the run ends", RUN, |r| matches!(r, Record::RunEnded { ending: Ending::Succeeded, .. })).await?;
     b_serves(&mut rehearsal).await?;
@@ -94,7 +94,7 @@ pub async fn returns_before_promote(directory: PathBuf, console: Console) -> any
 
     kill_and_approve(&mut rehearsal).await?;
     rehearsal.until("the quiesce begins", RUN, intent(Step::Quiesce)).await?;
-    rehearsal.say("A lives again");
+    rehearsal.say("A is up again");
     rehearsal.testbed.world.a.restart().await?;
 
     let stopped = |r: &Record| matches!(r, Record::RunEnded { ending: Ending::Stopped { .. }, .. });
