@@ -4,24 +4,30 @@
     compare-copy.py ACTIVE.conf STANDBY.conf POOL/IMAGE [OBJECT]
 
 OBJECT is the number that understudy names: only that object is read. Without it every object is read, which takes as long as
-reading the image twice. Needs python3-rados and python3-rbd, and changes nothing. It uses the keyrings that the files name, and
-CEPH_ARGS (such as "--id understudy") like every Ceph command.
+reading the image twice. Needs python3-rados and python3-rbd, and changes nothing. It uses the keyrings that `understudy init` wrote
+beside the files, or else those that the files name, and CEPH_ARGS (such as "--id understudy") like every Ceph command.
 
 rbd-mirror of Ceph 16 copies no discards. Where the active site has trimmed free space, an object differs without harm.
 
 Exit codes: 0 the same, 1 different (prints the objects), 2 the comparison is not possible (prints the reason).
 """
 import sys
+from pathlib import Path
 
-import rados
-import rbd
+import rados  # type: ignore[import-not-found]
+import rbd  # type: ignore[import-not-found]
 
 
-def cluster(conf):
-    connection = rados.Rados(conffile=conf)
-    connection.conf_parse_env()
-    connection.connect(timeout=10)
-    return connection
+def connect(conf: str) -> rados.Rados:
+    """Logs in with the keyring that `understudy init` wrote beside `conf`, or else as `conf` and CEPH_ARGS say."""
+    keyring = Path(conf).with_suffix(".keyring")
+    if keyring.is_file() and "[client.understudy]" in keyring.read_text():
+        cluster = rados.Rados(conffile=conf, name="client.understudy", conf={"keyring": str(keyring)})
+    else:
+        cluster = rados.Rados(conffile=conf)
+        cluster.conf_parse_env()
+    cluster.connect(timeout=10)
+    return cluster
 
 
 def newest(image):
@@ -34,7 +40,7 @@ def newest(image):
 
 def main(active_conf, standby_conf, name, only=None):
     pool, _, image = name.rpartition("/")
-    with cluster(active_conf).open_ioctx(pool) as there, cluster(standby_conf).open_ioctx(pool) as here:
+    with connect(active_conf).open_ioctx(pool) as there, connect(standby_conf).open_ioctx(pool) as here:
         with rbd.Image(here, image, read_only=True) as copy, rbd.Image(there, image, read_only=True) as source:
             snapshot = newest(copy)
             if snapshot is None:
@@ -52,7 +58,7 @@ def main(active_conf, standby_conf, name, only=None):
         # An open image does not show newer snapshots.
         with rbd.Image(here, image, read_only=True) as copy:
             if newest(copy) != snapshot:
-                return "the next copy began meanwhile: try again, with OBJECT, or while A takes no mirror snapshots"
+                return "the next copy began meanwhile: try again, with OBJECT, or while the active site takes no mirror snapshots"
     if differ:
         print(f"{name} differs from snapshot {snapshot} in object {', '.join(map(str, differ))}")
         return 1
@@ -66,9 +72,9 @@ if __name__ == "__main__":
         sys.exit(2)
     try:
         outcome = main(*sys.argv[1:])
-    except (rados.Error, rbd.Error, ValueError) as error:
+    except (rados.Error, rbd.Error, OSError, ValueError) as error:
         outcome = str(error) or type(error).__name__
     if isinstance(outcome, str):
-        print(f"compare-copy: it can not be told: {outcome}", file=sys.stderr)
+        print(f"compare-copy: cannot compare: {outcome}", file=sys.stderr)
         outcome = 2
     sys.exit(outcome)
