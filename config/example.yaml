@@ -1,4 +1,4 @@
-# understudy.yaml: every key of the long form, with what it means (`sites` is in config/short.yaml). This file is the manual, and a test loads it.
+# understudy.yaml: an example of the full form. docs/reference/settings.md lists every key, and the defaults that differ with `sites`.
 #
 # Start with a short file, one for each use; `understudy init` writes the third. Almost everything below follows from it or has a default.
 # Add keys from here to it where you want a detail. `understudy check --explain` prints all that is in force, with the origin of each value.
@@ -6,7 +6,7 @@
 # 1. Be paged when a service is down (config/watchdog.yaml):
 #      pairs: [{ nexus: { url: 'https://nexus.example.net' } }]
 #      notify: [{ alertmanager: 'http://alertmanager.example.org:9093' }]
-# 2. Lead users to another site that runs the same service (config/switch.yaml):
+# 2. Route users to another site that runs the same service (config/switch.yaml):
 #      here: sh
 #      sites: { gz: { nexus: 10.1.0.20 }, sh: { nexus: 10.2.0.20 } }
 #      pairs:
@@ -15,30 +15,30 @@
 #      notify: [{ alertmanager: 'http://alertmanager.example.org:9093' }]
 # 3. A complete failover with the data, in 13 lines: config/short.yaml.
 #
-# A duration carries its unit: 250ms, 30s, 5m, 12h, 7d. A secret stands here by reference only: file:PATH (readable by the daemon's
+# A duration carries its unit: 250ms, 30s, 5m, 12h, 7d. A secret is a reference: file:PATH (readable by the daemon's
 # user and group alone) or env:NAME. Unknown and duplicate keys are refused. `understudy check FILE` says what is wrong, where, and what to do.
 # On this file it ends with 2 until the files that it names below /etc/understudy are there: secrets, certificates, kubeconfigs, hooks.
-# A variable may lie over a key: UNDERSTUDY__PAIRS__0__HOLD_DOWN=2m stands for pairs[0].hold_down. Its value is YAML.
+# A variable overrides a key: UNDERSTUDY__PAIRS__0__HOLD_DOWN=2m stands for pairs[0].hold_down. Its value is YAML.
 # Where a line says "default", the key may be left out.
 
 site: standby-b                        # the name of the site that the daemon runs at, shown in messages and notices
 # other_site: primary-a                # the name of the other site, shown in messages and notices (default: "the active site")
-mode: confirm                          # observe: never writes | confirm: asks an operator | auto: acts where a third-site witness agrees
+mode: confirm                          # observe: only probes and alerts | confirm: asks an operator | auto: acts where a third-site witness agrees
 state:
-  file: /var/lib/understudy            # journal, recordings and the local socket; not on the guarded pool, writable by the daemon alone
+  file: /var/lib/understudy            # journal, recordings and the local socket; not on the mirrored pool, writable by the daemon alone
   segment_bytes: 16777216              # a segment of the journal is closed when it is larger (default)
 
 # The HTTP API. Without tls and tokens only /live, /ready and (if wanted) /metrics are served. The command line needs none of it.
 listen:
   address: 127.0.0.1:7070              # where it listens
   metrics: true                        # whether /metrics is served here (default false)
-  public_url: https://understudy.example.net # where people reach the page, here or at a proxy before it; notices then carry links to it (default: no links)
-  answer_by_link: false                # whether the holder of a question's link may answer it without a log-in (default)
-  # login_proxy:                       # a reverse proxy that logs people in to the page; whoever it names may read
+  public_url: https://understudy.example.net # where people reach the web UI, here or at a proxy before it; notices then carry links to it (default: no links)
+  answer_by_link: false                # whether the holder of an approval request's link may answer it without a log-in (default)
+  # login_proxy:                       # a reverse proxy that logs people in to the web UI; whoever it names may read
   #   from: [10.2.0.5]                 # its addresses or networks; the headers of anybody else are ignored
   #   user_header: X-Forwarded-User    # where it names the user
   #   groups_header: X-Forwarded-Groups # where it names the user's groups, with commas between them (default: nowhere)
-  #   approvers: [maria@example.net]   # users who may answer questions
+  #   approvers: [maria@example.net]   # users who may answer approval requests
   #   approver_groups: [on-call]       # groups whose members may
   # witness:                           # reports what this daemon observes to daemons that list it among their witnesses
   #   kind: third_site                 # where this daemon runs; part of each signed answer
@@ -48,7 +48,7 @@ listen:
     key: /etc/understudy/tls/api.key   # the key, readable by the daemon's user and group alone
   tokens:                              # who may do what
     - subject: on-call                 # whose it is; journaled as the author of an answer
-      role: approver                   # viewer: reads | approver: answers questions | operator: orders plans, retry, skip, pause
+      role: approver                   # viewer: reads | approver: answers approval requests | operator: gives every command
       token: file:/etc/understudy/secrets/on-call # the token
 
 clusters:                              # how to reach the two clusters: kubeconfig: PATH, or in_cluster: true for the daemon's own
@@ -79,7 +79,7 @@ heartbeat:                             # to a dead-man service, which pages when
   url: 'https://deadman.example.org/understudy' # the address of the service
   every: 30s                           # how often (default)
 
-pairs:                                 # the protected pairs; one daemon guards many
+pairs:                                 # the protected pairs; one daemon can have many
   - name: nexus-ddrs                   # a-z, 0-9 and -; part of every run's name
     mode: confirm                      # allows less than the global mode (default: the global one)
     namespace: nexus-dr                # the namespace at both sites
@@ -154,7 +154,7 @@ pairs:                                 # the protected pairs; one daemon guards 
     writeback_window: 35s              # what a snapshot of a running Nexus lacks (default, measured); less only with frozen snapshots, more where the nodes
                                        # of the active site write later than Linux' default: docs/manual-setup.md
     skew_max: 60s                      # the snapshots of several images may lie this far apart (default)
-    approval_ttl: 15m                  # a question can be answered for this long (default; with `sites` at most what rpo_max leaves)
+    approval_ttl: 15m                  # an approval request can be answered for this long (default; with `sites` at most what rpo_max leaves)
     recovery_block: 12h                # after a failover no automatic one for this long, and then only after `unblock` (default)
 
     storage:                           # the volumes: rbd, volume_replication, or hooks for any other block storage
@@ -184,7 +184,7 @@ pairs:                                 # the protected pairs; one daemon guards 
       #   promote: { command: { command: [/etc/understudy/hooks/promote], timeout: 60s } } # makes the copy at the standby site primary; must be safe to repeat
       #   age: { command: { command: [/etc/understudy/hooks/age] } }      # prints the age of the copy in whole seconds, every 30 s; without it the possible loss is unknown
 
-    takeover: promote                  # promote: by promoting the images (default) | clone: on a clone of the newest recovery point, on which Nexus runs before anybody has said yes
+    takeover: promote                  # promote: by promoting the images (default) | clone: on a clone of the newest recovery point, on which Nexus runs before the approval
     clone:                             # details of takeover: clone
       rbd: [rbd, -c, /etc/understudy/ceph/a.conf] # program and first arguments that take snapshots at the active site (default that of fence.demote)
       every: 1m                        # time between two recovery points (default)
@@ -265,12 +265,12 @@ pairs:                                 # the protected pairs; one daemon guards 
           tsig: file:/etc/understudy/secrets/tsig # the key, base64
           timeout: 10s                 # of the whole exchange (default)
       - switch:                        # anything else that can be read and set
-          kind: program                # kubernetes | external_dns | program: COMMAND get prints where the route leads, COMMAND set VALUE changes it
+          kind: program                # kubernetes | external_dns | program: COMMAND get prints where the route points, COMMAND set VALUE changes it
           with: { command: [/etc/understudy/hooks/route] } # what the kind needs; docs/routes.md has the keys of each
           from: gz                     # the value that means the active site; any other stops the step
           to: sh                       # the value that means the standby site
           timeout: 10s                 # of each call (default)
-    route_check:                       # proves from outside that the public name leads to the standby site
+    route_check:                       # proves from outside that the public name points to the standby site
       name: nexus.example.net          # the name to resolve (default the public URL's host)
       authoritative: ['10.2.0.53:53']  # all of these must answer with the new address
       resolvers: ['192.0.2.53:53', '1.1.1.1:53'] # caches, asked until the TTL ends; those with the old address are named
@@ -299,7 +299,7 @@ pairs:                                 # the protected pairs; one daemon guards 
       #   events: [page, recovered]    # beside any receiver: only these of page, recovered, request, request-void, request-answered, verdict, run-started, run-ended
       #   language: zh                 # beside a chat room or a program: en (default) or zh
       #   time_zone: Asia/Shanghai     # of the times in their messages (default: UTC); or an offset such as '+08:00'
-      # proxy: http://proxy.example.net:3128 beside a url leads there by an HTTP proxy; without it, HTTPS_PROXY and NO_PROXY count where a receiver can not be reached directly.
+      # proxy: http://proxy.example.net:3128 beside a url leads there by an HTTP proxy; without it, HTTPS_PROXY and NO_PROXY count where a receiver cannot be reached directly.
 
     limits:                            # of the plan's steps
       attempts: 5                      # tries of one step before an operator must act (default)

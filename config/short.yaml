@@ -1,6 +1,6 @@
 # A complete failover in 13 lines. Put this file and what it names into one directory, at both sites; only `here` differs.
-# `understudy check --explain` prints all settings that follow from it. Each of those can be written, too, where you want a detail:
-# config/example.yaml explains them. Relative paths begin at the directory of this file. Secrets are files that only the daemon can read.
+# `understudy check --explain` prints all settings that follow from it. The mode is confirm, so the daemon takes snapshots in production;
+# `mode: observe` only watches. Relative paths begin at the directory of this file. Secrets are files that only the daemon can read.
 here: sh                                  # the site that this daemon runs at; or --here sh, or UNDERSTUDY_HERE=sh
 sites:                                    # the two sites: how to reach the cluster, the IP address of Nexus there, how to reach Ceph
   gz: { cluster: { kubeconfig: gz.kubeconfig }, nexus: 10.1.0.20, ceph: { config: gz.conf, user: client.understudy, keyring: gz.keyring } }
@@ -9,8 +9,8 @@ pairs:
   # resource: NAMESPACE/NAME of the custom resource. url: what users know. user: default admin. ca: roots to trust (default the system's).
   - nexus: { resource: nexus-dr/nexus-ddrs, url: 'https://nexus.example.net', ca: ca.crt, user: understudy, password: file:secrets/nexus }
     storage: { rbd: { images: [myblock/csi-vol-459e6f28-a158-4ae9-b5da-163448c35119] } } # the mirrored image of each volume
-    takeover: clone                       # Nexus runs here before you say yes; without this line the images are promoted, which takes a minute
+    takeover: clone                       # Nexus starts here before the approval; without this line, after it, on the promoted images
     rpo_max: 15m                          # the greatest loss that is accepted without an override (default 30m)
     route: [{ dns_update: { server: 10.0.0.53, zone: example.net, tsig: file:secrets/tsig } }] # sets the name in `url` to the new site
     # Beside this file are also nexus-ddrs/ with the Secrets, PV and PVC of Nexus, and nexus-ddrs.yaml with its custom resource.
-notify: [{ alertmanager: 'http://alertmanager.example.org:9093' }] # who is paged and asked, for every pair
+notify: [{ alertmanager: 'http://alertmanager.example.org:9093' }] # who gets alerts and approval requests, for every pair

@@ -75,6 +75,12 @@ where
     }
 }
 
+/// The commands and their help texts, from which the reference and the man pages are made.
+#[must_use]
+pub fn command() -> clap::Command {
+    Arguments::command()
+}
+
 fn ended(outcome: Outcome) -> ExitCode {
     match outcome {
         Ok(exit) => exit.into(),
@@ -83,6 +89,13 @@ fn ended(outcome: Outcome) -> ExitCode {
             exit.into()
         }
     }
+}
+
+fn man_pages(directory: &Path, json: bool) -> Outcome {
+    std::fs::create_dir_all(directory)
+        .and_then(|()| clap_mangen::generate_to(command(), directory))
+        .with_context(|| format!("failed to write the man pages to {}", directory.display()))?;
+    if json { print_json(&serde_json::json!({ "directory": directory })) } else { Ok(Exit::Done) }
 }
 
 fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
@@ -123,7 +136,7 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
         }
         Command::Completions { shell } => {
             let mut script = Vec::new();
-            clap_complete::generate(shell, &mut Arguments::command(), "understudy", &mut script);
+            clap_complete::generate(shell, &mut command(), "understudy", &mut script);
             let script = String::from_utf8_lossy(&script);
             if json {
                 return print_json(&serde_json::json!({ "shell": shell.to_string(), "script": script }));
@@ -131,6 +144,7 @@ fn dispatch(arguments: Arguments, watcher: Watcher) -> Outcome {
             print_verbatim(script.trim_end());
             Ok(Exit::Done)
         }
+        Command::Man { directory } => man_pages(&directory, json),
         Command::Status { pair, watch, exit_code, require_protected, verbose } => {
             let options = status::Options { pair, json, verbose, exit_code, require_protected };
             let daemon = endpoint(global)?;

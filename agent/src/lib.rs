@@ -20,7 +20,8 @@ mod store;
 mod telemetry;
 
 pub use cli::typed::parse_commands;
-pub use cli::{main, main_with};
+pub use cli::{command, main, main_with};
 pub use daemon::check;
 pub use daemon::watcher::Watcher;
+pub use http::api::openapi;
 pub use store::{history, journal, replay, report};

@@ -109,6 +109,21 @@ fn the_settings_that_are_in_force_are_printed_for_the_site_that_is_named() {
 }
 
 #[test]
+fn every_command_gets_a_man_page() {
+    let dir = tempfile::tempdir().unwrap();
+    let pages = dir.path().join("man1");
+
+    assert_eq!(code(&understudy(&["man", path(&pages)])), DONE);
+
+    for (page, text) in
+        [("understudy", "Exit codes"), ("understudy-approve", "unfenced"), ("understudy-journal-verify", "safety")]
+    {
+        assert!(fs::read_to_string(pages.join(format!("{page}.1"))).unwrap().contains(text), "{page}");
+    }
+    assert_eq!(code(&understudy(&["man", path(&pages.join("understudy.1"))])), 1);
+}
+
+#[test]
 fn the_schema_is_json_and_completions_are_made() {
     let schema: serde_json::Value = serde_json::from_slice(&understudy(&["schema"]).stdout).unwrap();
 

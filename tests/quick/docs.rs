@@ -1,10 +1,15 @@
-//! The documents agree with the code.
+//! The manual agrees with the code, and its links lead somewhere.
+
+mod reference;
+mod runbook;
+mod schema;
+mod security;
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use understudy_core::{ClonePolicy, PlanPolicy, RunKind, Step, StepLimit};
+use serde_json::Value;
 
 const STATES: &str = include_str!("../../docs/internals/states.md");
 
@@ -46,96 +51,12 @@ fn every_verdict_role_phase_and_step_status_has_a_row_and_every_row_is_one() {
 }
 
 #[test]
-fn the_tables_of_steps_are_the_plans() {
-    let hour = std::time::Duration::from_secs(3600);
-    let full = PlanPolicy {
-        purpose: understudy_core::Purpose::Failover,
-        mirrored: true,
-        aged: false,
-        kubernetes: true,
-        demotes: true,
-        undo_point: true,
-        routes: vec!["one".into()],
-        route_check: true,
-        attempts: 1,
-        retry_after: hour,
-        step_overdue: hour,
-        ready_within: hour,
-        promote_overdue: hour,
-        verify_valid: hour,
-        lease_margin: hour,
-        standing_fence: false,
-        overlap: None,
-        clone: Some(ClonePolicy {
-            every: hour,
-            prepare: true,
-            drill_every: None,
-            drills: understudy_core::DrillPolicy::default(),
-        }),
-    };
-    for (kind, heading) in [
-        (RunKind::Failover, "Failover"),
-        (RunKind::Takeover, "Takeover"),
-        (RunKind::Drill, "Drill"),
-        (RunKind::Return, "Return"),
-        (RunKind::Inspect, "Inspect"),
-        (RunKind::Switchover, "Switchover"),
-        (RunKind::SwitchoverByPromote, "Switchover by promote"),
-        (RunKind::ReturnByPromote, "Return by promote"),
-        (RunKind::Stay, "Stay"),
-        (RunKind::Reprotect, "Reprotect"),
-        (RunKind::Reroute, "Reroute"),
-    ] {
-        let section = STATES.split("\n### ").find(|section| section.starts_with(heading)).expect("each has a section");
-        let rows = section.lines().filter(|line| line.starts_with("| `"));
-        let written: Vec<Vec<&str>> =
-            rows.map(|line| line.trim_matches('|').split('|').map(str::trim).collect()).collect();
-
-        let names: Vec<&str> = written.iter().map(|row| row[0].trim_matches('`')).collect();
-        assert_eq!(names, kind.steps(&full).iter().map(ToString::to_string).collect::<Vec<_>>(), "{heading}");
-        for row in written {
-            let step: Step = row[0].trim_matches('`').parse().expect("each row is a step");
-            let plan = kind.row(step).expect("the plan has it");
-            let needed = row[1].split(',').map(|cell| cell.trim().trim_matches('`').to_owned());
-            let needed: BTreeSet<String> = needed.filter(|name| !name.is_empty()).collect();
-            assert_eq!(needed, plan.needs.iter().map(ToString::to_string).collect(), "{heading}: {step}");
-            assert_eq!(row[2] == "yes", plan.skippable, "{heading}: {step}");
-        }
-    }
-}
-
-#[test]
-fn the_reference_of_steps_is_generated_from_their_table() {
-    let mut page = "# Steps\n\nGenerated from `agent/core/src/model/step.rs` by `UPDATE_DOCS=1 cargo test --workspace --test quick docs`. \
-                    [States](../internals/states.md#steps-and-what-each-needs) has the order in each kind of run.\n\n\
-                    | step | what it does | overdue after | can be skipped |\n|---|---|---|---|\n"
-        .to_owned();
-    for step in Step::ALL {
-        let limit = match step.spec().limit {
-            _ if step.is_recheck() => "never: it cancels the run",
-            StepLimit::Normal => "`step_overdue`",
-            StepLimit::NexusStart => "`ready_within` + `step_overdue`",
-            StepLimit::Promote => "`promote_overdue`",
-            StepLimit::Long => "a day",
-        };
-        let skippable = if step.is_ever_skippable() { "yes" } else { "no" };
-        page += &format!("| `{step}` | {} | {limit} | {skippable} |\n", step.spec().summary);
-    }
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/steps.md");
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        fs::write(&path, &page).unwrap();
-    }
-
-    assert_eq!(fs::read_to_string(path).unwrap(), page, "run this test with UPDATE_DOCS=1");
-}
-
-#[test]
 fn every_link_of_the_manual_leads_to_a_file_and_its_heading() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let folders = [".", "docs", "docs/decisions", "docs/internals", "docs/reference", "tests"]
-        .map(|folder| fs::read_dir(root.join(folder)).unwrap());
-    let files = folders.into_iter().flatten().map(|file| file.unwrap().path());
-    let mut followed = 0;
+    let folders =
+        [".", "docs", "docs/decisions", "docs/internals", "docs/reference", "docs/zh-CN", "tests", "tests/bench"];
+    let files = folders.into_iter().flat_map(|folder| fs::read_dir(root().join(folder)).unwrap());
+    let files = files.map(|file| file.unwrap().path());
+    let (mut followed, mut broken) = (0, Vec::new());
 
     for page in files.filter(|file| file.extension().is_some_and(|extension| extension == "md")) {
         let text = fs::read_to_string(&page).unwrap();
@@ -143,19 +64,65 @@ fn every_link_of_the_manual_leads_to_a_file_and_its_heading() {
         for link in links.filter(|link| !link.contains("://")) {
             let (file, heading) = link.split_once('#').unwrap_or((link, ""));
             let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
-            let is_there = target.exists() && (heading.is_empty() || anchors(&target).contains(heading));
-            assert!(is_there, "{}: {link}", page.display());
+            if !target.exists() || !heading.is_empty() && !anchors(&target).contains(heading) {
+                broken.push(format!("{}: {link}", page.display()));
+            }
             followed += 1;
         }
     }
 
+    assert_eq!(broken, Vec::<String>::new());
     assert!(followed > 50, "only {followed} links were found");
+}
+
+#[test]
+fn the_index_links_to_every_page() {
+    let index = fs::read_to_string(root().join("docs/README.md")).unwrap();
+
+    for folder in ["", "internals/", "reference/", "zh-CN/"] {
+        for file in fs::read_dir(root().join("docs").join(folder)).unwrap().map(|file| file.unwrap().path()) {
+            let name = file.file_name().unwrap().to_string_lossy();
+            let is_page = file.extension().is_some_and(|extension| extension == "md") && name != "README.md";
+            assert!(!is_page || index.contains(&format!("]({folder}{name})")), "docs/README.md lacks {folder}{name}");
+        }
+    }
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+/// The shipped Prometheus rules.
+fn rules() -> Vec<Value> {
+    let file: Value = serde_saphyr::from_str(include_str!("../../deploy/alerts.yaml")).unwrap();
+    let rules: Vec<Value> =
+        schema::list(&file["groups"]).flat_map(|group| schema::list(&group["rules"])).cloned().collect();
+    assert!(!rules.is_empty());
+    rules
 }
 
 /// The link anchors of a document's headings.
 fn anchors(page: &Path) -> BTreeSet<String> {
-    let text = fs::read_to_string(page).unwrap().to_lowercase();
+    let text = fs::read_to_string(page).unwrap();
     let headings = text.lines().filter_map(|line| line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' '));
-    let kept = |heading: &str| heading.replace(|c: char| !c.is_alphanumeric() && !" -_".contains(c), "");
-    headings.map(|heading| kept(heading).replace(' ', "-")).collect()
+    headings.map(anchor).collect()
+}
+
+fn anchor(heading: &str) -> String {
+    heading.to_lowercase().replace(|c: char| !c.is_alphanumeric() && !" -_".contains(c), "").replace(' ', "-")
+}
+
+/// A doc comment as one cell of a table.
+fn cell(text: &str) -> String {
+    without_links(text).split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|")
+}
+
+/// `text` with only the labels of its links to Rust items.
+fn without_links(text: &str) -> String {
+    let mut text = text.to_owned();
+    while let Some((before, rest)) = text.split_once("](") {
+        let (before, label) = before.rsplit_once('[').expect("a link has a label");
+        text = format!("{before}{label}{}", rest.split_once(')').expect("a link ends").1);
+    }
+    text.replace("[`", "`").replace("`]", "`")
 }

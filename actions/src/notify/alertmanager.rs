@@ -34,7 +34,8 @@ fn of_alert(to: &Alertmanager, site: &str, state: &AlertState, now: Timestamp) -
     if !alert.subject.is_empty() {
         labels["subject"] = json!(alert.subject);
     }
-    let mut annotations = json!({ "summary": cut(text, LONGEST), "command": alert.command });
+    let mut annotations =
+        json!({ "summary": cut(text, LONGEST), "command": alert.command, "runbook": alert.kind.runbook() });
     if let Some(runbook) = &to.0.runbook_url {
         annotations["runbook_url"] = json!(runbook.replace("{kind}", &alert.kind.to_string()));
     }
@@ -106,6 +107,7 @@ mod tests {
         );
         assert_eq!(resolved["endsAt"], "2027-01-15T07:59:59Z");
         assert_eq!(open["annotations"]["runbook_url"], "https://wiki/dr#outage");
+        assert_eq!(open["annotations"]["runbook"], "/usr/share/doc/understudy/on-call.md#outage");
         assert_eq!(sent(AlertKind::Approval, NOW_MS, None)["labels"]["event"], "request");
     }
 

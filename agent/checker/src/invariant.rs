@@ -117,7 +117,7 @@ impl Invariant {
             }
             Invariant::L1 => "no required step waits for the site that is down",
             Invariant::L2 => "a run ends, or it is stuck and somebody is paged, in bounded time",
-            Invariant::L3 => "a watchdog that can not watch reports it",
+            Invariant::L3 => "a watchdog that cannot watch reports it",
         }
     }
 }

@@ -13,16 +13,20 @@ pub use init::*;
 const EXIT_CODES: &str = "\
 Exit codes:
   0  done, or everything is healthy
-  1  failed: a run did not succeed, the journal breaks a rule, the daemon had to end
-  2  a mistake in the command or the configuration
+  1  failed: a run did not succeed, the journal breaks a rule, a scenario or replay differs, the daemon had to end
+  2  a mistake in the command, the configuration or another file
   3  the daemon refused the command
   4  the daemon does not answer
-  5  not everything is healthy, or the run is not over (status --exit-code or --require-protected, report)
+  5  not everything is healthy, or the run is not over (status --exit-code or --require-protected, report,
+     preflight, notify test, init, capture --dry-run)
 
 First steps:
-  understudy check /etc/understudy/understudy.yaml
+  understudy init --active gz=gz-admin.kubeconfig --standby sh=sh-admin.kubeconfig
+  understudy check
   understudy run                        (or: systemctl start understudy)
-  understudy status --watch";
+  understudy status --watch
+
+The manual is in /usr/share/doc/understudy, or in docs/ of the source.";
 
 /// Watches a Sonatype Nexus and its site, and moves it to the standby site when the site is lost.
 ///
@@ -84,8 +88,8 @@ pub enum Command {
     Witness,
     /// Set up a pair: read both sites, and write settings, accounts and secrets.
     ///
-    /// It needs a kubeconfig of an administrator for each site, and uses it only now: what it writes has accounts of its own. It shows what it
-    /// finds, asks what no program can know, and ends with a preflight. Run it again whenever you like: a file that you have edited stays.
+    /// It needs an administrator's kubeconfig for each site, and does not store it: the daemon gets accounts of its own. It shows what it
+    /// finds, asks for the rest, and ends with a preflight. You can run it again: files that you have edited are kept.
     #[command(after_help = INIT)]
     Init(Box<Init>),
     /// Export the objects of Nexus from the active site again, and show what has changed.
@@ -120,7 +124,7 @@ pub enum Command {
         #[arg(long)]
         explain: bool,
     },
-    /// Try everything that a failover needs, and show how to fix what it would stop at.
+    /// Try everything that a failover needs, and show how to fix what would fail.
     ///
     /// Nothing is changed: the API server judges each object without storing it, Nexus is only read, and the DNS server is told to
     /// delete an address that the name does not have. The running daemon does the same each hour.
@@ -131,7 +135,7 @@ pub enum Command {
         /// Only this pair.
         pair: Option<String>,
     },
-    /// Test the receivers of pages and approval requests.
+    /// Test the receivers of alerts and approval requests.
     #[command(subcommand)]
     Notify(Notify),
     /// Show whether each pair is protected, why not, and what to do next.
@@ -163,7 +167,7 @@ pub enum Command {
     },
     #[command(flatten)]
     Change(Change),
-    /// List all failovers and all approval requests with their answers.
+    /// List outages, runs, and approval requests with their answers.
     #[command(
         after_help = "Example:\n  understudy history --pair nexus-ddrs\n\nIt also works while the daemon is down."
     )]
@@ -203,8 +207,8 @@ pub enum Command {
     ///
     /// No daemon and no site is needed.
     ///
-    /// A scenario file lists what probes and witnesses see over time, and what you expect: verdicts, approval requests, failovers,
-    /// pages. Days are simulated in a moment, by the code that decides in the daemon. See docs/scenarios.md.
+    /// A scenario file lists what probes and witnesses see over time, and what you expect: verdicts, approval requests,
+    /// failovers, alerts. Days are simulated in a moment, by the code that decides in the daemon. See docs/scenarios.md.
     #[command(after_help = SCENARIOS)]
     Test {
         /// Scenario files, or directories of them.
@@ -248,6 +252,12 @@ pub enum Command {
     Completions {
         /// The shell.
         shell: Shell,
+    },
+    /// Write the man pages.
+    #[command(after_help = "Example:\n  understudy man /usr/local/share/man/man1")]
+    Man {
+        /// Where they are written, one for each command.
+        directory: PathBuf,
     },
 }
 

@@ -14,8 +14,14 @@ pub fn alert(alert: &Alert, since: &str, lasted_ms: Option<u64>) -> String {
     let cause = alert_cause(alert, Chinese);
     match lasted_ms {
         Some(ms) => format!("已恢复，持续了 {}。\n原告警（开始于 {since}）：{cause}", Chinese.length(ms)),
-        None => format!("{cause}\n{}开始时间：{since}\n下一步：`{}`", advice(alert), alert.command),
+        None => {
+            format!("{cause}\n{}开始时间：{since}\n下一步：`{}`\n{}", advice(alert), alert.command, runbook(alert.kind))
+        }
     }
+}
+
+fn runbook(kind: AlertKind) -> String {
+    format!("处理手册：{}", kind.runbook().replace("on-call.md", "zh-CN/on-call.md"))
 }
 
 /// What an outage means for the failover, as a line.
@@ -65,6 +71,7 @@ pub fn request(
     lines.extend(ttl.map(|ttl| format!("DNS 记录的 TTL 为 {ttl} 秒：切换后这段时间内，部分用户仍会访问原站点")));
     lines.extend(request.obstacles.iter().map(|one| format!("切换将会失败：{}", in_chinese(one))));
     lines.push(format!("如批准，请在 {expires} 之前执行：`{}`", approval::approve(request)));
+    lines.push(runbook(AlertKind::Approval));
     lines.join("\n")
 }
 

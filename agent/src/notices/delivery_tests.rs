@@ -203,19 +203,16 @@ async fn people_read_cause_time_and_next_command_in_their_language_and_time_zone
 
     let (english, chinese) = (english.next().await.to_string(), chinese.next().await.to_string());
 
-    for part in ["gz is down: the connection is refused", "2023-11-14 22:13:20 UTC", "understudy status nexus"] {
+    for part in [
+        "gz is down: the connection is refused",
+        "2023-11-14 22:13:20 UTC",
+        "understudy status nexus",
+        "/on-call.md#outage",
+    ] {
         assert!(english.contains(part), "{english}");
     }
-    for part in ["gz 的服务不可用", "2023-11-15 06:13:20 +08:00", "understudy status nexus"] {
+    for part in ["gz 的服务不可用", "2023-11-15 06:13:20 +08:00", "understudy status nexus", "/zh-CN/on-call.md#outage"]
+    {
         assert!(chinese.contains(part), "{chinese}");
-    }
-}
-
-#[test]
-fn the_manual_explains_every_kind_of_alert() {
-    let manual = include_str!("../../../docs/alerts.md");
-
-    for kind in AlertKind::ALL {
-        assert!(manual.contains(&format!("| `{kind}` | {} |", kind.usual_severity())), "{kind}");
     }
 }

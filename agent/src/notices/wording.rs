@@ -87,7 +87,9 @@ impl<'a> Wording<'a> {
         let text = match (self.reader, self.is_chinese, lasted_ms) {
             (Audience::Pager | Audience::Webhook, ..) => state.text.clone(),
             (Audience::People, true, lasted_ms) => chinese::alert(alert, &since, lasted_ms),
-            (Audience::People, false, None) => format!("{}\nSince {since}.", state.text),
+            (Audience::People, false, None) => {
+                format!("{}\nSince {since}. Runbook: {}", state.text, alert.kind.runbook())
+            }
             (Audience::People, false, Some(ms)) => {
                 format!(
                     "Resolved after {}. Since {since}, the alert was: {}.",
@@ -158,6 +160,7 @@ impl<'a> Wording<'a> {
         lines.extend(approval::caches(request, sites));
         lines.extend(request.obstacles.iter().map(|one| format!("It would fail: {one}.")));
         lines.push(format!("To approve, until {expires}: `{}`", approval::approve(request)));
+        lines.push(format!("Runbook: {}", AlertKind::Approval.runbook()));
         lines.join("\n")
     }
 

@@ -354,7 +354,7 @@ mod tests {
     fn every_page_that_a_metric_shows_has_an_alert_of_its_name() {
         let manual = include_str!("../../../docs/on-call.md");
         let rules = include_str!("../../../deploy/alerts.yaml").to_lowercase();
-        let pages = manual.split("\n## ").find(|section| section.starts_with("What each page means")).unwrap();
+        let pages = manual.split("\n## ").find(|section| section.starts_with("Kinds in webhooks")).unwrap();
         let kinds = pages.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
 
         let without = kinds.filter(|kind| !rules.contains(&format!("alert: understudy{}\n", kind.replace('_', ""))));

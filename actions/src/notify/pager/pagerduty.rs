@@ -34,6 +34,7 @@ fn events(words: &Message, key: &str) -> Vec<Value> {
             let mut event = trigger(words, key, &incident(alert), &alert.severity.to_string());
             event["payload"]["group"] = json!(alert.kind);
             event["payload"]["custom_details"]["command"] = json!(alert.command);
+            event["payload"]["custom_details"]["runbook"] = json!(alert.kind.runbook());
             vec![event]
         }
         // A test triggers and resolves, which shows that both work and leaves no open incident.

@@ -15,7 +15,7 @@ fn root() -> &'static Path {
 
 /// The section of `invariant`.
 fn section(page: &'static str, invariant: Invariant) -> &'static str {
-    let heading = format!("{invariant}\n");
+    let heading = format!("{invariant}: ");
     let found = page.split("\n## ").find(|section| section.starts_with(&heading));
     found.unwrap_or_else(|| panic!("there is no section {invariant}"))
 }

@@ -1,7 +1,7 @@
 //! Alerts: what is wrong now. One is open for as long as its cause lasts, and outlives a restart (L4).
 //!
 //! To add a kind: a line in the table of [`AlertKind`], a function in `decide/alerts.rs`, a Chinese headline in the agent's
-//! `page/alert.rs`, and a row in `docs/alerts.md`.
+//! `page/alert.rs`, and a section in `docs/on-call.md` and its translation.
 
 use std::fmt;
 
@@ -105,6 +105,12 @@ impl AlertKind {
     #[must_use]
     pub fn is_daemon_wide(self) -> bool {
         matches!(self, AlertKind::SelfCheck | AlertKind::Halted)
+    }
+
+    /// Its section of the runbook, where the packages install that.
+    #[must_use]
+    pub fn runbook(self) -> String {
+        format!("/usr/share/doc/understudy/on-call.md#{self}")
     }
 
     /// Whether a silence covers it. Planned work does not explain a pending decision or a risk to the data.

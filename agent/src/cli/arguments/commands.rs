@@ -12,7 +12,7 @@ pub enum Change {
     /// The approval request shows the possible data loss and how the active site will be fenced. An approval starts one failover. It
     /// becomes invalid when the situation changes.
     #[command(
-        after_help = "Examples:\n  understudy approve nexus-ddrs-3\n  understudy approve nexus-ddrs-3 --accept-loss 20m\n  understudy approve nexus-ddrs-3 --accept-loss unknown --reason \"gz is lost for days\"\n  understudy approve nexus-ddrs-3 --accept-unfenced \"power of rack 4 is off, seen by Kim\" --wait"
+        after_help = "Examples:\n  understudy approve nexus-ddrs-req3\n  understudy approve nexus-ddrs-req3 --accept-loss 20m\n  understudy approve nexus-ddrs-req3 --accept-loss unknown --reason \"gz is lost for days\"\n  understudy approve nexus-ddrs-req3 --accept-unfenced \"power of rack 4 is off, seen by Kim\" --wait"
     )]
     Approve {
         /// The approval request, as shown by `status` and in the notification.
@@ -25,10 +25,10 @@ pub enum Change {
         #[command(flatten)]
         follow: Follow,
     },
-    /// Decline a failover that the daemon asks for.
+    /// Deny an approval request: no failover starts.
     ///
-    /// The daemon asks again only after the site has recovered and failed anew.
-    #[command(after_help = "Example:\n  understudy deny nexus-ddrs-3 --reason \"gz is back in ten minutes\"")]
+    /// The daemon asks again only after another hold-down is complete. If you change your mind, use `failover`.
+    #[command(after_help = "Example:\n  understudy deny nexus-ddrs-req3 --reason \"gz is back in ten minutes\"")]
     Deny {
         /// The approval request.
         request: String,
@@ -57,9 +57,9 @@ pub enum Change {
         #[command(flatten)]
         follow: Follow,
     },
-    /// Start Nexus at the standby site on a clone of the newest data, check it, and take it away again.
+    /// Start Nexus at the standby site on a clone of the newest data, check it, and remove it.
     ///
-    /// Users and the active site notice nothing of it. It shows that a failover would work, and how long it would take. The pair
+    /// Users and the active site are not affected. It shows that a failover would work, and how long it would take. The pair
     /// needs `takeover: clone`.
     #[command(after_help = "Example:\n  understudy drill nexus-ddrs --wait")]
     Drill(Planned),
@@ -96,7 +96,7 @@ pub enum Change {
     },
     /// Move the service here while the active site is up, without losing anything.
     ///
-    /// With `takeover: clone` users go on downloading, and cannot upload for about a minute; afterwards the pair has no standby
+    /// With `takeover: clone` users go on downloading, and cannot upload until Nexus has started here; afterwards the pair has no standby
     /// until `return`, or `stay` and `reprotect`. By promote they have no Nexus while it stops there and starts here, and the pair stays
     /// protected. If Nexus cannot be started here, the old one serves again.
     #[command(
@@ -134,14 +134,14 @@ pub enum Change {
         #[arg(long, value_name = "POOL/IMAGE")]
         set_aside: Option<String>,
     },
-    /// Try stuck steps of a failover again.
+    /// Try the stuck steps of a run again.
     ///
     /// Each step checks first what was already done.
     #[command(
         after_help = "Examples:\n  understudy retry nexus-ddrs-7            every stuck step\n  understudy retry nexus-ddrs-7 deploy"
     )]
     Retry {
-        /// The failover, by the name of its run that `status` shows.
+        /// The run, as shown by `status`.
         run: String,
         /// The step [default: all stuck steps].
         step: Option<Step>,
@@ -161,10 +161,10 @@ pub enum Change {
         #[command(flatten)]
         follow: Follow,
     },
-    /// Stop a failover.
+    /// Stop a run.
     ///
-    /// Before the promotion of the images, mirroring is restored and the active site stays active. After it there is no way
-    /// back: the pair stays half-way until an operator finishes the move.
+    /// Before its point of no return, what it did is undone and the active site stays active. After that point nothing is undone: the
+    /// move stays incomplete until an operator finishes it, and the answer says how.
     #[command(after_help = "Example:\n  understudy abandon nexus-ddrs-7 --reason \"gz is up again\"")]
     Abandon {
         /// The run.
@@ -259,7 +259,7 @@ pub struct Follow {
     pub wait: bool,
 }
 
-/// A run that takes nothing over.
+/// The arguments of a planned run.
 #[derive(Debug, Args)]
 pub struct Planned {
     /// The pair.

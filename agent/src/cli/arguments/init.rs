@@ -58,7 +58,7 @@ pub struct Init {
     /// Which Nexus, if the active site has several.
     #[arg(long, value_name = "NAMESPACE/NAME")]
     pub nexus: Option<String>,
-    /// What users call Nexus [default: what its resource, Ingress or Service says].
+    /// The URL at which users reach Nexus [default: what its resource, Ingress or Service says].
     #[arg(long)]
     pub url: Option<url::Url>,
     /// The roots that Nexus' certificate is signed by, if the system does not know them.
@@ -82,10 +82,10 @@ pub struct Init {
     /// The key for these updates: a key file of BIND, or its secret alone.
     #[arg(long, value_name = "FILE")]
     pub tsig: Option<PathBuf>,
-    /// Who is paged and asked: the URL of Alertmanager or of a webhook.
+    /// Who gets alerts and approval requests: the URL of Alertmanager or of a webhook.
     #[arg(long, value_name = "URL")]
     pub notify: Vec<url::Url>,
-    /// The greatest loss of data that you accept without being asked.
+    /// The greatest data loss that needs no extra consent at an approval.
     #[arg(long, default_value = "15m", value_name = "DURATION")]
     pub rpo_max: String,
     /// Make the accounts and rights at both sites, in Ceph and in Nexus. Without it they are left as files to apply.
