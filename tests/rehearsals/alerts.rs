@@ -87,6 +87,22 @@ async fn the_rules_miss_one_of_two_daemons_whether_its_scrape_fails_or_its_targe
     promtool(Command::new("promtool").args(["test", "rules"]).arg(file.path())).await;
 }
 
+#[tokio::test]
+#[ignore = "needs promtool: tests/run alerts"]
+async fn a_rule_about_a_pair_fires_once_for_two_replicas() {
+    let series = ["0", "1"].map(|replica| {
+        let labels = format!("job='understudy',instance='{replica}',pod='understudy-{replica}',pair='nexus'");
+        json!({ "series": format!("understudy_steps_stuck{{{labels}}}"), "values": "1x10" })
+    });
+    let expr = "count(ALERTS{alertname='UnderstudyStuck',pair='nexus'})";
+    let test = json!({ "expr": expr, "eval_time": "5m", "exp_samples": [{ "value": 1 }] });
+    let case = json!({ "interval": "1m", "input_series": series, "promql_expr_test": [test] });
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, json!({ "rule_files": [RULES], "tests": [case] }).to_string()).unwrap();
+
+    promtool(Command::new("promtool").args(["test", "rules"]).arg(file.path())).await;
+}
+
 async fn promtool(command: &mut Command) {
     let output = command.output().await.expect("promtool is installed");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
