@@ -79,6 +79,9 @@ heartbeat:                             # to a dead-man service, which pages when
   url: 'https://deadman.example.org/understudy' # the address of the service
   every: 30s                           # how often (default)
 
+# high_availability:                   # two daemons with these settings act as one (docs/high-availability.md); needs clusters.standby
+#   encryption_key: file:secrets/exports # encrypts their state in the cluster; 32 characters or more, the same at both
+
 pairs:                                 # the protected pairs; one daemon can have many
   - name: nexus-ddrs                   # a-z, 0-9 and -; part of every run's name
     mode: confirm                      # allows less than the global mode (default: the global one)

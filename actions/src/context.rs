@@ -49,6 +49,16 @@ impl Permit {
         Self { begin_by: self.begin_by.min(Instant::now() + margin), begin_by_boot_ms, ..self }
     }
 
+    /// A permit for a write that both allow.
+    #[must_use]
+    pub fn and(self, other: &Self) -> Self {
+        Self {
+            deadline: self.deadline.min(other.deadline),
+            begin_by: self.begin_by.min(other.begin_by),
+            begin_by_boot_ms: self.begin_by_boot_ms.min(other.begin_by_boot_ms),
+        }
+    }
+
     /// The time left for the write; zero if it did not start in time.
     #[must_use]
     pub fn remaining(&self) -> Duration {

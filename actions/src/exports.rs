@@ -24,6 +24,7 @@ mod store;
 #[cfg(test)]
 mod testing;
 
+pub(crate) use chosen::noted_versions;
 pub use chosen::{InUse, in_use, of_run};
 pub use round::{ExportRound, changes, round};
 pub use store::{Validation, Version, may_read, unprotected, versions};

@@ -14,6 +14,7 @@ mod nexus;
 pub mod notify;
 pub mod preflight;
 mod rbd;
+pub mod replicas;
 mod steps;
 
 pub use context::done::StepDone;

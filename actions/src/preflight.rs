@@ -18,6 +18,8 @@ mod routes;
 mod volumes;
 mod write_back;
 
+pub use clocks::api_server_time;
+
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};

@@ -5,6 +5,7 @@
 
 mod background;
 pub mod check;
+mod leadership;
 pub mod open_run;
 pub mod reload;
 pub mod runner;
@@ -22,10 +23,12 @@ use jiff::Timestamp;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+use understudy_actions::replicas::lease_refusal;
 use understudy_config::Loaded;
 use understudy_core::{
-    Command, DataEffect, Ending, Event, Now, OperatorCommand, PairId, PairName, Policy, Record, Refusal, Role, State,
-    Ticket, resume, step,
+    Command, DataEffect, DurablePair, Ending, Event, Now, OperatorCommand, PairId, PairName, Policy, Record, Refusal,
+    Role, State, Ticket, resume, step,
 };
 use understudy_probes::clock;
 use understudy_words::sites::Sites;
@@ -34,12 +37,14 @@ use understudy_words::text::no_such_pair;
 use self::reload::Reloaded;
 use self::runner::{Progress, Runner};
 use self::watcher::Watcher;
-use crate::monitor::probes::{Monitor, Prepared, Rules};
+use crate::monitor::probes::{Clients, Leases, Monitor, Prepared, Rules};
 use crate::notices::Notices;
 use crate::process::descriptors;
 use crate::process::heartbeat::HeartbeatTask;
+use crate::replica::{self, Change, Replica};
 use crate::resources::handle::LoopRequest;
 use crate::resources::inbox::{Inbox, Incoming};
+use crate::resources::lease;
 use crate::resources::pair::PairResources;
 use crate::store::journal::{Journal, JournalError, earlier};
 use crate::store::recording::Recorder;
@@ -61,6 +66,8 @@ pub enum Ended {
     JournalBroken,
     /// A task beside the loop has failed. The platform starts a new daemon.
     TaskFailed(&'static str),
+    /// The state that replicas share cannot be used, for this reason.
+    StateUnusable(String),
 }
 
 /// What the daemon starts with.
@@ -86,6 +93,7 @@ pub struct Start {
 /// A daemon that has read its journal and is ready to run.
 pub struct Daemon {
     start: Start,
+    inbox: Inbox,
     messages: mpsc::Receiver<Incoming>,
     core: Core,
     heart: HeartbeatTask,
@@ -104,7 +112,7 @@ impl Daemon {
         descriptors::allow_enough();
         let (inbox, messages) = Inbox::new();
         let (core, damage) = Core::open(&start, &inbox).await?;
-        Ok(Self { start, messages, core, heart: HeartbeatTask::new(), reading: JoinSet::new(), damage })
+        Ok(Self { start, inbox, messages, core, heart: HeartbeatTask::new(), reading: JoinSet::new(), damage })
     }
 
     /// The progress of all running steps.
@@ -121,12 +129,23 @@ impl Daemon {
         self.heart.turn();
         self.core.begin()?;
         self.heart.follow(self.core.loaded.config.heartbeat.as_ref());
+        let replicating = self.core.replica.clone().map(|replica| {
+            AbortOnDropHandle::new(tokio::spawn(self.inbox.supervised("replica", replica::run(replica))))
+        });
         let ended = self.work().await;
         self.heart.stop();
         self.core.runner.stop();
-        self.core.monitor.end().await;
+        // The next leader continues the leases of the pairs.
+        self.core.monitor.end(self.core.replica.is_none()).await;
         self.core.end_recording();
-        self.core.notices.drain().await;
+        self.core.notices.settle().await;
+        self.core.share_deliveries();
+        drop(replicating);
+        self.core.changes.close();
+        if let Some(replica) = &self.core.replica {
+            replica.resign().await;
+        }
+        self.core.notices.close().await;
         Ok(ended)
     }
 
@@ -146,8 +165,16 @@ impl Daemon {
                 () = self.start.stop.cancelled() => return Ended::Stopped,
                 _ = ticks.tick() => match self.failed_sender() {
                     Some(name) => return Ended::TaskFailed(name),
-                    None => self.core.take(Incoming::Event(Event::Tick)),
+                    None => {
+                        self.core.take(Incoming::Event(Event::Tick));
+                        self.core.share_deliveries();
+                    }
                 },
+                Some(change) = self.core.changes.recv() => {
+                    if let Err(error) = self.core.take_change(change, &self.start.path) {
+                        return Ended::StateUnusable(format!("{error:#}"));
+                    }
+                }
                 1.. = self.start.asks.recv_many(&mut asked, TOGETHER) => self.core.answer_all(&mut asked),
                 Ok(damage) = &mut self.damage, if !self.damage.is_terminated() => self.core.halt(&damage.into()),
                 Some(message) = self.messages.recv() => match message {
@@ -191,6 +218,13 @@ struct Core {
     tickets: u64,
     /// Asks for a reload.
     reload: Arc<Notify>,
+    /// This daemon as one of several, if it is.
+    replica: Option<Arc<Replica>>,
+    changes: mpsc::Receiver<Change>,
+    /// Why it runs by itself although the settings ask for high availability.
+    unshared: Option<String>,
+    /// Whether it has led since it last handed its alerts over.
+    has_led: bool,
 }
 
 enum Waiter {
@@ -217,9 +251,28 @@ impl Core {
         let halted = Arc::new(AtomicBool::new(false));
         let program = start.program.clone();
         let recorder = Recorder::new(&directory, loaded.config.state.segment_bytes, &policy);
-        let runner = Runner::new(directory, program, inbox.clone(), halted.clone(), sound);
+        let (mut replica, mut changes, mut unshared) = (None, mpsc::channel(1).1, None);
+        let standby = match loaded.config.high_availability {
+            Some(_) => Clients::of(&loaded.config.clusters).await?.standby,
+            None => None,
+        };
+        if let Some(secrets) = replica::secret_store(&loaded.config, standby.as_ref()) {
+            // Missing rights must not prevent a failover.
+            unshared = lease_refusal(&secrets).await;
+            if unshared.is_none() {
+                let (one, its) =
+                    Replica::new(loaded.clone(), secrets, lease::directory(&directory)?, journal.last_seq());
+                start.metrics.replica.get_or_init(|| one.clone());
+                (replica, changes) = (Some(one), its);
+            }
+        }
+        let holder = match &replica {
+            Some(replica) => replica.lease_holder(),
+            None => leadership::leave(&directory).and_then(|()| lease::holder(&directory))?,
+        };
+        let runner = Runner::new(directory, program, inbox.clone(), halted.clone(), sound, replica.clone());
         let notices = Notices::new(&loaded, start.metrics.clone());
-        let prepared = Prepared::of(&loaded.config, &policy, &[]).await?;
+        let prepared = Prepared::of(&loaded.config, &policy, Leases::New { holder: &holder }).await?;
         let mut monitor = Monitor::new(inbox, &start.metrics);
         let resources = monitor.follow(prepared, None, Rules::of(&loaded, &policy));
         let core = Self {
@@ -239,6 +292,10 @@ impl Core {
             waiting: BTreeMap::new(),
             tickets: 0,
             reload: start.reload.clone(),
+            replica,
+            changes,
+            unshared,
+            has_led: false,
         };
         Ok((core, damage))
     }
@@ -254,18 +311,28 @@ impl Core {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             config_digest: self.policy.config_digest.clone(),
         };
-        self.journal.append(now, &[started], true).context("failed to journal the start")?;
-        let state = self.state.take().expect("the state is put back after each step");
+        let (mut state, mut records) =
+            (self.state.take().expect("the state is put back after each step"), vec![started]);
+        if self.replica.is_some() {
+            records.extend(state.start_as_follower(&self.policy, now));
+        }
+        self.journal.append(now, &records, true).context("failed to journal the start")?;
         let (state, commands) = resume(&self.policy, state, now);
         self.state = Some(state);
         self.follow_alerts();
         self.carry_out(now, commands);
+        if self.replica.is_none() {
+            self.lead(Vec::new())?;
+        }
+        if let Some(why) = self.unshared.take() {
+            self.report_unshared(PairId(0), &format!("{why}. Then restart the daemon"));
+        }
         Ok(())
     }
 
     /// Brings every receiver up to the open alerts.
     fn follow_alerts(&self) {
-        let pairs = (0..).map(PairId).zip(&self.policy.pairs);
+        let pairs = (0..).map(PairId).zip(&self.policy.pairs).filter(|(id, _)| self.leads(*id));
         let open = pairs.filter_map(|(id, rules)| Some((rules.name.as_str(), &self.state().durable(id)?.alerts[..])));
         self.notices.follow_all(open);
     }
@@ -304,7 +371,7 @@ impl Core {
             match ask {
                 LoopRequest::Alive { reply } => give(reply, ()),
                 LoopRequest::View { reply } => looks.push(reply),
-                LoopRequest::Order { pair, by, order, reply } => self.order(&pair, by, order, reply),
+                LoopRequest::Order { pair, by, order, reply } => self.command(&pair, by, order, reply),
                 LoopRequest::Note { record } => self.carry_out(clock::now(), vec![Command::Journal(record)]),
             }
         }
@@ -314,21 +381,40 @@ impl Core {
         }
     }
 
-    fn order(
+    /// A follower has the leader judge the command.
+    fn command(
         &mut self,
         pair: &PairName,
         by: String,
-        order: OperatorCommand,
+        command: OperatorCommand,
         reply: oneshot::Sender<Result<String, Refusal>>,
     ) {
+        let Some(replica) = self.replica.clone().filter(|_| !self.leads(PairId(0))) else {
+            return self.command_here(pair, by, command, reply);
+        };
+        let pair = pair.clone();
+        tokio::spawn(async move { give(reply, replica::forward(&replica, pair, by, command).await) });
+    }
+
+    fn command_here(
+        &mut self,
+        pair: &PairName,
+        by: String,
+        command: OperatorCommand,
+        reply: oneshot::Sender<Result<String, Refusal>>,
+    ) {
+        let reply = match self.replica.clone().zip(self.pair_named(pair.as_str())) {
+            Some((replica, pair)) => leadership::once_stored(replica, pair, reply),
+            None => reply,
+        };
         let ticket = self.ticket(Waiter::Answer(reply));
         if let Some(pair) = self.pair_named(pair.as_str()) {
-            return self.step(Event::Commanded { pair, by, command: order, ticket });
+            return self.step(Event::Commanded { pair, by, command, ticket });
         }
         let refusal =
             Refusal::new(no_such_pair(pair.as_str(), self.policy.pairs.iter().map(|pair| pair.name.as_str())));
         // A record needs a known pair: the first one stands for the daemon.
-        let order = serde_json::to_string(&order).unwrap_or_default();
+        let order = serde_json::to_string(&command).unwrap_or_default();
         let record = self.policy.pairs.first().map(|first| {
             Command::Journal(Record::Refused { pair: first.name.clone(), by, command: order, why: refusal.why.clone() })
         });
@@ -390,6 +476,7 @@ impl Core {
             self.watcher.see(record);
             self.observer.observe(now, record);
         }
+        self.share(now, &records);
         if self.journal.is_full() {
             let snapshot = self.state().snapshot(&self.policy);
             tokio::task::block_in_place(|| self.journal.rotate(now, &snapshot))?;
@@ -463,9 +550,10 @@ impl Core {
         run.and_then(|run| Timestamp::from_millisecond(run.started.wall_ms).ok()).unwrap_or(Timestamp::MAX)
     }
 
-    /// Whether the other site is the active one, and nothing is being moved or tried.
+    /// Whether this replica leads, the other site is the active one, and nothing is being moved or tried.
     fn stands_by(&self, pair: PairId) -> bool {
-        self.state().durable(pair).is_some_and(|durable| durable.role == Role::AtRemote && durable.open_run().is_none())
+        let stands_by = |durable: &DurablePair| durable.role == Role::AtRemote && durable.open_run().is_none();
+        self.leads(pair) && self.state().durable(pair).is_some_and(stands_by)
     }
 
     /// Whether a pair uses another image from now on.
@@ -496,6 +584,11 @@ impl Core {
         open_run::may_observe(self.state(), &self.policy, &policy)?;
         let before = Rules::of(&self.loaded, &self.policy);
         self.resources = self.monitor.follow(prepared, Some(before), Rules::of(&loaded, &policy));
+        if let Some((replica, client)) =
+            self.replica.as_ref().zip(self.resources.first().and_then(|of| of.standby.as_ref()))
+        {
+            replica.set_client(client);
+        }
         let now = clock::now();
         let state = self.state.take().expect("the state is put back after each step");
         let state = state.reload(&self.policy, &policy, now);
@@ -532,6 +625,9 @@ fn must_last(record: &Record) -> bool {
             | Record::CopyTrusted { .. }
             | Record::ClockError { .. }
             | Record::PointArrived { .. }
+            | Record::Following { .. }
+            | Record::Copied { .. }
+            | Record::Adopted { .. }
     )
 }
 

@@ -13,6 +13,7 @@ mod i18n;
 mod monitor;
 mod notices;
 mod process;
+mod replica;
 mod resources;
 #[cfg(test)]
 mod samples;

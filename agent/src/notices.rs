@@ -29,6 +29,7 @@ use self::sender::Sender;
 use self::shared::Shared;
 use self::store::{Store, name_of_outbox};
 pub use self::wording::test_message;
+use crate::replica::Delivered;
 use crate::telemetry::metrics::Metrics;
 
 /// How long the last notifications may take when the daemon stops.
@@ -133,6 +134,59 @@ impl Notices {
         }
     }
 
+    /// Starts the deliveries. Until then it is not known whether another replica has made them.
+    pub fn begin(&self) {
+        self.shared.has_begun.send_replace(true);
+    }
+
+    /// The scopes of a pair's alerts: the first pair has those of the daemon too.
+    fn scopes_of<'a>(&self, pair: &'a str) -> impl Iterator<Item = &'a str> + use<'a> {
+        std::iter::once(pair).chain(self.pairs.get(pair).is_some_and(|(n, _)| *n == 0).then_some(DAEMON))
+    }
+
+    /// The pairs of which a receiver has accepted an alert or its end since the last call.
+    pub fn newly_delivered(&self, first_pair: Option<&str>) -> Vec<String> {
+        let pair_of = |scope: String| if scope == DAEMON { first_pair.map(str::to_owned) } else { Some(scope) };
+        self.shared.take_delivered().into_iter().filter_map(pair_of).collect()
+    }
+
+    /// What each receiver has of the alerts of `pair`.
+    pub fn delivered(&self, pair: &str) -> Delivered {
+        let of_receiver = |(name, task): (&String, &ReceiverTask)| {
+            let alerts: Vec<Alert> =
+                self.scopes_of(pair).flat_map(|scope| task.store.outbox().delivered_alerts(scope)).collect();
+            (!alerts.is_empty()).then(|| (name.clone(), alerts))
+        };
+        self.receiver_tasks.iter().filter_map(of_receiver).collect()
+    }
+
+    /// Continues from what another replica has delivered. Call [`Notices::follow_all`] next.
+    pub fn take_over(&self, pair: &str, delivered: &Delivered) {
+        for (name, task) in &self.receiver_tasks {
+            for scope in self.scopes_of(pair) {
+                let is_of_scope = |alert: &&Alert| alert.kind.is_daemon_wide() == (scope == DAEMON);
+                let alerts = delivered.get(name).into_iter().flatten().filter(is_of_scope).cloned().collect();
+                task.store.change(|outbox| outbox.assume_delivered(scope, alerts));
+            }
+        }
+    }
+
+    /// Leaves the alerts of `pair` to the leader, at which `open` are open. Others are resolved if only this replica knows them:
+    /// those of its own self-check, and all if it `has_led` until now.
+    pub fn hand_over(&self, pair: &str, open: &[Alert], has_led: bool) {
+        for task in self.receiver_tasks.values() {
+            for scope in self.scopes_of(pair) {
+                task.store.change(|outbox| {
+                    let is_over = |alert: &Alert| !open.iter().any(|one| one.is_about(alert.kind, &alert.subject));
+                    let announced = outbox.announced_alerts().filter(|(of, _)| *of == scope).map(|(_, alert)| alert);
+                    let own =
+                        announced.filter(|alert| (has_led || scope == DAEMON) && is_over(alert)).cloned().collect();
+                    outbox.assume_delivered(scope, own) | outbox.sync_alerts(scope, [], clock::now().wall_ms)
+                });
+            }
+        }
+    }
+
     fn sync_alerts(&self, scope: &str, alerts: Vec<Alert>) {
         let wall_ms = clock::now().wall_ms;
         self.shared.set_has_alerts(scope, !alerts.is_empty());
@@ -207,12 +261,19 @@ impl Notices {
         }
     }
 
-    /// Delivers what still waits, within a limit, and stores the rest for the next start.
-    pub async fn drain(self) {
+    /// Delivers what still waits, within a limit.
+    pub async fn settle(&self) {
+        if !*self.shared.has_begun.borrow() {
+            return;
+        }
         let settled = join_all(self.receiver_tasks.values().map(|receiver_task| receiver_task.store.settled()));
         if tokio::time::timeout(DRAIN, settled).await.is_err() {
             tracing::warn!("notices were still unsent when the daemon stopped: the next start sends them");
         }
+    }
+
+    /// Stores what was not delivered for the next start.
+    pub async fn close(self) {
         let stores: Vec<Arc<Store>> =
             self.receiver_tasks.into_values().map(|receiver_task| receiver_task.store).collect();
         if tokio::time::timeout(DRAIN, join_all(stores.iter().map(Store::save))).await.is_err() {

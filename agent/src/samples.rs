@@ -81,6 +81,7 @@ pub fn request() -> Request {
         ready_since_wall_ms: None,
         route_ttl_s: None,
         obstacles: vec![],
+        unproven: None,
     }
 }
 
@@ -237,6 +238,18 @@ pub fn every_kind() -> Vec<Record> {
         Record::RoleChanged { pair: pair(), role: Role::Moving { run: run_id() }, epoch: 1 },
         Record::RouteFollowed { pair: pair(), role: Role::AtLocal, moved: true },
         Record::LeaseTakenOver { pair: pair(), epoch: 3 },
+        Record::Following { pair: pair(), leader: Some("first".into()) },
+        Record::Copied {
+            pair: pair(),
+            shared: Box::new(understudy_core::SharedRecord {
+                number: 1,
+                replica: "first".into(),
+                at: at(1),
+                record: Record::Unblocked { pair: pair(), by: "uid 1000".into() },
+            }),
+        },
+        Record::Adopted { pair: pair(), last: 1, state: Box::default() },
+        Record::Elected { pair: pair(), predecessor: None, state: Box::default() },
         Record::FenceProven { pair: pair(), run: run_id(), proof: FenceProof::Witnessed { witness: "third".into() } },
         Record::Alerted { pair: pair(), alert: Box::new(outage()) },
         Record::AlertResolved { pair: pair(), kind: AlertKind::Outage, subject: String::new() },

@@ -21,7 +21,7 @@ pub use host::kubeconfig::{Kubeconfig, KubeconfigError};
 pub use host::ownership::{Principal, Writer, writers_of};
 pub use host::program::program;
 pub use host::proxy::{ProxyError, proxy_of_environment};
-pub use host::site::run_at;
+pub use host::site::{replica_name, run_at};
 pub use load::document::Document;
 pub use load::{LoadError, Loaded, manifest_options};
 pub use policy::{COPY_AGE, NEUTRAL};

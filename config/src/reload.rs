@@ -22,6 +22,7 @@ pub fn reload_allowed(old: &Config, new: &Config) -> Result<(), Vec<String>> {
     unless(old.state == new.state, "state");
     unless(old.listen == new.listen, "listen");
     unless(old.clusters == new.clusters, "clusters");
+    unless(old.high_availability == new.high_availability, "high_availability");
     unless(old.telemetry == new.telemetry, "telemetry");
     let names = |config: &Config| config.pairs.iter().map(|pair| pair.name.clone()).collect::<Vec<_>>();
     unless(names(old) == names(new), "pairs");

@@ -35,7 +35,7 @@ image: understudy:0.2.0
 imagePullSecrets: []
 
 # Empty: a new installation gets 2, and an upgrade keeps the number. It gets 1 if nodeSelector names one node, or if the settings lack
-# `replication`, which two replicas need unless they are a watchdog. On a cluster of one node, write 1. With `helm template`, which Argo CD
+# `high_availability`, which two replicas need unless they are a watchdog. On a cluster of one node, write 1. With `helm template`, which Argo CD
 # uses, the chart cannot see what is installed: write the number.
 replicas:
 # Whether each replica needs a node of its own: `required` or `preferred`. An `affinity.podAntiAffinity` replaces it.

@@ -92,7 +92,7 @@ kind: Role
 metadata: { name: understudy-lease, namespace: understudy }
 rules:
   - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
-  # For `replication`: state, exports and forwarded commands, which another replica or a new machine needs for a failover.
+  # For `high_availability`: state, exports and forwarded commands, which another replica or a new machine needs for a failover.
   - { apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update] }
 ---
 # With `quiesce: { deployment: … }`, rbd-mirror is scaled down during the promote. Meanwhile a label on the Deployment prevents Rook's operator

@@ -1,6 +1,6 @@
 # Made from deploy/chart by deploy/render: edit a copy, or install the chart, which takes your names as values.
 # understudy for the cluster of the standby site: two replicas on different nodes, each with its journal on a volume of its own.
-# They need `replication` in the settings. Without it, or on a cluster of one node, set `replicas: 1` and remove the PodDisruptionBudget.
+# They need `high_availability` in the settings. Without it, or on a cluster of one node, set `replicas: 1` and remove the PodDisruptionBudget.
 #
 # The volumes must not be on the mirrored pool, because the daemon must work while that pool is promoted. Set storageClassName to a
 # class that does not depend on the mirrored Ceph cluster.
@@ -96,7 +96,7 @@ kind: Role
 metadata: { name: understudy-lease, namespace: understudy }
 rules:
   - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
-  # For `replication`: state, exports and forwarded commands, which another replica or a new machine needs for a failover.
+  # For `high_availability`: state, exports and forwarded commands, which another replica or a new machine needs for a failover.
   - { apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update] }
 ---
 # With `quiesce: { deployment: … }`, rbd-mirror is scaled down during the promote. Meanwhile a label on the Deployment prevents Rook's operator

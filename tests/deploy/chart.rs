@@ -34,7 +34,7 @@ fn a_wrong_value_is_refused_and_the_message_names_it() {
         ("install=primary", Some("/install")),
         ("state.size=big", Some("/state/size")),
         ("settingsFrom=understudy,replicas=0", Some("/replicas")),
-        ("settings.mode=observe,replicas=2", Some("`replication: {")),
+        ("settings.mode=observe,replicas=2", Some("`high_availability: {")),
         ("settingsFrom=understudy,ingress.enabled=true", Some("ingress.host")),
         ("image=understudy:0.1.0", Some("--set-file settings=")),
     ] {
@@ -48,7 +48,7 @@ fn a_wrong_value_is_refused_and_the_message_names_it() {
 #[test]
 #[ignore = "needs helm: tests/run deploy"]
 fn a_new_installation_has_two_replicas_on_different_nodes_if_its_settings_and_values_allow_it() {
-    let replicated = json!({ "replication": { "encryption_key": "file:secrets/exports" } });
+    let replicated = json!({ "high_availability": { "encryption_key": "file:secrets/exports" } });
     for (values, replicas, apart) in [
         (json!({ "settings": replicated }), 2, Some("requiredDuringSchedulingIgnoredDuringExecution")),
         (
@@ -159,7 +159,7 @@ async fn an_upgrade_from_the_first_chart_keeps_one_replica_and_its_volume_until_
     ]);
     successful(install.env("KUBECONFIG", &kubeconfig));
     kubectl("wait --for=create --timeout=60s pvc/state-understudy-0");
-    let (journal, replicated) = (claim(), "settings.replication.encryption_key=file:secrets/exports");
+    let (journal, replicated) = (claim(), "settings.high_availability.encryption_key=file:secrets/exports");
     let platform = sandbox.dir().join("platform.yaml");
     fs::write(&platform, PLATFORM).unwrap();
     // This cluster has no Prometheus Operator.

@@ -33,6 +33,14 @@ fn no_seed_that_ever_failed_fails_again() {
     }
 }
 
+#[test]
+fn a_second_replica_takes_over_from_a_leader_that_is_lost_stalls_or_is_cut_off() {
+    let (stats, failed) = run_cases(1..=500, |seed| Case::of(seed).with_replicas());
+
+    assert_eq!(failed, []);
+    assert!(stats.promotes > 30 && stats.judged["world S1: a follower does nothing"] > 0);
+}
+
 /// Random faults are too short to keep a copy older than `rpo_max`.
 #[test]
 fn a_mirror_that_stalls_for_minutes_is_alerted() {

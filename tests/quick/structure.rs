@@ -25,8 +25,8 @@ const STOREYS: [&str; 7] = ["model", "detect", "run", "decide", "pair", "step", 
 
 /// The top-level modules of the other layered crates, lowest first. `docs/architecture.md` shows the same order.
 const LAYERS: [(&str, &str); 4] = [
-    ("agent", "i18n store resources process telemetry monitor notices daemon http cli boundary main"),
-    ("actions", "context hook k8s manifests nexus rbd notify steps exports preflight fuzzing"),
+    ("agent", "i18n store replica resources process telemetry monitor notices daemon http cli boundary main"),
+    ("actions", "context hook k8s manifests nexus rbd notify steps exports replicas preflight fuzzing"),
     ("config", "yaml host settings load schema reload policy check effective fuzzing"),
     ("probes", "error measurement schedule result net context kinds probe witness fuzzing"),
 ];

@@ -1,8 +1,6 @@
-# A new installation with a wrong address sees a site that is down from the first minute on. A site that was never seen healthy
-# may be configured wrongly, so nobody is asked for a failover.
+# A daemon sees a site that is down from its first minute on. It asks, although the cause may be a wrong address, and says so. It cannot
+# tell what a failover would lose.
 healthy_before: 0s
 timeline:
   - { at: 0s, see: { a: down } }
-  - { at: 10m, expect: { verdict: SiteDown, asked: nothing, closed: [readiness], why: was never seen healthy } }
-never:
-  - { asked: failover }
+  - { at: 10m, expect: { verdict: SiteDown, asked: failover, closed: [rpo] } }

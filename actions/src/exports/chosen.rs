@@ -3,6 +3,7 @@
 //!
 //! A run notes its choice in the journal before it does anything, and keeps it. Start reading at [`in_use`] and [`of_run`].
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -92,10 +93,14 @@ pub async fn of_run(ctx: Context, began: Timestamp) -> Result<Context, StepError
     Ok(ctx.with(|read| read.pair = pair))
 }
 
+/// The versions that the notes of a run name, each after the run that has chosen it.
+pub(crate) fn noted_versions(notes: &BTreeMap<String, String>) -> impl Iterator<Item = (&str, &str)> {
+    notes.iter().filter(|(key, _)| key.rsplit('/').next() == Some(NOTE)).filter_map(|(_, note)| note.split_once(' '))
+}
+
 /// What the run has chosen. One that takes a clone back, or keeps it, continues with the objects of that clone.
 fn noted(input: &StepInput) -> Option<&str> {
-    let mut notes = input.notes.iter().filter(|(key, _)| key.rsplit('/').next() == Some(NOTE));
-    let own = notes.find_map(|(_, note)| note.split_once(' ').filter(|(run, _)| *run == input.run.as_str()));
+    let own = noted_versions(&input.notes).find(|(run, _)| *run == input.run.as_str());
     let of_clone = || {
         let note = input.notes.get(&format!("{}/{NOTE}", Step::Clone)).filter(|_| input.kind.continues_on_clone());
         note?.split_once(' ')

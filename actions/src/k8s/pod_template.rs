@@ -92,7 +92,10 @@ impl PodTemplate {
         let path = path(state, pair);
         load(&path).map_err(|why| {
             let path = path.display();
-            StepError::permanent(format!("{path}, which each recovery point writes, cannot be read: {why}"))
+            StepError::permanent(format!(
+                "{path}, which each recovery point writes, cannot be read: {why}. Restore it from a backup of the state directory, or \
+                 abandon the run and set `takeover: promote`. With `high_availability`, a new daemon gets it from the cluster"
+            ))
         })
     }
 }

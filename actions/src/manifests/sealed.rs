@@ -58,6 +58,11 @@ pub(crate) fn seal(text: &[u8], key: &SecretRef) -> Result<Vec<u8>, SealError> {
     Ok([HEAD, &salt, &sealed].concat())
 }
 
+/// Whether [`open`] would decrypt `bytes`.
+pub(crate) fn is_sealed(bytes: &[u8]) -> bool {
+    bytes.starts_with(HEAD)
+}
+
 /// Decrypts the output of [`seal`]. Bytes that are not encrypted are returned unchanged.
 pub(crate) fn open(bytes: Vec<u8>, key: Option<&SecretRef>) -> Result<Vec<u8>, SealError> {
     let Some(rest) = bytes.strip_prefix(HEAD) else { return Ok(bytes) };

@@ -28,8 +28,8 @@ type Asked<'a> = BoxFuture<'a, Option<Timestamp>>;
 pub(super) async fn all(ctx: &ReadContext) -> Vec<CheckResult> {
     let (active, standby) = (ctx.active_site(), ctx.standby_site());
     let mut clocks: Vec<(&str, Asked<'_>)> = vec![(active, Box::pin(of_nexus(ctx)))];
-    clocks.extend(ctx.primary.iter().map(|client| (active, Box::pin(of_api_server(client)) as Asked<'_>)));
-    clocks.extend(ctx.standby.iter().map(|client| (standby, Box::pin(of_api_server(client)) as Asked<'_>)));
+    clocks.extend(ctx.primary.iter().map(|client| (active, Box::pin(api_server_time(client)) as Asked<'_>)));
+    clocks.extend(ctx.standby.iter().map(|client| (standby, Box::pin(api_server_time(client)) as Asked<'_>)));
     let read = join_all(clocks.into_iter().map(async |(site, asked)| Some((site, ahead(asked).await?)))).await;
     let Some((site, ahead)) = read.into_iter().flatten().max_by_key(|(_, ahead)| ahead.abs()) else {
         return vec![CheckResult::skipped("neither site reports its time".into()).named("clocks")];
@@ -50,7 +50,8 @@ fn result_of(site: &str, ahead: SignedDuration, rpo_max: Duration) -> CheckResul
     if ahead.unsigned_abs() > rpo_max / 2 { CheckResult::error(why) } else { CheckResult::warning(why) }
 }
 
-async fn of_api_server(client: &kube::Client) -> Option<Timestamp> {
+/// The time of an API server, in whole seconds.
+pub async fn api_server_time(client: &kube::Client) -> Option<Timestamp> {
     let request = Request::get("/version").body(Body::empty()).ok()?;
     time_in(client.send(request).await.ok()?.headers(), DATE)
 }

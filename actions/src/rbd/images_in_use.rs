@@ -17,7 +17,7 @@ use crate::context::state_file::{PRIVATE, load, replace};
 
 /// The entry of one pair.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Replacement {
+pub(crate) struct Replacement {
     /// The images in the settings when the entry was written.
     settings: Vec<String>,
     now: Vec<String>,
@@ -44,8 +44,16 @@ pub fn write(state: &Path, pair: &Pair, images: &[ImageName]) -> io::Result<()> 
     let Some(rbd) = pair.storage.rbd() else { return Ok(()) };
     let now: Vec<String> = images.iter().map(ToString::to_string).collect();
     let settings = if rbd.replaced.is_empty() { &rbd.images } else { &rbd.replaced };
+    set_entry(state, &pair.name, Replacement { settings: settings.clone(), now })
+}
+
+pub(crate) fn entry(state: &Path, pair: &str) -> io::Result<Option<Replacement>> {
+    Ok(read(state)?.remove(pair))
+}
+
+pub(crate) fn set_entry(state: &Path, pair: &str, entry: Replacement) -> io::Result<()> {
     let mut all = read(state)?;
-    all.insert(pair.name.clone(), Replacement { settings: settings.clone(), now });
+    all.insert(pair.to_owned(), entry);
     replace(&path(state), json!(all).to_string().as_bytes(), PRIVATE)
 }
 

@@ -38,7 +38,7 @@ impl Pair {
             Record::Verdict { from, to, .. } => self.take_verdict(context, *from, *to),
             Record::HoldDownBegan { .. } => {
                 context.self_check(|| "a hold-down began".into())?;
-                let moved = self.role == Role::AtLocal;
+                let moved = self.role == Role::AtLocal && !self.is_copy;
                 context
                     .rule(Invariant::S12, !moved, || "a hold-down began although this site is the active one".into())?;
                 self.observed.check_quorum(context, "a hold-down began")?;
@@ -103,7 +103,7 @@ impl Pair {
             format!("the verdict changes from {from}, which was not its state")
         })?;
         self.permission.approvals.clear();
-        self.permission.denied &= to != Verdict::Up;
+        self.permission.denied &= to != Verdict::Up || self.follows;
         if matches!(to, Verdict::SiteDown | Verdict::ServiceDown | Verdict::StorageDown) {
             context.self_check(|| format!("verdict {to}"))?;
         }

@@ -12,7 +12,7 @@
 //! ```text
 //! lib  records                                        pass each record to its check
 //! run_start  step_start  run_events                   the checks of a run
-//! detection  approval  between_runs                   the other checks
+//! detection  approval  between_runs  replica          the other checks
 //! pair: run  observed  permission  storage            the state of a pair
 //! steps                                               the step table: rules for each step in any run
 //! ```
@@ -29,6 +29,7 @@ mod observed;
 mod pair;
 mod permission;
 mod records;
+mod replica;
 mod run;
 mod run_events;
 mod run_start;
@@ -141,7 +142,7 @@ impl Checker {
                     let pair = self.pairs.entry(name.clone()).or_default();
                     if is_first {
                         *pair = Pair::of(durable, at);
-                    } else {
+                    } else if !pair.is_copy {
                         snapshot::compare(pair, &mut self.tally, name, durable)?;
                     }
                 }

@@ -22,6 +22,10 @@ pub struct Pair {
     pub permission: Permission,
     pub storage: Storage,
     pub run: Option<TrackedRun>,
+    /// Another replica leads.
+    pub follows: bool,
+    /// The state has come from another replica, so the fields above are out of date, except for `observed`.
+    pub is_copy: bool,
     /// What the next record must be.
     pub next_record: Option<NextRecord>,
 }
@@ -51,13 +55,15 @@ impl Pair {
                 requests: durable.requests,
                 pause: durable.pause.clone(),
                 paused_at: durable.paused_at,
-                blocked: block_recorded || durable.open_run().is_some(),
+                blocked: block_recorded || durable.moving_run().is_some(),
                 block_recorded,
                 denied: durable.denied,
                 ..Permission::default()
             },
             storage: Storage::of(durable),
             run: durable.run.as_ref().map(|run| TrackedRun::of(run, durable.epoch, at)),
+            follows: !durable.leadership.leads(),
+            is_copy: false,
             next_record: None,
         }
     }

@@ -13,6 +13,14 @@ impl Pair {
     pub fn take(&mut self, context: &mut Context<'_>, record: &Record) -> Checked {
         self.check_next_record(context, record)?;
         match record {
+            _ if self.follows && !record.is_observation() => self.take_as_follower(context, record),
+            Record::Following { .. } => {
+                self.follows = true;
+                Ok(())
+            }
+            Record::Copied { .. } | Record::Adopted { .. } | Record::Elected { .. } => {
+                context.rule(Invariant::S1, false, || "the leader has taken over the state of another replica".into())
+            }
             Record::Signal { .. }
             | Record::Witness { .. }
             | Record::SignOfLife { .. }
@@ -158,6 +166,9 @@ impl Pair {
     /// Checks for records that are overdue.
     pub fn check_time(&mut self, context: &mut Context<'_>) -> Checked {
         let (Some(rules), Some(policy)) = (context.rules, context.daemon.policy()) else { return Ok(()) };
+        if self.follows {
+            return Ok(());
+        }
         // The daemon's loop runs several times within this period, or else the daemon reports a stall.
         let slack = ms(policy.stall);
         if let Some(lasted) = self.observed.returned.and_then(|since| between(since, context.at)) {

@@ -128,8 +128,10 @@ impl Pair {
         context.self_check(|| format!("run {id} was started"))?;
         self.observed.check_no_sign_of_life(context, "a run was started")?;
         self.observed.check_quorum(context, "a run was started")?;
-        let alive = self.seen_alive;
-        context.rule(Invariant::S2, alive, || format!("run {id} moves a pair that was never seen healthy"))?;
+        let is_proven = self.seen_alive || matches!(run.authority, Authority::Approved { .. });
+        context.rule(Invariant::S2, is_proven, || {
+            format!("run {id} moves a pair that was never seen healthy, without approval")
+        })?;
         match &run.authority {
             Authority::Approved { request, by } => self.use_approval(context, run, request, by),
             Authority::Automatic { witness } => {

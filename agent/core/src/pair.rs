@@ -2,7 +2,7 @@
 
 use crate::decide::{DecisionState, block};
 use crate::detect::{PairContext, WatchState};
-use crate::model::{Command, DurablePair, Event, Mode, Now, PageKind, PairPolicy, Record, Step, millis};
+use crate::model::{Command, DurablePair, Event, Mode, Now, PageKind, PairPolicy, Record, Refusal, Step, millis};
 use crate::run::RunState;
 
 /// The state of one pair. Each part belongs to the module named in its comment. A recording may start with it.
@@ -54,6 +54,23 @@ impl Pair<'_> {
             context.watch.route_ttl_s = ttl_s;
         }
         match event {
+            Event::Following { leader, .. } => context.follow(leader),
+            Event::LeaderStored { records, last, state, .. } => context.copy(records, last, state),
+            Event::Elected { predecessor, clock_apart_ms, .. } if !context.leads() => {
+                context.lead(predecessor, clock_apart_ms);
+                (*self.decision, *self.run) = (DecisionState::default(), RunState::new(context.durable, context.now));
+                self.resume(true);
+            }
+            Event::Elected { .. } => {}
+            Event::StoreFailed { why, .. } => context.page(PageKind::Warning, why),
+            Event::StepNoted { ticket, .. } if !context.leads() => {
+                context.out.push(Command::Ack { ticket, go_on: false })
+            }
+            Event::Commanded { ticket, .. } if !context.leads() => {
+                let answer = Err(Refusal::new("this replica does not lead: repeat the command"));
+                context.out.push(Command::Answer { ticket, answer });
+            }
+            Event::RouteRead { .. } | Event::Lease { .. } | Event::StepEnded { .. } if !context.leads() => {}
             Event::Read { probe, observation, .. } => context.read(usize::from(probe), observation),
             Event::MirrorRead { probe, started_ms, facts, .. } => {
                 context.read_mirror(usize::from(probe), started_ms, facts)
@@ -101,7 +118,9 @@ impl Pair<'_> {
         self.evaluate();
         self.context.warn_of_old_copy();
         self.context.take_points();
-        self.context.begin_planned();
+        if self.context.leads() {
+            self.context.begin_planned();
+        }
         self.act();
     }
 
@@ -113,6 +132,9 @@ impl Pair<'_> {
 
     /// Does whatever the current state requires.
     fn act(&mut self) {
+        if !self.context.leads() {
+            return self.context.follow_users();
+        }
         self.decision.reconcile_request(self.run, &mut self.context);
         self.context.reconcile_drill(self.run);
         self.context.yield_to_outage(self.run);
@@ -130,10 +152,13 @@ impl Pair<'_> {
         self.context.reconcile_alerts(self.run);
     }
 
-    /// After a start, resumes what was under way. An open approval request becomes void, because the site was not
-    /// monitored in the meantime (S2).
-    pub fn resume(&mut self) {
+    /// After a start or an election, resumes what was under way. An open approval request becomes void, because it rests on
+    /// readings of another process (S2).
+    pub fn resume(&mut self, is_elected: bool) {
         let context = &mut self.context;
+        if !context.leads() {
+            return;
+        }
         if context.rules.mode != Mode::Observe || context.durable.open_run().is_some() {
             context.out.push(Command::HoldLease { pair: context.id });
         }
@@ -144,8 +169,11 @@ impl Pair<'_> {
             // The crash came between the run and its block.
             block(context);
         }
-        context.void_request("the daemon was restarted, or its settings were reloaded, before it was answered");
-        self.run.recheck_before_resuming(context);
+        context.void_request(match is_elected {
+            true => "a leader was elected before it was answered",
+            false => "the daemon was restarted, or its settings were reloaded, before it was answered",
+        });
+        self.run.recheck_before_resuming(context, is_elected);
         report_stuck_again(context);
     }
 }

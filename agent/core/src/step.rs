@@ -4,7 +4,9 @@ use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
 use crate::detect::{MIN_CLOCK_JUMP_MS, PairContext, SelfCheckState};
-use crate::model::{Command, DurablePair, Event, Now, PairId, PairName, PairPolicy, Policy, Record, Step, UNKNOWN_MS};
+use crate::model::{
+    Command, DurablePair, Event, Now, PairId, PairName, PairPolicy, Policy, Record, Step, UNKNOWN_MS, Verdict,
+};
 use crate::pair::{Pair, PairState};
 
 /// The complete state of the core. It is serializable, so a recording can start at any point.
@@ -102,6 +104,16 @@ impl State {
         Record::Snapshot { pairs }
     }
 
+    /// With replicas, a daemon starts as a follower of every pair. Returns the records for that; call it before [`resume`].
+    pub fn start_as_follower(&mut self, policy: &Policy, now: Now) -> Vec<Record> {
+        let follow = |(rules, pair): (&PairPolicy, &mut PairState)| {
+            let record = Record::Following { pair: rules.name.clone(), leader: None };
+            pair.durable.apply(&record, now);
+            record
+        };
+        policy.pairs.iter().zip(&mut self.pairs).map(follow).collect()
+    }
+
     /// The same state without the alerts and their inputs. It produces the same decisions.
     #[must_use]
     pub fn without_alerts(&self) -> Self {
@@ -110,6 +122,12 @@ impl State {
             (pair.durable.alerts, pair.watch.inputs) = Default::default();
         }
         state
+    }
+
+    /// Whether a pair is healthy and has no open run.
+    #[must_use]
+    pub fn is_quiet(&self, pair: PairId) -> bool {
+        self.pairs.get(pair.at()).is_some_and(|of| of.watch.verdict == Verdict::Up && of.durable.open_run().is_none())
     }
 
     /// The durable state of one pair.
@@ -163,23 +181,7 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
             state.self_check.read(policy, usize::from(check), observation, now, &mut out);
             None
         }
-        Event::Tick => None,
-        Event::Read { pair, .. }
-        | Event::Warned { pair, .. }
-        | Event::MirrorRead { pair, .. }
-        | Event::ClockCompared { pair, .. }
-        | Event::WitnessRead { pair, .. }
-        | Event::Readiness { pair, .. }
-        | Event::Tried { pair, .. }
-        | Event::Exported { pair, .. }
-        | Event::RouteRead { pair, .. }
-        | Event::PointTaken { pair, .. }
-        | Event::WritersRead { pair, .. }
-        | Event::Refenced { pair, .. }
-        | Event::Lease { pair, .. }
-        | Event::StepNoted { pair, .. }
-        | Event::StepEnded { pair, .. }
-        | Event::Commanded { pair, .. } => Some((pair, event)),
+        mut event => event.pair_mut().copied().map(|pair| (pair, event)),
     };
     let all = one.is_none();
     if all || unsettled || state.self_check.failure().is_some() {
@@ -207,6 +209,10 @@ pub fn step(policy: &Policy, mut state: State, event: Event, now: Now) -> (State
     }) {
         let others = state.pairs.iter_mut().zip(&policy.pairs).filter(|(_, rules)| rules.name != *by);
         others.for_each(|(other, _)| other.durable.note_mirror_restored());
+    }
+    // The leader reports what concerns the whole daemon.
+    if state.pairs.first().is_some_and(|pair| !pair.durable.leadership.leads()) {
+        out.retain(|command| !matches!(command, Command::Notify { .. }));
     }
     (state, out)
 }
@@ -261,7 +267,7 @@ pub fn resume(policy: &Policy, mut state: State, now: Now) -> (State, Vec<Comman
             // A recheck made under another policy is invalid (S2).
             pair.context.durable.invalidate_recheck();
             pair.context.widen_clock_error(jump_ms.saturating_add(unapplied));
-            pair.resume();
+            pair.resume(false);
         });
     }
     (state, out)

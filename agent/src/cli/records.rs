@@ -112,7 +112,7 @@ fn in_words(entry: &Entry, sites: &Sites) -> String {
     let pair = entry.record.pair().map_or("-", |pair| pair.as_str());
     let what =
         sentence(&entry.record, sites.of_pair(entry.record.pair())).unwrap_or_else(|| bookkeeping(&entry.record));
-    format!("{:>6}  {}  {pair}  {what}", entry.seq, date_time(entry.at.wall_ms))
+    format!("{:>6}  {}  {pair}  {what}", entry.seq, date_time(entry.original().at.wall_ms))
 }
 
 /// `journal show`.
@@ -136,6 +136,9 @@ pub fn show(directory: &Path, after: u64, pair: Option<&str>, json: bool) -> Out
 fn bookkeeping(record: &Record) -> String {
     match record {
         Record::Snapshot { pairs } => format!("state of {} pairs at the beginning of a journal file", pairs.len()),
+        Record::Following { .. } => "this replica waits for the election of a leader".into(),
+        Record::Copied { shared, .. } => format!("{}: {}", shared.replica, bookkeeping(&shared.record)),
+        Record::Adopted { .. } => "state copied from the leader".into(),
         Record::SourceTime { image, snapshot, time_ms, .. } => {
             format!("the primary took snapshot {snapshot} of {image} at {}", date_time(*time_ms))
         }

@@ -93,6 +93,7 @@ async fn work(path: &Path, written: Loaded, watcher: Watcher, role: RunAs, expor
     Ok(match ended? {
         Ended::Stopped => Exit::Done,
         Ended::JournalBroken => Exit::Failed,
+        Ended::StateUnusable(why) => return Err(Failure::new(Exit::Failed, anyhow::anyhow!(why))),
         Ended::TaskFailed(task) => {
             tracing::error!(
                 task,
@@ -135,11 +136,11 @@ async fn notify_ready(handle: Handle, stop: CancellationToken) {
 
 /// A witness reports what it sees. It never writes, asks, pages or listens to other witnesses.
 fn make_witness(loaded: &mut Loaded) -> Result<(), Failure> {
-    let Config { mode, listen, pairs, .. } = &mut loaded.config;
+    let Config { mode, listen, pairs, high_availability, .. } = &mut loaded.config;
     if listen.as_ref().is_none_or(|listen| listen.witness.is_none()) {
         return Err(Failure::usage("a witness needs listen.address and listen.witness: set both"));
     }
-    *mode = Mode::Observe;
+    (*mode, *high_availability) = (Mode::Observe, None);
     for pair in pairs {
         pair.mode = None;
         pair.witnesses.clear();

@@ -15,6 +15,7 @@ use understudy_words::text::{Page, bar, between, copy_words, data_words, date_ti
 use crate::http::bodies::Status;
 use crate::i18n::Language::English;
 use crate::i18n::is_idle;
+use crate::replica::{ReplicaRole, ReplicaStatus};
 
 /// Width of a progress bar.
 const BAR: usize = 20;
@@ -24,6 +25,16 @@ pub fn status_text(status: &Status, verbose: bool) -> String {
     let view = &status.view;
     let mut page = Page::default();
     page.line(format!("{}  understudy {}  {}", status.site, status.version, date_time(view.now.wall_ms)));
+    if let Some(ReplicaStatus { name, role, leader }) = &status.replica {
+        page.line(match (role, leader) {
+            (ReplicaRole::Leader, _) => format!("replica {name} leads"),
+            (ReplicaRole::Follower, Some(leader)) => format!("replica {name} follows {leader}"),
+            (ReplicaRole::Follower, None) => format!("replica {name} waits for the election of a leader"),
+            (ReplicaRole::Isolated, _) => {
+                format!("ISOLATED: replica {name} cannot reach the standby's API server. It alerts, and cannot act")
+            }
+        });
+    }
     if let Some(why) = &view.self_check_failure {
         page.line(format!("SELF-CHECK FAILED, failover suspended: {why}"));
     }
@@ -261,6 +272,7 @@ pub(super) fn request_page(pair: &PairView, now: Now) -> Page {
         approval::readiness(request, ready.map(|at| at.wall_ms), &pair.sites).map(|ready| row("prepared:", ready)),
     );
     rows.extend(request.why_unknown.iter().map(|why| row("loss unknown:", why.clone())));
+    rows.extend(request.unproven.iter().map(|why| row("NOT PROVEN:", why.clone())));
     rows.extend(request.obstacles.iter().map(|obstacle| row("WOULD FAIL:", obstacle.clone())));
     rows.extend(approval::caches(request, &pair.sites).map(|caches| row("DNS caches:", caches)));
     rows.push(row("to approve:", approval::approve(request)));

@@ -197,6 +197,7 @@ mod tests {
             progress: BTreeMap::new(),
             undelivered: BTreeMap::new(),
             exports: BTreeMap::new(),
+            replica: None,
         };
         let body = serde_json::to_string(&status).unwrap();
         let daemon = async {

@@ -13,7 +13,7 @@ use understudy_core::Policy;
 
 use crate::daemon::check;
 use crate::daemon::settings;
-use crate::monitor::probes::Prepared;
+use crate::monitor::probes::{Leases, Prepared};
 use crate::resources::lease::Lease;
 
 /// New settings, ready to use.
@@ -41,6 +41,6 @@ pub fn read(path: &Path, before: &Loaded, leases: &[Lease]) -> anyhow::Result<Re
         bail!("restart the daemon to change these settings: {}", needs_restart.join(", "));
     }
     let policy = loaded.policy();
-    let prepared = Handle::current().block_on(Prepared::of(&loaded.config, &policy, leases))?;
+    let prepared = Handle::current().block_on(Prepared::of(&loaded.config, &policy, Leases::Kept(leases)))?;
     Ok(Reloaded { loaded, policy, prepared })
 }

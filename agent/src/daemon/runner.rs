@@ -18,6 +18,7 @@ use understudy_core::{Event, Failure, Finding, PairId, PairName, Record, RunId, 
 use understudy_probes::clock;
 
 use crate::daemon::background::Background;
+use crate::replica::Replica;
 use crate::resources::access::Access;
 use crate::resources::inbox::Inbox;
 use crate::resources::pair::PairResources;
@@ -38,6 +39,7 @@ pub struct Runner {
     inbox: Inbox,
     halted: Arc<AtomicBool>,
     sound: Integrity,
+    replica: Option<Arc<Replica>>,
     progress: Progress,
     tasks: BTreeMap<(PairId, Step), AbortHandle>,
     grants: BTreeMap<(PairId, Step), WriteGrant>,
@@ -58,9 +60,16 @@ impl Runner {
     /// - `halted`: once set, no step writes any more.
     /// - `sound`: no step writes before the whole journal has been checked.
     #[must_use]
-    pub fn new(state: PathBuf, program: PathBuf, inbox: Inbox, halted: Arc<AtomicBool>, sound: Integrity) -> Self {
+    pub fn new(
+        state: PathBuf,
+        program: PathBuf,
+        inbox: Inbox,
+        halted: Arc<AtomicBool>,
+        sound: Integrity,
+        replica: Option<Arc<Replica>>,
+    ) -> Self {
         let (progress, tasks, grants) = (Arc::new(StatusTexts::new()), BTreeMap::new(), BTreeMap::new());
-        Self { state, program, inbox, halted, sound, progress, tasks, grants, background: BTreeMap::new() }
+        Self { state, program, inbox, halted, sound, replica, progress, tasks, grants, background: BTreeMap::new() }
     }
 
     /// The progress of all running steps.
@@ -88,7 +97,7 @@ impl Runner {
         let gate = StepGate {
             pair,
             order: order.clone(),
-            access: self.access(resources),
+            access: self.access(pair, resources),
             withdrawn: self.grant_write(pair, &order),
             progress: self.progress.clone(),
         };
@@ -129,7 +138,7 @@ impl Runner {
     /// What work outside a run is started with.
     pub fn background(&mut self, pair: PairId, epoch: u64, resources: &PairResources) -> Background {
         let withdrawn = self.background.entry(resources.pair.name.clone()).or_default().clone();
-        Background { pair, epoch, resources: resources.clone(), access: self.access(resources), withdrawn }
+        Background { pair, epoch, resources: resources.clone(), access: self.access(pair, resources), withdrawn }
     }
 
     /// Withdraws the write permission of all such work that is under way: the mode may be `observe` now.
@@ -137,9 +146,10 @@ impl Runner {
         std::mem::take(&mut self.background).into_values().for_each(|token| token.cancel());
     }
 
-    fn access(&self, resources: &PairResources) -> Access {
+    fn access(&self, pair: PairId, resources: &PairResources) -> Access {
         let (inbox, lease) = (self.inbox.clone(), resources.lease.clone());
-        Access { inbox, lease, halted: self.halted.clone(), sound: self.sound.clone() }
+        let replica = self.replica.clone().map(|replica| (replica, pair));
+        Access { inbox, lease, replica, halted: self.halted.clone(), sound: self.sound.clone() }
     }
 
     fn grant_write(&mut self, pair: PairId, order: &StepInput) -> Arc<AtomicBool> {
@@ -181,8 +191,9 @@ impl Runner {
     /// Ends every task. After the next start each step first reads what was already done.
     pub fn stop(&mut self) {
         self.withdraw_background();
-        for task in std::mem::take(&mut self.tasks).into_values() {
+        for (key, task) in std::mem::take(&mut self.tasks) {
             task.abort();
+            self.progress.set(key, None);
         }
     }
 }
@@ -254,7 +265,7 @@ impl Gatekeeper for StepGate {
             let noted =
                 self.access.inbox.note(self.pair, self.order.run.clone(), self.order.step, key.to_owned(), value);
             match noted.await {
-                Ok(true) => Ok(()),
+                Ok(true) => self.access.shared().await,
                 Ok(false) => Err(StepError::NotNoted("the run was paused or stopped".into())),
                 Err(stopping) => Err(StepError::NotNoted(stopping.to_string())),
             }
@@ -492,7 +503,7 @@ mod tests {
     fn runner_of_a_slow_loop() -> (Runner, mpsc::Receiver<Incoming>) {
         let (inbox, messages) = Inbox::new();
         let (state, program) = (std::env::temp_dir(), "understudy".into());
-        let runner = Runner::new(state, program, inbox, Arc::default(), Integrity::of(true));
+        let runner = Runner::new(state, program, inbox, Arc::default(), Integrity::of(true), None);
         (runner, messages)
     }
 
@@ -519,6 +530,7 @@ mod tests {
             access: Access {
                 inbox: runner.inbox.clone(),
                 lease: Lease::Directory { lasts: Duration::from_secs(15) },
+                replica: None,
                 halted: runner.halted.clone(),
                 sound: runner.sound.clone(),
             },

@@ -191,7 +191,7 @@ async fn a_reload_may_mend_a_value_of_an_open_run_and_not_change_its_plan() {
     }
     with(&ROUTE.replace("/b", "/mended"));
     reload(&mut daemon, &trial.path()).expect("a value may be mended");
-    daemon.core.monitor.end().await;
+    daemon.core.monitor.end(true).await;
 }
 
 /// The settings come through a pipe here: whoever reads them waits until the test writes.
@@ -244,7 +244,7 @@ async fn an_order_is_taken_before_the_crowd_that_looks_and_one_view_is_made_for_
     let (view, same) = (seen.try_recv().unwrap(), also_seen.try_recv().unwrap());
     assert!(view.pairs[0].pause.is_some(), "the order came before the look");
     assert!(Arc::ptr_eq(&view, &same), "a view was made for each");
-    daemon.core.monitor.end().await;
+    daemon.core.monitor.end(true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -23,6 +23,9 @@ pub struct Status {
     /// By pair: which exported objects a failover would use, where the daemon exports them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub exports: BTreeMap<String, String>,
+    /// This replica and its leader; absent without `high_availability`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replica: Option<crate::replica::ReplicaStatus>,
 }
 
 /// What `POST /v1/orders` takes.

@@ -73,6 +73,13 @@ pub fn chinese_sentence<'a>(record: &'a Record, sites: &SiteNames) -> Option<(St
             Role::AtLocal => format!("{to} 是活动站点，纪元 {epoch}"),
         },
         Record::RouteFollowed { .. } => "路由已指向另一站点，角色随之改变".into(),
+        Record::Following { leader: Some(leader), .. } => format!("副本 {leader} 成为领导者"),
+        Record::Following { leader: None, .. } | Record::Adopted { .. } => return None,
+        Record::Copied { shared, .. } => return chinese_sentence(&shared.record, sites),
+        Record::Elected { predecessor: None, .. } => "副本以自己的状态成为领导者".into(),
+        Record::Elected { predecessor: Some(before), .. } => {
+            format!("新的领导者从副本 {} 的第 {} 条记录继续", before.replica, before.seq)
+        }
         Record::LeaseTakenOver { epoch, .. } => format!("本守护进程接替了另一个守护进程，纪元 {epoch}"),
         Record::FenceProven { proof, .. } => match proof {
             FenceProof::Confirmed => "隔离状态允许继续：隔离已确认".into(),

@@ -37,6 +37,7 @@ messages! {
     alerts: "Open alerts", "未恢复的告警";
     held_back: "silenced", "已静默";
     silenced(by, until, reason): "Silenced by {by} until {until}: {reason}", "已由 {by} 静默至 {until}：{reason}";
+    unproven: "Not proven", "未经验证";
     would_fail: "It would fail", "将会失败";
     outage: "Outage", "故障";
     paused(by, reason): "Paused by {by}: {reason}", "已由 {by} 暂停：{reason}";

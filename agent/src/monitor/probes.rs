@@ -28,7 +28,7 @@ use crate::resources::lease::{self, Lease};
 use crate::resources::pair::PairResources;
 use crate::telemetry::metrics::{Metrics, ProbeSeries};
 
-pub use self::prepared::{Clients, Prepared};
+pub use self::prepared::{Clients, Leases, Prepared};
 
 /// How long the tasks may take to end.
 const RELIEF: Duration = Duration::from_secs(3);
@@ -291,13 +291,20 @@ impl Monitor {
         }
     }
 
+    /// Stops renewing the leases: another replica does.
+    pub fn drop_leases(&self) {
+        self.leases.iter().for_each(|(wanted, _)| _ = wanted.send_replace(false));
+    }
+
     /// Ends every task, within a limit.
-    pub async fn end(&self) {
+    pub async fn end(&self, release_leases: bool) {
         self.stop.cancel();
         if tokio::time::timeout(RELIEF, self.tasks.wait()).await.is_err() {
             tracing::warn!("some probes were still running when the daemon stopped");
         }
-        futures::future::join_all(self.leases.iter().map(|(_, lease)| lease::release(lease))).await;
+        if release_leases {
+            futures::future::join_all(self.leases.iter().map(|(_, lease)| lease::release(lease))).await;
+        }
     }
 }
 

@@ -69,6 +69,7 @@ pub fn request(
     lines.extend(instead.map(|why| format!("将提升副本。{why}")));
     let ttl = request.route_ttl_s.filter(|seconds| *seconds > 0);
     lines.extend(ttl.map(|ttl| format!("DNS 记录的 TTL 为 {ttl} 秒：切换后这段时间内，部分用户仍会访问原站点")));
+    lines.extend(request.unproven.iter().map(|why| format!("未经验证：{}", in_chinese(why))));
     lines.extend(request.obstacles.iter().map(|one| format!("切换将会失败：{}", in_chinese(one))));
     lines.push(format!("如批准，请在 {expires} 之前执行：`{}`", approval::approve(request)));
     lines.push(runbook(AlertKind::Approval));

@@ -87,8 +87,22 @@ impl Daemon {
     fn start(&self, alerts: &[Alert]) -> Notices {
         let notices = Notices::new(&self.loaded, self.metrics.clone());
         notices.follow_all([("nexus", alerts)].into_iter());
+        notices.begin();
         notices
     }
+}
+
+impl Notices {
+    async fn drain(self) {
+        self.settle().await;
+        self.close().await;
+    }
+}
+
+fn actions_of(pager: &mut Listener) -> Vec<String> {
+    let action =
+        |(_, event): (String, Value)| format!("{} {}", event["event_action"], event["dedup_key"]).replace('"', "");
+    pager.rest().into_iter().map(action).collect()
 }
 
 fn page(message: &str) -> Notice {
@@ -167,6 +181,42 @@ async fn an_outage_with_its_requests_is_one_incident_that_is_resolved_after_a_re
     let actions: Vec<&Value> = events.iter().map(|(_, event)| &event["event_action"]).collect();
     assert_eq!(actions, ["trigger", "trigger", "resolve"]);
     assert!(events.iter().all(|(_, event)| event["dedup_key"] == events[0].1["dedup_key"]));
+}
+
+#[tokio::test]
+async fn a_new_leader_sends_only_what_its_predecessor_has_not_and_resolves_what_is_over() {
+    let mut pager = Listener::start(&[]).await;
+    let receivers = [json!([{ "pagerduty": { "key": pager.secret("key"), "url": pager.url } }])];
+    let (first, second) = (Daemon::with(&receivers), Daemon::with(&receivers));
+    let before = first.start(&[outage(), alert(AlertKind::StaleCopy)]);
+    before.settle().await;
+    assert_eq!((before.newly_delivered(Some("nexus")), pager.rest().len()), (vec!["nexus".to_owned()], 2));
+
+    let after = Notices::new(&second.loaded, second.metrics.clone());
+    after.take_over("nexus", &before.delivered("nexus"));
+    after.follow_all([("nexus", &[outage(), alert(AlertKind::Stuck)][..])].into_iter());
+    after.begin();
+    after.drain().await;
+
+    let sent = actions_of(&mut pager);
+    let is_sent = |action: &str, kind: &str| sent.iter().any(|one| one.starts_with(action) && one.ends_with(kind));
+    assert!(sent.len() == 2 && is_sent("resolve", "stale_copy") && is_sent("trigger", "stuck"), "{sent:?}");
+}
+
+#[tokio::test]
+async fn a_leader_that_steps_down_resolves_only_the_alerts_that_the_new_one_does_not_have() {
+    let mut pager = Listener::start(&[]).await;
+    let daemon = Daemon::with(&[json!([{ "pagerduty": { "key": pager.secret("key"), "url": pager.url } }])]);
+    let notices = daemon.start(&[outage(), alert(AlertKind::SelfCheck)]);
+    notices.settle().await;
+    pager.rest();
+
+    notices.hand_over("nexus", &[outage()], true);
+    notices.settle().await;
+
+    let sent = actions_of(&mut pager);
+    assert!(sent.len() == 1 && sent[0].starts_with("resolve") && sent[0].ends_with("self_check"), "{sent:?}");
+    assert_eq!(notices.delivered("nexus"), Delivered::new());
 }
 
 #[tokio::test]

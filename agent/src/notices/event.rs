@@ -81,7 +81,9 @@ fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: 
     };
     let ready = approval::readiness(request, request.ready_since_wall_ms, sites)
         .map_or_else(String::new, |ready| format!(" {ready}"));
-    let obstacles: String = request.obstacles.iter().map(|one| format!(" It would fail: {one}.")).collect();
+    let unproven = request.unproven.iter().map(|why| format!(" Not proven: {why}."));
+    let obstacles: String =
+        unproven.chain(request.obstacles.iter().map(|one| format!(" It would fail: {one}."))).collect();
     let caches = approval::caches(request, sites).map_or_else(String::new, |caches| format!(" {caches}"));
     json!({
         "request": request.id,
@@ -102,6 +104,7 @@ fn request_body(request: &Request, escalated: bool, pair: Option<&Pair>, sites: 
         "loss_bound_on_clone": request.bound_on_clone.map(|bound| bound.to_string()),
         "ready_since_unix_ms": request.ready_since_wall_ms,
         "obstacles": request.obstacles,
+        "unproven": request.unproven,
         "if_unfenced": approval::if_unfenced(request),
         "expires_unix_ms": request.expires_wall_ms,
         "approve": approve,

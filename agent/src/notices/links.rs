@@ -1,13 +1,14 @@
 //! Links to the web UI, and signed links to a single approval request.
 //!
-//! A signature covers the request, the pair and the expiry. Its key is in the state directory, so links survive a restart. Start
-//! reading at [`Links::approval`].
+//! A signature covers the request, the pair and the expiry. Its key is in the state directory, so links survive a restart. Replicas
+//! derive it from their common key. Start reading at [`Links::approval`].
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use hmac::{Hmac, KeyInit, Mac};
+use secrecy::ExposeSecret;
 use sha2::Sha256;
 use understudy_actions::state_file::{PRIVATE, replace};
 use understudy_config::Config;
@@ -34,6 +35,14 @@ impl Links {
     #[must_use]
     pub fn of(config: &Config) -> Option<Self> {
         let public = config.listen.as_ref()?.public_url.clone()?;
+        if let Some(shared) = &config.high_availability {
+            let secret = shared.encryption_key.read();
+            let secret =
+                secret.inspect_err(|error| tracing::error!("there are no links to approval requests: {error}")).ok()?;
+            let key =
+                Hmac::<Sha256>::new_from_slice(secret.expose_secret().as_bytes()).expect("a key may have any length");
+            return Some(Self { public, key: key.chain_update(KEY).finalize().into_bytes().into() });
+        }
         let path = config.state.file.join(KEY);
         match key(&path) {
             Ok(key) => Some(Self { public, key }),

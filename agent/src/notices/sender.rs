@@ -62,6 +62,7 @@ impl Sender {
             }
         };
         let delivering = async {
+            drop(self.shared.has_begun.subscribe().wait_for(|begun| *begun).await);
             loop {
                 self.turn().await;
             }
@@ -114,6 +115,9 @@ impl Sender {
             outbox.mark_delivered(letter.number);
             true
         });
+        if letter.subject_alert().is_some() {
+            self.shared.note_delivered(&letter.scope);
+        }
     }
 
     /// An incident at PagerDuty stays open while any of its alerts is.

@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use tokio::sync::watch;
 use understudy_config::Loaded;
 
 use super::event::Event;
@@ -15,6 +16,8 @@ pub struct Shared {
     pub site: String,
     pub links: Option<Links>,
     pub metrics: Arc<Metrics>,
+    /// Nothing is delivered before this is set.
+    pub has_begun: watch::Sender<bool>,
     current: Mutex<Current>,
 }
 
@@ -24,16 +27,24 @@ struct Current {
     alerting: HashSet<String>,
     /// By pair, the event of its last approval request.
     requests: HashMap<String, Event>,
+    /// The scopes of the alerts that were delivered since this was last taken.
+    delivered: HashSet<String>,
 }
 
 impl Shared {
     /// `site` and `listen` change only with a restart.
     pub fn new(loaded: &Arc<Loaded>, metrics: Arc<Metrics>) -> Self {
-        let current = Current { loaded: loaded.clone(), alerting: HashSet::new(), requests: HashMap::new() };
+        let current = Current {
+            loaded: loaded.clone(),
+            alerting: HashSet::new(),
+            requests: HashMap::new(),
+            delivered: HashSet::new(),
+        };
         Self {
             site: loaded.config.site.clone(),
             links: Links::of(&loaded.config),
             metrics,
+            has_begun: watch::Sender::new(false),
             current: Mutex::new(current),
         }
     }
@@ -61,6 +72,14 @@ impl Shared {
         } else {
             alerting.remove(scope)
         };
+    }
+
+    pub fn note_delivered(&self, scope: &str) {
+        self.current().delivered.insert(scope.to_owned());
+    }
+
+    pub fn take_delivered(&self) -> HashSet<String> {
+        std::mem::take(&mut self.current().delivered)
     }
 
     /// The event of the request with this name.

@@ -158,6 +158,7 @@ impl<'a> Wording<'a> {
             lines.push(format!("Possible loss: {loss}."));
         }
         lines.extend(approval::caches(request, sites));
+        lines.extend(request.unproven.iter().map(|why| format!("Not proven: {why}.")));
         lines.extend(request.obstacles.iter().map(|one| format!("It would fail: {one}.")));
         lines.push(format!("To approve, until {expires}: `{}`", approval::approve(request)));
         lines.push(format!("Runbook: {}", AlertKind::Approval.runbook()));

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use understudy_actions::{Permit, StepError};
+use understudy_core::PairId;
 
+use crate::replica::Replica;
 use crate::resources::inbox::Inbox;
 use crate::resources::lease::Lease;
 use crate::store::journal::earlier::Integrity;
@@ -16,6 +18,8 @@ pub struct Access {
     pub inbox: Inbox,
     /// The pair's lease.
     pub lease: Lease,
+    /// This daemon as one of several, and the pair.
+    pub replica: Option<(Arc<Replica>, PairId)>,
     /// Once set, nothing is written any more.
     pub halted: Arc<AtomicBool>,
     /// Nothing is written before the whole journal has been checked.
@@ -45,7 +49,19 @@ impl Access {
                 "writes are stopped, because an earlier part of the journal is damaged".into(),
             ));
         }
-        self.lease.permit(epoch).await
+        let Some((replica, pair)) = &self.replica else { return self.lease.permit(epoch).await };
+        // Only the leader may raise the epoch in the pair's lease, which all replicas hold under one name.
+        let as_leader = replica.permit(*pair).await?;
+        Ok(self.lease.permit(epoch).await?.and(&as_leader))
+    }
+
+    /// Waits until another replica would know all that was journaled (S10).
+    ///
+    /// # Errors
+    /// [`StepError::NoLease`] if that cannot be stored.
+    pub async fn shared(&self) -> Result<(), StepError> {
+        let Some((replica, pair)) = &self.replica else { return Ok(()) };
+        replica.permit(*pair).await.map(drop)
     }
 
     /// Waits until everything that was seen so far is judged: reading the lease may take seconds, or the whole process may have hung (S2).

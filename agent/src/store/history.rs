@@ -46,6 +46,7 @@ pub fn history(entries: &[Entry], pair: Option<&str>) -> Vec<HistoryItem> {
     let mut events: Vec<(HistoryItem, understudy_core::Now)> = vec![];
     let ours = |entry: &&Entry| entry.record.pair().is_some_and(|named| pair.is_none_or(|p| named.as_str() == p));
     for entry in entries.iter().filter(ours) {
+        let entry = &*entry.original();
         if follow_outage(&mut events, entry) {
             continue;
         }
@@ -60,7 +61,7 @@ pub fn history(entries: &[Entry], pair: Option<&str>) -> Vec<HistoryItem> {
 /// Whether `record` may be part of an [`HistoryItem`].
 pub fn is_relevant(record: &Record) -> bool {
     matches!(
-        record,
+        record.original(),
         Record::RunStarted { .. }
             | Record::Requested { .. }
             | Record::RunEnded { .. }

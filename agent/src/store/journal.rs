@@ -167,6 +167,12 @@ impl Journal {
         Ok(())
     }
 
+    /// Number and hash of the last record.
+    #[must_use]
+    pub fn end(&self) -> &Link {
+        &self.end
+    }
+
     /// Number of the last record; none yet = 0.
     #[must_use]
     pub fn last_seq(&self) -> u64 {

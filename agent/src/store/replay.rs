@@ -203,18 +203,10 @@ fn moved(mut event: Event, from: &Policy, to: &Policy) -> Option<Event> {
             *pair = pair_of(*pair)?;
             *witness = number(to.pairs[pair.at()].witnesses.iter().position(|other| other.name == *name)?)?;
         }
-        Event::ClockCompared { pair, .. }
-        | Event::Readiness { pair, .. }
-        | Event::Tried { pair, .. }
-        | Event::Exported { pair, .. }
-        | Event::RouteRead { pair, .. }
-        | Event::PointTaken { pair, .. }
-        | Event::WritersRead { pair, .. }
-        | Event::Refenced { pair, .. }
-        | Event::Lease { pair, .. }
-        | Event::StepNoted { pair, .. }
-        | Event::StepEnded { pair, .. }
-        | Event::Commanded { pair, .. } => *pair = pair_of(*pair)?,
+        other => {
+            let pair = other.pair_mut()?;
+            *pair = pair_of(*pair)?;
+        }
     }
     Some(event)
 }
@@ -226,6 +218,8 @@ fn is_decision(record: &Record) -> bool {
         record,
         Record::Started { .. }
             | Record::Snapshot { .. }
+            | Record::Following { .. }
+            | Record::Copied { .. }
             | Record::PolicyLoaded { .. }
             | Record::Recording { .. }
             | Record::Refused { .. }

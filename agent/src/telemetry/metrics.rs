@@ -20,6 +20,7 @@
 //! | `step_duration_seconds` | `pair`, `step` | from the first try to done (histogram) |
 //! | `step_results_total` | `pair`, `step`, `result` | tries by `done`, `failed`; `stuck` for each step for which an operator had to act |
 //! | `blind` | | 1 while the self-check fails and failover is suspended |
+//! | `replica_leader` | | 1 while this replica leads; absent without `high_availability` |
 //! | `self_check_state` | `check`, `state` | 1 for the state it has, 0 for the others |
 //! | `signal_state` | `pair`, `probe`, `site`, `domain`, `state` | 1 for the state it has, 0 for the others |
 //! | `last_reading_age_seconds` | `pair`, `probe` | absent while never read |
@@ -46,7 +47,7 @@
 
 mod view;
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use prometheus_client::encoding::text::{encode_eof, encode_registry};
@@ -60,6 +61,7 @@ use understudy_words::records::{ending_word, reading_word};
 
 use view::{Labels, PREFIX};
 
+use crate::replica::{Replica, ReplicaRole};
 use crate::telemetry::recent::Recent;
 use crate::telemetry::status_texts::StatusTexts;
 
@@ -86,6 +88,8 @@ pub struct Metrics {
     pub undelivered: StatusTexts<String>,
     /// By pair: which exported objects a failover would use, where the daemon exports them.
     pub exports: StatusTexts<String>,
+    /// This daemon as one of several, if it is.
+    pub replica: OnceLock<Arc<Replica>>,
     requests: Family<Labels, Counter>,
     refused: Family<Labels, Counter>,
     runs: Family<Labels, Counter>,
@@ -125,6 +129,7 @@ impl Default for Metrics {
             step_results: counted(r, "step_results", "Tries of steps by result"),
             undelivered: StatusTexts::new(),
             exports: StatusTexts::new(),
+            replica: OnceLock::new(),
             recent: Recent::default(),
             registry,
         };
@@ -222,9 +227,9 @@ impl Metrics {
     /// OpenMetrics text of everything counted and of the state `view`.
     #[must_use]
     pub fn encode(&self, view: &View) -> String {
-        let mut text = String::new();
+        let (mut text, leads) = (String::new(), self.replica.get().map(|one| one.status().role == ReplicaRole::Leader));
         let parts = encode_registry(&mut text, &self.registry)
-            .and_then(|()| encode_registry(&mut text, &view::registry(view)))
+            .and_then(|()| encode_registry(&mut text, &view::registry(view, leads)))
             .and_then(|()| encode_eof(&mut text));
         parts.expect("writing into a string does not fail");
         text

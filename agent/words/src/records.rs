@@ -88,6 +88,13 @@ pub fn sentence(record: &Record, sites: &SiteNames) -> Option<String> {
         },
         Record::RoleChanged { role: to, epoch, .. } => format!("{}, epoch {epoch}", role(sites, to)),
         Record::RouteFollowed { .. } => "the route points to the other site, and the role follows".into(),
+        Record::Following { leader: Some(leader), .. } => format!("replica {leader} leads"),
+        Record::Following { leader: None, .. } | Record::Adopted { .. } => return None,
+        Record::Copied { shared, .. } => format!("{}: {}", shared.replica, sentence(&shared.record, sites)?),
+        Record::Elected { predecessor: None, .. } => "a replica leads, with its own state".into(),
+        Record::Elected { predecessor: Some(before), .. } => {
+            format!("a new leader continues after record {} of replica {}", before.seq, before.replica)
+        }
         Record::LeaseTakenOver { epoch, .. } => format!("this daemon took over from another one, epoch {epoch}"),
         Record::FenceProven { proof, .. } => format!("the fence allows the run to continue: {}", proof_words(proof)),
         Record::PointsLost { .. } => format!("no recovery point is complete at {} any more", to(sites)),

@@ -87,6 +87,9 @@ fn check_all(files: &mut Files, config: &Config) {
         }
         listen.witness.iter().for_each(|testify| secret(files, &testify.secret, &at.key("witness").key("secret")));
     }
+    if let Some(shared) = &config.high_availability {
+        secret(files, &shared.encryption_key, &root.key("high_availability").key("encryption_key"));
+    }
     for (check, at) in root.key("self_checks").each(&config.self_checks) {
         probe_files(files, &check.kind, &at);
     }

@@ -23,7 +23,7 @@ mod witness;
 
 use understudy_core::Purpose;
 
-use crate::Loaded;
+use crate::{Key, Loaded};
 use lint::Lint;
 
 pub use files::check_failover_files;
@@ -53,6 +53,14 @@ pub fn check_settings(loaded: &Loaded) -> Vec<CheckResult> {
 fn settings(lint: &mut Lint<'_>) {
     listen::check(lint);
     probes::check_self_checks(lint);
+    if lint.config().high_availability.is_some() && lint.config().clusters.standby.is_none() {
+        let remedy = "add clusters.standby, or remove this key: without a cluster two daemons run independently";
+        lint.error(
+            &Key::root().key("high_availability"),
+            "replicas share their state at the standby's API server",
+            remedy,
+        );
+    }
     for (pair, at) in lint.pairs() {
         probes::check(lint, pair, &at);
         quorum::check(lint, pair, &at);

@@ -66,7 +66,8 @@ records! {
     Config as "Config" {
         here: TEXT, sites: SITES, notify: RECEIVERS, site, other_site, mode, state, listen, clusters, self_checks, doubt, telemetry,
         heartbeat, pairs
-    };
+    } added { high_availability };
+    HighAvailability as "HighAvailability" { encryption_key };
     State as "State" { file, segment_bytes };
     Listen as "Listen" { address, tls, tokens, login_proxy, public_url, answer_by_link, metrics, witness };
     LoginProxy as "LoginProxy" { from, user_header, groups_header, approvers, approver_groups };

@@ -88,8 +88,19 @@ settings! {
         /// A heartbeat to a dead man's switch, which alerts when it stops.
         #[serde(default)]
         pub heartbeat: Option<Heartbeat>,
+        /// Stores the state at the standby's API server, so that a second daemon with the same settings can take over from this one.
+        #[serde(default)]
+        pub high_availability: Option<HighAvailability>,
         /// The protected pairs.
         pub pairs: Vec<Pair>,
+    }
+}
+
+settings! {
+    /// How daemons with the same settings share their state.
+    pub struct HighAvailability {
+        /// Encrypts the state in the cluster, and signs links. At least 32 characters, and the same at every replica.
+        pub encryption_key: SecretRef,
     }
 }
 

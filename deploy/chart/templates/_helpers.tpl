@@ -31,13 +31,13 @@ Takes a list: the root, then optionally the labels and the annotations of this o
 {{- with merge dict (index $given 2 | default dict) ($values.commonAnnotations | default dict) }}, annotations: {{ toJson . }}{{ end }}
 {{- end }}
 
-{{/* Not empty if the daemon needs `replication` for a second replica, and its settings can be seen to lack it. */}}
-{{- define "understudy.lacksReplication" -}}
+{{/* Not empty if the daemon needs `high_availability` for a second replica, and its settings can be seen to lack it. */}}
+{{- define "understudy.lacksHighAvailability" -}}
 {{- $settings := .Values.settings }}
 {{- with .Values.settingsFrom }}{{ $settings = dig "data" "understudy.yaml" "" (lookup "v1" "ConfigMap" $.Release.Namespace .) }}{{ end }}
-{{- if and $settings (eq .Values.install "daemon") (not (hasKey (.Values.env | default dict) "UNDERSTUDY__REPLICATION__ENCRYPTION_KEY")) }}
+{{- if and $settings (eq .Values.install "daemon") (not (hasKey (.Values.env | default dict) "UNDERSTUDY__HIGH_AVAILABILITY__ENCRYPTION_KEY")) }}
 {{- if kindIs "string" $settings }}{{ $settings = fromYaml $settings }}{{ end }}
-{{- if not $settings.replication }}yes{{ end }}
+{{- if not $settings.high_availability }}yes{{ end }}
 {{- end }}
 {{- end }}
 
@@ -47,7 +47,7 @@ Takes a list: the root, then optionally the labels and the annotations of this o
 {{- $pinned := hasKey (.Values.nodeSelector | default dict) "kubernetes.io/hostname" }}
 {{- if .Values.replicas }}{{ .Values.replicas }}
 {{- else if $installed }}{{ max 1 $installed.spec.replicas }}
-{{- else if or .Release.IsUpgrade $pinned (include "understudy.lacksReplication" .) }}1
+{{- else if or .Release.IsUpgrade $pinned (include "understudy.lacksHighAvailability" .) }}1
 {{- else }}2
 {{- end }}
 {{- end }}

@@ -86,7 +86,7 @@ kind: Role
 metadata: { name: understudy-lease, namespace: {{ .Release.Namespace }}{{ include "understudy.more" (list $) }} }
 rules:
   - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
-  # For `replication`: state, exports and forwarded commands, which another replica or a new machine needs for a failover.
+  # For `high_availability`: state, exports and forwarded commands, which another replica or a new machine needs for a failover.
   - { apiGroups: [""], resources: [secrets], verbs: [get, list, watch, create, update] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1

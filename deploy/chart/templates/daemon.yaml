@@ -4,8 +4,8 @@
 {{- $replicas := include "understudy.replicas" . | int }}
 {{- $watchdog := eq .Values.install "watchdog" }}
 {{- $optional := ternary ", optional: true" "" $watchdog }}
-{{- if and (gt $replicas 1) (include "understudy.lacksReplication" .) }}
-{{- fail "two replicas need `replication: { encryption_key: file:secrets/exports }` in the settings. Add it, or set replicas=1. If the settings name no cluster, set install=watchdog" }}
+{{- if and (gt $replicas 1) (include "understudy.lacksHighAvailability" .) }}
+{{- fail "two replicas need `high_availability: { encryption_key: file:secrets/exports }` in the settings. Add it, or set replicas=1. If the settings name no cluster, set install=watchdog" }}
 {{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "understudy" }}
 {{- if ne (empty .spec.volumeClaimTemplates) (not (empty $.Values.state.emptyDir)) }}

@@ -94,7 +94,9 @@ impl Nexus {
             }
             NexusAspect::Canary => {
                 let folder = format!("{}/{}/{}", settings.canary_repository, canary::folder_of(site), pair.name);
-                let instance = format!("{}.{}", place.config.site, place.name);
+                let replica =
+                    place.config.high_availability.as_ref().map(|_| format!(".{}", understudy_config::replica_name()));
+                let instance = format!("{}.{}{}", place.config.site, place.name, replica.unwrap_or_default());
                 Aspect::Canary(Box::new(Canaries::new(&target, &folder, &instance, place.period, settings)?))
             }
         };

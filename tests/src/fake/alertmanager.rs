@@ -69,6 +69,12 @@ impl Alertmanager {
         Ok(Self { port: Port::open(loopback(), web::handler(service)).await?, inbox })
     }
 
+    /// The labels of each open alert.
+    #[must_use]
+    pub fn open_labels(&self) -> Vec<String> {
+        self.inbox.open.lock().expect("no panic while held").keys().cloned().collect()
+    }
+
     /// Its address, as settings name it.
     #[must_use]
     pub fn url(&self) -> String {

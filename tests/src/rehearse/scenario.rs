@@ -6,6 +6,7 @@ mod killed;
 mod no_failover;
 mod on_clone;
 mod planned;
+mod replicas;
 mod run_faults;
 mod switch;
 mod versions;
@@ -78,8 +79,13 @@ scenarios! {
     "route-refused", run_faults::route_refused, "the route hook refuses: alert, exit codes and report show a failed failover; a retry completes it";
     "answer-lost", run_faults::answer_lost, "the route hook and the DNS update take effect, but their answers are lost: resolved by reading, one effect each";
     "old-primary-returns", run_faults::old_primary_returns, "A returns after the failover: an alert, and it is made read-only; the route never switches back";
+    "leader-lost", replicas::leader_lost, "two replicas: the leader is lost with its directory during the hold-down, and the next one during the run; a third finishes it";
+    "new-machine", replicas::new_machine, "site A and the daemon's machine are lost together; a new daemon knows the pause, asks, and takes over on a clone";
+    "leader-hangs", replicas::leader_hangs, "the leader hangs and the other replica takes over; the first follows, forwards a command, and leads again when the other stops";
+    "state-refused", replicas::rights_missing, "the daemon may not store its state: an alert and a line of `preflight`, and the failover works";
     "watchdog", watchdog::watchdog, "config/watchdog.yaml: a web service goes down and recovers; one alert, its resolution, and nothing else";
     "switch", switch::switch, "config/switch.yaml: a site goes down, an operator approves, the name points to the other site; and back again";
+    "side-by-side", switch::side_by_side, "two daemons without a cluster: their alerts have the same labels, and two approvals switch the name once";
     "killed-everywhere", killed::killed_everywhere, "the daemon is killed after every single record: every run ends in the same state, with the same effects; within 3 min on a machine that does nothing else";
 }
 

@@ -116,6 +116,8 @@ pub struct Environment {
     pub retries: u32,
     /// How long until the operator acts.
     pub acts_after: Ms,
+    /// Whether a second replica runs.
+    pub replicas: bool,
 }
 
 /// The input of one simulation.
@@ -170,7 +172,28 @@ impl Case {
         if rng.chance(35) {
             take_over_on_a_clone(&mut case, &mut rng);
         }
-        case
+        if rng.chance(10) { case.with_replicas() } else { case }
+    }
+
+    /// The same with two replicas, whose leader is lost up to three times.
+    #[must_use]
+    pub fn with_replicas(mut self) -> Self {
+        let (mut rng, plan) = (Rng::new(self.seed, 44), &self.policy.pairs[0].plan);
+        if std::mem::replace(&mut self.environment.replicas, true) {
+            return self;
+        }
+        let steps = [&possible_steps(plan)[..], if plan.clone.is_some() { &STEPS_ON_A_CLONE } else { &[] }].concat();
+        // A drift begins and ends on one machine.
+        self.faults.retain(|fault| fault.kind != Kind::ClockDrifts);
+        for _ in 0..=rng.below(3) {
+            let begins = match rng.chance(60) {
+                true => When::In(rng.pick(&steps), boundary_of(&mut rng)),
+                false => When::At(rng.below(FAULTS_WITHIN)),
+            };
+            let kind = rng.pick(&[Kind::LeaderKilled, Kind::LeaderStalls, Kind::LeaderCutOff]);
+            self.faults.push(Fault { kind, begins, ends: Until::For(0), amount: 0 });
+        }
+        self
     }
 
     /// The case of a seed, without the newer features.
@@ -230,6 +253,7 @@ fn environment(rng: &mut Rng) -> Environment {
         accepts_unfenced: rng.chance(80),
         retries: u32::try_from(rng.below(4)).unwrap_or_default(),
         acts_after: rng.between(1_000, 20_000),
+        replicas: false,
     }
 }
 

@@ -51,7 +51,8 @@ pub struct CheckState {
     checker: Checker,
     fed: usize,
     counts: BTreeMap<&'static str, u64>,
-    verdict: Verdict,
+    /// The verdict of the daemon.
+    pub verdict: Verdict,
     proof: Option<FenceProof>,
     /// What allowed the last promote.
     promoted_with: Option<FenceProof>,
@@ -124,6 +125,7 @@ impl Default for CheckState {
         let names = [
             "world S1: writes within the lease",
             "world S1: writes sent and landed in time",
+            "world S1: a follower does nothing",
             "world S2: no promote beside an A in sight",
             "world S2: no write in observe",
             "world S4: no promote beside an A that a witness sees",
@@ -183,6 +185,12 @@ impl Default for CheckState {
 }
 
 impl CheckState {
+    /// Goes on with the journal of another replica: its checker, and how many records that has seen.
+    pub fn swap_checker(&mut self, (checker, fed): &mut (Checker, usize)) {
+        std::mem::swap(&mut self.checker, checker);
+        std::mem::swap(&mut self.fed, fed);
+    }
+
     /// How often each check applied.
     #[must_use]
     pub fn counts(&self) -> BTreeMap<String, u64> {
@@ -481,7 +489,7 @@ impl Sim<'_> {
         if daemon.refuses.is_some() {
             return None;
         }
-        if !daemon.runs || self.world.t < daemon.hangs_until {
+        if !daemon.runs || self.world.t < daemon.hangs_until || self.is_electing() {
             return Some(Unsettled::Of("the daemon does not run"));
         }
         if self.pager.pending > 0 {

@@ -165,6 +165,12 @@ kinds! {
     OperatorDrills = "somebody orders a drill",
     /// An operator starts a switchover while A is up.
     OperatorSwitches = "somebody orders a switchover",
+    /// The leader's machine is gone with its directory, and a new replica starts.
+    LeaderKilled = "the leader is lost with its directory",
+    /// The leader hangs beyond its Lease, and then goes on.
+    LeaderStalls = "the leader stalls",
+    /// The leader goes on probing and deciding, without the API server.
+    LeaderCutOff = "the leader is cut off",
 }
 
 impl Kind {
@@ -178,6 +184,9 @@ impl Kind {
         Kind::WitnessAtB,
         Kind::OperatorDrills,
         Kind::OperatorSwitches,
+        Kind::LeaderKilled,
+        Kind::LeaderStalls,
+        Kind::LeaderCutOff,
     ];
 
     /// As an index.
@@ -199,6 +208,9 @@ impl Kind {
                 | Kind::OperatorDrills
                 | Kind::OperatorSwitches
                 | Kind::MirrorRestarts
+                | Kind::LeaderKilled
+                | Kind::LeaderStalls
+                | Kind::LeaderCutOff
         )
     }
 }

@@ -17,6 +17,7 @@ pub mod fault;
 pub mod journal;
 pub mod never_silent;
 pub mod operator;
+pub mod replicas;
 pub mod rng;
 pub mod run;
 pub mod shell;
@@ -39,6 +40,7 @@ use self::fault::{Fault, Kind, Until, When};
 use self::journal::Journal;
 use self::never_silent::OnCall;
 use self::operator::{Act, Pager};
+use self::replicas::{Peer, Shared};
 use self::rng::Rng;
 use self::shell::{Daemon, LeaseAtB};
 use self::standing_fence::Exposure;
@@ -94,6 +96,7 @@ enum SimEvent {
     Start,
     Second { generation: u32 },
     ProbeNow { generation: u32 },
+    Elect { generation: u32 },
     Overlap { generation: u32 },
     Received { generation: u32, event: Box<Event> },
     Go { generation: u32, id: u32, wakeup: Wakeup },
@@ -117,6 +120,7 @@ impl SimEvent {
         match self {
             SimEvent::Second { generation }
             | SimEvent::ProbeNow { generation }
+            | SimEvent::Elect { generation }
             | SimEvent::Overlap { generation }
             | SimEvent::Received { generation, .. }
             | SimEvent::Go { generation, .. }
@@ -178,6 +182,8 @@ pub struct Sim<'p> {
     scheduled: u64,
     world: World,
     daemon: Daemon,
+    peer: Option<Peer>,
+    shared: Shared,
     lease: LeaseAtB,
     rival_seen: Option<(u64, Ms)>,
     promotes: Vec<Promote>,
@@ -211,6 +217,8 @@ impl<'p> Sim<'p> {
             scheduled: 0,
             world: World::new(&case.policy.pairs[0].images, environment),
             daemon: Daemon::new(Journal::new(environment.bytes, environment.segment)),
+            peer: None,
+            shared: Shared::default(),
             lease: LeaseAtB { holder: 0, epoch: 0, version: 0, renewed: 0 },
             rival_seen: None,
             promotes: vec![],
@@ -255,6 +263,9 @@ impl<'p> Sim<'p> {
         }
         let every = self.case.environment.snapshot_every;
         self.at(every, SimEvent::Snapshot);
+        if self.case.environment.replicas {
+            self.add_peer();
+        }
         self.start();
         while let Some(Reverse(next)) = self.queue.pop() {
             self.world.t = next.at;
@@ -286,6 +297,7 @@ impl<'p> Sim<'p> {
             SimEvent::Start => self.start(),
             SimEvent::Second { generation } => self.second(generation),
             SimEvent::ProbeNow { generation } => self.probe_now(generation),
+            SimEvent::Elect { generation } => self.elect(generation),
             SimEvent::Overlap { .. } => self.probe_a(),
             SimEvent::Received { event, .. } => self.take(*event),
             SimEvent::Go { generation, id, wakeup } => self.go(generation, id, wakeup),
@@ -414,6 +426,7 @@ impl<'p> Sim<'p> {
                 self.world.faults.note_effect(kind);
                 self.daemon.wall += fault.amount;
             }
+            Kind::LeaderKilled | Kind::LeaderStalls | Kind::LeaderCutOff => self.lose_leader(kind),
             Kind::ClockStepA => {
                 self.world.faults.note_effect(kind);
                 self.world.a_clock += fault.amount;

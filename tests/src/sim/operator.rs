@@ -142,7 +142,7 @@ impl Sim<'_> {
 
     /// An operator acts.
     pub fn operator_acts(&mut self, act: Act, tries: u8) {
-        let deaf = !self.daemon.runs || self.world.t < self.daemon.hangs_until;
+        let deaf = !self.daemon.runs || self.is_electing() || self.world.t < self.daemon.hangs_until;
         // The operator who paused the pair knows that it is waiting.
         let patient = tries < TRIES || matches!(act, Act::Give(OperatorCommand::Resume));
         if deaf && patient && self.daemon.refuses.is_none() {

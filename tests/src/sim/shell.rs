@@ -74,6 +74,8 @@ pub struct Daemon {
     pub refuses: Option<String>,
     /// Writes are no longer allowed.
     pub halted: bool,
+    /// Which machine it runs on.
+    pub machine: u64,
     /// Which boot of its machine, and when that was.
     pub boot: (u64, Ms),
     /// The offset of its wall clock.
@@ -94,7 +96,8 @@ pub struct Daemon {
     pub acks: Vec<(Ticket, bool)>,
     /// The number of tickets issued.
     pub tickets: u64,
-    seconds: u64,
+    /// The seconds of its schedule of probes.
+    pub seconds: u64,
 }
 
 impl Daemon {
@@ -108,6 +111,7 @@ impl Daemon {
             awake_since: 0,
             refuses: None,
             halted: false,
+            machine: 0,
             boot: (1, 0),
             wall: 0,
             drift: Drift::default(),
@@ -143,7 +147,7 @@ impl Sim<'_> {
     pub fn start(&mut self) {
         let now = self.now();
         let opened = self.daemon.journal.open();
-        let state = match opened.map(|records| State::restore(&self.case.policy, records, now)) {
+        let mut state = match opened.map(|records| State::restore(&self.case.policy, records, now)) {
             Ok(state) => state,
             Err(fails) => {
                 self.say(|| format!("the daemon refuses to start: {}", fails.0));
@@ -165,8 +169,12 @@ impl Sim<'_> {
             config_digest: self.case.policy.config_digest.clone(),
         };
         // Do not rotate at this record: a snapshot now would lack what resuming finds out.
-        if !self.persist(now, vec![started], true) {
+        let follows = self.peer.is_some().then(|| state.start_as_follower(&self.case.policy, now));
+        if !self.persist(now, [vec![started], follows.unwrap_or_default()].concat(), true) {
             return;
+        }
+        if self.peer.is_some() {
+            self.await_election(self.world.t + 50);
         }
         let (state, commands) = resume(&self.case.policy, state, now);
         self.daemon.state = Some(state);
@@ -205,6 +213,7 @@ impl Sim<'_> {
     pub fn take(&mut self, event: Event) {
         let now = self.now();
         let Some(state) = self.daemon.state.take() else { return };
+        self.show_peer(&event);
         self.events += 1;
         let (state, commands) = step(&self.case.policy, state, event, now);
         self.daemon.state = Some(state);
@@ -246,6 +255,7 @@ impl Sim<'_> {
                     .map_or_else(String::new, |said| format!("  {said}"))
             });
             self.note_record(&record);
+            self.share(now, &record);
             let disk = self.disk();
             if let Err(fails) = self.daemon.journal.append(now, record, flush && n == last, disk) {
                 self.halt(&fails.0);
@@ -313,8 +323,14 @@ impl Sim<'_> {
             Command::RunStep { input, .. } => self.start_task(*input),
             Command::Notify { notice, .. } => self.notify(notice),
             Command::Withdraw { step, .. } => self.withdraw(step),
-            Command::Ack { ticket, go_on } => self.daemon.acks.push((ticket, go_on)),
-            Command::Answer { answer, .. } => self.answered(answer.is_ok()),
+            Command::Ack { ticket, go_on } => {
+                self.store();
+                self.daemon.acks.push((ticket, go_on));
+            }
+            Command::Answer { answer, .. } => {
+                self.store();
+                self.answered(answer.is_ok());
+            }
         }
         let generation = self.daemon.generation;
         self.boundary(generation);
@@ -325,6 +341,7 @@ impl Sim<'_> {
         self.daemon.seconds += 1;
         self.at(self.world.t + 1_000, SimEvent::Second { generation });
         self.take(Event::Tick);
+        self.replicate();
         self.check_alerts();
         self.check_standing_fence();
         let probe_rounds: [fn(&mut Self); 2] = [Self::probe_site_a, Self::probe_others];
@@ -488,6 +505,7 @@ impl Sim<'_> {
         if self.world.faults.hit(Kind::OwnApiDown) {
             return Err("the lease cannot be read".into());
         }
+        self.store();
         let (t, lasts, boot_ms) = (self.world.t, self.case.environment.lease, self.now().boot_ms);
         if self.lease.holder != WE {
             self.daemon.lease_holder.until_boot_ms = None;

@@ -23,6 +23,9 @@ use crate::{Context, StepError};
 /// One call of `rbd` writes about this many bytes. They are held in memory, and an interruption loses no more.
 const BATCH: usize = 32 << 20;
 
+/// Entries in one write of a ledger that is made again.
+const ENTRIES: usize = 1024;
+
 /// The note of [`Passes`].
 const NOTE: &str = "passes";
 
@@ -80,6 +83,19 @@ impl Passes {
             let progress = Progress::new(ctx, format!("pass {}: copied", self.count + 1), bytes, ledger.bytes);
             copy(ctx, sites, blocks, (&mut ledger, &path), &progress).await?;
             snapshots::ensure(&remote, &sites.image, &pass.name, gate).await?;
+        } else if ledger.bytes == 0 {
+            // Another replica may have made this pass. Its ledger follows from the snapshots.
+            let (mut blocks, _) = self.source(ctx, sites, &pass, &ledger).await?;
+            let (mut entries, unnamed) = (Vec::new(), path.with_extension("new"));
+            drop(std::fs::remove_file(&unnamed));
+            ledger = Ledger::open(&unnamed).map_err(unwritable(&unnamed))?;
+            while let Some(block) = blocks.next().await? {
+                entries.extend((!block.bytes.is_empty()).then(|| Entry::of(&block)));
+                if entries.len() >= ENTRIES {
+                    ledger.append(&std::mem::take(&mut entries)).map_err(unwritable(&unnamed))?;
+                }
+            }
+            ledger.append(&entries).and_then(|()| std::fs::rename(&unnamed, &path)).map_err(unwritable(&path))?;
         }
         let progress = Progress::new(ctx, format!("pass {}: compared", self.count + 1), Some(ledger.bytes), 0);
         let compared = compare(sites, &pass, &path, &progress).await?;

@@ -25,7 +25,7 @@ use std::time::Duration;
 use tokio::process::{Child, Command};
 use tokio::time::{self, Instant};
 use understudy_clients::clock::boot_ms;
-use understudy_core::Failure;
+use understudy_core::{Failure, PROMOTED_ELSEWHERE, Step};
 
 use crate::steps::storage::promote_supervisor::{Ended, Ending, Folder, Process, SUPERVISOR_COMMAND, State};
 use crate::{Context, StepError};
@@ -206,8 +206,20 @@ impl<'a, S: Subject> Promote<'a, S> {
         if self.subject.is_primary().await? {
             return Ok(Some(format!("{} is primary", self.name())));
         }
+        if self.elsewhere() == Some(self.ctx.input.attempt) {
+            return Err(StepError::permanent(format!(
+                "{} is not primary, and the previous leader may have started its promotion: make sure that none runs on that machine, \
+                 and check `rbd snap ls --all` before `retry`",
+                self.name()
+            )));
+        }
         self.is_alone()?;
         Ok(None)
+    }
+
+    /// The attempt that was under way at another replica when this one was elected.
+    fn elsewhere(&self) -> Option<u32> {
+        self.ctx.noted_by(Step::Promote, PROMOTED_ELSEWHERE)?.parse().ok()
     }
 
     /// Waits until no attempt of this run is running and none can still start, whatever their results are.
@@ -248,7 +260,7 @@ impl<'a, S: Subject> Promote<'a, S> {
                 State::Running(_) | State::Ended(_) | State::Died(_) => return Ok(true),
             }
         }
-        Ok(false)
+        Ok(self.elsewhere().is_some())
     }
 
     async fn settle_one(&self, folder: &Folder) -> Result<Option<String>, StepError> {

@@ -156,8 +156,8 @@ fn a_forced_run_without_an_operator_name_breaks_s2() {
 }
 
 #[test]
-fn failing_over_a_pair_that_was_never_seen_healthy_breaks_s2() {
-    let journal = without(&approved(), |r| matches!(r, Record::SeenAlive { .. }));
+fn an_automatic_failover_of_a_pair_that_was_never_seen_healthy_breaks_s2() {
+    let journal = without(&automatic(), |r| matches!(r, Record::SeenAlive { .. }));
 
     breaks(&journal, S2, "never seen healthy");
 }

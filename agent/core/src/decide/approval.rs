@@ -35,6 +35,7 @@ impl PairContext<'_> {
             ready_since_wall_ms: self.durable.open_run().and_then(Run::ready_at).map(|ready| ready.wall_ms),
             route_ttl_s: self.watch.route_ttl_s,
             obstacles: self.known_obstacles(),
+            unproven: self.unproven().filter(|_| self.durable.moving_run().is_none()),
         }
     }
 

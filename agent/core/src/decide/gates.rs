@@ -32,7 +32,7 @@ impl PairContext<'_> {
             self.mode_gate(automatic),
             self.pause_gate(),
             self.role_gate(forced),
-            if automatic { self.preflight_gate() } else { self.readiness_gate(forced) },
+            if automatic { self.preflight_gate() } else { self.readiness_gate(true) },
             self.lease_gate(),
         ];
         if self.rules.plan.purpose.is_failover() {

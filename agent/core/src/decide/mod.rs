@@ -16,6 +16,7 @@ mod overlap;
 mod planned;
 mod points;
 mod prepare;
+mod replica;
 mod route;
 mod standing_fence;
 mod start;

@@ -14,6 +14,9 @@ impl DecisionState {
         if pair.watch.verdict != Verdict::SiteDown || pair.durable.role != Role::AtRemote || pair.is_only_watched() {
             return;
         }
+        if pair.awaits_first_lease() {
+            return;
+        }
         // A preparation is being removed. The next approval request waits until that is done.
         if pair.durable.open_run().is_some_and(|run| run.phase != Phase::Forward) {
             return;

@@ -47,8 +47,16 @@ impl PairContext<'_> {
         self.self_check.failure().is_some()
     }
 
-    /// Journals a record and applies it to the durable state.
+    /// Whether this replica decides, alerts and acts.
+    pub fn leads(&self) -> bool {
+        self.durable.leadership.leads()
+    }
+
+    /// Journals a record and applies it to the durable state. What a follower would learn or decide, the leader does (S1).
     pub fn journal(&mut self, record: Record) {
+        if !self.leads() && !record.is_observation() && !record.is_of_leadership() {
+            return;
+        }
         self.durable.apply(&record, self.now);
         if matches!(record, Record::RoleChanged { .. }) {
             self.watch.role_since_ms = self.now.boot_ms;
@@ -68,7 +76,7 @@ impl PairContext<'_> {
             _ => (false, false),
         };
         self.watch.inputs.outage_reported |= of_outage;
-        if !can_be_silenced || self.durable.silence.is_none() {
+        if self.leads() && (!can_be_silenced || self.durable.silence.is_none()) {
             self.out.push(Command::Notify { pair: Some(self.name()), notice });
         }
     }
@@ -76,6 +84,9 @@ impl PairContext<'_> {
     /// Sends a `page` event. A cancelled run and a warning leave no state to derive an alert from, so each also becomes
     /// an alert of its own.
     pub fn page(&mut self, kind: PageKind, message: impl Into<String>) {
+        if !self.leads() {
+            return;
+        }
         let (message, inputs) = (message.into(), &mut self.watch.inputs);
         if matches!(kind, PageKind::Stopped | PageKind::Warning) {
             inputs.one_time_pages.push((kind, message.clone()));
@@ -88,7 +99,7 @@ impl PairContext<'_> {
 
     /// Sends a `page` event about something that already has an alert.
     pub fn page_without_new_alert(&mut self, kind: PageKind, message: String) {
-        self.out.push(Command::Journal(Record::Paged { pair: Some(self.name()), kind }));
+        self.journal(Record::Paged { pair: Some(self.name()), kind });
         self.notify(Notice::Page { kind, message });
     }
 

@@ -120,7 +120,7 @@ impl PairContext<'_> {
             let grows = run.served_until_wall_ms.is_some() && !run.recheck_invalid;
             run.phase == Phase::Forward && at_ms > run.life_since_ms && (stops || grows)
         };
-        if breaks || behind_fence || self.durable.moving_run().is_some_and(has_effect) {
+        if breaks || self.leads() && (behind_fence || self.durable.moving_run().is_some_and(has_effect)) {
             if let Some(hold) = &mut self.watch.hold {
                 hold.alive = true;
             }
@@ -171,6 +171,10 @@ impl PairContext<'_> {
     /// Our clock jumped by `clock_jump_ms`, so the clock error grows by as much until it is measured again. Otherwise a
     /// clock that was set back would make the loss look too small (S8).
     pub fn widen_clock_error(&mut self, clock_jump_ms: u64) {
+        if !self.leads() {
+            self.watch.clock_jumps_ms = self.watch.clock_jumps_ms.saturating_add(clock_jump_ms);
+            return;
+        }
         let Some(known) = self.durable.clock_error_ms else { return };
         if clock_jump_ms > MIN_CLOCK_JUMP_MS && self.durable.role != Role::AtLocal {
             let error_ms = (clock_jump_ms != UNKNOWN_MS).then(|| known.saturating_add(clock_jump_ms));

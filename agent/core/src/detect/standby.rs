@@ -27,15 +27,18 @@ impl PairContext<'_> {
         })
     }
 
-    /// - `forced`: whether an operator has skipped the verdict.
-    pub fn readiness_gate<T: GateAnswer>(&self, forced: bool) -> T {
-        if !self.durable.seen_alive && !forced {
-            return T::of(Gate::Readiness, false, || {
-                format!(
-                    "{} was never seen healthy: every probe of it must succeed once, to prove the settings",
-                    self.site(Site::Remote)
-                )
-            });
+    /// What this daemon could not prove about its settings, if anything. Only an operator may then start a failover (S2).
+    pub fn unproven(&self) -> Option<String> {
+        let site = self.site(Site::Remote);
+        (!self.durable.seen_alive).then(|| {
+            format!("{site} was never seen healthy: until every probe of it has succeeded once, a mistake in the settings may look like an outage")
+        })
+    }
+
+    /// - `by_operator`: whether an operator decides, who is shown what is unproven.
+    pub fn readiness_gate<T: GateAnswer>(&self, by_operator: bool) -> T {
+        if let Some(why) = self.unproven().filter(|_| !by_operator) {
+            return T::of(Gate::Readiness, false, || why);
         }
         let missing = self.watch.missing.as_ref();
         T::of(Gate::Readiness, missing.is_some_and(Vec::is_empty), || match missing {
@@ -48,6 +51,7 @@ impl PairContext<'_> {
     pub fn lease_gate<T: GateAnswer>(&self) -> T {
         let now = self.now;
         match (self.watch.lease_until_ms, &self.watch.lease_holder) {
+            _ if !self.leads() => T::of(Gate::Lease, true, || "the leading replica holds it".into()),
             (Some(until), _) if self.holds_lease() => {
                 T::of(Gate::Lease, true, || format!("ours for {} s", (until - now.boot_ms) / 1000))
             }

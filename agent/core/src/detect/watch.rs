@@ -94,6 +94,12 @@ pub(crate) struct WatchState {
     /// What alerts are derived from.
     #[serde(default)]
     pub inputs: AlertInputs,
+    /// When this replica was last elected, in milliseconds of `Now::boot_ms`.
+    #[serde(default)]
+    pub elected_ms: Option<u64>,
+    /// By how much our clock has jumped since this replica began to follow, in milliseconds.
+    #[serde(default)]
+    pub clock_jumps_ms: u64,
     /// What was reported.
     #[serde(flatten)]
     pub alarms: Alarms,
@@ -116,8 +122,19 @@ impl WatchState {
             points: Points::default(),
             fence: StandingFence::default(),
             inputs: AlertInputs::default(),
+            elected_ms: None,
+            clock_jumps_ms: 0,
             alarms: Alarms::default(),
         }
+    }
+
+    /// Resets what a restart resets, except for what the probes have shown. Returns the clock jumps that no clock error includes.
+    pub fn begin_leading(&mut self, now: Now) -> u64 {
+        self.points = Points { healthy: self.points.healthy, ..Points::default() };
+        (self.fence, self.alarms) = Default::default();
+        (self.lease_until_ms, self.lease_holder, self.role_since_ms) = (None, None, now.boot_ms);
+        self.elected_ms = Some(now.boot_ms);
+        std::mem::take(&mut self.clock_jumps_ms)
     }
 
     /// Applies a reload. Signals are kept if the probes are unchanged. A hold-down continues only if the new policy

@@ -62,6 +62,9 @@ pub struct Request {
     /// Known problems at which the failover would stop, such as a standby that does not serve.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub obstacles: Vec<String>,
+    /// What the daemon could not prove, so that the approver must check it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unproven: Option<String>,
 }
 
 /// An answer to a request.

@@ -12,7 +12,7 @@ use super::fence::OldSite;
 use super::mirror::{Promoted, SourceTimes};
 use super::names::{ImageName, RunId};
 use super::recovery::RecoveryPoint;
-use super::role::{Pause, Role};
+use super::role::{Leadership, Pause, Role};
 use super::run::Run;
 use super::time::Now;
 
@@ -103,6 +103,16 @@ pub struct DurablePair {
     /// The current silence: who set it, why, and until when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silence: Option<Pause>,
+    /// Whether this replica decides for the pair.
+    #[serde(default, skip_serializing_if = "Leadership::leads")]
+    pub leadership: Leadership,
+    /// The number of the last record of another replica that this state includes.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub copied: u64,
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 /// A scheduled switchover.

@@ -2,12 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::durable::DurablePair;
 use super::fence::Writers;
 use super::mirror::MirrorFacts;
 use super::names::{ImageName, PairId, PairName, RequestId, RunId, Ticket};
 use super::notice::Notice;
 use super::reading::{Observation, Site};
-use super::record::Record;
+use super::record::{Predecessor, Record, SharedRecord};
 use super::recovery::RecoveryPoint;
 use super::result::{FenceOutcome, StepResult};
 use super::run::StepInput;
@@ -120,6 +121,40 @@ pub enum Event {
         /// since.
         epoch: Option<u64>,
     },
+    /// Another replica leads.
+    Following {
+        /// The pair.
+        pair: PairId,
+        /// Its name.
+        leader: String,
+    },
+    /// The leader has stored a new state.
+    LeaderStored {
+        /// The pair.
+        pair: PairId,
+        /// Its records that this replica lacks, oldest first.
+        records: Vec<SharedRecord>,
+        /// The number of its last shared record.
+        last: u64,
+        /// Its state; none = the records lead to it.
+        state: Option<Box<DurablePair>>,
+    },
+    /// This replica leads from now on.
+    Elected {
+        /// The pair.
+        pair: PairId,
+        /// Whose state it has copied last; none = it continues from its own.
+        predecessor: Option<Predecessor>,
+        /// How far the predecessor's clock may differ from ours, in milliseconds.
+        clock_apart_ms: u64,
+    },
+    /// The state cannot be stored for other replicas.
+    StoreFailed {
+        /// The pair.
+        pair: PairId,
+        /// The cause and its fix.
+        why: String,
+    },
     /// A step wants a note journaled before it continues.
     StepNoted {
         /// The pair.
@@ -184,6 +219,35 @@ pub enum Event {
         /// Who waits for the [`Command::Answer`].
         ticket: Ticket,
     },
+}
+
+impl Event {
+    /// The pair that it is about, to read or to change.
+    pub fn pair_mut(&mut self) -> Option<&mut PairId> {
+        match self {
+            Event::Tick | Event::SelfRead { .. } => None,
+            Event::Read { pair, .. }
+            | Event::Warned { pair, .. }
+            | Event::MirrorRead { pair, .. }
+            | Event::ClockCompared { pair, .. }
+            | Event::WitnessRead { pair, .. }
+            | Event::Readiness { pair, .. }
+            | Event::Tried { pair, .. }
+            | Event::Exported { pair, .. }
+            | Event::RouteRead { pair, .. }
+            | Event::PointTaken { pair, .. }
+            | Event::WritersRead { pair, .. }
+            | Event::Refenced { pair, .. }
+            | Event::Lease { pair, .. }
+            | Event::Following { pair, .. }
+            | Event::LeaderStored { pair, .. }
+            | Event::Elected { pair, .. }
+            | Event::StoreFailed { pair, .. }
+            | Event::StepNoted { pair, .. }
+            | Event::StepEnded { pair, .. }
+            | Event::Commanded { pair, .. } => Some(pair),
+        }
+    }
 }
 
 /// An operator's command.

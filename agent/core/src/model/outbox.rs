@@ -113,6 +113,31 @@ impl<E> Outbox<E> {
         self.numbered != numbered
     }
 
+    /// The alerts of `scope` that the receiver has accepted, and whose end it has not.
+    #[must_use]
+    pub fn delivered_alerts(&self, scope: &str) -> Vec<Alert> {
+        let queued = || self.queue.iter().filter(|delivery| delivery.scope == scope);
+        let is_sent = |alert: &&Alert| {
+            !queued().any(|delivery| matches!(delivery.news, Payload::Firing(_)) && delivery.concerns(scope, alert))
+        };
+        let unresolved = queued().filter_map(|delivery| match &delivery.news {
+            Payload::Resolved(alert) => Some(alert),
+            _ => None,
+        });
+        self.announced.get(scope).into_iter().flatten().filter(is_sent).chain(unresolved).cloned().collect()
+    }
+
+    /// Another replica has had the receiver, which has these alerts of `scope` now. What this one did not send of them is dropped.
+    /// Returns whether there were or are any.
+    pub fn assume_delivered(&mut self, scope: &str, alerts: Vec<Alert>) -> bool {
+        self.queue.retain(|delivery| !(delivery.scope == scope && delivery.fires()));
+        if alerts.is_empty() {
+            return self.announced.remove(scope).is_some();
+        }
+        self.announced.insert(scope.to_owned(), alerts);
+        true
+    }
+
     /// Queues `news` behind everything else.
     pub fn enqueue(&mut self, scope: &str, news: Payload<E>, wall_ms: i64) {
         if self.queue.len() >= MAX_DELIVERIES {

@@ -19,6 +19,7 @@ use super::result::{FenceOutcome, FenceProof, StepResult};
 use super::role::{Pause, Role};
 use super::run::{Ending, Run};
 use super::step::Step;
+use super::time::Now;
 use super::verdict::Verdict;
 use super::witness::{Speaker, WitnessSays};
 
@@ -360,6 +361,38 @@ pub enum Record {
         /// The epoch from here on, also for an open run.
         epoch: u64,
     },
+    /// This replica only probes from here on. With replicas, every start begins so.
+    Following {
+        /// The pair.
+        pair: PairName,
+        /// The replica that leads; none = not known yet.
+        leader: Option<String>,
+    },
+    /// A record of the leader.
+    Copied {
+        /// The pair.
+        pair: PairName,
+        /// The record, with its origin.
+        shared: Box<SharedRecord>,
+    },
+    /// The leader's state, where the copied records do not lead to it.
+    Adopted {
+        /// The pair.
+        pair: PairName,
+        /// The number of the last shared record that it includes.
+        last: u64,
+        /// The state.
+        state: Box<DurablePair>,
+    },
+    /// This replica leads from here on.
+    Elected {
+        /// The pair.
+        pair: PairName,
+        /// Whose state it continues from; none = its own.
+        predecessor: Option<Predecessor>,
+        /// That state.
+        state: Box<DurablePair>,
+    },
     /// What allows the promotion or the release that follows (S6).
     FenceProven {
         /// The pair.
@@ -582,6 +615,10 @@ impl Record {
             | Record::Skipped { pair, .. }
             | Record::UnfencedAccepted { pair, .. }
             | Record::LeaseTakenOver { pair, .. }
+            | Record::Following { pair, .. }
+            | Record::Copied { pair, .. }
+            | Record::Adopted { pair, .. }
+            | Record::Elected { pair, .. }
             | Record::FenceProven { pair, .. }
             | Record::RunStopping { pair, .. }
             | Record::RunEnded { pair, .. }
@@ -605,4 +642,28 @@ impl Record {
             | Record::OldPrimaryReturned { pair, .. } => Some(pair),
         }
     }
+}
+
+/// A record of the leader's journal, on its way to a follower.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SharedRecord {
+    /// Counts the shared records of a pair, across all leaders.
+    pub number: u64,
+    /// The replica that wrote it.
+    pub replica: String,
+    /// When, by that replica's clocks.
+    pub at: Now,
+    /// What it wrote.
+    pub record: Record,
+}
+
+/// The replica whose state a new leader continues from.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Predecessor {
+    /// Its name.
+    pub replica: String,
+    /// The number of the last record of its journal that the state includes.
+    pub seq: u64,
+    /// The hash of that record.
+    pub hash: String,
 }

@@ -16,7 +16,7 @@ use super::names::ImageName;
 use super::plan::DataEffect;
 use super::record::Record;
 use super::result::{Failure, FenceOutcome, Finding, StepResult};
-use super::role::Role;
+use super::role::{Leadership, Role};
 use super::run::{Authority, BY_OUTAGE, Ending, KEEP_IMAGE, LEFT_BY, LEFTOVER, Phase, Run, StepEntry, StepStatus};
 use super::step::Step;
 use super::time::{Now, millis, signed};
@@ -26,6 +26,30 @@ use super::witness::WitnessSays;
 impl DurablePair {
     /// Applies one record. `at` is the record's own time.
     pub fn apply(&mut self, record: &Record, at: Now) {
+        match record {
+            // A start does not forget that another replica has led.
+            Record::Following { leader: None, .. } if !self.leadership.leads() => {}
+            Record::Following { leader, .. } => self.leadership = Leadership::Follower { leader: leader.clone() },
+            Record::Copied { shared, .. } => {
+                self.apply_own(&shared.record, shared.at);
+                self.copied = shared.number;
+            }
+            Record::Adopted { last, state, .. } => {
+                self.adopt(state);
+                self.copied = *last;
+            }
+            Record::Elected { predecessor, state, .. } => {
+                self.adopt(state);
+                self.lead(predecessor.is_some(), at);
+            }
+            // A follower's state is the leader's, whatever its own probes show.
+            _ if record.is_observation() && !self.leadership.leads() => {}
+            _ => self.apply_own(record, at),
+        }
+    }
+
+    /// Applies a record as the replica that wrote it did.
+    pub(super) fn apply_own(&mut self, record: &Record, at: Now) {
         self.drills.take(record, self.run.as_ref(), at);
         match record {
             Record::Requested { request } => {

@@ -44,3 +44,25 @@ pub struct Pause {
     /// When it expires, in milliseconds since the Unix epoch; none = only `resume` ends it.
     pub until_wall_ms: Option<i64>,
 }
+
+/// Whether this daemon decides for a pair. A daemon without replicas always leads.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Leadership {
+    /// It decides, alerts and acts.
+    #[default]
+    Leader,
+    /// It only probes.
+    Follower {
+        /// The name of the leader; none = no other replica has led since this one did.
+        leader: Option<String>,
+    },
+}
+
+impl Leadership {
+    /// Whether this daemon decides, alerts and acts.
+    #[must_use]
+    pub fn leads(&self) -> bool {
+        *self == Self::Leader
+    }
+}

@@ -25,6 +25,12 @@ impl Now {
         Duration::from_millis(self.boot_ms.saturating_sub(boot_ms))
     }
 
+    /// The time of this boot at which the wall clock shows `wall_ms`; zero if that was before the boot.
+    #[must_use]
+    pub fn boot_ms_at(self, wall_ms: i64) -> u64 {
+        self.boot_ms.saturating_add_signed(wall_ms.saturating_sub(self.wall_ms))
+    }
+
     /// By how many milliseconds the wall clock has jumped relative to the monotonic clock since `earlier`. This cannot
     /// be measured across a reboot. If the boot seems to have begun before `earlier`, the clock was set back, and the
     /// result is [`UNKNOWN_MS`]. Otherwise the difference counts as elapsed time.

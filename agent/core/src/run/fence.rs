@@ -64,7 +64,7 @@ impl PairContext<'_> {
                 return Some(format!("the API server at {remote} answers but did not confirm the fence"));
             }
             let fenced = run.fence_confirmed()?;
-            let since_ms = if fenced.boot_id == self.now.boot_id { fenced.boot_ms } else { 0 };
+            let since_ms = if fenced.boot_id == self.now.boot_id { fenced.boot_ms } else { self.watch.role_since_ms };
             let mut service = self.watch.seen.remote(self.rules, Domain::Service);
             let (probe, _) = service.find(|(_, s)| s.last_up_ms.is_some_and(|at| at > since_ms))?;
             return Some(format!("Nexus at {remote} still serves behind its confirmed fence (probe {})", probe.name));

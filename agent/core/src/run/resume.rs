@@ -41,8 +41,11 @@ impl RunState {
 
     /// After a restart, checks the remote site before acting on it. The daemon knows nothing about its own downtime,
     /// and resuming a fence could hit a site that has recovered (S2, S4).
-    pub(crate) fn recheck_before_resuming(&mut self, pair: &mut PairContext<'_>) {
-        let seen = pair.watch.seen.quorum(pair.rules).any(|(_, signal)| signal.last_started_ms.is_some());
+    ///
+    /// - `is_elected`: whether this replica has just begun to lead. As a follower it has cancelled no run, whatever it saw.
+    pub(crate) fn recheck_before_resuming(&mut self, pair: &mut PairContext<'_>, is_elected: bool) {
+        let seen =
+            !is_elected && pair.watch.seen.quorum(pair.rules).any(|(_, signal)| signal.last_started_ms.is_some());
         let Some(run) = pair.durable.open_run().filter(|_| !seen) else { return };
         match run.phase {
             Phase::Forward

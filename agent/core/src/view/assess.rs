@@ -31,7 +31,7 @@ impl Observed {
         let readiness: GateState = pair.readiness_gate(false);
         findings.extend((!readiness.open && findings.is_empty()).then_some(readiness.value));
         // A daemon that holds the lease instead of this one would fail over.
-        let needs_lease = pair.rules.mode != Mode::Observe && pair.watch.lease_holder.is_none();
+        let needs_lease = pair.rules.mode != Mode::Observe && pair.watch.lease_holder.is_none() && pair.leads();
         let lease: GateState = pair.lease_gate();
         findings.extend((needs_lease && !lease.open).then(|| format!("lease: {}", lease.value)));
         let images = || pair.watch.seen.mirror.iter().flat_map(|(_, facts)| &facts.images);

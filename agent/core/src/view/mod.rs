@@ -262,7 +262,11 @@ impl PairView {
             gates: gates(pair, Initiator::Operator { accept_loss_ms: None }),
             automatic: gates(pair, Initiator::Automatic),
             would_flip: would_flip(pair),
-            request: durable.request.clone(),
+            // A request of the leader is timed by the leader's boot.
+            request: durable.request.clone().map(|request| match pair.leads() {
+                true => request,
+                false => Request { expires_ms: now.boot_ms_at(request.expires_wall_ms), ..request },
+            }),
             run: durable.run.clone(),
             takeover: pair.run_kind(),
             point: durable.point.filter(|_| rules.plan.clone.is_some()),

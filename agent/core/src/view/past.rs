@@ -58,7 +58,7 @@ impl JournalView {
         let Some(name) = record.pair() else { return };
         let pair = self.pairs.entry(name.clone()).or_default();
         pair.durable.apply(record, at);
-        match record {
+        match record.original() {
             Record::Verdict { to, .. } => pair.verdict = Some(*to),
             Record::SourceTime { image, time_ms, .. } => drop(pair.copied.insert(image.clone(), *time_ms)),
             _ => {}

@@ -25,6 +25,7 @@ mod planned;
 mod points;
 mod prepare;
 mod protection;
+mod replicas;
 mod rerouting;
 mod resuming;
 mod returning;

@@ -334,15 +334,15 @@ fn a_flapping_target_is_suspect_and_starts_nothing() {
 }
 
 #[test]
-fn a_site_that_was_never_seen_healthy_is_not_failed_over() {
-    let mut world = World::new(policy());
-    world.sees = DEAD;
+fn a_site_that_was_never_seen_healthy_needs_approval_and_the_request_says_so() {
+    let mut world = World::new(auto());
+    (world.sees, world.witness) = (DEAD, Says::Down);
 
     world.run(60);
 
     assert_eq!(world.verdict(), Verdict::SiteDown);
-    assert!(world.request().is_none());
-    assert_eq!(world.pages(), [PageKind::SiteDown]);
+    assert!(world.durable().run.is_none());
+    assert!(world.request().and_then(|request| request.unproven).is_some_and(|why| why.contains("never seen healthy")));
 }
 
 #[test]

@@ -215,6 +215,7 @@ fn status(change: impl FnOnce(&mut PairView)) -> Status {
         progress,
         undelivered: BTreeMap::new(),
         exports: BTreeMap::new(),
+        replica: None,
     }
 }
 

@@ -9,13 +9,14 @@
 //! Each form carries a field that only our own pages can have given it. Start reading at [`answer`].
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::http::header::{LOCATION, SET_COOKIE};
 use axum::response::{IntoResponse, Response};
 use understudy_core::{LossBound, OperatorCommand, PairName, PairView, Request};
+use understudy_probes::clock;
 use understudy_words::approval::{Consents, accepted_loss};
 
 use super::auth::{Caller, holder, token_digest};
@@ -128,7 +129,7 @@ pub async fn post_login(state: SharedState, browser: Browser, FullBody(body): Fu
         note_forged(&state, browser.peer, "/login").await;
         return again(StatusCode::UNAUTHORIZED, reader.language.wrong_token());
     }
-    let id = state.sessions.open(token, Instant::now());
+    let id = state.sessions.open(&token, clock::now().wall_ms);
     let mut answer = see(&reader.link(next));
     answer.headers_mut().append(SET_COOKIE, cookies::set(browser.peer, "session", &id, LASTS));
     answer
@@ -140,7 +141,9 @@ pub async fn post_logout(state: SharedState, browser: Browser, FullBody(body): F
     if let Some(id) =
         browser.cookies.session.as_deref().filter(|_| browser.cookies.fits(Fields::read(&body).get("form")))
     {
-        state.sessions.close(id);
+        if state.session(id).is_some() {
+            state.sessions.close(id);
+        }
         answer.headers_mut().append(SET_COOKIE, cookies::set(browser.peer, "session", "", Duration::ZERO));
     }
     answer

@@ -13,12 +13,14 @@ use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::{Json, extract};
+use secrecy::{ExposeSecret, SecretString};
 use tokio::sync::{Mutex, Semaphore};
 use understudy_config::{ApiRole, Config, LoginProxy, Token, WitnessServer};
 use understudy_core::{OperatorCommand, PairName, PairView, Record, Speaker, View};
+use understudy_probes::clock;
 use understudy_words::text::no_such_pair;
 
-use super::auth::{AuthError, Caller, Peer, identify, role_for, role_name};
+use super::auth::{AuthError, Caller, Peer, holder, identify, role_for, role_name, token_digest};
 use super::days::RecentDays;
 use super::rate_limit::RateLimiter;
 use super::sessions::Sessions;
@@ -53,6 +55,8 @@ pub struct ApiSettings {
     pub site: String,
     pub directory: PathBuf,
     pub tokens: Vec<Token>,
+    /// Signs sessions, if other replicas must accept them.
+    pub session_key: Option<SecretString>,
     pub login_proxy: Option<LoginProxy>,
     /// Tells links of ours from others; none = the settings name no address for any.
     pub links: Option<Links>,
@@ -71,6 +75,7 @@ impl ApiSettings {
             site: config.site.clone(),
             directory: config.state.file.clone(),
             tokens: listen.map(|listen| listen.tokens.clone()).unwrap_or_default(),
+            session_key: config.high_availability.as_ref().and_then(|shared| shared.encryption_key.read().ok()),
             login_proxy: listen.and_then(|listen| listen.login_proxy.clone()),
             links: Links::of(config),
             answer_by_link: listen.is_some_and(|listen| listen.answer_by_link),
@@ -99,9 +104,16 @@ pub struct State {
 impl State {
     pub fn new(deps: ApiDeps, settings: ApiSettings) -> Arc<Self> {
         let [forged, links, beyond] = std::array::from_fn(|_| RateLimiter::default());
-        let (reading, sessions) = (Arc::new(Semaphore::new(1)), Sessions::default());
+        let (reading, sessions) = (Arc::new(Semaphore::new(1)), Sessions::new(settings.session_key.clone()));
         let shown = Mutex::default();
         Arc::new(Self { deps, settings, reading, shown, sessions, days: RecentDays::default(), forged, links, beyond })
+    }
+
+    /// Who has logged in with this session.
+    pub fn session(&self, id: &str) -> Option<Caller> {
+        let tokens = &self.settings.tokens;
+        let digests = tokens.iter().filter_map(|one| Some(token_digest(one.token.read().ok()?.expose_secret())));
+        holder(&self.sessions.token(id, digests, clock::now().wall_ms)?, tokens).ok()
     }
 
     pub async fn view(&self) -> Result<Arc<View>, ApiError> {
@@ -118,7 +130,8 @@ impl State {
         }
         let (site, version) = (self.settings.site.clone(), env!("CARGO_PKG_VERSION").to_owned());
         let (undelivered, exports) = (self.deps.metrics.undelivered.all(), self.deps.metrics.exports.all());
-        Ok(Status { site, version, view: Arc::unwrap_or_clone(view), progress, undelivered, exports })
+        let replica = self.deps.metrics.replica.get().map(|replica| replica.status());
+        Ok(Status { site, version, view: Arc::unwrap_or_clone(view), progress, undelivered, exports, replica })
     }
 
     /// What the pages show: at most a second old, and never older than the last command.

@@ -5,7 +5,6 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Instant;
 
 use axum::extract::FromRequestParts;
 use axum::http::header::{ACCEPT_LANGUAGE, AUTHORIZATION, CONTENT_TYPE};
@@ -14,7 +13,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use understudy_config::ApiRole;
 
-use super::auth::{AuthError, Caller, Peer, holder, identify};
+use super::auth::{AuthError, Caller, Peer, identify};
 use super::cookies::Cookies;
 use super::login_proxy;
 use super::state::{ApiError, State, note_forged};
@@ -118,9 +117,8 @@ fn known(browser: &Browser, headers: &HeaderMap, state: &State) -> Result<Caller
         return identify(browser.peer, headers, &state.settings.tokens);
     }
     let id = browser.cookies.session.as_deref().ok_or(AuthError::NoToken)?;
-    let token = state.sessions.token(id, Instant::now()).ok_or(AuthError::NoToken)?;
     // The token was valid once: that it was replaced is no forgery.
-    holder(&token, &state.settings.tokens).map_err(|_| AuthError::NoToken)
+    state.session(id).ok_or(AuthError::NoToken)
 }
 
 impl Browser {

@@ -63,6 +63,9 @@ pub fn card(pair: &PairView, request: &Request, now: Now, action: &str, reader: 
                 @for obstacle in &request.obstacles {
                     div { dt { span.badge.bad { (language.would_fail()) } } dd { (diagnostic(obstacle, language)) } }
                 }
+                @if let Some(why) = &request.unproven {
+                    div { dt { span.badge.bad { (language.unproven()) } } dd { (diagnostic(why, language)) } }
+                }
                 @if let Some(why) = &request.why_unknown {
                     div { dt { (language.loss_unknown()) } dd { (diagnostic(why, language)) } }
                 }

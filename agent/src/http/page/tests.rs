@@ -223,5 +223,6 @@ fn status(change: impl FnOnce(&mut PairView)) -> Status {
         progress: BTreeMap::new(),
         undelivered: BTreeMap::new(),
         exports: BTreeMap::new(),
+        replica: None,
     }
 }

@@ -15,7 +15,7 @@ use understudy_core::{PairPolicy, Policy, SiteNames};
 use understudy_probes::{Probe, Shared, Witness};
 
 use crate::monitor::copy_age::CopyAge;
-use crate::resources::lease::{self, Lease};
+use crate::resources::lease::Lease;
 use crate::resources::pair::PairResources;
 
 /// What the guard works with.
@@ -33,14 +33,20 @@ pub(super) struct PreparedPair {
     pub(super) resources: PairResources,
 }
 
+/// Where the leases of the pairs come from.
+#[derive(Clone, Copy)]
+pub enum Leases<'a> {
+    /// At the start they are made, for this holder.
+    New { holder: &'a str },
+    /// A reload keeps them. They are in the order of the pairs, which it cannot change.
+    Kept(&'a [Lease]),
+}
+
 impl Prepared {
-    /// - `leases`: those of the pairs, by their places, if there were settings before; they are kept.
-    ///
     /// # Errors
     /// The first setting that cannot be used, with its fix.
-    pub async fn of(config: &Config, policy: &Policy, leases: &[Lease]) -> anyhow::Result<Self> {
+    pub async fn of(config: &Config, policy: &Policy, leases: Leases<'_>) -> anyhow::Result<Self> {
         let clients = Clients::of(&config.clusters).await?;
-        let holder = lease::holder(&config.state.file)?;
         let mut shared = Shared::new();
         let mut self_checks = Vec::new();
         for check in &config.self_checks {
@@ -49,9 +55,9 @@ impl Prepared {
         }
         let (mut pairs, state) = (Vec::new(), Arc::<Path>::from(config.state.file.as_path()));
         for (n, (pair, rules)) in config.pairs.iter().zip(&policy.pairs).enumerate() {
-            let lease = match leases.get(n) {
-                Some(lease) => lease.kept(pair),
-                None => Lease::of(pair, clients.standby.as_ref(), &holder),
+            let lease = match leases {
+                Leases::Kept(leases) => leases[n].kept(pair),
+                Leases::New { holder } => Lease::of(pair, clients.standby.as_ref(), holder),
             };
             let (primary, standby) = (clients.primary.clone(), clients.standby.clone());
             let (pair, sites) = (Arc::new(pair.clone()), rules.sites.clone());

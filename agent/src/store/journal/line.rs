@@ -3,6 +3,8 @@
 //! `{"v":1,"seq":N,"at":{…},"prev":"HASH","record":{…},"hash":"HASH"}` and a line feed. `hash` is the SHA-256 of all bytes
 //! before `,"hash":`; `prev` is the `hash` of the line before, so that the chain covers every byte of every line.
 
+use std::borrow::Cow;
+
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -49,6 +51,20 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// What happened: for the copy of another replica's record, that record with its time.
+    pub fn original(&self) -> Cow<'_, Self> {
+        match &self.record {
+            Record::Copied { shared, .. } => Cow::Owned(Self {
+                seq: self.seq,
+                at: shared.at,
+                record: shared.record.clone(),
+                hash: self.hash.clone(),
+                prev: self.prev.clone(),
+            }),
+            _ => Cow::Borrowed(self),
+        }
+    }
+
     /// The end of the chain if this is the last line.
     pub fn link(&self) -> Link {
         Link { seq: self.seq, hash: self.hash.clone() }

@@ -95,7 +95,7 @@ impl Ledger {
                 (tally.sites, tally.purpose) = (rules.sites.clone(), rules.plan.purpose);
             }
         }
-        self.collect(entry);
+        self.collect(&entry.original());
     }
 
     /// The report, with the time since the last record.

@@ -62,6 +62,7 @@ impl<'a> Search<'a> {
 
     /// Takes in the next entry.
     pub fn see(&mut self, entry: &Entry) {
+        let entry = entry.original();
         if let Record::PolicyLoaded { policy } = &entry.record {
             self.rules.clone_from(&policy.pairs);
         }
@@ -145,7 +146,8 @@ impl Account {
     }
 
     /// Takes in the next entry. Those before the report give the pair's state at its beginning.
-    pub fn see(&mut self, entry: &Entry) {
+    pub fn see(&mut self, written: &Entry) {
+        let entry = &*written.original();
         self.old_site.see(entry, &self.range.pair, &self.range.run);
         if self.end == End::Complete {
             return;
@@ -166,7 +168,7 @@ impl Account {
             }
         }
         if pair.is_some() {
-            self.pair.apply(&entry.record, entry.at);
+            self.pair.apply(&written.record, written.at);
         }
         if entry.seq >= self.range.first {
             self.add(entry);

@@ -17,8 +17,11 @@ pub const PREFIX: &str = "understudy";
 const ROLES: [&str; 3] = ["at_a", "moving", "at_b"];
 
 /// A registry that holds the gauges of `view` and nothing else.
-pub fn registry(view: &View) -> Registry {
+///
+/// - `leads`: none without `high_availability`.
+pub fn registry(view: &View, leads: Option<bool>) -> Registry {
     let mut registry = Registry::with_prefix(PREFIX);
+    gauge(&mut registry, "replica_leader", "Whether this replica leads", leads.map(|leads| (vec![], flag(leads))));
     daemon(&mut registry, view);
     signals(&mut registry, view);
     pairs(&mut registry, view);

@@ -74,6 +74,12 @@ pub fn line(record: &Record, sites: &SiteNames) {
             warn!(pair, to = role_name(to), epoch, "role changed: {}", role(sites, to))
         }
         Record::RouteFollowed { .. } => info!(pair, "the route points to the other site"),
+        Record::Following { leader, .. } => info!(pair, leader, "this replica follows"),
+        Record::Copied { shared, .. } => debug!(pair, from = shared.replica, number = shared.number, "record copied"),
+        Record::Adopted { .. } => debug!(pair, "state of the leader copied"),
+        Record::Elected { predecessor, .. } => {
+            info!(pair, after = predecessor.as_ref().map(|one| &one.replica), "this replica leads");
+        }
         Record::LeaseTakenOver { epoch, .. } => warn!(pair, epoch, "this daemon took over from another one"),
         Record::FenceProven { run, proof, .. } => {
             warn!(pair, %run, cause = proof_words(proof), "the fence allows the run to continue")

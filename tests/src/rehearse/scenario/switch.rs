@@ -1,14 +1,14 @@
 //! `config/switch.yaml`: two addresses and a route.
 
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use http::StatusCode;
 use understudy_core::{Record, Role};
 
 use crate::fake::dns::Zone;
-use crate::fake::effects::Ledger;
+use crate::fake::effects::{Kind, Ledger};
 use crate::fake::port::{Port, loopback};
 use crate::fake::web;
 use crate::rehearse::console::Console;
@@ -18,30 +18,86 @@ use crate::rehearse::table::Table;
 const FILE: &str = include_str!("../../../../config/switch.yaml");
 const NAME: &str = "nexus.example.net.";
 
+/// Two services, and a name that leads to the first.
+struct Sites {
+    gz: Port,
+    sh: Port,
+    zone: Zone,
+    ledger: Ledger,
+}
+
+impl Sites {
+    async fn start() -> anyhow::Result<Self> {
+        let answers = || web::handler(web::service(|_| async { web::empty(StatusCode::OK) }));
+        let (gz, sh) = (Port::open(loopback(), answers()).await?, Port::open(loopback(), answers()).await?);
+        let IpAddr::V4(address) = gz.address().ip() else { bail!("loopback addresses are of IPv4") };
+        let ledger = Ledger::default();
+        let zone = Zone::start(loopback(), "example.net.", NAME, address, 1, ledger.clone()).await?;
+        Ok(Self { gz, sh, zone, ledger })
+    }
+
+    /// Starts a daemon with the shipped file.
+    async fn daemon(&self, directory: &Path, console: Console) -> anyhow::Result<Short> {
+        let Self { gz, sh, zone, .. } = self;
+        let key = write_key(directory, &zone.key().text())?;
+        let places = [
+            ("https://nexus.example.net", "http://nexus.example.net".to_owned()),
+            ("10.1.0.20", gz.address().to_string()),
+            ("10.2.0.20", sh.address().to_string()),
+            ("10.2.0.53", format!("'{}'", zone.address())),
+            (
+                "tsig: file:secrets/tsig",
+                format!("key_name: {}, tsig: 'file:{}', ttl: 1s", zone.key().name, key.display()),
+            ),
+        ];
+        // The file sets a probe every 5 s and an approval request after 45 s.
+        let probe = |port: &Port| {
+            format!("[{{ name: web, http: {{ url: 'http://{}/' }}, period: 500ms, timeout: 450ms }}]", port.address())
+        };
+        let (of_gz, of_sh) = (probe(gz), probe(sh).replace("web", "web-sh"));
+        let quick = [
+            ("UNDERSTUDY__PAIRS__0__PROBES", of_gz.as_str()),
+            ("UNDERSTUDY__PAIRS__0__STANDBY_PROBES", of_sh.as_str()),
+            ("UNDERSTUDY__PAIRS__0__HOLD_DOWN", "1500ms"),
+        ];
+        Short::begin(directory, FILE, &places, &quick, console).await
+    }
+}
+
+/// Both daemons ask, and both are approved.
+pub async fn side_by_side(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let sites = Sites::start().await?;
+    let mut first = sites.daemon(&directory.join("first"), console).await?;
+    let mut second = sites.daemon(&directory.join("second"), Console::new(true)).await?;
+
+    first.mark_fault("the service at gz dies");
+    sites.gz.kill().await;
+    let mut requests = Vec::new();
+    for daemon in [&mut first, &mut second] {
+        let asked = daemon.until("an operator is asked", |record| matches!(record, Record::Requested { .. })).await?;
+        let Record::Requested { request } = asked else { bail!("not an approval request") };
+        daemon.until_notified(" is down").await?;
+        daemon.until_notified(request.id.as_str()).await?;
+        requests.push(request.id);
+    }
+    let labels = first.pager.open_labels();
+    ensure!(labels == second.pager.open_labels(), "an Alertmanager would not merge them: {labels:?}");
+    for (daemon, request) in [&mut first, &mut second].into_iter().zip(requests) {
+        daemon.run_cli(&["approve", request.as_str()]).await?;
+        daemon.until("sh is active", |r| matches!(r, Record::RoleChanged { role: Role::AtLocal, .. })).await?;
+        daemon.verify_journal().await?;
+    }
+
+    routes_to(&sites.zone, &sites.sh).await?;
+    let updates = sites.ledger.of(Kind::DnsUpdate);
+    ensure!(updates.len() == 1, "the name was not switched exactly once: {updates:?}");
+    Ok(first.table())
+}
+
 pub async fn switch(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
-    let answers = || web::handler(web::service(|_| async { web::empty(StatusCode::OK) }));
-    let (gz, sh) = (Port::open(loopback(), answers()).await?, Port::open(loopback(), answers()).await?);
-    let IpAddr::V4(address) = gz.address().ip() else { bail!("loopback addresses are of IPv4") };
-    let zone = Zone::start(loopback(), "example.net.", NAME, address, 1, Ledger::default()).await?;
-    let key = write_key(&directory, &zone.key().text())?;
-    let places = [
-        ("https://nexus.example.net", "http://nexus.example.net".to_owned()),
-        ("10.1.0.20", gz.address().to_string()),
-        ("10.2.0.20", sh.address().to_string()),
-        ("10.2.0.53", format!("'{}'", zone.address())),
-        ("tsig: file:secrets/tsig", format!("key_name: {}, tsig: 'file:{}', ttl: 1s", zone.key().name, key.display())),
-    ];
-    // The file sets a probe every 5 s and an approval request after 45 s.
-    let probe = |port: &Port| {
-        format!("[{{ name: web, http: {{ url: 'http://{}/' }}, period: 500ms, timeout: 450ms }}]", port.address())
-    };
-    let (of_gz, of_sh) = (probe(&gz), probe(&sh).replace("web", "web-sh"));
-    let quick = [
-        ("UNDERSTUDY__PAIRS__0__PROBES", of_gz.as_str()),
-        ("UNDERSTUDY__PAIRS__0__STANDBY_PROBES", of_sh.as_str()),
-        ("UNDERSTUDY__PAIRS__0__HOLD_DOWN", "1500ms"),
-    ];
-    let mut short = Short::begin(&directory, FILE, &places, &quick, console).await?;
+    let sites = Sites::start().await?;
+    let mut short = sites.daemon(&directory, console).await?;
+    let Sites { gz, sh, zone, .. } = sites;
 
     sh.kill().await;
     short.until_notified("The standby sh would not serve").await?;
@@ -68,7 +124,7 @@ pub async fn switch(directory: PathBuf, console: Console) -> anyhow::Result<Tabl
     Ok(short.table())
 }
 
-fn write_key(directory: &std::path::Path, text: &str) -> anyhow::Result<PathBuf> {
+fn write_key(directory: &Path, text: &str) -> anyhow::Result<PathBuf> {
     use std::os::unix::fs::PermissionsExt;
     std::fs::create_dir_all(directory)?;
     let path = std::fs::canonicalize(directory)?.join("tsig");

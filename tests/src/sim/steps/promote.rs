@@ -115,7 +115,7 @@ impl Sim<'_> {
     /// If an attempt ends without a promote and the run has never started one, a rollback is still possible.
     pub(super) fn promote(&mut self, task: &mut Task, wakeup: Wakeup) -> Next {
         let next = self.try_promote(task, wakeup);
-        let begun = self.promotes.iter().any(|p| p.run == task.input.run.as_str());
+        let begun = self.promotes.iter().any(|p| p.run == task.input.run.as_str()) || elsewhere(task).is_some();
         match next {
             Next::End(StepResult::Failed { failure: Failure::Permanent, message }) if !begun => {
                 failed(Failure::Refused, message)
@@ -142,6 +142,9 @@ impl Sim<'_> {
                 let images = &self.world.images;
                 if images.iter().all(|image| image.primary_b) {
                     return done("every image is primary");
+                }
+                if elsewhere(task) == Some(task.input.attempt) {
+                    return failed(Failure::Permanent, "the previous leader may have started a promotion");
                 }
                 if let Some(why) = self.earlier_run_promotes() {
                     return failed(Failure::Permanent, why);
@@ -218,4 +221,9 @@ impl Sim<'_> {
             && !images.iter().all(Image::is_left_by_a_demotion);
         changed.then(|| "nothing was promoted: the copy changed since it was read".into())
     }
+}
+
+/// The attempt that was under way at another replica.
+fn elsewhere(task: &Task) -> Option<u32> {
+    task.input.notes.get(&format!("promote/{}", understudy_core::PROMOTED_ELSEWHERE))?.parse().ok()
 }

@@ -1,0 +1,90 @@
+//! What replicas of one daemon exchange: the leader's state of a pair, and the records that led to it.
+//!
+//! A follower probes and keeps its own verdict and hold-down. Everything else it copies from the leader.
+
+use super::durable::DurablePair;
+use super::event::Event;
+use super::names::PairId;
+use super::record::{Record, SharedRecord};
+use super::role::Leadership;
+use super::step::Step;
+use super::time::Now;
+
+/// The note of `promote` with the attempt that was under way at another replica, whose processes cannot be seen here.
+pub const PROMOTED_ELSEWHERE: &str = "at-other-replica";
+
+impl Record {
+    /// Whether it reports what this daemon's own probes show. A follower writes no other records about a pair by itself.
+    #[must_use]
+    pub fn is_observation(&self) -> bool {
+        matches!(
+            self,
+            Record::Signal { .. }
+                | Record::Witness { .. }
+                | Record::SignOfLife { .. }
+                | Record::Verdict { .. }
+                | Record::HoldDownBegan { .. }
+                | Record::Round { .. }
+                | Record::HoldDownBroken { .. }
+        )
+    }
+
+    /// Whether it changes who leads, or brings the leader's state to a follower.
+    #[must_use]
+    pub fn is_of_leadership(&self) -> bool {
+        matches!(
+            self,
+            Record::Following { .. } | Record::Copied { .. } | Record::Adopted { .. } | Record::Elected { .. }
+        )
+    }
+
+    /// What happened: for a copy, the record of the other replica.
+    #[must_use]
+    pub fn original(&self) -> &Record {
+        match self {
+            Record::Copied { shared, .. } => &shared.record,
+            own => own,
+        }
+    }
+}
+
+impl DurablePair {
+    /// The state as other replicas get it: without this replica's own position.
+    #[must_use]
+    pub fn shared(&self) -> Self {
+        Self { leadership: Leadership::Leader, copied: 0, ..self.clone() }
+    }
+
+    /// The event that brings a follower to the leader's `stored` state; none if it is there already.
+    ///
+    /// - `records`, `last`: those that the follower lacks, and the number of the leader's last one.
+    #[must_use]
+    pub fn catch_up(&self, pair: PairId, records: Vec<SharedRecord>, last: u64, stored: &Self) -> Option<Event> {
+        let mut reached = self.shared();
+        records.iter().for_each(|shared| reached.apply_own(&shared.record, shared.at));
+        let state = (reached != *stored || last < self.copied).then(|| Box::new(stored.clone()));
+        (!records.is_empty() || state.is_some()).then_some(Event::LeaderStored { pair, records, last, state })
+    }
+
+    /// Replaces everything but this replica's own position.
+    pub(super) fn adopt(&mut self, state: &Self) {
+        *self = Self { leadership: self.leadership.clone(), copied: self.copied, ..state.clone() };
+    }
+
+    /// This replica leads from `now` on. As after a restart, the checks of an open run are repeated (S2).
+    ///
+    /// - `from_other`: whether the state is that of another replica.
+    pub(super) fn lead(&mut self, from_other: bool, now: Now) {
+        self.leadership = Leadership::Leader;
+        self.invalidate_recheck();
+        self.invalidate_witness();
+        let Some(run) = self.run.as_mut().filter(|run| !run.has_ended()) else { return };
+        if let Some(entry) = run.entry(Step::Promote).filter(|_| from_other && run.may_be_promoting()) {
+            let attempt = entry.status.attempt().to_string();
+            run.notes.insert(format!("{}/{PROMOTED_ELSEWHERE}", Step::Promote), attempt);
+        }
+        run.rebase(now);
+        // This replica has seen the site alive before the outage. That must not cancel the run.
+        run.life_since_ms = now.boot_ms_at(run.started.wall_ms).min(now.boot_ms);
+    }
+}

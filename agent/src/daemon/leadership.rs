@@ -1,0 +1,188 @@
+//! The event loop's part as a replica: it shares what it journals while it leads, and copies the leader's state while it follows.
+//!
+//! Start reading at [`Core::take_change`].
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use tokio::sync::oneshot;
+use understudy_core::{DurablePair, Event, Now, PairId, Record, Refusal, Role};
+use understudy_probes::clock;
+
+use super::{Core, give, open_run};
+use crate::replica::{Change, Checkpoint, Replica, Resume};
+
+/// This file in the state directory says that the state is the same as that of the other replicas, or an earlier one.
+const JOINED: &str = "replica";
+/// An answer waits this long for its command to be stored.
+const STORE_WITHIN: Duration = Duration::from_secs(3);
+
+/// A daemon without `high_availability` may change its state without the others.
+pub(super) fn leave(directory: &Path) -> anyhow::Result<()> {
+    match std::fs::remove_file(directory.join(JOINED)) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
+        _ => Ok(()),
+    }
+}
+
+/// Passes the answer to a command on once another leader would know the command, or says that it would not.
+pub(super) fn once_stored(
+    replica: Arc<Replica>,
+    pair: PairId,
+    reply: oneshot::Sender<Result<String, Refusal>>,
+) -> oneshot::Sender<Result<String, Refusal>> {
+    let (inner, answer) = oneshot::channel::<Result<String, Refusal>>();
+    tokio::spawn(async move {
+        let Ok(mut answer) = answer.await else { return };
+        if let Ok(text) = &mut answer
+            && !matches!(tokio::time::timeout(STORE_WITHIN, replica.permit(pair)).await, Ok(Ok(_)))
+        {
+            text.push_str(
+                ". The standby's API server has not stored this yet: it is lost if another replica takes over first",
+            );
+        }
+        give(reply, answer);
+    });
+    inner
+}
+
+impl Core {
+    pub(super) fn leads(&self, pair: PairId) -> bool {
+        self.state().durable(pair).is_some_and(|durable| durable.leadership.leads())
+    }
+
+    fn pairs(&self) -> impl Iterator<Item = PairId> + use<> {
+        (0..).map(PairId).take(self.policy.pairs.len())
+    }
+
+    /// Shares the records that have just been journaled.
+    pub(super) fn share(&self, now: Now, records: &[Record]) {
+        let Some(replica) = &self.replica else { return };
+        for records in records.chunk_by(|one, next| one.pair() == next.pair()) {
+            let pair = records[0].pair().and_then(|name| replica.position(name.as_str()));
+            if let Some((pair, durable)) =
+                pair.filter(|pair| self.leads(*pair)).and_then(|pair| Some((pair, self.state().durable(pair)?)))
+            {
+                replica.share(pair, now, records, durable, self.journal.end(), self.state().is_quiet(pair));
+            }
+        }
+    }
+
+    /// Shares which alerts have reached their receivers since the last call.
+    pub(super) fn share_deliveries(&self) {
+        let Some(replica) = &self.replica else { return };
+        for name in self.notices.newly_delivered(self.policy.pairs.first().map(|first| first.name.as_str())) {
+            if let Some(pair) = replica.position(&name).filter(|pair| self.leads(*pair)) {
+                replica.share_delivered(pair, self.notices.delivered(&name));
+            }
+        }
+    }
+
+    /// # Errors
+    /// Why the daemon must end.
+    pub(super) fn take_change(&mut self, change: Change, settings: &Path) -> anyhow::Result<()> {
+        match change {
+            Change::Follow { leader } => self.step_down(&leader),
+            Change::Copy { pair, checkpoint } => self.copy(pair, &checkpoint)?,
+            Change::CaughtUp => {
+                self.join()?;
+                let has_led = std::mem::take(&mut self.has_led);
+                for (pair, rules) in self.pairs().zip(&self.policy.pairs) {
+                    let open = self.state().durable(pair).map_or(&[][..], |durable| &durable.alerts);
+                    self.notices.hand_over(rules.name.as_str(), open, has_led);
+                }
+                self.notices.begin();
+            }
+            Change::Images => {
+                let read = tokio::task::block_in_place(self.reload_of(settings));
+                self.follow(read?).context("failed to use the images that another replica has set up")?;
+            }
+            Change::Lead { from, is_elected } => {
+                if is_elected {
+                    self.join()?;
+                }
+                self.lead(from)?;
+            }
+            Change::Command { pair, by, command, reply } => self.command_here(&pair, by, command, reply),
+            Change::Failed { pair, why } => self.report_unshared(pair, &why),
+            Change::Stop { why } => anyhow::bail!(why),
+        }
+        Ok(())
+    }
+
+    pub(super) fn report_unshared(&mut self, pair: PairId, why: &str) {
+        let why = format!("Another daemon could not continue from this one's state. A failover still works. {why}");
+        self.step(Event::StoreFailed { pair, why });
+    }
+
+    /// Ends every step at once. None of them could write any more (S1).
+    fn step_down(&mut self, leader: &str) {
+        self.runner.stop();
+        self.monitor.drop_leases();
+        for pair in self.pairs() {
+            self.step(Event::Following { pair, leader: leader.to_owned() });
+        }
+    }
+
+    fn copy(&mut self, pair: PairId, checkpoint: &Checkpoint) -> anyhow::Result<()> {
+        if self.leads(pair) {
+            self.step_down(&checkpoint.author.replica);
+        }
+        let (Some(replica), Some(durable)) = (&self.replica, self.state().durable(pair)) else { return Ok(()) };
+        let directory = &self.loaded.config.state.file;
+        ensure!(
+            !has_unshared_move(durable, &checkpoint.state) || directory.join(JOINED).exists(),
+            "{} has a move of pair {} that replica {} does not know. Stop that replica, delete the Secrets with the label \
+             understudy/replicas at the standby site, and start this daemon first; or start it with an empty state directory",
+            directory.display(),
+            self.policy.pairs[pair.at()].name,
+            checkpoint.author.replica
+        );
+        let records = replica.records_to_copy(checkpoint, durable.copied);
+        if let Some(event) = durable.catch_up(pair, records, checkpoint.last, &checkpoint.state) {
+            self.step(event);
+        }
+        Ok(())
+    }
+
+    fn join(&self) -> anyhow::Result<()> {
+        let path = self.loaded.config.state.file.join(JOINED);
+        std::fs::write(&path, "").with_context(|| format!("failed to write {}", path.display()))
+    }
+
+    /// Every pair is elected; also by a daemon that starts without `high_availability` after it has followed.
+    pub(super) fn lead(&mut self, mut from: Vec<Option<Resume>>) -> anyhow::Result<()> {
+        open_run::still_fits(self.state(), &self.loaded.config.state.file, &self.policy)?;
+        from.resize(self.policy.pairs.len(), None);
+        for (pair, resume) in self.pairs().zip(from) {
+            let (name, now) = (self.policy.pairs[pair.at()].name.clone(), clock::now());
+            let (mut predecessor, mut clock_apart_ms) = (None, 0);
+            if let Some((replica, Resume { checkpoint, is_ours })) = self.replica.as_ref().zip(resume) {
+                replica.continue_from(pair, &checkpoint);
+                if !is_ours {
+                    self.notices.take_over(name.as_str(), &checkpoint.delivered);
+                    predecessor = Some(checkpoint.predecessor());
+                    clock_apart_ms = checkpoint.clock_apart_ms(now, replica.server_ahead_ms(now));
+                }
+            }
+            if !self.leads(pair) {
+                self.step(Event::Elected { pair, predecessor, clock_apart_ms });
+            }
+            self.replica
+                .iter()
+                .for_each(|replica| replica.share_delivered(pair, self.notices.delivered(name.as_str())));
+        }
+        self.has_led = true;
+        self.follow_alerts();
+        self.notices.begin();
+        Ok(())
+    }
+}
+
+/// Whether `stored` would replace an open run, or a service that has moved here.
+fn has_unshared_move(own: &DurablePair, stored: &DurablePair) -> bool {
+    let Some(run) = &own.run else { return false };
+    (!run.has_ended() || own.role != Role::AtRemote) && stored.run.as_ref().is_none_or(|other| other.id != run.id)
+}

@@ -1,0 +1,104 @@
+//! Carries a command from a follower to the leader, and the answer back, in one Secret.
+//!
+//! A command names the leader's process and is carried out at most once. Start reading at [`forward`].
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::oneshot;
+use understudy_actions::replicas::{StoreError, Stored};
+use understudy_core::{OperatorCommand, PairName, Refusal};
+
+use super::group::{Change, Replica, lock};
+
+/// Shorter than the time that the API waits for the event loop.
+const ANSWER_WITHIN: Duration = Duration::from_millis(4500);
+
+#[derive(Serialize, Deserialize)]
+struct Forwarded {
+    id: String,
+    /// The process of the leader.
+    to: String,
+    pair: PairName,
+    by: String,
+    command: OperatorCommand,
+    answer: Option<Result<String, Refusal>>,
+}
+
+pub(super) fn secret_name(replica: &Replica) -> String {
+    format!("understudy.commands.{}", replica.loaded.config.pairs[0].name)
+}
+
+/// Has the leader judge a command.
+///
+/// # Errors
+/// The leader's refusal, or that it was not reached.
+pub async fn forward(
+    replica: &Replica,
+    pair: PairName,
+    by: String,
+    command: OperatorCommand,
+) -> Result<String, Refusal> {
+    let (id, to) = (uuid::Uuid::new_v4().to_string(), lock(&replica.leader_process).clone());
+    let forwarded = Forwarded { id, to, pair, by, command, answer: None };
+    match tokio::time::timeout(ANSWER_WITHIN, exchange(replica, &forwarded)).await {
+        Ok(Ok(answer)) => answer,
+        Ok(Err(error)) => Err(Refusal::new(format!(
+            "the command did not reach the leading replica: {error}. `understudy status` names the leader: send it there"
+        ))),
+        Err(_late) => Err(Refusal::new(
+            "the leading replica did not answer. If it is down, another one leads within 15 s: check `understudy status`, and repeat \
+             the command if it had no effect",
+        )),
+    }
+}
+
+async fn exchange(replica: &Replica, forwarded: &Forwarded) -> Result<Result<String, Refusal>, StoreError> {
+    let _alone = replica.forwarding.lock().await;
+    let (name, mut answers) = (secret_name(replica), replica.answers.subscribe());
+    let version = replica.secrets.version(&name).await?;
+    replica.secrets.put(&name, &encode(forwarded), version.as_deref()).await?;
+    let answer = answers.wait_for(|last| last.as_ref().is_some_and(|(id, _)| *id == forwarded.id)).await;
+    Ok(answer.ok().and_then(|last| last.clone()).expect("the replica keeps the sender").1)
+}
+
+fn encode(forwarded: &Forwarded) -> Vec<u8> {
+    serde_json::to_vec(forwarded).expect("a command has text keys only")
+}
+
+/// The commands that this process has seen.
+#[derive(Default)]
+pub(super) struct Commands(HashSet<String>);
+
+impl Commands {
+    /// Takes a version of the Secret: an answer for this follower, or a command.
+    ///
+    /// - `leads`: whether a new command is to be carried out. If not, it never will be.
+    pub fn take(&mut self, replica: &Arc<Replica>, stored: Stored, leads: bool) {
+        let opened = replica.secrets.open(&stored);
+        let Some(mut forwarded) = opened.ok().and_then(|content| serde_json::from_slice::<Forwarded>(&content).ok())
+        else {
+            return tracing::warn!(secret = stored.name, "a forwarded command cannot be read, and is ignored");
+        };
+        if let Some(answer) = forwarded.answer {
+            replica.answers.send_replace(Some((forwarded.id, answer)));
+            return;
+        }
+        if forwarded.to != replica.author.process || !self.0.insert(forwarded.id.clone()) || !leads {
+            return;
+        }
+        let replica = replica.clone();
+        tokio::spawn(async move {
+            let (reply, answer) = oneshot::channel();
+            let (pair, by, command) = (forwarded.pair.clone(), forwarded.by.clone(), forwarded.command.clone());
+            replica.send(Change::Command { pair, by, command, reply }).await;
+            let Ok(answer) = answer.await else { return };
+            forwarded.answer = Some(answer);
+            if let Err(error) = replica.secrets.put(&stored.name, &encode(&forwarded), Some(&stored.version)).await {
+                tracing::warn!("failed to answer a forwarded command: {error}");
+            }
+        });
+    }
+}

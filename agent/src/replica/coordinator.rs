@@ -1,0 +1,247 @@
+//! Follows the election: a follower copies what the leader stores, and a new leader first reads all of it.
+//!
+//! Start reading at [`Coordinator::serve`].
+
+use std::collections::HashMap;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::{StreamExt, stream};
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+use understudy_actions::preflight::api_server_time;
+use understudy_actions::replicas::files::Files;
+use understudy_actions::replicas::{StoreError, Stored};
+use understudy_core::{PairId, signed};
+use understudy_probes::clock;
+
+use super::checkpoint::{Author, Checkpoint};
+use super::commands::{Commands, secret_name};
+use super::election::Standing;
+use super::group::{Change, FILES, Replica, ReplicaRole, Resume, STATE, Written, lock};
+
+/// The pause after a call that has failed.
+const RETRY: Duration = Duration::from_secs(1);
+/// The pause after one that was refused.
+const RETRY_REFUSED: Duration = Duration::from_secs(30);
+/// A new leader that cannot read the stored state begins to alert after so many attempts (L4).
+const READS_BEFORE_ALERTING: u32 = 3;
+/// Pairs that are stored at the same time.
+const AT_ONCE: usize = 8;
+/// Clocks drift by far less than a second in this time.
+const COMPARE_CLOCKS_EVERY: Duration = Duration::from_secs(300);
+
+/// All tasks of a replica. Never ends.
+pub async fn run(replica: Arc<Replica>) {
+    let checkpoints = replica.pairs.iter().map(|_| None).collect();
+    let mut coordinator =
+        Coordinator { replica: replica.clone(), checkpoints, versions: HashMap::new(), commands: Commands::default() };
+    let comparing = async {
+        loop {
+            sleep(COMPARE_CLOCKS_EVERY).await;
+            compare_clocks(&replica).await;
+        }
+    };
+    tokio::join!(replica.election.run(), coordinator.run(), store_changes(&replica), comparing);
+}
+
+struct Coordinator {
+    replica: Arc<Replica>,
+    /// By pair: the checkpoint that was read last.
+    checkpoints: Vec<Option<Resume>>,
+    /// By the name of a Secret: the version that was read last.
+    versions: HashMap<String, String>,
+    commands: Commands,
+}
+
+impl Coordinator {
+    async fn run(&mut self) {
+        let replica = self.replica.clone();
+        let mut standings = replica.election.standing.subscribe();
+        loop {
+            let standing = standings.borrow_and_update().clone();
+            tokio::select! {
+                _ = standings.changed() => {}
+                Err(why) = self.serve(standing) => return replica.send(Change::Stop { why }).await,
+            }
+            replica.term.send_replace(None);
+        }
+    }
+
+    /// Does what `standing` requires, until it changes. The error says why the stored state cannot be used.
+    async fn serve(&mut self, standing: Standing) -> Result<(), String> {
+        // The event loop may have led since: it needs every checkpoint again.
+        self.versions.clear();
+        match standing {
+            Standing::Unknown => Ok(()),
+            Standing::Isolated => {
+                self.lead(ReplicaRole::Isolated).await;
+                Ok(())
+            }
+            Standing::Follower { leader } => {
+                self.set_role(ReplicaRole::Follower, Some(leader.clone()));
+                self.replica.send(Change::Follow { leader }).await;
+                while !self.read_all().await? {
+                    sleep(RETRY).await;
+                }
+                self.replica.send(Change::CaughtUp).await;
+                self.watch(false).await
+            }
+            Standing::Leader { term } => {
+                for attempt in 1.. {
+                    if self.read_all().await? {
+                        break;
+                    }
+                    if attempt == READS_BEFORE_ALERTING {
+                        self.lead(ReplicaRole::Isolated).await;
+                    }
+                    sleep(RETRY).await;
+                }
+                self.lead(ReplicaRole::Leader).await;
+                self.replica.term.send_replace(Some(term));
+                self.watch(true).await
+            }
+        }
+    }
+
+    fn set_role(&self, role: ReplicaRole, leader: Option<String>) {
+        let status = &mut *lock(&self.replica.status);
+        (status.role, status.leader) = (role, leader);
+    }
+
+    async fn lead(&mut self, role: ReplicaRole) {
+        let (replica, from) = (self.replica.clone(), self.checkpoints.iter_mut().map(Option::take).collect());
+        replica.send(Change::Lead { from, is_elected: role == ReplicaRole::Leader }).await;
+        self.set_role(role, (role == ReplicaRole::Leader).then(|| replica.author.replica.clone()));
+    }
+
+    /// Reads the API server's time and every Secret. Returns false if it did not answer.
+    async fn read_all(&mut self) -> Result<bool, String> {
+        let all = match tokio::join!(self.replica.secrets.list(), compare_clocks(&self.replica)).0 {
+            Ok(all) => all,
+            // This replica continues from its own state. Storing fails too, and is reported.
+            Err(StoreError::Refused(why)) => {
+                tracing::error!("failed to read the state of other replicas: {why}");
+                Vec::new()
+            }
+            Err(error) => {
+                tracing::warn!("failed to read the state of other replicas: {error}");
+                return Ok(false);
+            }
+        };
+        for pair in &self.replica.pairs {
+            *pair.written.lock().await = Written::default();
+        }
+        // By their names the files come before the states, which may refer to them.
+        for stored in all {
+            self.take(stored, false).await?;
+        }
+        Ok(true)
+    }
+
+    /// A follower takes every change, and the leader only commands.
+    async fn watch(&mut self, leads: bool) -> Result<(), String> {
+        let commands = secret_name(&self.replica);
+        loop {
+            let mut changes = pin!(self.replica.secrets.watch());
+            while let Some(change) = changes.next().await {
+                match change {
+                    Ok(stored) if leads && stored.name != commands => {}
+                    Ok(stored) => self.take(stored, leads).await?,
+                    Err(why) => {
+                        tracing::debug!("failed to watch the state of other replicas: {why}");
+                        sleep(RETRY).await;
+                    }
+                }
+            }
+            sleep(RETRY).await;
+        }
+    }
+
+    async fn take(&mut self, stored: Stored, leads: bool) -> Result<(), String> {
+        if self.versions.insert(stored.name.clone(), stored.version.clone()).as_ref() == Some(&stored.version) {
+            return Ok(());
+        }
+        let name = stored.name.clone();
+        let pair_after = |prefix| self.replica.position(name.strip_prefix(prefix)?);
+        let taken = match (pair_after(FILES), pair_after(STATE)) {
+            (Some(pair), _) => self.take_files(pair, stored).await,
+            (_, Some(pair)) => self.take_state(pair, stored).await,
+            _ if name == secret_name(&self.replica) => {
+                self.commands.take(&self.replica, stored, leads);
+                Ok(())
+            }
+            _ => Ok(()),
+        };
+        taken.map_err(|why| {
+            format!(
+                "Secret {name} at the standby site cannot be used, because {why}: start the release and the high_availability.encryption_key \
+                 that wrote it, or delete it if this state directory has the latest state"
+            )
+        })
+    }
+
+    async fn take_files(&self, pair: PairId, stored: Stored) -> Result<(), String> {
+        let replica = &self.replica;
+        let (author, seq, files): (Author, u64, Files) =
+            serde_json::from_slice(&replica.secrets.open(&stored)?).map_err(|error| error.to_string())?;
+        replica.pairs[pair.at()].written.lock().await.files_version = Some(stored.version);
+        if replica.has_journaled(&author, seq) {
+            return Ok(());
+        }
+        let loaded = replica.loaded.clone();
+        let written =
+            spawn_blocking(move || files.write(&loaded.config.state.file, &loaded.config.pairs[pair.at()].name));
+        let has_other_images = written.await.map_err(std::io::Error::other).flatten();
+        if has_other_images.map_err(|error| format!("its files cannot be written ({error})"))? {
+            replica.send(Change::Images).await;
+        }
+        Ok(())
+    }
+
+    async fn take_state(&mut self, pair: PairId, stored: Stored) -> Result<(), String> {
+        let replica = &self.replica;
+        let checkpoint = Checkpoint::parse(&replica.secrets.open(&stored)?)?;
+        replica.pairs[pair.at()].written.lock().await.state_version = Some(stored.version);
+        lock(&replica.leader_process).clone_from(&checkpoint.author.process);
+        let (is_ours, checkpoint) = (replica.has_journaled(&checkpoint.author, checkpoint.seq), Arc::new(checkpoint));
+        let is_earlier = checkpoint.author.process != replica.author.process;
+        self.checkpoints[pair.at()] = is_earlier.then(|| Resume { checkpoint: checkpoint.clone(), is_ours });
+        if !is_ours {
+            replica.send(Change::Copy { pair, checkpoint }).await;
+        }
+        Ok(())
+    }
+}
+
+/// Stores each change soon, also if no write at a site waits for it.
+async fn store_changes(replica: &Replica) {
+    let mut terms = replica.term.subscribe();
+    loop {
+        let Some(term) = terms.wait_for(Option::is_some).await.ok().and_then(|term| *term) else { return };
+        let unstored = std::mem::take(&mut *lock(&replica.unstored.0));
+        if unstored.is_empty() {
+            replica.unstored.1.notified().await;
+            continue;
+        }
+        let storing = stream::iter(unstored).map(async |pair| (pair, replica.store(pair, term).await));
+        let results: Vec<_> = storing.buffer_unordered(AT_ONCE).collect().await;
+        let mut pause = Duration::ZERO;
+        for (pair, error) in results.into_iter().filter_map(|(pair, result)| Some((pair, result.err()?))) {
+            tracing::debug!(pair = pair.0, "failed to store the state: {error}");
+            lock(&replica.unstored.0).insert(pair);
+            pause = pause.max(if matches!(error, StoreError::Refused(_)) { RETRY_REFUSED } else { RETRY });
+        }
+        // The next change of a pair that can be stored must not wait for one that is refused.
+        drop(timeout(pause, replica.unstored.1.notified()).await);
+    }
+}
+
+/// An answer that takes longer than a second says too little.
+async fn compare_clocks(replica: &Replica) {
+    let answer = timeout(Duration::from_secs(1), api_server_time(&replica.secrets.client())).await;
+    if let Ok(Some(time)) = answer {
+        *lock(&replica.server_boot_ms) = Some(time.as_millisecond() - signed(clock::now().boot_ms));
+    }
+}

@@ -1,0 +1,375 @@
+//! What the tasks of a replica share, and how the leader stores a pair's state before each write (S10).
+//!
+//! Start reading at [`Replica::permit`].
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+use understudy_actions::replicas::files::{self, Listing};
+use understudy_actions::replicas::{SecretStore, StoreError, leader_lease};
+use understudy_actions::{Permit, StepError};
+use understudy_config::{Config, Loaded};
+use understudy_core::{DurablePair, Now, OperatorCommand, PairId, PairName, Record, Refusal, SharedRecord, signed};
+use understudy_probes::clock;
+
+use super::checkpoint::{Author, Checkpoint, Delivered};
+use super::election::Election;
+use crate::store::journal::line::Link;
+
+/// A lasting failure to store is reported again when its alert ends.
+const REPORT_EVERY: Duration = Duration::from_secs(3600);
+/// The names of a pair's Secrets begin with these.
+pub(super) const STATE: &str = "understudy.state.";
+pub(super) const FILES: &str = "understudy.files.";
+
+/// What the event loop must do, in this order.
+pub enum Change {
+    /// Stop deciding: this replica leads instead.
+    Follow { leader: String },
+    /// Copy the state that another replica has stored.
+    Copy { pair: PairId, checkpoint: Arc<Checkpoint> },
+    /// The copy of every pair is current.
+    CaughtUp,
+    /// A pair has other images: load the settings again.
+    Images,
+    /// Decide from now on: with the Lease, or else only to alert. `from` is by pair.
+    Lead { from: Vec<Option<Resume>>, is_elected: bool },
+    /// A follower has forwarded a command.
+    Command { pair: PairName, by: String, command: OperatorCommand, reply: oneshot::Sender<Result<String, Refusal>> },
+    /// Alert: the state cannot be stored.
+    Failed { pair: PairId, why: String },
+    /// End the daemon: the stored state cannot be used.
+    Stop { why: String },
+}
+
+/// The last checkpoint of a pair that another process has stored.
+#[derive(Clone)]
+pub struct Resume {
+    pub checkpoint: Arc<Checkpoint>,
+    /// Whether our own journal has all of it.
+    pub is_ours: bool,
+}
+
+/// What a replica does now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ReplicaRole {
+    /// It alerts, asks and acts.
+    Leader,
+    /// It probes, and forwards commands to the leader.
+    Follower,
+    /// It cannot reach the API server of the standby site. It alerts, and cannot act.
+    Isolated,
+}
+
+/// This replica and its leader.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ReplicaStatus {
+    /// The name of this replica.
+    pub name: String,
+    /// What it does now.
+    pub role: ReplicaRole,
+    /// The name of the leader, if it is known.
+    pub leader: Option<String>,
+}
+
+/// This daemon as one of several.
+pub struct Replica {
+    pub(super) author: Author,
+    pub(super) loaded: Arc<Loaded>,
+    pub(super) secrets: SecretStore,
+    pub(super) election: Election,
+    /// Set while the event loop leads from the latest stored state.
+    pub(super) term: watch::Sender<Option<u64>>,
+    pub(super) status: Mutex<ReplicaStatus>,
+    pub(super) changes: mpsc::Sender<Change>,
+    pub(super) pairs: Vec<PairStore>,
+    pub(super) positions: HashMap<String, PairId>,
+    /// The pairs with changes that are not stored, and a signal for each new one.
+    pub(super) unstored: (Mutex<BTreeSet<PairId>>, Notify),
+    /// The API server's time minus `Now::boot_ms`.
+    pub(super) server_boot_ms: Mutex<Option<i64>>,
+    /// The process that has stored a state last, and the answer to the last forwarded command with its id.
+    pub(super) leader_process: Mutex<String>,
+    pub(super) answers: watch::Sender<Option<(String, Result<String, Refusal>)>>,
+    pub(super) forwarding: tokio::sync::Mutex<()>,
+    /// When this process started, and the number of its journal's last record then.
+    pub(super) opened: (Now, u64),
+}
+
+#[derive(Default)]
+pub(super) struct PairStore {
+    /// What is to be stored, and a count of its changes.
+    pub pending: Mutex<(Checkpoint, u64)>,
+    /// Held while it is being stored.
+    pub written: tokio::sync::Mutex<Written>,
+}
+
+/// What the API server has.
+#[derive(Default)]
+pub(super) struct Written {
+    pub state_version: Option<String>,
+    pub files_version: Option<String>,
+    /// The count of changes that it includes.
+    pub changes: Option<u64>,
+    pub files: Option<Listing>,
+    pub reported: Option<Instant>,
+}
+
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The Secrets of the replicas that `config` describes; none without `high_availability`.
+#[must_use]
+pub fn secret_store(config: &Config, standby: Option<&kube::Client>) -> Option<SecretStore> {
+    let (key, first) = (config.high_availability.as_ref()?.encryption_key.clone(), config.pairs.first()?);
+    Some(SecretStore::new(standby?.clone(), first.limits.lease_namespace.clone(), first.name.clone(), key))
+}
+
+impl std::fmt::Debug for Replica {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.author.replica)
+    }
+}
+
+impl Replica {
+    /// A follower that knows no leader yet, and the changes for its event loop.
+    ///
+    /// - `directory`, `last_seq`: the random name of the state directory, and the number of its journal's last record.
+    #[must_use]
+    pub fn new(
+        loaded: Arc<Loaded>,
+        secrets: SecretStore,
+        directory: String,
+        last_seq: u64,
+    ) -> (Arc<Self>, mpsc::Receiver<Change>) {
+        let (config, now, name) = (&loaded.config, clock::now(), understudy_config::replica_name());
+        let (first, holder) = (&config.pairs[0], format!("{name}/{:016x}/{directory}", now.boot_id));
+        let namespace = &first.limits.lease_namespace;
+        let election = Election::new(&secrets.client(), namespace, leader_lease(&first.name), holder, config);
+        let (changes, receiver) = mpsc::channel(16);
+        let replica = Self {
+            status: Mutex::new(ReplicaStatus { name: name.clone(), role: ReplicaRole::Follower, leader: None }),
+            author: Author { replica: name, directory, process: uuid::Uuid::new_v4().to_string() },
+            pairs: config.pairs.iter().map(|_| PairStore::default()).collect(),
+            positions: config.pairs.iter().map(|pair| pair.name.clone()).zip((0..).map(PairId)).collect(),
+            loaded,
+            secrets,
+            election,
+            term: watch::Sender::new(None),
+            changes,
+            unstored: Default::default(),
+            server_boot_ms: Mutex::default(),
+            leader_process: Mutex::default(),
+            answers: watch::Sender::new(None),
+            forwarding: tokio::sync::Mutex::default(),
+            opened: (now, last_seq),
+        };
+        (Arc::new(replica), receiver)
+    }
+
+    /// The name under which all replicas hold the leases of the pairs: a new leader need not wait for them.
+    #[must_use]
+    pub fn lease_holder(&self) -> String {
+        leader_lease(&self.loaded.config.pairs[0].name)
+    }
+
+    #[must_use]
+    pub fn status(&self) -> ReplicaStatus {
+        let status = lock(&self.status).clone();
+        match status.role == ReplicaRole::Leader && self.election.has_expired() {
+            true => ReplicaStatus { role: ReplicaRole::Isolated, leader: None, ..status },
+            false => status,
+        }
+    }
+
+    /// Whether our journal has everything up to record `seq` of `author`. A directory that was cloned or restored from a backup has not.
+    pub(super) fn has_journaled(&self, author: &Author, seq: u64) -> bool {
+        let is_same = (&author.replica, &author.directory) == (&self.author.replica, &self.author.directory);
+        author.process == self.author.process || is_same && seq <= self.opened.1
+    }
+
+    /// The shared records of `pair` continue after those of `before`.
+    pub fn continue_from(&self, pair: PairId, before: &Checkpoint) {
+        self.change(pair, |checkpoint| {
+            checkpoint.continue_log(before);
+            true
+        });
+    }
+
+    #[must_use]
+    pub fn position(&self, pair: &str) -> Option<PairId> {
+        self.positions.get(pair).copied()
+    }
+
+    /// Uses the client of a reload from now on.
+    pub fn set_client(&self, client: &kube::Client) {
+        self.election.lease.set_client(client, &self.loaded.config.pairs[0].limits.lease_namespace);
+        self.secrets.set_client(client.clone());
+    }
+
+    /// The records of `checkpoint` that a state lacks which includes number `copied`.
+    #[must_use]
+    pub fn records_to_copy(&self, checkpoint: &Checkpoint, copied: u64) -> Vec<SharedRecord> {
+        checkpoint.records_after(copied, &self.author.directory, self.opened.0.wall_ms)
+    }
+
+    /// How far the API server's clock is ahead of ours at `now`, in milliseconds.
+    #[must_use]
+    pub fn server_ahead_ms(&self, now: Now) -> Option<i64> {
+        lock(&self.server_boot_ms).map(|boot_ms| boot_ms + signed(now.boot_ms) - now.wall_ms)
+    }
+
+    /// Takes records that the leader has journaled, with the state after them. Observations alone are no reason to write.
+    ///
+    /// - `is_quiet`: whether the pair is healthy and has no open run.
+    pub fn share(&self, pair: PairId, at: Now, records: &[Record], state: &DurablePair, end: &Link, is_quiet: bool) {
+        let state = state.shared();
+        self.change(pair, |checkpoint| {
+            checkpoint.author.clone_from(&self.author);
+            records.iter().for_each(|record| checkpoint.push(at, record, is_quiet));
+            (checkpoint.seq, checkpoint.hash) = (end.seq, end.hash.clone());
+            let has_changed = checkpoint.state != state;
+            checkpoint.state = state;
+            has_changed || !records.iter().all(Record::is_observation)
+        });
+    }
+
+    /// Takes what the receivers have of a pair's alerts.
+    pub fn share_delivered(&self, pair: PairId, delivered: Delivered) {
+        self.change(pair, |checkpoint| std::mem::replace(&mut checkpoint.delivered, delivered) != checkpoint.delivered);
+    }
+
+    /// - `change`: returns whether the checkpoint must be stored.
+    fn change(&self, pair: PairId, change: impl FnOnce(&mut Checkpoint) -> bool) {
+        let (checkpoint, changes) = &mut *lock(&self.pairs[pair.at()].pending);
+        if change(checkpoint) {
+            *changes += 1;
+            lock(&self.unstored.0).insert(pair);
+            self.unstored.1.notify_one();
+        }
+    }
+
+    /// Stores all that was journaled for `pair`, and then permits one write.
+    ///
+    /// # Errors
+    /// [`StepError::NoLease`] if this replica does not lead, or the API server does not answer.
+    pub async fn permit(&self, pair: PairId) -> Result<Permit, StepError> {
+        let term = self.current_term()?;
+        match self.store(pair, term).await {
+            // Missing rights must not prevent a failover. They are reported.
+            Ok(()) | Err(StoreError::Refused(_)) => self.election.permit(term).await,
+            Err(error) => Err(StepError::NoLease(format!("the state cannot be stored for other replicas: {error}"))),
+        }
+    }
+
+    fn current_term(&self) -> Result<u64, StepError> {
+        self.term.borrow().ok_or_else(|| StepError::NoLease("this replica does not hold the leader's lease".into()))
+    }
+
+    /// Brings the Secrets of `pair` up to date. Nothing is written if nothing has changed.
+    pub(super) async fn store(&self, pair: PairId, term: u64) -> Result<(), StoreError> {
+        let mut written = self.pairs[pair.at()].written.lock().await;
+        // The files come first: the state may refer to them. It is stored even if they are refused.
+        let stored = match self.store_files(pair, term, &mut written).await {
+            files @ (Ok(()) | Err(StoreError::Refused(_))) => {
+                self.store_state(pair, term, &mut written).await.and(files)
+            }
+            Err(error) => Err(error),
+        };
+        if let Err(StoreError::Refused(why)) = &stored
+            && written.reported.is_none_or(|at| at.elapsed() >= REPORT_EVERY)
+        {
+            written.reported = Some(Instant::now());
+            self.send(Change::Failed { pair, why: why.clone() }).await;
+        }
+        stored
+    }
+
+    async fn store_files(&self, pair: PairId, term: u64, written: &mut Written) -> Result<(), StoreError> {
+        let (loaded, known, author) = (self.loaded.clone(), written.files.clone(), self.author.clone());
+        let (run, seq) = {
+            let (checkpoint, _) = &*lock(&self.pairs[pair.at()].pending);
+            (checkpoint.state.run.clone(), checkpoint.seq)
+        };
+        let read = spawn_blocking(move || {
+            let state = &loaded.config.state.file;
+            let listing = files::list(state, &loaded.config.pairs[pair.at()], run.as_ref())?;
+            if known.as_ref() == Some(&listing) {
+                return std::io::Result::Ok(None);
+            }
+            Ok(Some((serde_json::to_vec(&(author, seq, listing.read(state)?))?, listing)))
+        });
+        let read = read.await.map_err(std::io::Error::other).flatten();
+        let read = read.map_err(|error| StoreError::Refused(format!("failed to read the state directory: {error}")))?;
+        if let Some((content, listing)) = read {
+            self.put(FILES, pair, &content, &mut written.files_version, term).await?;
+            written.files = Some(listing);
+        }
+        Ok(())
+    }
+
+    async fn store_state(&self, pair: PairId, term: u64, written: &mut Written) -> Result<(), StoreError> {
+        let (content, changes) = {
+            let (checkpoint, changes) = &mut *lock(&self.pairs[pair.at()].pending);
+            if written.changes == Some(*changes) {
+                return Ok(());
+            }
+            checkpoint.written = clock::now();
+            checkpoint.server_ahead_ms = self.server_ahead_ms(checkpoint.written);
+            (serde_json::to_vec(checkpoint).expect("a checkpoint has text keys only"), *changes)
+        };
+        self.put(STATE, pair, &content, &mut written.state_version, term).await?;
+        written.changes = Some(changes);
+        Ok(())
+    }
+
+    /// Writes by compare-and-swap. After a conflict it overwrites only a version that was read while we provably led: the other
+    /// write was then our own with a lost answer, or a late one of an earlier leader, which no effect has followed.
+    async fn put(
+        &self,
+        prefix: &str,
+        pair: PairId,
+        content: &[u8],
+        version: &mut Option<String>,
+        term: u64,
+    ) -> Result<(), StoreError> {
+        let name = format!("{prefix}{}", self.loaded.config.pairs[pair.at()].name);
+        let written = match self.secrets.put(&name, content, version.as_deref()).await {
+            Err(StoreError::Conflict) => {
+                let current = self.secrets.version(&name).await?;
+                self.election.permit(term).await.map_err(|_| StoreError::Conflict)?;
+                self.secrets.put(&name, content, current.as_deref()).await
+            }
+            written => written,
+        };
+        *version = Some(written?);
+        Ok(())
+    }
+
+    pub(super) async fn send(&self, change: Change) {
+        if self.changes.send(change).await.is_err() {
+            tracing::debug!("a change of the replica came after the end of the loop");
+        }
+    }
+
+    /// Stores what is left and releases the Lease, so that another replica leads at once.
+    pub async fn resign(&self) {
+        const WITHIN: Duration = Duration::from_secs(3);
+        if let Some(term) = self.term.send_replace(None) {
+            let unstored = std::mem::take(&mut *lock(&self.unstored.0));
+            let storing = futures::future::join_all(unstored.into_iter().map(|pair| self.store(pair, term)));
+            if !tokio::time::timeout(WITHIN, storing).await.is_ok_and(|all| all.iter().all(Result::is_ok)) {
+                tracing::warn!("the last changes were not stored: the next leader may repeat an alert");
+            }
+        }
+        self.election.lease.release().await;
+    }
+}

@@ -1,0 +1,269 @@
+//! Daemons with the same settings that share their state at B's API server.
+
+use std::path::PathBuf;
+use std::process::Stdio;
+
+use anyhow::{Context as _, bail, ensure};
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use tokio::process::{Child, Command};
+use understudy_agent::journal::Entry;
+use understudy_core::{Ending, Record, RequestId, Step, StepResult};
+
+use super::{RUN, SOON, WORD};
+use crate::fake::kube::access::Rule;
+use crate::fake::side::Side;
+use crate::follow::Follower;
+use crate::rehearse::console::Console;
+use crate::rehearse::driver::{ARTIFACT, PAYLOAD, Rehearsal};
+use crate::rehearse::moment::{self, After, Moment};
+use crate::rehearse::table::Table;
+use crate::rehearse::testbed::TestbedOptions;
+
+/// A daemon with a state directory of its own.
+struct Replica {
+    name: &'static str,
+    testbed: PathBuf,
+    process: Child,
+    journal: Follower,
+}
+
+fn understudy(testbed: &std::path::Path, name: &str, program: &[String]) -> anyhow::Result<Command> {
+    let mut command = Command::new(std::env::current_exe()?);
+    let key = testbed.join("secrets/exports");
+    command.args(program).env("UNDERSTUDY_REPLICA_NAME", name).env("UNDERSTUDY__STATE__FILE", testbed.join(name));
+    command.env("UNDERSTUDY__HIGH_AVAILABILITY", format!("{{ encryption_key: 'file:{}' }}", key.display()));
+    command.stdin(Stdio::null()).kill_on_drop(true);
+    Ok(command)
+}
+
+impl Replica {
+    /// - `killed_after`: the label of a record, after which it kills itself.
+    fn start(rehearsal: &Rehearsal, name: &'static str, killed_after: Option<&str>) -> anyhow::Result<Self> {
+        let testbed = rehearsal.testbed.directory.clone();
+        let program = killed_after.map_or(vec!["understudy".into()], |label| {
+            moment::words(&Moment { after: After::Record, label: label.into(), nth: 1 }, &testbed)
+        });
+        let log = std::fs::File::create(testbed.join(format!("{name}.log")))?;
+        let mut command = understudy(&testbed, name, &program)?;
+        command.args(["run", "--config"]).arg(rehearsal.testbed.settings()).stdout(log.try_clone()?).stderr(log);
+        rehearsal.say(&format!("replica {name} starts"));
+        let journal = Follower::new(testbed.join(name), Console::new(true));
+        Ok(Self { name, process: command.spawn()?, testbed, journal })
+    }
+
+    /// Waits for a record, its own or a copy.
+    async fn until(&mut self, what: &str, wanted: impl Fn(&Record) -> bool) -> anyhow::Result<Record> {
+        Ok(self.until_entry(what, |entry| wanted(entry.record.original())).await?.record.original().clone())
+    }
+
+    async fn until_entry(&mut self, what: &str, wanted: impl Fn(&Entry) -> bool) -> anyhow::Result<Entry> {
+        let ended = || self.process.try_wait().ok().flatten();
+        let found = self.journal.until(what, RUN, ended, wanted).await;
+        found.with_context(|| {
+            std::fs::read_to_string(self.testbed.join(format!("{}.log", self.name))).unwrap_or_default()
+        })
+    }
+
+    async fn follows(&mut self, leader: &str) -> anyhow::Result<()> {
+        let follows = |r: &Record| matches!(r, Record::Following { leader: Some(name), .. } if name == leader);
+        let since = self.until_entry("it follows", |entry| follows(&entry.record)).await?.seq;
+        let is_copy = |entry: &Entry| matches!(entry.record, Record::Copied { .. }) && entry.seq > since;
+        self.until_entry("it has copied from the leader", is_copy).await.map(drop)
+    }
+
+    async fn leads_after(&mut self, predecessor: &str) -> anyhow::Result<()> {
+        let is_it =
+            |r: &Record| matches!(r, Record::Elected { predecessor: Some(one), .. } if one.replica == predecessor);
+        self.until("it leads", is_it).await.map(drop)
+    }
+
+    async fn request(&mut self) -> anyhow::Result<RequestId> {
+        match self.until("approval is requested", |r| matches!(r, Record::Requested { .. })).await? {
+            Record::Requested { request } => Ok(request.id),
+            other => bail!("not a request: {other:?}"),
+        }
+    }
+
+    async fn succeeds(&mut self) -> anyhow::Result<()> {
+        let end = self.until("the run ends", |r| matches!(r, Record::RunEnded { .. } | Record::Stuck { .. })).await?;
+        ensure!(matches!(end, Record::RunEnded { ending: Ending::Succeeded, .. }), "{end:?}");
+        Ok(())
+    }
+
+    /// Runs the command line at this replica, and returns its output.
+    async fn command(&self, words: &[&str]) -> anyhow::Result<String> {
+        let mut command = understudy(&self.testbed, self.name, &["understudy".into()])?;
+        let output = command.args(words).arg("--config").arg(self.testbed.join("understudy.yaml")).output().await?;
+        let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        ensure!(output.status.success(), "`understudy {}` at {}: {stdout}{stderr}", words.join(" "), self.name);
+        Ok(stdout.into_owned())
+    }
+
+    async fn status(&self) -> anyhow::Result<Value> {
+        Ok(serde_json::from_str(&self.command(&["status", "--json"]).await?)?)
+    }
+
+    async fn verify_journal(&self) -> anyhow::Result<()> {
+        let state = self.testbed.join(self.name).display().to_string();
+        self.command(&["journal", "verify", &state]).await?;
+        self.command(&["replay", &state]).await.map(drop)
+    }
+
+    fn signal(&self, signal: Signal) -> anyhow::Result<()> {
+        let pid = self.process.id().and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
+        Ok(kill_process(pid.context("it has ended")?, signal)?)
+    }
+
+    /// Its machine is gone, with its directory.
+    async fn lose(mut self, rehearsal: &Rehearsal) -> anyhow::Result<()> {
+        rehearsal.say(&format!("replica {} is lost with its directory", self.name));
+        self.process.kill().await?;
+        Ok(std::fs::remove_dir_all(self.testbed.join(self.name))?)
+    }
+
+    fn count(&self, wanted: impl Fn(&Record) -> bool) -> usize {
+        self.journal.entries().iter().filter(|entry| wanted(&entry.record)).count()
+    }
+}
+
+/// A single daemon has a recovery point. It is restarted with `high_availability`, as the replica `state`.
+async fn upgraded(
+    directory: PathBuf,
+    console: Console,
+    hold_down: &'static str,
+) -> anyhow::Result<(Rehearsal, Replica)> {
+    let options = TestbedOptions { takeover: "clone", captures: true, hold_down, ..TestbedOptions::default() };
+    let mut rehearsal = Rehearsal::begin(&directory, &options, console).await?;
+    rehearsal.until("a recovery point is complete at B", SOON, |r| matches!(r, Record::PointArrived { .. })).await?;
+    rehearsal.until("the objects are exported", SOON, |r| matches!(r, Record::Exported { .. })).await?;
+    rehearsal.signal_daemon(Signal::TERM)?;
+    rehearsal.daemon_ends().await;
+    let mut first = Replica::start(&rehearsal, "state", None)?;
+    first.until("it leads", |r| matches!(r, Record::Elected { predecessor: None, .. })).await?;
+    Ok((rehearsal, first))
+}
+
+async fn b_serves(rehearsal: &Rehearsal) -> anyhow::Result<()> {
+    ensure!(rehearsal.download(ARTIFACT).await? == PAYLOAD, "other bytes came back");
+    rehearsal.route_is_at(Side::B).await
+}
+
+pub async fn leader_lost(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (mut rehearsal, first) = upgraded(directory, console, "8s").await?;
+    let mut second = Replica::start(&rehearsal, "second", Some("Intent verify"))?;
+    second.follows("state").await?;
+    second.until("it finds A healthy", super::verdict(understudy_core::Verdict::Up)).await?;
+
+    rehearsal.kill_a().await;
+    second.until("its hold-down begins", |r| matches!(r, Record::HoldDownBegan { .. })).await?;
+    first.lose(&rehearsal).await?;
+    second.leads_after("state").await?;
+    let request = second.request().await?;
+    ensure!(second.count(|r| matches!(r, Record::HoldDownBegan { .. })) == 1, "the hold-down began again");
+
+    let mut third = Replica::start(&rehearsal, "third", None)?;
+    third.follows("second").await?;
+    third.command(&["approve", request.as_str(), "--accept-unfenced", WORD]).await?;
+    second.process.wait().await?;
+    second.lose(&rehearsal).await?;
+    third.leads_after("second").await?;
+    third.succeeds().await?;
+
+    b_serves(&rehearsal).await?;
+    let is_repeated = |r: &Record| matches!(r, Record::Intent { step: Step::Clone | Step::Start | Step::Check, .. });
+    ensure!(third.count(is_repeated) == 0, "a step that was done was started again");
+    let report = third.command(&["report"]).await?;
+    for told in ["SiteDown", request.as_str(), "approved", "of replica second", "release", "route"] {
+        ensure!(report.contains(told), "the report lacks {told:?}:\n{report}");
+    }
+    third.verify_journal().await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn new_machine(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (mut rehearsal, first) = upgraded(directory, console, "3s").await?;
+    let pair = rehearsal.testbed.world.plan.name.clone();
+    let answer = first.command(&["pause", &pair, "--reason", "the rack is moved"]).await?;
+    ensure!(!answer.contains("not stored"), "{answer}");
+    let secrets = rehearsal.testbed.world.b.kube.objects().into_iter().filter(|object| object["kind"] == "Secret");
+    for secret in secrets {
+        let stored = data_encoding::BASE64.decode(secret["data"]["sealed"].as_str().unwrap_or_default().as_bytes())?;
+        ensure!(stored.starts_with(b"understudy-sealed-1"), "{} is not encrypted", secret["metadata"]["name"]);
+    }
+
+    rehearsal.kill_a().await;
+    first.lose(&rehearsal).await?;
+    let mut new = Replica::start(&rehearsal, "new", None)?;
+    new.leads_after("state").await?;
+    let status = new.status().await?;
+    let known = &status["view"]["pairs"][0];
+    ensure!(known["pause"]["reason"] == "the rack is moved" && status["replica"]["role"] == "leader", "{status}");
+    new.command(&["resume", &pair]).await?;
+    let request = new.request().await?;
+    new.command(&["approve", request.as_str(), "--accept-unfenced", WORD]).await?;
+    new.succeeds().await?;
+
+    b_serves(&rehearsal).await?;
+    let is_cloned =
+        |r: &Record| matches!(r, Record::Outcome { step: Step::Clone, result: StepResult::Done { .. }, .. });
+    let uses_exports =
+        |r: &Record| matches!(r, Record::Noted { key, value, .. } if key == "exports" && !value.ends_with("files"));
+    ensure!(
+        new.count(is_cloned) == 1 && new.count(uses_exports) > 0,
+        "it did not clone, or not with the exported objects"
+    );
+    new.verify_journal().await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn leader_hangs(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let (rehearsal, mut first) = upgraded(directory, console, "3s").await?;
+    let pair = rehearsal.testbed.world.plan.name.clone();
+    let mut second = Replica::start(&rehearsal, "second", None)?;
+    second.follows("state").await?;
+
+    first.signal(Signal::STOP)?;
+    second.leads_after("state").await?;
+    first.signal(Signal::CONT)?;
+    first.follows("second").await?;
+    first.command(&["pause", &pair, "--reason", "sent to the follower"]).await?;
+    for replica in [&first, &second] {
+        let status = replica.status().await?;
+        ensure!(status["view"]["pairs"][0]["pause"]["reason"] == "sent to the follower", "{status}");
+        ensure!(status["replica"]["leader"] == "second", "{status}");
+    }
+
+    second.signal(Signal::TERM)?;
+    first.leads_after("second").await?;
+    second.process.wait().await?;
+    first.verify_journal().await?;
+    second.verify_journal().await?;
+    Ok(Table::of(&[], None))
+}
+
+pub async fn rights_missing(directory: PathBuf, console: Console) -> anyhow::Result<Table> {
+    let mut rehearsal = Rehearsal::begin(&directory, &TestbedOptions::default(), console).await?;
+    rehearsal.signal_daemon(Signal::TERM)?;
+    rehearsal.daemon_ends().await;
+    // The rights of an earlier release: no list and no update of Secrets.
+    let kube = &rehearsal.testbed.world.b.kube;
+    let core = "namespaces configmaps persistentvolumes persistentvolumeclaims pods pods/log events services";
+    let groups = ["apps", "coordination.k8s.io", "operator.alaudadevops.io", "storage.k8s.io"];
+    let rules = [("*", &[""][..], core), ("*", &groups, "*"), ("get create patch", &[""], "secrets")];
+    let token = kube.add_user("earlier", rules.map(|(verbs, groups, of)| Rule::new(verbs, groups, of, "")).into());
+    std::fs::write(rehearsal.testbed.directory.join("kubeconfig-b"), kube.kubeconfig_of(&token))?;
+    let mut only = Replica::start(&rehearsal, "state", None)?;
+
+    let is_reported = |r: &Record| matches!(r, Record::Alerted { alert, .. } if alert.cause.contains("of Secrets"));
+    only.until("the missing rights are reported", is_reported).await?;
+    let preflight = only.command(&["preflight"]).await.unwrap_or_else(|error| error.to_string());
+    ensure!(preflight.contains("another daemon could not continue"), "{preflight}");
+    rehearsal.kill_a().await;
+    let request = only.request().await?;
+    only.command(&["approve", request.as_str(), "--accept-unfenced", WORD]).await?;
+    only.succeeds().await?;
+
+    b_serves(&rehearsal).await?;
+    Ok(Table::of(&[], None))
+}
