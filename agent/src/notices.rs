@@ -172,7 +172,7 @@ impl Notices {
     }
 
     /// Leaves the alerts of `pair` to the leader, at which `open` are open. Others are resolved if only this replica knows them:
-    /// those of its own self-check, and all if it `has_led` until now.
+    /// those of its own self-check, and all if it `has_led` until now. Events that still wait are out of date.
     pub fn hand_over(&self, pair: &str, open: &[Alert], has_led: bool) {
         for task in self.receiver_tasks.values() {
             for scope in self.scopes_of(pair) {
@@ -181,7 +181,9 @@ impl Notices {
                     let announced = outbox.announced_alerts().filter(|(of, _)| *of == scope).map(|(_, alert)| alert);
                     let own =
                         announced.filter(|alert| (has_led || scope == DAEMON) && is_over(alert)).cloned().collect();
-                    outbox.assume_delivered(scope, own) | outbox.sync_alerts(scope, [], clock::now().wall_ms)
+                    outbox.drop_events(scope)
+                        | outbox.assume_delivered(scope, own)
+                        | outbox.sync_alerts(scope, [], clock::now().wall_ms)
                 });
             }
         }

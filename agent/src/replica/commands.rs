@@ -11,7 +11,8 @@ use tokio::sync::oneshot;
 use understudy_actions::replicas::{StoreError, Stored};
 use understudy_core::{OperatorCommand, PairName, Refusal};
 
-use super::group::{Change, Replica, lock};
+use super::checkpoint::Author;
+use super::group::{Change, Replica};
 
 /// Shorter than the time that the API waits for the event loop.
 const ANSWER_WITHIN: Duration = Duration::from_millis(4500);
@@ -41,9 +42,21 @@ pub async fn forward(
     by: String,
     command: OperatorCommand,
 ) -> Result<String, Refusal> {
-    let (id, to) = (uuid::Uuid::new_v4().to_string(), lock(&replica.leader_process).clone());
-    let forwarded = Forwarded { id, to, pair, by, command, answer: None };
-    match tokio::time::timeout(ANSWER_WITHIN, exchange(replica, &forwarded)).await {
+    let exchange = async {
+        // A leader stores every pair when it is elected.
+        let leads = |author: &Author| replica.status().leader.as_ref() == Some(&author.replica);
+        let to = replica
+            .last_author
+            .subscribe()
+            .wait_for(leads)
+            .await
+            .expect("the replica keeps the sender")
+            .process
+            .clone();
+        exchange(replica, &Forwarded { id: uuid::Uuid::new_v4().to_string(), to, pair, by, command, answer: None })
+            .await
+    };
+    match tokio::time::timeout(ANSWER_WITHIN, exchange).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(error)) => Err(Refusal::new(format!(
             "the command did not reach the leading replica: {error}. `understudy status` names the leader: send it there"

@@ -204,7 +204,7 @@ impl Coordinator {
         let replica = &self.replica;
         let checkpoint = Checkpoint::parse(&replica.secrets.open(&stored)?)?;
         replica.pairs[pair.at()].written.lock().await.state_version = Some(stored.version);
-        lock(&replica.leader_process).clone_from(&checkpoint.author.process);
+        replica.last_author.send_replace(checkpoint.author.clone());
         let (is_ours, checkpoint) = (replica.has_journaled(&checkpoint.author, checkpoint.seq), Arc::new(checkpoint));
         let is_earlier = checkpoint.author.process != replica.author.process;
         self.checkpoints[pair.at()] = is_earlier.then(|| Resume { checkpoint: checkpoint.clone(), is_ours });

@@ -95,8 +95,9 @@ pub struct Replica {
     pub(super) unstored: (Mutex<BTreeSet<PairId>>, Notify),
     /// The API server's time minus `Now::boot_ms`.
     pub(super) server_boot_ms: Mutex<Option<i64>>,
-    /// The process that has stored a state last, and the answer to the last forwarded command with its id.
-    pub(super) leader_process: Mutex<String>,
+    /// Who has stored a state last.
+    pub(super) last_author: watch::Sender<Author>,
+    /// The answer to the last forwarded command, with its id.
     pub(super) answers: watch::Sender<Option<(String, Result<String, Refusal>)>>,
     pub(super) forwarding: tokio::sync::Mutex<()>,
     /// When this process started, and the number of its journal's last record then.
@@ -167,7 +168,7 @@ impl Replica {
             changes,
             unstored: Default::default(),
             server_boot_ms: Mutex::default(),
-            leader_process: Mutex::default(),
+            last_author: watch::Sender::default(),
             answers: watch::Sender::new(None),
             forwarding: tokio::sync::Mutex::default(),
             opened: (now, last_seq),

@@ -138,6 +138,13 @@ impl<E> Outbox<E> {
         true
     }
 
+    /// Drops the events of `scope` that still wait. Returns whether there were any.
+    pub fn drop_events(&mut self, scope: &str) -> bool {
+        let before = self.queue.len();
+        self.queue.retain(|delivery| delivery.scope != scope || delivery.subject_alert().is_some());
+        self.queue.len() != before
+    }
+
     /// Queues `news` behind everything else.
     pub fn enqueue(&mut self, scope: &str, news: Payload<E>, wall_ms: i64) {
         if self.queue.len() >= MAX_DELIVERIES {
