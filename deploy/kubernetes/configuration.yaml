@@ -4,12 +4,15 @@ kind: ConfigMap
 metadata: { name: understudy, namespace: understudy }
 data:
   understudy.yaml: |
-    # Settings for understudy in a pod at the standby site. They are those of config/short.yaml, which explains them, and `listen`.
+    # Settings for understudy in a pod at the standby site. They are those of config/short.yaml, which explains them, `listen` and
+    # `high_availability`.
     # Replace names, addresses and images with yours. Relative paths begin at /etc/understudy: docs/container.md has the commands that
     # create the Secrets with these files.
     here: sh
     mode: observe
     listen: { address: '0.0.0.0:7070', metrics: true }
+    # Lets one replica carry on for the other. The key: `openssl rand -hex 32`.
+    high_availability: { encryption_key: file:secrets/exports }
     sites:
       gz: { cluster: { kubeconfig: gz.kubeconfig }, nexus: 10.1.0.20, ceph: { config: gz.conf, user: client.understudy, keyring: gz.keyring } }
       sh: { cluster: { in_cluster: true }, nexus: 10.2.0.20, ceph: { config: sh.conf, user: client.understudy, keyring: sh.keyring } }
