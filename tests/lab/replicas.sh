@@ -51,6 +51,7 @@ replicas_idle() {
   expect "the leader knows it" seen .pause
   replace_leader killed idle; rejoin killed
   soon 30 "so does the next leader" seen .pause
+  find_leader
   expect "the follower resumes it" at_follower understudy_ resume "$pair"
   expect_not "a change of leader has sent an alert" pager_received understudy.page.v1 '"site_down"'
   journals_verify
@@ -138,21 +139,24 @@ delete_state() { # PLACE
 
 # Causes a fault of the leader, and waits until the other replica holds the Lease.
 replace_leader() { # killed|frozen|cut STEP
-  local holder since took
+  local holder since took open
   holder=$(lease_holder) since=$(now_ms)
   # The daemon first: finding all processes of a place takes longer than some steps.
   case $1 in
-    killed) kill -KILL "$(live_pid "$LAB/run/$leader/understudy-newcomer.pid")"; send_signal KILL "$leader"; delete_state "$leader" ;;
+    killed) kill -KILL "$(live_pid "$LAB/run/$leader/understudy-newcomer.pid")"; send_signal KILL "$leader" ;;
     frozen) kill -STOP "$(live_pid "$LAB/run/$leader/understudy-newcomer.pid")"; send_signal STOP "$leader" ;;
     cut) cut_cable "$leader" ;;
   esac
+  # A short step may have ended before the fault.
+  open=$(open_steps "$leader" || true)
+  [ "$1" != killed ] || delete_state "$leader"
   leader=$(other_than "$leader"); daemon_place=$leader
   pause=0.1 wait_until 90 holder_is_not "$holder" || failed "no new leader after the old one was $1"
   took=$(awk -v since="$since" -v old="$holder" '$1 > since && NF == 2 && $2 != old { print $1 - since; exit }' "$LAB/run/b/holders.log")
-  say "  $2: the leader is $1, and $leader leads after $took ms"
-  jq -nc --arg fault "$1" --arg during "${scenario#* } $2" --argjson took "$took" --arg at "$(date -u +%FT%TZ)" \
+  say "  $2: the leader is $1${open:+ during $open}, and $leader leads after $took ms"
+  jq -nc --arg fault "$1" --arg part "${scenario#* }" --arg open "$open" --argjson took "$took" --arg at "$(date -u +%FT%TZ)" \
     --arg commit "$(cat "$programs/commit" 2>/dev/null || commit)" --argjson load "$(cut -d' ' -f1 /proc/loadavg)" \
-    '{ $fault, $during, $took, $at, $commit, $load }' >>"$leader_rows"
+    '{ $fault, $part, $open, $took, $at, $commit, $load }' >>"$leader_rows"
   slowest_ms=$((took > slowest_ms ? took : slowest_ms))
 }
 slowest_ms=0
@@ -168,15 +172,20 @@ rejoin() { # killed|frozen|cut
 
 # Whether a step of this run has begun. The files are read directly: a command would take longer than some steps.
 has_begun() { # PLACE STEP
-  local line
-  line=$(grep -hs "\"record\":\"intent\".*\"step\":\"$2\"" "$LAB/state-$1"/journal-*.jsonl | tail -n 1)
-  # The last time in the line: a record that was copied from the other replica has two.
-  [[ $line =~ .*\"wall_ms\":([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge "$run_began" ]
+  step_records "$1" | awk -v since="$run_began" -v step="$2" '$1 >= since && $2 == "intent" && $3 == step { found = 1 } END { exit !found }'
+}
+# Prints time, kind and step of each start and end of a step, also of those that were copied from the other replica.
+step_records() { # PLACE
+  grep -hsoE '"wall_ms":[0-9]+,"boot_id":[0-9]+\},("prev":"[0-9a-f]+",)?"record":\{"record":"(intent|outcome)","pair":"[^"]+","run":"[^"]+","step":"[^"]+' \
+    "$LAB/state-$1"/journal-*.jsonl | sed -E 's/^"wall_ms":([0-9]+).*"(intent|outcome)".*"/\1 \2 /'
+}
+open_steps() { # PLACE
+  step_records "$1" | awk '{ last[$3] = $2 } END { for (step in last) if (last[step] == "intent") print step }' | sort | paste -sd' '
 }
 fail_in() { # killed|frozen|cut STEP...
   local fault=$1 step; shift
   for step in "$@"; do
-    wait_until 600 has_begun "$leader" "$step" || failed "$leader has not begun the step $step"
+    pause=0.02 wait_until 600 has_begun "$leader" "$step" || failed "$leader has not begun the step $step"
     replace_leader "$fault" "$step"
     rejoin "$fault"
     [ "$fault" = killed ] || soon 60 "the former leader follows" at_follower follows
