@@ -219,7 +219,7 @@ run_succeeds() { # STEP...: those that the report must show
   local step report=$LAB/run/report-${scenario#* }
   slowly 600 "the run has succeeded" ended_well
   understudy_ report >"$report" || failed "there is no report"
-  for step in "$@"; do grep -qE "(^|[ |])$step " "$report" || failed "$report does not show the step $step"; done
+  for step in "$@"; do grep -qF "  $step started" "$report" || failed "$report does not show the start of $step"; done
   say "  ok: the report at $leader shows all steps"
   journals_verify
   soon 30 "the pager is notified of the end" pager_received understudy.run-ended.v1 succeeded
