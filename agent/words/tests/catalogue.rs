@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use understudy_words::catalogue::{FILES, Part, Template, in_chinese, translate};
 
 /// The code whose texts can reach the web UI or a chat room, as beginnings of paths.
-const SOURCES: [&str; 16] = [
+const SOURCES: [&str; 17] = [
     "actions/src/",
     "probes/src/",
     "agent/core/src/",
@@ -16,6 +16,7 @@ const SOURCES: [&str; 16] = [
     "agent/src/monitor",
     "agent/src/replica",
     "agent/src/resources",
+    "agent/src/store/report/account.rs",
     "agent/src/http/api/state.rs",
     "agent/src/notices/event.rs",
     "agent/src/notices/sender.rs",
