@@ -36,8 +36,8 @@ mod tests {
 
         assert_eq!(
             diagnostic(text, Language::Chinese).into_string(),
-            "<span title=\"failed to read the images: &lt;pump&gt; 3 has no power\">未能读取镜像：\
-             <samp lang=\"en\">&lt;pump&gt; 3 has no power</samp></span>"
+            "<span title=\"failed to read the images: &lt;pump&gt; 3 has no\\npower\">未能读取镜像：\
+             <samp lang=\"en\">&lt;pump&gt; 3 has no\\npower</samp></span>"
         );
         assert_eq!(diagnostic("no <pod> yet", Language::English).into_string(), "no &lt;pod&gt; yet");
     }
